@@ -2,6 +2,7 @@ package lua
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -109,7 +110,7 @@ func ForceRelease(lock, channel string, latest int64, publish string, strict boo
 func Renew(locks, owners []string, lease time.Duration, strict bool) Call[[]bool] {
 	args := make([]string, 0, len(owners)+2)
 	args = append(append(args, millis(lease), flag(strict)), owners...)
-	return Call[[]bool]{oneOrMany(len(locks), renewOne, renew), locks, args, readBools}
+	return Call[[]bool]{oneOrMany(len(locks), renewOne, renew), locks, args, readRenewed(len(locks))}
 }
 
 // oneOrMany chooses the script for one key, which passes also where keys must be written as
@@ -183,16 +184,26 @@ func readBool(m rueidis.RedisMessage) (bool, error) {
 	return n == 1, err
 }
 
-func readBools(m rueidis.RedisMessage) ([]bool, error) {
-	numbers, err := m.AsIntSlice()
-	if err != nil {
-		return nil, err
+// readRenewed says for each lock whether it was renewed. The reply names only those that were not,
+// since a client can have a million locks.
+func readRenewed(locks int) func(rueidis.RedisMessage) ([]bool, error) {
+	return func(m rueidis.RedisMessage) ([]bool, error) {
+		numbers, err := m.AsIntSlice()
+		if err != nil {
+			return nil, err
+		}
+		all := int64(locks)
+		noPlace := func(n int64) bool { return n < 1 || n > all }
+		if len(numbers) == 0 || numbers[0]+int64(len(numbers)-1) != all ||
+			slices.ContainsFunc(numbers[1:], noPlace) {
+			return nil, fmt.Errorf("the server answered %v for the renewal of %d locks", numbers, locks)
+		}
+		renewed := slices.Repeat([]bool{true}, locks)
+		for _, place := range numbers[1:] {
+			renewed[place-1] = false
+		}
+		return renewed, nil
 	}
-	flags := make([]bool, len(numbers))
-	for i, n := range numbers {
-		flags[i] = n == 1
-	}
-	return flags, nil
 }
 
 func readState(m rueidis.RedisMessage) (State, error) {

@@ -57,7 +57,7 @@ func GroupedHandOff(lock, latch, from, to string, lease time.Duration, values []
 func GroupedRenew(locks, owners []string, lease time.Duration, values []string) Call[[]bool] {
 	args := make([]string, 0, 1+len(owners)+len(values))
 	args = append(append(append(args, millis(lease)), owners...), values...)
-	return Call[[]bool]{oneOrMany(len(locks), groupedRenewOne, groupedRenew), locks, args, readBools}
+	return Call[[]bool]{oneOrMany(len(locks), groupedRenewOne, groupedRenew), locks, args, readRenewed(len(locks))}
 }
 
 // GroupedInspect reads who holds values of a group. The fields of the state are owners, as "<client

@@ -4,7 +4,7 @@
 -- KEYS[1..]  lock   hashes, each of all groups of one name
 -- ARGV[1]    lease  milliseconds that each group has left at least
 -- ARGV[2..]  part   owner of the group, one for each hash, and then the fields of the values
--- reply      list   for each hash: 1 renewed, 0 not all values are held by this owner any more
+-- reply      list   the number renewed, then the index (from 1) of each group that is lost
 --
 -- A lease that lasts longer is left alone, so that a renewal which arrives late can't shorten one
 -- that was given since. A key that is no hash any more is one lost group, and must not end the
@@ -13,11 +13,10 @@
 --- @include now
 local lease = tonumber(ARGV[1])
 local ends = now + lease
-local renewed = {}
+local reply = {0}
 for k, lock in ipairs(KEYS) do
     local owner = ARGV[k + 1]
-    local due = {}
-    renewed[k] = 1
+    local held, due = true, {}
     for i = #KEYS + 2, #ARGV do
         local field = ARGV[i] .. ':' .. owner .. ':expire_time'
         local found = redis.pcall('hmget', lock, ARGV[i], field)
@@ -25,14 +24,15 @@ for k, lock in ipairs(KEYS) do
             return found
         end
         if found[1] ~= owner then
-            renewed[k] = 0
+            held = false
             break
         end
         if tonumber(found[2] or 0) < ends then
             due[#due + 1] = field
         end
     end
-    if renewed[k] == 1 then
+    if held then
+        reply[1] = reply[1] + 1
         redis.call('hdel', lock, '') -- as in setGroup
         local left = redis.call('pttl', lock)
         if left >= 0 and left < lease then
@@ -41,6 +41,8 @@ for k, lock in ipairs(KEYS) do
         for _, field in ipairs(due) do
             redis.call('hset', lock, field, string.format('%.0f', ends))
         end
+    else
+        reply[#reply + 1] = k
     end
 end
-return renewed
+return reply

@@ -5,7 +5,7 @@
 -- ARGV[1]    lease  milliseconds that the group has left at least
 -- ARGV[2]    owner  owner of the group
 -- ARGV[3..]  value  fields of the values
--- reply      list   1 renewed, or 0 not all values are held by this owner any more
+-- reply      list   {1}: renewed; {0, 1}: not all values are held by this owner any more
 --
 -- Some proxies refuse a script whose keys are not written as literals, such as grouped_renew.
 
@@ -21,7 +21,7 @@ for i = 3, #ARGV do
         return found
     end
     if found[1] ~= owner then
-        return {0}
+        return {0, 1}
     end
     if tonumber(found[2] or 0) < ends then
         due[#due + 1] = field

@@ -119,12 +119,12 @@ func RWRenew(list []RWRenewal, lease time.Duration, strict bool) Call[[]bool] {
 	for _, r := range list {
 		keys, args = append(keys, r.Lock, r.Marker), append(args, r.Reader, r.Writer)
 	}
-	return Call[[]bool]{oneOrMany(len(list), rwRenewOne, rwRenew), keys, args, readBools}
+	return Call[[]bool]{oneOrMany(len(list), rwRenewOne, rwRenew), keys, args, readRenewed(len(list))}
 }
 
 // ReadMark renews the marker of an owner's read holds, and not the lock.
 func ReadMark(marker string, lease time.Duration) Call[[]bool] {
-	return Call[[]bool]{readMark, []string{marker}, []string{millis(lease)}, readBools}
+	return Call[[]bool]{readMark, []string{marker}, []string{millis(lease)}, readRenewed(1)}
 }
 
 // WriteAcquire takes the write side for an owner without write holds (wire-protocol.md §6).

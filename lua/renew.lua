@@ -4,14 +4,14 @@
 -- ARGV[1]    lease  milliseconds that each lock has left at least
 -- ARGV[2]    strict 1: a read/write lock counts as not held; 0: no check
 -- ARGV[3..]  owner  field of the owner, one for each lock
--- reply      list   for each lock: 1 renewed, 0 not held by this owner any more
+-- reply      list   how many were renewed, then the places of the others: not held any more
 --
 -- A key that is no hash any more is one lost lock, and must not end the renewal of the others; any
 -- other error says nothing about the locks, and ends all of it. A lease that lasts longer is left
 -- alone, so that a renewal which arrives late can't shorten one that was given since.
 
 local lease, strict = tonumber(ARGV[1]), ARGV[2] == '1'
-local renewed = {}
+local reply = {0}
 for i, lock in ipairs(KEYS) do
     local found = redis.pcall('hmget', lock, ARGV[i + 2], 'mode')
     if found.err and not found.err:find('WRONGTYPE', 1, true) then
@@ -21,9 +21,9 @@ for i, lock in ipairs(KEYS) do
         if redis.call('pttl', lock) < lease then
             redis.call('pexpire', lock, lease)
         end
-        renewed[i] = 1
+        reply[1] = reply[1] + 1
     else
-        renewed[i] = 0
+        reply[#reply + 1] = i
     end
 end
-return renewed
+return reply

@@ -4,7 +4,7 @@
 -- ARGV[1]    lease  milliseconds that each lock and marker has left at least
 -- ARGV[2]    strict 1: a lock without a mode counts as not held; 0: no check
 -- ARGV[3..]  owner  for each pair the owner's field as a reader and as a writer; empty where it is not one
--- reply      list   for each pair: 1 renewed, 0 not held by this owner any more
+-- reply      list   how many were renewed, then the places of the others: not held any more
 --
 -- Other owners' markers are not touched: that of a reader that has crashed must end. A key that is
 -- no hash any more is one lost lock; any other error says nothing about the locks, and ends all of
@@ -12,7 +12,7 @@
 
 local lease, strict = tonumber(ARGV[1]), ARGV[2] == '1'
 
-local renewed = {}
+local reply = {0}
 for i = 1, #KEYS / 2 do
     local lock, marker = KEYS[2 * i - 1], KEYS[2 * i]
     local reader, writer = ARGV[2 * i + 1], ARGV[2 * i + 2]
@@ -28,9 +28,9 @@ for i = 1, #KEYS / 2 do
         if redis.call('pttl', lock) < lease then
             redis.call('pexpire', lock, lease)
         end
-        renewed[i] = 1
+        reply[1] = reply[1] + 1
     else
-        renewed[i] = 0
+        reply[#reply + 1] = i
     end
 end
-return renewed
+return reply

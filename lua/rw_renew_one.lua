@@ -6,7 +6,7 @@
 -- ARGV[2]  strict  1: a lock without a mode counts as not held; 0: no check
 -- ARGV[3]  owner   field of the owner as a reader, empty if it is none
 -- ARGV[4]  writer  field of the owner as a writer, empty if it is none
--- reply    list    1 renewed, or 0 not held by this owner any more
+-- reply    list    as of rw_renew: 1 renewed, or 0 and 1, not held by this owner any more
 --
 -- Some proxies refuse a script whose keys are not written as literals, such as rw_renew.
 
@@ -18,7 +18,7 @@ if found.err and not found.err:find('WRONGTYPE', 1, true) then
 end
 local held = not found.err and (reader == '' or found[1]) and (writer == '' or found[2])
 if not held or strict and not found[3] then
-    return {0}
+    return {0, 1}
 end
 if reader ~= '' and redis.call('pttl', KEYS[2]) < lease and redis.call('pexpire', KEYS[2], lease) == 0 then
     redis.call('set', KEYS[2], '1', 'px', lease) -- without it the next reader to leave frees the lock

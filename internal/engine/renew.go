@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -187,9 +186,6 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 
 // renewed applies the answer to one batch, and returns why it was not renewed.
 func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result[[]bool]) error {
-	if result.Err == nil && len(result.Value) != len(batch) {
-		result.Err = fmt.Errorf("the server answered for %d locks instead of %d", len(result.Value), len(batch))
-	}
 	now := e.now()
 	var lost []*Hold
 	var events []event.Event
