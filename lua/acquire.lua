@@ -12,12 +12,13 @@
 -- An owner that stands in the hash although its client knows of no hold is a left-over of that same
 -- owner (its trust ended before the TTL did): the lock is its own, and is counted from 1 again.
 
---- @include kind
---- @include others_ttl
 --- @include expire
-local lease, owner, strict = ARGV[1], ARGV[2], ARGV[3] == '1'
+local lease, owner = ARGV[1], ARGV[2]
 
 if redis.call('exists', KEYS[1], KEYS[2]) > 0 then
+    --- @include kind
+    --- @include others_ttl
+    local strict = ARGV[3] == '1'
     local fields = redis.call('hlen', KEYS[1])
     if strict and fields > 1 then
         return redis.error_reply('WRONGTYPE the hash is a ' .. kind())
@@ -26,5 +27,5 @@ if redis.call('exists', KEYS[1], KEYS[2]) > 0 then
         return othersTTL(strict)
     end
 end
-redis.call('hset', KEYS[1], owner, 1)
+redis.call('hset', KEYS[1], owner, '1')
 return expire(lease)

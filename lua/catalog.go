@@ -67,7 +67,7 @@ func read(file string) string {
 }
 
 var (
-	include = regexp.MustCompile(`(?m)^--- @include (\w+)\n`)
+	include = regexp.MustCompile(`(?m)^( *)--- @include (\w+)\n`)
 	comment = regexp.MustCompile(`(?m)^[ \t]*--.*\n|[ \t]+--.*$`)
 )
 
@@ -75,7 +75,9 @@ var (
 // fragments/NAME.lua. Comments are left out, so that their words change no SHA-1.
 func toSend(file string) string {
 	text := include.ReplaceAllStringFunc(file, func(line string) string {
-		return read("fragments/"+include.FindStringSubmatch(line)[1]+".lua") + "\n"
+		match := include.FindStringSubmatch(line)
+		indent, fragment := match[1], strings.TrimSpace(read("fragments/"+match[2]+".lua"))
+		return indent + strings.ReplaceAll(fragment, "\n", "\n"+indent) + "\n\n"
 	})
 	return strings.TrimLeft(comment.ReplaceAllLiteralString(text, ""), "\n")
 }

@@ -8,7 +8,9 @@
 // headers with what the functions send.
 //
 // What several scripts have in common stands in the folder fragments. A line "--- @include NAME"
-// puts it in when the catalog is built.
+// puts it in when the catalog is built. Lua makes each function anew in each run, so the scripts
+// that run most include a fragment in the branch that needs it. Constant numbers are written as
+// strings: Redis would format them as floating-point numbers, which is slow.
 //
 // # What is guaranteed
 //

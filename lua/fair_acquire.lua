@@ -31,15 +31,15 @@ local enqueue, strict = ARGV[4] == '1', ARGV[5] == '1'
 -- places go, and times without a place.
 local function repair(death)
     local placed = {}
-    for _, waiter in ipairs(redis.call('lrange', KEYS[2], 0, -1)) do
+    for _, waiter in ipairs(redis.call('lrange', KEYS[2], '0', '-1')) do
         if placed[waiter] then
-            redis.call('lrem', KEYS[2], -1, waiter)
+            redis.call('lrem', KEYS[2], '-1', waiter)
         elseif not redis.call('zscore', KEYS[3], waiter) then
             redis.call('zadd', KEYS[3], string.format('%.0f', death), waiter)
         end
         placed[waiter] = true
     end
-    for _, waiter in ipairs(redis.call('zrange', KEYS[3], 0, -1)) do
+    for _, waiter in ipairs(redis.call('zrange', KEYS[3], '0', '-1')) do
         if not placed[waiter] then
             redis.call('zrem', KEYS[3], waiter)
         end
@@ -66,7 +66,7 @@ end
 local blocked = redis.call('exists', KEYS[4]) == 1
 local free = fields == 0 and (not head or head == owner)
 if not blocked and (free or redis.call('hexists', KEYS[1], owner) == 1) then
-    redis.call('hset', KEYS[1], owner, 1)
+    redis.call('hset', KEYS[1], owner, '1')
     local refusal = expire(lease)
     if refusal then
         return refusal
@@ -83,11 +83,11 @@ if not blocked and (free or redis.call('hexists', KEYS[1], owner) == 1) then
     if free and death then
         moveDeaths(-math.min(wait, death - now))
     end
-    return redis.call('lrange', KEYS[2], 0, 0)
+    return redis.call('lrange', KEYS[2], '0', '0')
 end
 
 if enqueue and not blocked and not redis.call('zscore', KEYS[3], owner) then
-    local last = redis.call('lindex', KEYS[2], -1)
+    local last = redis.call('lindex', KEYS[2], '-1')
     local before = last and redis.call('zscore', KEYS[3], last) - now or ttl
     before = math.max(before, 0) -- the last one may be dead
     redis.call('rpush', KEYS[2], owner)

@@ -32,4 +32,4 @@ redis.call('lpop', KEYS[2])
 if death then
     moveDeaths(-math.min(wait, death - now)) -- as in fair_acquire
 end
-return redis.call('lrange', KEYS[2], 0, 0)
+return redis.call('lrange', KEYS[2], '0', '0')

@@ -16,7 +16,7 @@ if redis.call('exists', KEYS[4]) == 1 then
 end
 
 --- @include now
-local queue = redis.call('lrange', KEYS[2], 0, -1)
+local queue = redis.call('lrange', KEYS[2], '0', '-1')
 local waits = {}
 for i = 1, #ARGV, 2 do
     waits[ARGV[i]] = tonumber(ARGV[i + 1])
@@ -27,7 +27,7 @@ local before = now -- when the waiter before is dead
 for i, waiter in ipairs(queue) do
     local death = tonumber(redis.call('zscore', KEYS[3], waiter))
     if waits[waiter] then
-        redis.call('lrem', KEYS[2], 1, waiter)
+        redis.call('lrem', KEYS[2], '1', waiter)
         headLeft = headLeft or i == 1
         if not gone[waiter] then
             local had = death and math.max(0, math.min(waits[waiter], death - before)) or waits[waiter]
@@ -41,5 +41,5 @@ end
 for waiter in pairs(waits) do
     redis.call('zrem', KEYS[3], waiter)
 end
-local head = headLeft and redis.call('exists', KEYS[1]) == 0 and redis.call('lindex', KEYS[2], 0)
+local head = headLeft and redis.call('exists', KEYS[1]) == 0 and redis.call('lindex', KEYS[2], '0')
 return {left, head or ''}

@@ -35,7 +35,7 @@ end
 if waiter ~= '' then
     publish(waiter, '0')
 end
-for _, next in ipairs(waiter ~= '' and listeners == 0 and redis.call('lrange', KEYS[2], 1, 100) or {}) do
+for _, next in ipairs(waiter ~= '' and listeners == 0 and redis.call('lrange', KEYS[2], '1', '100') or {}) do
     publish(next, '2')
     if listeners >= 3 then
         break

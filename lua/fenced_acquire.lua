@@ -21,7 +21,7 @@ if strict and fields > 1 then
 end
 if (fields == 0 or redis.call('hexists', KEYS[1], owner) == 1) and redis.call('exists', KEYS[3]) == 0 then
     local fencing = redis.call('incr', KEYS[2])
-    redis.call('hset', KEYS[1], owner, 1)
+    redis.call('hset', KEYS[1], owner, '1')
     return expire(lease) or {-1, fencing}
 end
 local ttl = othersTTL(strict)

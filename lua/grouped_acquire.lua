@@ -64,7 +64,7 @@ if left >= 0 and left < lease then
 end
 for i = 4, #ARGV do
     local holding = ARGV[i] .. ':' .. owner
-    redis.call('hset', KEYS[1], ARGV[i], owner, holding .. ':expire_time', ends, holding .. ':lock_count', 1)
+    redis.call('hset', KEYS[1], ARGV[i], owner, holding .. ':expire_time', ends, holding .. ':lock_count', '1')
     local refusal = i == 4 and left == -2 and expire(ARGV[1])
     if refusal then
         return refusal

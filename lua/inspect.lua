@@ -12,7 +12,7 @@ end
 local queue, token = {}, '0'
 local beside = KEYS[2] ~= KEYS[1] and redis.call('type', KEYS[2]).ok
 if beside == 'list' then
-    queue = redis.call('lrange', KEYS[2], 0, -1)
+    queue = redis.call('lrange', KEYS[2], '0', '-1')
 elseif beside == 'string' then
     token = redis.call('get', KEYS[2])
     if not tonumber(token) then

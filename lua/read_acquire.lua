@@ -28,7 +28,7 @@ if not open or redis.call('exists', KEYS[3]) == 1 then
     return redis.call('pttl', KEYS[1])
 end
 redis.call('set', KEYS[2], '1', 'px', lease)
-redis.call('hset', KEYS[1], 'mode', mode or 'read', owner, 1)
+redis.call('hset', KEYS[1], 'mode', mode or 'read', owner, '1')
 -- Other readers, or the owner's own write hold, may last longer.
 if not mode or redis.call('pttl', KEYS[1]) < tonumber(lease) then
     local set = redis.pcall('pexpire', KEYS[1], lease)

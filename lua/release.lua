@@ -22,18 +22,18 @@
 -- they are woken, too, when the lock has ended by then.
 
 --- @include publish
---- @include set_hold
-local owner, count, lease, commands, strict = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4], ARGV[5] == '1'
+local field, left, ttl, commands, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5] == '1'
 
-local found = redis.call('hmget', KEYS[1], owner, 'mode')
+local found = redis.call('hmget', KEYS[1], field, 'mode')
 if not found[1] or strict and found[2] or redis.call('exists', KEYS[3]) == 1 then
     if redis.call('exists', KEYS[1]) == 0 then
         publish(commands, '0')
     end
     return nil
 end
-if count > 0 then
-    setHold(owner, count, lease)
+if left ~= '0' then
+    --- @include set_hold
+    setHold(field, left, ttl)
     return 0
 end
 redis.call('del', KEYS[1])

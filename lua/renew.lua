@@ -4,7 +4,7 @@
 -- ARGV[1]    lease  milliseconds that each lock has left at least
 -- ARGV[2]    strict 1: a read/write lock counts as not held; 0: no check
 -- ARGV[3..]  owner  field of the owner, one for each lock
--- reply      list   how many were renewed, then the places of the others: not held any more
+-- reply      list   the number renewed, then the index (from 1) of each lock that is lost
 --
 -- A key that is no hash any more is one lost lock, and must not end the renewal of the others; any
 -- other error says nothing about the locks, and ends all of it. A lease that lasts longer is left
@@ -19,7 +19,7 @@ for i, lock in ipairs(KEYS) do
     end
     if found[1] and not (strict and found[2]) then
         if redis.call('pttl', lock) < lease then
-            redis.call('pexpire', lock, lease)
+            redis.call('pexpire', lock, ARGV[1])
         end
         reply[1] = reply[1] + 1
     else

@@ -4,7 +4,7 @@
 -- ARGV[1]  lease  milliseconds that the lock has left at least
 -- ARGV[2]  strict 1: a read/write lock counts as not held; 0: no check
 -- ARGV[3]  owner  field of the owner
--- reply    list   as of renew: 1 renewed, or 0 and 1, not held by this owner any more
+-- reply    list   {1}: renewed; {0, 1}: not held by this owner any more
 --
 -- Some proxies refuse a script whose keys are not written as literals, such as renew.
 
@@ -18,6 +18,6 @@ if not found[1] or strict and found[2] then
     return {0, 1}
 end
 if redis.call('pttl', KEYS[1]) < lease then
-    redis.call('pexpire', KEYS[1], lease)
+    redis.call('pexpire', KEYS[1], ARGV[1])
 end
 return {1}

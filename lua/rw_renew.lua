@@ -4,7 +4,7 @@
 -- ARGV[1]    lease  milliseconds that each lock and marker has left at least
 -- ARGV[2]    strict 1: a lock without a mode counts as not held; 0: no check
 -- ARGV[3..]  owner  for each pair the owner's field as a reader and as a writer; empty where it is not one
--- reply      list   how many were renewed, then the places of the others: not held any more
+-- reply      list   the number renewed, then the index (from 1) of each pair that is lost
 --
 -- Other owners' markers are not touched: that of a reader that has crashed must end. A key that is
 -- no hash any more is one lost lock; any other error says nothing about the locks, and ends all of
@@ -22,11 +22,11 @@ for i = 1, #KEYS / 2 do
     end
     local held = (reader == '' or found[1]) and (writer == '' or found[2])
     if held and not found.err and not (strict and not found[3]) then
-        if reader ~= '' and redis.call('pttl', marker) < lease and redis.call('pexpire', marker, lease) == 0 then
+        if reader ~= '' and redis.call('pttl', marker) < lease and redis.call('pexpire', marker, ARGV[1]) == 0 then
             redis.call('set', marker, '1', 'px', lease) -- without it the next reader to leave frees the lock
         end
         if redis.call('pttl', lock) < lease then
-            redis.call('pexpire', lock, lease)
+            redis.call('pexpire', lock, ARGV[1])
         end
         reply[1] = reply[1] + 1
     else

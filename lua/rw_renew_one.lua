@@ -6,7 +6,7 @@
 -- ARGV[2]  strict  1: a lock without a mode counts as not held; 0: no check
 -- ARGV[3]  owner   field of the owner as a reader, empty if it is none
 -- ARGV[4]  writer  field of the owner as a writer, empty if it is none
--- reply    list    as of rw_renew: 1 renewed, or 0 and 1, not held by this owner any more
+-- reply    list    {1}: renewed; {0, 1}: not held by this owner any more
 --
 -- Some proxies refuse a script whose keys are not written as literals, such as rw_renew.
 
@@ -20,10 +20,10 @@ local held = not found.err and (reader == '' or found[1]) and (writer == '' or f
 if not held or strict and not found[3] then
     return {0, 1}
 end
-if reader ~= '' and redis.call('pttl', KEYS[2]) < lease and redis.call('pexpire', KEYS[2], lease) == 0 then
+if reader ~= '' and redis.call('pttl', KEYS[2]) < lease and redis.call('pexpire', KEYS[2], ARGV[1]) == 0 then
     redis.call('set', KEYS[2], '1', 'px', lease) -- without it the next reader to leave frees the lock
 end
 if redis.call('pttl', KEYS[1]) < lease then
-    redis.call('pexpire', KEYS[1], lease)
+    redis.call('pexpire', KEYS[1], ARGV[1])
 end
 return {1}

@@ -22,7 +22,7 @@ local open = not mode or redis.call('hexists', KEYS[1], writer) == 1
 if not open or redis.call('exists', KEYS[2]) == 1 then
     return redis.call('pttl', KEYS[1])
 end
-redis.call('hset', KEYS[1], 'mode', 'write', writer, 1)
+redis.call('hset', KEYS[1], 'mode', 'write', writer, '1')
 if fields <= 2 or redis.call('pttl', KEYS[1]) < tonumber(lease) then
     local set = redis.pcall('pexpire', KEYS[1], lease)
     if type(set) == 'table' and set.err then

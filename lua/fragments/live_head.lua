@@ -2,7 +2,7 @@
 -- Returns the first waiter that is left, and its time of death if it has one.
 local function liveHead(now)
     while true do
-        local head = redis.call('lindex', KEYS[2], 0)
+        local head = redis.call('lindex', KEYS[2], '0')
         local death = head and tonumber(redis.call('zscore', KEYS[3], head))
         if not death or death > now then
             return head, death

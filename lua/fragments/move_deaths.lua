@@ -1,7 +1,7 @@
 -- Moves the times of death KEYS[3] of all waiters by some milliseconds. Lua can pass about 8000
 -- values to a command.
 local function moveDeaths(by)
-    local all = redis.call('zrange', KEYS[3], 0, -1, 'withscores')
+    local all = redis.call('zrange', KEYS[3], '0', '-1', 'withscores')
     for i = 1, #all, 2 do
         all[i], all[i + 1] = all[i + 1] + by, all[i]
     end

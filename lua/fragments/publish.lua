@@ -3,19 +3,19 @@
 -- publish there. That must not fail the script: the lock is free by then, and the caller must know
 -- it. The second result is how many clients of this server got the message.
 local function publish(commands, message)
-    local refusal, receivers = nil, 0
-    for command in commands:gmatch('%u+') do
-        local reply
-        if command == 'SPUBLISH' then
-            reply = redis.pcall('spublish', KEYS[2], message)
-        else
-            reply = redis.pcall('publish', KEYS[2], message)
-        end
-        if type(reply) == 'number' then
-            receivers = receivers + reply
-        else
-            refusal = refusal or reply.err
-        end
+    local sharded, plain = 0, 0
+    if commands ~= '' and commands ~= 'PUBLISH' then
+        sharded = redis.pcall('spublish', KEYS[2], message)
     end
-    return refusal, receivers
+    if commands ~= '' and commands ~= 'SPUBLISH' then
+        plain = redis.pcall('publish', KEYS[2], message)
+    end
+    local refusal
+    if type(plain) == 'table' then
+        refusal, plain = plain.err, 0
+    end
+    if type(sharded) == 'table' then
+        refusal, sharded = sharded.err, 0
+    end
+    return refusal, sharded + plain
 end

@@ -33,7 +33,7 @@ var rules = []rule{
 	},
 	{
 		"a release frees the lock only with its last hold", "lua/release.lua",
-		"if count > 0 then", "if false then",
+		"if left ~= '0' then", "if false then",
 	},
 	{
 		"the hold count is set, not added to", "lua/fragments/set_hold.lua",
