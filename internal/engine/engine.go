@@ -50,7 +50,7 @@ type Engine struct {
 	// mu guards everything below, and the fields of holdings, holds, wait queues and acquisitions
 	// that are marked so. It is never held over network I/O, nor while a caller's code runs.
 	mu         mutex
-	holdings   map[holdingKey]*holding
+	holdings   holdingTable
 	waitQueues map[waitQueueKey]*waitQueue
 	fairHeld   map[string]*fairHeld  // by the lock's key
 	queueHeads map[string]*queueHead // of fair locks, by the lock's key
@@ -94,7 +94,7 @@ func Open(ctx context.Context, cfg config.Config, o Options) (*Engine, error) {
 	e := &Engine{
 		id: uuid.NewString(), clock: clock.New(), events: event.NewQueue(o.Observe, o.Log),
 		reschedule: make(chan struct{}, 1), shut: make(chan struct{}),
-		holdings: make(map[holdingKey]*holding), waitQueues: make(map[waitQueueKey]*waitQueue),
+		holdings: newHoldingTable(), waitQueues: make(map[waitQueueKey]*waitQueue),
 		fairHeld: make(map[string]*fairHeld), queueHeads: make(map[string]*queueHead),
 	}
 	e.fewer.L = &e.mu
@@ -149,8 +149,8 @@ func (e *Engine) reroute(moved func(key string) bool) {
 	e.wakeWaitersLocked(func(w *acquisition) bool { return moved(w.lock.Key) })
 	e.mu.Unlock()
 	e.events.Report(event.Event{Kind: event.LayoutChanged, Context: context.Background()})
-	e.eachHolding(func(key holdingKey, h *holding) {
-		if len(h.holds) > 0 && moved(key.lock) {
+	e.eachHolding(func(h *holding) {
+		if len(h.holds) > 0 && moved(h.lock.Key) {
 			e.checkSoonLocked(h)
 		}
 	})
@@ -282,7 +282,7 @@ func (e *Engine) Close() {
 		e.mu.Lock()
 		e.closing = true // from now on no call is admitted and no hold is granted
 		var lost []*Hold
-		for _, h := range e.holdings {
+		for h := range e.holdings.all() {
 			lost = append(lost, e.loseLocked(h, fault.ErrClosed)...)
 		}
 		e.fewer.Broadcast()

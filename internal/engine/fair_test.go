@@ -29,7 +29,7 @@ func TestWaiterOfAFairLockListensWhenTheLockLeavesItsClient(t *testing.T) {
 		waited   time.Duration
 	}{
 		"it is released": {waited: moment, then: func(e *Engine, _ *acquisition) {
-			for _, h := range e.holdings {
+			for h := range e.holdings.all() {
 				e.unrefHoldingLocked(h)
 			}
 		}},

@@ -36,7 +36,7 @@ func TestOwnerThatComesBackDuringAHandOffFindsItsHolding(t *testing.T) {
 
 	e.unrefHoldingLocked(to)
 	to.releaseSlotLocked()
-	require.NotContains(t, e.holdings, to.key(), "nothing uses it any more")
+	require.Nil(t, e.holdings.get(l, to.thread), "nothing uses it any more")
 }
 
 // The waiter may have lost its place in a fair queue. Then nobody else wakes it.

@@ -51,7 +51,7 @@ func (b *logBook) linesWith(words string) []string {
 func bare(cfg config.Config) *Engine {
 	return &Engine{
 		Sender: request.New(context.Background(), cfg), clock: clock.New(),
-		holdings: make(map[holdingKey]*holding), waitQueues: make(map[waitQueueKey]*waitQueue),
+		holdings: newHoldingTable(), waitQueues: make(map[waitQueueKey]*waitQueue),
 		fairHeld: make(map[string]*fairHeld), queueHeads: make(map[string]*queueHead),
 	}
 }

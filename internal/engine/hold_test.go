@@ -91,7 +91,7 @@ func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 	require.NoError(t, (&acquisition{engine: e, holding: owner}).addHoldLocked(hold, e.now()))
 	e.unrefHoldingLocked(owner)
 	e.loseLocked(owner, fault.ErrLost)
-	require.Empty(t, e.holdings)
+	require.Equal(t, newHoldingTable(), e.holdings)
 
 	u, err := hold.startUnlock(e.now())
 	require.NoError(t, err)

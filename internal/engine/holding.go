@@ -67,10 +67,9 @@ type holding struct {
 // the old one, it must not enter the new hold: so it acts for [ownership.Owner.Past], which has a
 // thread id of its own.
 func (e *Engine) refHoldingLocked(l *Lock, o ownership.Owner) *holding {
-	key := holdingKey{l.Key, l.Kind.FormatID, o.Thread}
-	h := e.holdings[key]
+	h := e.holdings.get(l, o.Thread)
 	if past, fresh := o.Past(); fresh && (h == nil || h.passes != o.Passes) {
-		if _, used := e.holdings[holdingKey{l.Key, l.Kind.FormatID, past.Thread}]; used || h != nil {
+		if h != nil || e.holdings.get(l, past.Thread) != nil {
 			return e.refHoldingLocked(l, past)
 		}
 	}
@@ -80,11 +79,11 @@ func (e *Engine) refHoldingLocked(l *Lock, o ownership.Owner) *holding {
 // refThreadLocked is refHoldingLocked for what Redis has of a thread id, whoever has that id now. A
 // release sets the count of its present holds.
 func (e *Engine) refThreadLocked(l *Lock, o ownership.Owner) *holding {
-	key := holdingKey{l.Key, l.Kind.FormatID, o.Thread}
-	h := e.holdings[key]
+	h := e.holdings.get(l, o.Thread)
 	if h == nil {
 		h = &holding{lock: l, thread: o.Thread, passes: o.Passes}
-		h.holds, e.holdings[key] = h.inline[:0], h
+		h.holds = h.inline[:0]
+		e.holdings.add(h)
 	}
 	h.users++
 	return h
@@ -102,7 +101,7 @@ func (e *Engine) dropIfUnusedLocked(h *holding) {
 	if !h.dropped { // the owner can have another holding since
 		h.dropped = true
 		e.leaveFairLocked(h)
-		delete(e.holdings, h.key())
+		e.holdings.remove(h)
 	}
 }
 

@@ -100,7 +100,7 @@ func TestWhenNothingIsAnsweredTheOthersAreNotSettled(t *testing.T) {
 	require.Equal(t, int32(1), scripts.Load(), "pipelines")
 	relay.OnRequest(nil)
 	require.Equal(t, number, settles())
-	require.Empty(t, e.holdings)
+	require.Equal(t, newHoldingTable(), e.holdings)
 }
 
 // A refusal is an answer, and a redirect to a dead server says nothing about this one: it may
@@ -167,7 +167,7 @@ func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 	}
 	_, left := e.resolver.round(e.Servers.Masters()[0])
 	require.Zero(t, left)
-	require.Empty(t, e.holdings)
+	require.Equal(t, newHoldingTable(), e.holdings)
 }
 
 // A new request in doubt concerns the settler of its master alone, once.

@@ -99,7 +99,7 @@ func (l *Lock) Known(o ownership.Owner) ownership.Owner {
 	e := l.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if h := e.holdings[holdingKey{l.Key, l.Kind.FormatID, o.Thread}]; h != nil && o.Client == e.id {
+	if h := e.holdings.get(l, o.Thread); h != nil && o.Client == e.id {
 		o.Passes = h.passes
 	}
 	return o
@@ -109,8 +109,8 @@ func (l *Lock) Known(o ownership.Owner) ownership.Owner {
 // epoch of its record. A later hold of the same owner has another epoch.
 func (e *Engine) holdersOf(l *Lock) map[*holding]uint32 {
 	holders := make(map[*holding]uint32)
-	e.eachHolding(func(key holdingKey, h *holding) {
-		same := key.lock == l.Key && (key.format == l.Kind.FormatID || l.Kind.Values != nil && l.Overlaps(h.lock))
+	e.eachHolding(func(h *holding) {
+		same := h.lock.Key == l.Key && (h.lock.Kind.FormatID == l.Kind.FormatID || l.Kind.Values != nil && l.Overlaps(h.lock))
 		if same && len(h.holds) > 0 {
 			holders[h] = h.record.Epoch()
 		}
@@ -119,12 +119,12 @@ func (e *Engine) holdersOf(l *Lock) map[*holding]uint32 {
 }
 
 // eachHolding calls look with the mutex, which other calls get in between.
-func (e *Engine) eachHolding(look func(holdingKey, *holding)) {
+func (e *Engine) eachHolding(look func(*holding)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	looks := 0
-	for key, h := range e.holdings {
-		look(key, h)
+	for h := range e.holdings.all() {
+		look(h)
 		looks++
 		if looks%holdingsAtOnce == 0 {
 			e.mu.Unlock()
@@ -228,7 +228,7 @@ type Live struct {
 // Holds are the live holds, in any order.
 func (e *Engine) Holds() []Live {
 	list := make([]Live, 0, e.Stats().Holds)
-	e.eachHolding(func(_ holdingKey, h *holding) {
+	e.eachHolding(func(h *holding) {
 		for _, hold := range h.holds {
 			list = append(list, Live{hold, hold.lock.Kind.Name, e.clockTime(hold.since), e.clockTime(h.record.Until(hold.mode()))})
 		}

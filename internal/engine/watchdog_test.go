@@ -135,7 +135,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 					r.due += cfg.LockWatchdogTimeout / 10
 				}
 				h := held(lock, r, &Hold{watched: true}, now+time.Minute)
-				e.holdings[holdingKey{thread: int64(i)}] = h
+				e.holdings.byThread[int64(i)] = h
 				e.scheduleLocked(h)
 			}
 			before := e.mu.taken

@@ -1,0 +1,33 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/redlatch/redlatch/internal/kinds"
+)
+
+func TestHoldingTableWorksAsOneMap(t *testing.T) {
+	other := kinds.New(kinds.Kind{Format: "other"})
+	locks := []*Lock{{Key: "a", Kind: plainKind}, {Key: "a", Kind: plainKind}, {Key: "a", Kind: other}, {Key: "b", Kind: plainKind}}
+	rapid.Check(t, func(t *rapid.T) {
+		table, want := newHoldingTable(), make(map[holdingKey]*holding)
+		for range 50 {
+			h := &holding{lock: rapid.SampledFrom(locks).Draw(t, "lock"), thread: rapid.Int64Range(0, 2).Draw(t, "thread")}
+			known := want[h.key()]
+			require.Same(t, known, table.get(h.lock, h.thread))
+			if known == nil {
+				table.add(h)
+				want[h.key()] = h
+			} else {
+				table.remove(known)
+				delete(want, h.key())
+			}
+		}
+		require.ElementsMatch(t, slices.Collect(maps.Values(want)), slices.Collect(table.all()))
+	})
+}
