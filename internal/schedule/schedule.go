@@ -35,8 +35,8 @@ type Placed[T any] interface {
 // Queue has things in the order of their times. Its zero value is empty.
 //
 // Nearly all events have one of a few delays. Those with the same delay come in the order in which
-// they were set, so a new one goes to the end of their row. That takes the same time for any number
-// of events. Only the few others need a heap.
+// they were set, so a new one goes to the end of their row, or near it. That takes the same time
+// for any number of events. Only the few others need a heap.
 type Queue[T Placed[T]] struct {
 	rows   [rows]row[T]
 	others events[T]
@@ -65,20 +65,31 @@ func (q *Queue[T]) First() (what T, at time.Duration) {
 func (q *Queue[T]) Set(what T, at time.Duration) (added bool) {
 	added = !q.Remove(what)
 	q.length++
-	// Of the rows that end before the event, the one that ends last leaves the most room for others.
-	best, last := -1, time.Duration(math.MinInt64)
-	for i := range q.rows {
-		if end := q.rows[i].ends(); end <= at && end >= last {
-			best, last = i, end
-		}
-	}
-	if best < 0 {
+	i, before, found := q.placeFor(at)
+	if !found {
 		heap.Push(&q.others, event[T]{at, what})
 		return added
 	}
-	what.Place().at, what.Place().inQueue = at, short(rowsBegin+best)
-	q.rows[best].add(what)
+	p := what.Place()
+	p.at, p.inQueue = at, short(rowsBegin+i)
+	q.rows[i].insertAfter(before, what)
 	return added
+}
+
+// placeFor finds the row for an event, and the thing before it there.
+func (q *Queue[T]) placeFor(at time.Duration) (row int, before T, found bool) {
+	// Of the rows that end before the event, the one that ends last leaves the most room for others.
+	last := time.Duration(math.MinInt64)
+	for i := range q.rows {
+		if end := q.rows[i].ends(); end <= at && end >= last {
+			row, before, found, last = i, q.rows[i].last, true, end
+		}
+	}
+	for i := 0; i < rows && !found; i++ {
+		row = i
+		before, found = q.rows[i].nearEnd(at)
+	}
+	return row, before, found
 }
 
 // Remove removes a thing. It returns false if it was not there.
@@ -110,14 +121,38 @@ func (r *row[T]) ends() time.Duration {
 	return r.last.Place().at
 }
 
-func (r *row[T]) add(what T) {
+// lookBack is how far from its end a row takes an event. Goroutines that overtake each other set
+// their events a little out of order.
+const lookBack = 64
+
+// nearEnd finds the last thing that is not later than an event. If the whole row is later, it finds
+// the zero value.
+func (r *row[T]) nearEnd(at time.Duration) (before T, found bool) {
 	var nothing T
-	if r.last == nothing {
-		r.first = what
-	} else {
-		what.Place().before, r.last.Place().after = r.last, what
+	before = r.last
+	for range lookBack {
+		if before == nothing || before.Place().at <= at {
+			return before, true
+		}
+		before = before.Place().before
 	}
-	r.last = what
+	return nothing, false
+}
+
+// insertAfter puts a thing behind another one, or first if there is no other.
+func (r *row[T]) insertAfter(before, what T) {
+	var nothing T
+	link := &r.first
+	if before != nothing {
+		link = &before.Place().after
+	}
+	p := what.Place()
+	p.before, p.after, *link = before, *link, what
+	if p.after == nothing {
+		r.last = what
+	} else {
+		p.after.Place().before = what
+	}
 }
 
 func (r *row[T]) remove(what T) {
