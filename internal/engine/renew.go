@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -26,9 +28,13 @@ const (
 
 // renewing is a holding whose renewal is under way.
 type renewing struct {
-	holding *holding
-	epoch   uint32 // of its record when the renewal was sent
-	renewal kinds.Renewal
+	holding           *holding
+	epoch             uint32 // of its record when the renewal was sent
+	exclusive, shared bool   // whether the owner has holds in each mode
+}
+
+func (r renewing) renewal(owner string) kinds.Renewal {
+	return kinds.Renewal{Key: r.holding.lock.Key, Owner: owner, Exclusive: r.exclusive, Shared: r.shared}
 }
 
 // batches splits holdings into what one script renews, and groups that by master, so that a slow or
@@ -134,7 +140,7 @@ func (e *Engine) renewMoving(locks [][]renewing) []lua.Result[[]bool] {
 func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool] {
 	calls := []lua.Call[[]bool]{call}
 	if apart := r.holding.lock.Kind.RenewApart; apart != nil {
-		calls = apart(r.renewal, e.Config.LockWatchdogTimeout)
+		calls = apart(r.renewal(r.holding.owner().String()), e.Config.LockWatchdogTimeout)
 	}
 	for _, c := range calls {
 		renewed, err := e.RenewOne(c)
@@ -148,14 +154,25 @@ func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool
 // renewalCalls are the scripts that renew the batches.
 func (e *Engine) renewalCalls(batches [][]renewing) []lua.Call[[]bool] {
 	calls := make([]lua.Call[[]bool], len(batches))
+	var list []kinds.Renewal
 	for i, batch := range batches {
-		list := make([]kinds.Renewal, len(batch))
-		for j, r := range batch {
-			list[j] = r.renewal
-		}
+		list = appendRenewals(list[:0], batch)
 		calls[i] = batch[0].holding.lock.Kind.Renew(list, e.Config.LockWatchdogTimeout, e.strict())
 	}
 	return calls
+}
+
+// appendRenewals makes one string for all owners of a batch, which costs one allocation.
+func appendRenewals(list []kinds.Renewal, batch []renewing) []kinds.Renewal {
+	var owners strings.Builder
+	owners.Grow(len(batch) * ownership.MaxText)
+	list = slices.Grow(list, len(batch))
+	for _, r := range batch {
+		from := owners.Len()
+		owners.Write(r.holding.owner().Append(make([]byte, 0, ownership.MaxText)))
+		list = append(list, r.renewal(owners.String()[from:]))
+	}
+	return list
 }
 
 // stillHeld drops what was released since it became due: no renewal may be sent after a release.
@@ -175,10 +192,7 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 	held := make([]renewing, 0, len(batch))
 	for _, h := range batch {
 		if len(h.holds) > 0 {
-			held = append(held, renewing{h, h.record.Epoch(), kinds.Renewal{
-				Key: h.lock.Key, Owner: h.owner().String(),
-				Exclusive: h.countLocked(belief.Exclusive) > 0, Shared: h.countLocked(belief.Shared) > 0,
-			}})
+			held = append(held, renewing{h, h.record.Epoch(), h.countLocked(belief.Exclusive) > 0, h.countLocked(belief.Shared) > 0})
 		}
 	}
 	return held

@@ -62,7 +62,8 @@ type Kind struct {
 	Release func(t Target, count int) lua.Call[lua.Release]
 	// ForceRelease frees the lock, no matter who holds it.
 	ForceRelease func(t Target) lua.Call[lua.Release]
-	// Renew renews the leases of many owners, in one script. strict is as in Target.
+	// Renew renews the leases of many owners, in one script. strict is as in Target. It must not
+	// keep the list.
 	Renew func(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool]
 	// Inspect reads the lock.
 	Inspect func(key string) lua.Call[lua.State]

@@ -15,7 +15,10 @@ type Owner struct {
 	Passes uint32 // how often its lock was passed on within the client, see package engine
 }
 
-func (o Owner) String() string { return string(o.Append(make([]byte, 0, 64))) }
+// MaxText is the length of the longest text of an owner: a UUID, a colon, and a number with a sign.
+const MaxText = 36 + 1 + 20
+
+func (o Owner) String() string { return string(o.Append(make([]byte, 0, MaxText))) }
 
 // Append appends the text of the owner to b.
 func (o Owner) Append(b []byte) []byte {
