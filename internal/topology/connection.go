@@ -311,7 +311,7 @@ func (w *wire) Close() error {
 		if encrypted, ok := inner.(*tls.Conn); ok {
 			inner = encrypted.NetConn()
 		}
-		if tcp, ok := inner.(*net.TCPConn); ok {
+		if tcp, ok := inner.(interface{ SetLinger(seconds int) error }); ok {
 			_ = tcp.SetLinger(0)
 		}
 	}

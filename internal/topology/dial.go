@@ -183,8 +183,14 @@ func (d *dialer) connect(ctx context.Context, address string, nd *net.Dialer, t 
 		address = net.JoinHostPort(d.host, port)
 	}
 	conn, err := dialNet(ctx, nd, d.network, address)
-	if err != nil || t == nil {
-		return conn, err
+	if err != nil {
+		return nil, err
+	}
+	if d.shared == nil { // the first connection carries the requests
+		conn = withRawCalls(conn)
+	}
+	if t == nil {
+		return conn, nil
 	}
 	if t.ServerName == "" {
 		t = t.Clone()
