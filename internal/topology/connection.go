@@ -234,13 +234,17 @@ type wire struct {
 	first    atomic.Pointer[string] // the first line that the server sent
 }
 
-// Write lets other goroutines run after it, if many share the connection. They add their requests
-// to the next packet: otherwise most of the time would go into the sending of small ones.
+// enoughWork is how many open commands keep a server busy while the next ones are collected.
+const enoughWork = 8
+
+// Write lets other goroutines run after it, if the server has enough work. They add their requests
+// to the next packet: otherwise most of the time would go into the sending of small ones. With less
+// work, the server would wait for the client, and then the client for the server.
 func (w *wire) Write(b []byte) (int, error) {
 	w.asked.CompareAndSwap(0, int64(time.Since(w.born)))
-	w.protocol.sent(b)
+	open := w.protocol.sent(b)
 	n, err := w.Conn.Write(b)
-	if !w.alone {
+	if !w.alone && open >= enoughWork {
 		runtime.Gosched()
 	}
 	return n, err

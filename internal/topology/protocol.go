@@ -32,8 +32,8 @@ const (
 	pong                // the PING behind an UNSUBSCRIBE that was refused
 )
 
-// sent follows what is written.
-func (p *protocol) sent(b []byte) {
+// sent follows what is written, and returns how many commands have no reply yet.
+func (p *protocol) sent(b []byte) (open int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.written.read(b, func(word []byte) {
@@ -46,6 +46,7 @@ func (p *protocol) sent(b []byte) {
 		}
 		p.expected = append(p.expected, r)
 	})
+	return len(p.expected)
 }
 
 func (p *protocol) awaitsReply() bool {
