@@ -59,8 +59,8 @@ var (
 const OtherKind = reply.OtherKindWords
 
 // Acquire takes a plain lock for an owner without holds (wire-protocol.md §3).
-func Acquire(lock, latch, owner string, lease time.Duration, strict bool) Call[Grant] {
-	words := []string{lock, latch, millis(lease), owner, flag(strict)} // one slice costs one allocation
+func Acquire(b *Buffer, lock, latch, owner string, lease time.Duration, strict bool) Call[Grant] {
+	words := b.store(lock, latch, millis(lease), owner, flag(strict))
 	return Call[Grant]{acquire, words[:2:2], words[2:], readGrant}
 }
 
@@ -82,8 +82,8 @@ type Remaining struct {
 }
 
 // ReleaseTo lowers a plain lock's count (wire-protocol.md §3).
-func ReleaseTo(lock, channel, latch string, d Remaining) Call[Release] {
-	words := []string{lock, channel, latch, d.Owner, strconv.Itoa(d.Count), millis(d.Lease), d.Publish, flag(d.Strict)}
+func ReleaseTo(b *Buffer, lock, channel, latch string, d Remaining) Call[Release] {
+	words := b.store(lock, channel, latch, d.Owner, strconv.Itoa(d.Count), millis(d.Lease), d.Publish, flag(d.Strict))
 	return Call[Release]{release, words[:3:3], words[3:], readRelease}
 }
 
@@ -152,7 +152,12 @@ func Inspect(lock, beside string) Call[State] {
 	return Call[State]{inspect, []string{lock, beside}, nil, readState}
 }
 
-func millis(d time.Duration) string { return strconv.FormatInt(max(d.Milliseconds(), 1), 10) }
+func millis(d time.Duration) string {
+	if d == 30*time.Second { // the default lease needs no allocation
+		return "30000"
+	}
+	return strconv.FormatInt(max(d.Milliseconds(), 1), 10)
+}
 
 func readGrant(m rueidis.RedisMessage) (Grant, error) {
 	if m.IsNil() {
@@ -193,14 +198,14 @@ func readRenewed(locks int) func(rueidis.RedisMessage) ([]bool, error) {
 			return nil, err
 		}
 		all := int64(locks)
-		noPlace := func(n int64) bool { return n < 1 || n > all }
+		outOfRange := func(n int64) bool { return n < 1 || n > all }
 		if len(numbers) == 0 || numbers[0]+int64(len(numbers)-1) != all ||
-			slices.ContainsFunc(numbers[1:], noPlace) {
+			slices.ContainsFunc(numbers[1:], outOfRange) {
 			return nil, fmt.Errorf("the server answered %v for the renewal of %d locks", numbers, locks)
 		}
 		renewed := slices.Repeat([]bool{true}, locks)
-		for _, place := range numbers[1:] {
-			renewed[place-1] = false
+		for _, index := range numbers[1:] {
+			renewed[index-1] = false
 		}
 		return renewed, nil
 	}

@@ -43,9 +43,9 @@ func typedCalls(d time.Duration) []request {
 	markers := slices.Repeat([]string{"marker"}, lua.MaxTrimMarkers)
 	holds := lua.RWRenewal{Lock: "lock", Marker: "marker", Reader: "owner", Writer: "writer"}
 	return []request{
-		untyped(lua.Acquire("lock", "latch", "owner", d, true)),
+		untyped(lua.Acquire(nil, "lock", "latch", "owner", d, true)),
 		untyped(lua.Reenter("lock", "latch", "owner", d, 7, true)),
-		untyped(lua.ReleaseTo("lock", "channel", "latch", left)),
+		untyped(lua.ReleaseTo(nil, "lock", "channel", "latch", left)),
 		untyped(lua.Settle("lock", "latch", "owner", d)),
 		untyped(lua.ForceRelease("lock", "channel", 7, "publish", true)),
 		untyped(lua.Renew(one, []string{"owner"}, d, true)),

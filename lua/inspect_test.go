@@ -45,14 +45,14 @@ func TestNamesAndOwnersAreBytes(t *testing.T) {
 		s := newFixture(t, conn, in.publish, "many names and one channel")
 		for _, name := range names {
 			owner := name + ":47"
-			grant, err := lua.Run(t.Context(), conn, lua.Acquire(name, s.latch, owner, lease, true))
+			grant, err := lua.Run(t.Context(), conn, lua.Acquire(nil, name, s.latch, owner, lease, true))
 			require.NoError(t, err, "%q", name)
 			require.True(t, grant.Acquired, "%q", name)
 			got, err := lua.Run(t.Context(), conn, lua.Inspect(name, ""))
 			require.NoError(t, err, "%q", name)
 			require.Equal(t, map[string]string{owner: "1"}, got.Fields)
 			d := lua.Remaining{Owner: owner, Lease: lease, Publish: in.publish}
-			left, err := lua.Run(t.Context(), conn, lua.ReleaseTo(name, s.channel, s.latch, d))
+			left, err := lua.Run(t.Context(), conn, lua.ReleaseTo(nil, name, s.channel, s.latch, d))
 			require.NoError(t, err, "%q", name)
 			require.True(t, left.Freed, "%q", name)
 		}

@@ -120,7 +120,7 @@ func TestReleaseSaysHowManyListen(t *testing.T) {
 		free func(s *fixture, channel string) lua.Call[lua.Release]
 	}{
 		"plain": {acquire(own), func(s *fixture, channel string) lua.Call[lua.Release] {
-			return lua.ReleaseTo(s.lock, channel, s.latch, s.remaining(own, 0))
+			return lua.ReleaseTo(nil, s.lock, channel, s.latch, s.remaining(own, 0))
 		}},
 		"grouped": {groupedAcquire(mine, "a"), func(s *fixture, channel string) lua.Call[lua.Release] {
 			return lua.GroupedRelease(s.lock, channel, s.latch, s.remaining(mine, 0), []string{"a"})

@@ -16,6 +16,22 @@ type Call[T any] struct {
 	decode func(rueidis.RedisMessage) (T, error)
 }
 
+// Buffer is memory for the keys and arguments of one Call, which saves an allocation. A Call can
+// still be in a queue when its caller has gone on. So a Buffer serves the first Call only, and
+// further ones allocate, as they do with a nil Buffer.
+type Buffer struct {
+	words [8]string
+	used  bool
+}
+
+func (b *Buffer) store(words ...string) []string {
+	var memory []string
+	if b != nil && !b.used {
+		memory, b.used = b.words[:0], true
+	}
+	return append(memory, words...)
+}
+
 // Result is the outcome of one Call.
 type Result[T any] struct {
 	Value T

@@ -75,7 +75,7 @@ func TestRunAllKeepsOrderAndSendsInFullOnlyWhatIsUnknown(t *testing.T) {
 		}
 		server.Do(t, "HSET", lock, holder, "1")
 		if i%2 == 0 {
-			calls = append(calls, lua.Acquire(lock, latch, own, lease, true))
+			calls = append(calls, lua.Acquire(nil, lock, latch, own, lease, true))
 		} else {
 			calls = append(calls, lua.HandOff(lock, latch, own, next, lease, true))
 		}
@@ -102,7 +102,7 @@ func TestRunAllGivesEachCallItsOwnError(t *testing.T) {
 		s.do(t, "HSET", "lock-2", foreign, "1")
 		var calls []lua.Call[lua.Grant]
 		for i := range 4 {
-			calls = append(calls, lua.Acquire(fmt.Sprintf("lock-%d", i), s.latch, own, lease, true))
+			calls = append(calls, lua.Acquire(nil, fmt.Sprintf("lock-%d", i), s.latch, own, lease, true))
 		}
 		for range 2 { // once with the script unknown, once with it known
 			results := lua.RunAll(t.Context(), conn, calls)

@@ -120,7 +120,7 @@ func (s *fixture) runOn(t *testing.T, conn lua.Conn, ask call, want any) {
 }
 
 func acquire(owner string) call {
-	return func(s *fixture) request { return untyped(lua.Acquire(s.lock, s.latch, owner, lease, !s.lenient)) }
+	return func(s *fixture) request { return untyped(lua.Acquire(nil, s.lock, s.latch, owner, lease, !s.lenient)) }
 }
 
 func reenter(owner string, count int) call {
@@ -135,7 +135,7 @@ func (s *fixture) remaining(owner string, count int) lua.Remaining {
 
 func release(owner string, count int) call {
 	return func(s *fixture) request {
-		return untyped(lua.ReleaseTo(s.lock, s.channel, s.latch, s.remaining(owner, count)))
+		return untyped(lua.ReleaseTo(nil, s.lock, s.channel, s.latch, s.remaining(owner, count)))
 	}
 }
 

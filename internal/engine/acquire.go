@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/request"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // acquisition is one call of Lock or TryLock.
@@ -22,10 +23,11 @@ type acquisition struct {
 	lock    *Lock
 	req     Request
 	began   time.Time
-	answer  time.Duration   // how long the server took for the grant; 0 after a hand-off
-	caller  context.Context // after its end a grant is not wanted any more
-	ctx     context.Context // caller, or a child that the wait limit ends
-	limit   request.Limit   // ends a moment after ctx; no request is waited for longer
+	answer  time.Duration     // how long the server took for the grant; 0 after a hand-off
+	caller  context.Context   // after its end a grant is not wanted any more
+	ctx     context.Context   // caller, or a child that the wait limit ends
+	limit   request.CallLimit // ends a moment after ctx; no request is waited for longer
+	buffer  lua.Buffer
 	holding *holding
 	spin    backoff.BackOff  // nil unless the lock is polled
 	failed  request.Failures // the failed requests in a row

@@ -203,7 +203,7 @@ func (a *acquisition) beginGrantLocked(now time.Duration, count int, lease time.
 // sendAcquire takes a lock that the owner does not hold, or enters it once more. Needs the slot.
 func (a *acquisition) sendAcquire(c *change, held int) attemptResult {
 	e, target := a.engine, c.target()
-	target.Enqueue = a.queue != nil
+	target.Enqueue, target.Buffer = a.queue != nil, &a.buffer
 	script := a.lock.Kind.Acquire
 	if held > 0 {
 		script = func(t kinds.Target) lua.Call[lua.Grant] { return a.lock.Kind.Reenter(t, held+1, true) }

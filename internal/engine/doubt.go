@@ -266,7 +266,7 @@ func (r *resolver) releaseExcess(mode belief.Mode, all []*settling) {
 		if l := s.excessLocked(mode); l != nil {
 			c := e.beginReleaseLocked(s.holding, l)
 			changes, of = append(changes, c), append(of, s)
-			calls = append(calls, c.releaseCall())
+			calls = append(calls, c.releaseCall(nil))
 		}
 		e.mu.Unlock()
 	}

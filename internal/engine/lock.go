@@ -96,7 +96,9 @@ func (l *Lock) usable(ctx context.Context, wait time.Duration) error {
 
 // latch is the key that names a request. As in Redisson, it ends with 32 hexadecimal digits: half
 // of them are of the client's id, the others are the request's number, which begins with a one.
-func (l *Lock) latch(number uint64) string { return string(l.appendLatch(nil, number)) }
+func (l *Lock) latch(number uint64) string {
+	return string(l.appendLatch(make([]byte, 0, 128), number))
+}
 
 func (l *Lock) appendLatch(b []byte, number uint64) []byte {
 	b = append(config.AppendPrefixed(b, config.UnlockLatchPrefix, l.Key), ':')

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
@@ -24,6 +25,9 @@ type waitQueue struct {
 	outage      error                  // why the first waiter's last request failed; nil: it was answered, or the lock is in use
 	sub         *topology.Subscription // joined by the first waiter that had to listen; kept for those behind it
 }
+
+// unusedWaitQueues keeps empty queues for reuse: each call that may wait needs one.
+var unusedWaitQueues = sync.Pool{New: func() any { return new(waitQueue) }}
 
 type waitQueueKey struct {
 	key, kind string
@@ -60,7 +64,8 @@ func (e *Engine) joinWaitQueueLocked(a *acquisition) {
 	key := a.lock.waitQueueKey(a.holding.thread)
 	q := e.waitQueues[key]
 	if q == nil {
-		q = &waitQueue{key: key, first: a}
+		q = unusedWaitQueues.Get().(*waitQueue)
+		q.key, q.first = key, a
 		e.waitQueues[key] = q
 	} else {
 		q.last.behind = a
@@ -105,7 +110,9 @@ func (e *Engine) leaveWaitQueueLocked(a *acquisition, err error) (sub *topology.
 	a.queue, a.before, a.behind, a.sibling = nil, nil, nil, nil
 	if q.first == nil {
 		delete(e.waitQueues, q.key)
-		return q.sub
+		sub, *q = q.sub, waitQueue{}
+		unusedWaitQueues.Put(q)
+		return sub
 	}
 	if first {
 		q.first.wakeLocked()

@@ -36,7 +36,7 @@ func (h *Hold) Unlock(ctx context.Context) error {
 	u.hasTime = hasTime
 	defer e.finish(u.holding)
 	e.notifyLost(u.lost)
-	err = h.finishUnlock(ctx, &u)
+	err = h.finishUnlock(ctx, u)
 	if u.outOfOrder { // logged after the release, since the log is a caller's code
 		e.sharedHold.Do(func() {
 			e.log.Warn("a hold was released before one that was entered later with the same owner; if several "+
@@ -65,10 +65,10 @@ func (h *Hold) finishUnlock(ctx context.Context, u *unlockCall) (err error) {
 			ctx = after
 		}
 	}
-	limit := e.ForRelease(ctx)
-	defer limit.End()
+	u.limit = e.ForRelease(ctx)
+	defer u.limit.End()
 	if !u.again {
-		err = h.releaseOnServer(&limit, u)
+		err = h.releaseOnServer(&u.limit, u)
 	}
 	if u.passed { // what is in doubt from now on is the next hold
 		return nil
@@ -76,7 +76,7 @@ func (h *Hold) finishUnlock(ctx context.Context, u *unlockCall) (err error) {
 	if !u.wasLive {
 		err = h.Err() // the loss
 	}
-	unsettled := e.awaitSettled(&limit, u.holding)
+	unsettled := e.awaitSettled(&u.limit, u.holding)
 	if unsettled == nil {
 		return err
 	}
@@ -94,6 +94,8 @@ func (h *Hold) finishUnlock(ctx context.Context, u *unlockCall) (err error) {
 // unlockCall is a call of Unlock that has begun.
 type unlockCall struct {
 	holding    *holding
+	limit      request.CallLimit
+	buffer     lua.Buffer
 	again      bool    // the release was not confirmed before
 	wasLive    bool    // otherwise the hold was lost
 	hasSlot    bool    // the request slot was free
@@ -105,15 +107,15 @@ type unlockCall struct {
 
 // startUnlock lets a call begin, and ends the hold. From now on the watchdog does not renew for it,
 // because no renewal may be sent after the release. The caller must call finish with the holding.
-func (h *Hold) startUnlock(now time.Duration) (u unlockCall, err error) {
-	e := h.lock.Engine
+func (h *Hold) startUnlock(now time.Duration) (*unlockCall, error) {
+	e, u := h.lock.Engine, new(unlockCall)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if h.unlock == unlocked {
-		return u, fault.ErrReleased
+		return nil, fault.ErrReleased
 	}
 	if err := e.countCallLocked(); err != nil {
-		return u, err
+		return nil, err
 	}
 	u.again, h.unlock = h.unlock == unconfirmed, unlocked
 	if u.holding = h.holding; h.err == nil {
@@ -203,7 +205,7 @@ func (e *Engine) releaseOrHandOff(limit context.Context, hold *Hold, u *unlockCa
 	}
 	c := e.beginReleaseLocked(h, l)
 	e.mu.Unlock()
-	return e.sendRelease(limit, &c)
+	return e.sendRelease(limit, &c, &u.buffer)
 }
 
 // beginReleaseLocked begins the request that leaves an owner the holds that it has here. The last
@@ -221,8 +223,9 @@ func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 }
 
 // releaseCall is the script that sets the hold count to what is left.
-func (c *change) releaseCall() lua.Call[lua.Release] {
+func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 	kind, target := c.lock.Kind, c.target()
+	target.Buffer = buffer
 	if c.keep {
 		nobody := ownership.Owner{Client: c.engine.id, Thread: ownership.NewThread()}
 		return kind.Keep(target, kind.Field(nobody.String()))
@@ -231,9 +234,9 @@ func (c *change) releaseCall() lua.Call[lua.Release] {
 }
 
 // sendRelease sends a release, and releases the slot.
-func (e *Engine) sendRelease(limit context.Context, c *change) error {
+func (e *Engine) sendRelease(limit context.Context, c *change, buffer *lua.Buffer) error {
 	kind := c.lock.Kind
-	answer, by, err := request.CallAndNode(limit, e.Sender, e.Timeouts.Release, c.releaseCall())
+	answer, by, err := request.CallAndNode(limit, e.Sender, e.Timeouts.Release, c.releaseCall(buffer))
 	if fault.IsOtherThing(err) {
 		answer, by, err = lua.Release{}, nil, nil
 	}

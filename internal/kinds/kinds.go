@@ -99,13 +99,13 @@ var plain = Kind{
 	Field:   func(owner string) string { return owner },
 	Channel: func(key, _ string) string { return Channel(key) },
 	Acquire: func(t Target) lua.Call[lua.Grant] {
-		return lua.Acquire(t.Key, t.Latch, t.Field, t.Lease, t.Strict)
+		return lua.Acquire(t.Buffer, t.Key, t.Latch, t.Field, t.Lease, t.Strict)
 	},
 	Reenter: func(t Target, count int, _ bool) lua.Call[lua.Grant] {
 		return lua.Reenter(t.Key, t.Latch, t.Field, t.Lease, count, t.Strict)
 	},
 	Release: func(t Target, count int) lua.Call[lua.Release] {
-		return lua.ReleaseTo(t.Key, t.Channel, t.Latch, t.Remaining(count))
+		return lua.ReleaseTo(t.Buffer, t.Key, t.Channel, t.Latch, t.Remaining(count))
 	},
 	ForceRelease: func(t Target) lua.Call[lua.Release] {
 		return lua.ForceRelease(t.Key, t.Channel, t.Latest, t.Publish, t.Strict)
@@ -199,6 +199,7 @@ type Target struct {
 	Latest  int64         // a forced release frees nobody after this time of the server, in milliseconds
 	Strict  bool          // if the key is a lock of another kind, acquisitions fail, and owners hold nothing
 	Literal bool          // see topology.Topology.Literal
+	Buffer  *lua.Buffer   // can be nil
 }
 
 // Remaining is what a release of the target sets: the hold count and the lease that are left.

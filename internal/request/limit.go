@@ -30,15 +30,25 @@ type realContext struct {
 	end func()
 }
 
+// CallLimit is the Limit of a call. Most calls make one request, so it has the memory for the Limit
+// of the first one. Only the call's goroutine may make requests within it.
+type CallLimit struct {
+	Limit
+	first Limit
+}
+
 // GraceAfter returns the context for the requests of a call. It ends at most Grace after ctx, or
 // with the client. Call End after the last request. It is a value, so that a call can have it in a
 // struct of its own.
-func (s *Sender) GraceAfter(ctx context.Context) Limit { return Limit{parent: s.Life, caller: ctx} }
+func (s *Sender) GraceAfter(ctx context.Context) CallLimit {
+	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx}}
+}
 
 // ForRelease is GraceAfter for a release that begins now. It also ends after one command timeout.
 // Its requests do not wait behind those of acquisitions when a server is slow.
-func (s *Sender) ForRelease(ctx context.Context) Limit {
-	return Limit{parent: s.Life, caller: ctx, until: time.Since(start) + s.Config.Timeout, rank: topology.Urgent}
+func (s *Sender) ForRelease(ctx context.Context) CallLimit {
+	until := time.Since(start) + s.Config.Timeout
+	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx, until: until, rank: topology.Urgent}}
 }
 
 // Within returns the context for one request within a limit. Call End after it.
@@ -47,7 +57,18 @@ func Within(limit context.Context, d time.Duration) *Limit {
 	if sooner, ok := limit.Deadline(); ok {
 		until = min(until, sooner.Sub(start))
 	}
-	return &Limit{parent: limit, until: until, rank: topology.RankOf(limit)}
+	l := unusedLimit(limit)
+	l.parent, l.until, l.rank = limit, until, topology.RankOf(limit)
+	return l
+}
+
+// unusedLimit returns the call's own Limit once, and then new ones: a connection can still look at
+// a Limit after its request.
+func unusedLimit(within context.Context) *Limit {
+	if call, ok := within.(*CallLimit); ok && call.first.parent == nil {
+		return &call.first
+	}
+	return new(Limit)
 }
 
 func (l *Limit) context() context.Context {

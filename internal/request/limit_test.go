@@ -35,7 +35,7 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 func TestReleaseDoesNotWaitBehindAcquisitions(t *testing.T) {
 	s := &Sender{Life: t.Context()}
 	acquisition, release := s.GraceAfter(t.Context()), s.ForRelease(t.Context())
-	for limit, rank := range map[*Limit]topology.Rank{&acquisition: topology.Usual, &release: topology.Urgent} {
+	for limit, rank := range map[*CallLimit]topology.Rank{&acquisition: topology.Usual, &release: topology.Urgent} {
 		request := Within(limit, time.Hour)
 		require.Equal(t, rank, topology.RankOf(request))
 		request.End()
@@ -59,6 +59,17 @@ func TestRequestEndsAtTheFirstOfItsTimes(t *testing.T) {
 		<-request.Done()
 		require.ErrorIs(t, request.Err(), context.DeadlineExceeded)
 	})
+}
+
+func TestEachRequestOfACallHasALimitOfItsOwn(t *testing.T) {
+	call := (&Sender{Life: t.Context()}).GraceAfter(t.Context())
+	defer call.End()
+	first := Within(&call, time.Hour)
+	first.End()
+	second := Within(&call, time.Hour)
+	defer second.End()
+	require.ErrorIs(t, first.Err(), context.Canceled)
+	require.NoError(t, second.Err())
 }
 
 func TestLimitThatNobodyAskedAboutHasEnded(t *testing.T) {

@@ -48,7 +48,7 @@ func asIs(*config.Config) {}
 
 // grant takes a lock.
 func (t *Topology) grant(ctx context.Context, name string) error {
-	_, err := Commit(ctx, t, lua.Acquire(name, "latch:"+name, "owner", time.Minute, false))
+	_, err := Commit(ctx, t, lua.Acquire(nil, name, "latch:"+name, "owner", time.Minute, false))
 	return err
 }
 

@@ -127,7 +127,7 @@ func FuzzReplies(f *testing.F) {
 	keys, fair := lua.RWKeys{Lock: "l", Channel: "c", Marker: "m", Latch: "x"}, lua.FairKeys{Lock: "l", Queue: "q", Timeouts: "t", Channel: "c"}
 	remaining := lua.Remaining{Owner: "o", Lease: time.Second, Publish: "PUBLISH"}
 	calls := []exchange{
-		granted(lua.Acquire("l", "x", "o", time.Second, true), isNull),
+		granted(lua.Acquire(nil, "l", "x", "o", time.Second, true), isNull),
 		granted(lua.FairAcquire(fair, "x", "o", time.Second, time.Second, true, true), isList),
 		granted(lua.ReadAcquire(keys, "o", "w", time.Second, true), isNull),
 		granted(lua.FencedAcquire("l", "t", "x", "o", time.Second, true), hasToken),

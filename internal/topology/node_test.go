@@ -140,7 +140,7 @@ func TestQueuedCommitIsTakenBackWhenItsCallerGivesUp(t *testing.T) {
 		return server.Client(t), nil
 	})
 	take := func(ctx context.Context, name string) error {
-		return n.commits.do(ctx, &commit{call: lua.Acquire(name, "latch:"+name, "owner", time.Minute, false)})
+		return n.commits.do(ctx, &commit{call: lua.Acquire(nil, name, "latch:"+name, "owner", time.Minute, false)})
 	}
 	first := make(chan error, 1)
 	go func() { first <- take(t.Context(), "first") }()
@@ -163,7 +163,7 @@ func TestCommitOnItsWayIsInDoubtWhenItsCallerGivesUp(t *testing.T) {
 	top := bare(t, config.Config{Servers: config.MasterSlave(server.URL())})
 	n := top.adopt(server.Addr(), func(context.Context) (rueidis.Client, error) { return server.Client(t), nil })
 	take := func(ctx context.Context) error {
-		_, err := n.commits.grant(ctx, &commit{call: lua.Acquire("a", "b", "c", time.Minute, false)})
+		_, err := n.commits.grant(ctx, &commit{call: lua.Acquire(nil, "a", "b", "c", time.Minute, false)})
 		return err
 	}
 	require.NoError(t, take(t.Context())) // there is a connection, and the replicas are counted

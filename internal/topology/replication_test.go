@@ -49,7 +49,7 @@ func (r *replicated) writes(until time.Time) {
 // returns.
 func (r *replicated) grants(name, owner string, granted bool) {
 	r.Helper()
-	grant, err := Commit(context.Background(), r.top, lua.Acquire(name, "latch", owner, time.Minute, true))
+	grant, err := Commit(context.Background(), r.top, lua.Acquire(nil, name, "latch", owner, time.Minute, true))
 	require.NoError(r, err)
 	require.Equal(r, granted, grant.Acquired)
 }
@@ -200,7 +200,7 @@ func TestWritesAreWatchedWhileTheReplicasAreAway(t *testing.T) {
 	r.grants("order:1001", "first", true)
 	r.servers.Replicas()[0].Kill(t)
 	r.eventually(func() bool {
-		_, _ = Commit(t.Context(), r.top, lua.Acquire("order:1002", "latch", "first", time.Minute, true))
+		_, _ = Commit(t.Context(), r.top, lua.Acquire(nil, "order:1002", "latch", "first", time.Minute, true))
 		return r.node().commits.needsNoWait()
 	}, "the master has no replicas any more")
 	r.writes(later())

@@ -45,6 +45,9 @@ func TestUncontendedPairIsTwoScriptsAndNothingElse(t *testing.T) {
 	require.Empty(t, r.Server.Snapshot(t).Entries)
 }
 
+// There are three objects for the hold and two for each request. The race detector adds some, since
+// it empties pools.
+//
 // On a busy machine, requests last longer and make more objects, so the best of some runs counts.
 func TestUncontendedPairMakesFewObjects(t *testing.T) {
 	l := rlock.New(fixture.Open(t, redistest.Start(t).URL()), fixture.LockName)
@@ -57,7 +60,7 @@ func TestUncontendedPairMakesFewObjects(t *testing.T) {
 			require.NoError(t, hold.Unlock(ctx))
 		}))
 	}
-	require.LessOrEqual(t, objects, 17.0)
+	require.LessOrEqual(t, objects, 10.0)
 }
 
 // A waiter of another process asks when it comes, and when it is woken. Now and then it asks once

@@ -26,7 +26,7 @@ func scripts(name string) (acquire lua.Call[lua.Grant], release lua.Call[lua.Rel
 	latch := config.Prefixed(config.UnlockLatchPrefix, name) + ":" + request
 	channel := config.Prefixed(config.ChannelPrefix, name)
 	remaining := lua.Remaining{Owner: owner, Lease: lease, Publish: "PUBLISH", Strict: true}
-	return lua.Acquire(name, latch, owner, lease, true), lua.ReleaseTo(name, channel, latch, remaining)
+	return lua.Acquire(nil, name, latch, owner, lease, true), lua.ReleaseTo(nil, name, channel, latch, remaining)
 }
 
 // rueidisFloor sends the scripts with the Redis client that Redlatch uses.
