@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"syscall"
 	"time"
 )
 
@@ -22,7 +23,13 @@ func ServeTaker() {
 	if master == "" {
 		return
 	}
-	if err := serveTaker(master, os.Stdin, os.Stdout); err != nil {
+	// It waits for work as a service does, in the network poller. A blocking read of stdin delays
+	// messages by up to 10 ms. Then the message of an old release would wake the next Lock.
+	err := syscall.SetNonblock(syscall.Stdin, true)
+	if err == nil {
+		err = serveTaker(master, os.NewFile(0, "stdin"), os.Stdout)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "taker:", err)
 		os.Exit(1)
 	}
