@@ -189,9 +189,9 @@ bench: ## compare with other lock libraries; writes docs/benchmarks.md; takes mi
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./compare -write ../docs $(ARGS)
 
-bench-quick: ## the same with three rounds, and without the report; ARGS="-libraries floor,redlatch" for some
+bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS="-libraries floor,redlatch" for some
 	@scripts/setup.sh go redis java maven
-	@go -C bench run ./compare -rounds 3 $(ARGS)
+	@go -C bench run ./compare -rounds 3 -warm-up 4s -short -holds 100000 $(ARGS)
 
 bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.md, beside the raw scripts
 	@scripts/setup.sh go redis

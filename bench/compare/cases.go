@@ -20,12 +20,20 @@ type comparison struct {
 	warmUp int
 	// rounds is the highest number of rounds; 0 is no limit.
 	rounds int
-	// long: it runs only if -cases names it. Redisson can need minutes until its queue is empty.
+	// long: the flag -short leaves it out.
 	long bool
 }
 
 func handOff(l *libraries.Library) libraries.Opener { return l.HandOff }
 func multi(l *libraries.Library) libraries.Opener   { return l.Multi }
+
+// noHandOff falls back to Pairs for floors, and for libraries that have no hand-offs.
+func noHandOff(l *libraries.Library) libraries.Opener {
+	if l.NoHandOff == nil && (l.Floor || l.Waits) {
+		return l.Pairs
+	}
+	return l.NoHandOff
+}
 
 // comparisons are all, in the order of the report.
 var comparisons = []*comparison{
@@ -35,12 +43,13 @@ var comparisons = []*comparison{
 	{name: "pairs of 64 callers", load: libraries.Load{Callers: 64}},
 	{name: "pairs of 64 with a replica", load: libraries.Load{Callers: 64}, replicated: true},
 	{name: "one lock for 16 callers", load: libraries.Load{Callers: 16, OneLock: true}},
+	{name: "one lock for 16 with NoHandOff", open: noHandOff, load: libraries.Load{Callers: 16, OneLock: true}},
 	{name: "one lock for 4 clients with 4 callers", clients: 4, load: libraries.Load{Callers: 4, OneLock: true}},
 	{name: "one fair lock for 4 clients with 4 callers", clients: 4, load: libraries.Load{Callers: 4, OneLock: true, Fair: true}},
 	{name: "one fair lock for 16 callers", load: libraries.Load{Callers: 16, OneLock: true, Fair: true}},
 	{name: "one fair lock for 64 callers", load: libraries.Load{Callers: 64, OneLock: true, Fair: true, Time: time.Second}, rounds: 7},
-	{name: "one fair lock for 256 callers", load: libraries.Load{Callers: 256, OneLock: true, Fair: true, Time: time.Second}, rounds: 3, long: true},
-	{name: "one fair lock for 1024 callers", load: libraries.Load{Callers: 1024, OneLock: true, Fair: true, Time: 2 * time.Second}, rounds: 3, long: true},
+	{name: "one fair lock for 256 callers", load: libraries.Load{Callers: 256, OneLock: true, Fair: true, Time: 3 * time.Second}, rounds: 3, long: true},
+	{name: "one fair lock for 1024 callers", load: libraries.Load{Callers: 1024, OneLock: true, Fair: true, Time: 10 * time.Second}, rounds: 3, long: true},
 	{name: "hand-off between processes", open: handOff, load: libraries.Load{Time: 500 * time.Millisecond}},
 	{name: "multi-locks of 6 clients", clients: 6, open: multi, load: libraries.Load{Time: 10 * time.Second}, rounds: 3},
 }
@@ -49,9 +58,9 @@ var comparisons = []*comparison{
 const footprintName = "holds"
 
 // chosen are the comparisons whose names contain one of the words.
-func chosen(words string) []*comparison {
+func chosen(words string, short bool) []*comparison {
 	return slices.DeleteFunc(slices.Clone(comparisons), func(c *comparison) bool {
-		return !contains(c.name, words) || c.long && words == ""
+		return !contains(c.name, words) || c.long && short
 	})
 }
 

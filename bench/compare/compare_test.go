@@ -44,7 +44,7 @@ func TestEachLibraryTakesItsTurns(t *testing.T) {
 	p := plan{rounds: 2, slice: 10 * time.Millisecond, java: &jvm.Lazy{}}
 	defer func() { require.NoError(t, p.java.Close()) }()
 	p.libraries = libraries.All(p.java)
-	for _, c := range chosen("8 callers,replica,16,hand") {
+	for _, c := range chosen("8 callers,replica,16,hand", true) {
 		quick := *c
 		quick.load.Time = min(c.load.Time, 50*time.Millisecond)
 		quick.load.Callers = min(c.load.Callers, 16)

@@ -10,8 +10,8 @@
 // ratios is printed, with the quartiles. On a busy machine, only the ratios say something, and
 // those of CPU time the most. Less is better, in all figures.
 //
-//	-cases WORD,…      only comparisons with one of these words in their names; "256" and "1024"
-//	                   are for fair locks with so many callers, which take minutes
+//	-cases WORD,…      only comparisons with one of these words in their names
+//	-short             without the fair locks for 256 callers and more, which take minutes
 //	-libraries NAME,…  the first one is what the others are compared with
 //	-rounds N          more rounds for a narrower spread
 //	-profiles FOLDER   CPU, allocation, mutex and block profiles of each comparison; for one library

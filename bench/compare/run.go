@@ -15,7 +15,7 @@ import (
 // run makes the chosen comparisons, one after the other, and prints each. Then it writes or checks
 // the report, if the command line asks for that.
 func run(ctx context.Context, p plan) (err error) {
-	list := chosen(p.cases)
+	list := chosen(p.cases, p.short)
 	if len(list) == 0 && !contains(footprintName, p.cases) {
 		return fmt.Errorf("no comparison has a name with %q", p.cases)
 	}
@@ -80,8 +80,8 @@ func footprints(ctx context.Context, p plan, s servers) (list []footprint, err e
 		if err != nil {
 			return nil, fmt.Errorf("%s: hold %d locks: %w", l.Name, p.holds, err)
 		}
-		fmt.Printf("\n%s, %d holds: %d B each, %d B for a waiter, %.1f %% of a core for renewals\n",
-			l.Name, p.holds, f.HoldBytes, f.WaiterBytes, 100*f.Renewals)
+		fmt.Printf("\n%s, %d holds: %d B each, %d B for a waiter (%d B without a lock), %.1f %% of a core for renewals\n",
+			l.Name, p.holds, f.HoldBytes, f.WaiterBytes, f.GoroutineBytes, 100*f.Renewals)
 		list = append(list, footprint{l.Name, f})
 		if _, err := s.single.TryDo("FLUSHALL"); err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/bench/internal/jvm"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -24,9 +25,10 @@ const (
 // Footprint is what a client needs for many locks that it holds, and renews. What was not measured
 // is 0.
 type Footprint struct {
-	HoldBytes   int64   // of heap, for each hold
-	WaiterBytes int64   // of heap and stack, for each call that waits
-	Renewals    float64 // share of one processor core
+	HoldBytes      int64   // of heap, for each hold
+	WaiterBytes    int64   // of heap and stack, for each call that waits
+	GoroutineBytes int64   // the same for a goroutine that waits without a lock
+	Renewals       float64 // share of one processor core
 }
 
 // HoldAll takes all locks, many at a time. The holds are in the order of the names.
@@ -69,14 +71,14 @@ func liveMemory(size func(m runtime.MemStats) uint64) int64 {
 	return int64(size(m)) //nolint:gosec // no memory is as large as that
 }
 
-// redlatchFootprint counts the CPU time for renewals over one round of them, a third of the lease.
+// redlatchFootprint counts the CPU time for renewals over three rounds of them, one lease.
 func redlatchFootprint(ctx context.Context, s Servers, holds int) (f Footprint, err error) {
-	client, err := openRedlatch(ctx, s)
+	client, err := openRedlatch(ctx, s, config.Config{})
 	if err != nil {
 		return f, err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	if f.WaiterBytes, err = waiterBytes(ctx, client); err != nil {
+	if f.WaiterBytes, f.GoroutineBytes, err = waiterBytes(ctx, client); err != nil {
 		return f, err
 	}
 	names := make([]string, holds)
@@ -91,11 +93,11 @@ func redlatchFootprint(ctx context.Context, s Servers, holds int) (f Footprint, 
 	f.HoldBytes = (LiveHeap() - before) / int64(holds)
 	cpu := readUsage().cpu
 	select {
-	case <-time.After(lease / 3):
+	case <-time.After(lease):
 	case <-ctx.Done():
 		return f, context.Cause(ctx)
 	}
-	f.Renewals = (readUsage().cpu - cpu).Seconds() / (lease / 3).Seconds()
+	f.Renewals = (readUsage().cpu - cpu).Seconds() / lease.Seconds()
 	for _, hold := range held {
 		if err := hold.Err(); err != nil {
 			return f, err
@@ -104,27 +106,39 @@ func redlatchFootprint(ctx context.Context, s Servers, holds int) (f Footprint, 
 	return f, nil
 }
 
-// waiterBytes has many calls wait for one lock.
-func waiterBytes(ctx context.Context, client *redlatch.Client) (int64, error) {
+// waiterBytes has many calls wait for one lock, and as many goroutines for a channel. None ends
+// before both are measured, since the runtime would use its memory again.
+func waiterBytes(ctx context.Context, client *redlatch.Client) (waiter, bare int64, err error) {
 	lock := rlock.New(client, "order:one")
 	hold, err := lock.Lock(ctx)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	size := func(m runtime.MemStats) uint64 { return m.HeapAlloc + m.StackInuse }
 	waiting, leave := context.WithCancel(ctx)
-	before := liveMemory(size)
 	var all sync.WaitGroup
-	for range waiters {
-		all.Go(func() { _, _ = lock.Lock(waiting) }) // it ends with an error
+	measure := func(wait func(), count func() int) int64 {
+		size := func(m runtime.MemStats) uint64 { return m.HeapAlloc + m.StackInuse }
+		before := liveMemory(size)
+		for range waiters {
+			all.Go(wait)
+		}
+		for count() < waiters && ctx.Err() == nil {
+			time.Sleep(time.Millisecond)
+		}
+		return (liveMemory(size) - before) / waiters
 	}
-	for client.Stats().Waiters < waiters && ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-	}
-	after := liveMemory(size)
+	waiter = measure(func() { _, _ = lock.Lock(waiting) }, func() int { return client.Stats().Waiters })
+	var started atomic.Int64
+	bare = measure(func() {
+		started.Add(1)
+		select {
+		case <-make(chan struct{}):
+		case <-waiting.Done():
+		}
+	}, func() int { return int(started.Load()) })
 	leave()
 	all.Wait()
-	return (after - before) / waiters, errors.Join(hold.Unlock(ctx), context.Cause(ctx))
+	return waiter, bare, errors.Join(hold.Unlock(ctx), context.Cause(ctx))
 }
 
 // redissonFootprint has the heap only: the JVM's threads have their stacks elsewhere.

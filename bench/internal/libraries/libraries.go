@@ -29,6 +29,8 @@ type Library struct {
 
 	// Pairs has callers that lock and unlock, each by itself or all on one lock.
 	Pairs Opener
+	// NoHandOff is Pairs without hand-offs within a client. Nil: the library has none.
+	NoHandOff Opener
 	// HandOff has two processes that pass one lock to each other. Nil: it is not measured.
 	HandOff Opener
 	// Multi has clients that lock several names at a time. Nil: it is not measured.

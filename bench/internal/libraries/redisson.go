@@ -14,7 +14,7 @@ import (
 func redissonLibrary(java *jvm.Lazy) *Library {
 	return &Library{
 		Name:  "redisson",
-		About: "Redisson with its default settings, measured inside its JVM",
+		About: "Redisson with its default settings but one (see below), measured inside its JVM",
 		JVM:   true,
 		Fair:  true, Waits: true, Replicates: true,
 		Pairs: func(ctx context.Context, s Servers, clients int) (Client, error) {
@@ -56,6 +56,8 @@ func openRedisson(ctx context.Context, agent *javaagent.Agent, s Servers, client
 		yaml = fmt.Sprintf("masterSlaveServersConfig:\n  masterAddress: %q\n  slaveAddresses:\n    - %q\n",
 			"redis://"+s.Master, "redis://"+s.Replica)
 	}
+	// Each waiter of a fair lock has a channel. The default is 50 connections with 5 channels each.
+	yaml += "  subscriptionConnectionPoolSize: 250\n"
 	for range clients {
 		c, err := agent.Open(ctx, strconv.FormatInt(lastName.Add(1), 10), yaml)
 		if err != nil {

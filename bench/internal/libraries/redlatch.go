@@ -10,10 +10,20 @@ import (
 )
 
 var redlatchLibrary = &Library{
-	Name:  "redlatch",
-	About: "Redlatch, with its default settings",
-	Pairs: inProcess(func(ctx context.Context, s Servers) (client, error) {
-		c, err := openRedlatch(ctx, s)
+	Name:      "redlatch",
+	About:     "Redlatch, with its default settings",
+	Pairs:     redlatchPairs(config.Config{}),
+	NoHandOff: redlatchPairs(config.Config{HandOffLimit: config.NoHandOff}),
+	Fair:      true, Waits: true, Replicates: true,
+	HandOff: handOff(redlatchProcesses),
+	Multi:   multi(redlatchTakers),
+
+	Footprint: redlatchFootprint,
+}
+
+func redlatchPairs(cfg config.Config) Opener {
+	return inProcess(func(ctx context.Context, s Servers) (client, error) {
+		c, err := openRedlatch(ctx, s, cfg)
 		if err != nil {
 			return client{}, err
 		}
@@ -31,18 +41,13 @@ var redlatchLibrary = &Library{
 			}
 		}
 		return client{section, c.Close}, nil
-	}),
-	Fair: true, Waits: true, Replicates: true,
-	HandOff: handOff(redlatchProcesses),
-	Multi:   multi(redlatchTakers),
-
-	Footprint: redlatchFootprint,
+	})
 }
 
-func openRedlatch(ctx context.Context, s Servers) (*redlatch.Client, error) {
-	servers := config.Single("redis://" + s.Master)
+func openRedlatch(ctx context.Context, s Servers, cfg config.Config) (*redlatch.Client, error) {
+	cfg.Servers = config.Single("redis://" + s.Master)
 	if s.Replica != "" {
-		servers = config.MasterSlave("redis://"+s.Master, "redis://"+s.Replica)
+		cfg.Servers = config.MasterSlave("redis://"+s.Master, "redis://"+s.Replica)
 	}
-	return redlatch.Open(ctx, config.Config{Servers: servers})
+	return redlatch.Open(ctx, cfg)
 }

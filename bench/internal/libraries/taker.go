@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/interop/javaagent"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
@@ -51,7 +52,7 @@ func (t redlatchTaker) close(context.Context) error { return t.client.Close() }
 
 func redlatchTakers(ctx context.Context, s Servers, clients int) (takers []taker, err error) {
 	for range clients {
-		c, err := openRedlatch(ctx, s)
+		c, err := openRedlatch(ctx, s, config.Config{})
 		if err != nil {
 			return takers, err
 		}
