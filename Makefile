@@ -185,11 +185,11 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 fuzz: ## run every fuzz test for SECONDS=n each
 	@scripts/fuzz.sh "$(SECONDS)"
 
-bench: ## compare with other lock libraries; writes docs/benchmarks.md; takes minutes
+bench: ## compare with other lock libraries; writes docs/benchmarks.md; about 20 minutes
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./compare -write ../docs $(ARGS)
 
-bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS="-libraries floor,redlatch" for some
+bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS=-h for flags
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./compare -rounds 3 -warm-up 4s -short -holds 100000 $(ARGS)
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,4 +83,25 @@ func TestGuardFindsARatioThatIsWorse(t *testing.T) {
 	require.NoError(t, with(1.1, 2.0).guard(committed), "some rounds were as good as before")
 	require.NoError(t, with(1.4, 1.5).guard(committed), "within the tolerance")
 	require.ErrorContains(t, with(1.6, 1.7).guard(committed), "pairs: p50 µs is 1.65 (1.60–1.70) times the floor")
+	require.ErrorContains(t, committed.guard(report{}), "no ratio in common")
+	besideAnother := with(1.0, 1.2)
+	c := &besideAnother.Comparisons[0]
+	c.Entries = slices.Insert(c.Entries, 0, entry{Library: "redsync"})
+	require.ErrorContains(t, besideAnother.guard(committed), "no ratio in common")
+}
+
+func TestNoPartOfTheCommandLineIsIgnored(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"-libraries floor redlatch": "no flag",
+		"-cases hand,nope":          "no comparison",
+		"-cases hand,":              "no comparison",
+		"-cases 1024 -short":        "no comparison",
+		"-guard a -write b":         "either",
+	} {
+		_, err := parse(strings.Fields(line))
+		require.ErrorContains(t, err, want, line)
+	}
+	_, err := parse(strings.Fields("-cases 1024,holds"))
+	require.NoError(t, err)
 }

@@ -16,9 +16,10 @@ var guarded = []string{sectionTime, medianTime, clientCPU, serverCPU}
 // quartile is worse than the worse quartile of the report, and by more than the tolerance.
 func (r report) guard(committed report) error {
 	var errs []error
+	checked := 0
 	for _, c := range r.Comparisons {
 		now, before := c.of("redlatch"), committed.comparison(c.Name).of("redlatch")
-		if now == nil || before == nil {
+		if now == nil || before == nil || c.Entries[0].Library != committed.comparison(c.Name).Entries[0].Library {
 			continue
 		}
 		_, timed := before.ToFirst[sectionTime]
@@ -27,11 +28,19 @@ func (r report) guard(committed report) error {
 				continue
 			}
 			is, was := now.ToFirst[name], before.ToFirst[name]
-			if was.High > 0 && is.Low > was.High*(1+tolerance) {
+			if was.High == 0 || is.High == 0 {
+				continue
+			}
+			checked++
+			if is.Low > was.High*(1+tolerance) {
 				errs = append(errs, fmt.Errorf("%s: %s is %.2f (%.2f–%.2f) times the floor, and was %.2f (%.2f–%.2f)",
 					c.Name, name, is.Median, is.Low, is.High, was.Median, was.Low, was.High))
 			}
 		}
 	}
+	if checked == 0 {
+		return errors.New("this run and the report have no ratio in common; use -libraries floor,redlatch and -cases pairs")
+	}
+	fmt.Printf("\nguard: %d of %d ratios are more than %.0f %% worse than in the report\n", len(errs), checked, 100*tolerance)
 	return errors.Join(errs...)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +16,9 @@ import (
 // run makes the chosen comparisons, one after the other, and prints each. Then it writes or checks
 // the report, if the command line asks for that.
 func run(ctx context.Context, p plan) (err error) {
-	list := chosen(p.cases, p.short)
-	if len(list) == 0 && !contains(footprintName, p.cases) {
-		return fmt.Errorf("no comparison has a name with %q", p.cases)
+	earlier, err := p.earlierReport()
+	if err != nil {
+		return err
 	}
 	load, err := machineLoad()
 	if err != nil {
@@ -31,7 +32,7 @@ func run(ctx context.Context, p plan) (err error) {
 	fmt.Printf("%d cores with a load of %.1f, %s; %d rounds of %v\n",
 		runtime.NumCPU(), load, runtime.Version(), p.rounds, p.slice)
 	r := report{Turn: p.slice.String(), Load: load}
-	for _, c := range list {
+	for _, c := range chosen(p.cases, p.short) {
 		var players []*player
 		err := profile(p.profiles, c.name, func() (err error) {
 			players, err = c.measure(ctx, p, s)
@@ -39,6 +40,10 @@ func run(ctx context.Context, p plan) (err error) {
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
+		}
+		if len(players) == 0 {
+			fmt.Printf("\n%s: none of these libraries takes part\n", c.name)
+			continue
 		}
 		c.print(os.Stdout, players)
 		r.Comparisons = append(r.Comparisons, c.result(players))
@@ -50,11 +55,7 @@ func run(ctx context.Context, p plan) (err error) {
 		r.Holds = p.holds
 	}
 	if p.guard != "" {
-		committed, err := loadReport(filepath.Join(p.guard, "benchmarks.json"))
-		if err != nil {
-			return err
-		}
-		return r.guard(committed)
+		return r.guard(earlier)
 	}
 	if p.write == "" {
 		return nil
@@ -62,11 +63,24 @@ func run(ctx context.Context, p plan) (err error) {
 	if r.Machine, err = thisMachine(ctx, s.single, p.java); err != nil {
 		return err
 	}
-	earlier, err := loadReport(filepath.Join(p.write, "benchmarks.json"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if r = r.with(earlier); (p.cases != "" || p.short) && len(r.Comparisons) < len(earlier.Comparisons) {
+		return errors.New("nothing was written: a part can't replace the report of another day or machine; run all cases")
 	}
-	return r.with(earlier).write(p.write)
+	return r.write(p.write)
+}
+
+// earlierReport is the one to compare with, or to add to. It is read first, so that a wrong folder
+// costs no time.
+func (p plan) earlierReport() (report, error) {
+	folder := cmp.Or(p.guard, p.write)
+	if folder == "" {
+		return report{}, nil
+	}
+	r, err := loadReport(filepath.Join(folder, "benchmarks.json"))
+	if p.write != "" && errors.Is(err, fs.ErrNotExist) {
+		return r, nil
+	}
+	return r, err
 }
 
 // footprints has each library hold many locks.
