@@ -76,6 +76,26 @@ func (c *connector) host() string {
 	return c.current.host()
 }
 
+// onTheRightHost is false when the connector beside has gone to another host since.
+func (c *connector) onTheRightHost(conn *connection) bool {
+	host := c.beside.host()
+	return host == "" || host == conn.host()
+}
+
+// dialTheRightHost lets the connector beside connect first, so that only one of them asks for the
+// name. Two answers could differ.
+func (c *connector) dialTheRightHost() (*connection, error) {
+	host := c.beside.host()
+	if c.beside != nil && host == "" {
+		first, err := c.beside.conn(urgent{c.node.life})
+		if err != nil {
+			return nil, errors.Unwrap(err) // the caller makes it a NotSentError again
+		}
+		host = first.host()
+	}
+	return c.dial(c.node.life, host, c.alone)
+}
+
 // conn gives the connection, and makes one where there is none that answers. ctx bounds the wait
 // and not the connecting, which others may wait for too. Its errors are [NotSentError].
 func (c *connector) conn(ctx context.Context) (*connection, error) {
@@ -107,7 +127,7 @@ func (c *connector) begin(ctx context.Context) (*attempt, *connection, error) {
 	switch {
 	case c.closed:
 		return nil, nil, c.node.notSent(errRetired)
-	case c.current != nil && c.current.answers(c.maxSilence):
+	case c.current != nil && c.current.answers(c.maxSilence) && c.onTheRightHost(c.current):
 		return nil, c.current, nil
 	case ctx.Err() != nil:
 		return nil, nil, c.node.notSent(EndOf(ctx))
@@ -124,7 +144,7 @@ func (c *connector) begin(ctx context.Context) (*attempt, *connection, error) {
 
 func (c *connector) connect(a *attempt) {
 	defer close(a.done)
-	conn, err := c.dial(c.node.life, c.beside.host(), c.alone)
+	conn, err := c.dialTheRightHost()
 	c.mu.Lock()
 	c.attempt = nil
 	unused := conn // what is not needed: the new connection, or the one before it
@@ -133,7 +153,7 @@ func (c *connector) connect(a *attempt) {
 	}
 	if err == nil {
 		conn.connector = c
-		if c.current != nil && c.current.host() != conn.host() {
+		if c.beside == nil && c.current != nil && c.current.host() != conn.host() {
 			c.work.Go(c.node.moved)
 		}
 		a.conn, unused, c.current = conn, c.current, conn

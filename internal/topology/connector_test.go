@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -278,4 +279,26 @@ func TestLongPipelineGoesOverTheSharedConnection(t *testing.T) {
 	for _, r := range results {
 		require.NoError(t, r.Error())
 	}
+}
+
+// Otherwise a lock is taken on one server and released on another.
+func TestCommitsFollowRequestsWhereverTheNameLeads(t *testing.T) {
+	var lookUps atomic.Int32
+	n := bare(t, config.Config{Servers: config.Single("redis://a:1")}).newNode("a:1", asDataServer,
+		func(_ context.Context, host string, _ bool) (*connection, error) {
+			if host == "" { // the name leads elsewhere each time
+				host = strconv.Itoa(int(lookUps.Add(1)))
+			}
+			conn, _ := net.Pipe()
+			return newConnection(noClient{}, &wire{Conn: conn, host: host, born: time.Now(), unwatch: func() bool { return true }}), nil
+		})
+	t.Cleanup(n.close)
+	of := func(c *connector) *connection {
+		conn, err := c.conn(t.Context())
+		require.NoError(t, err)
+		return conn
+	}
+	require.Equal(t, of(&n.commits.connector).host(), of(&n.requests).host(), "a commit comes first")
+	of(&n.requests).close()
+	require.Equal(t, of(&n.requests).host(), of(&n.commits.connector).host(), "requests have a new connection")
 }

@@ -134,8 +134,9 @@ func TestQueuedCommitIsTakenBackWhenItsCallerGivesUp(t *testing.T) {
 	started, open := make(chan struct{}), make(chan struct{})
 	reach := sync.OnceFunc(func() { close(open) })
 	t.Cleanup(reach)
+	start := sync.OnceFunc(func() { close(started) })
 	n := top.adopt(server.Addr(), func(context.Context) (rueidis.Client, error) {
-		close(started)
+		start()
 		<-open
 		return server.Client(t), nil
 	})

@@ -130,6 +130,7 @@ func (s *Server) KillAllClients(t testing.TB) int {
 	return s.KillClients(t, "")
 }
 
+// KillClients cuts the connections of a kind, as CLIENT LIST names it, and returns how many it cut.
 func (s *Server) KillClients(t testing.TB, kind string) int {
 	t.Helper()
 	killed := 0 // without those that have gone by themselves meanwhile
