@@ -41,6 +41,8 @@ type acquisition struct {
 	// patience is how long each member may be waited for while others are held. It doubles when it
 	// did not suffice, so that it suffices in the end however long others hold a member.
 	patience time.Duration
+	// outage: the last round for a majority has failed because of the servers.
+	outage bool
 	// panicked is the reason of a panic in the caller's code, such as a back-off. It is raised again
 	// when no member is held: a goroutine that asks a member must not end the process.
 	panicked any
@@ -105,11 +107,12 @@ func (a *acquisition) extend(h *hold) error {
 	if a.req.Wait < 0 {
 		return h.Extend(a.caller, a.req.Lease)
 	}
-	ctx, cancel := context.WithTimeoutCause(a.caller, a.left(), errNoAnswer)
+	cutOff := a.cutOff()
+	ctx, cancel := context.WithTimeoutCause(a.caller, a.left(), cutOff)
 	defer cancel()
 	err := h.Extend(ctx, a.req.Lease)
-	if errors.Is(err, errNoAnswer) { // the rest of it would say that the caller's context has ended
-		return errNoAnswer
+	if errors.Is(err, cutOff) { // the rest of it would say that the caller's context has ended
+		return cutOff
 	}
 	return err
 }
@@ -247,6 +250,18 @@ var (
 // errNoAnswer is a member that was asked once, by a call whose wait ended before the answer.
 var errNoAnswer = fmt.Errorf("%w: no answer until the wait was over", redlatch.ErrUnavailable)
 
+// errWaitOver is a member that was asked too late for an answer.
+var errWaitOver = fmt.Errorf("%w: the wait was over before all members were held", redlatch.ErrNotAcquired)
+
+// cutOff is the error for a request that begins now, and is still open when the wait ends. If
+// others have used up most of the wait, that says nothing about its server.
+func (a *acquisition) cutOff() error {
+	if a.req.Wait > 0 && !a.outage && time.Until(a.until) < min(a.req.Wait/2, time.Second) {
+		return errWaitOver
+	}
+	return errNoAnswer
+}
+
 // ask tries to take one member.
 func (a *acquisition) ask(ctx *memberContext, i int, wait, lease time.Duration) (got answer) {
 	defer func() {
@@ -255,9 +270,9 @@ func (a *acquisition) ask(ctx *memberContext, i int, wait, lease time.Duration) 
 			got = answer{err: errPanicked, panicked: reason}
 		}
 	}()
-	began := time.Now()
+	began, cutOff := time.Now(), a.cutOff()
 	if wait == 0 && a.req.Wait > 0 { // a single attempt has no limit of its own
-		defer time.AfterFunc(a.left(), func() { ctx.giveUp(errNoAnswer) }).Stop()
+		defer time.AfterFunc(a.left(), func() { ctx.giveUp(cutOff) }).Stop()
 	}
 	hold, err := a.take(ctx, a.lock.members[i], wait, lease)
 	wanted := ctx.settle()
@@ -266,8 +281,8 @@ func (a *acquisition) ask(ctx *memberContext, i int, wait, lease time.Duration) 
 		<-ctx.Done() // at most a moment away
 		err = context.Cause(ctx)
 	}
-	if errors.Is(err, errNoAnswer) {
-		return answer{err: atMember(i, errNoAnswer), late: true}
+	if errors.Is(err, cutOff) {
+		return answer{err: atMember(i, cutOff), late: true}
 	}
 	if err != nil {
 		return answer{err: atMember(i, err), late: wait >= 0 && time.Since(began) >= wait, abandoned: !wanted}

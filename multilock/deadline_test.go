@@ -86,3 +86,42 @@ func TestWaitLimitCountsUntilTheLeaseIsSet(t *testing.T) {
 		})
 	}
 }
+
+// far is a member whose single attempts take a while.
+type far struct{ redlatch.Locker }
+
+func (m far) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	time.Sleep(30 * time.Millisecond)
+	return m.Locker.TryLock(ctx, opts...)
+}
+
+func TestMemberThatIsFreeTooLateIsNoOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		client := server.Client()
+		theirs := fixture.Take(t, rlock.New(server.Client(), "a"))
+		time.AfterFunc(995*time.Millisecond, func() { _ = theirs.Unlock(t.Context()) })
+		lock := multilock.New(rlock.New(client, "a"), far{rlock.New(client, "b")})
+		_, err := lock.Lock(t.Context(), redlatch.WithWait(time.Second))
+		require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+		require.Empty(t, fixture.Locks(server.Keys()))
+	})
+}
+
+func TestFrozenMinorityLeavesTimeToSetTheLeases(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		frozen := redlatchtest.New(t)
+		var members []redlatch.Locker
+		for _, server := range []*redlatchtest.Server{redlatchtest.New(t), redlatchtest.New(t), frozen} {
+			members = append(members, rlock.New(server.Client(), "a"))
+		}
+		frozen.Freeze()
+		defer frozen.Thaw()
+		began := time.Now()
+		hold := fixture.Take(t, multilock.NewRed(members...), redlatch.WithWait(time.Second), redlatch.WithLease(time.Minute))
+		require.Less(t, time.Since(began), 700*time.Millisecond)
+		fixture.Release(t, hold)
+	})
+}

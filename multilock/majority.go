@@ -46,7 +46,7 @@ func (a *acquisition) takeMajority() ([]member, error) {
 		}
 		a.giveBack(m.held())
 		why, err := m.failure()
-		if why == contended {
+		if a.outage = why != contended; !a.outage {
 			short = 0
 		}
 		if a.panicked != nil || a.req.Wait == 0 || why == final || short == maxLate || !a.pause() {
@@ -139,6 +139,12 @@ func (m *majorityRound) askAll(which []int, wait time.Duration, enough func(pend
 			got = m.ask(contexts[n], i, wait, m.firstLease(m.length))
 		}()
 	}
+	giveUp := func() {
+		for _, ctx := range contexts {
+			ctx.giveUp(errEnough)
+		}
+	}
+	var slow *time.Timer
 	for pending := len(which) - 1; pending >= 0; pending-- {
 		got := <-answers
 		if before := m.answers[got.index].err; got.abandoned && before != nil {
@@ -149,10 +155,14 @@ func (m *majorityRound) askAll(which []int, wait time.Duration, enough func(pend
 			m.panicked = got.panicked
 		}
 		if m.panicked != nil || enough(pending) {
-			for _, ctx := range contexts {
-				ctx.giveUp(errEnough)
-			}
+			giveUp()
 		}
+		if slow == nil && m.req.Wait > 0 && m.provisional() && m.reached() {
+			slow = time.AfterFunc(m.left()/2, giveUp) // the other half is needed to set the leases
+		}
+	}
+	if slow != nil {
+		slow.Stop()
 	}
 }
 
