@@ -18,8 +18,8 @@
 //
 // One mutex guards everything. A holding is all that the client knows about one owner and one lock:
 // the owner's holds, the request slot, and a record of what the server has and until when that can
-// be trusted (package belief). A wait queue has the waiters of one lock in order. The schedule is a
-// heap of holdings by the time of their next event. The mutex is held for a short time, never
+// be trusted (package belief). A wait queue has the waiters of one lock in order. The schedule has
+// the holdings by the time of their next event. The mutex is held for a short time, never
 // during a request, nor while a callback runs. Whoever looks at many holdings gives it to others in
 // between.
 //

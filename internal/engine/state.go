@@ -173,8 +173,7 @@ func (e *Engine) checkFixed(all []*holding) {
 			switch {
 			case len(h.holds) == 0:
 			case answer.Err != nil, h.mayChangeLocked(), !h.record.Unchanged(epochs[i]):
-				h.renewal.due, h.renewal.check = e.now()+e.Config.LockWatchdogTimeout/6, true
-				e.scheduleLocked(h)
+				e.checkAgainLocked(h)
 			case h.holds[0].lock.Kind.Count(answer.Value, h.holds[0].lock.Kind.Field(h.owner().String())) == 0:
 				gone[h] = epochs[i]
 			}

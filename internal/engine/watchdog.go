@@ -50,8 +50,9 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 	if sent >= r.due-shortHold { // otherwise the answer is older than the reason for the check
 		r.check = false
 	}
-	if !r.check {
-		r.due = sent + max(min(lease-timeout*2/3, e.Config.Trust(lease)-timeout/3), lease/3)
+	due := sent + max(min(lease-timeout*2/3, e.Config.Trust(lease)-timeout/3), lease/3)
+	if !r.check || due < r.due {
+		r.due = due
 	}
 	e.scheduleLocked(h)
 }
@@ -61,6 +62,16 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 // over before that. A hold with a fixed lease is only looked for.
 func (e *Engine) checkSoonLocked(h *holding) {
 	h.renewal.due, h.renewal.check = e.now()+shortHold, true
+	e.scheduleLocked(h)
+}
+
+// checkAgainLocked repeats a check that has shown nothing. It delays no renewal that is due before.
+func (e *Engine) checkAgainLocked(h *holding) {
+	r := &h.renewal
+	if again := e.now() + e.Config.LockWatchdogTimeout/6; r.due == 0 || again < r.due {
+		r.due = again
+	}
+	r.check = true
 	e.scheduleLocked(h)
 }
 

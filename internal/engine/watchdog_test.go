@@ -247,3 +247,17 @@ func TestGrantOfAFormerMasterIsChecked(t *testing.T) {
 	require.NoError(t, <-taken)
 	require.Eventually(t, func() bool { return e.Stats().Holds == 0 }, 10*time.Second, time.Millisecond)
 }
+
+func TestRepeatedCheckDelaysNoRenewal(t *testing.T) {
+	t.Parallel()
+	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
+	h := e.acquireAll(t, "order:1001")[0]
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := e.now()
+	e.checkAgainLocked(h)
+	e.planLocked(h, now, time.Second)
+	require.Less(t, h.renewal.due, now+time.Second, "a short lease after the check was planned")
+	e.checkAgainLocked(h)
+	require.Less(t, h.renewal.due, now+time.Second, "and before")
+}
