@@ -168,7 +168,7 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 }
 
 func hostOf(conn net.Conn) string {
-	if at, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+	if at, ok := conn.RemoteAddr().(*net.TCPAddr); ok && at.IP != nil {
 		return at.AddrPort().Addr().Unmap().String()
 	}
 	return ""
