@@ -37,6 +37,8 @@ func TestHoldsOfOneOwnerThatAreNotNestedAreLoggedOnce(t *testing.T) {
 		require.NoError(t, one.Unlock(t.Context()))
 		require.NoError(t, other.Unlock(t.Context()))
 	}
+	require.Eventually(t, func() bool { return len(logs.linesWith(hint)) > 0 }, time.Minute, time.Millisecond)
+	e.Close() // writes the rest of the log
 	require.Len(t, logs.linesWith(hint), 1)
 }
 

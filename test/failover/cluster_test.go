@@ -156,6 +156,8 @@ func TestNameThatNoClusterCouldTakeIsLoggedOnce(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, hold.Unlock(t.Context()))
 	}
+	fixture.Until(t, func() bool { return logs.Count("level=WARN") > 0 }, "nothing is logged")
+	require.NoError(t, client.Close()) // writes the rest of the log
 	require.Equal(t, 1, logs.Count("level=WARN"))
 	require.Equal(t, 1, logs.Count("would not on a cluster"))
 }

@@ -371,6 +371,7 @@ func TestRefusedWaitIsLoggedOnceAndLocksWork(t *testing.T) {
 			for range 3 {
 				p.Release(p.Take(lock))
 			}
+			fixture.Until(t, func() bool { return p.logs.Count(words) > 0 }, "nothing is logged")
 			require.Equal(t, 1, p.logs.Count(words))
 			if command == "wait" {
 				_, err := rlock.New(p.open(as, synced(config.SyncedSlavesAtLeast(1))), fixture.LockName).TryLock(t.Context())
