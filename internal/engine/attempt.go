@@ -58,7 +58,7 @@ func (a *acquisition) ask() attemptResult {
 		return attemptResult{err: err}
 	}
 	if err := e.lockSettledSlot(a.ctx, a.holding); err != nil {
-		return attemptResult{err: err}
+		return attemptResult{err: a.whyNoSlot(err)}
 	}
 	a.hasSlot = true
 	defer a.releaseSlot()
@@ -74,6 +74,17 @@ func (a *acquisition) ask() attemptResult {
 	held, c := a.beginEntryLocked()
 	e.mu.Unlock()
 	return a.sendAcquire(&c, held)
+}
+
+// whyNoSlot is the error of a call that did not get the slot. If the call has ended, the request
+// before it still gets a moment: one that was only just sent is no outage.
+func (a *acquisition) whyNoSlot(outage error) error {
+	if a.ctx.Err() == nil || a.engine.lockSettledSlot(&a.limit, a.holding) != nil {
+		return outage
+	}
+	a.holding.releaseSlotLocked()
+	a.engine.mu.Unlock()
+	return a.endReason(a.ctx)
 }
 
 // readyLocked says whether the call may ask the server now. If not, t is the result of the attempt.

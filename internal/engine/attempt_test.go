@@ -1,10 +1,16 @@
 package engine
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ownership"
 )
 
 // The lease goes on while the answer is on its way. A waiter must not sleep for longer than that.
@@ -17,4 +23,25 @@ func TestSlowAnswerDoesNotLengthenTheSleep(t *testing.T) {
 	require.Zero(t, asked.ttlLeft(sent+time.Hour))
 	endless := attemptResult{ttl: -time.Millisecond, sent: sent}
 	require.Equal(t, endless.ttl, endless.ttlLeft(sent+time.Hour))
+}
+
+func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
+	for answer, outage := range map[time.Duration]bool{2 * time.Millisecond: false, time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			e := bare(config.Config{})
+			l := NewLock(e, "order:1001", plainKind, LockOptions{})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			a := &acquisition{engine: e, lock: l, caller: ctx, ctx: ctx, limit: e.GraceAfter(ctx)}
+			defer a.limit.End()
+			a.holding = e.refHoldingLocked(l, ownership.Owner{Thread: 1})
+			require.True(t, a.holding.acquireSlot(nil))
+			defer time.AfterFunc(answer, a.holding.releaseSlot).Stop()
+			err := a.ask().err
+			require.Error(t, err)
+			require.Equal(t, outage, fault.FromServer(err))
+			require.Equal(t, outage, a.holding.busy)
+		})
+	}
 }
