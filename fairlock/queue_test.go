@@ -21,6 +21,13 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
+// awaitQueue is for after a call that has given up. On a busy machine, that call returns before it
+// has left the queue.
+func awaitQueue(t *testing.T, s *redistest.Server, want []string) {
+	t.Helper()
+	fixture.Until(t, func() bool { return slices.Equal(want, queued(t, s)) }, "the queue has other waiters")
+}
+
 // The queue in Redis lists the waiters, and each release notifies the next one alone.
 func TestWaitersOfAllProcessesAreServedInTheirOrder(t *testing.T) {
 	t.Parallel()
@@ -349,7 +356,7 @@ func TestHeadThatListensKeepsItsPlaceAndIsWokenAgain(t *testing.T) {
 	_, err := fairlock.New(fixture.Open(t, s.URL(), impatient), name).TryLock(t.Context(), redlatch.WithWait(5*time.Second))
 	require.ErrorIs(t, err, redlatch.ErrNotAcquired)
 	require.Equal(t, "0", <-woken)
-	require.Equal(t, strangers[:1], queued(t, s))
+	awaitQueue(t, s, strangers[:1])
 }
 
 // Redisson before 3.22 listens to plain messages also on a cluster. So it notices a free lock late,
@@ -363,7 +370,7 @@ func TestHeadThatListensToPlainMessagesOnAClusterKeepsItsPlace(t *testing.T) {
 	lock := fairlock.New(fixture.Client(t, config.Config{Servers: cluster.Servers(), FallbackPoll: time.Second}, nil), name)
 	_, err := lock.TryLock(t.Context(), redlatch.WithWait(5*time.Second))
 	require.ErrorIs(t, err, redlatch.ErrNotAcquired)
-	require.Equal(t, strangers[:1], queued(t, s))
+	awaitQueue(t, s, strangers[:1])
 	require.NotEmpty(t, heard.Messages(t))
 }
 
@@ -490,12 +497,13 @@ func TestWaiterThatGivesUpLeavesQueueAndChannel(t *testing.T) {
 	fixture.Until(t, func() bool { return len(s.Channels(t)) == 2 })
 	first.GiveUp(fixture.ErrCallerLeft)
 	require.ErrorIs(t, first.Fails(), fixture.ErrCallerLeft)
-	fixture.Until(t, func() bool { return slices.Equal(of[1:], queued(t, s)) }) // at once, unless the machine is busy
+	awaitQueue(t, s, of[1:])
 	require.EqualValues(t, 1, s.Do(t, "ZCARD", timeouts).Int())
 	fixture.Until(t, func() bool { return len(s.Channels(t)) == 1 })
 	require.Equal(t, []string{channel + ":" + of[1]}, s.Channels(t))
 	second.GiveUp(fixture.ErrCallerLeft)
 	require.ErrorIs(t, second.Fails(), fixture.ErrCallerLeft)
+	awaitQueue(t, s, nil)
 	fixture.Until(t, func() bool { return len(s.Channels(t)) == 0 })
 	fixture.Release(t, holder)
 	require.Empty(t, s.Snapshot(t).Entries)

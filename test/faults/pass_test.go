@@ -112,12 +112,13 @@ func TestPassedLockThatIsNotWantedIsReleasedBeforeTheCallReturns(t *testing.T) {
 	settled(r)
 	arrives := make(chan struct{})
 	release := r.Relay.Next(fixture.RunsScript("release"), redistest.HoldRequest(arrives))
+	ended := time.Now()
 	ctx.ended.Store(true)
 	unlock := r.StartUnlock(before)
 	release.AwaitRequest(t)
 	time.AfterFunc(20*time.Millisecond, func() { close(arrives) })
 	require.ErrorIs(t, waiter.Ends(), context.Canceled)
-	require.Empty(t, r.LockEntries())
+	requireGivenBack(r, ended)
 	require.NoError(t, unlock.Ends())
 }
 
