@@ -315,7 +315,7 @@ func (w *wire) Close() error {
 		if encrypted, ok := inner.(*tls.Conn); ok {
 			inner = encrypted.NetConn()
 		}
-		if tcp, ok := inner.(interface{ SetLinger(seconds int) error }); ok {
+		if tcp, ok := inner.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0)
 		}
 	}

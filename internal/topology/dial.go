@@ -183,14 +183,8 @@ func (d *dialer) connect(ctx context.Context, address string, nd *net.Dialer, t 
 		address = net.JoinHostPort(d.host, port)
 	}
 	conn, err := dialNet(ctx, nd, d.network, address)
-	if err != nil {
-		return nil, err
-	}
-	if d.shared == nil { // the first connection carries the requests
-		conn = withRawCalls(conn)
-	}
-	if t == nil {
-		return conn, nil
+	if err != nil || t == nil {
+		return conn, err
 	}
 	if t.ServerName == "" {
 		t = t.Clone()
