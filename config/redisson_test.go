@@ -440,3 +440,12 @@ func FuzzReadRedissonYAML(f *testing.F) {
 			"'\n  sslTruststorePassword: "+secret+"\n"+text)
 	})
 }
+
+// Redisson's starter does not pass it on, so the locks of Java are in database 0.
+func TestSpringHasNoDatabaseOnACluster(t *testing.T) {
+	t.Parallel()
+	cfg, warnings := read(t, "spring: {data: {redis: {database: 3, cluster: {nodes: ['a:1']}}}}")
+	cfg, err := cfg.WithDefaults()
+	require.NoError(t, err)
+	require.Zero(t, cfg.Database, "warnings: %q", warnings)
+}

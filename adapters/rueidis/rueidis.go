@@ -42,7 +42,7 @@ func Config(client rueidis.Client, o rueidis.ClientOption) (config.Config, error
 	}
 	switch mode := client.Mode(); mode {
 	case rueidis.ClientModeCluster:
-		cfg.Servers, cfg.Database = config.Cluster(addresses...), 0
+		cfg.Servers = config.Cluster(addresses...)
 	case rueidis.ClientModeSentinel:
 		if o.Sentinel.TLSConfig == nil { // without a scheme, they would be as the servers
 			for i := range addresses {

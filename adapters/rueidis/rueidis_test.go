@@ -81,3 +81,15 @@ func TestAFunctionThatConnectsIsAnError(t *testing.T) {
 	})
 	require.ErrorContains(t, err, "WithRedis")
 }
+
+type clusterClient struct{ client.Client }
+
+func (clusterClient) Mode() client.ClientMode { return client.ClientModeCluster }
+
+// A cluster of Valkey 9 can have several databases.
+func TestClusterKeepsItsDatabase(t *testing.T) {
+	t.Parallel()
+	cfg, err := rueidis.Config(clusterClient{}, client.ClientOption{InitAddress: []string{"a:1"}, SelectDB: 3})
+	require.NoError(t, err)
+	require.Equal(t, 3, cfg.Database)
+}

@@ -154,6 +154,9 @@ func (r *reader) readSpringServers(all springSettings) {
 		r.file.Kind, r.file.Section = servers.kind, v.Position
 		r.readSpringAddresses(v, all)
 		for _, k := range springKeys {
+			if k.name == "database" && servers.kind == "clusterServersConfig" { // the starter ignores it
+				continue
+			}
 			if v, key := all.redis(k.name), keys[k.redisson]; !v.empty() && key.where&sections[servers.kind].place != 0 {
 				key.read(r, v)
 			}
