@@ -634,3 +634,23 @@ func TestNameMapperAppliesToAllKeysAndChannels(t *testing.T) {
 	fixture.Release(t, waiter.Succeeds())
 	require.Empty(t, s.Snapshot(t).Entries)
 }
+
+func TestFailedHandOffWakesAWaiterThatListens(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	lock := fairlock.New(fixture.Open(t, s.URL()), name)
+	before := fixture.Take(t, lock)
+	first, second := enqueue(t, s, 1, lock), enqueue(t, s, 2, lock)
+	listens := channel + ":" + queued(t, s)[1]
+	fixture.Until(t, func() bool { return len(s.Channels(t)) == 2 })
+	fixture.Release(t, before)
+	holder := first.Succeeds()
+	s.ResetStats(t)
+	s.Do(t, "PUBLISH", listens, "0") // it asks, as at a poll, and then awaits the hand-off
+	fixture.Until(t, func() bool { return s.CommandStats(t)["evalsha"] > 0 })
+	s.Do(t, "DEL", queue, timeouts)
+	fixture.Release(t, holder)
+	freed := time.Now()
+	fixture.Release(t, second.Succeeds())
+	require.Less(t, time.Since(freed), 5*time.Second, "it slept until its poll")
+}

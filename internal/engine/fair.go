@@ -75,7 +75,7 @@ func (e *Engine) nextLocked(hold *Hold) int64 {
 // or something else has woken the waiter, such as a hand-off that failed.
 func (a *acquisition) awaitFairHandOff(ask time.Duration) (acquired bool, err error) {
 	e := a.engine
-	for {
+	for waited := false; ; waited = true {
 		e.mu.Lock()
 		held := e.fairHeld[a.lock.Key]
 		acquired = a.handedOff != nil
@@ -84,6 +84,9 @@ func (a *acquisition) awaitFairHandOff(ask time.Duration) (acquired bool, err er
 			pause = 0
 		} else {
 			held.first = cmp.Or(held.first, a.holding.thread)
+		}
+		if a.woken && waited {
+			notify(a.awake) // the pause has taken the wake-up, which must also end the listening
 		}
 		a.woken = false
 		e.mu.Unlock()
