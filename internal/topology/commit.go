@@ -285,6 +285,9 @@ func (c *committer) pipeline(batch []*commit, command scriptCommand) ackState {
 		return state
 	}
 	if !written { // WAIT had nothing to wait for
+		if c.replicas.unproven { // the next batch asks INFO whether they have acknowledged since
+			c.replicas.until = time.Time{}
+		}
 		return ackUnknown
 	}
 	c.replicas.unproven = false

@@ -470,3 +470,25 @@ func TestServerWithAnAppendOnlyFileIsNotWaitedForToWriteIt(t *testing.T) {
 		})
 	}
 }
+
+// The first request meets a busy lock, so its WAIT shows nothing about the new replica.
+func TestReplicaThatHasAcknowledgedIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	// With these, the replica follows at once, and has nothing to acknowledge before the first write.
+	master := redistest.Start(t, redistest.WithConfig("repl-diskless-sync", "no"), redistest.WithConfig("repl-ping-replica-period", "3600"))
+	replica := redistest.Start(t)
+	fixture.Take(t, rlock.New(fixture.Open(t, master.URL()), "busy"), redlatch.WithLease(time.Hour))
+	host, port, _ := net.SplitHostPort(master.Addr())
+	replica.Do(t, "REPLICAOF", host, port)
+	info := func(s string) bool { return strings.Contains(master.Do(t, "INFO", "replication").Text(), s) }
+	fixture.Until(t, func() bool { return info("state=online") })
+	fixture.Until(t, func() bool { return strings.Contains(replica.Do(t, "INFO", "replication").Text(), "link_status:up") })
+	c := fixture.Open(t, master.URL(), func(c *config.Config) { c.Servers = config.MasterSlave(master.URL(), replica.URL()) })
+	fixture.IsHeld(t, rlock.New(c, "busy"))
+	master.Do(t, "SET", "k", "v")
+	fixture.Until(t, func() bool { return !info("offset=0,") })
+	replica.Stop(t)
+	defer replica.Cont(t)
+	_, err := rlock.New(c, "x").TryLock(t.Context())
+	require.ErrorIs(t, err, redlatch.ErrNotReplicated)
+}
