@@ -56,6 +56,9 @@ func (t *Topology) watchName(name string) {
 		if now := t.Master(""); now != server { // connected to anew meanwhile
 			server, watch = now, nameWatch{known: hosts}
 		}
+		if at, err := netip.ParseAddr(server.requests.host()); err == nil && !slices.Contains(watch.known, at) {
+			watch.known = []netip.Addr{at} // the name led there between two answers
+		}
 		if !watch.moved(hosts) {
 			if watch.left {
 				pause = min(pause, lookTwice)

@@ -375,3 +375,27 @@ func TestNameThatLeadsToNoServerIsNotFollowed(t *testing.T) {
 	}, "the server that is there is not used")
 	r.Within(hold.Lost(), "the news that the new server does not know the hold")
 }
+
+// The name leads elsewhere between two look-ups, and the client connects just then.
+func TestNameThatComesBackIsFollowed(t *testing.T) {
+	t.Parallel()
+	right := redistest.Start(t)
+	m := newMovingName(t, right, redistest.Start(t))
+	fixture.Take(t, rlock.New(fixture.Open(t, right.URL()), fixture.LockName))
+	client := fixture.Open(t, "redis://"+m.addr(), fixture.Hasty, func(c *config.Config) { c.DNSMonitoringInterval = time.Second })
+	sees := func(want bool) func() bool {
+		return func() bool {
+			locked, err := rlock.New(client, fixture.LockName).IsLocked(t.Context())
+			return err == nil && locked == want
+		}
+	}
+	looksUp(&fixture.Fixture{T: t}, m, 3)
+	fixture.Until(t, sees(true))
+	m.move()
+	m.from.Cut()
+	for range 100 { // the client replaces all its connections meanwhile
+		fixture.Until(t, sees(false))
+	}
+	names.points(m.name, "127.0.0.2")
+	fixture.Until(t, sees(true), "the client stays on the wrong server")
+}
