@@ -153,6 +153,9 @@ func (a *acquisition) takeAll() (all []member, err error) {
 		}
 	}()
 	for len(held) < len(a.lock.members) {
+		if err := a.overdue(); err != nil && len(held) > 0 {
+			return nil, err
+		}
 		place := slices.IndexFunc(order, func(i int) bool { return !contains(held, i) })
 		next, wait := order[place], a.left()
 		if len(held) > 0 {
@@ -330,4 +333,18 @@ func (a *acquisition) giveBack(members []member) {
 	ctx, cancel := a.cleanUp()
 	defer cancel()
 	each(ctx, members, len(members), unlock)
+}
+
+// overdue is why no further member may be asked, not even a free one: there can be hundreds. A
+// member that became free at the end of the wait still leaves a moment for the others.
+func (a *acquisition) overdue() error {
+	const moment = 40 * time.Millisecond
+	switch {
+	case a.caller.Err() != nil:
+		return fault.EndOf(a.caller)
+	case a.req.Wait > 0 && time.Since(a.until) > moment:
+		return errWaitOver
+	default:
+		return nil
+	}
 }

@@ -2,6 +2,7 @@ package multilock_test
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,4 +125,61 @@ func TestFrozenMinorityLeavesTimeToSetTheLeases(t *testing.T) {
 		require.Less(t, time.Since(began), 700*time.Millisecond)
 		fixture.Release(t, hold)
 	})
+}
+
+func TestRedKeepsItsWaitLimit(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"frozen", "contended"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var members []redlatch.Locker
+				for i, name := range []string{"a", "b", "c"} {
+					s := redlatchtest.New(t)
+					members = append(members, rlock.New(s.Client(), name))
+					if how == "contended" {
+						theirs := fixture.Take(t, rlock.New(s.Client(), name))
+						if i == 0 {
+							time.AfterFunc(2900*time.Millisecond, func() { _ = theirs.Unlock(t.Context()) })
+						}
+					} else if i > 0 {
+						s.Freeze()
+						t.Cleanup(s.Thaw)
+					}
+				}
+				began := time.Now()
+				_, err := multilock.NewRed(members...).Lock(t.Context(), redlatch.WithWait(3*time.Second))
+				require.Error(t, err)
+				require.LessOrEqual(t, time.Since(began), 3100*time.Millisecond)
+			})
+		})
+	}
+}
+
+func TestManyMembersEndInTime(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"wait", "context"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := redlatchtest.New(t)
+				c := s.Client()
+				var members []redlatch.Locker
+				for i := range 200 {
+					members = append(members, rlock.New(c, strconv.Itoa(i)))
+				}
+				s.Delay(2 * time.Millisecond)
+				defer s.Delay(0)
+				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+				defer cancel()
+				var opts []redlatch.AcquireOption
+				if how == "wait" {
+					ctx, opts = t.Context(), append(opts, redlatch.WithWait(50*time.Millisecond))
+				}
+				began := time.Now()
+				_, err := multilock.New(members...).Lock(ctx, opts...)
+				require.LessOrEqual(t, time.Since(began), 150*time.Millisecond, "%v", err)
+			})
+		})
+	}
 }

@@ -38,7 +38,7 @@ func (a *acquisition) takeMajority() ([]member, error) {
 	for short := 1; ; short++ {
 		m := a.newRound()
 		m.askAll(m.which(answer.isMissing), 0, never)
-		if !m.reached() && a.req.Wait != 0 {
+		if !m.reached() && a.req.Wait != 0 && !a.over() {
 			m.wait()
 		}
 		if m.reached() {
@@ -59,19 +59,20 @@ func (a *acquisition) takeMajority() ([]member, error) {
 func (a *acquisition) newRound() *majorityRound {
 	length := a.patience * time.Duration(len(a.lock.members))
 	length = length*4/5 + rand.N(length*2/5)
+	return &majorityRound{a, a.withinLimit(length), make([]answer, len(a.lock.members))}
+}
+
+// withinLimit shortens a time to what is left of the call's wait limit, if it has one.
+func (a *acquisition) withinLimit(d time.Duration) time.Duration {
 	if a.req.Wait > 0 {
-		length = min(length, a.left())
+		return min(d, a.left())
 	}
-	return &majorityRound{a, length, make([]answer, len(a.lock.members))}
+	return d
 }
 
 // pause lets others take what this call has given back. It is false when the call may not go on.
 func (a *acquisition) pause() bool {
-	d := minPause + rand.N(maxPause-minPause)
-	if a.req.Wait > 0 {
-		d = min(d, a.left())
-	}
-	timer := time.NewTimer(d)
+	timer := time.NewTimer(a.withinLimit(minPause + rand.N(maxPause-minPause)))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -84,7 +85,7 @@ func (a *acquisition) pause() bool {
 func (m *majorityRound) wait() {
 	share := max(m.length/time.Duration(len(m.answers)), shortestWait)
 	if m.count(answer.isBroken) > m.lock.spare() {
-		// Their clients try again, as often as for a single lock, or to the end of the round.
+		// Their clients try again as for a single lock, for one member's share of the round at most.
 		m.askAll(m.which(answer.isBroken), share, func(int) bool { return m.reached() })
 	}
 	if m.reached() || m.count(answer.isBroken) > m.lock.spare() || !m.takeFirst() {
@@ -109,11 +110,7 @@ func (m *majorityRound) takeFirst() bool {
 	for _, i := range m.which(answer.isHeld) {
 		m.answers[i] = answer{err: atMember(i, redlatch.ErrNotAcquired)}
 	}
-	wait := m.length
-	if m.req.Wait > 0 {
-		wait = min(wait, m.left())
-	}
-	m.askAll([]int{first}, wait, never)
+	m.askAll([]int{first}, m.length, never)
 	return m.answers[first].isHeld()
 }
 
@@ -125,6 +122,7 @@ func (m *majorityRound) askAll(which []int, wait time.Duration, enough func(pend
 	if m.panicked != nil {
 		return
 	}
+	wait = m.withinLimit(wait)
 	type numbered struct {
 		index int
 		answer
