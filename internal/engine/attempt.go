@@ -29,7 +29,7 @@ type attemptResult struct {
 	pause time.Duration
 }
 
-// ttlLeft is the ttl, less the time that a slow answer took. A quick one counts for nothing:
+// ttlLeft is the ttl, less the time since the request. The first request.Grace is not counted:
 // otherwise each waiter would ask a moment too early.
 func (t attemptResult) ttlLeft(now time.Duration) time.Duration {
 	if t.ttl <= 0 { // there is none
@@ -169,7 +169,8 @@ func (a *acquisition) checkReentry(blocking *Hold, reason string) error {
 }
 
 // blockedByLocked is a hold of the owner that prevents this acquisition: any hold, if the lock is
-// non-reentrant, or a read hold, if the owner wants to write and has no write hold.
+// non-reentrant, or a read hold, if the owner wants to write and has no write hold. Reading also
+// excludes writing with a minimum hold, whichever comes first.
 func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
 	holds := a.holding.holds
 	switch {

@@ -410,7 +410,7 @@ func (r *resolver) conclude(all []*settling) {
 		case gaveUp && !logs:
 			unlogged++
 		case gaveUp:
-			e.log.Warn("a server did not say what became of a request; all that it may have locked has expired by now",
+			e.log.Warn("a server did not say what became of a request; what it may have locked ends with its lease",
 				"lock", s.lock.Name, "owner", s.owner(), "error", fault.Describe(s.err))
 		}
 	}
