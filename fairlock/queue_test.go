@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -466,6 +467,32 @@ func TestWaiterElsewhereGetsAKeptLockAtItsEnd(t *testing.T) {
 	fixture.Until(t, func() bool { return len(s.Channels(t)) == 1 })
 	time.Sleep(100 * time.Millisecond) // it asks once more, and sleeps
 	fixture.Release(t, hold)
+	fixture.Release(t, waiter.Succeeds())
+	require.Empty(t, s.Snapshot(t).Entries)
+}
+
+// The head leaves without a message, as in Redisson. So the one behind it must know the new TTL.
+func TestWaiterBehindOneThatLeavesGetsAKeptLockAtItsEnd(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	hold := fixture.Take(t, fairlock.New(fixture.Open(t, s.URL()), name), redlatch.WithMinHold(fixture.Span(time.Second)))
+	s.Do(t, "RPUSH", queue, "java:1")
+	s.Do(t, "ZADD", timeouts, strconv.FormatInt(time.Now().Add(time.Hour).UnixMilli(), 10), "java:1")
+	relay := redistest.NewRelay(t, s)
+	var listens, asked atomic.Bool
+	relay.OnRequest(func(cmd []string) redistest.Action {
+		if strings.HasSuffix(cmd[0], "SUBSCRIBE") && strings.Contains(strings.Join(cmd, " "), name) {
+			listens.Store(true)
+		}
+		if listens.Load() && redistest.SendsScript()(cmd) {
+			asked.Store(true)
+		}
+		return redistest.Pass()
+	})
+	waiter := enqueue(t, s, 2, fairlock.New(fixture.Open(t, relay.URL(), fixture.Deaf), name))
+	fixture.Until(t, asked.Load)
+	fixture.Release(t, hold)
+	s.Do(t, "EVAL", "redis.call('lpop', KEYS[1]) return redis.call('zrem', KEYS[2], 'java:1')", "2", queue, timeouts)
 	fixture.Release(t, waiter.Succeeds())
 	require.Empty(t, s.Snapshot(t).Entries)
 }

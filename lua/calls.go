@@ -27,7 +27,7 @@ type Release struct {
 	Unpublished string   // the server's words when it freed the lock but refused to publish the message
 	Hash        []string // fields and values of a read lock with other readers, after the release
 	TooLate     int64    // the server's time in ms when a forced release came too late and freed nobody; else 0
-	wake        wakeUp
+	wake        *wakeUp
 }
 
 // State is what Inspect reads.

@@ -2,7 +2,7 @@ package lua
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +43,7 @@ type Waiter struct {
 // Leaving is the reply to FairLeave.
 type Leaving struct {
 	Left int // how many of the owners were in the queue
-	wake wakeUp
+	wake *wakeUp
 }
 
 // FairAcquire takes a fair lock for an owner without holds. With enqueue it gives the owner a place
@@ -88,7 +88,7 @@ func FairRelease(k FairKeys, latch string, d Remaining) Call[Release] {
 	}}
 }
 
-// FairKeep is [Keep] for a fair lock. The next waiter is woken, to learn when the lock ends.
+// FairKeep is [Keep] for a fair lock. All waiters are woken, to learn when the lock ends.
 func FairKeep(k FairKeys, latch, to string, d Remaining) Call[Release] {
 	args := []string{d.Owner, to, millis(d.Lease), flag(d.Strict)}
 	return Call[Release]{fairKeep, k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
@@ -122,45 +122,57 @@ func FairLeave(k FairKeys, latch, publish string, leaving ...Waiter) Call[Leavin
 	}}
 }
 
-// wakeUp is the message to the waiter of a fair lock whose turn it is. The zero value is none.
+// wakeUp is the message to those waiters of a fair lock that must ask again; nil is none.
 //
 // The client sends it after a script that can't publish it: that would have to form the name of the
 // waiter's channel, and managed clusters refuse scripts that do. So a client that dies between the
 // two wakes nobody. That is as if it had died before the release: the waiters ask again when the
 // TTL that they were told is over.
-type wakeUp struct{ channel, commands string }
+type wakeUp struct {
+	channels []string
+	commands string
+}
 
-// readTurn reads a number and the waiter to wake.
-func readTurn(m rueidis.RedisMessage, channel, commands string) (n int, wake wakeUp, err error) {
-	pair, err := m.ToArray()
+// readTurn reads a number, and after it the waiters to wake. An empty one stands for nobody.
+func readTurn(m rueidis.RedisMessage, channel, commands string) (n int, wake *wakeUp, err error) {
+	list, err := m.ToArray()
 	if err != nil {
-		return 0, wake, err
+		return 0, nil, err
 	}
-	if len(pair) != 2 {
-		return 0, wake, fmt.Errorf("fair lock: the server replied %d elements instead of 2", len(pair))
+	if len(list) == 0 {
+		return 0, nil, errors.New("fair lock: the server replied an empty list")
 	}
-	if n, err = readInt(pair[0]); err != nil {
-		return 0, wake, err
+	var channels []string
+	for _, element := range list[1:] {
+		waiter, err := element.ToString()
+		if err != nil {
+			return 0, nil, err
+		}
+		if waiter != "" {
+			channels = append(channels, channel+":"+waiter)
+		}
 	}
-	next, err := pair[1].ToString()
-	if next != "" {
-		wake = wakeUp{channel + ":" + next, commands}
+	if len(channels) > 0 {
+		wake = &wakeUp{channels, commands}
 	}
+	n, err = readInt(list[0])
 	return n, wake, err
 }
 
 // publish sends the message, and returns the server's words if it refuses. Without an answer, or
 // while the channel moves to another server, the waiter may not be woken. It asks again by itself.
-func (w wakeUp) publish(ctx context.Context, conn Conn) (refusal string) {
-	if w.channel == "" {
+func (w *wakeUp) publish(ctx context.Context, conn Conn) (refusal string) {
+	if w == nil {
 		return ""
 	}
 	var messages []rueidis.Completed
 	for command := range strings.FieldsSeq(w.commands) {
-		if command == "SPUBLISH" {
-			messages = append(messages, conn.B().Spublish().Channel(w.channel).Message("0").Build())
-		} else {
-			messages = append(messages, conn.B().Publish().Channel(w.channel).Message("0").Build())
+		for _, channel := range w.channels {
+			if command == "SPUBLISH" {
+				messages = append(messages, conn.B().Spublish().Channel(channel).Message("0").Build())
+			} else {
+				messages = append(messages, conn.B().Publish().Channel(channel).Message("0").Build())
+			}
 		}
 	}
 	for _, result := range conn.DoMulti(ctx, messages...) {
@@ -176,10 +188,10 @@ func (r *Release) wakeNext(ctx context.Context, conn Conn) {
 	if refusal := r.wake.publish(ctx, conn); r.Freed && refusal != "" {
 		r.Unpublished = refusal
 	}
-	r.wake = wakeUp{}
+	r.wake = nil
 }
 
 func (l *Leaving) wakeNext(ctx context.Context, conn Conn) {
 	l.wake.publish(ctx, conn)
-	l.wake = wakeUp{}
+	l.wake = nil
 }

@@ -8,11 +8,11 @@
 -- ARGV[2]  to        field that no client uses for a hold
 -- ARGV[3]  lease     milliseconds until the lock expires by itself
 -- ARGV[4]  strict    1: a read/write lock counts as not held; 0: no check
--- reply    -1 next   from does not hold the lock any more; next is empty
--- reply    0 next    kept; next is the waiter to wake, empty when nobody waits
+-- reply    -1        from does not hold the lock any more; the number is alone in a list
+-- reply    0 queue   kept; the rest of the list are the waiters to wake
 --
--- The lock may now end earlier than the next waiter was told. So the caller wakes it, as after
--- fair_release, and it learns the new TTL.
+-- The lock may now end earlier than the waiters were told, and no message comes then. So the caller
+-- wakes them, and they learn the new TTL. All must know it: the head can give up before the end.
 
 --- @include live_head
 --- @include set_hold
@@ -22,8 +22,10 @@ local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
 
 local found = redis.call('hmget', KEYS[1], from, 'mode')
 if not found[1] or strict and found[2] or redis.call('exists', KEYS[4]) == 1 then
-    return {-1, ''}
+    return {-1}
 end
-local head = liveHead(now) or ''
+liveHead(now) -- drops the dead ones
+local reply = redis.call('lrange', KEYS[2], '0', '-1')
+table.insert(reply, 1, 0)
 passHold(from, to, lease)
-return {0, head}
+return reply
