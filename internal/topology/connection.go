@@ -232,6 +232,8 @@ type wire struct {
 	asked    atomic.Int64 // after born: when the first byte was sent since the last one came; 0: none was
 	ended    atomic.Bool
 	first    atomic.Pointer[string] // the first line that the server sent
+	// refusedMore: a connection for messages to the same host has failed.
+	refusedMore atomic.Bool
 }
 
 // enoughWork is how many open commands keep a server busy while the next ones are collected.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -13,9 +14,9 @@ const (
 	// maxPause is the longest pause after an attempt to connect that failed. A pause is as long as
 	// the attempt took, so a server that refuses is asked again soon, and a frozen one seldom.
 	maxPause = time.Second
-	// leastPause is the shortest one, up to twice as long, so that a fleet of clients does not keep a
-	// server busy that refuses all. Renewals and releases do not wait for it: they have a pace of
-	// their own, and need the server as soon as it is back.
+	// leastPause is the shortest pause. A random time of up to the same length is added. So a fleet
+	// of clients does not keep a server busy that refuses all. Renewals and releases do not wait for
+	// it: they have a pace of their own, and need the server as soon as it is back.
 	leastPause = 25 * time.Millisecond
 	// answerSoon is how long a request waits for a new connection when the last attempt got no
 	// answer.
@@ -25,12 +26,15 @@ const (
 // errSilent: requests fail at once with it while a server is silent.
 var errSilent = errors.New("the server does not answer")
 
+// errNoOtherHost ends an attempt of [connector.tryAnotherHost] that found nothing better.
+var errNoOtherHost = errors.New("the server has refused a connection, and its name leads to no other master")
+
 // connector keeps one connection to a server. When that one falls silent, a second one is made
 // beside it, and takes its place as soon as the server answers there.
 type connector struct {
 	node       *Node
 	dial       dialFunc
-	beside     *connector     // this one must lead to the same host; nil: to where the name leads
+	leader     *connector     // this one connects to the same host as that; nil: to where the name leads
 	alone      bool           // as in wire
 	maxSilence time.Duration  // for how long a server that was asked may be silent
 	work       sync.WaitGroup // its goroutines, which end with the node's life
@@ -50,6 +54,7 @@ type connector struct {
 type attempt struct {
 	began    time.Time
 	failFast bool          // nobody waits for long, since the one before got no answer
+	leaving  string        // the host of the current connection, if only another one is wanted
 	done     chan struct{} // closed when conn or err is there
 	conn     *connection
 	err      error
@@ -76,24 +81,42 @@ func (c *connector) host() string {
 	return c.current.host()
 }
 
-// onTheRightHost is false when the connector beside has gone to another host since.
+// onTheRightHost is false when the leader has gone to another host since.
 func (c *connector) onTheRightHost(conn *connection) bool {
-	host := c.beside.host()
+	host := c.leader.host()
 	return host == "" || host == conn.host()
 }
 
-// dialTheRightHost lets the connector beside connect first, so that only one of them asks for the
+// dialTheRightHost lets the leader connect first, so that only one of them asks for the
 // name. Two answers could differ.
 func (c *connector) dialTheRightHost() (*connection, error) {
-	host := c.beside.host()
-	if c.beside != nil && host == "" {
-		first, err := c.beside.conn(urgent{c.node.life})
+	host := c.leader.host()
+	if c.leader != nil && host == "" {
+		first, err := c.leader.conn(urgent{c.node.life})
 		if err != nil {
 			return nil, errors.Unwrap(err) // the caller makes it a NotSentError again
 		}
 		host = first.host()
 	}
-	return c.dial(c.node.life, host, c.alone)
+	conn, err := c.dial(c.node.life, host, c.alone)
+	if err != nil && c.leader != nil && c != &c.node.lone { // a lone request can use the shared connection
+		c.leader.tryAnotherHost(host)
+	}
+	return conn, err
+}
+
+// tryAnotherHost is called when a host has refused a further connection, as a proxy does while it
+// is being stopped. If the name leads to another host that can take its place, the connector moves
+// there. Until then, the current connection is used.
+func (c *connector) tryAnotherHost(host string) {
+	if name, _, _ := net.SplitHostPort(c.node.address); host == "" || isIP(name) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed && c.attempt == nil && c.current.host() == host {
+		c.startLocked(&attempt{leaving: host})
+	}
 }
 
 // conn gives the connection, and makes one where there is none that answers. ctx bounds the wait
@@ -135,16 +158,23 @@ func (c *connector) begin(ctx context.Context) (*attempt, *connection, error) {
 	case c.failed != nil && (time.Now().Before(c.again) || RankOf(ctx) != Urgent && time.Now().Before(c.later)):
 		return nil, nil, c.failed
 	default:
-		a := &attempt{began: time.Now(), failFast: c.took >= answerSoon, done: make(chan struct{})}
-		c.attempt = a
-		c.work.Go(func() { c.connect(a) })
+		c.startLocked(new(attempt))
 	}
 	return c.attempt, nil, nil
+}
+
+func (c *connector) startLocked(a *attempt) {
+	a.began, a.failFast, a.done = time.Now(), c.took >= answerSoon, make(chan struct{})
+	c.attempt = a
+	c.work.Go(func() { c.connect(a) })
 }
 
 func (c *connector) connect(a *attempt) {
 	defer close(a.done)
 	conn, err := c.dialTheRightHost()
+	if err == nil && a.leaving != "" && (conn.host() == a.leaving || c.node.isReplica(conn)) {
+		err = errNoOtherHost
+	}
 	c.mu.Lock()
 	c.attempt = nil
 	unused := conn // what is not needed: the new connection, or the one before it
@@ -153,7 +183,7 @@ func (c *connector) connect(a *attempt) {
 	}
 	if err == nil {
 		conn.connector = c
-		if c.beside == nil && c.current != nil && c.current.host() != conn.host() {
+		if c.leader == nil && c.current != nil && c.current.host() != conn.host() {
 			c.work.Go(c.node.moved)
 		}
 		a.conn, unused, c.current = conn, c.current, conn

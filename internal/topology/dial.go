@@ -158,6 +158,9 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 	defer unwatch()
 	conn, err := d.connect(ctx, address, nd, t)
 	if err != nil {
+		if d.shared != nil {
+			d.shared.refusedMore.Store(true)
+		}
 		return nil, err
 	}
 	w := &wire{Conn: conn, alone: d.alone, host: hostOf(conn), born: time.Now(), unwatch: context.AfterFunc(d.life, func() { _ = conn.Close() })}

@@ -146,7 +146,7 @@ func (t *Topology) dialMaster(life context.Context, network, address string, alo
 	for _, host := range hosts {
 		go func() {
 			conn, err := t.dial(life, network, address, host.String(), asDataServer, alone)
-			answers <- answer{conn, err == nil && t.saysMaster(life, conn), err}
+			answers <- answer{conn, err == nil && t.roleOn(life, conn).master, err}
 		}()
 	}
 	var first *connection
@@ -180,12 +180,12 @@ func (t *Topology) dialMaster(life context.Context, network, address string, alo
 	return nil, failure
 }
 
-// saysMaster asks a server on a new connection whether it is a master.
-func (t *Topology) saysMaster(ctx context.Context, conn *connection) bool {
+// roleOn asks a server on a new connection for its role. It is empty if the server does not say.
+func (t *Topology) roleOn(ctx context.Context, conn *connection) serverRole {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()
-	text, err := conn.Client.Do(ctx, conn.Client.B().Info().Section("replication").Build()).ToString()
-	return err == nil && readRole(text).master
+	text, _ := conn.Client.Do(ctx, conn.Client.B().Info().Section("replication").Build()).ToString()
+	return readRole(text)
 }
 
 // severalHosts returns the hosts of the fixed address if they are different ones. One host can have

@@ -15,15 +15,16 @@ import (
 
 // Node is one server and the connections to it, which are made when they are needed first.
 type Node struct {
-	address  string
-	as       askedAs
-	requests connector
-	lone     connector   // for a request while there is no other
-	loneBusy atomic.Bool // there is one on its connection
-	far      atomic.Bool // the last one took so long that reading by itself gains nothing
-	commits  *committer
-	newHub   func(n *Node, sharded bool) *pubsub.Hub
-	moved    func() // called when the name of the address has led a new connection to another host
+	address   string
+	as        askedAs
+	requests  connector
+	lone      connector   // for a request while there is no other
+	loneBusy  atomic.Bool // there is one on its connection
+	far       atomic.Bool // the last one took so long that reading by itself gains nothing
+	commits   *committer
+	newHub    func(n *Node, sharded bool) *pubsub.Hub
+	moved     func()                 // called when the name of the address has led a new connection to another host
+	isReplica func(*connection) bool // asks the server; false if it does not say
 
 	life context.Context // ends with close
 	end  context.CancelFunc
@@ -38,11 +39,12 @@ type Node struct {
 func (t *Topology) newNode(address string, as askedAs, dial dialFunc) *Node {
 	n := &Node{address: address, as: as, newHub: t.newHub, hubs: make(map[bool]*pubsub.Hub)}
 	n.moved = func() { t.replace(n) }
+	n.isReplica = func(conn *connection) bool { return t.roleOn(n.life, conn).replica }
 	n.life, n.end = context.WithCancel(context.Background()) // not with the topology: hubs take leave before it ends
 	n.requests.init(n, dial, false, maxSilence(t.cfg))
 	n.lone.init(n, dial, true, maxSilence(t.cfg))
 	n.commits = newCommitter(n, dial, t.cfg, t.log)
-	n.lone.beside, n.commits.connector.beside = &n.requests, &n.requests
+	n.lone.leader, n.commits.connector.leader = &n.requests, &n.requests
 	return n
 }
 
@@ -104,6 +106,9 @@ func (n *Node) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), e
 		return nil, nil, err
 	}
 	dedicated, release := conn.Client.Dedicate()
+	if conn.wire != nil && conn.wire.refusedMore.Swap(false) {
+		n.requests.tryAnotherHost(conn.host())
+	}
 	leave := conn.login.join(dedicated)
 	return dedicated, func() { leave(); release() }, nil
 }

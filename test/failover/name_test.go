@@ -399,3 +399,42 @@ func TestNameThatComesBackIsFollowed(t *testing.T) {
 	names.points(m.name, "127.0.0.2")
 	fixture.Until(t, sees(true), "the client stays on the wrong server")
 }
+
+// A proxy that is being stopped keeps its connections, and refuses new ones. A waiter needs a new
+// one for messages, and an acquisition needs one to wait for replicas.
+func TestHostThatRefusesNewConnectionsIsLeft(t *testing.T) {
+	t.Parallel()
+	onFixedAddresses(t, func(t *testing.T, describe func(address string) config.Servers) {
+		t.Helper()
+		s := redistest.Start(t)
+		m := newMovingName(t, s, s)
+		client := fixture.Client(t, config.Config{Servers: describe("redis://" + m.addr())}, []func(*config.Config){persistent})
+		r := &fixture.Fixture{T: t, Server: s, Client: client}
+		hold := r.Take(rlock.New(fixture.Open(t, s.URL()), fixture.LockName))
+		m.from.Drain()
+		names.points(m.name, "127.0.0.2 127.0.0.3")
+		waiter := r.Start(r.Lock())
+		r.Until(func() bool { return len(s.Channels(t)) == 1 }, "the waiter can't listen")
+		r.Release(hold)
+		r.Release(waiter.Succeeds())
+	})
+}
+
+// The open connection to a master is worth more than new ones to its replica.
+func TestHostThatRefusesNewConnectionsIsNotLeftForAReplica(t *testing.T) {
+	t.Parallel()
+	s, replica := redistest.Start(t), redistest.Start(t)
+	m := newMovingName(t, s, replica)
+	replica.Do(t, "REPLICAOF", "127.0.0.1", m.port)
+	r := &fixture.Fixture{T: t, Server: s, Client: fixture.Open(t, "redis://"+m.addr(), persistent, func(c *config.Config) {
+		c.FallbackPoll = 100 * time.Millisecond
+	})}
+	r.Release(r.Take(r.Lock()))
+	hold := r.Take(rlock.New(fixture.Open(t, s.URL()), fixture.LockName))
+	m.from.Drain()
+	names.points(m.name, "127.0.0.2 127.0.0.3")
+	waiter := r.Start(r.Lock())
+	looksUp(r, m, 3)
+	r.Release(hold)
+	r.Release(waiter.Succeeds())
+}

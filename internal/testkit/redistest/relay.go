@@ -176,8 +176,8 @@ func (r *Relay) Cut() int {
 	return len(cut)
 }
 
-// Down is Cut, and refuses new connections until Up. It is idempotent.
-func (r *Relay) Down() {
+// Drain refuses new connections until Up, and goes on with the open ones.
+func (r *Relay) Drain() {
 	r.mu.Lock()
 	l := r.listener
 	r.listener = nil
@@ -185,6 +185,11 @@ func (r *Relay) Down() {
 	if l != nil {
 		_ = l.Close() // fails only when it is closed already
 	}
+}
+
+// Down is Drain and Cut. It is idempotent.
+func (r *Relay) Down() {
+	r.Drain()
 	r.Cut()
 	r.serving.Wait()
 }
