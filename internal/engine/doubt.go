@@ -31,8 +31,8 @@ type doubt struct {
 	// aliveFor is for how long the owner counts as alive in the fair queue, where it may still be.
 	// It is 0 when the doubt is about holds.
 	aliveFor time.Duration
-	// until is when the server has nothing left that the doubt is about. After that the resolver
-	// gives up.
+	// until is when the server has nothing left that the doubt is about, if it ran the request in
+	// time.
 	until time.Duration
 }
 
@@ -178,19 +178,22 @@ const unknown = -1
 // the settling before or after what the owner does.
 func (r *resolver) round(n *topology.Node) (before, left int) {
 	due := r.inDoubtOn(n)
+	var unanswered error // the others are not sent then, but their calls must learn of it
 	for some := range slices.Chunk(due, scriptsAtOnce) {
 		idle := r.acquireIdleSlots(some)
-		answered := r.block(idle)
-		if answered {
+		if unanswered == nil {
+			unanswered = r.block(idle)
+		}
+		for _, s := range idle {
+			s.err = cmp.Or(s.err, unanswered)
+		}
+		if unanswered == nil {
 			r.releaseExcess(belief.Exclusive, idle)
 			r.releaseExcess(belief.Shared, idle)
 			r.leaveQueues(idle)
 			r.guardSettled(n, idle)
 		}
 		r.conclude(idle)
-		if !answered {
-			break // nor will the others be answered
-		}
 	}
 	return len(due), len(r.inDoubtOn(n))
 }
@@ -222,9 +225,9 @@ func (r *resolver) acquireIdleSlots(holdings []*holding) (idle []*settling) {
 	return idle
 }
 
-// block makes sure that requests whose answers were lost can not run later. It returns false when
-// the server has answered nothing.
-func (r *resolver) block(all []*settling) (answered bool) {
+// block makes sure that requests whose answers were lost can not run later. It returns an error
+// when the server has answered nothing.
+func (r *resolver) block(all []*settling) error {
 	var calls []lua.Call[int]
 	var of []*settling
 	var modes []belief.Mode
@@ -237,6 +240,7 @@ func (r *resolver) block(all []*settling) (answered bool) {
 			}
 		}
 	}
+	answered := false
 	for i, result := range request.All(r.engine.Sender, calls) {
 		answered = answered || result.Err == nil || reply.Of(result.Err).Is()
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
@@ -246,12 +250,9 @@ func (r *resolver) block(all []*settling) (answered bool) {
 		}
 	}
 	if answered || len(calls) == 0 {
-		return true
+		return nil
 	}
-	for _, s := range all { // what needs no blocking is not settled either
-		s.err = cmp.Or(s.err, of[0].err)
-	}
-	return false
+	return of[0].err
 }
 
 // releaseExcess releases what the server has of owners beyond their holds here, in one mode. The
@@ -396,7 +397,7 @@ func (r *resolver) conclude(all []*settling) {
 	unlogged := 0
 	for _, s := range all {
 		e.mu.Lock()
-		gaveUp := s.err != nil && !slices.ContainsFunc(s.list, func(d doubt) bool { return now < d.until })
+		gaveUp := s.err != nil && r.givesUpLocked(s, now)
 		if s.err == nil || gaveUp {
 			lost = append(lost, s.applyCountsLocked()...)
 			e.removeDoubtsLocked(s.holding, len(s.list))
@@ -418,6 +419,26 @@ func (r *resolver) conclude(all []*settling) {
 		e.log.Warn("a server did not say what became of more requests", "requests", unlogged)
 	}
 	e.notifyLost(lost)
+}
+
+// maxOverdue is how many holdings stay in doubt beyond their leases. It bounds the memory in a long
+// outage, and is ten times the requests that one connection can have open.
+const maxOverdue = 10_000
+
+// givesUpLocked says whether to forget doubts that could not be settled. That is safe when their
+// leases are over, with one exception. A frozen server can have a request in its input buffer, and
+// the lease begins when it runs that. So the resolver goes on until the server replies, unless the
+// client is shutting down.
+func (r *resolver) givesUpLocked(s *settling, now time.Duration) bool {
+	if slices.ContainsFunc(s.list, func(d doubt) bool { return now < d.until }) {
+		return false
+	}
+	select {
+	case <-r.engine.shut:
+		return true
+	default:
+		return !s.mayChangeLocked() || reply.Of(s.err).Is() || len(r.all) > maxOverdue
+	}
 }
 
 // logLimit keeps an outage from filling the log: each call can leave a request in doubt.

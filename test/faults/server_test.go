@@ -76,6 +76,37 @@ func TestCallsIntoAFrozenServerEndAndLeaveNothing(t *testing.T) {
 	r.RequireNothingLeft()
 }
 
+// frozenBeyondTheLease leaves an acquisition in the input buffer of a frozen server, until its
+// lease would be over.
+func frozenBeyondTheLease(t *testing.T) *fixture.Fixture {
+	t.Helper()
+	r := fixture.New(t, fixture.NoRetry, fixture.Watchdog(fixture.ShortWatchdog()))
+	r.Release(r.Take(r.Lock())) // the server knows the script
+	r.Server.Stop(t)
+	require.Error(t, r.Start(r.Lock(), redlatch.WithWait(0)).Ends())
+	require.Never(t, func() bool { return r.Client.Stats().InDoubt == 0 },
+		fixture.ShortWatchdog()+3*fixture.CommandTimeout()+2*time.Second, 10*time.Millisecond, "the client gives up")
+	return r
+}
+
+// The lease of such a request begins only when the server runs it.
+func TestAcquireInAServerFrozenBeyondTheLeaseLeavesNothing(t *testing.T) {
+	t.Parallel()
+	r := frozenBeyondTheLease(t)
+	r.Server.Cont(t)
+	r.Until(func() bool { return r.Client.Stats().InDoubt == 0 })
+	require.Zero(t, r.Server.Do(t, "EXISTS", fixture.LockName).Int())
+}
+
+func TestShutdownDoesNotWaitForAFrozenServerBeyondTheLease(t *testing.T) {
+	t.Parallel()
+	r := frozenBeyondTheLease(t)
+	defer r.Server.Cont(t)
+	ctx, cancel := context.WithTimeout(t.Context(), fixture.Span(10*time.Second))
+	defer cancel()
+	require.NoError(t, r.Client.Shutdown(ctx))
+}
+
 // A server that comes back without its data.
 func TestServerThatForgotEverything(t *testing.T) {
 	t.Parallel()

@@ -37,7 +37,7 @@ func TestRequestsInDoubtDoNotFillTheLog(t *testing.T) {
 	time.Sleep(fixture.Span(100 * time.Millisecond))
 	relay.Down()
 	all.Wait()
+	require.NoError(t, c.Shutdown(t.Context())) // it gives up when the leases are over
 	fixture.Until(t, func() bool { return logs.Count("did not say what became of more requests") > 0 }, "all are logged")
-	time.Sleep(fixture.Span(time.Second))
 	require.LessOrEqual(t, logs.Count("did not say what became of"), 150)
 }
