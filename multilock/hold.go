@@ -79,7 +79,8 @@ func (h *hold) Lost() <-chan struct{} { return h.lost }
 // Name is the name of the lock.
 func (h *hold) Name() string { return h.name }
 
-// Owner is the first member's. In the others it is their client's owner with the same number.
+// Owner is that of the first member held. Another member has a different one if it belongs to
+// another client, or if the caller's context named an owner for it.
 func (h *hold) Owner() ownership.Owner {
 	return kindapi.OwnerOf(h.current()[0].Hold)
 }

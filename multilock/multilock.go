@@ -54,7 +54,8 @@ func newLock(members []redlatch.Locker, need int, patience time.Duration) *Lock 
 }
 
 // commonOrder is the indexes of the members in an order that does not depend on the one given: by
-// their keys, and then by their servers. A writer can also read, but a reader can't also write.
+// their keys, then by their servers, and then the write side of a lock before its read side. A
+// writer can also read, but a reader can't also write.
 func commonOrder(members []redlatch.Locker) []int {
 	type place struct {
 		index        int
@@ -172,8 +173,8 @@ func (l *Lock) acquire(ctx context.Context, op string, wait time.Duration, opts 
 }
 
 // ownerFor returns the owner for the members for which ctx names none: a fresh one, so that calls
-// below a hold on some members exclude each other on the others. But if ctx comes from a hold on
-// the lock itself, it is that hold's owner.
+// below a hold on some members exclude each other on the others. But if ctx names owners for as
+// many members as the lock needs, the call is a re-entry, and keeps the owner of that hold.
 func (l *Lock) ownerFor(ctx context.Context) ownership.Owner {
 	var owners []ownership.Owner
 	for _, m := range l.members {
