@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/event"
@@ -307,7 +306,7 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 	if held { // the next release will set the count anew
 		return
 	}
-	repeat := sync.OnceFunc(func() {
+	repeat := func() { // twice does no harm: it sets the count, and does not lower it
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		returned := e.refThreadLocked(l, owner)
@@ -318,8 +317,8 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 			e.markInDoubtLocked(returned, doubt{lock: l, aliveFor: aliveFor}, nil)
 		}
 		e.unrefHoldingLocked(returned)
-	})
-	by.GuardReplication(l.latch(e.latches.Add(1)), e.clockTime(until), repeat)
+	}
+	by.GuardReplication(l.Key, e.clockTime(until), repeat)
 	if e.Servers.MasterOf(l.hashSlot) != by { // it was replaced while it answered, or the slot is moving
 		repeat()
 	}

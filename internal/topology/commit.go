@@ -245,7 +245,7 @@ type scriptCommand = func(lua.Call[lua.Grant], rueidis.Builder) rueidis.Complete
 // pipeline sends the batch with WAIT behind it, and reads the replies.
 func (c *committer) pipeline(batch []*commit, command scriptCommand) ackState {
 	b := c.conn.B()
-	var commands []rueidis.Completed
+	commands := make([]rueidis.Completed, 0, len(batch)+2) // up to two WAITs follow
 	at := make([]int, len(batch))
 	within := askWithin
 	for i, job := range batch {

@@ -26,7 +26,7 @@ const (
 // unackedWrite is a write that the replicas may not have yet.
 type unackedWrite struct {
 	number int64     // counted from one
-	mark   string    // a key of the same slot that nobody needs
+	key    string    // of the lock
 	until  time.Time // when the write does not matter any more
 	lost   func()
 }
@@ -61,16 +61,18 @@ const (
 // many writes are guarded. It must not block.
 //
 // Nobody waits for all this. The WAIT of the next grant covers the write, or else one that is sent
-// a moment later for all such writes, behind a write to mark: a key of the same slot that nobody
-// needs, and that is gone at once.
-func (n *Node) GuardReplication(mark string, until time.Time, lost func()) {
+// a moment later for all such writes, behind a write to the [markOf] the lock's key.
+func (n *Node) GuardReplication(key string, until time.Time, lost func()) {
 	if n.commits.nobodyFollows() {
 		return
 	}
-	if !n.commits.guard(unackedWrite{mark: mark, until: until, lost: lost}) {
+	if !n.commits.guard(unackedWrite{key: key, until: until, lost: lost}) {
 		lost()
 	}
 }
+
+// markOf is a key in the slot of a lock that nobody needs, and that is gone at once.
+func markOf(key string) string { return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated" }
 
 // nobodyFollows says that no replica can take over: the master has none, and had none lately.
 func (c *committer) nobodyFollows() bool { return c.needsNoWait() && !c.hadReplicas.Load() }
@@ -107,7 +109,7 @@ func (c *committer) planLocked() {
 		u.planned = nil
 		mark := ""
 		if len(u.list) > 0 {
-			mark = u.list[len(u.list)-1].mark
+			mark = markOf(u.list[len(u.list)-1].key)
 		}
 		c.mu.Unlock()
 		if mark != "" {
@@ -138,7 +140,7 @@ func (c *committer) loseAll() { c.loseWhere(func(unackedWrite) bool { return tru
 
 // loseMoved gives up the guarded writes in slots of which the node is not the master any more.
 func (c *committer) loseMoved(to *layout) {
-	c.loseWhere(func(w unackedWrite) bool { return to.master(config.Slot(w.mark)) != c.node })
+	c.loseWhere(func(w unackedWrite) bool { return to.master(config.Slot(w.key)) != c.node })
 }
 
 func (c *committer) loseWhere(so func(unackedWrite) bool) {
@@ -168,7 +170,7 @@ func (n *Node) AwaitReplicas(ctx context.Context, key string) error {
 	if n.commits.replicas.demanded == 0 {
 		return nil
 	}
-	err := n.commits.do(ctx, &commit{mark: config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated"})
+	err := n.commits.do(ctx, &commit{mark: markOf(key)})
 	if err == nil || errors.Is(err, ErrNotReplicated) {
 		return err
 	}

@@ -42,7 +42,7 @@ func (r *replicated) node() *Node { return r.top.MasterOf(0) }
 func (r *replicated) writes(until time.Time) {
 	r.Helper()
 	r.servers.Master().Do(r, "INCR", "n")
-	r.node().GuardReplication("mark", until, func() { r.lost.Add(1) })
+	r.node().GuardReplication("lock", until, func() { r.lost.Add(1) })
 }
 
 // grants has an owner ask for a lock, which the first one gets. Its WAIT is answered when this
@@ -158,7 +158,7 @@ func TestWritesAreLostWhenAnotherMasterIsNamed(t *testing.T) {
 	require.NoError(t, err)
 	other.Do(t, "REPLICAOF", host, port)
 	r.servers.Master().Do(t, "INCR", "n")
-	old.GuardReplication("mark", later(), func() { r.lost.Add(1) })
+	old.GuardReplication("lock", later(), func() { r.lost.Add(1) })
 	r.eventually(func() bool { r.top.RequestRefresh(); return r.node() != old }, "another master")
 	r.eventually(func() bool { return r.lost.Load() == 1 }, "nobody was told")
 }
@@ -175,9 +175,9 @@ func TestWritesAreLostWithTheConnectionThatWasToTellOfThem(t *testing.T) {
 	var lost atomic.Int64
 	broken := make(chan struct{})
 	wait := line.Next(redistest.Sends("WAIT"), redistest.HoldRequest(broken))
-	n.GuardReplication("mark", later(), func() { lost.Add(1) })
+	n.GuardReplication("lock", later(), func() { lost.Add(1) })
 	wait.AwaitRequest(t)
-	n.GuardReplication("mark", later(), func() { lost.Add(1) })
+	n.GuardReplication("lock", later(), func() { lost.Add(1) })
 	line.Down()
 	close(broken)
 	require.Eventually(t, func() bool { return lost.Load() == 2 }, 20*time.Second, time.Millisecond)
