@@ -52,6 +52,7 @@ func (c *comparison) measure(ctx context.Context, p plan, s servers) (players []
 			continue
 		}
 		opened := &player{Library: l, load: c.load}
+		opened.load.Prefix = fmt.Sprintf("%d:", len(players))
 		if opened.load.Time == 0 {
 			opened.load.Time = p.slice
 		}
@@ -93,7 +94,7 @@ func (p *player) warmUp(ctx context.Context, callers int, jvm time.Duration) err
 	if p.JVM && jvm > 0 {
 		long := p.load
 		long.Time = jvm / 2
-		loads = append(loads, libraries.Load{Callers: 64, Fair: load.Fair, Time: jvm / 2}, long)
+		loads = append(loads, libraries.Load{Callers: 64, Fair: load.Fair, Time: jvm / 2, Prefix: load.Prefix}, long)
 	}
 	if callers > 0 {
 		load.Callers = callers

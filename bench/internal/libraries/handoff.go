@@ -38,7 +38,7 @@ func (p passers) Run(ctx context.Context, load Load) (Outcome, error) {
 		visits, errs := make([][]visit, len(p)), make([]error, len(p))
 		var both sync.WaitGroup
 		for i, t := range p {
-			both.Go(func() { visits[i], errs[i] = visitOften(ctx, t) })
+			both.Go(func() { visits[i], errs[i] = visitOften(ctx, t, load.Prefix+"order:one") })
 		}
 		both.Wait()
 		if err := errors.Join(errors.Join(errs...), context.Cause(ctx)); err != nil {
@@ -51,9 +51,9 @@ func (p passers) Run(ctx context.Context, load Load) (Outcome, error) {
 	return o, err
 }
 
-func visitOften(ctx context.Context, t taker) (visits []visit, err error) {
+func visitOften(ctx context.Context, t taker, name string) (visits []visit, err error) {
 	for range 10 {
-		v, err := t.take(ctx, []string{"order:one"}, handOffHold)
+		v, err := t.take(ctx, []string{name}, handOffHold)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,9 @@ type Load struct {
 	OneLock bool          // all callers take the same lock; otherwise each has its own
 	Callers int           // of each client
 	Time    time.Duration // no section begins later
+	// Prefix begins the names of the locks. Each library needs its own: a client can stay subscribed
+	// after its turn, and its messages would slow the next library down.
+	Prefix string
 }
 
 // Outcome is what came of a load. What was not measured is 0.
@@ -35,9 +38,9 @@ type section func(ctx context.Context) error
 // lockName is the name of a caller's lock.
 func lockName(l Load, client, caller int) string {
 	if l.OneLock {
-		return "order:one"
+		return l.Prefix + "order:one"
 	}
-	return "order:" + strconv.Itoa(client) + ":" + strconv.Itoa(caller)
+	return l.Prefix + "order:" + strconv.Itoa(client) + ":" + strconv.Itoa(caller)
 }
 
 // run has each section repeated by a caller of its own, and ends with the first error.

@@ -36,7 +36,7 @@ func (m multiClients) Run(ctx context.Context, load Load) (Outcome, error) {
 	for i, t := range m {
 		names := make([]string, 3)
 		for j := range names {
-			names[j] = "order:" + strconv.Itoa((i+j)%len(m))
+			names[j] = load.Prefix + "order:" + strconv.Itoa((i+j)%len(m))
 		}
 		all.Go(func() {
 			for time.Since(began) < load.Time {
