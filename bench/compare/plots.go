@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"image/color"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,11 +41,11 @@ func (r report) plot(folder string) error {
 func (r report) pairs() (*plot.Plot, error) {
 	const width = 0.13 // of a bar, where the groups have a distance of 1
 	groups := []string{"1 caller", "8 callers", "64 callers"}
-	p := newPlot()
-	p.Y.Label.Text = "time, × floor"
+	p := newPlot("A lock for each caller: less is faster")
+	p.Y.Label.Text = "time of a section, × floor"
 	p.Legend.Top = true
 	drawn := 0
-	for i, l := range r.Machine.Libraries {
+	for _, l := range r.Machine.Libraries {
 		var ratios ratios
 		for group, callers := range groups {
 			if e := r.comparison("pairs of " + callers).of(l.Name); e != nil && len(e.ToFirst) > 0 {
@@ -59,7 +61,7 @@ func (r report) pairs() (*plot.Plot, error) {
 			if err != nil {
 				return nil, err
 			}
-			bar.XMin, bar.Color, bar.LineStyle.Width = point.X, plotutil.Color(i), 0
+			bar.XMin, bar.Color, bar.LineStyle.Width = point.X, r.colorOf(l.Name), 0
 			p.Add(bar)
 			if point == ratios.XYs[0] {
 				p.Legend.Add(l.Name, bar)
@@ -77,20 +79,25 @@ func (r report) pairs() (*plot.Plot, error) {
 	}
 	p.X.Tick.Marker = labels
 	p.X.Max = float64(len(groups)) + 0.4 // room for the legend
-	p.Y.Min = 0
+	p.Y.Min, p.Y.Max = 0, 1.05*p.Y.Max
+	floor := plotter.NewFunction(func(float64) float64 { return 1 })
+	floor.Dashes = plotutil.Dashes(1)
+	p.Add(floor)
+	p.Legend.Add("floor", floor)
 	return p, nil
 }
 
-// redisson draws how long Redisson takes, as a multiple of Redlatch, for each comparison.
+// redisson draws how long Redisson takes, as a multiple of Redlatch, for each comparison. The
+// scale is logarithmic, so the bars begin at 1.
 func (r report) redisson() (*plot.Plot, error) {
-	p := newPlot()
-	p.X.Label.Text = "time of Redisson, × Redlatch"
+	p := newPlot("Redisson beside Redlatch")
+	p.X.Label.Text = "time of Redisson, × Redlatch (logarithmic)"
 	var names []string
 	var values plotter.Values
 	for _, c := range slices.Backward(r.Comparisons) { // the first one is at the top
 		if e := c.of("redisson"); e != nil {
 			if s, ok := mainOf(e.ToRedlatch); ok {
-				names, values = append(names, fmt.Sprintf("%s: %s", c.Name, number(s.Median))), append(values, s.Median)
+				names, values = append(names, fmt.Sprintf("%s: %s", c.Name, number(s.Median))), append(values, math.Log10(s.Median))
 			}
 		}
 	}
@@ -101,11 +108,15 @@ func (r report) redisson() (*plot.Plot, error) {
 	if err != nil {
 		return nil, err
 	}
-	bars.Horizontal, bars.Color, bars.LineStyle.Width = true, plotutil.Color(2), 0
+	bars.Horizontal, bars.Color, bars.LineStyle.Width = true, r.colorOf("redisson"), 0
 	p.Add(bars)
 	p.Y.Padding = vg.Points(20) // some machines have wider letters
 	p.NominalY(names...)
-	p.X.Min, p.X.Max = 0, 1.05*p.X.Max
+	var ticks plot.ConstantTicks
+	for _, ratio := range []float64{0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500} {
+		ticks = append(ticks, plot.Tick{Value: math.Log10(ratio), Label: fmt.Sprint(ratio)})
+	}
+	p.X.Tick.Marker, p.X.Max = ticks, 1.05*p.X.Max
 	p.Y.Min, p.Y.Max = -0.5, float64(len(names))-0.5
 	return p, nil
 }
@@ -124,11 +135,11 @@ func (r *ratios) add(x float64, s spread) {
 // fairQueue draws how much work a section of a fair lock is for the server, by the number of its
 // callers. Other work on the machine has little influence on that.
 func (r report) fairQueue() (*plot.Plot, error) {
-	p := newPlot()
-	p.X.Label.Text, p.Y.Label.Text = "callers of one fair lock", serverCPU
-	p.Legend.Top = true
+	p := newPlot("Work of the server for a fair lock")
+	p.X.Label.Text, p.Y.Label.Text = "callers of one fair lock", serverCPU+" for a section"
+	p.Legend.Top, p.Legend.Left = true, true
 	var callers plot.ConstantTicks
-	for i, library := range []string{"redlatch", "redisson"} {
+	for _, library := range []string{"redlatch", "redisson"} {
 		var costs plotter.XYs
 		for _, n := range []int{16, 64, 256, 1024} {
 			if e := r.comparison(fmt.Sprintf("one fair lock for %d callers", n)).of(library); e != nil {
@@ -143,7 +154,7 @@ func (r report) fairQueue() (*plot.Plot, error) {
 		if err != nil {
 			return nil, err
 		}
-		line.Color, marks.Color, marks.Shape = plotutil.Color(i), plotutil.Color(i), draw.CircleGlyph{}
+		line.Color, marks.Color, marks.Shape = r.colorOf(library), r.colorOf(library), draw.CircleGlyph{}
 		p.Add(line, marks)
 		p.Legend.Add(library, line, marks)
 	}
@@ -151,18 +162,29 @@ func (r report) fairQueue() (*plot.Plot, error) {
 		p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, callers
 		p.X.Max *= 1.5 // room for the last label
 	}
-	p.Y.Min = 0
+	p.Y.Min, p.Y.Max = 0, 1.05*p.Y.Max
 	return p, nil
 }
 
-func newPlot() *plot.Plot {
+// colorOf gives a library the same color in all plots.
+func (r report) colorOf(library string) color.Color {
+	for i, l := range r.Machine.Libraries {
+		if l.Name == library {
+			return plotutil.Color(i)
+		}
+	}
+	return color.Black
+}
+
+func newPlot(title string) *plot.Plot {
 	p := plot.New()
+	p.Title.Text, p.Title.Padding = title, vg.Points(6)
 	p.Add(plotter.NewGrid())
 	return p
 }
 
 func save(p *plot.Plot, file string) error {
-	canvas := vgsvg.New(18*vg.Centimeter, 9*vg.Centimeter)
+	canvas := vgsvg.New(18*vg.Centimeter, 10*vg.Centimeter)
 	p.Draw(draw.New(canvas))
 	var text bytes.Buffer
 	if _, err := canvas.WriteTo(&text); err != nil {
