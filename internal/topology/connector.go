@@ -105,9 +105,10 @@ func (c *connector) dialTheRightHost() (*connection, error) {
 	return conn, err
 }
 
-// tryAnotherHost is called when a host has refused a further connection, as a proxy does while it
-// is being stopped. If the name leads to another host that can take its place, the connector moves
-// there. Until then, the current connection is used.
+// tryAnotherHost is called when a further connection to a host has failed: a proxy refuses them
+// while it is being stopped. If the name leads to another host that can take its place, the
+// connector moves there. Until then, the current connection is used. It needs no pauses, because
+// its callers make them between their own attempts.
 func (c *connector) tryAnotherHost(host string) {
 	if name, _, _ := net.SplitHostPort(c.node.address); host == "" || isIP(name) {
 		return
@@ -192,8 +193,7 @@ func (c *connector) connect(a *attempt) {
 			c.retired = append(c.retired, unused)
 		}
 		c.failed, c.took = nil, 0
-	} else {
-		a.err = c.node.notSent(err)
+	} else if a.err = c.node.notSent(err); a.leaving == "" { // otherwise it must not delay a needed attempt
 		c.failed, c.took = a.err, time.Since(a.began)
 		c.again = time.Now().Add(min(c.took, maxPause))
 		c.later = time.Now().Add(min(max(c.took, leastPause+rand.N(leastPause)), maxPause))
