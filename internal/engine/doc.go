@@ -46,7 +46,8 @@
 // that in the background: one script writes the latch, which blocks the request from then on, and
 // reads the owner's count. Then the resolver releases what the server has beyond the holds of this
 // client. It does the same for releases that failed, and for grants that nobody wants any more.
-// Until then, answers to the owner's renewals are ignored, and its next acquisition waits.
+// Until then, the owner's next acquisition waits. Answers to its renewals are ignored as long as a
+// lost request can still run.
 //
 // # The end of a call
 //

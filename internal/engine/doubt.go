@@ -421,9 +421,9 @@ func (r *resolver) conclude(all []*settling) {
 	e.notifyLost(lost)
 }
 
-// maxOverdue is how many holdings stay in doubt beyond their leases. It bounds the memory in a long
-// outage, and is ten times the requests that one connection can have open.
-const maxOverdue = 10_000
+// manyInDoubt bounds the memory in a long outage: with more holdings in doubt, none is kept beyond
+// its lease. It is ten times the requests that one connection can have open.
+const manyInDoubt = 10_000
 
 // givesUpLocked says whether to forget doubts that could not be settled. That is safe when their
 // leases are over, with one exception. A frozen server can have a request in its input buffer, and
@@ -437,7 +437,7 @@ func (r *resolver) givesUpLocked(s *settling, now time.Duration) bool {
 	case <-r.engine.shut:
 		return true
 	default:
-		return !s.mayChangeLocked() || reply.Of(s.err).Is() || len(r.all) > maxOverdue
+		return !s.mayChangeLocked() || reply.Of(s.err).Is() || len(r.all) > manyInDoubt
 	}
 }
 

@@ -72,7 +72,8 @@
 //
 // All of them lead to the host that the connection for requests has reached, also when the server's
 // name has moved since: a lock must not be taken on one server and released on another. When that
-// connection is made anew, and the name leads elsewhere, a new node takes the place of the old one.
+// connection is made anew, and the name leads elsewhere, the others follow it. With a fixed
+// address, a new node takes the place of the old one.
 //
 // One connection can die without a word while its server is well. So when a server that was asked
 // is silent for a while, a second connection is made beside the first, and takes its place

@@ -123,7 +123,7 @@ type move struct {
 // replace has a node replaced whose name has led a new connection to another host. Its others, such
 // as that for messages, can still lead to the old one.
 func (t *Topology) replace(n *Node) {
-	if t.discover != nil { // the servers say where the masters are, and the old one has ended
+	if t.discover != nil { // the servers say where the masters are, so both hosts lead to the same one
 		return
 	}
 	select {

@@ -89,8 +89,9 @@ func (n *Node) acquireLone(ctx context.Context, shared *connection) *connection 
 	return conn
 }
 
-// releaseLone gives the connection back. began is when the request began. If its caller left, that
-// ended the connection. So a server that is far away gets no lone requests for a while.
+// releaseLone gives the connection back. began is when the request began. A caller that leaves
+// during a lone request ends the connection. A slow server makes that likely, and the microseconds
+// that are saved do not matter there. So it gets no lone requests for a while.
 func (n *Node) releaseLone(began time.Time) {
 	if time.Since(began) > 10*time.Millisecond && !n.far.Swap(true) {
 		time.AfterFunc(100*time.Millisecond, func() { n.far.Store(false) })

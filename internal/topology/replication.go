@@ -56,9 +56,9 @@ const (
 
 // GuardReplication guards a write that this node has just answered and that a failover must not
 // take back. lost is called, once, when the node dies, is given up, or stops being the slot's
-// master before replicas are known to have the write: then the new master has to be asked. It is
-// not called when that happens after until, nor where the master never had replicas, nor when very
-// many writes are guarded. It must not block.
+// master before replicas are known to have the write: then the new master has to be asked. A
+// broken connection for commits counts as the node's death. lost is not called after until, nor
+// where the master never had replicas, nor when very many writes are guarded. It must not block.
 //
 // Nobody waits for all this. The WAIT of the next grant covers the write, or else one that is sent
 // a moment later for all such writes, behind a write to the [markOf] the lock's key.
@@ -74,7 +74,8 @@ func (n *Node) GuardReplication(key string, until time.Time, lost func()) {
 // markOf is a key in the slot of a lock that nobody needs, and that is gone at once.
 func markOf(key string) string { return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated" }
 
-// nobodyFollows says that no replica can take over: the master has none, and had none lately.
+// nobodyFollows says that no replica can take over: the master has none, and is not known to
+// have had any.
 func (c *committer) nobodyFollows() bool { return c.needsNoWait() && !c.hadReplicas.Load() }
 
 // guard is false when the node was given up.
