@@ -8,11 +8,12 @@
 -- ARGV[2]  to        field that no client uses for a hold
 -- ARGV[3]  lease     milliseconds until the lock expires by itself
 -- ARGV[4]  strict    1: a read/write lock counts as not held; 0: no check
--- reply    -1        from does not hold the lock any more; the number is alone in a list
--- reply    0 queue   kept; the rest of the list are the waiters to wake
+-- reply    -1 queue  from does not hold the lock any more; the waiters to wake follow
+-- reply    0 queue   kept; the waiters to wake follow
 --
 -- The lock may now end earlier than the waiters were told, and no message comes then. So the caller
 -- wakes them, and they learn the new TTL. All must know it: the head can give up before the end.
+-- They are also woken if from holds nothing: this can be the repetition after a lost reply.
 
 --- @include live_head
 --- @include set_hold
@@ -20,12 +21,16 @@
 --- @include now
 local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
 
-local found = redis.call('hmget', KEYS[1], from, 'mode')
-if not found[1] or strict and found[2] or redis.call('exists', KEYS[4]) == 1 then
+if redis.call('exists', KEYS[4]) == 1 then
     return {-1}
 end
-liveHead(now) -- drops the dead ones
+local found = redis.call('hmget', KEYS[1], from, 'mode')
+local outcome = -1
+if found[1] and not (strict and found[2]) then
+    liveHead(now) -- drops the dead ones
+    passHold(from, to, lease)
+    outcome = 0
+end
 local reply = redis.call('lrange', KEYS[2], '0', '-1')
-table.insert(reply, 1, 0)
-passHold(from, to, lease)
+table.insert(reply, 1, outcome)
 return reply

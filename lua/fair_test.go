@@ -199,14 +199,16 @@ func TestFairHandOff(t *testing.T) {
 }
 
 func TestFairKeep(t *testing.T) {
+	all := says{toWaiter(next), toWaiter(third)}
 	two := []waiter{at(next, 60), at(third, 150)}
 	runRows(t, []row{
 		{"leaves the lock to nobody, and tells all waiters to ask again", hadTwice.waiting(two...),
-			steps{fairKeep(own, foreign), remains, acquire(own), heldFor(lease)}, holds(foreign, 1).waiting(two...),
-			says{toWaiter(next), toWaiter(third)}},
+			steps{fairKeep(own, foreign), remains, acquire(own), heldFor(lease)}, holds(foreign, 1).waiting(two...), all},
 		{"is silent when nobody waits", hadOnce, steps{fairKeep(own, foreign), remains}, holds(foreign, 1), nil},
-		{"of a lock that is gone does not create it", nobody.waiting(two...), steps{fairKeep(own, foreign), unheld}, nobody.waiting(two...), nil},
-		{"of a foreign lock touches nothing", others.waiting(two...), steps{fairKeep(own, next), unheld}, others.waiting(two...), nil},
+		{"of a lock that is gone does not create it", nobody.waiting(two...), steps{fairKeep(own, foreign), unheld}, nobody.waiting(two...), all},
+		{"of a foreign lock touches nothing", others.waiting(two...), steps{fairKeep(own, next), unheld}, others.waiting(two...), all},
+		{"sent again wakes them again, since the first reply may be lost", holds(foreign, 1).waiting(two...),
+			steps{fairKeep(own, foreign), unheld}, holds(foreign, 1).waiting(two...), all},
 	})
 }
 
