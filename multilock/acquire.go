@@ -90,7 +90,7 @@ var errLate = fmt.Errorf("%w: a lease was over before enough members were held; 
 // confirm sets the leases, and checks that the hold is wanted and is still valid.
 func (a *acquisition) confirm(h *hold) error {
 	var extended error
-	if a.provisional() {
+	if a.provisional() && a.caller.Err() == nil {
 		extended = a.extend(h)
 	}
 	if err := h.Err(); err != nil {

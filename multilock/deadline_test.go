@@ -183,3 +183,26 @@ func TestManyMembersEndInTime(t *testing.T) {
 		})
 	}
 }
+
+// The server freezes at any step of a call. Each step after the end of the context would take a
+// moment of its own.
+func TestRedLockWithALeaseEndsWithItsContext(t *testing.T) {
+	const limit = 100 * time.Millisecond
+	for freeze := 5 * time.Millisecond; freeze < 2*limit; freeze += 10 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			s := redlatchtest.New(t)
+			c := s.Client()
+			lock := multilock.NewRed(rlock.New(c, "a"), rlock.New(c, "b"), rlock.New(c, "c"))
+			fixture.Release(t, fixture.Take(t, lock, redlatch.WithLease(time.Minute)))
+			s.Delay(15 * time.Millisecond)
+			defer s.Delay(0)
+			defer s.Thaw()
+			defer time.AfterFunc(freeze, s.Freeze).Stop()
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			began := time.Now()
+			_, _ = lock.Lock(ctx, redlatch.WithLease(time.Minute))
+			require.LessOrEqual(t, time.Since(began), limit+100*time.Millisecond, "frozen after %v", freeze)
+		})
+	}
+}
