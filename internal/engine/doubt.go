@@ -18,7 +18,7 @@ import (
 // scriptsAtOnce bounds one pipeline, as locksAtOnce does for renewals.
 const scriptsAtOnce = 500
 
-// blockFor is how long a latch lives. No network keeps a command longer on an open connection.
+// blockFor is how long a latch lives. A request that is later than that is not blocked any more.
 const blockFor = time.Minute
 
 // doubt is something that the server may have of an owner beyond its holds in this client.
@@ -154,6 +154,7 @@ func (e *Engine) removeDoubtsLocked(h *holding, n int) {
 	h.doubts.Store(nil)
 	close(all.settled)
 	delete(e.resolver.all, h)
+	delete(e.resolver.overdue, h)
 	if len(h.holds) > 0 {
 		e.renewSoonLocked(h) // for the trust that was lowered meanwhile
 	}
@@ -421,24 +422,30 @@ func (r *resolver) conclude(all []*settling) {
 	e.notifyLost(lost)
 }
 
-// manyInDoubt bounds the memory in a long outage: with more holdings in doubt, none is kept beyond
-// its lease. It is ten times the requests that one connection can have open.
-const manyInDoubt = 10_000
+// maxOverdue is how many holdings stay in doubt beyond their leases. It bounds the memory in a long
+// outage, and is ten times the requests that one connection can have open.
+const maxOverdue = 10_000
 
 // givesUpLocked says whether to forget doubts that could not be settled. That is safe when their
 // leases are over, with one exception. A frozen server can have a request in its input buffer, and
-// the lease begins when it runs that. So the resolver goes on until the server replies, unless the
-// client is shutting down.
+// the lease begins when it runs that. So such a holding is kept as overdue, unless the server
+// refuses for good, or the client is shutting down.
 func (r *resolver) givesUpLocked(s *settling, now time.Duration) bool {
 	if slices.ContainsFunc(s.list, func(d doubt) bool { return now < d.until }) {
 		return false
+	}
+	if answer := reply.Of(s.err); !s.mayChangeLocked() || answer.Is() && !answer.Retryable() {
+		return true
 	}
 	select {
 	case <-r.engine.shut:
 		return true
 	default:
-		return !s.mayChangeLocked() || reply.Of(s.err).Is() || len(r.all) > manyInDoubt
 	}
+	if len(r.overdue) < maxOverdue {
+		r.overdue[s.holding] = true
+	}
+	return !r.overdue[s.holding]
 }
 
 // logLimit keeps an outage from filling the log: each call can leave a request in doubt.

@@ -17,8 +17,9 @@ type resolver struct {
 
 	// Guarded by engine.mu.
 
-	all   map[*holding]struct{} // the holdings with requests in doubt
-	added []*holding            // of these, those that no settler was notified of
+	all     map[*holding]struct{} // the holdings with requests in doubt
+	added   []*holding            // of these, those that no settler was notified of
+	overdue map[*holding]bool     // of all, those that are kept beyond their leases
 
 	logLimit logLimit
 
@@ -30,7 +31,7 @@ type resolver struct {
 
 func (r *resolver) init(e *Engine) {
 	r.engine, r.changed = e, make(chan struct{}, 1)
-	r.all = make(map[*holding]struct{})
+	r.all, r.overdue = make(map[*holding]struct{}), make(map[*holding]bool)
 	r.settlers, r.ended = make(map[*topology.Node]chan struct{}), make(chan *topology.Node)
 }
 

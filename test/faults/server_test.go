@@ -89,10 +89,12 @@ func frozenBeyondTheLease(t *testing.T) *fixture.Fixture {
 	return r
 }
 
-// The lease of such a request begins only when the server runs it.
+// The lease of such a request begins only when the server runs it. One refusal is no reason to
+// give up then.
 func TestAcquireInAServerFrozenBeyondTheLeaseLeavesNothing(t *testing.T) {
 	t.Parallel()
 	r := frozenBeyondTheLease(t)
+	r.Relay.Next(fixture.RunsScript("release"), redistest.AnswerError("BUSY Redis is busy running a script."))
 	r.Server.Cont(t)
 	r.Until(func() bool { return r.Client.Stats().InDoubt == 0 })
 	require.Zero(t, r.Server.Do(t, "EXISTS", fixture.LockName).Int())
