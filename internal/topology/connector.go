@@ -27,7 +27,7 @@ const (
 var errSilent = errors.New("the server does not answer")
 
 // errNoOtherHost ends an attempt of [connector.tryAnotherHost] that found nothing better.
-var errNoOtherHost = errors.New("the server has refused a connection, and its name leads to no other master")
+var errNoOtherHost = errors.New("the server has refused a connection, and no other host of its name leads to it")
 
 // connector keeps one connection to a server. When that one falls silent, a second one is made
 // beside it, and takes its place as soon as the server answers there.
@@ -54,7 +54,7 @@ type connector struct {
 type attempt struct {
 	began    time.Time
 	failFast bool          // nobody waits for long, since the one before got no answer
-	leaving  string        // the host of the current connection, if only another one is wanted
+	leaving  *connection   // the current one, if only another host of the same master is wanted
 	done     chan struct{} // closed when conn or err is there
 	conn     *connection
 	err      error
@@ -106,7 +106,7 @@ func (c *connector) dialTheRightHost() (*connection, error) {
 }
 
 // tryAnotherHost is called when a further connection to a host has failed: a proxy refuses them
-// while it is being stopped. If the name leads to another host that can take its place, the
+// while it is being stopped. If the name has another host that leads to the same master, the
 // connector moves there. Until then, the current connection is used. It needs no pauses, because
 // its callers make them between their own attempts.
 func (c *connector) tryAnotherHost(host string) {
@@ -116,7 +116,7 @@ func (c *connector) tryAnotherHost(host string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed && c.attempt == nil && c.current.host() == host {
-		c.startLocked(&attempt{leaving: host})
+		c.startLocked(&attempt{leaving: c.current})
 	}
 }
 
@@ -173,7 +173,7 @@ func (c *connector) startLocked(a *attempt) {
 func (c *connector) connect(a *attempt) {
 	defer close(a.done)
 	conn, err := c.dialTheRightHost()
-	if err == nil && a.leaving != "" && (conn.host() == a.leaving || c.node.isReplica(conn)) {
+	if err == nil && a.leaving != nil && (conn.host() == a.leaving.host() || !c.node.sameMaster(a.leaving, conn)) {
 		err = errNoOtherHost
 	}
 	c.mu.Lock()
@@ -193,7 +193,7 @@ func (c *connector) connect(a *attempt) {
 			c.retired = append(c.retired, unused)
 		}
 		c.failed, c.took = nil, 0
-	} else if a.err = c.node.notSent(err); a.leaving == "" { // otherwise it must not delay a needed attempt
+	} else if a.err = c.node.notSent(err); a.leaving == nil { // otherwise it must not delay a needed attempt
 		c.failed, c.took = a.err, time.Since(a.began)
 		c.again = time.Now().Add(min(c.took, maxPause))
 		c.later = time.Now().Add(min(max(c.took, leastPause+rand.N(leastPause)), maxPause))

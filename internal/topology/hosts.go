@@ -180,7 +180,7 @@ func (t *Topology) dialMaster(life context.Context, network, address string, alo
 	return nil, failure
 }
 
-// roleOn asks a server on a new connection for its role. It is empty if the server does not say.
+// roleOn asks the server of a connection for its role. It is empty if the server does not say.
 func (t *Topology) roleOn(ctx context.Context, conn *connection) serverRole {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()

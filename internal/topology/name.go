@@ -27,7 +27,7 @@ func (t *Topology) hostName() string {
 
 // nameWatch tells from one answer to the next whether a name has left the server that it led to.
 type nameWatch struct {
-	known []netip.Addr // what the name led to when the server was connected to; empty: not known yet
+	known []netip.Addr // the connected host, or else what the name led to at first; empty: not known yet
 	left  bool         // the last answer had none of them
 }
 
@@ -56,8 +56,8 @@ func (t *Topology) watchName(name string) {
 		if now := t.Master(""); now != server { // connected to anew meanwhile
 			server, watch = now, nameWatch{known: hosts}
 		}
-		if at, err := netip.ParseAddr(server.requests.host()); err == nil && !slices.Contains(watch.known, at) {
-			watch.known = []netip.Addr{at} // the name led there between two answers
+		if at, err := netip.ParseAddr(server.requests.host()); err == nil {
+			watch.known = []netip.Addr{at} // its other hosts can be other servers, such as replicas
 		}
 		if !watch.moved(hosts) {
 			if watch.left {

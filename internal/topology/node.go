@@ -15,16 +15,16 @@ import (
 
 // Node is one server and the connections to it, which are made when they are needed first.
 type Node struct {
-	address   string
-	as        askedAs
-	requests  connector
-	lone      connector   // for a request while there is no other
-	loneBusy  atomic.Bool // there is one on its connection
-	far       atomic.Bool // the last one took so long that reading by itself gains nothing
-	commits   *committer
-	newHub    func(n *Node, sharded bool) *pubsub.Hub
-	moved     func()                 // called when the name of the address has led a new connection to another host
-	isReplica func(*connection) bool // asks the server; false if it does not say
+	address  string
+	as       askedAs
+	requests connector
+	lone     connector   // for a request while there is no other
+	loneBusy atomic.Bool // there is one on its connection
+	far      atomic.Bool // the last one took so long that reading by itself gains nothing
+	commits  *committer
+	newHub   func(n *Node, sharded bool) *pubsub.Hub
+	moved    func() // called when the name of the address has led a new connection to another host
+	roleOn   func(context.Context, *connection) serverRole
 
 	life context.Context // ends with close
 	end  context.CancelFunc
@@ -37,15 +37,20 @@ type Node struct {
 }
 
 func (t *Topology) newNode(address string, as askedAs, dial dialFunc) *Node {
-	n := &Node{address: address, as: as, newHub: t.newHub, hubs: make(map[bool]*pubsub.Hub)}
+	n := &Node{address: address, as: as, newHub: t.newHub, roleOn: t.roleOn, hubs: make(map[bool]*pubsub.Hub)}
 	n.moved = func() { t.replace(n) }
-	n.isReplica = func(conn *connection) bool { return t.roleOn(n.life, conn).replica }
 	n.life, n.end = context.WithCancel(context.Background()) // not with the topology: hubs take leave before it ends
 	n.requests.init(n, dial, false, maxSilence(t.cfg))
 	n.lone.init(n, dial, true, maxSilence(t.cfg))
 	n.commits = newCommitter(n, dial, t.cfg, t.log)
 	n.lone.leader, n.commits.connector.leader = &n.requests, &n.requests
 	return n
+}
+
+// sameMaster says whether two connections lead to one master. It is false if one does not say.
+func (n *Node) sameMaster(a, b *connection) bool {
+	one, other := n.roleOn(n.life, a), n.roleOn(n.life, b)
+	return one.master && other.master && one.history == other.history
 }
 
 // NotSentError says that a request never left, so that nothing ran: there was no connection, the

@@ -14,8 +14,7 @@ import (
 type serverRole struct {
 	address  string
 	master   bool
-	replica  bool // both are false if the server does not say
-	replicas int  // that follow; one that is only just being filled can't acknowledge anything
+	replicas int // that follow; one that is only just being filled can't acknowledge anything
 	// A master and its replicas share the id of their data's history. A replica that becomes a
 	// master begins a new history, and keeps the id of the one that it continues.
 	history, continues string
@@ -29,7 +28,7 @@ func readRole(text string) serverRole {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		switch key {
 		case "role":
-			r.master, r.replica = value == "master", value == "slave"
+			r.master = value == "master"
 		case "connected_slaves":
 			connected, _ = strconv.Atoi(value)
 		case "master_replid":

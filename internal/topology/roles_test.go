@@ -13,7 +13,7 @@ func TestRoleIsRead(t *testing.T) {
 		readRole("# Replication\r\nrole:master\r\nconnected_slaves:3\r\nslave0:ip=127.0.0.1,port=1,state=online,offset=1,lag=0\r\n"+
 			"slave1:ip=127.0.0.1,port=2,state=wait_bgsave,offset=0,lag=0\r\nslave2:ip=127.0.0.1,port=3,state=online,offset=1,lag=0\r\n"+
 			"master_replid:aa\r\nmaster_replid2:bb\r\n"))
-	require.Equal(t, serverRole{replica: true}, readRole("role:slave\r\nmaster_host:127.0.0.1\r\n"))
+	require.Equal(t, serverRole{}, readRole("role:slave\r\nmaster_host:127.0.0.1\r\n"))
 }
 
 func master(address, history, continues string) serverRole {

@@ -420,21 +420,47 @@ func TestHostThatRefusesNewConnectionsIsLeft(t *testing.T) {
 	})
 }
 
-// The open connection to a master is worth more than new ones to its replica.
-func TestHostThatRefusesNewConnectionsIsNotLeftForAReplica(t *testing.T) {
+// The open connection to a master is worth more than new ones to another server.
+func TestHostThatRefusesNewConnectionsIsNotLeftForAnotherServer(t *testing.T) {
 	t.Parallel()
-	s, replica := redistest.Start(t), redistest.Start(t)
-	m := newMovingName(t, s, replica)
-	replica.Do(t, "REPLICAOF", "127.0.0.1", m.port)
-	r := &fixture.Fixture{T: t, Server: s, Client: fixture.Open(t, "redis://"+m.addr(), persistent, func(c *config.Config) {
-		c.FallbackPoll = 100 * time.Millisecond
-	})}
-	r.Release(r.Take(r.Lock()))
-	hold := r.Take(rlock.New(fixture.Open(t, s.URL()), fixture.LockName))
-	m.from.Drain()
+	for _, kind := range []string{"Master", "Replica", "ReplicaWithoutINFO"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			s, other := redistest.Start(t), redistest.Start(t)
+			m := newMovingName(t, s, other)
+			if kind != "Master" {
+				other.Do(t, "REPLICAOF", "127.0.0.1", m.port)
+			}
+			if kind == "ReplicaWithoutINFO" {
+				other.Do(t, "ACL", "SETUSER", "default", "-info")
+			}
+			polls := func(c *config.Config) { c.FallbackPoll = 100 * time.Millisecond }
+			r := &fixture.Fixture{T: t, Server: s, Client: fixture.Open(t, "redis://"+m.addr(), persistent, polls)}
+			hold := r.Take(rlock.New(fixture.Open(t, s.URL()), fixture.LockName))
+			m.from.Drain()
+			names.points(m.name, "127.0.0.2 127.0.0.3")
+			waiter := r.Start(r.Lock())
+			looksUp(r, m, 3)
+			r.Release(hold)
+			r.RequireSoleHolder(waiter.Succeeds(), 1)
+		})
+	}
+}
+
+// A name has a master and its replica. The replica is promoted, and the name keeps only that one.
+func TestHostThatANameDropsIsLeft(t *testing.T) {
+	t.Parallel()
+	old, young := redistest.Start(t), redistest.Start(t)
+	m := newMovingName(t, old, young)
+	young.Do(t, "REPLICAOF", "127.0.0.1", m.port)
 	names.points(m.name, "127.0.0.2 127.0.0.3")
-	waiter := r.Start(r.Lock())
-	looksUp(r, m, 3)
-	r.Release(hold)
-	r.Release(waiter.Succeeds())
+	client := fixture.Open(t, "redis://"+m.addr(), func(c *config.Config) { c.DNSMonitoringInterval = 20 * time.Millisecond })
+	looksUp(&fixture.Fixture{T: t}, m, 3)
+	young.Do(t, "REPLICAOF", "NO", "ONE")
+	m.move()
+	fixture.Take(t, rlock.New(fixture.Open(t, young.URL()), fixture.LockName))
+	fixture.Until(t, func() bool {
+		locked, err := rlock.New(client, fixture.LockName).IsLocked(t.Context())
+		return err == nil && locked
+	}, "the client stays on the old master")
 }
