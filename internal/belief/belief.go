@@ -104,7 +104,6 @@ func (r *Record) Begin(m Mode, count int, end time.Duration) {
 	if count == 0 {
 		end = 0
 	}
-	r.epoch++
 	if len(r.states) == 0 {
 		r.states = append(r.inline[:0], State{})
 	}
@@ -119,8 +118,10 @@ func (r *Record) TookEffect() {
 	r.conclude()
 }
 
-// HadNoEffect says that the request had no effect and never will.
-func (r *Record) HadNoEffect() { r.conclude() }
+// HadNoEffect says that the request had no effect and never will. So a renewal that overlaps it
+// still counts. Otherwise a release that is refused again and again, as while a slot moves, could
+// cost the owner its other holds.
+func (r *Record) HadNoEffect() { r.asking = false }
 
 // MayHaveEffect says that the request may have taken effect, or may still do so. Until Settle
 // nothing else may change the Record: what is confirmed now, the request could undo later.
@@ -165,11 +166,19 @@ func (r *Record) Has(m Mode, count int) bool {
 	return !r.asking && len(r.states) > 0 && !slices.ContainsFunc(r.states, other)
 }
 
+// Renewable says whether a successful renewal counts that was sent in an epoch. It does not if the
+// lease has changed since: nobody knows then which came first. But it counts while a release is
+// under way, which can take long while a slot moves. The Record then takes the release to come
+// last. Of the two orders, that one has the earlier end.
+func (r *Record) Renewable(epoch uint32) bool {
+	releasing := r.asking && len(r.states) == 1 && r.request.count < r.states[0].Counts[r.request.mode]
+	return r.Unchanged(epoch) || releasing && epoch == r.epoch
+}
+
 // Renewed applies a renewal that was sent in the given epoch, with a lease until end. It returns
-// false, and changes nothing, when the lease has changed since, or may still change: nobody knows
-// then which came first.
+// false, and changes nothing, when the Record is not Renewable.
 func (r *Record) Renewed(epoch uint32, end time.Duration) bool {
-	if !r.Unchanged(epoch) {
+	if !r.Renewable(epoch) {
 		return false
 	}
 	r.states[0] = r.states[0].Renew(end)

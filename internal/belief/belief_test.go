@@ -261,3 +261,26 @@ func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	require.Equal(t, time.Minute, r.Until(belief.Exclusive))
 	require.True(t, r.Renewed(r.Epoch(), time.Hour))
 }
+
+func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		conclude func(*belief.Record)
+		until    time.Duration
+	}{
+		"no effect": {(*belief.Record).HadNoEffect, time.Minute},
+		"effect":    {(*belief.Record).TookEffect, 2 * time.Second},
+		"in doubt":  {(*belief.Record).MayHaveEffect, 2 * time.Second},
+	} {
+		var r belief.Record
+		r.Begin(belief.Exclusive, 2, time.Second)
+		r.TookEffect()
+		epoch := r.Epoch()
+		r.Begin(belief.Exclusive, 1, 2*time.Second)
+		require.True(t, r.Renewed(epoch, time.Minute), name)
+		require.Equal(t, 2*time.Second, r.Until(belief.Exclusive), "the release can still shorten the lease")
+		c.conclude(&r)
+		require.Equal(t, c.until, r.Until(belief.Exclusive), name)
+		require.Equal(t, name == "no effect", r.Renewable(epoch), name)
+	}
+}

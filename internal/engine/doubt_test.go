@@ -91,3 +91,21 @@ func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T
 		require.GreaterOrEqual(t, releasing.doubts.Load().list[0].until, c.sent+time.Hour, mode)
 	}
 }
+
+// The release sets the short lease of the inner hold again. So no renewal can lengthen the trust
+// until it is over.
+func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
+	t.Parallel()
+	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL()), LockWatchdogTimeout: time.Hour})
+	l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), ownership.Owner{Thread: 1}
+	_, err := e.Acquire(t.Context(), l, Request{Owner: owner})
+	require.NoError(t, err)
+	inner, err := e.Acquire(t.Context(), l, Request{Owner: owner, Lease: time.Minute})
+	require.NoError(t, err)
+	h, now := inner.holding, e.now()
+	inner.endLocked()
+	e.beginReleaseLocked(h, l)
+	require.Len(t, e.dueNow(now).renew, 1)
+	e.renewedLocked(renewing{holding: h, epoch: h.record.Epoch(), exclusive: true}, now, now, true, nil)
+	require.Empty(t, e.dueNow(now).renew, "the next renewal is sent at once")
+}

@@ -260,7 +260,7 @@ func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, e
 		h.renewal.lastErr = fault.Describe(err)
 		e.renewSoonLocked(h)
 		return nil, event.RenewalFailed
-	case h.mayChangeLocked() || !h.record.Unchanged(r.epoch):
+	case h.mayChangeLocked() || !h.record.Renewable(r.epoch) || !held && !h.record.Unchanged(r.epoch):
 		// The lease has changed since the renewal was sent, or may still change.
 		e.renewSoonLocked(h)
 		return nil, 0
@@ -271,6 +271,11 @@ func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, e
 	for _, hold := range h.holds {
 		hold.leaseSet, hold.leaseEnd = sent, max(hold.leaseEnd, sent+e.Config.LockWatchdogTimeout)
 	}
-	e.planLocked(h, sent, e.Config.LockWatchdogTimeout)
+	if h.record.Unchanged(r.epoch) {
+		e.planLocked(h, sent, e.Config.LockWatchdogTimeout)
+	} else { // the release under way limits the trust, so a plan by the trust could have no pause
+		h.renewal.failures, h.renewal.lastErr = 0, nil
+		e.renewSoonLocked(h)
+	}
 	return nil, event.Renewed
 }
