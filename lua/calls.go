@@ -105,11 +105,17 @@ func ForceRelease(lock, channel string, latest int64, publish string, strict boo
 	return Call[Release]{forceRelease, []string{lock, channel}, args, readForced}
 }
 
-// Renew renews the lease of each lock that its owner still holds; locks[i] belongs to owners[i]
-// (wire-protocol.md §4).
-func Renew(locks, owners []string, lease time.Duration, strict bool) Call[[]bool] {
-	args := make([]string, 0, len(owners)+2)
-	args = append(append(args, millis(lease), flag(strict)), owners...)
+// Fields names many fields in few bytes. All owners of a client begin with its id, and that would
+// be half of a renewal.
+type Fields struct {
+	Prefix string // what each field begins with
+	Rests  string // the rest of each field, with spaces between; none is empty or has a space
+}
+
+// Renew renews the lease of each lock that its owner still holds (wire-protocol.md §4). owners has
+// one field for each lock, in the same order.
+func Renew(locks []string, owners Fields, lease time.Duration, strict bool) Call[[]bool] {
+	args := []string{millis(lease), flag(strict), owners.Prefix, owners.Rests}
 	return Call[[]bool]{oneOrMany(len(locks), renewOne, renew), locks, args, readRenewed(len(locks))}
 }
 

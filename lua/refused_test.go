@@ -207,7 +207,7 @@ func TestRenewThatIsRefusedIsAnErrorAndNotALoss(t *testing.T) {
 	all := server.Client(t)
 	plain, read := hadOnce, reads(own, 1).marked(readHold(own, 1, short))
 	both, locks := []string{own, own}, func(s *fixture) []string { return []string{"forbidden", s.lock} }
-	renewal := func(s *fixture) request { return untyped(lua.Renew(locks(s), both, 2*old, true)) }
+	renewal := func(s *fixture) request { return untyped(lua.Renew(locks(s), fieldsOf(both...), 2*old, true)) }
 	readRenewal := func(s *fixture) request {
 		return untyped(lua.RWRenew([]lua.RWRenewal{
 			{Lock: "forbidden", Marker: "forbidden:" + own, Reader: own},

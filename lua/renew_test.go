@@ -3,6 +3,7 @@ package lua_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +26,12 @@ func TestRenew(t *testing.T) {
 		{"does not move the TTL of a foreign lock", alien, steps{renew(own), []bool{false}}, alien, nil},
 		{"sees the other owner of the same client as foreign", due, steps{renew(next), []bool{false}}, due, nil},
 	})
+}
+
+// fieldsOf are owners of one client, as a renewal names them.
+func fieldsOf(owners ...string) lua.Fields {
+	prefix := owners[0][:strings.IndexByte(owners[0], ':')+1]
+	return lua.Fields{Prefix: prefix, Rests: strings.ReplaceAll(strings.Join(owners, " "), prefix, "")}
 }
 
 func readRenew(owner string) call { return rwRenew(owner, lua.RWRenewal{Reader: owner}) }
@@ -76,7 +83,7 @@ func TestRenewOfManyLosesOnlyTheLost(t *testing.T) {
 	}{
 		"plain": {
 			func(_ []*fixture, locks, owners []string) lua.Call[[]bool] {
-				return lua.Renew(locks, owners, lease, true)
+				return lua.Renew(locks, fieldsOf(owners...), lease, true)
 			},
 			func(owner string, ttl time.Duration) state { return holds(owner, 1).lasting(ttl) },
 		},
@@ -137,7 +144,7 @@ func TestRenewOfAThousand(t *testing.T) {
 			locks[i] = fmt.Sprintf("%s:%d", s.lock, i)
 			s.do(t, "HSET", locks[i], own, "1")
 		}
-		renewed, err := lua.Run(t.Context(), conn, lua.Renew(locks, owners, lease, true))
+		renewed, err := lua.Run(t.Context(), conn, lua.Renew(locks, fieldsOf(owners...), lease, true))
 		require.NoError(t, err)
 		require.Equal(t, slices.Repeat([]bool{true}, 1000), renewed)
 		s.requireTTL(t, lease, s.pttl(t, locks[999]))

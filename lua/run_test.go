@@ -117,7 +117,7 @@ func TestRunAllGivesEachCallItsOwnError(t *testing.T) {
 func TestCallWithoutAnAnswerIsAnError(t *testing.T) {
 	server := redistest.Start(t)
 	conn := server.Client(t)
-	call := lua.Renew([]string{"lock"}, []string{own}, lease, true)
+	call := lua.Renew([]string{"lock"}, fieldsOf(own), lease, true)
 	failAll := func(ctx context.Context) (err error) {
 		_, err = lua.Run(ctx, conn, call)
 		require.Error(t, err)

@@ -151,7 +151,7 @@ func forceRelease(s *fixture) request {
 
 func renew(owner string) call {
 	return func(s *fixture) request {
-		return untyped(lua.Renew([]string{s.lock}, []string{owner}, lease, !s.lenient))
+		return untyped(lua.Renew([]string{s.lock}, fieldsOf(owner), lease, !s.lenient))
 	}
 }
 

@@ -3,6 +3,7 @@ package rwlock
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -133,12 +134,13 @@ func trim(t kinds.Target, r lua.Release) (call lua.Call[lua.Release], due bool) 
 func renew(list []kinds.Renewal, lease time.Duration, strict bool) lua.Call[[]bool] {
 	renewals := make([]lua.RWRenewal, len(list))
 	for i, r := range list {
+		owner := r.Owner.String()
 		renewals[i] = lua.RWRenewal{Lock: r.Key, Marker: r.Key} // a key more would have to wait while the slot moves
 		if r.Shared {
-			renewals[i].Marker, renewals[i].Reader = marker(r.Key, r.Owner, 1), r.Owner
+			renewals[i].Marker, renewals[i].Reader = marker(r.Key, owner, 1), owner
 		}
 		if r.Exclusive {
-			renewals[i].Writer = r.Owner + writer
+			renewals[i].Writer = owner + writer
 		}
 	}
 	return lua.RWRenew(renewals, lease, strict)
@@ -148,13 +150,15 @@ func renew(list []kinds.Renewal, lease time.Duration, strict bool) lua.Call[[]bo
 // reader leaves.
 func renewApart(r kinds.Renewal, lease time.Duration) (calls []lua.Call[[]bool]) {
 	var fields []string
+	owner := r.Owner.String()
 	if r.Shared {
-		calls, fields = append(calls, lua.ReadMark(marker(r.Key, r.Owner, 1), lease)), append(fields, r.Owner)
+		calls, fields = append(calls, lua.ReadMark(marker(r.Key, owner, 1), lease)), append(fields, owner)
 	}
 	if r.Exclusive {
-		fields = append(fields, r.Owner+writer)
+		fields = append(fields, owner+writer)
 	}
-	return append(calls, lua.Renew(slices.Repeat([]string{r.Key}, len(fields)), fields, lease, false))
+	locks := slices.Repeat([]string{r.Key}, len(fields))
+	return append(calls, lua.Renew(locks, lua.Fields{Rests: strings.Join(fields, " ")}, lease, false))
 }
 
 // otherThanRW: the hash of a read/write lock has a mode.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
-	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -33,8 +31,8 @@ type renewing struct {
 	exclusive, shared bool   // whether the owner has holds in each mode
 }
 
-func (r renewing) renewal(owner string) kinds.Renewal {
-	return kinds.Renewal{Key: r.holding.lock.Key, Owner: owner, Exclusive: r.exclusive, Shared: r.shared}
+func (r renewing) renewal() kinds.Renewal {
+	return kinds.Renewal{Key: r.holding.lock.Key, Owner: r.holding.owner(), Exclusive: r.exclusive, Shared: r.shared}
 }
 
 // batches splits holdings into what one script renews, and groups that by master, so that a slow or
@@ -140,7 +138,7 @@ func (e *Engine) renewMoving(locks [][]renewing) []lua.Result[[]bool] {
 func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool] {
 	calls := []lua.Call[[]bool]{call}
 	if apart := r.holding.lock.Kind.RenewApart; apart != nil {
-		calls = apart(r.renewal(r.holding.owner().String()), e.Config.LockWatchdogTimeout)
+		calls = apart(r.renewal(), e.Config.LockWatchdogTimeout)
 	}
 	for _, c := range calls {
 		renewed, err := e.RenewOne(c)
@@ -156,23 +154,13 @@ func (e *Engine) renewalCalls(batches [][]renewing) []lua.Call[[]bool] {
 	calls := make([]lua.Call[[]bool], len(batches))
 	var list []kinds.Renewal
 	for i, batch := range batches {
-		list = appendRenewals(list[:0], batch)
+		list = slices.Grow(list[:0], len(batch))
+		for _, r := range batch {
+			list = append(list, r.renewal())
+		}
 		calls[i] = batch[0].holding.lock.Kind.Renew(list, e.Config.LockWatchdogTimeout, e.strict())
 	}
 	return calls
-}
-
-// appendRenewals makes one string for all owners of a batch, which costs one allocation.
-func appendRenewals(list []kinds.Renewal, batch []renewing) []kinds.Renewal {
-	var owners strings.Builder
-	owners.Grow(len(batch) * ownership.MaxText)
-	list = slices.Grow(list, len(batch))
-	for _, r := range batch {
-		from := owners.Len()
-		owners.Write(r.holding.owner().Append(make([]byte, 0, ownership.MaxText)))
-		list = append(list, r.renewal(owners.String()[from:]))
-	}
-	return list
 }
 
 // stillHeld drops what was released since it became due: no renewal may be sent after a release.

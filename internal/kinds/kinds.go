@@ -5,11 +5,13 @@ package kinds
 import (
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 	"unique"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -62,8 +64,8 @@ type Kind struct {
 	Release func(t Target, count int) lua.Call[lua.Release]
 	// ForceRelease frees the lock, no matter who holds it.
 	ForceRelease func(t Target) lua.Call[lua.Release]
-	// Renew renews the leases of many owners, in one script. strict is as in Target. It must not
-	// keep the list.
+	// Renew renews the leases of many owners of one client, in one script. strict is as in Target.
+	// It must not keep the list.
 	Renew func(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool]
 	// Inspect reads the lock.
 	Inspect func(key string) lua.Call[lua.State]
@@ -110,17 +112,26 @@ var plain = Kind{
 	ForceRelease: func(t Target) lua.Call[lua.Release] {
 		return lua.ForceRelease(t.Key, t.Channel, t.Latest, t.Publish, t.Strict)
 	},
-	Renew: func(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool] {
-		keys, owners := make([]string, len(list)), make([]string, len(list))
-		for i, r := range list {
-			keys[i], owners[i] = r.Key, r.Owner
-		}
-		return lua.Renew(keys, owners, lease, strict)
-	},
+	Renew:     renewPlain,
 	Inspect:   func(key string) lua.Call[lua.State] { return lua.Inspect(key, "") },
 	OtherKind: otherThanPlain,
 	Locked:    func(s lua.State) bool { return len(s.Fields) > 0 },
 	Count:     Count,
+}
+
+func renewPlain(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool] {
+	const longest = len("-9223372036854775808")
+	keys := make([]string, len(list))
+	var threads strings.Builder
+	threads.Grow(len(list) * longest)
+	for i, r := range list {
+		keys[i] = r.Key
+		if i > 0 {
+			threads.WriteByte(' ')
+		}
+		threads.Write(strconv.AppendInt(make([]byte, 0, longest), r.Owner.Thread, 10))
+	}
+	return lua.Renew(keys, lua.Fields{Prefix: list[0].Owner.Client + ":", Rests: threads.String()}, lease, strict)
 }
 
 // New completes a kind with what it has in common with the plain lock.
@@ -180,7 +191,7 @@ func otherThanPlain(s lua.State) string {
 // Renewal is an owner whose holds are to be renewed.
 type Renewal struct {
 	Key       string
-	Owner     string
+	Owner     ownership.Owner
 	Exclusive bool // it has exclusive holds
 	Shared    bool // it has shared holds
 }

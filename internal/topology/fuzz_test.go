@@ -131,7 +131,7 @@ func FuzzReplies(f *testing.F) {
 		granted(lua.FairAcquire(fair, "x", "o", time.Second, time.Second, true, true), isList),
 		granted(lua.ReadAcquire(keys, "o", "w", time.Second, true), isNull),
 		granted(lua.FencedAcquire("l", "t", "x", "o", time.Second, true), hasToken),
-		read(lua.Renew([]string{"l", "k"}, []string{"o", "o"}, time.Second, true)),
+		read(lua.Renew([]string{"l", "k"}, lua.Fields{Rests: "o o"}, time.Second, true)),
 		read(lua.ReadRelease(keys, remaining)),
 		read(lua.FairRelease(fair, "x", remaining)),
 		read(lua.Inspect("l", "")),

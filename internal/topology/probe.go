@@ -86,7 +86,7 @@ func (n *Node) renewNothing(ctx context.Context, locks ...string) error {
 	if err != nil {
 		return err
 	}
-	_, err = lua.Run(ctx, conn, lua.Renew(locks, make([]string, len(locks)), time.Millisecond, false))
+	_, err = lua.Run(ctx, conn, lua.Renew(locks, lua.Fields{Rests: strings.Repeat("nobody ", len(locks))}, time.Millisecond, false))
 	return err
 }
 

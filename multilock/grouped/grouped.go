@@ -183,7 +183,7 @@ func (g *group) kind() *kinds.Kind {
 func (g *group) renew(list []kinds.Renewal, lease time.Duration, _ bool) lua.Call[[]bool] {
 	keys, holders := make([]string, len(list)), make([]string, len(list))
 	for i, r := range list {
-		keys[i], holders[i] = r.Key, r.Owner+g.mark
+		keys[i], holders[i] = r.Key, r.Owner.String()+g.mark
 	}
 	return lua.GroupedRenew(keys, holders, lease, g.fields)
 }
