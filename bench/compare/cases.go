@@ -64,7 +64,8 @@ func chosen(words string, short bool) []*comparison {
 	})
 }
 
-// contains looks for words that have commas between them. No words are in every name.
+// contains says whether a name has one of the words. Commas separate them. An empty list matches
+// every name.
 func contains(name, words string) bool {
 	return slices.ContainsFunc(strings.Split(words, ","), func(word string) bool { return strings.Contains(name, word) })
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"math"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -32,7 +34,26 @@ func TestRatioIsThatOfEachRoundByItself(t *testing.T) {
 	// The machine was busy in the second and third rounds.
 	floor, slow := player(1, 10, 20, 1, 1), player(2, 20, 40, 2, 3)
 	median := figures[slices.IndexFunc(figures, func(f figure) bool { return f.name == medianTime })]
-	require.Equal(t, spread{2, 2, 2}, median.ratio(slow, floor))
+	require.Equal(t, spread{2, 2, 3}, median.ratio(slow, floor))
+}
+
+func TestIntervalHasTheTrueMedianInMostRuns(t *testing.T) {
+	t.Parallel()
+	const runs = 10_000
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, rounds := range []int{7, 15, 45, 200} {
+		hits := 0
+		for range runs {
+			list := make([]float64, rounds)
+			for i := range list {
+				list[i] = random.ExpFloat64() // not symmetric, as times are
+			}
+			if s := spreadOf(list); s.Low <= math.Ln2 && math.Ln2 <= s.High {
+				hits++
+			}
+		}
+		require.InDelta(t, 0.97, float64(hits)/runs, 0.02, "%d rounds", rounds)
+	}
 }
 
 // Each library locks and unlocks on a real server, or the comparison fails. Multi-locks are left
@@ -80,7 +101,7 @@ func TestGuardFindsARatioThatIsWorse(t *testing.T) {
 		return report{Comparisons: []result{{Name: "pairs", Entries: []entry{e}}}}
 	}
 	committed := with(1.0, 1.2)
-	require.NoError(t, with(1.1, 2.0).guard(committed), "some rounds were as good as before")
+	require.NoError(t, with(1.1, 2.0).guard(committed), "it may be as good as before")
 	require.NoError(t, with(1.4, 1.5).guard(committed), "within the tolerance")
 	require.ErrorContains(t, with(1.6, 1.7).guard(committed), "pairs: p50 µs is 1.65 (1.60–1.70) times the floor")
 	require.ErrorContains(t, committed.guard(report{}), "no ratio in common")

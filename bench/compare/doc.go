@@ -4,15 +4,15 @@
 //
 // While you make Redlatch faster, this takes 35 s:
 //
-//	go -C bench run ./compare -cases pairs -libraries floor,redlatch
+//	go -C bench run ./compare -cases pairs -libraries floor,redlatch -rounds 15
 //
 // The libraries work in turns of 200 ms. Each round gives a ratio of its own. The median of these
-// ratios is printed, with the quartiles. On a busy machine, only the ratios say something, and
-// those of CPU time the most. Less is better, in all figures.
+// ratios is printed, with its 95 % confidence interval. On a busy machine, only the ratios say
+// something, and those of CPU time the most. Less is better, in all figures.
 //
 //	-cases WORD,…      only comparisons with one of these words in their names
 //	-short             without the fair locks for 256 callers and more, which take minutes
 //	-libraries NAME,…  the first one is what the others are compared with
-//	-rounds N          more rounds for a narrower spread
+//	-rounds N          more rounds for a narrower interval
 //	-profiles FOLDER   CPU, allocation, mutex and block profiles of each comparison; for one library
 package main

@@ -56,13 +56,17 @@ func unlessZero(total float64) float64 {
 	return total
 }
 
-// spread is the median of a list, and the quartiles around it.
+// spread is the median of a list, and its 95 % confidence interval. That gets narrower with more
+// rounds. Quartiles would not: one turn can take twice as long as the next.
 type spread struct{ Low, Median, High float64 }
 
+// spreadOf assumes no distribution of the values. Each is below the true median as often as a coin
+// shows heads. With fewer than six values, the interval has all of them, and less confidence.
 func spreadOf(list []float64) spread {
 	sorted := slices.Sorted(slices.Values(list))
-	last := len(sorted) - 1
-	return spread{sorted[last/4], sorted[last/2], sorted[last-last/4]}
+	n, last := float64(len(sorted)), len(sorted)-1
+	outside := max(int((n-1)/2-0.98*math.Sqrt(n)), 0) // on each side
+	return spread{sorted[outside], sorted[last/2], sorted[last-outside]}
 }
 
 // known is false if the figure was not measured.
@@ -98,8 +102,8 @@ func (f figure) ratio(p, to *player) spread {
 	return spreadOf(list)
 }
 
-// print shows the median of each figure. Below it is the ratio to the first player, with the
-// quartiles over the rounds.
+// print shows the median of each figure. Below it is the ratio to the first player, with its
+// confidence interval.
 func (c *comparison) print(out io.Writer, players []*player) {
 	fmt.Fprintf(out, "\n%s\n", c.name)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

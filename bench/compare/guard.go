@@ -8,12 +8,12 @@ import (
 // tolerance is by how much a ratio to the floor may be worse than in the report.
 const tolerance = 0.25
 
-// guarded are the figures whose ratios to the floor may not become worse. Where there is a time of
-// a section, other work on the machine has less influence on that than on the median.
+// guarded are the figures whose ratios to the floor are checked. The median is checked only where
+// there is no time of a section, because other work on the machine changes it more.
 var guarded = []string{sectionTime, medianTime, clientCPU, serverCPU}
 
-// guard compares a run with the report in the repository. A ratio fails when even its better
-// quartile is worse than the worse quartile of the report, and by more than the tolerance.
+// guard compares a run with the report in the repository. A ratio fails when all of its confidence
+// interval is worse than that of the report, and by more than the tolerance.
 func (r report) guard(committed report) error {
 	var errs []error
 	checked := 0

@@ -37,7 +37,7 @@ func (r report) plot(folder string) error {
 }
 
 // pairs draws a group of bars for each number of callers: how long a section takes, as a multiple
-// of the floor. The lines are the quartiles.
+// of the floor. The lines are the confidence intervals.
 func (r report) pairs() (*plot.Plot, error) {
 	const width = 0.13 // of a bar, where the groups have a distance of 1
 	groups := []string{"1 caller", "8 callers", "64 callers"}
@@ -67,11 +67,11 @@ func (r report) pairs() (*plot.Plot, error) {
 				p.Legend.Add(l.Name, bar)
 			}
 		}
-		quartiles, err := plotter.NewYErrorBars(ratios)
+		intervals, err := plotter.NewYErrorBars(ratios)
 		if err != nil {
 			return nil, err
 		}
-		p.Add(quartiles)
+		p.Add(intervals)
 	}
 	var labels plot.ConstantTicks
 	for group, name := range groups {
@@ -121,7 +121,7 @@ func (r report) redisson() (*plot.Plot, error) {
 	return p, nil
 }
 
-// ratios are points with their quartiles.
+// ratios are points with their confidence intervals.
 type ratios struct {
 	plotter.XYs
 	plotter.YErrors

@@ -74,7 +74,7 @@ func (c *comparison) measure(ctx context.Context, p plan, s servers) (players []
 	}
 	for round := range rounds {
 		for i := range players {
-			l := players[(i+round)%len(players)] // nobody always comes after the same one
+			l := players[(i+round)%len(players)] // each round begins with another one
 			t, err := l.play(ctx, server)
 			if err != nil {
 				return players, fmt.Errorf("%s: %w", l.Name, err)
