@@ -64,7 +64,8 @@
 // may, for that keeps nobody out. It waits for a further one for 5 ms. If the member is still busy
 // then, the call gives back the others, and goes on waiting for that one alone. Once it has it, it
 // takes the others. Each time that this happens, the call keeps the members for twice as long as
-// before. So it gets them also when each is nearly always busy.
+// before. So it gets them also when each is nearly always busy. If the busy member comes before one
+// that is held, the call gives back the others at once: its holder may be waiting for them.
 //
 // That matters most beside Java. A Redisson client takes the members in the order given, and keeps
 // them for up to 1.5 s for each member while it waits for the next one.
@@ -80,6 +81,9 @@
 // time, for each up to its equal share of the round. As soon as there is a majority, those still
 // missing are asked once more. The lock then does without members that are broken or that another
 // owner holds. Without a majority, the next round begins after a pause of 50 to 200 ms.
+//
+// A majority of one or two members is all of them. They are taken as described above, but the first
+// wait for a further member lasts 1.5 s.
 //
 // # Lease
 //

@@ -28,7 +28,8 @@
 // Only the first waiter of a wait queue asks the server. It tries, subscribes to the channel, tries
 // again when the server has confirmed the subscription, and sleeps until a message, the TTL, or the
 // fallback poll. Then it tries again. When a waiter leaves, the next one becomes the first and
-// tries at once. So no wake-up is lost when the waiter that got it leaves.
+// tries at once. So no wake-up is lost when the waiter that got it leaves. Where all waiters must
+// ask, as for read locks and fair locks, each owner has a wait queue of its own.
 //
 // # Request slots
 //
@@ -58,9 +59,9 @@
 // A release can give the lock directly to the first waiter of the wait queue. The waiter's hold
 // becomes live before its owner's request slot is free. So the owner's next request counts it.
 //
-// If both owners are known to nobody but their calls, both holds have the watchdog's lease, and
-// enough of it is left, the lock passes on without a request. Redis still has the first owner. In
-// this client, the number of passes tells the two owners apart.
+// A plain lock can pass on without a request. Both owners must be fresh: their calls have made
+// them. Both holds must have the watchdog's lease, and enough of it must be left. Redis still has
+// the first owner. In this client, the number of passes tells the two owners apart.
 //
 // A fair lock goes to the next waiter in the queue in Redis. As long as that one is of this client,
 // the others here do not listen: see fairHeld.

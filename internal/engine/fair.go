@@ -139,12 +139,12 @@ func (e *Engine) headToLookAt(key string, ttl time.Duration) (known *queueHead, 
 
 // removeDeadWaiters is called after each answer to a call that did not get the lock. If the lock
 // stays free, because the head of the queue does not take it, that one may have missed its message,
-// and gets another one each second. If it still does not listen after a while, its process has
-// died: its waiters leave the queue. Otherwise they would keep the lock from all others for as long
-// as they count as alive: 5 minutes for each.
+// and gets another one each second. If it still does not listen after 1.2 fallback polls, its
+// process has died: its waiters leave the queue. Otherwise they would keep the lock from all others
+// for as long as they count as alive: 5 minutes for each.
 //
-// The while is a fallback poll. A live waiter of Redlatch asks within that, also if it can't
-// listen, and one in Java can need some seconds to listen again after a failover.
+// A shorter time would remove live waiters. One of Redlatch that can't listen asks only at its
+// poll, and one in Java can need some seconds to listen again after a failover.
 func (a *acquisition) removeDeadWaiters(last attemptResult) (removed bool) {
 	e, key := a.engine, a.lock.Key
 	known, free := e.headToLookAt(key, last.ttl)
@@ -191,8 +191,8 @@ func (a *acquisition) waitersBefore() []string {
 	return state.Queue
 }
 
-// silent returns those of some waiters that do not listen. If it is their turn, it wakes the
-// others.
+// silent returns the waiters that do not listen. It wakes those that do, but those of Redisson only
+// if it is their turn.
 func (a *acquisition) silent(turn bool, waiters []string) (silent []string) {
 	l, publish := a.lock, a.lock.publish()
 	if publish == "SPUBLISH" { // old services listen to plain messages only: they are slow, but not dead

@@ -40,9 +40,10 @@ const (
 	longerAfter = 16
 )
 
-// yieldLocked leaves the lock to the others that listen, after a release. If they took it the last
-// time, they get as long as then. Otherwise they get 2, 4 and 8 times othersFirst in turn, but
-// seldom: they may listen without wanting the lock.
+// yieldLocked leaves the lock to the other clients that listen, after a release. They normally get
+// othersFirst. After each longerAfter releases that none of them has used, they get more time once:
+// 2, 4, 8, and again 2 times as much. That is seldom, because they may listen without wanting the
+// lock. If one of them takes the lock, they get the same time after the next release.
 func (q *waitQueue) yieldLocked(now time.Duration) {
 	switch {
 	case q.unused == 0:
@@ -73,8 +74,9 @@ func (e *Engine) mayHandOffLocked(l *Lock, h *holding) bool {
 // the owner stays the same. So the hold count, the lease and the trust stay, too. It needs the
 // request slots of both. It releases them, or returns false if the lock can't pass like this.
 //
-// The new owner has the thread id of the old one, and one pass more. So nobody who still has the
-// old owner, or a context of the old hold, can enter the new hold.
+// The new owner has the thread id of the old one, and one pass more. refHoldingLocked gives a call
+// with the old number of passes another thread id. So nobody who still has the old owner, or a
+// context of the old hold, can enter the new hold.
 func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
 	h, now := last.holding, e.now()
 	if !canPassLocked(now, last, to) {

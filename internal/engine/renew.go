@@ -50,10 +50,13 @@ func (e *Engine) batches(due map[group][]*holding) map[*topology.Node][][]*holdi
 	return masters
 }
 
-// renewAll renews the holdings of one master: a batch in each script, and many scripts in one
-// pipeline. Some keys of a moving slot are here and some there. So its locks are sent again, each
-// by itself, and then to the master that they move to. That one may be slow or dead, so it comes
-// last.
+// renewAll renews the holdings of one master, in up to three steps:
+//
+//  1. It sends a batch in each script, and many scripts in one pipeline.
+//  2. If the keys of a batch were refused, it sends a script for each of its locks. That happens
+//     while a slot moves: some of its keys are here, and some are at the next master.
+//  3. It asks the next master for the locks that have moved. This comes last, because that master
+//     may be slow or dead.
 func (e *Engine) renewAll(batches [][]*holding) {
 	var failed renewalFailures
 	apart := e.renewBatches(batches, false, &failed)
@@ -261,7 +264,8 @@ func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, e
 	}
 	if h.record.Unchanged(r.epoch) {
 		e.planLocked(h, sent, e.Config.LockWatchdogTimeout)
-	} else { // the release under way limits the trust, so a plan by the trust could have no pause
+	} else {
+		// A release is under way and keeps the trust short. planLocked could renew in a loop then.
 		h.renewal.failures, h.renewal.lastErr = 0, nil
 		e.renewSoonLocked(h)
 	}
