@@ -20,6 +20,9 @@ func (e *Engine) offerToLocked(l *Lock, h *holding, next int64) *acquisition {
 		return nil
 	}
 	w := q.first
+	if w.handedOff != nil {
+		return nil // after a forced release, this client can have two holders that both hand off
+	}
 	if len(w.holding.holds) > 0 || w.holding.inDoubt() || !w.holding.tryAcquireSlotLocked() {
 		return nil // it is about to enter what it holds, or is in doubt, or is asking the server itself
 	}

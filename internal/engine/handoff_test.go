@@ -76,20 +76,11 @@ func TestHoldThatIsLostBeforeItsWaiterGetsItIsReleased(t *testing.T) {
 	server := redistest.Start(t)
 	e, _ := openEngine(t, config.Config{Servers: config.Single(server.URL()), HandOffWindow: time.Minute})
 	for name, passes := range map[string]bool{"order:passed": true, "order:handed-off": false} {
-		l := NewLock(e, name, kinds.New(kinds.Kind{Name: "plain", Passes: passes, HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-			return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
-		}}), LockOptions{})
-		fresh := func() Request {
-			return Request{Owner: ownership.Owner{Thread: ownership.NewThread()}, Fresh: true, Wait: NoLimit}
-		}
-		hold, err := e.Acquire(t.Context(), l, fresh())
+		l := NewLock(e, name, passingKind(passes), LockOptions{})
+		hold, err := e.Acquire(t.Context(), l, freshRequest())
 		require.NoError(t, err)
 		ctx, giveUp := context.WithCancel(t.Context())
-		w := &acquisition{engine: e, lock: l, req: fresh(), caller: ctx, ctx: ctx}
-		e.mu.Lock()
-		w.holding = e.refHoldingLocked(l, w.req.Owner)
-		e.joinWaitQueueLocked(w)
-		e.mu.Unlock()
+		w := e.waiter(ctx, l)
 		require.NoError(t, hold.Unlock(t.Context()))
 
 		e.mu.Lock()
@@ -102,6 +93,50 @@ func TestHoldThatIsLostBeforeItsWaiterGetsItIsReleased(t *testing.T) {
 		require.Error(t, err)
 		require.Eventually(t, func() bool { return server.Do(t, "EXISTS", name).Int() == 0 }, 5*time.Second, time.Millisecond, name)
 	}
+}
+
+// After a forced release, a client has the old hold and can get a new one. Both are released before
+// their waiter has woken up. If it got both, nobody would unlock one, and the watchdog would go on.
+func TestWaiterIsPassedOneHoldOnly(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	e, _ := openEngine(t, config.Config{Servers: config.Single(server.URL()), HandOffWindow: time.Minute})
+	l := NewLock(e, "order:1001", passingKind(true), LockOptions{})
+	old, err := e.Acquire(t.Context(), l, freshRequest())
+	require.NoError(t, err)
+	server.Do(t, "DEL", l.Key)
+	current, err := e.Acquire(t.Context(), l, freshRequest())
+	require.NoError(t, err)
+	w := e.waiter(t.Context(), l)
+
+	require.NoError(t, current.Unlock(t.Context()))
+	require.ErrorIs(t, old.Unlock(t.Context()), fault.ErrLost)
+	passed, err := w.run()
+	require.NoError(t, err)
+	require.NoError(t, passed.Unlock(t.Context()))
+	require.Zero(t, e.Stats().Holds)
+	require.Zero(t, server.Do(t, "EXISTS", l.Key).Int())
+}
+
+// passingKind is a plain lock with hand-offs. With passes, they need no request.
+func passingKind(passes bool) *kinds.Kind {
+	return kinds.New(kinds.Kind{Name: "plain", Passes: passes, HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
+		return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
+	}})
+}
+
+func freshRequest() Request {
+	return Request{Owner: ownership.Owner{Thread: ownership.NewThread()}, Fresh: true, Wait: NoLimit}
+}
+
+// waiter is a call that stands in the wait queue, and does nothing until the test runs it.
+func (e *Engine) waiter(ctx context.Context, l *Lock) *acquisition {
+	w := &acquisition{engine: e, lock: l, req: freshRequest(), caller: ctx, ctx: ctx}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	w.holding = e.refHoldingLocked(l, w.req.Owner)
+	e.joinWaitQueueLocked(w)
+	return w
 }
 
 // Else the waiters of other processes would wait until nobody here wants the lock any more.

@@ -16,6 +16,7 @@ var guards = map[string]struct{ folder, test string }{
 	"the newest word about a master counts (evidence)":            {"internal/topology", "TestLayoutChangesOnEvidenceOnly"},
 	"a fair lock is handed to the next waiter only":               {"lua", "TestFairHandOff"},
 	"a hand-off wakes its waiter whatever came of it":             {"internal/engine", "TestHandOffThatFailsWakesItsWaiter"},
+	"a waiter is handed one hold only":                            {"internal/engine", "TestWaiterIsPassedOneHoldOnly"},
 	"trust also ends while the machine is suspended":              {"internal/clock", "TestSuspendedMachineHasMissedNoTime"},
 	"hand-offs in a row are limited":                              {"internal/engine", "TestHandOffsInARowAreLimited"},
 	"others may take a lock after the last hand-off":              {"internal/engine", "TestOthersAreFirstAfterAReleaseWithoutHandOff"},
@@ -135,6 +136,10 @@ var rules = []rule{
 	{
 		"a hand-off wakes its waiter whatever came of it", "internal/engine/handoff.go",
 		"\ta.wakeLocked() //", "\tif a.handedOff != nil || !OUT {\na.wakeLocked()\n} //",
+	},
+	{
+		"a waiter is handed one hold only", "internal/engine/handoff.go",
+		"\tif w.handedOff != nil {", "\tif w.handedOff != nil && !OUT {",
 	},
 	{
 		"hand-offs in a row are limited", "internal/engine/handoff.go",
