@@ -38,8 +38,8 @@ type acquisition struct {
 	parent context.Context // of the hold's context: the one that the caller gave
 	caller context.Context // the same with the owner for the members
 	until  time.Time       // the end of the wait limit; zero without one
-	// patience is how long each member may be waited for while others are held. It doubles when it
-	// did not suffice, so that it suffices in the end however long others hold a member.
+	// patience is how long each member may be waited for while others are held. It at least
+	// doubles when it did not suffice. So it suffices in the end, however long others hold a member.
 	patience time.Duration
 	// outage: the last round for a majority has failed because of the servers.
 	outage bool
@@ -122,10 +122,12 @@ func (a *acquisition) extend(h *hold) error {
 func (a *acquisition) provisional() bool { return a.req.Lease > 0 && a.req.Wait != 0 }
 
 // firstLease is the one with which members are taken that are then held for up to d while others
-// are waited for; 0 is the watchdog's.
+// are waited for; 0 is the watchdog's. It must also last for the requests themselves: there can be
+// hundreds of members on a distant server.
 func (a *acquisition) firstLease(d time.Duration) time.Duration {
 	if a.provisional() {
-		return max(2*d, shortestFirstLease).Truncate(time.Millisecond)
+		requests := min(a.req.Lease, redPatience*time.Duration(len(a.lock.members)))
+		return max(2*d, requests, shortestFirstLease).Truncate(time.Millisecond)
 	}
 	return a.req.Lease
 }
@@ -162,7 +164,7 @@ func (a *acquisition) takeAll() (all []member, err error) {
 			wait = 0
 		}
 		got := a.askNext(next, wait)
-		if got.err != nil && len(held) > 0 && a.req.Wait != 0 && !a.over() {
+		if got.err != nil && len(held) > 0 && a.req.Wait != 0 && !a.over() && a.panicked == nil {
 			got, held = a.awaitNext(next, held, place == len(held))
 		}
 		if got.err != nil {
@@ -200,7 +202,7 @@ func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []m
 	if !inOrder {
 		patience = 0
 	}
-	givenBack := make(chan struct{})
+	givenBack, began := make(chan struct{}), time.Now()
 	timer := time.AfterFunc(patience, func() {
 		defer close(givenBack)
 		a.giveBack(held)
@@ -210,7 +212,9 @@ func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []m
 		return got, held
 	}
 	<-givenBack
-	a.patience = max(a.patience, 2*patience)
+	if inOrder { // the next wait for a member is probably about as long
+		a.patience = max(2*patience, min(2*time.Since(began), redPatience))
+	}
 	return got, nil
 }
 

@@ -1,0 +1,83 @@
+package multilock_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/redlatchtest"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// Two workers take turns on a, and two on b. So neither is ever free. Each call begins with a short
+// patience, and must not use up its limit until that is long enough.
+func TestCallerWithAWaitLimitGetsBusyMembers(t *testing.T) {
+	t.Parallel()
+	for _, section := range []time.Duration{100 * time.Millisecond, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			client := redlatchtest.New(t).Client()
+			ctx, stop := context.WithCancel(t.Context())
+			var workers sync.WaitGroup
+			defer workers.Wait()
+			defer stop()
+			for _, member := range plain(client, "a", "a", "b", "b") {
+				workers.Go(func() {
+					for ctx.Err() == nil {
+						_ = redlatch.Do(ctx, member, func(context.Context) error {
+							time.Sleep(section*3/4 + rand.N(section/2))
+							return nil
+						})
+					}
+				})
+			}
+			for range 30 {
+				time.Sleep(rand.N(3 * section))
+				fixture.Release(t, fixture.Take(t, all(client, "a", "b"), redlatch.WithWait(15*section)))
+			}
+		})
+	}
+}
+
+func TestFreeMembersFarAwayAreTakenWithALease(t *testing.T) {
+	t.Parallel()
+	for members, roundTrip := range map[int]time.Duration{5: 800 * time.Millisecond, 100: 35 * time.Millisecond} {
+		t.Run(fmt.Sprint(members), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				server := redlatchtest.New(t)
+				client := server.Client()
+				var names []string
+				for i := range members {
+					names = append(names, strconv.Itoa(i))
+				}
+				server.Delay(roundTrip)
+				defer server.Delay(0)
+				fixture.Release(t, fixture.Take(t, all(client, names...), redlatch.WithLease(time.Hour)))
+			})
+		})
+	}
+}
+
+func TestPanicOfAMemberDoesNotWaitForIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		client := server.Client()
+		fixture.Take(t, rlock.New(server.Client(), "b"))
+		lock := multilock.New(rlock.New(client, "a"), then{rlock.New(client, "b"), func() { panic("a bug") }})
+		began := time.Now()
+		require.PanicsWithValue(t, "a bug", func() { _, _ = lock.Lock(t.Context(), redlatch.WithWait(time.Minute)) })
+		require.Less(t, time.Since(began), time.Second)
+		require.Equal(t, []string{"b"}, fixture.Locks(server.Keys()))
+	})
+}
