@@ -25,7 +25,8 @@ type Locker interface {
 	// background if that takes longer than a moment.
 	//
 	// ctx governs the waiting, not the hold, except that the hold's context descends from it. Lock
-	// returns at most 0.1 s after ctx has ended, also when the server does not answer.
+	// returns at most 0.1 s after ctx has ended, also when the server does not answer. A multi-lock
+	// can take 0.2 s.
 	//
 	// Errors: ErrNotAcquired when a wait limit is over, the end of ctx, ErrUnavailable when trying
 	// again did not help, ErrNotReplicated, ErrClosed, ErrReentry, ErrWrongType or ErrBadName.

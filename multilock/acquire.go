@@ -107,6 +107,9 @@ func (a *acquisition) extend(h *hold) error {
 	if a.req.Wait < 0 {
 		return h.Extend(a.caller, a.req.Lease)
 	}
+	if err := a.overdue(); err != nil {
+		return err
+	}
 	cutOff := a.cutOff()
 	ctx, cancel := context.WithTimeoutCause(a.caller, a.left(), cutOff)
 	defer cancel()

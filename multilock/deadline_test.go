@@ -206,3 +206,28 @@ func TestRedLockWithALeaseEndsWithItsContext(t *testing.T) {
 		})
 	}
 }
+
+// The members become free just before the wait is over, and the server freezes at any step.
+func TestCallEndsInTimeWheneverTheServerFreezes(t *testing.T) {
+	t.Parallel()
+	const limit = 100 * time.Millisecond
+	for name, create := range map[string]func(...redlatch.Locker) *multilock.Lock{"all": multilock.New, "red": multilock.NewRed} {
+		for freeze := 5 * time.Millisecond; freeze < 3*limit; freeze += 9 * time.Millisecond {
+			synctest.Test(t, func(t *testing.T) {
+				s := redlatchtest.New(t)
+				lock := create(plain(s.Client(), "a", "b", "c")...)
+				fixture.Release(t, fixture.Take(t, lock, redlatch.WithLease(time.Minute)))
+				for _, busy := range plain(s.Client(), "a", "b") {
+					fixture.Take(t, busy, redlatch.WithLease(97*time.Millisecond))
+				}
+				s.Delay(30 * time.Millisecond)
+				defer s.Delay(0)
+				defer s.Thaw()
+				defer time.AfterFunc(freeze, s.Freeze).Stop()
+				began := time.Now()
+				_, _ = lock.Lock(t.Context(), redlatch.WithWait(limit), redlatch.WithLease(time.Minute))
+				require.LessOrEqual(t, time.Since(began), limit+200*time.Millisecond, "%s, frozen after %v", name, freeze)
+			})
+		}
+	}
+}

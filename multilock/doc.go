@@ -95,9 +95,9 @@
 // their leases likewise, also to shorter ones, as re-entries do; ValidUntil of the outer hold says
 // when they end.
 //
-// With TryLock and no wait limit, members are taken with the lease asked for at
-// once. A red lock that has its majority waits for the other members for half of the rest of the
-// wait limit at most, so that there is time to set the leases.
+// With TryLock and no wait limit, members are taken with the lease asked for at once. A red lock
+// that has its majority waits for the other members for half of the rest of the wait limit at most,
+// so that there is time to set the leases.
 //
 // Without a lease each member is renewed by the watchdog of its own client. If a red lock loses a
 // member while a majority is left, such as by a restart of its server without data, it takes that

@@ -91,10 +91,13 @@ func (m *majorityRound) wait() {
 	if m.reached() || m.count(answer.isBroken) > m.lock.spare() || !m.takeFirst() {
 		return
 	}
+	if m.overdue() != nil {
+		return
+	}
 	m.askAll(m.which(answer.isContended), share, func(pending int) bool {
 		return m.reached() || m.count(answer.isHeld)+pending < m.lock.need
 	})
-	if m.reached() {
+	if m.reached() && m.overdue() == nil {
 		m.askAll(m.which(answer.isAbandoned), 0, never) // they may be free nevertheless
 	}
 }
