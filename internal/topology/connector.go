@@ -155,7 +155,7 @@ func (c *connector) begin(ctx context.Context) (*attempt, *connection, error) {
 		return nil, c.current, nil
 	case ctx.Err() != nil:
 		return nil, nil, c.node.notSent(EndOf(ctx))
-	case c.attempt != nil:
+	case c.attempt != nil && c.attempt.leaving == nil: // a look for another host can hang
 	case c.failed != nil && (time.Now().Before(c.again) || RankOf(ctx) != Urgent && time.Now().Before(c.later)):
 		return nil, nil, c.failed
 	default:
@@ -170,21 +170,33 @@ func (c *connector) startLocked(a *attempt) {
 	c.work.Go(func() { c.connect(a) })
 }
 
-func (c *connector) connect(a *attempt) {
-	defer close(a.done)
+// dialFor can return a connection together with an error. The caller must close that one.
+func (c *connector) dialFor(a *attempt) (*connection, error) {
 	conn, err := c.dialTheRightHost()
 	if err == nil && a.leaving != nil && (conn.host() == a.leaving.host() || !c.node.sameMaster(a.leaving, conn)) {
 		err = errNoOtherHost
 	}
+	return conn, err
+}
+
+func (c *connector) connect(a *attempt) {
+	defer close(a.done)
+	conn, err := c.dialFor(a)
 	c.mu.Lock()
-	c.attempt = nil
+	if c.attempt == a {
+		c.attempt = nil
+	} else if err == nil { // a look for another host, which a needed attempt has replaced
+		err = errNoOtherHost
+	}
 	unused := conn // what is not needed: the new connection, or the one before it
 	if err == nil && (c.closed || c.node.life.Err() != nil) {
 		err = errRetired
 	}
 	if err == nil {
 		conn.connector = c
-		if c.leader == nil && c.current != nil && c.current.host() != conn.host() {
+		// After a look for another host, the master is known to be the same. A new node would ask for
+		// the name again, and could get any server.
+		if c.leader == nil && a.leaving == nil && c.current != nil && c.current.host() != conn.host() {
 			c.work.Go(c.node.moved)
 		}
 		a.conn, unused, c.current = conn, c.current, conn

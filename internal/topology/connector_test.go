@@ -302,3 +302,63 @@ func TestCommitsFollowRequestsWhereverTheNameLeads(t *testing.T) {
 	of(&n.requests).close()
 	require.Equal(t, of(&n.requests).host(), of(&n.commits.connector).host(), "requests have a new connection")
 }
+
+// hosts is a node whose name leads to one host after the other. The test gives each to the channel.
+// All say the same about their role.
+func hosts(t *testing.T, role serverRole) (n *Node, next chan<- string, moves *atomic.Int32) {
+	t.Helper()
+	dialled, moves := make(chan string, 1), new(atomic.Int32)
+	n = bare(t, config.Config{Servers: config.Single("redis://a:1")}).newNode("a:1", asDataServer,
+		func(life context.Context, _ string, _ bool) (*connection, error) {
+			select {
+			case host := <-dialled:
+				conn, _ := net.Pipe()
+				return newConnection(noClient{}, &wire{Conn: conn, host: host, born: time.Now(), unwatch: func() bool { return true }}), nil
+			case <-life.Done():
+				return nil, life.Err()
+			}
+		})
+	n.moved = func() { moves.Add(1) }
+	n.roleOn = func(context.Context, *connection) serverRole { return role }
+	t.Cleanup(n.close)
+	dialled <- "first"
+	_, err := n.conn(t.Context())
+	require.NoError(t, err)
+	return n, dialled, moves
+}
+
+func TestAnotherHostIsUsedOnlyIfItShowsTheSameMaster(t *testing.T) {
+	for history, want := range map[string]string{"4711": "second", "": "first"} {
+		synctest.Test(t, func(t *testing.T) {
+			n, next, moves := hosts(t, serverRole{master: true, history: history})
+			next <- "second"
+			n.requests.tryAnotherHost("first")
+			synctest.Wait()
+			require.Equal(t, want, n.requests.host())
+			require.Zero(t, moves.Load(), "a new node could connect to a host that was not checked")
+		})
+	}
+}
+
+func TestLookForAnotherHostThatHangsDelaysNoReconnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, next, _ := hosts(t, serverRole{master: true, history: "4711"})
+		answered, role := make(chan struct{}), n.roleOn
+		n.roleOn = func(ctx context.Context, c *connection) serverRole {
+			<-answered
+			return role(ctx, c)
+		}
+		next <- "second"
+		n.requests.tryAnotherHost("first")
+		synctest.Wait()
+		n.requests.current.close()
+		next <- "first"
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		conn, err := n.conn(ctx)
+		close(answered)
+		require.NoError(t, err)
+		synctest.Wait()
+		require.Same(t, conn, n.requests.current, "the look has ended too late")
+	})
+}

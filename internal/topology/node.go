@@ -50,7 +50,7 @@ func (t *Topology) newNode(address string, as askedAs, dial dialFunc) *Node {
 // sameMaster says whether two connections lead to one master. It is false if one does not say.
 func (n *Node) sameMaster(a, b *connection) bool {
 	one, other := n.roleOn(n.life, a), n.roleOn(n.life, b)
-	return one.master && other.master && one.history == other.history
+	return one.master && other.master && one.history != "" && one.history == other.history
 }
 
 // NotSentError says that a request never left, so that nothing ran: there was no connection, the
