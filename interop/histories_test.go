@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/internal/testkit/linear"
@@ -56,6 +57,7 @@ func TestInteropHistories(t *testing.T) {
 type recorder struct {
 	*fixture
 	clients [2]clients
+	forcer  *redlatch.Client      // see forcedFromOutside
 	threads [12]*javaagent.Thread // each of the client i/2%2
 	conn    rueidis.Client
 	seed    uint64
@@ -71,6 +73,7 @@ func newRecorder(t *testing.T, on *topology) *recorder {
 	for i := range r.clients {
 		r.clients[i] = r.fixture.clients(t)
 	}
+	r.forcer = r.fixture.clients(t).inGo
 	for i := range r.threads {
 		r.threads[i] = newThread(t, r.clients[i/2%2].inJava)
 	}
@@ -124,7 +127,7 @@ func (r *recorder) record(t *testing.T, lock recorded, faulty bool) *linear.Hist
 				continue
 			}
 			o := c.goOwner(k, name)
-			o.id, p.owners[side] = id, o
+			o.id, p.owners[side] = id, forcedFromOutside{o, k.inGo(r.forcer, name).(handle)}
 			if faulty && i < 4 {
 				p.owners[side] = &forcedRelease{o, r.conn, name}
 			}
@@ -140,6 +143,19 @@ func (r *recorder) record(t *testing.T, lock recorded, faulty bool) *linear.Hist
 	work.Wait()
 	require.False(t, t.Failed())
 	return h
+}
+
+// forcedFromOutside is an owner whose forced releases come from a client without waiters. A client
+// ends its own holds when it releases their lock by force. If one of its waiters has just been
+// handed the lock, that one goes on waiting. No recorded call shows that hold, so the forced
+// release would seem to have freed a lock that nobody held.
+type forcedFromOutside struct {
+	*goOwner
+	outside handle
+}
+
+func (f forcedFromOutside) forceUnlock(ctx context.Context) (bool, error) {
+	return f.outside.ForceUnlock(ctx)
 }
 
 // forcedRelease is a faulty owner: it deletes the lock where it should release its own hold.
