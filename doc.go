@@ -92,8 +92,8 @@
 // later. Then its effect is kept or undone, at once or in the background. It never counts twice.
 //
 // A call returns a moment after its context or wait limit has ended, also when the server is
-// frozen. That is at most 0.1 s, and 0.2 s for a multi-lock. What is left to do then goes on in the
-// background.
+// frozen. That is at most 0.1 s, and 0.25 s for a multi-lock. What is left to do then goes on in
+// the background.
 //
 // Without a deadline, Lock on a frozen server fails after about 11 s with the default settings, and
 // after about 25 s where the master can change.

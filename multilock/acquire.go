@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// firstPatience is how long a call first waits for a member while it holds others. Whoever has
-	// that member can be a Java client that waits for one of the others.
+	// firstPatience is how long a call first waits for members while it holds others. Whoever has
+	// such a member can be a Java client that waits for one of the others.
 	firstPatience = 5 * time.Millisecond
 	// shortestWait is the least that is left of a wait. A wait that is over before the request is
 	// made would ask no member, and a wait of zero would ask in a loop.
@@ -38,9 +38,11 @@ type acquisition struct {
 	parent context.Context // of the hold's context: the one that the caller gave
 	caller context.Context // the same with the owner for the members
 	until  time.Time       // the end of the wait limit; zero without one
-	// patience is how long each member may be waited for while others are held. It at least
+	// patience is how long members may be waited for in all, while others are held. It at least
 	// doubles when it did not suffice. So it suffices in the end, however long others hold a member.
+	// For a majority, it is each member's part of a round.
 	patience time.Duration
+	waited   time.Duration // how much of the patience is used up
 	// outage: the last round for a majority has failed because of the servers.
 	outage bool
 	// panicked is the reason of a panic in the caller's code, such as a back-off. It is raised again
@@ -107,9 +109,6 @@ func (a *acquisition) extend(h *hold) error {
 	if a.req.Wait < 0 {
 		return h.Extend(a.caller, a.req.Lease)
 	}
-	if err := a.overdue(); err != nil {
-		return err
-	}
 	cutOff := a.cutOff()
 	ctx, cancel := context.WithTimeoutCause(a.caller, a.left(), cutOff)
 	defer cancel()
@@ -151,6 +150,7 @@ func (a *acquisition) over() bool { return a.req.Wait > 0 && !time.Now().Before(
 // that is busy for longer is waited for while no other is held. After an error none is held.
 func (a *acquisition) takeAll() (all []member, err error) {
 	order := a.order()
+	a.waited = 0
 	var held []member
 	defer func() {
 		if all == nil { // also when a caller's code ends the goroutine, as the FailNow of a test does
@@ -201,7 +201,7 @@ func contains(held []member, i int) bool {
 // back when the patience ends, while the waiting goes on. There is no patience for a member that is
 // before one that is held, because whoever has it may wait for that one.
 func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []member) {
-	patience := a.patience
+	patience := a.patience - a.waited
 	if !inOrder {
 		patience = 0
 	}
@@ -212,11 +212,13 @@ func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []m
 	})
 	got := a.askNext(i, a.left())
 	if timer.Stop() {
+		a.waited += time.Since(began)
 		return got, held
 	}
 	<-givenBack
+	a.waited = 0
 	if inOrder { // the next wait for a member is probably about as long
-		a.patience = max(2*patience, min(2*time.Since(began), redPatience))
+		a.patience = max(2*a.patience, min(2*time.Since(began), redPatience))
 	}
 	return got, nil
 }
@@ -224,7 +226,7 @@ func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []m
 // askNext is ask with a lease that suffices until all members are held, also if the patience has to
 // double before.
 func (a *acquisition) askNext(i int, wait time.Duration) answer {
-	got := a.ask(newMemberContext(a.caller), i, wait, a.firstLease(2*a.patience*time.Duration(len(a.lock.members))))
+	got := a.ask(newMemberContext(a.caller), i, wait, a.firstLease(2*a.patience))
 	if got.panicked != nil {
 		a.panicked = got.panicked
 	}

@@ -152,7 +152,7 @@ func TestMembersHaveAShortLeaseUntilAllAreHeld(t *testing.T) {
 	server, client := fixture.StartServer(t)
 	rival := fixture.Take(t, rlock.New(client, "b"))
 	l := all(client, "a", "b").Paced(5 * time.Second)
-	const first = 40 * time.Second // enough for both members
+	const first = 20 * time.Second // twice the patience, which may have to double
 	waiter := fixture.Start(t, l, redlatch.WithLease(time.Hour), redlatch.WithWait(time.Minute))
 	fixture.AwaitWaiter(t, server, "b")
 	fixture.RequireLease(t, server, "a", first)

@@ -226,7 +226,7 @@ func TestCallEndsInTimeWheneverTheServerFreezes(t *testing.T) {
 				defer time.AfterFunc(freeze, s.Freeze).Stop()
 				began := time.Now()
 				_, _ = lock.Lock(t.Context(), redlatch.WithWait(limit), redlatch.WithLease(time.Minute))
-				require.LessOrEqual(t, time.Since(began), limit+200*time.Millisecond, "%s, frozen after %v", name, freeze)
+				require.LessOrEqual(t, time.Since(began), limit+250*time.Millisecond, "%s, frozen after %v", name, freeze)
 			})
 		}
 	}

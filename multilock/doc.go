@@ -61,12 +61,12 @@
 // another one that waits for it. Members that the caller's context has already are entered last.
 //
 // With TryLock each member is asked once. Otherwise the call waits for the first one as long as it
-// may, for that keeps nobody out. It waits for a further one for 5 ms. If the member is still busy
-// then, the call gives back the others, and goes on waiting for that one alone. Once it has it, it
-// takes the others. The next time, it keeps the members for twice as long as it has just waited, up
-// to 1.5 s, and at least for twice as long as before. So it gets them also when each is nearly
-// always busy. If the busy member comes before one that is held, the call gives back the others at
-// once: its holder may be waiting for them.
+// may, for that keeps nobody out. It waits for further ones for 5 ms in all. If a member is still
+// busy then, the call gives back the others, and goes on waiting for that one alone. Once it has
+// it, it takes the others. The next time, it keeps the members for twice as long as it has just
+// waited, up to 1.5 s, and at least for twice as long as before. So it gets them also when each is
+// nearly always busy. If the busy member comes before one that is held, the call gives back the
+// others at once: its holder may be waiting for them.
 //
 // That matters most beside Java. A Redisson client takes the members in the order given, and keeps
 // them for up to 1.5 s for each member while it waits for the next one.
@@ -93,7 +93,7 @@
 // it is at least 3 s, and at least twice the time for which members may be kept. Then each lease is
 // set to the one asked for, from that moment on. An inner acquisition that re-enters members sets
 // their leases likewise, also to shorter ones, as re-entries do; ValidUntil of the outer hold says
-// when they end.
+// when they end. A grouped member keeps the first lease if that is the longer one.
 //
 // With TryLock and no wait limit, members are taken with the lease asked for at once. A red lock
 // that has its majority waits for the other members for half of the rest of the wait limit at most,

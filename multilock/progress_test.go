@@ -2,7 +2,6 @@ package multilock_test
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -51,7 +50,7 @@ func TestCallerWithAWaitLimitGetsBusyMembers(t *testing.T) {
 func TestFreeMembersFarAwayAreTakenWithALease(t *testing.T) {
 	t.Parallel()
 	for members, roundTrip := range map[int]time.Duration{5: 800 * time.Millisecond, 100: 35 * time.Millisecond} {
-		t.Run(fmt.Sprint(members), func(t *testing.T) {
+		t.Run(strconv.Itoa(members), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				server := redlatchtest.New(t)
@@ -79,5 +78,41 @@ func TestPanicOfAMemberDoesNotWaitForIt(t *testing.T) {
 		require.PanicsWithValue(t, "a bug", func() { _, _ = lock.Lock(t.Context(), redlatch.WithWait(time.Minute)) })
 		require.Less(t, time.Since(began), time.Second)
 		require.Equal(t, []string{"b"}, fixture.Locks(server.Keys()))
+	})
+}
+
+// If the caller dies during the call, its members are blocked for their first lease.
+func TestFirstLeaseStaysShortAfterALongWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		client := server.Client()
+		fixture.Take(t, rlock.New(server.Client(), "b"), redlatch.WithLease(time.Second))
+		var longest time.Duration
+		members := plain(client, "b", "c", "d", "e", "f", "g", "h", "i")
+		first := rlock.New(client, "a")
+		members = append(members, then{first, func() {
+			ttl, err := first.RemainingTTL(t.Context())
+			require.NoError(t, err)
+			longest = max(longest, ttl)
+		}})
+		fixture.Release(t, fixture.Take(t, multilock.New(members...), redlatch.WithLease(2*time.Second)))
+		require.InDelta(t, 6, longest.Seconds(), 0.1)
+	})
+}
+
+// The frozen member takes longer than the whole wait.
+func TestFrozenMinorityDoesNotEndAShortWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		frozen := redlatchtest.New(t)
+		var members []redlatch.Locker
+		for _, server := range []*redlatchtest.Server{redlatchtest.New(t), redlatchtest.New(t), frozen} {
+			members = append(members, rlock.New(server.Client(), "a"))
+		}
+		frozen.Freeze()
+		defer frozen.Thaw()
+		lock := multilock.NewRed(members...)
+		fixture.Release(t, fixture.Take(t, lock, redlatch.WithWait(time.Millisecond), redlatch.WithLease(time.Minute)))
 	})
 }
