@@ -197,6 +197,6 @@ bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.m
 	@scripts/setup.sh go redis
 	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -guard ../docs $(ARGS)
 
-bench-cluster: ## compare with Redisson on clusters; 19 minutes, or less with HOLDS=n SECONDS=n
+bench-cluster: ## compare with Redisson on clusters; 17 minutes, or less with HOLDS=n SECONDS=n
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./cluster $(if $(HOLDS),-holds $(HOLDS)) $(if $(filter-out file,$(origin SECONDS)),-seconds $(SECONDS)) $(ARGS)
