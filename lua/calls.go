@@ -105,8 +105,8 @@ func ForceRelease(lock, channel string, latest int64, publish string, strict boo
 	return Call[Release]{forceRelease, []string{lock, channel}, args, readForced}
 }
 
-// Fields names many fields in few bytes. All owners of a client begin with its id, and that would
-// be half of a renewal.
+// Fields names many fields in few bytes. The fields of a client all begin with its id. To repeat
+// it for each lock would double the size of a renewal.
 type Fields struct {
 	Prefix string // what each field begins with
 	Rests  string // the rest of each field, with spaces between; none is empty or has a space

@@ -110,18 +110,25 @@ func TestMemberThatIsFreeTooLateIsNoOutage(t *testing.T) {
 	})
 }
 
+// redWithOneFrozen is a red lock on three servers. One of them does not answer.
+func redWithOneFrozen(t *testing.T) *multilock.Lock {
+	t.Helper()
+	frozen := redlatchtest.New(t)
+	var members []redlatch.Locker
+	for _, server := range []*redlatchtest.Server{redlatchtest.New(t), redlatchtest.New(t), frozen} {
+		members = append(members, rlock.New(server.Client(), "a"))
+	}
+	frozen.Freeze()
+	t.Cleanup(frozen.Thaw)
+	return multilock.NewRed(members...)
+}
+
 func TestFrozenMinorityLeavesTimeToSetTheLeases(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		frozen := redlatchtest.New(t)
-		var members []redlatch.Locker
-		for _, server := range []*redlatchtest.Server{redlatchtest.New(t), redlatchtest.New(t), frozen} {
-			members = append(members, rlock.New(server.Client(), "a"))
-		}
-		frozen.Freeze()
-		defer frozen.Thaw()
+		lock := redWithOneFrozen(t)
 		began := time.Now()
-		hold := fixture.Take(t, multilock.NewRed(members...), redlatch.WithWait(time.Second), redlatch.WithLease(time.Minute))
+		hold := fixture.Take(t, lock, redlatch.WithWait(time.Second), redlatch.WithLease(time.Minute))
 		require.Less(t, time.Since(began), 700*time.Millisecond)
 		fixture.Release(t, hold)
 	})

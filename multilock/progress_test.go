@@ -105,14 +105,7 @@ func TestFirstLeaseStaysShortAfterALongWait(t *testing.T) {
 func TestFrozenMinorityDoesNotEndAShortWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		frozen := redlatchtest.New(t)
-		var members []redlatch.Locker
-		for _, server := range []*redlatchtest.Server{redlatchtest.New(t), redlatchtest.New(t), frozen} {
-			members = append(members, rlock.New(server.Client(), "a"))
-		}
-		frozen.Freeze()
-		defer frozen.Thaw()
-		lock := multilock.NewRed(members...)
+		lock := redWithOneFrozen(t)
 		fixture.Release(t, fixture.Take(t, lock, redlatch.WithWait(time.Millisecond), redlatch.WithLease(time.Minute)))
 	})
 }

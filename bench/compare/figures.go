@@ -60,8 +60,8 @@ func unlessZero(total float64) float64 {
 // rounds. Quartiles would not: one turn can take twice as long as the next.
 type spread struct{ Low, Median, High float64 }
 
-// spreadOf assumes no distribution of the values. Each is below the true median as often as a coin
-// shows heads. With fewer than six values, the interval has all of them, and less confidence.
+// spreadOf assumes no distribution of the values. Each is below the true median with a probability
+// of one half. With fewer than six values, the interval has all of them, and less confidence.
 func spreadOf(list []float64) spread {
 	sorted := slices.Sorted(slices.Values(list))
 	n, last := float64(len(sorted)), len(sorted)-1
