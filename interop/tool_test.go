@@ -2,6 +2,7 @@ package interop
 
 import (
 	"bufio"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -71,7 +72,8 @@ func (tl tool) watch(name string) (says func(words ...string)) {
 		assert.NoError(tl, cmd.Process.Signal(os.Interrupt))
 		_ = cmd.Wait() // it was interrupted
 	})
-	lines := bufio.NewScanner(out)
+	var printed strings.Builder
+	lines := bufio.NewScanner(io.TeeReader(out, &printed))
 	return func(words ...string) {
 		tl.Helper()
 		for lines.Scan() {
@@ -79,7 +81,7 @@ func (tl tool) watch(name string) (says func(words ...string)) {
 				return
 			}
 		}
-		require.Fail(tl, "the watch has ended", "without %q", words)
+		require.Fail(tl, "the watch has ended", "without %q; it printed:\n%s", words, printed.String())
 	}
 }
 

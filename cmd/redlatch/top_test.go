@@ -5,6 +5,8 @@ package main
 import (
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -12,8 +14,10 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
@@ -83,23 +87,78 @@ func TestWatchAndTopGoOnAfterAnOutage(t *testing.T) {
 	}
 }
 
-func TestWatchGetsMessagesFromServersWithoutRESP3(t *testing.T) {
+// eachProtocol runs a test with a relay that speaks RESP3, and with one that refuses it. The hook
+// that the test gives to onRequest gets the other commands.
+func eachProtocol(t *testing.T, test func(t *testing.T, hold *redlatch.Hold, relay *redistest.Relay, onRequest func(hook))) {
+	t.Helper()
+	for _, protocol := range []string{"RESP2", "RESP3"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			server, c := fixture.StartServer(t)
+			relay := redistest.NewRelay(t, server)
+			test(t, fixture.Take(t, rlock.New(c, "job")), relay, func(other hook) {
+				relay.OnRequest(func(cmd []string) redistest.Action {
+					if cmd[0] == "HELLO" && protocol == "RESP2" {
+						return redistest.AnswerError("ERR unknown command 'HELLO'")
+					}
+					return other(cmd)
+				})
+			})
+		})
+	}
+}
+
+type hook = func(cmd []string) redistest.Action
+
+// A release without a message means a spin lock or a deleted key, says docs/troubleshooting.md. So
+// no message may be missing after the first line, also if the subscription is slow.
+func TestWatchListensBeforeItLooks(t *testing.T) {
 	t.Parallel()
-	server, c := fixture.StartServer(t)
-	relay := redistest.NewRelay(t, server)
-	relay.OnRequest(func(cmd []string) redistest.Action {
-		if cmd[0] == "HELLO" {
-			return redistest.AnswerError("ERR unknown command 'HELLO'")
-		}
-		return redistest.Pass()
+	eachProtocol(t, func(t *testing.T, hold *redlatch.Hold, relay *redistest.Relay, onRequest func(hook)) {
+		var subscribed atomic.Bool
+		onRequest(func(cmd []string) redistest.Action {
+			subscribed.CompareAndSwap(false, cmd[0] == "PSUBSCRIBE")
+			assert.True(t, subscribed.Load() || !slices.Contains(cmd, "job"), "%q before the subscription", cmd)
+			return redistest.Pass()
+		})
+		w := launch(t, "watch", "--every", "1h", "--redis", relay.URL(), "job")
+		require.Contains(t, w.line(), "held ")
+		fixture.Release(t, hold)
+		require.Contains(t, w.line(), "message   redisson_lock__channel:{job} 0")
+		require.Contains(t, w.line(), "released ")
 	})
-	hold := fixture.Take(t, rlock.New(c, "job"))
-	w := launch(t, "watch", "--every", "1h", "--redis", relay.URL(), "job")
-	require.Contains(t, w.line(), "held ")
-	fixture.Until(t, func() bool { return server.Do(t, "PUBSUB", "NUMPAT").Int() == 1 })
-	fixture.Release(t, hold)
-	require.Contains(t, w.line(), "message   redisson_lock__channel:{job} 0")
-	require.Contains(t, w.line(), "released ")
+}
+
+// Messages have a connection of their own, so a look can see a release before its message is there.
+func TestWatchShowsALateMessageBeforeItsRelease(t *testing.T) {
+	t.Parallel()
+	eachProtocol(t, func(t *testing.T, hold *redlatch.Hold, relay *redistest.Relay, onRequest func(hook)) {
+		var released atomic.Bool
+		late := make(chan struct{})
+		deliver := sync.OnceFunc(func() { close(late) })
+		defer deliver()
+		relay.OnMessage(func(redistest.Message) bool {
+			<-late
+			return true
+		})
+		beginsLook := redistest.Sends("INFO", "replication")
+		onRequest(func(cmd []string) redistest.Action {
+			if released.Load() && (beginsLook(cmd) || cmd[0] == "PSUBSCRIBE") { // a look has seen it
+				deliver()
+			}
+			return redistest.Pass()
+		})
+		w := launch(t, "watch", "--every", "50ms", "--redis", relay.URL(), "job")
+		require.Contains(t, w.line(), "held ")
+		// While a look stands still, no PSUBSCRIBE is under way that would wait behind the message.
+		goOn := make(chan struct{})
+		relay.Next(beginsLook, redistest.HoldRequest(goOn)).AwaitRequest(t)
+		fixture.Release(t, hold)
+		released.Store(true)
+		close(goOn)
+		require.Contains(t, w.line(), "message   redisson_lock__channel:{job} 0")
+		require.Contains(t, w.line(), "released ")
+	})
 }
 
 func TestTopWithoutATerminalPrintsTables(t *testing.T) {

@@ -73,7 +73,7 @@ func (v *Survey) Close() {
 // the server can refuse them, and sharded ones of a cluster have no pattern.
 func (v *Survey) listen(ctx context.Context, n *topology.Node) {
 	for {
-		err := listen(ctx, n, allChannels, v.count)
+		err := v.servers.listenToAll(ctx, n, v.count)
 		if reply.Of(err).Is() {
 			return
 		}

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -8,7 +9,6 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/internal/reply"
-	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // Event is a change of a lock.
@@ -41,55 +41,69 @@ const (
 
 // watch is what Watch has seen.
 type watch struct {
-	servers *Servers
-	last    Details
-	silent  bool // the server does not say the state
-	report  func(Event)
+	servers  *Servers
+	report   func(Event)
+	last     Details
+	silent   bool      // the server does not say the state
+	listener *listener // nil while there are no messages; looks alone show the rest
+	refused  bool      // the server forbids the subscription, so there is no other try
 }
 
 // Watch reports the changes of a lock until ctx ends. It looks at the lock so often, and after each
-// message. If the server fails, it goes on, unless that is so at the first look.
+// message. The message of a release comes before the release. If the server fails, Watch goes on,
+// unless that is so at the first look.
 func (s *Servers) Watch(ctx context.Context, name string, often time.Duration, report func(Event)) error {
-	first, err := s.inspect(ctx, name, fewConnections)
-	if err != nil {
+	w := watch{servers: s, report: report}
+	defer w.stopListening()
+	listenErr := w.listen(ctx, name) // before the first look, so that no later message is missing
+	var err error
+	if w.last, err = s.inspect(ctx, name, fewConnections); err != nil {
 		return unlessEnded(ctx, err)
 	}
-	for _, e := range changes(&Details{}, &first) {
+	for _, e := range changes(&Details{}, &w.last) {
 		if e.What == Acquired {
 			e.What = Held
 		}
 		report(e)
 	}
-	w := watch{servers: s, last: first, report: report}
-	ctx, cancel := context.WithCancel(ctx)
-	heard := s.listenTo(ctx, name)
-	defer func() { <-heard.ended }()
-	defer cancel()
+	w.listenerFailed(ctx, listenErr)
 	ticker := time.NewTicker(often)
 	defer ticker.Stop()
-	for cutOff := false; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case err := <-heard.failed: // looks alone show the rest
-			report(Event{At: time.Now(), What: Message, Text: "there are no more messages: " + err.Error()})
-			cutOff = !reply.Of(err).Is()
-		case m := <-heard.messages:
-			report(Event{At: time.Now(), What: Message, Text: m.Channel + " " + m.Message})
-		case <-ticker.C:
+	for w.await(ctx, ticker.C) {
+		for again := true; again; {
+			again = w.look(ctx)
 		}
-		w.look(ctx)
-		if cutOff && !w.silent {
-			heard, cutOff = s.listenTo(ctx, name), false
+		if w.listener == nil && !w.refused && !w.silent {
+			w.listenerFailed(ctx, w.listen(ctx, name))
 		}
 	}
+	return nil
 }
 
-// look reports what has changed since the last look.
-func (w *watch) look(ctx context.Context) {
+// await waits for a reason to look at the lock. It returns false when ctx has ended.
+func (w *watch) await(ctx context.Context, tick <-chan time.Time) bool {
+	var messages <-chan rueidis.PubSubMessage
+	var closed <-chan error
+	if w.listener != nil {
+		messages, closed = w.listener.messages, w.listener.closed
+	}
+	select {
+	case <-ctx.Done():
+	case <-tick:
+	case m := <-messages:
+		w.reportMessage(m)
+	case err := <-closed:
+		w.listenerFailed(ctx, cmp.Or(err, rueidis.ErrClosing))
+	}
+	return ctx.Err() == nil
+}
+
+// look reports what has changed since the last look. It returns true if a message came meanwhile:
+// that can be about a later change.
+func (w *watch) look(ctx context.Context) (again bool) {
 	now, err := w.servers.inspect(ctx, w.last.Name, fewConnections)
 	if ctx.Err() != nil {
-		return
+		return false
 	}
 	switch {
 	case err != nil && !w.silent:
@@ -98,43 +112,53 @@ func (w *watch) look(ctx context.Context) {
 		w.report(Event{At: time.Now(), What: Answered})
 	}
 	if w.silent = err != nil; w.silent {
-		return
+		return false
+	}
+	if w.listener != nil { // messages have a connection of their own, which can be the slower one
+		w.listenerFailed(ctx, w.listener.catchUp(ctx, func(m rueidis.PubSubMessage) {
+			w.reportMessage(m)
+			again = true
+		}))
 	}
 	for _, e := range changes(&w.last, &now) {
 		w.report(e)
 	}
 	w.last = now
+	return again
 }
 
-// listener gets the messages about a lock.
-type listener struct {
-	messages chan rueidis.PubSubMessage
-	failed   chan error    // why there are no more
-	ended    chan struct{} // closed at the end
+func (w *watch) reportMessage(m rueidis.PubSubMessage) {
+	w.report(Event{At: time.Now(), What: Message, Text: m.Channel + " " + m.Message})
 }
 
-// listenTo listens until ctx ends, or the connection.
-func (s *Servers) listenTo(ctx context.Context, name string) listener {
-	l := listener{make(chan rueidis.PubSubMessage, 64), make(chan error, 1), make(chan struct{})}
-	go func() {
-		defer close(l.ended)
-		n, err := s.master(name)
-		if err == nil {
-			err = listen(ctx, n, s.subscription(name), func(m rueidis.PubSubMessage) {
-				if lockOfChannel(m.Channel) != name {
-					return
-				}
-				select {
-				case l.messages <- m:
-				case <-ctx.Done():
-				}
-			})
-		}
-		if err != nil && ctx.Err() == nil {
-			l.failed <- err
-		}
-	}()
-	return l
+// listen subscribes to the messages about the lock.
+func (w *watch) listen(ctx context.Context, name string) error {
+	n, err := w.servers.master(name)
+	if err != nil {
+		return err
+	}
+	aboutLock := func(channel string) bool { return lockOfChannel(channel) == name }
+	if w.listener, err = w.servers.newListener(ctx, n, w.servers.subscription(name), aboutLock); err != nil {
+		return err
+	}
+	return w.listener.catchUp(ctx, w.reportMessage)
+}
+
+// listenerFailed gives the listener up and reports why, unless err is nil.
+func (w *watch) listenerFailed(ctx context.Context, err error) {
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	w.stopListening()
+	w.refused = reply.Of(err).Is()
+	w.report(Event{At: time.Now(), What: Message, Text: "there are no more messages: " + err.Error()})
+}
+
+func (w *watch) stopListening() {
+	if w.listener != nil {
+		w.listener.close()
+		w.listener = nil
+	}
 }
 
 // unlessEnded leaves out an error that the end of the watch has caused.
@@ -143,47 +167,6 @@ func unlessEnded(ctx context.Context, err error) error {
 		return nil //nolint:nilerr // the end of a watch is no fault
 	}
 	return err
-}
-
-// subscription subscribes to the channels of a lock. Sharded messages have no patterns, so the
-// channels of single waiters are left out there.
-type subscription func(b rueidis.Builder) []rueidis.Completed
-
-func (s *Servers) subscription(name string) subscription {
-	if !s.sharded(name) {
-		return allChannels
-	}
-	return func(b rueidis.Builder) []rueidis.Completed { // the topology expects one confirmation for each command
-		return []rueidis.Completed{b.Ssubscribe().Channel(channelOf(name)).Build(), b.Ssubscribe().Channel(rwChannelOf(name)).Build()}
-	}
-}
-
-// allChannels subscribes to the messages of all locks. An ACL allows a pattern only if its rule has
-// the same one, and this is the one of docs/operations.md.
-func allChannels(b rueidis.Builder) []rueidis.Completed {
-	return []rueidis.Completed{b.Psubscribe().Pattern("redisson_*").Build()}
-}
-
-// listen passes on the messages of a server until ctx ends.
-func listen(ctx context.Context, n *topology.Node, to subscription, onMessage func(rueidis.PubSubMessage)) error {
-	client, release, err := n.Dedicate(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
-	defer client.Close()
-	closed := client.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: onMessage})
-	for _, subscribe := range to(client.B()) {
-		if err := client.Do(ctx, subscribe).Error(); err != nil {
-			return err
-		}
-	}
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-closed:
-		return err
-	}
 }
 
 // changes are what happened between two looks at a lock.
