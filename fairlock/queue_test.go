@@ -471,6 +471,54 @@ func TestWaiterElsewhereGetsAKeptLockAtItsEnd(t *testing.T) {
 	require.Empty(t, s.Snapshot(t).Entries)
 }
 
+// The release is slow, so the server keeps the lock for longer than its client thinks. The reply
+// names the waiter, which has read a TTL of 30 s, and does not poll.
+func TestWaiterGetsALockThatWasKeptLate(t *testing.T) {
+	t.Parallel()
+	for _, reply := range []string{"lost", "after the end of Unlock"} {
+		t.Run("reply "+reply, func(t *testing.T) {
+			t.Parallel()
+			s, minHold := redistest.Start(t), fixture.Span(time.Second)
+			slow := redistest.NewRelay(t, s)
+			lossy := redistest.NewRelay(t, slow)
+			c := fixture.Open(t, lossy.URL())
+			fixture.Release(t, fixture.Take(t, fairlock.New(c, "loads the script"), redlatch.WithMinHold(time.Hour)))
+			hold := fixture.Take(t, fairlock.New(c, name), redlatch.WithMinHold(minHold))
+			over := make(chan struct{})
+			time.AfterFunc(minHold, func() { close(over) })
+			waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name))
+			fixture.Until(t, func() bool { return len(s.Channels(t)) == 1 })
+
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if reply == "lost" {
+				lossy.Next(redistest.SendsScript(name), redistest.LoseReply())
+			} else { // beside another request it uses the shared connection, where late replies are read
+				busy := slow.Next(redistest.SendsScript("other"), redistest.HoldReply(over))
+				other := fixture.Start(t, fairlock.New(c, "other"))
+				defer func() { fixture.Release(t, other.Succeeds()) }()
+				busy.AwaitRequest(t)
+				time.AfterFunc(minHold/10, cancel)
+			}
+			slow.Next(redistest.SendsScript(name), redistest.HoldRequest(over))
+			_ = hold.Unlock(ctx) // it may end before the release is confirmed
+			fixture.Release(t, waiter.Succeeds())
+		})
+	}
+}
+
+// The release is repeated after the minimum hold, so it must not keep the lock for long.
+func TestLockIsFreeAfterItsMinHoldIfTheReleaseNeverArrives(t *testing.T) {
+	t.Parallel()
+	s, minHold := redistest.Start(t), fixture.Span(500*time.Millisecond)
+	relay := redistest.NewRelay(t, s)
+	c := fixture.Open(t, relay.URL(), func(c *config.Config) { c.Timeout = 4 * minHold })
+	hold := fixture.Take(t, fairlock.New(c, name), redlatch.WithMinHold(minHold), redlatch.WithLease(time.Hour))
+	relay.Next(redistest.SendsScript(name), redistest.SwallowRequest())
+	_ = hold.Unlock(t.Context()) // it may end before the release is confirmed
+	fixture.Release(t, fixture.Start(t, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)).Succeeds())
+}
+
 // The head leaves without a message, as in Redisson. So the one behind it must know the new TTL.
 func TestWaiterBehindOneThatLeavesGetsAKeptLockAtItsEnd(t *testing.T) {
 	t.Parallel()

@@ -28,6 +28,7 @@ type doubt struct {
 	// awaited: the answer may still come, though the call has ended. It saves a latch, which stays in
 	// Redis for a minute: callers can cancel thousands of requests a second.
 	awaited bool
+	keeps   bool // the request was a release that keeps the lock
 	// aliveFor is for how long the owner counts as alive in the fair queue, where it may still be.
 	// It is 0 when the doubt is about holds.
 	aliveFor time.Duration

@@ -212,13 +212,21 @@ func (e *Engine) releaseOrHandOff(limit context.Context, hold *Hold, u *unlockCa
 func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 	now, count := e.now(), h.countLocked(l.Kind.Mode)
 	lease := max(h.leaseLeftLocked(l.Kind.Mode, now, nil), time.Millisecond)
-	keep := count == 0 && now < h.keepUntil && l.Kind.Keep != nil
+	keep := count == 0 && l.Kind.Keep != nil && (now < h.keepUntil || l.Kind.Queues() && h.keepInDoubtLocked())
 	if keep {
-		lease = 0 // the rest of the minimum hold is enough
+		lease = time.Millisecond // beginChangeLocked raises it to the rest of the minimum hold
 	}
 	c := e.beginChangeLocked(now, h, l, count, lease)
 	c.keep = keep
 	return c
+}
+
+// keepInDoubtLocked says whether a release in doubt was one that keeps the lock. If it was slow,
+// the server keeps the lock beyond keepUntil. Only the same script names the waiters of a fair lock
+// then, so it is repeated. If the first one never ran, that keeps the lock for a millisecond.
+func (h *holding) keepInDoubtLocked() bool {
+	all := h.doubts.Load()
+	return all != nil && slices.ContainsFunc(all.list, func(d doubt) bool { return d.keeps })
 }
 
 // releaseCall is the script that sets the hold count to what is left.

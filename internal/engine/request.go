@@ -68,7 +68,7 @@ func (c *change) concludeLocked(err error, took bool) {
 		record.MayHaveEffect()
 		var late *topology.UnansweredError
 		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, it hardly still comes
-		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, latch: c.latch, awaited: awaited}, err)
+		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, latch: c.latch, awaited: awaited, keeps: c.keep}, err)
 		if awaited {
 			h, latch := c.holding, c.latch // c itself must not escape to the heap
 			e.startLocked(func() { e.awaitAnswer(h, latch, late) })
