@@ -37,7 +37,8 @@ PER SEC how often the lock is released in a second.
 Keys: up and down choose a lock, Enter says all about it, Esc goes back, s changes
 the order, / filters by name, q ends.
 
-Without a terminal, top prints a table for each look.`,
+Without a terminal, top prints a table for each look. It finishes the first
+look also if that takes longer than --for.`,
 		Example: "  redlatch top\n  redlatch top --sort rate 'order:*'\n  redlatch top --json --for 10s > locks.jsonl",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, append(args, "*")[0]) },
@@ -66,16 +67,16 @@ func (f *topFlags) run(ctx context.Context, std stdio, pattern string) error {
 		return err
 	}
 	defer servers.Close()
-	ctx, cancel := within(ctx, f.length)
+	limited, cancel := within(ctx, f.length)
 	defer cancel()
 	survey := servers.Survey(locks.Search{Pattern: pattern, Limit: mostLocks})
 	defer survey.Close()
 	if _, interactive := terminal(std.out); !interactive || f.asJSON || os.Getenv("TERM") == "dumb" {
-		err = f.lines(ctx, std, survey, order)
+		err = f.lines(ctx, limited, std, survey, order)
 	} else {
-		screen := &screen{ctx: ctx, servers: servers, survey: survey, every: f.every, order: order}
-		_, err = tea.NewProgram(screen, tea.WithContext(ctx), tea.WithInput(std.in), tea.WithOutput(std.out)).Run()
-		if ctx.Err() != nil {
+		screen := &screen{ctx: limited, servers: servers, survey: survey, every: f.every, order: order}
+		_, err = tea.NewProgram(screen, tea.WithContext(limited), tea.WithInput(std.in), tea.WithOutput(std.out)).Run()
+		if limited.Err() != nil {
 			err = nil
 		}
 	}
@@ -90,11 +91,12 @@ const mostLocks = 1000
 
 var onlySome = fmt.Sprintf("there are more than %d locks, and these are some of them; give a pattern for those that matter", mostLocks)
 
-// lines prints all locks at each look.
-func (f *topFlags) lines(ctx context.Context, std stdio, survey *locks.Survey, order int) error {
+// lines prints all locks at each look, until limited ends. Only ctx ends the first look: no output
+// would read as no locks.
+func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()
-	for first := true; ; first = false {
+	for first := true; ; first, ctx = false, limited {
 		rows, err := survey.Next(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -116,7 +118,7 @@ func (f *topFlags) lines(ctx context.Context, std stdio, survey *locks.Survey, o
 			std.say(leftOut(keys))
 		}
 		select {
-		case <-ctx.Done():
+		case <-limited.Done():
 			return nil
 		case <-ticker.C:
 		}

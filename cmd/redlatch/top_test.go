@@ -179,6 +179,16 @@ func TestTopWithoutATerminalPrintsTables(t *testing.T) {
 	require.Equal(t, 0, w.ends())
 }
 
+// No output and the exit code 0 would say that nobody holds a lock.
+func TestTopFinishesItsFirstLook(t *testing.T) {
+	t.Parallel()
+	server, c := fixture.StartServer(t)
+	fixture.Take(t, rlock.New(c, "job"))
+	code, stdout, stderr := here(t, "top", "--json", "--for", "1ns", "--redis", server.URL())
+	require.Equal(t, 0, code, stderr)
+	require.Contains(t, stdout, `{"name":"job",`)
+}
+
 func TestTopFitsIntoTheTerminal(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("名", 100)
