@@ -242,8 +242,9 @@ func TestSignalEndsTheWaitForTheLock(t *testing.T) {
 	require.False(t, locked(t, server))
 }
 
-// With these flags, a renewal notices after 300 ms that the lock is lost.
-var impatient = []string{"--watchdog-timeout", "900ms", "--grace", "150ms"}
+// With these flags, a renewal notices after a second that the lock is lost. The command has 750 ms
+// or more between SIGTERM and SIGKILL, so it can say that it got the first also on a busy machine.
+var impatient = []string{"--watchdog-timeout", "3s", "--grace", "1s"}
 
 func TestACommandIsStoppedWhenTheLockIsReleasedByForce(t *testing.T) {
 	server := redistest.Start(t)
@@ -352,7 +353,7 @@ func TestHoldAtLeastKeepsTheLockAfterTheCommand(t *testing.T) {
 
 func TestMaxHoldEndsTheCommand(t *testing.T) {
 	server := redistest.Start(t)
-	c := launch(t, with(server, []string{"--watchdog-timeout", "600ms", "--max-hold", "700ms"}, child("obey"))...)
+	c := launch(t, with(server, append([]string{"--max-hold", "3100ms"}, impatient...), child("obey"))...)
 	c.says("ready")
 	c.says("terminated")
 	require.Equal(t, exitLost, c.ends())
