@@ -149,7 +149,7 @@ func TestLockThatIsHeldIsNotAcquired(t *testing.T) {
 	server := redistest.Start(t)
 	hold, err := other(t, server).Lock(t.Context())
 	require.NoError(t, err)
-	for wait, words := range map[string]string{"0": "at the first attempt", "50ms": "within 50ms"} {
+	for wait, words := range map[string]string{"0": "at the first attempt", "1s": "within 1s"} {
 		code, stdout, stderr := here(t, with(server, []string{"--wait", wait}, child("print"))...)
 		require.Equal(t, exitNotAcquired, code)
 		require.Empty(t, stdout, "the command must not run")
