@@ -153,13 +153,13 @@ func TestVersionSaysWhatTheProgramWasBuiltFrom(t *testing.T) {
 }
 
 func TestDemoEndsWithAVerdictAndItsExitCode(t *testing.T) {
-	code, stdout, stderr := here(t, "demo", "--for", "1s", "--hold", "5ms", "--lease", "300ms")
+	code, stdout, stderr := here(t, "demo", "--for", "3s", "--hold", "5ms", "--lease", "1s")
 	require.Equal(t, 0, code, stderr)
 	require.Contains(t, stdout, "\nOK      ")
 	require.Contains(t, stdout, "overlaps 0")
 	require.Empty(t, stderr)
 
-	code, stdout, _ = here(t, "demo", "--for", "1s", "--hold", "5ms", "--workers", "2", "--crash=false", "--json")
+	code, stdout, _ = here(t, "demo", "--for", "1s", "--hold", "5ms", "--lease", "1s", "--workers", "2", "--crash=false", "--json")
 	require.Equal(t, 0, code)
 	require.Contains(t, stdout, `"event":"verdict","ok":true`)
 }

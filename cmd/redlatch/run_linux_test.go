@@ -82,7 +82,7 @@ func TestDemoDrawsATimelineInATerminal(t *testing.T) {
 	keyboard, tty := terminalPair(t)
 	size := &unix.Winsize{Col: 100, Row: 30}
 	require.NoError(t, unix.IoctlSetWinsize(int(tty.Fd()), unix.TIOCSWINSZ, size))
-	cmd := launchIn(t, tty, tty, "demo", "--for", "1s", "--lease", "300ms")
+	cmd := launchIn(t, tty, tty, "demo", "--for", "3s", "--lease", "1s")
 	require.NoError(t, keyboard.SetReadDeadline(time.Now().Add(patience)))
 	seen, err := io.ReadAll(keyboard)
 	require.ErrorIs(t, err, syscall.EIO, "the last process has closed the terminal")

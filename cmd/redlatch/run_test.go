@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/demo"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -282,7 +281,7 @@ func TestDemoRemovesItsKeysAlthoughNobodyReadsItsOutput(t *testing.T) {
 	server := redistest.Start(t)
 	unread, out := pipe(t)
 	require.NoError(t, unread.Close())
-	cmd := exec.Command(os.Args[0], "tool", "demo", "--redis", server.URL(), "--for", demo.MinFor.String(), "--crash=false")
+	cmd := exec.Command(os.Args[0], "tool", "demo", "--redis", server.URL(), "--for", "1s", "--lease", "1s", "--crash=false")
 	cmd.Stdout = out
 	require.NoError(t, cmd.Run(), "the exit code is that of the verdict")
 	require.Zero(t, server.Do(t, "DBSIZE").Int())

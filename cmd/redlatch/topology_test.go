@@ -83,7 +83,7 @@ func TestToolReachesEveryTopology(t *testing.T) {
 			require.NotContains(t, keys(t, s.masters), "job")
 
 			for _, kind := range []string{"read-write", "multi"} {
-				code, stdout, stderr := here(t, append([]string{"demo", "--for", "2s", "--hold", "5ms", "--lease", "500ms", "--kind", kind}, s.flags...)...)
+				code, stdout, stderr := here(t, append([]string{"demo", "--for", "3s", "--hold", "5ms", "--lease", "1s", "--kind", kind}, s.flags...)...)
 				require.Equal(t, 0, code, "%s%s", stderr, stdout)
 				require.Contains(t, stdout, "overlaps 0")
 			}
