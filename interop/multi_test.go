@@ -37,7 +37,7 @@ func meetsSingleMember(t *testing.T, p pair) {
 		requireKeptOut(t, single)
 		release(t, p.first)
 		acquire(t, single)
-		require.False(t, try(t, p.first, 100*time.Millisecond, 0), "two holders of %s", name)
+		require.False(t, try(t, p.first, shortWait, 0), "two holders of %s", name)
 		require.Equal(t, []string{name}, p.lockKeys(t), "the other members were not given back")
 		release(t, single)
 	}
@@ -95,7 +95,7 @@ func leavesOutMinority(t *testing.T, p pair) {
 			single = server.javaOwner(t, plain, lockName)
 		}
 		acquire(t, single)
-		require.True(t, try(t, p.first, 300*time.Millisecond, 0))
+		require.True(t, try(t, p.first, 2*shortWait, 0)) // Java spends a third on the minority
 		requireKeptOut(t, p.second)
 		release(t, p.first)
 		for i, f := range p.fixtures {

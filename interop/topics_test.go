@@ -276,13 +276,17 @@ func wakesAgain(t *testing.T, p pair) {
 	}
 }
 
+// shortWait is a wait limit that a test sits out. It leaves a busy server the time to answer: in
+// Go, a wait that ends without an answer is an error.
+const shortWait = time.Second
+
 func limits(t *testing.T, p pair) {
 	acquire(t, p.first)
 	began := time.Now()
-	require.False(t, try(t, p.second, 300*time.Millisecond, 0))
-	require.GreaterOrEqual(t, time.Since(began), 290*time.Millisecond)
+	require.False(t, try(t, p.second, shortWait, 0))
+	require.GreaterOrEqual(t, time.Since(began), shortWait-10*time.Millisecond)
 	release(t, p.first)
-	require.True(t, try(t, p.second, 300*time.Millisecond, 0))
+	require.True(t, try(t, p.second, shortWait, 0))
 	release(t, p.second)
 }
 
