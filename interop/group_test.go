@@ -95,7 +95,7 @@ func wokenBesideAnother(t *testing.T, p pair) (woken bool) {
 	acquire(t, a)
 	acquire(t, b)
 	acquiredA := p.startWaiting(t, forA)
-	acquiredB := p.startWaiting(t, forB)
+	acquiredB := p.startWaitingAfter(t, forB, 1) // its client has subscribed already
 	release(t, b)
 	select {
 	case err := <-acquiredB:

@@ -100,8 +100,13 @@ func (p pair) requireNothingLeft(t *testing.T) {
 // startWaiting starts a blocking lock call, and returns when its owner sleeps until a message.
 func (p pair) startWaiting(t *testing.T, o owner) <-chan error {
 	t.Helper()
-	// In Go the second failed attempt follows the subscription, and each attempt reads the TTL.
-	attempts := func() (n int64) {
+	return p.startWaitingAfter(t, o, 2) // in Go the second failed attempt follows the subscription
+}
+
+// startWaitingAfter is startWaiting for an owner that, in Go, sleeps after so many failed attempts.
+func (p pair) startWaitingAfter(t *testing.T, o owner, failed int64) <-chan error {
+	t.Helper()
+	attempts := func() (n int64) { // each one reads the TTL
 		for _, f := range p.fixtures {
 			for _, m := range f.masters {
 				n += m.CommandStats(t)["pttl"]
@@ -110,7 +115,7 @@ func (p pair) startWaiting(t *testing.T, o owner) <-chan error {
 		return n
 	}
 	before := attempts()
-	waits := func() bool { return attempts() >= before+2 }
+	waits := func() bool { return attempts() >= before+failed }
 	ctx := bounded(t)
 	if java, ok := o.(*javaOwner); ok && java.of.Kind != javaagent.KindSpin {
 		// A waiter in Java that does not sleep yet loses the message of a write lock's release.
