@@ -180,13 +180,16 @@ func TestTopWithoutATerminalPrintsTables(t *testing.T) {
 }
 
 // No output and the exit code 0 would say that nobody holds a lock.
-func TestTopFinishesItsFirstLook(t *testing.T) {
+func TestTopAndWatchFinishTheirFirstLook(t *testing.T) {
 	t.Parallel()
 	server, c := fixture.StartServer(t)
 	fixture.Take(t, rlock.New(c, "job"))
 	code, stdout, stderr := here(t, "top", "--json", "--for", "1ns", "--redis", server.URL())
 	require.Equal(t, 0, code, stderr)
 	require.Contains(t, stdout, `{"name":"job",`)
+	code, stdout, stderr = here(t, "watch", "--for", "1ns", "--redis", server.URL(), "job")
+	require.Equal(t, 0, code, stderr)
+	require.Contains(t, stdout, "held ")
 }
 
 func TestTopFitsIntoTheTerminal(t *testing.T) {

@@ -48,9 +48,9 @@ func (f *watchFlags) run(ctx context.Context, std stdio, name string) error {
 		return err
 	}
 	defer servers.Close()
-	ctx, cancel := within(ctx, f.length)
+	limited, cancel := within(ctx, f.length)
 	defer cancel()
-	err = servers.Watch(ctx, name, f.often, func(e locks.Event) {
+	err = servers.Watch(ctx, limited, name, f.often, func(e locks.Event) {
 		if f.asJSON {
 			_ = printLine(std.out, e) // a closed pipe ends the program
 			return

@@ -49,10 +49,11 @@ type watch struct {
 	refused  bool      // the server forbids the subscription, so there is no other try
 }
 
-// Watch reports the changes of a lock until ctx ends. It looks at the lock so often, and after each
-// message. The message of a release comes before the release. If the server fails, Watch goes on,
-// unless that is so at the first look.
-func (s *Servers) Watch(ctx context.Context, name string, often time.Duration, report func(Event)) error {
+// Watch reports the changes of a lock until limited ends, which is a child of ctx. Only ctx ends
+// the first look: no report would read as a free lock. Watch looks at the lock so often, and after
+// each message. The message of a release comes before the release. If the server fails, Watch goes
+// on, unless that is so at the first look.
+func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Duration, report func(Event)) error {
 	w := watch{servers: s, report: report}
 	defer w.stopListening()
 	listenErr := w.listen(ctx, name) // before the first look, so that no later message is missing
@@ -69,12 +70,12 @@ func (s *Servers) Watch(ctx context.Context, name string, often time.Duration, r
 	w.listenerFailed(ctx, listenErr)
 	ticker := time.NewTicker(often)
 	defer ticker.Stop()
-	for w.await(ctx, ticker.C) {
+	for w.await(limited, ticker.C) {
 		for again := true; again; {
-			again = w.look(ctx)
+			again = w.look(limited)
 		}
 		if w.listener == nil && !w.refused && !w.silent {
-			w.listenerFailed(ctx, w.listen(ctx, name))
+			w.listenerFailed(limited, w.listen(limited, name))
 		}
 	}
 	return nil
