@@ -96,7 +96,7 @@ var onlySome = fmt.Sprintf("there are more than %d locks, and these are some of 
 func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()
-	for first := true; ; first, ctx = false, limited {
+	for first := true; ; first = false {
 		rows, err := survey.Next(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -117,8 +117,9 @@ func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.
 		if keys := survey.Forbidden(); keys > 0 {
 			std.say(leftOut(keys))
 		}
+		ctx = limited
 		select {
-		case <-limited.Done():
+		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
 		}

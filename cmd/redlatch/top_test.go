@@ -76,7 +76,8 @@ func TestWatchAndTopGoOnAfterAnOutage(t *testing.T) {
 
 	fixture.Until(t, listening)
 	server.KillPubSub(t)
-	w.lineWith("there are no more messages")
+	w.lineWith("unsubscribed ")
+	w.lineWith(" subscribed")
 	fixture.Until(t, listening)
 	fixture.Release(t, hold)
 	w.lineWith("message   redisson_lock__channel:{job} 0")
@@ -159,6 +160,39 @@ func TestWatchShowsALateMessageBeforeItsRelease(t *testing.T) {
 		require.Contains(t, w.line(), "message   redisson_lock__channel:{job} 0")
 		require.Contains(t, w.line(), "released ")
 	})
+}
+
+// The looks go on without messages. A subscription that the server can't take for a moment, or
+// only somewhere else, is tried again.
+func TestWatchSubscribesAgain(t *testing.T) {
+	t.Parallel()
+	for name, failure := range map[string]redistest.Action{
+		"no answer": redistest.SwallowRequest(),
+		"cut":       redistest.CutRequest(),
+		"busy":      redistest.AnswerError("BUSY Redis is busy running a script"),
+		"moved":     redistest.AnswerError("MOVED 2906 127.0.0.1:1"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server, c := fixture.StartServer(t)
+			relay := redistest.NewRelay(t, server)
+			relay.OnRequest(func(cmd []string) redistest.Action {
+				if cmd[0] == "PSUBSCRIBE" {
+					return failure
+				}
+				return redistest.Pass()
+			})
+			w := launch(t, "watch", "--every", "20ms", "--redis", relay.URL(), "job")
+			require.Contains(t, w.line(), "unsubscribed ")
+			hold := fixture.Take(t, rlock.New(c, "job"))
+			require.Contains(t, w.line(), "acquired ")
+			relay.OnRequest(nil)
+			w.lineWith(" subscribed")
+			fixture.Release(t, hold)
+			w.lineWith("message ")
+			require.Contains(t, w.line(), "released ")
+		})
+	}
 }
 
 func TestTopWithoutATerminalPrintsTables(t *testing.T) {

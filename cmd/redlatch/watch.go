@@ -66,7 +66,7 @@ func (f *watchFlags) run(ctx context.Context, std stdio, name string) error {
 // eventText describes an event in one line.
 func eventText(e locks.Event) string {
 	text := fmt.Sprintf("%-8s  ", e.What)
-	if e.What == locks.Message || e.What == locks.Failed {
+	if e.Text != "" {
 		return text + e.Text
 	}
 	text += e.Owner

@@ -1,11 +1,15 @@
 package locks
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -28,88 +32,119 @@ func allChannels(b rueidis.Builder) []rueidis.Completed {
 	return []rueidis.Completed{b.Psubscribe().Pattern("redisson_*").Build()}
 }
 
-// listener is a connection for messages.
+const (
+	// listenAgain is the pause before a new subscription.
+	listenAgain = time.Second
+	// longestCatchUp is how long slow messages may delay a look.
+	longestCatchUp = time.Second
+)
+
+// listener keeps a subscription in the background, also through outages.
 type listener struct {
-	client  rueidis.DedicatedClient
-	to      subscription
-	timeout time.Duration
-	// messages has no buffer. So when a reply comes, each message before it was received.
-	messages <-chan rueidis.PubSubMessage
-	closed   <-chan error // why the connection has ended
-	close    func()
+	master    func() (*topology.Node, error)
+	to        subscription
+	timeout   time.Duration
+	onMessage func(rueidis.PubSubMessage)
+	// onChange gets why there are no more messages, and nil when there are some again.
+	onChange func(error)
+
+	catchUps chan chan struct{} // each is closed when the earlier messages were passed on
+	down     atomic.Bool        // the subscription has failed, and there is no new one yet
 }
 
-// newListener opens a connection that passes on the messages of the wanted channels. It gets none
-// until the first catchUp. The caller must close it.
-func (s *Servers) newListener(ctx context.Context, n *topology.Node, to subscription, wanted func(channel string) bool) (*listener, error) {
-	client, release, err := n.Dedicate(ctx)
-	if err != nil {
-		return nil, err
+func (s *Servers) newListener(master func() (*topology.Node, error), to subscription, onMessage func(rueidis.PubSubMessage)) *listener {
+	return &listener{
+		master: master, to: to, timeout: s.cfg.Timeout, onMessage: onMessage, onChange: func(error) {},
+		catchUps: make(chan chan struct{}),
 	}
-	messages, stopped := make(chan rueidis.PubSubMessage), make(chan struct{})
-	l := &listener{client: client, to: to, timeout: s.cfg.Timeout, messages: messages}
-	l.closed = client.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: func(m rueidis.PubSubMessage) {
-		if !wanted(m.Channel) {
+}
+
+// run listens until ctx ends, or the server forbids it.
+func (l *listener) run(ctx context.Context) {
+	for {
+		err := l.listen(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if !l.down.Swap(true) {
+			l.onChange(err)
+		}
+		select {
+		case caughtUp := <-l.catchUps: // it began to wait before the failure
+			close(caughtUp)
+		default:
+		}
+		if reply.Of(err).CommandRefused() {
 			return
 		}
 		select {
-		case messages <- m:
-		case <-stopped:
+		case <-ctx.Done():
+			return
+		case <-time.After(listenAgain):
 		}
-	}})
-	l.close = func() {
-		close(stopped)
-		client.Close()
-		release()
 	}
-	return l, nil
 }
 
-// catchUp subscribes, and passes on each message that the server has sent before it confirms that.
-// To subscribe again changes nothing. Unlike PING, it uses the connection of the messages in RESP2
-// too.
-func (l *listener) catchUp(ctx context.Context, onMessage func(rueidis.PubSubMessage)) error {
-	confirmed := make(chan error, 1)
-	go func() { confirmed <- l.subscribe(ctx) }()
-	for {
+// catchUp waits until the listener has subscribed, and has passed on all messages that the server
+// has sent so far. It waits for longestCatchUp at most, and not at all while the listener is down.
+func (l *listener) catchUp(ctx context.Context) {
+	if l.down.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, longestCatchUp)
+	defer cancel()
+	caughtUp := make(chan struct{})
+	select {
+	case l.catchUps <- caughtUp:
+	case <-ctx.Done():
+	}
+	select {
+	case <-caughtUp:
+	case <-ctx.Done():
+	}
+}
+
+// listen passes on the messages of one connection, until that ends or ctx does.
+func (l *listener) listen(ctx context.Context) error {
+	n, err := l.master()
+	if err != nil {
+		return err
+	}
+	client, release, err := n.Dedicate(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	defer client.Close()
+	closed := client.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: l.onMessage})
+	if err = l.subscribe(ctx, client); err == nil && l.down.Swap(false) {
+		l.onChange(nil)
+	}
+	for err == nil {
 		select {
-		case m := <-l.messages:
-			onMessage(m)
-		case err := <-confirmed:
-			return err
+		case <-ctx.Done():
+			err = ctx.Err()
+		case why := <-closed:
+			err = cmp.Or(why, rueidis.ErrClosing)
+		case caughtUp := <-l.catchUps:
+			// To subscribe again changes nothing, but the reply comes behind all earlier messages. PING
+			// would use another connection in RESP2.
+			err = l.subscribe(ctx, client)
+			close(caughtUp)
 		}
 	}
+	return err
 }
 
-func (l *listener) subscribe(ctx context.Context) error {
+func (l *listener) subscribe(ctx context.Context, client rueidis.DedicatedClient) error {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
-	for _, command := range l.to(l.client.B()) {
-		if err := l.client.Do(ctx, command).Error(); err != nil {
+	for _, command := range l.to(client.B()) {
+		if err := client.Do(ctx, command).Error(); topology.IsTimeout(err) {
+			return fmt.Errorf("no answer within %v: %w", l.timeout, err)
+		} else if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// listenToAll passes on the messages of all locks of a server, until ctx ends, or the connection.
-func (s *Servers) listenToAll(ctx context.Context, n *topology.Node, onMessage func(rueidis.PubSubMessage)) error {
-	l, err := s.newListener(ctx, n, allChannels, func(string) bool { return true })
-	if err != nil {
-		return err
-	}
-	defer l.close()
-	if err := l.catchUp(ctx, onMessage); err != nil {
-		return err
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case m := <-l.messages:
-			onMessage(m)
-		case err := <-l.closed:
-			return err
-		}
-	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -52,7 +51,10 @@ func (s *Servers) Survey(search Search) *Survey {
 	ctx, cancel := context.WithCancel(context.Background())
 	v := &Survey{servers: s, search: search, rows: make(map[string]*Row), releases: make(map[string]int), stop: cancel}
 	for _, n := range s.topology.Masters() {
-		v.workers.Go(func() { v.listen(ctx, n) })
+		// Without messages, looks alone must do: the server can refuse them, and sharded ones of a
+		// cluster have no pattern.
+		l := s.newListener(func() (*topology.Node, error) { return n, nil }, allChannels, v.count)
+		v.workers.Go(func() { l.run(ctx) })
 	}
 	return v
 }
@@ -67,22 +69,6 @@ func (v *Survey) Forbidden() int { return int(v.forbidden.Load()) }
 func (v *Survey) Close() {
 	v.stop()
 	v.workers.Wait()
-}
-
-// listen counts the messages of a server until ctx ends. If there are none, looks alone must do:
-// the server can refuse them, and sharded ones of a cluster have no pattern.
-func (v *Survey) listen(ctx context.Context, n *topology.Node) {
-	for {
-		err := v.servers.listenToAll(ctx, n, v.count)
-		if reply.Of(err).Is() {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second): // the connection was cut
-		}
-	}
 }
 
 func (v *Survey) count(m rueidis.PubSubMessage) {

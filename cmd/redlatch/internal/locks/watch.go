@@ -1,14 +1,14 @@
 package locks
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/redis/rueidis"
 
-	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // Event is a change of a lock.
@@ -37,16 +37,22 @@ const (
 	Message  What = "message"
 	Failed   What = "failed"   // the server does not say the state any more; Text says why
 	Answered What = "answered" // it does so again
+
+	Unsubscribed What = "unsubscribed" // there are no messages any more; Text says why
+	Subscribed   What = "subscribed"   // there are some again
 )
+
+// unreported is how many messages can wait for their report. With more, the subscription stalls.
+const unreported = 4096
 
 // watch is what Watch has seen.
 type watch struct {
 	servers  *Servers
-	report   func(Event)
+	listener *listener
+	heard    chan Event // from the listener
 	last     Details
-	silent   bool      // the server does not say the state
-	listener *listener // nil while there are no messages; looks alone show the rest
-	refused  bool      // the server forbids the subscription, so there is no other try
+	silent   bool // the server does not say the state
+	onEvent  func(Event)
 }
 
 // Watch reports the changes of a lock until limited ends, which is a child of ctx. Only ctx ends
@@ -54,9 +60,10 @@ type watch struct {
 // each message. The message of a release comes before the release. If the server fails, Watch goes
 // on, unless that is so at the first look.
 func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Duration, report func(Event)) error {
-	w := watch{servers: s, report: report}
-	defer w.stopListening()
-	listenErr := w.listen(ctx, name) // before the first look, so that no later message is missing
+	w := watch{servers: s, heard: make(chan Event, unreported), onEvent: report}
+	stop := w.listen(ctx, name)
+	defer stop()
+	w.listener.catchUp(ctx) // before the first look, so that no later message is missing
 	var err error
 	if w.last, err = s.inspect(ctx, name, fewConnections); err != nil {
 		return unlessEnded(ctx, err)
@@ -65,38 +72,49 @@ func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Du
 		if e.What == Acquired {
 			e.What = Held
 		}
-		report(e)
+		w.report(e)
 	}
-	w.listenerFailed(ctx, listenErr)
 	ticker := time.NewTicker(often)
 	defer ticker.Stop()
-	for w.await(limited, ticker.C) {
+	for {
+		select {
+		case <-limited.Done():
+			return nil
+		case e := <-w.heard:
+			w.report(e)
+		case <-ticker.C:
+		}
 		for again := true; again; {
 			again = w.look(limited)
 		}
-		if w.listener == nil && !w.refused && !w.silent {
-			w.listenerFailed(limited, w.listen(limited, name))
-		}
 	}
-	return nil
 }
 
-// await waits for a reason to look at the lock. It returns false when ctx has ended.
-func (w *watch) await(ctx context.Context, tick <-chan time.Time) bool {
-	var messages <-chan rueidis.PubSubMessage
-	var closed <-chan error
-	if w.listener != nil {
-		messages, closed = w.listener.messages, w.listener.closed
+// listen starts the listener for the lock.
+func (w *watch) listen(ctx context.Context, name string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	hear := func(e Event) {
+		select {
+		case w.heard <- e:
+		case <-ctx.Done():
+		}
 	}
-	select {
-	case <-ctx.Done():
-	case <-tick:
-	case m := <-messages:
-		w.reportMessage(m)
-	case err := <-closed:
-		w.listenerFailed(ctx, cmp.Or(err, rueidis.ErrClosing))
+	master := func() (*topology.Node, error) { return w.servers.master(name) }
+	w.listener = w.servers.newListener(master, w.servers.subscription(name), func(m rueidis.PubSubMessage) {
+		if lockOfChannel(m.Channel) == name {
+			hear(Event{What: Message, Text: m.Channel + " " + m.Message})
+		}
+	})
+	w.listener.onChange = func(err error) {
+		if err != nil {
+			hear(Event{What: Unsubscribed, Text: err.Error()})
+		} else {
+			hear(Event{What: Subscribed})
+		}
 	}
-	return ctx.Err() == nil
+	var running sync.WaitGroup
+	running.Go(func() { w.listener.run(ctx) })
+	return func() { cancel(); running.Wait() }
 }
 
 // look reports what has changed since the last look. It returns true if a message came meanwhile:
@@ -108,58 +126,31 @@ func (w *watch) look(ctx context.Context) (again bool) {
 	}
 	switch {
 	case err != nil && !w.silent:
-		w.report(Event{At: time.Now(), What: Failed, Text: err.Error()})
+		w.report(Event{What: Failed, Text: err.Error()})
 	case err == nil && w.silent:
-		w.report(Event{At: time.Now(), What: Answered})
+		w.report(Event{What: Answered})
 	}
 	if w.silent = err != nil; w.silent {
 		return false
 	}
-	if w.listener != nil { // messages have a connection of their own, which can be the slower one
-		w.listenerFailed(ctx, w.listener.catchUp(ctx, func(m rueidis.PubSubMessage) {
-			w.reportMessage(m)
-			again = true
-		}))
+	changed := changes(&w.last, &now)
+	if len(changed) > 0 {
+		w.listener.catchUp(ctx) // messages have a connection of their own, which can be the slower one
 	}
-	for _, e := range changes(&w.last, &now) {
+	heard := len(w.heard)
+	for range heard {
+		w.report(<-w.heard)
+	}
+	for _, e := range changed {
 		w.report(e)
 	}
 	w.last = now
-	return again
+	return heard > 0
 }
 
-func (w *watch) reportMessage(m rueidis.PubSubMessage) {
-	w.report(Event{At: time.Now(), What: Message, Text: m.Channel + " " + m.Message})
-}
-
-// listen subscribes to the messages about the lock.
-func (w *watch) listen(ctx context.Context, name string) error {
-	n, err := w.servers.master(name)
-	if err != nil {
-		return err
-	}
-	aboutLock := func(channel string) bool { return lockOfChannel(channel) == name }
-	if w.listener, err = w.servers.newListener(ctx, n, w.servers.subscription(name), aboutLock); err != nil {
-		return err
-	}
-	return w.listener.catchUp(ctx, w.reportMessage)
-}
-
-// listenerFailed gives the listener up and reports why, unless err is nil.
-func (w *watch) listenerFailed(ctx context.Context, err error) {
-	if err == nil || ctx.Err() != nil {
-		return
-	}
-	w.stopListening()
-	w.refused = reply.Of(err).Is()
-	w.report(Event{At: time.Now(), What: Message, Text: "there are no more messages: " + err.Error()})
-}
-
-func (w *watch) stopListening() {
-	if w.listener != nil {
-		w.listener.close()
-		w.listener = nil
-	}
+func (w *watch) report(e Event) {
+	e.At = time.Now()
+	w.onEvent(e)
 }
 
 // unlessEnded leaves out an error that the end of the watch has caused.
@@ -173,7 +164,7 @@ func unlessEnded(ctx context.Context, err error) error {
 // changes are what happened between two looks at a lock.
 func changes(before, now *Details) (events []Event) {
 	add := func(what What, owner string, count int, client *Client) {
-		events = append(events, Event{At: time.Now(), What: what, Owner: owner, Count: count, TTL: now.TTL, Client: client})
+		events = append(events, Event{What: what, Owner: owner, Count: count, TTL: now.TTL, Client: client})
 	}
 	for _, h := range before.Holders {
 		if !now.holds(h) {
