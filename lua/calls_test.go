@@ -65,7 +65,7 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.FencedReenter("lock", "token", "latch", "owner", d, 7, true, true)),
 		untyped(lua.FencedForget("lock", "token", 7)),
 		untyped(lua.FencedHandOff("lock", "token", "latch", "from", "to", d, true)),
-		untyped(lua.ReadAcquire(rw, "owner", "writer", d, true)),
+		untyped(lua.ReadAcquire(rw, "owner", "writer", d, true, true)),
 		untyped(lua.ReadSet(rw, "owner", d, 7, true)),
 		untyped(lua.ReadRelease(rw, left)),
 		untyped(lua.ReadTrim(rw, []string{"hash", "hash2"}, markers, "publish")),
@@ -93,7 +93,7 @@ func typedCalls(d time.Duration) []request {
 // it stands for no end or is refused.
 func TestCallsSendWhatTheHeadersName(t *testing.T) {
 	other := map[string]string{
-		"strict": "1", "enqueue": "1", "fence": "1", "add": "1", "turn": "1", "count": "7", "last": "7", "fencing": "7", "latest": "7", "write": "SET",
+		"strict": "1", "writes": "1", "enqueue": "1", "fence": "1", "add": "1", "turn": "1", "count": "7", "last": "7", "fencing": "7", "latest": "7", "write": "SET",
 	}
 	times := []string{"lease", "block", "wait", "keep", "expire"}
 	for d, millis := range map[time.Duration]string{

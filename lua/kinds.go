@@ -74,9 +74,9 @@ type RWKeys struct {
 }
 
 // ReadAcquire takes the read side for an owner without read holds. writer is the owner's field as a
-// writer (wire-protocol.md §6).
-func ReadAcquire(k RWKeys, owner, writer string, lease time.Duration, strict bool) Call[Grant] {
-	args := []string{millis(lease), owner, writer, flag(strict)}
+// writer (wire-protocol.md §6). With writes, the owner must have the write side.
+func ReadAcquire(k RWKeys, owner, writer string, lease time.Duration, strict, writes bool) Call[Grant] {
+	args := []string{millis(lease), owner, writer, flag(strict), flag(writes)}
 	return Call[Grant]{readAcquire, []string{k.Lock, k.Marker, k.Latch}, args, readGrant}
 }
 

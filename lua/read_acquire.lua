@@ -7,14 +7,16 @@
 -- ARGV[2]  owner   field of the owner
 -- ARGV[3]  writer  field of the same owner as a writer
 -- ARGV[4]  strict  1 to refuse a lock without a mode, 0 to enter it as Redisson does
+-- ARGV[5]  writes  1 if the owner believes that it holds the write side: it enters only if it does
 -- reply    nil     taken: the owner's count is 1
--- reply    integer taken by a writer: remaining TTL in milliseconds, -1 when the hash has none
+-- reply    integer not taken: remaining TTL in milliseconds, -1 when the hash has none, -2 when there is no hash
 -- reply    error   WRONGTYPE and what the hash is instead; nothing was changed
 --
 -- Redisson has a marker for each hold of an owner, and looks for those from 1 to the count. One
 -- marker, for the longest lease, says the same.
 
-local lease, owner, writer, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
+local lease, owner, writer = ARGV[1], ARGV[2], ARGV[3]
+local strict, writes = ARGV[4] == '1', ARGV[5] == '1'
 
 --- @include kind
 local fields = redis.call('hlen', KEYS[1])
@@ -23,7 +25,7 @@ local mode = fields > 0 and redis.call('hget', KEYS[1], 'mode')
 if strict and not mode and fields > 0 and redis.call('exists', KEYS[1]) == 1 then
     return redis.error_reply('WRONGTYPE the hash is a ' .. kind())
 end
-local open = not mode or mode == 'read' or redis.call('hexists', KEYS[1], writer) == 1
+local open = not writes and (not mode or mode == 'read') or redis.call('hexists', KEYS[1], writer) == 1
 if not open or redis.call('exists', KEYS[3]) == 1 then
     return redis.call('pttl', KEYS[1])
 end

@@ -20,7 +20,14 @@ func (s *fixture) rwKeys(owner string) lua.RWKeys {
 
 func readAcquire(owner string) call {
 	return func(s *fixture) request {
-		return untyped(lua.ReadAcquire(s.rwKeys(owner), owner, writer(owner), lease, !s.lenient))
+		return untyped(lua.ReadAcquire(s.rwKeys(owner), owner, writer(owner), lease, !s.lenient, false))
+	}
+}
+
+// readAsWriter is readAcquire for an owner that believes that it holds the write side.
+func readAsWriter(owner string) call {
+	return func(s *fixture) request {
+		return untyped(lua.ReadAcquire(s.rwKeys(owner), owner, writer(owner), lease, !s.lenient, true))
 	}
 }
 
@@ -122,6 +129,10 @@ func TestReadAcquire(t *testing.T) {
 			steps{readAcquire(own), taken}, writes(writer(own), 2, own, 1).marked(newHold), nil},
 		{"lengthens the owner's own write hold that ends sooner", writes(writer(own), 1).lasting(short),
 			steps{readAcquire(own), taken}, writes(writer(own), 1, own, 1).atLease().marked(newHold), nil},
+		{"lets a writer in that has its write hold", writes(writer(own), 2),
+			steps{readAsWriter(own), taken}, writes(writer(own), 2, own, 1).marked(newHold), nil},
+		{"keeps a writer out whose write hold is gone", reads(foreign, 1).marked(foreignHold),
+			steps{readAsWriter(own), heldFor(old)}, reads(foreign, 1).marked(foreignHold), nil},
 		{"tells how long a writer may hold", writes(writer(foreign), 1),
 			steps{readAcquire(own), heldFor(old)}, writes(writer(foreign), 1), nil},
 		{"says that a write hold has no end", writes(writer(foreign), 1).lasting(forever),

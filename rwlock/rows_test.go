@@ -56,6 +56,39 @@ func TestLostWriteHoldIsReleasedThoughItsOwnerReads(t *testing.T) {
 	fixture.RequireNothingLeft(t, s)
 }
 
+// The request for the read side shows that the write hold is gone. It must end then: otherwise it
+// is trusted beside others, and takes the new read hold with it when it ends later.
+func TestWriterThatReadsLearnsOfAForcedRelease(t *testing.T) {
+	t.Parallel()
+	for _, next := range []string{"nobody", "a reader", "a writer"} {
+		t.Run(next+" came next", func(t *testing.T) {
+			t.Parallel()
+			s := redistest.Start(t)
+			here, there := rwlock.New(fixture.Open(t, s.URL()), name), rwlock.New(fixture.Open(t, s.URL()), name)
+			owner := redlatch.WithThreadID(t.Context(), 7)
+			writing := fixture.TakeAs(t, owner, here.Write(), redlatch.WithLease(time.Hour))
+			_, err := there.Write().ForceUnlock(t.Context())
+			require.NoError(t, err)
+			if side := map[string]*rwlock.Side{"a reader": there.Read(), "a writer": there.Write()}[next]; side != nil {
+				defer fixture.Release(t, fixture.Take(t, side))
+			}
+
+			reading, err := here.Read().TryLock(owner)
+			require.ErrorIs(t, writing.Err(), redlatch.ErrLost)
+			if next == "a writer" {
+				require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+				return
+			}
+			require.NoError(t, err)
+			_, err = here.Write().TryLock(owner)
+			require.ErrorIs(t, err, redlatch.ErrReentry)
+			require.ErrorIs(t, writing.Unlock(t.Context()), redlatch.ErrLost)
+			require.NoError(t, reading.Err())
+			fixture.Release(t, reading)
+		})
+	}
+}
+
 func TestWriterThatKeepsReadingIsRenewedAsAReader(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)

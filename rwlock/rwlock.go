@@ -47,7 +47,7 @@ var (
 		EachOwnerAsks: true, // readers enter together
 		Channel:       channelOf,
 		Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
-			return lua.ReadAcquire(keys(t), t.Field, t.Owner+writer, t.Lease, t.Strict)
+			return lua.ReadAcquire(keys(t), t.Field, t.Owner+writer, t.Lease, t.Strict, t.Nested)
 		},
 		Reenter: func(t kinds.Target, count int, _ bool) lua.Call[lua.Grant] {
 			return lua.ReadSet(keys(t), t.Field, t.Lease, count, t.Strict)

@@ -72,8 +72,9 @@ func (a *acquisition) ask() attemptResult {
 		return attemptResult{err: err, again: err == nil}
 	}
 	held, c := a.beginEntryLocked()
+	nested := len(a.holding.holds) > 0
 	e.mu.Unlock()
-	return a.sendAcquire(&c, held)
+	return a.sendAcquire(&c, held, nested)
 }
 
 // whyNoSlot is the error of a call that did not get the slot. If the call has ended, the request
@@ -212,10 +213,11 @@ func (a *acquisition) beginGrantLocked(now time.Duration, count int, lease time.
 	return c
 }
 
-// sendAcquire takes a lock that the owner does not hold, or enters it once more. Needs the slot.
-func (a *acquisition) sendAcquire(c *change, held int) attemptResult {
+// sendAcquire takes a lock that the owner does not hold, or enters it once more. nested says that
+// the owner has holds in some mode: then a refusal means that they are gone. Needs the slot.
+func (a *acquisition) sendAcquire(c *change, held int, nested bool) attemptResult {
 	e, target := a.engine, c.target()
-	target.Enqueue, target.Buffer = a.queue != nil, &a.buffer
+	target.Enqueue, target.Nested, target.Buffer = a.queue != nil, nested, &a.buffer
 	script := a.lock.Kind.Acquire
 	if held > 0 {
 		script = func(t kinds.Target) lua.Call[lua.Grant] { return a.lock.Kind.Reenter(t, held+1, true) }
@@ -224,7 +226,7 @@ func (a *acquisition) sendAcquire(c *change, held int) attemptResult {
 	if err == nil && answer.Acquired {
 		return a.grant(c, answer)
 	}
-	t := attemptResult{ttl: answer.TTL, sent: c.sent, err: err, again: err == nil && held > 0}
+	t := attemptResult{ttl: answer.TTL, sent: c.sent, err: err, again: err == nil && nested}
 	var lost []*Hold
 	e.mu.Lock()
 	c.concludeLocked(err, false)

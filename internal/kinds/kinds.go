@@ -207,6 +207,7 @@ type Target struct {
 	Publish string        // PUBLISH, SPUBLISH, or both with a space between; empty: no message
 	Wait    time.Duration // for how long a waiter counts as alive in a queue in Redis
 	Enqueue bool          // join that queue
+	Nested  bool          // the owner has holds, in whichever mode; an acquisition fails if they are gone
 	Latest  int64         // a forced release frees nobody after this time of the server, in milliseconds
 	Strict  bool          // if the key is a lock of another kind, acquisitions fail, and owners hold nothing
 	Literal bool          // see topology.Topology.Literal

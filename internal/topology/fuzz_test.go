@@ -129,7 +129,7 @@ func FuzzReplies(f *testing.F) {
 	calls := []exchange{
 		granted(lua.Acquire(nil, "l", "x", "o", time.Second, true), isNull),
 		granted(lua.FairAcquire(fair, "x", "o", time.Second, time.Second, true, true), isList),
-		granted(lua.ReadAcquire(keys, "o", "w", time.Second, true), isNull),
+		granted(lua.ReadAcquire(keys, "o", "w", time.Second, true, false), isNull),
 		granted(lua.FencedAcquire("l", "t", "x", "o", time.Second, true), hasToken),
 		read(lua.Renew([]string{"l", "k"}, lua.Fields{Rests: "o o"}, time.Second, true)),
 		read(lua.ReadRelease(keys, remaining)),
