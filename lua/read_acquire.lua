@@ -25,7 +25,7 @@ local mode = fields > 0 and redis.call('hget', KEYS[1], 'mode')
 if strict and not mode and fields > 0 and redis.call('exists', KEYS[1]) == 1 then
     return redis.error_reply('WRONGTYPE the hash is a ' .. kind())
 end
-local open = not writes and (not mode or mode == 'read') or redis.call('hexists', KEYS[1], writer) == 1
+local open = (not writes and (not mode or mode == 'read')) or redis.call('hexists', KEYS[1], writer) == 1
 if not open or redis.call('exists', KEYS[3]) == 1 then
     return redis.call('pttl', KEYS[1])
 end

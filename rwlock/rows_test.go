@@ -89,6 +89,57 @@ func TestWriterThatReadsLearnsOfAForcedRelease(t *testing.T) {
 	}
 }
 
+// Fixed leases have no renewal that would show the loss.
+func TestRequestForOneSideShowsThatBothAreGone(t *testing.T) {
+	t.Parallel()
+	hour := redlatch.WithLease(time.Hour)
+	type holds struct{ writing, reading *redlatch.Hold }
+	for request, ask := range map[string]func(*testing.T, *redistest.Server, *redistest.Relay, holds) (left *redlatch.Hold){
+		"release of the write side": func(t *testing.T, _ *redistest.Server, _ *redistest.Relay, h holds) *redlatch.Hold {
+			require.ErrorIs(t, h.writing.Unlock(t.Context()), redlatch.ErrLost)
+			return h.reading
+		},
+		"release of the read side": func(t *testing.T, _ *redistest.Server, _ *redistest.Relay, h holds) *redlatch.Hold {
+			require.ErrorIs(t, h.reading.Unlock(t.Context()), redlatch.ErrLost)
+			return h.writing
+		},
+		"release with a lost reply": func(t *testing.T, _ *redistest.Server, relay *redistest.Relay, h holds) *redlatch.Hold {
+			relay.Next(redistest.SendsScript(name), redistest.LoseReply())
+			require.NoError(t, h.writing.Unlock(t.Context()))
+			return h.reading
+		},
+		"extension on a key of another type": func(t *testing.T, s *redistest.Server, _ *redistest.Relay, h holds) *redlatch.Hold {
+			s.Do(t, "SET", name, "text")
+			require.ErrorIs(t, h.writing.Extend(t.Context(), time.Hour), redlatch.ErrWrongType)
+			return h.reading
+		},
+	} {
+		t.Run(request, func(t *testing.T) {
+			t.Parallel()
+			s := redistest.Start(t)
+			relay := redistest.NewRelay(t, s)
+			c := fixture.Open(t, relay.URL(), fixture.Watchdog(500*time.Millisecond)) // renewals come before checks
+			here, owner := rwlock.New(c, name), redlatch.WithThreadID(t.Context(), 7)
+			h := holds{fixture.TakeAs(t, owner, here.Write(), hour), fixture.TakeAs(t, owner, here.Read(), hour)}
+			s.Do(t, "DEL", name)
+			fixture.Within(t, ask(t, s, relay, h).Lost())
+		})
+	}
+}
+
+// A new master can have the first of two holds only. A check must look for each of them.
+func TestCheckOfFixedLeasesLooksForBothSides(t *testing.T) {
+	t.Parallel()
+	s, hour := redistest.Start(t), redlatch.WithLease(time.Hour)
+	relay := redistest.NewRelay(t, s)
+	here, owner := rwlock.New(fixture.Open(t, relay.URL()), name), redlatch.WithThreadID(t.Context(), 7)
+	writing, reading := fixture.TakeAs(t, owner, here.Write(), hour), fixture.TakeAs(t, owner, here.Read(), hour)
+	s.Do(t, "HDEL", name, reading.Owner().String())
+	relay.Next(redistest.SendsScript(name), redistest.AnswerError("WRONGTYPE this starts a check"))
+	require.ErrorIs(t, writing.Extend(t.Context(), time.Hour), redlatch.ErrWrongType)
+	fixture.Within(t, reading.Lost())
+}
+
 func TestWriterThatKeepsReadingIsRenewedAsAReader(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)

@@ -483,6 +483,7 @@ func (s *settling) applyCountsLocked() (lost []*Hold) {
 		mode := belief.Mode(m)
 		if count != unknown && (!s.record.Settle(mode, count) || count == 0) {
 			lost = append(lost, s.lock.Engine.loseSomeLocked(s.holding, errHolderGone, func(h *Hold) bool { return h.mode() == mode })...)
+			s.lock.Engine.checkHoldsLocked(s.holding) // a forced release ends both modes
 		}
 	}
 	return lost

@@ -252,6 +252,9 @@ func (e *Engine) sendRelease(limit context.Context, c *change, buffer *lua.Buffe
 	}
 	e.mu.Lock()
 	lost := e.releasedLocked(c, answer, err)
+	if err == nil && !answer.Held { // holds of the other mode are gone too, unless they are newer
+		e.checkHoldsLocked(c.holding)
+	}
 	c.holding.releaseSlotLocked()
 	e.mu.Unlock()
 	e.notifyLost(lost)

@@ -61,6 +61,9 @@ func (c *change) concludeLocked(err error, took bool) {
 		record.TookEffect()
 	case err == nil, fault.RanNothing(err):
 		record.HadNoEffect()
+		if fault.IsOtherThing(err) { // the holds are gone, unless it is about a key beside the lock's
+			e.checkHoldsLocked(c.holding)
+		}
 	case errors.Is(err, fault.ErrNotReplicated):
 		record.TookEffect()
 		e.releaseLaterLocked(c.holding, c.lock, err)

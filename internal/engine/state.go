@@ -150,9 +150,17 @@ func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*holding]uint32 {
 		if len(h.holds) == 0 || h.lock.Kind.Format != l.Kind.Format { // the state has only the owners of these values
 			return true
 		}
-		return l.Kind.Count(state, h.holds[0].lock.Kind.Field(h.owner().String())) > 0
+		return !h.missingInLocked(state)
 	})
 	return holders
+}
+
+// missingInLocked says whether the server's state lacks one of the holds, in whichever mode.
+func (h *holding) missingInLocked(state lua.State) bool {
+	owner := h.owner().String()
+	return slices.ContainsFunc(h.holds, func(hold *Hold) bool {
+		return hold.lock.Kind.Count(state, hold.lock.Kind.Field(owner)) == 0
+	})
 }
 
 // checkFixed ends holds with a fixed lease that the server does not have. A renewal would change
@@ -174,7 +182,7 @@ func (e *Engine) checkFixed(all []*holding) {
 			case len(h.holds) == 0:
 			case answer.Err != nil, h.mayChangeLocked(), !h.record.Unchanged(epochs[i]):
 				e.checkAgainLocked(h)
-			case h.holds[0].lock.Kind.Count(answer.Value, h.holds[0].lock.Kind.Field(h.owner().String())) == 0:
+			case h.missingInLocked(answer.Value):
 				gone[h] = epochs[i]
 			}
 			e.mu.Unlock()

@@ -11,7 +11,7 @@ type renewal struct {
 	lastErr  error         // of the last renewal, nil when it succeeded
 	failures int32
 	inFlight bool
-	check    bool // checkSoonLocked has planned it
+	check    bool // it is a check, which also looks for holds with a fixed lease
 }
 
 // scheduleLocked puts a holding at the time of its next event, for which it wakes the watchdog.
@@ -65,11 +65,21 @@ func (e *Engine) checkSoonLocked(h *holding) {
 	e.scheduleLocked(h)
 }
 
-// checkAgainLocked repeats a check that has shown nothing. It delays no renewal that is due before.
-func (e *Engine) checkAgainLocked(h *holding) {
+// checkHoldsLocked plans a check after a reply that makes the owner's holds doubtful.
+func (e *Engine) checkHoldsLocked(h *holding) {
+	if len(h.holds) > 0 {
+		e.checkWithinLocked(h, shortHold)
+	}
+}
+
+// checkAgainLocked repeats a check that has shown nothing.
+func (e *Engine) checkAgainLocked(h *holding) { e.checkWithinLocked(h, e.Config.LockWatchdogTimeout/6) }
+
+// checkWithinLocked plans a check. It delays no renewal that is due before.
+func (e *Engine) checkWithinLocked(h *holding, d time.Duration) {
 	r := &h.renewal
-	if again := e.now() + e.Config.LockWatchdogTimeout/6; r.due == 0 || again < r.due {
-		r.due = again
+	if due := e.now() + d; r.due == 0 || due < r.due {
+		r.due = due
 	}
 	r.check = true
 	e.scheduleLocked(h)
@@ -81,7 +91,7 @@ func (e *Engine) renewSoonLocked(h *holding) {
 	pause := e.Config.LockWatchdogTimeout / 30 << min(r.failures, 3)
 	soon := e.now() + min(pause, e.Config.LockWatchdogTimeout/6)
 	if r.due == 0 || soon < r.due { // otherwise a shorter lease was set while the renewal was on its way
-		r.due, r.check = soon, false
+		r.due, r.check = soon, r.check && r.due != 0
 	}
 	e.scheduleLocked(h)
 }
