@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
@@ -138,6 +139,29 @@ func TestCheckOfFixedLeasesLooksForBothSides(t *testing.T) {
 	relay.Next(redistest.SendsScript(name), redistest.AnswerError("WRONGTYPE this starts a check"))
 	require.ErrorIs(t, writing.Extend(t.Context(), time.Hour), redlatch.ErrWrongType)
 	fixture.Within(t, reading.Lost())
+}
+
+// The first release frees both holds. So the second one finds nothing, and that is no loss.
+func TestTwoUnlocksSucceedIfTheReplyToTheFirstIsLost(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	relay := redistest.NewRelay(t, s)
+	lock, owner := rwlock.New(fixture.Open(t, relay.URL()), name).Write(), redlatch.WithThreadID(t.Context(), 7)
+	fixture.Release(t, fixture.Take(t, lock)) // loads the script
+	holds := []*redlatch.Hold{fixture.TakeAs(t, owner, lock), fixture.TakeAs(t, owner, lock)}
+	var calls sync.WaitGroup
+	goOn := make(chan struct{})
+	slow := relay.Next(redistest.SendsScript(name), redistest.HoldReply(goOn))
+	calls.Go(func() { _ = holds[0].Extend(t.Context(), time.Minute) }) // both releases wait for it
+	slow.AwaitReply(t)
+	for _, hold := range holds {
+		work := hold.Context()
+		calls.Go(func() { assert.NoError(t, hold.Unlock(t.Context())) })
+		fixture.Within(t, work.Done())
+	}
+	relay.Next(redistest.SendsScript(name), redistest.LoseReply())
+	close(goOn)
+	calls.Wait()
 }
 
 func TestWriterThatKeepsReadingIsRenewedAsAReader(t *testing.T) {

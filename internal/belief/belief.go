@@ -166,6 +166,11 @@ func (r *Record) Has(m Mode, count int) bool {
 	return !r.asking && len(r.states) > 0 && !slices.ContainsFunc(r.states, other)
 }
 
+// MayHave says whether the server can have that count in a mode.
+func (r *Record) MayHave(m Mode, count int) bool {
+	return slices.ContainsFunc(r.states, func(s State) bool { return int(s.Counts[m]) == count })
+}
+
 // Renewable says whether a successful renewal counts that was sent in an epoch. It does not if the
 // lease has changed since: nobody knows then which came first. But it counts while a release is
 // under way, which can take long while a slot moves. The Record then takes the release to come

@@ -217,7 +217,7 @@ func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 		lease = time.Millisecond // beginChangeLocked raises it to the rest of the minimum hold
 	}
 	c := e.beginChangeLocked(now, h, l, count, lease)
-	c.keep = keep
+	c.keep, c.repeats = keep, h.record.MayHave(l.Kind.Mode, 0)
 	return c
 }
 
@@ -268,7 +268,7 @@ func (e *Engine) sendRelease(limit context.Context, c *change, buffer *lua.Buffe
 	}
 	e.guardReplication(c.holding, c.lock, by, 0)
 	switch {
-	case !answer.Held:
+	case !answer.Held && !c.repeats:
 		return errHolderGone
 	case answer.Unpublished != "":
 		return fmt.Errorf("released, but the server refused to notify the waiters, which find out by the lock's TTL "+
