@@ -16,6 +16,7 @@ var guards = map[string]struct{ folder, test string }{
 	"the newest word about a master counts (evidence)":            {"internal/topology", "TestLayoutChangesOnEvidenceOnly"},
 	"a fair lock is handed to the next waiter only":               {"lua", "TestFairHandOff"},
 	"a hand-off wakes its waiter whatever came of it":             {"internal/engine", "TestHandOffThatFailsWakesItsWaiter"},
+	"a hold ends when the server has no such holder":              {"test/faults", "TestNextRenewalShowsThatTheLockIsNotTheHolders"},
 	"a waiter is handed one hold only":                            {"internal/engine", "TestWaiterIsPassedOneHoldOnly"},
 	"trust also ends while the machine is suspended":              {"internal/clock", "TestSuspendedMachineHasMissedNoTime"},
 	"hand-offs in a row are limited":                              {"internal/engine", "TestHandOffsInARowAreLimited"},
