@@ -91,8 +91,8 @@ const mostLocks = 1000
 
 var onlySome = fmt.Sprintf("there are more than %d locks, and these are some of them; give a pattern for those that matter", mostLocks)
 
-// lines prints all locks at each look, until limited ends. Only ctx ends the first look: no output
-// would read as no locks.
+// lines prints all locks at each look, until limited ends. But only ctx ends the first look:
+// without any output, there would seem to be no locks.
 func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()

@@ -20,7 +20,7 @@ type change struct {
 	count    int           // what the request sets
 	lease    time.Duration // what the request sets
 	keep     bool          // a release that keeps the lock for the lease; see Request.MinHold
-	repeats  bool          // a release after one whose answer was lost, and which may have freed the lock
+	repeats  bool          // an earlier release may have freed the lock, so "not held" is no loss
 	latch    uint64        // names the request, so that it can be blocked
 	aliveFor time.Duration // see holding
 	sent     time.Duration

@@ -91,7 +91,7 @@ func (e *Engine) renewSoonLocked(h *holding) {
 	pause := e.Config.LockWatchdogTimeout / 30 << min(r.failures, 3)
 	soon := e.now() + min(pause, e.Config.LockWatchdogTimeout/6)
 	if r.due == 0 || soon < r.due { // otherwise a shorter lease was set while the renewal was on its way
-		r.due, r.check = soon, r.check && r.due != 0
+		r.due, r.check = soon, r.check && r.due != 0 // a planned check stays one
 	}
 	e.scheduleLocked(h)
 }

@@ -70,7 +70,7 @@ func (l *listener) run(ctx context.Context) {
 			l.onChange(err)
 		}
 		select {
-		case caughtUp := <-l.catchUps: // it began to wait before the failure
+		case caughtUp := <-l.catchUps: // a catchUp that began before the failure
 			close(caughtUp)
 		default:
 		}

@@ -42,8 +42,8 @@ const (
 	Subscribed   What = "subscribed"   // there are some again
 )
 
-// unreported is how many messages can wait for their report. With more, the subscription stalls.
-const unreported = 4096
+// messageBuffer is how many messages can wait for their report. With more, the subscription stalls.
+const messageBuffer = 4096
 
 // watch is what Watch has seen.
 type watch struct {
@@ -55,12 +55,14 @@ type watch struct {
 	onEvent  func(Event)
 }
 
-// Watch reports the changes of a lock until limited ends, which is a child of ctx. Only ctx ends
-// the first look: no report would read as a free lock. Watch looks at the lock so often, and after
-// each message. The message of a release comes before the release. If the server fails, Watch goes
-// on, unless that is so at the first look.
+// Watch reports the changes of a lock. It looks at the lock at the interval often, and after each
+// message. It reports the message of a release first, unless that is later than longestCatchUp. If
+// the server fails, Watch goes on, unless that is so at the first look.
+//
+// Watch ends with limited, which is a child of ctx. But only ctx ends the first look: without any
+// report, the lock would seem to be free.
 func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Duration, report func(Event)) error {
-	w := watch{servers: s, heard: make(chan Event, unreported), onEvent: report}
+	w := watch{servers: s, heard: make(chan Event, messageBuffer), onEvent: report}
 	stop := w.listen(ctx, name)
 	defer stop()
 	w.listener.catchUp(ctx) // before the first look, so that no later message is missing
