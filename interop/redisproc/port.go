@@ -9,11 +9,11 @@ import (
 )
 
 // The ports lie below the range from which Linux takes the ports of outgoing connections (32768 and
-// up), so that none of those can sit on a server's port between its Kill and its Restart; and the
-// cluster bus, at port + 10000, does too.
+// up), so that none of those can sit on a server's port between its Kill and its Restart. The
+// cluster bus, at port + 10000, lies between the two ranges, so it is nobody's port either.
 const (
 	lowestPort  = 10000
-	highestPort = 22000
+	highestPort = 20000
 )
 
 // reservations are one UDP socket for each port that this process was given. A server that was
@@ -36,7 +36,7 @@ func FreePort() (int, error) {
 			continue
 		}
 		var l net.Listener
-		if l, err = net.Listen("tcp", address); err != nil {
+		if l, err = Listen(address); err != nil {
 			_ = reservation.Close()
 			continue
 		}
@@ -46,4 +46,28 @@ func FreePort() (int, error) {
 		return port, l.Close()
 	}
 	return 0, fmt.Errorf("redisproc: no free port of 127.0.0.1 between %d and %d: %w", lowestPort, highestPort, err)
+}
+
+// Listen is net.Listen for a TCP address that must be free again as soon as Close returns.
+//
+// A plain listener does not give that in a program that starts processes. Each child has a copy of
+// the descriptor until it runs its program, and so long the port accepts connections and can't be
+// bound. Only on Linux does Listen prevent this.
+func Listen(address string) (net.Listener, error) {
+	at, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("redisproc: %w", err)
+	}
+	l, err := net.ListenTCP("tcp", at)
+	if err != nil {
+		return nil, fmt.Errorf("redisproc: %w", err)
+	}
+	return listener{l}, nil
+}
+
+type listener struct{ *net.TCPListener }
+
+func (l listener) Close() error {
+	stopListening(l.TCPListener)
+	return l.TCPListener.Close()
 }

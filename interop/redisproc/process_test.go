@@ -5,7 +5,6 @@ package redisproc_test
 import (
 	"bufio"
 	"context"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
@@ -43,7 +42,7 @@ func TestTakenPortIsAnErrorWhereItWasAskedFor(t *testing.T) {
 	require.ErrorContains(t, err, "taken")
 
 	require.NoError(t, p.Kill())
-	l, err := net.Listen("tcp", p.Addr())
+	l, err := redisproc.Listen(p.Addr())
 	require.NoError(t, err)
 	require.ErrorContains(t, p.Restart(context.Background()), "taken")
 	require.NoError(t, l.Close())

@@ -2,7 +2,6 @@ package redistest
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -87,9 +86,9 @@ func (r *Relay) listen() error {
 	if r.listener != nil {
 		return nil
 	}
-	l, err := net.Listen("tcp", r.addr)
+	l, err := redisproc.Listen(r.addr)
 	if err != nil {
-		return fmt.Errorf("listen on %s: %w", r.addr, err)
+		return err
 	}
 	r.listener = l
 	r.serving.Go(func() { r.accept(l) })
