@@ -38,6 +38,14 @@ BUILD := .build
 # about servers. Vetting is a step of its own.
 TESTFLAGS := -race -count=1 -p 3 -timeout 15m -vet=off
 
+# $(call tested,FOLDER,RECORD,ARGUMENTS) runs go test in a module and judges the record of the run.
+# That is done after a failure too, so that the output ends with what failed and why.
+tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -f $$record; \
+	go -C $(1) tool -modfile=$(abspath tools/go.mod) gotestsum --format pkgname \
+		--format-hide-empty-pkg --jsonfile $$record -- $(3) || status=$$?; \
+	go -C tools run ./testaudit -allow allowed-skips.txt $$record || status=$$?; \
+	[ $$status = 0 ] || exit $$status
+
 .PHONY: help setup test contract contract-docker check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views tool-views tool-scan api docs lint fmt cover demo example scripts \
 	interop matrix soak endurance simulate mutants fuzz bench bench-quick bench-guard bench-cluster
@@ -49,16 +57,12 @@ setup: ## check what building and testing needs; install what is missing (as roo
 	@scripts/setup.sh
 
 test: setup check test-tools test-modules test-views example ## run the quick checks and all tests; takes minutes, or less with PKGS=./rlock/...
-	@mkdir -p $(BUILD)
-	@$(TOOL) gotestsum --format pkgname --format-hide-empty-pkg --jsonfile $(BUILD)/test.json -- $(TESTFLAGS) $(PKGS)
-	@go -C tools run ./testaudit -allow allowed-skips.txt ../$(BUILD)/test.json
+	@$(call tested,.,test,$(TESTFLAGS) $(PKGS))
 
 contract: ## test every kind of lock on every topology; make test runs some of these
 	@scripts/setup.sh go cc redis
-	@mkdir -p $(BUILD)
-	@$(TOOL) gotestsum --format pkgname --jsonfile $(BUILD)/contract.json -- \
-		$(TESTFLAGS) -timeout 60m -tags contract -run Contract $(ARGS) ./rlock ./fairlock ./rwlock ./fencedlock ./multilock
-	@go -C tools run ./testaudit -allow allowed-skips.txt ../$(BUILD)/contract.json
+	@$(call tested,.,contract,$(TESTFLAGS) -timeout 60m -tags contract -run Contract $(ARGS) \
+		./rlock ./fairlock ./rwlock ./fencedlock ./multilock)
 
 contract-docker: ## the same on a Redis in a container; needs Docker; REDLATCH_TEST_IMAGE=… for another image
 	@go -C internal/testkit/container test -race -count=1 -timeout 60m $(ARGS) .
@@ -95,20 +99,12 @@ check-lua:
 	@luacheck --quiet --no-color $(BUILD)/lua
 	@go test -run KeysMustBeLiterals ./lua
 
-# Here, too, a skipped test is a failure.
 test-tools:
-	@mkdir -p $(BUILD)
-	@cd tools && go tool gotestsum --format pkgname --format-hide-empty-pkg --jsonfile ../$(BUILD)/tools.json -- -race -vet=off ./...
-	@go -C tools run ./testaudit -allow allowed-skips.txt ../$(BUILD)/tools.json
+	@$(call tested,tools,tools,-race -vet=off ./...)
 
 test-modules:
 	@scripts/setup.sh go cc redis prometheus
-	@mkdir -p $(BUILD)
-	@for module in $(MODULES); do \
-		report=$(abspath $(BUILD))/$${module//\//-}.json; \
-		(cd $$module && go tool -modfile=$(abspath tools/go.mod) gotestsum --format pkgname --format-hide-empty-pkg --jsonfile $$report -- -race -vet=off ./...); \
-		go -C tools run ./testaudit -allow allowed-skips.txt $$report; \
-	done
+	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},-race -vet=off ./...); done
 
 lint: check ## the quick checks, golangci-lint and govulncheck; the first run takes minutes
 	@$(TOOL) golangci-lint run ./...

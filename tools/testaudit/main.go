@@ -5,6 +5,8 @@
 //
 // It exits 1 when
 //
+//   - a test failed: it names the test once more, with the end of its output, since the runner's
+//     report ends with the logs of the test's servers;
 //   - a test was skipped that the allow list does not name: a skipped test proves nothing, and a
 //     missing server or JDK must be seen as the failure it is;
 //   - no test ran at all.
@@ -63,17 +65,32 @@ func audit(record, allow string) ([]string, error) {
 func judge(record io.Reader, allowed map[string]bool) ([]string, error) {
 	var faults []string
 	ran := 0
+	written := map[string]excerpt{} // of the tests that have not ended
 	err := events.Read(record, func(e events.Event) {
 		if e.Test == "" {
+			if e.Action == events.Fail {
+				faults = append(faults, failedPackage(e.Package, written))
+			}
 			return // a package without tests "skips" as well
 		}
+		test := e.Package + " " + e.Test
+		output := written[test]
 		switch e.Action {
-		case events.Pass, events.Fail:
+		case events.Output:
+			output.add(e.Output)
+			written[test] = output
+		case events.Pass:
 			ran++
+		case events.Fail:
+			ran++
+			faults = append(faults, test+" failed"+output.String())
 		case events.Skip:
-			if !allowed[e.Package+" "+e.Test] {
-				faults = append(faults, fmt.Sprintf("%s %s was skipped; a test that cannot run must fail", e.Package, e.Test))
+			if !allowed[test] {
+				faults = append(faults, test+" was skipped; a test that cannot run must fail")
 			}
+		}
+		if e.Outcome() {
+			delete(written, test)
 		}
 	})
 	if ran == 0 {

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,13 +22,13 @@ func TestAuditFindsRunsThatProveNothing(t *testing.T) {
 		record, allow string
 		want          []string
 	}{
-		"all ran":                        {record: passed},
-		"package without tests":          {record: passed + empty},
-		"failure is the runner's to say": {record: failed},
-		"skip":                           {record: passed + skipped, want: []string{"p TestB/on_a_cluster was skipped"}},
-		"allowed skip":                   {record: passed + skipped, allow: "# none\np TestB/on_a_cluster # why\n"},
-		"skip of another package":        {record: passed + skipped, allow: "q TestB/on_a_cluster", want: []string{"was skipped"}},
-		"nothing ran":                    {record: empty, want: []string{"no test ran"}},
+		"all ran":                 {record: passed},
+		"package without tests":   {record: passed + empty},
+		"failure":                 {record: failed, want: []string{"p TestA failed"}},
+		"skip":                    {record: passed + skipped, want: []string{"p TestB/on_a_cluster was skipped"}},
+		"allowed skip":            {record: passed + skipped, allow: "# none\np TestB/on_a_cluster # why\n"},
+		"skip of another package": {record: passed + skipped, allow: "q TestB/on_a_cluster", want: []string{"was skipped"}},
+		"nothing ran":             {record: empty, want: []string{"no test ran"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -47,6 +49,41 @@ func TestAuditFindsRunsThatProveNothing(t *testing.T) {
 	}
 }
 
+func TestFailureIsShownWithItsReasonAndWithoutServerLogs(t *testing.T) {
+	t.Parallel()
+	record := says("TestA", "=== RUN   TestA") +
+		strings.Repeat(says("TestA", "    a_test.go:5: a step"), 100) +
+		says("TestA", "    a_test.go:7: ") +
+		says("TestB", "    b_test.go:3: of another test") +
+		says("TestA", "        \tError:      \taddress already in use") +
+		strings.Repeat(says("TestA", "        \tgoroutine 1"), 100) +
+		says("TestA", "    server.go:63: output of the Redis at 127.0.0.1:1:") +
+		strings.Repeat(says("TestA", "        1:M Ready to accept connections"), 100) +
+		says("TestA", "    client.go:9: "+strings.Repeat("x", 1000)) +
+		says("TestA", "--- FAIL: TestA (1.00s)") + failed
+	got, err := audit(write(t, record), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := "p TestA failed" + strings.Repeat("\n    a_test.go:5: a step", 5) +
+		"\n    a_test.go:7:\n    Error: address already in use" + strings.Repeat("\n    goroutine 1", 8) +
+		"\n    client.go:9: " + strings.Repeat("x", 147)
+	if !slices.Equal(got, []string{want}) {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+func TestTestsThatDidNotEndAreNamed(t *testing.T) {
+	t.Parallel()
+	record := says("TestA", "=== RUN   TestA") + passed +
+		says("TestB", "=== PAUSE TestB") + says("TestC", "=== PAUSE TestC") + says("TestC", "=== CONT  TestC") +
+		`{"Action":"fail","Package":"p"}`
+	got, err := audit(write(t, record), "")
+	if want := "package p failed\n    did not end: TestC"; err != nil || !slices.Equal(got, []string{want}) {
+		t.Fatalf("got %q and %v, want %q", got, err, want)
+	}
+}
+
 func TestAuditRefusesWhatItCannotJudge(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "absent")
@@ -64,6 +101,11 @@ func TestAuditRefusesWhatItCannotJudge(t *testing.T) {
 			}
 		})
 	}
+}
+
+// says is the event of a line that a test has written.
+func says(test, line string) string {
+	return fmt.Sprintf(`{"Action":"output","Package":"p","Test":%q,"Output":%q}`+"\n", test, line+"\n")
 }
 
 func write(t *testing.T, text string) string {

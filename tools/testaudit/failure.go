@@ -1,0 +1,61 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The limits keep a few failures within the end of a log, which may be all that CI keeps.
+const (
+	mostLines   = 16
+	ofAMessage  = 10  // lines; what follows is seldom more than a dump of goroutines
+	longestLine = 160 // in characters
+)
+
+// excerpt is the end of what one test wrote itself. The logs of its servers are left out: they come
+// last, and would hide the reason for a failure.
+type excerpt struct {
+	lines  []string
+	left   int  // how many more lines of the current message are kept
+	paused bool // it waits for its turn to run in parallel
+}
+
+// add takes the next line of the test's output.
+func (e *excerpt) add(line string) {
+	text := strings.Join(strings.Fields(line), " ")
+	e.paused = strings.HasPrefix(text, "=== PAUSE")
+	switch {
+	case text == "", strings.HasPrefix(text, "=== "), strings.HasPrefix(text, "--- FAIL"):
+		return
+	case strings.Contains(text, ": output of the "):
+		e.left = 0
+	case !strings.HasPrefix(line, "        "): // a message begins; its other lines are indented
+		e.left = ofAMessage
+	}
+	if e.left == 0 {
+		return
+	}
+	e.left--
+	e.lines = append(e.lines, fmt.Sprintf("%.*s", longestLine, text))
+	e.lines = e.lines[max(0, len(e.lines)-mostLines):]
+}
+
+// String has each line indented, and after a line break.
+func (e *excerpt) String() string {
+	return strings.Join(append([]string{""}, e.lines...), "\n    ")
+}
+
+// failedPackage names a package with its tests that were still running, as after a timeout or a
+// panic. written has the tests that have not ended, by "package test".
+func failedPackage(name string, written map[string]excerpt) string {
+	var running []string
+	for key, output := range written {
+		if test, ok := strings.CutPrefix(key, name+" "); ok && !output.paused {
+			running = append(running, "did not end: "+test)
+		}
+	}
+	slices.Sort(running)
+	list := excerpt{lines: running[:min(len(running), mostLines)]}
+	return "package " + name + " failed" + list.String()
+}
