@@ -216,8 +216,10 @@ func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 	if keep {
 		lease = time.Millisecond // beginChangeLocked raises it to the rest of the minimum hold
 	}
+	// Asked first: once a request begins, a record that knows nothing assumes a count of 0.
+	repeats := h.record.MayHave(l.Kind.Mode, 0)
 	c := e.beginChangeLocked(now, h, l, count, lease)
-	c.keep, c.repeats = keep, h.record.MayHave(l.Kind.Mode, 0)
+	c.keep, c.repeats = keep, repeats
 	return c
 }
 
