@@ -128,16 +128,19 @@ func TestRequestForOneSideShowsThatBothAreGone(t *testing.T) {
 	}
 }
 
-// A new master can have the first of two holds only. A check must look for each of them.
+// A new master can have the first of two holds only. A check must look for each of them, also if a
+// request for the first one succeeds meanwhile.
 func TestCheckOfFixedLeasesLooksForBothSides(t *testing.T) {
 	t.Parallel()
 	s, hour := redistest.Start(t), redlatch.WithLease(time.Hour)
 	relay := redistest.NewRelay(t, s)
 	here, owner := rwlock.New(fixture.Open(t, relay.URL()), name), redlatch.WithThreadID(t.Context(), 7)
 	writing, reading := fixture.TakeAs(t, owner, here.Write(), hour), fixture.TakeAs(t, owner, here.Read(), hour)
+	require.NoError(t, writing.Extend(t.Context(), time.Hour)) // loads the script
 	s.Do(t, "HDEL", name, reading.Owner().String())
 	relay.Next(redistest.SendsScript(name), redistest.AnswerError("WRONGTYPE this starts a check"))
 	require.ErrorIs(t, writing.Extend(t.Context(), time.Hour), redlatch.ErrWrongType)
+	_ = writing.Extend(t.Context(), time.Hour) // fails if the check comes first
 	fixture.Within(t, reading.Lost())
 }
 

@@ -79,6 +79,22 @@ func TestPassIsCheckedByALaterRenewal(t *testing.T) {
 	require.Greater(t, h.renewal.due, soon+time.Second)
 }
 
+func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
+	t.Parallel()
+	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
+	require.NoError(t, err)
+	e, reads := bare(cfg), *plainKind
+	reads.Mode = belief.Shared
+	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now()+time.Hour)
+	h.record.Begin(belief.Shared, 1, e.now()+time.Hour)
+	h.record.TookEffect()
+	h.holds = append(h.holds, &Hold{lock: &Lock{Engine: e, Kind: &reads}})
+	e.checkSoonLocked(h)
+	planned := h.renewal
+	e.planLocked(h, planned.due, time.Hour)
+	require.Equal(t, planned, h.renewal)
+}
+
 // A hold that came by a pass was lost, and Redis may still have its thread id. Meanwhile an owner
 // from before the pass has come back, and has that id again. The release must be for that id.
 func TestLostPassedHoldIsReleasedUnderTheIDThatRedisHas(t *testing.T) {

@@ -174,7 +174,7 @@ func (e *Engine) checkFixed(all []*holding) {
 			calls[i], epochs[i] = h.lock.Kind.Inspect(h.lock.Key), h.record.Epoch()
 		}
 		e.mu.Unlock()
-		gone := make(map[*holding]uint32)
+		var lost []*Hold
 		for i, answer := range request.All(e.Sender, calls) {
 			h := some[i]
 			e.mu.Lock()
@@ -183,11 +183,11 @@ func (e *Engine) checkFixed(all []*holding) {
 			case answer.Err != nil, h.mayChangeLocked(), !h.record.Unchanged(epochs[i]):
 				e.checkAgainLocked(h)
 			case h.missingInLocked(answer.Value):
-				gone[h] = epochs[i]
+				lost = append(lost, e.loseLocked(h, errHolderGone)...)
 			}
 			e.mu.Unlock()
 		}
-		e.endHolders(gone, errHolderGone)
+		e.notifyLost(lost)
 	}
 }
 

@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 	"time"
+
+	"github.com/redlatch/redlatch/internal/belief"
 )
 
 // renewal is what the watchdog knows of a holding.
@@ -47,14 +49,23 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 	}
 	r := &h.renewal
 	r.failures, r.lastErr = 0, nil
-	if sent >= r.due-shortHold { // otherwise the answer is older than the reason for the check
-		r.check = false
-	}
+	r.check = r.check && h.stillNeedsCheckLocked(sent)
 	due := sent + max(min(lease-timeout*2/3, e.Config.Trust(lease)-timeout/3), lease/3)
 	if !r.check || due < r.due {
 		r.due = due
 	}
 	e.scheduleLocked(h)
+}
+
+// stillNeedsCheckLocked says whether a planned check stays after the success of a request sent at
+// sent. It does if the request is older than the reason for the check. It also does if the owner
+// has holds of both modes: a request for one mode says nothing about the other.
+func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
+	due := h.renewal.due
+	if due == 0 { // the check has begun
+		return false
+	}
+	return sent < due-shortHold || h.countLocked(belief.Exclusive) > 0 && h.countLocked(belief.Shared) > 0
 }
 
 // checkSoonLocked plans a renewal for a lock that somebody else may have: it was passed on without
