@@ -441,7 +441,7 @@ func TestLookingAtADeadHeadCostsLittle(t *testing.T) {
 func TestWaitersKeepTheirPlacesHoweverLongTheHolderStays(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	wait := fixture.Span(600 * time.Millisecond)
+	wait := fixture.Span(1500 * time.Millisecond) // a waiter may ask a sixth of it late
 	patient := func() *fairlock.Lock {
 		return fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf, func(c *config.Config) {
 			c.FairLockWaitTimeout = wait
@@ -450,7 +450,7 @@ func TestWaitersKeepTheirPlacesHoweverLongTheHolderStays(t *testing.T) {
 	holder := fixture.Take(t, patient(), redlatch.WithLease(fixture.Patience))
 	s.Do(t, "PERSIST", name) // a time of death counts from the end of the lease, if there is one
 	first, second := enqueue(t, s, 1, patient()), enqueue(t, s, 2, patient())
-	order, dead := queued(t, s), clock(t, s).Add(3*wait)
+	order, dead := queued(t, s), clock(t, s).Add(2*wait)
 	fixture.Until(t, func() bool { return clock(t, s).After(dead) })
 	require.Equal(t, order, queued(t, s))
 	fixture.Release(t, holder)
@@ -608,7 +608,7 @@ func TestWaitersFollowWhenLeasesEnd(t *testing.T) {
 	t.Parallel()
 	const waiters = 5
 	s := redistest.Start(t)
-	lease := fixture.Span(150 * time.Millisecond)
+	lease := fixture.Brief()
 	lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
 	first := fixture.Take(t, lock, redlatch.WithLease(4*lease)) // time enough to queue all
 	order := make(chan int, waiters)

@@ -106,7 +106,7 @@ func TestTokenSurvivesEveryEndOfAHold(t *testing.T) {
 		"release":        func(h *redlatch.Hold) { fixture.Release(t, h) },
 		"forced release": func(*redlatch.Hold) { _, err := next.ForceUnlock(t.Context()); require.NoError(t, err) },
 		"expiry": func(h *redlatch.Hold) {
-			require.NoError(t, h.Extend(t.Context(), fixture.Span(100*time.Millisecond)))
+			require.NoError(t, h.Extend(t.Context(), fixture.Brief()))
 			<-h.Lost()
 		},
 		"deletion by hand": func(*redlatch.Hold) { server.Do(t, "DEL", name) },
@@ -136,7 +136,7 @@ func TestOnlyAcquisitionsDrawTokens(t *testing.T) {
 	hold := fixture.Take(t, l)
 	reads(1)
 	fixture.IsHeld(t, reader)
-	_, err := reader.Lock(t.Context(), redlatch.WithWait(50*time.Millisecond))
+	_, err := reader.Lock(t.Context(), redlatch.WithWait(fixture.Brief()))
 	require.ErrorIs(t, err, redlatch.ErrNotAcquired)
 	reads(1)
 	inner := fixture.TakeAs(t, hold.Context(), l)

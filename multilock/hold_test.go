@@ -181,7 +181,7 @@ func TestHoldAroundACallKeepsItsLeaseWhileTheCallWaits(t *testing.T) {
 	rival := fixture.Take(t, rlock.New(client, "b"))
 	outer := fixture.Take(t, rlock.New(client, "a"), redlatch.WithLease(time.Hour))
 	l := all(client, "a", "b")
-	_, err := l.Lock(outer.Context(), redlatch.WithLease(time.Second), redlatch.WithWait(100*time.Millisecond))
+	_, err := l.Lock(outer.Context(), redlatch.WithLease(time.Second), redlatch.WithWait(fixture.Brief()))
 	require.ErrorIs(t, err, redlatch.ErrNotAcquired)
 	require.Greater(t, time.Until(outer.ValidUntil()), 50*time.Minute)
 	fixture.Release(t, rival)

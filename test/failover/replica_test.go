@@ -143,7 +143,7 @@ func TestReplicaIsNotWaitedForBeforeItFollows(t *testing.T) {
 // begins after it.
 func TestServerThatIsSlowToReachCanBeLockedOn(t *testing.T) {
 	t.Parallel()
-	const answer, acknowledgement = 400 * time.Millisecond, 200 * time.Millisecond
+	answer, acknowledgement := fixture.CommandTimeout(), fixture.CommandTimeout()/2
 	servers := redistest.StartReplicated(t, 1)
 	r := &fixture.Fixture{T: t, Server: servers.Master().Server}
 	address, trusted := slowToReach(t, r.Server.Addr(), answer+acknowledgement+300*time.Millisecond)

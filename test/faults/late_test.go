@@ -268,7 +268,7 @@ func TestForcedReleaseOnASlowServerEndsWithItsDeadline(t *testing.T) {
 	t.Parallel()
 	r := fixture.New(t, patient)
 	r.Take(r.OtherLock())
-	const slow = time.Second
+	const slow = 2 * time.Second
 	ctx, cancel := context.WithTimeout(context.Background(), slow*3/2)
 	defer cancel()
 	force, arrives := forceWithSlowAnswer(r, ctx)

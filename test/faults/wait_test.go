@@ -79,7 +79,7 @@ func TestSlowSubscriptionDoesNotLengthenTheWait(t *testing.T) {
 	hold := r.Take(r.OtherLock())
 	late := make(chan struct{})
 	trap := r.Relay.Next(subscribes, redistest.HoldRequest(late))
-	wait := fixture.Span(200 * time.Millisecond)
+	wait := fixture.Brief()
 	for asked := false; !asked; {
 		began := time.Now()
 		waiter := r.Start(r.Lock(), redlatch.WithWait(wait))

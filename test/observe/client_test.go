@@ -87,7 +87,7 @@ func TestAClosedClientHasNothing(t *testing.T) {
 func TestDefaultsOfTheClientAndOfALockGiveWayToTheCall(t *testing.T) {
 	t.Parallel()
 	r := fixture.New(t)
-	wait := fixture.Span(50 * time.Millisecond)
+	wait := fixture.Brief()
 	client := fixture.Open(t, r.Server.URL(), fixture.Watchdog(fixture.ShortWatchdog()), func(c *config.Config) {
 		c.MaxWait, c.MaxHold = wait, wait
 	})
@@ -98,14 +98,14 @@ func TestDefaultsOfTheClientAndOfALockGiveWayToTheCall(t *testing.T) {
 		return r.Server.TTL(t, fixture.LockName)
 	}
 	r.IsLost(r.Take(l), redlatch.ErrLost) // by the client's MaxHold
-	patient := redlatch.With(l, redlatch.WithWait(10*wait), redlatch.WithLease(time.Minute))
+	patient := redlatch.With(l, redlatch.WithWait(3*wait), redlatch.WithLease(time.Minute))
 	require.InDelta(t, time.Minute, ttl(patient), float64(5*time.Second), "the lock's lease")
 	require.InDelta(t, time.Hour, ttl(patient, redlatch.WithLease(time.Hour)), float64(5*time.Second), "the call's lease")
 	outer := redlatch.With(patient, redlatch.WithLease(time.Hour))
 	require.InDelta(t, time.Hour, ttl(outer), float64(5*time.Second), "the outer default")
 
 	hold := r.Take(r.OtherLock())
-	for l, limits := range map[redlatch.Locker][2]time.Duration{l: {wait, 10 * wait}, patient: {10 * wait, time.Hour}} {
+	for l, limits := range map[redlatch.Locker][2]time.Duration{l: {wait, 3 * wait}, patient: {3 * wait, time.Hour}} {
 		began := time.Now()
 		_, err := l.Lock(t.Context())
 		require.ErrorIs(t, err, redlatch.ErrNotAcquired)

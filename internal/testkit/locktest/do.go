@@ -63,7 +63,7 @@ var doPromises = []promise{
 		err := redlatch.Do(context.Background(), s.lock(here), func(context.Context) error {
 			s.Fail("the work ran without the lock")
 			return nil
-		}, redlatch.WithWait(fixture.Span(50*time.Millisecond)))
+		}, redlatch.WithWait(fixture.Brief()))
 		s.ErrorIs(err, redlatch.ErrNotAcquired)
 		s.Error(redlatch.Do(context.Background(), nil, work))
 		s.Error(redlatch.Do(context.Background(), s.lock(here), nil))

@@ -25,8 +25,8 @@ var extendPromises = []promise{
 	{"ExtendCanShorten", func(w Wiring) bool { return !w.OnlyLengthens }, func(s *suite) {
 		here, there := s.process(), s.process()
 		hold := s.Take(s.lock(here), redlatch.WithLease(time.Hour))
-		s.NoError(hold.Extend(context.Background(), fixture.Span(200*time.Millisecond)))
-		s.LessOrEqual(time.Until(hold.ValidUntil()), fixture.Span(200*time.Millisecond))
+		s.NoError(hold.Extend(context.Background(), fixture.Brief()))
+		s.LessOrEqual(time.Until(hold.ValidUntil()), fixture.Brief())
 		next := s.Take(s.rival(there))
 		s.IsLost(hold, redlatch.ErrLost)
 		s.Release(next)

@@ -99,7 +99,7 @@ var leasePromises = []promise{
 		s.Release(hold)
 	}},
 	{"MaxHoldStopsTheWatchdog", nil, func(s *suite) {
-		limit := fixture.Span(700 * time.Millisecond)
+		limit := 2 * s.lively()
 		here, there := s.process(fixture.Watchdog(limit/2)), s.process()
 		began := time.Now()
 		hold := s.Take(s.lock(here), redlatch.WithMaxHold(limit))

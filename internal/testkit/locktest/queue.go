@@ -93,7 +93,7 @@ var queuePromises = []promise{
 		s.nothingLeft()
 	}},
 	{"WaitLimitCountsInTheQueueToo", nil, func(s *suite) {
-		const wait = 200 * time.Millisecond
+		wait := fixture.Brief()
 		here, there := s.process(), s.process()
 		hold := s.Take(s.rival(there))
 		front := s.Queue(s.lock(here))

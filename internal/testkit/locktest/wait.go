@@ -21,7 +21,7 @@ var waitPromises = []promise{
 		s.Release(rival)
 	}},
 	{"WaitLimitEndsTheCallNotBeforeItsTime", nil, func(s *suite) {
-		const wait = 300 * time.Millisecond
+		wait := fixture.Brief()
 		here, there := s.process(), s.process()
 		rival := s.Take(s.rival(there))
 		for _, acquire := range acquires(s.lock(here)) {
@@ -53,7 +53,7 @@ var waitPromises = []promise{
 		s.Release(h)
 	}},
 	{"WaitLimitDoesNotBoundTheHold", nil, func(s *suite) {
-		wait := fixture.Span(150 * time.Millisecond)
+		wait := fixture.Brief()
 		p := s.process()
 		hold := s.Take(s.lock(p), redlatch.WithWait(wait))
 		late := s.Start(s.rival(p), redlatch.WithWait(2*wait))
