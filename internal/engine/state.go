@@ -54,11 +54,12 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 		if err != nil {
 			return err
 		}
+		why := errHolderGone
 		if freed = answer.Freed; freed {
-			why := fmt.Errorf("%w: it was released by force", fault.ErrLost)
+			why = fmt.Errorf("%w: it was released by force", fault.ErrLost)
 			e.endHolders(before, why)
-			for e.endHolders(e.goneHolders(limit, l), why) { // a request of a holder was under way
-			}
+		}
+		for e.endHolders(e.goneHolders(limit, l), why) { // a request of a holder was under way
 		}
 		if answer.Unpublished != "" {
 			return fmt.Errorf("released, but the server refused to notify the waiters; grant the channel %s: %s",
@@ -133,8 +134,9 @@ func (e *Engine) eachHolding(look func(*holding)) {
 	}
 }
 
-// goneHolders returns the holdings that have got a lock while it was released by force, and have
-// lost it by that. Without an answer it returns none: their next renewal finds out.
+// goneHolders returns the holdings that the server does not have after a forced release. They got
+// the lock while that was under way, or had lost it before. Without an answer it returns none:
+// their next renewal finds out.
 func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*holding]uint32 {
 	holders := e.holdersOf(l)
 	if len(holders) == 0 {

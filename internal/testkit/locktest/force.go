@@ -31,6 +31,15 @@ var forcePromises = []promise{
 		s.Release(next)
 		s.nothingLeftButForced()
 	}},
+	{"ForceUnlockThatFindsNoLockNotifiesHoldersOfItsOwnProcess", queried, func(s *suite) {
+		here, there := s.process(), s.process()
+		hold := s.Take(s.lock(here), redlatch.WithLease(time.Hour))
+		s.force(there, true)
+		s.force(here, false)
+		s.ErrorIs(hold.Err(), redlatch.ErrLost)
+		s.ErrorIs(hold.Unlock(context.Background()), redlatch.ErrLost)
+		s.nothingLeftButForced()
+	}},
 	{"ForceUnlockOfAnotherProcessIsNoticedAtTheNextRenewal", both(queried, exclusive), func(s *suite) {
 		here, there := s.process(fixture.Watchdog(s.lively())), s.process()
 		hold := s.Take(s.lock(here))
