@@ -30,8 +30,8 @@ func (h *Hold) held() kindapi.Holder {
 // server has confirmed, a further Unlock returns ErrNotHeld and sends nothing.
 //
 // ErrLost says that the lock had ended before. What may still be on the server is released. If the
-// server refuses to notify the waiters, the lock is free, and the error says so. When the release
-// had to be repeated, nil can also mean that the lock had ended before.
+// server refuses to notify the waiters, the lock is free, and the error says so. When an answer was
+// lost, nil can also mean that the lock had ended before.
 func (h *Hold) Unlock(ctx context.Context) error {
 	hold, asked := h.held(), false
 	defer func() {

@@ -167,27 +167,6 @@ func TestTwoUnlocksSucceedIfTheReplyToTheFirstIsLost(t *testing.T) {
 	calls.Wait()
 }
 
-// The resolver finds that the lock is gone while Unlock waits for it. That release repeats none.
-func TestUnlockReportsALossThatIsFoundWhileItWaits(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	relay := redistest.NewRelay(t, s)
-	hold := fixture.Take(t, rwlock.New(fixture.Open(t, relay.URL()), name).Write(), redlatch.WithLease(time.Hour))
-	require.NoError(t, hold.Extend(t.Context(), time.Hour)) // loads the script
-	s.Do(t, "DEL", name)
-
-	goOn, work := make(chan struct{}), hold.Context()
-	relay.Next(redistest.SendsScript(name), redistest.LoseReply())
-	settle := relay.Next(redistest.SendsScript(name), redistest.HoldRequest(goOn))
-	extend := fixture.Go(t, func() error { return hold.Extend(t.Context(), time.Hour) })
-	settle.AwaitRequest(t)
-	unlock := fixture.Go(t, func() error { return hold.Unlock(t.Context()) })
-	fixture.Within(t, work.Done())
-	close(goOn)
-	require.Error(t, extend.Ends())
-	require.ErrorIs(t, unlock.Ends(), redlatch.ErrLost)
-}
-
 func TestWriterThatKeepsReadingIsRenewedAsAReader(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)

@@ -279,7 +279,7 @@ func (r *resolver) releaseExcess(mode belief.Mode, all []*settling) {
 			result = lua.Result[lua.Release]{}
 		}
 		e.mu.Lock()
-		c.concludeLocked(result.Err, result.Err == nil)
+		c.concludeReleaseLocked(result.Value, result.Err)
 		e.mu.Unlock()
 		if of[i].err = result.Err; result.Err != nil {
 			continue
@@ -481,7 +481,14 @@ func (s *settling) failedLocked() {
 func (s *settling) applyCountsLocked() (lost []*Hold) {
 	for m, count := range s.counts {
 		mode := belief.Mode(m)
-		if count != unknown && (!s.record.Settle(mode, count) || count == 0) {
+		if count == unknown {
+			continue
+		}
+		expected := s.record.Settle(mode, count)
+		if !expected {
+			s.losses++
+		}
+		if !expected || count == 0 {
 			lost = append(lost, s.lock.Engine.loseSomeLocked(s.holding, errHolderGone, func(h *Hold) bool { return h.mode() == mode })...)
 			s.lock.Engine.checkHoldsLocked(s.holding) // a forced release ends both modes
 		}

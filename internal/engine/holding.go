@@ -38,6 +38,7 @@ type holding struct {
 
 	dropped bool   // it is not in engine.holdings any more
 	fresh   bool   // the last call that got the holding has made the owner, too
+	losses  uint8  // how often a release or the resolver has found holds gone, see unlockCall
 	passes  uint32 // how often the lock was passed on without a request, see passLocked
 	users   int32  // calls that work on it
 	// handOffs is how many there were in a row. seriesBegan is when the request was sent that brought

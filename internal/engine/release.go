@@ -76,6 +76,9 @@ func (h *Hold) finishUnlock(ctx context.Context, u *unlockCall) (err error) {
 		err = h.Err() // the loss
 	}
 	unsettled := e.awaitSettled(&u.limit, u.holding)
+	if err == nil && !u.again && !u.confirmed && u.sawLoss() {
+		err = errHolderGone
+	}
 	if unsettled == nil {
 		return err
 	}
@@ -101,7 +104,21 @@ type unlockCall struct {
 	outOfOrder bool    // a later hold of the same owner goes on
 	passed     bool    // another call has the lock now, without a request
 	hasTime    bool    // the caller's context had not ended before
+	confirmed  bool    // the server had the hold, and this call's own request has released it
+	losses     uint8   // of the holding, when the call began
 	lost       []*Hold // holds that this call found to be lost
+}
+
+// sawLossLocked says whether the server was found without holds of the owner since the call began.
+// The hold of this call had ended by then, so nobody has told it. A count of 0 in the record is no
+// proof of a release then.
+func (u *unlockCall) sawLossLocked() bool { return u.holding.losses != u.losses }
+
+func (u *unlockCall) sawLoss() bool {
+	mu := &u.holding.lock.Engine.mu
+	mu.Lock()
+	defer mu.Unlock()
+	return u.sawLossLocked()
 }
 
 // startUnlock lets a call begin, and ends the hold. From now on the watchdog does not renew for it,
@@ -132,7 +149,7 @@ func (h *Hold) startUnlock(now time.Duration) (*unlockCall, error) {
 	}
 	u.lost = e.loseExpiredLocked(h.holding, now)
 	u.outOfOrder = h.err == nil && h.holding.holds[len(h.holding.holds)-1] != h
-	u.wasLive = h.endLocked()
+	u.wasLive, u.losses = h.endLocked(), u.holding.losses
 	u.hasSlot = u.holding.tryAcquireSlotLocked()
 	return u, nil
 }
@@ -168,7 +185,8 @@ func (h *Hold) releaseOnServer(limit context.Context, u *unlockCall) error {
 func (e *Engine) releaseOrHandOff(limit context.Context, hold *Hold, u *unlockCall) error {
 	l, h := hold.lock, u.holding
 	e.mu.Lock()
-	released := u.wasLive && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode)) // by the resolver, or another call of the owner
+	// The resolver or another call of the owner may have released the hold already.
+	released := u.wasLive && !u.sawLossLocked() && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode))
 	if released || len(h.holds) > 0 && h.inDoubt() {
 		if !released { // the request in doubt can still change the lease of the holds that are left
 			e.releaseLaterLocked(h, l, nil)
@@ -204,7 +222,7 @@ func (e *Engine) releaseOrHandOff(limit context.Context, hold *Hold, u *unlockCa
 	}
 	c := e.beginReleaseLocked(h, l)
 	e.mu.Unlock()
-	return e.sendRelease(limit, &c, &u.buffer)
+	return e.sendRelease(limit, &c, u)
 }
 
 // beginReleaseLocked begins the request that leaves an owner the holds that it has here. The last
@@ -216,7 +234,8 @@ func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 	if keep {
 		lease = time.Millisecond // beginChangeLocked raises it to the rest of the minimum hold
 	}
-	// Asked first: once a request begins, a record that knows nothing assumes a count of 0.
+	// Read this first. beginChangeLocked gives an empty record a count of 0, which would look like
+	// an earlier release.
 	repeats := h.record.MayHave(l.Kind.Mode, 0)
 	c := e.beginChangeLocked(now, h, l, count, lease)
 	c.keep, c.repeats = keep, repeats
@@ -243,9 +262,9 @@ func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 }
 
 // sendRelease sends a release, and releases the slot.
-func (e *Engine) sendRelease(limit context.Context, c *change, buffer *lua.Buffer) error {
+func (e *Engine) sendRelease(limit context.Context, c *change, u *unlockCall) error {
 	kind := c.lock.Kind
-	answer, by, err := request.CallAndNode(limit, e.Sender, e.Timeouts.Release, c.releaseCall(buffer))
+	answer, by, err := request.CallAndNode(limit, e.Sender, e.Timeouts.Release, c.releaseCall(&u.buffer))
 	if fault.IsOtherThing(err) {
 		answer, by, err = lua.Release{}, nil, nil
 	}
@@ -263,6 +282,7 @@ func (e *Engine) sendRelease(limit context.Context, c *change, buffer *lua.Buffe
 	if err != nil {
 		return nil //nolint:nilerr // the owner is in doubt
 	}
+	u.confirmed = answer.Held
 	if kind.Tidy != nil && len(answer.Hash) > 0 {
 		if tidy, due := kind.Tidy(c.target(), answer); due {
 			_, _, _ = request.CallAndNode(limit, e.Sender, e.Timeouts.Rest, tidy) // without it the others end later, by their TTL
@@ -280,9 +300,17 @@ func (e *Engine) sendRelease(limit context.Context, c *change, buffer *lua.Buffe
 	}
 }
 
+// concludeReleaseLocked makes the record follow the outcome of a release, and counts a loss.
+func (c *change) concludeReleaseLocked(answer lua.Release, err error) {
+	c.concludeLocked(err, err == nil) // it took effect also where the owner held nothing
+	if err == nil && !answer.Held && !c.repeats {
+		c.holding.losses++
+	}
+}
+
 // releasedLocked applies the outcome of a release to the holds that are left.
 func (e *Engine) releasedLocked(c *change, answer lua.Release, err error) (lost []*Hold) {
-	c.concludeLocked(err, err == nil) // it took effect also where the owner held nothing
+	c.concludeReleaseLocked(answer, err)
 	switch h, mode := c.holding, c.lock.Kind.Mode; {
 	case err != nil:
 		if fault.RanNothing(err) {

@@ -1,0 +1,126 @@
+package faults_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/fairlock"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rwlock"
+)
+
+// In these tests the server has lost holds, and no renewal comes that would show it.
+func newUnwatched(t *testing.T) *fixture.Fixture {
+	t.Helper()
+	return fixture.New(t, patient, fixture.Deaf, fixture.Watchdog(time.Hour), func(c *config.Config) {
+		c.HandOffWindow = time.Minute
+	})
+}
+
+var forAnHour = redlatch.WithLease(time.Hour)
+
+// takeBothSides takes the write side with the options, and then the read side for an hour.
+func takeBothSides(r *fixture.Fixture, opts ...redlatch.AcquireOption) (writing, reading *redlatch.Hold) {
+	r.Helper()
+	l, owner := rwlock.New(r.Client, fixture.LockName), redlatch.WithThreadID(r.Context(), 7)
+	return r.TakeAs(owner, l.Write(), opts...), r.TakeAs(owner, l.Read(), forAnHour)
+}
+
+// startUnlocks returns when the calls have ended their holds.
+func startUnlocks(r *fixture.Fixture, holds ...*redlatch.Hold) (calls []*fixture.Call) {
+	r.Helper()
+	for _, h := range holds {
+		work := h.Context()
+		calls = append(calls, r.StartUnlock(h))
+		r.Within(work.Done())
+	}
+	return calls
+}
+
+// unlockBehindResolver unlocks the holds while the resolver settles an Extend of the first.
+func unlockBehindResolver(r *fixture.Fixture, holds ...*redlatch.Hold) []*fixture.Call {
+	r.Helper()
+	goOn := make(chan struct{})
+	r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.LoseReply())
+	settle := r.Relay.Next(fixture.RunsScript("settle"), redistest.HoldRequest(goOn))
+	extend := fixture.Go(r, func() error { return holds[0].Extend(context.Background(), time.Hour) })
+	settle.AwaitRequest(r)
+	calls := startUnlocks(r, holds...)
+	close(goOn)
+	require.Error(r, extend.Ends())
+	return calls
+}
+
+func TestUnlockReportsALossThatTheResolverFinds(t *testing.T) {
+	t.Parallel()
+	for name, take := range map[string]func(r *fixture.Fixture) []*redlatch.Hold{
+		"Plain": func(r *fixture.Fixture) []*redlatch.Hold { return []*redlatch.Hold{r.Take(r.Lock())} },
+		"Fair": func(r *fixture.Fixture) []*redlatch.Hold {
+			return []*redlatch.Hold{r.Take(fairlock.New(r.Client, fixture.LockName))}
+		},
+		"WaiterInTheSameProcess": func(r *fixture.Fixture) []*redlatch.Hold {
+			hold := r.Take(r.Lock(), forAnHour)
+			r.Queue(r.Lock())
+			return []*redlatch.Hold{hold}
+		},
+		"BothSides": func(r *fixture.Fixture) []*redlatch.Hold {
+			writing, reading := takeBothSides(r)
+			return []*redlatch.Hold{reading, writing}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newUnwatched(t)
+			holds := take(r)
+			r.Server.Do(t, "DEL", fixture.LockName)
+			for _, unlock := range unlockBehindResolver(r, holds...) {
+				require.ErrorIs(t, unlock.Ends(), redlatch.ErrLost)
+			}
+		})
+	}
+}
+
+// The first request has certainly not run, so it is not the reason why the lock is gone.
+func TestUnlockReportsALossAfterARefusedRelease(t *testing.T) {
+	t.Parallel()
+	r := newUnwatched(t)
+	hold := r.Take(r.Lock())
+	r.Server.Do(t, "DEL", fixture.LockName)
+	r.Relay.Next(fixture.RunsScript("release"), redistest.AnswerError("LOADING Redis is loading the dataset in memory"))
+	require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrLost)
+}
+
+// One request is for both holds. The call that did not send it must report the loss too.
+func TestTwoUnlocksBothReportALoss(t *testing.T) {
+	t.Parallel()
+	r, goOn := newUnwatched(t), make(chan struct{})
+	owner := redlatch.WithThreadID(t.Context(), 7)
+	outer, inner := r.TakeAs(owner, r.Lock()), r.TakeAs(owner, r.Lock())
+	slow := r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.HoldReply(goOn))
+	fixture.Go(t, func() error { return outer.Extend(context.Background(), time.Hour) }) // both wait for it
+	slow.AwaitReply(t)
+	r.Server.Do(t, "DEL", fixture.LockName)
+	unlocks := startUnlocks(r, inner, outer)
+	close(goOn)
+	for _, unlock := range unlocks {
+		require.ErrorIs(t, unlock.Ends(), redlatch.ErrLost)
+	}
+}
+
+// A new master can have the write hold without the read hold.
+func TestWriteSideIsReleasedAfterTheReadSideWasFoundGone(t *testing.T) {
+	t.Parallel()
+	r := newUnwatched(t)
+	writing, reading := takeBothSides(r)
+	r.Server.Do(t, "HDEL", fixture.LockName, reading.Owner().String())
+	unlocks := unlockBehindResolver(r, reading, writing)
+	require.ErrorIs(t, unlocks[0].Ends(), redlatch.ErrLost)
+	require.NoError(t, unlocks[1].Ends())
+	require.Zero(t, r.Server.Do(t, "EXISTS", fixture.LockName).Int())
+}
