@@ -273,7 +273,9 @@ func (e *Engine) sendRelease(limit context.Context, c *change, u *unlockCall) er
 	}
 	e.mu.Lock()
 	lost := e.releasedLocked(c, answer, err)
-	if err == nil && !answer.Held { // holds of the other mode are gone too, unless they are newer
+	// If the hold was gone, so are those of the other mode, unless they are newer. And a check that
+	// is open must not wait any longer: without this hold, others can get the lock.
+	if err == nil && (!answer.Held || c.count == 0 && c.holding.renewal.check) {
 		e.checkHoldsLocked(c.holding)
 	}
 	c.holding.releaseSlotLocked()

@@ -59,7 +59,8 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 			why = fmt.Errorf("%w: it was released by force", fault.ErrLost)
 			e.endHolders(before, why)
 		}
-		for e.endHolders(e.goneHolders(limit, l), why) { // a request of a holder was under way
+		// Also if nothing was freed, holders may have lost the lock earlier.
+		for e.endHolders(e.goneHolders(limit, l), why) { // again if a holder has changed meanwhile
 		}
 		if answer.Unpublished != "" {
 			return fmt.Errorf("released, but the server refused to notify the waiters; grant the channel %s: %s",
@@ -135,21 +136,18 @@ func (e *Engine) eachHolding(look func(*holding)) {
 }
 
 // goneHolders returns the holdings that the server does not have after a forced release. They got
-// the lock while that was under way, or had lost it before. Without an answer it returns none:
-// their next renewal finds out.
+// the lock during the release, or lost it earlier. For those that it can't judge, it plans a check.
 func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*holding]uint32 {
 	holders := e.holdersOf(l)
 	if len(holders) == 0 {
 		return nil
 	}
 	state, err := request.Call(ctx, e.Sender, l.Kind.Inspect(l.Key))
-	if err != nil {
-		return nil
-	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(holders, func(h *holding, _ uint32) bool {
-		if len(h.holds) == 0 || h.lock.Kind.Format != l.Kind.Format { // the state has only the owners of these values
+		if err != nil || len(h.holds) == 0 || h.lock.Kind.Format != l.Kind.Format { // the state has only the owners of these values
+			e.checkHoldsLocked(h)
 			return true
 		}
 		return !h.missingInLocked(state)
@@ -184,7 +182,7 @@ func (e *Engine) checkFixed(all []*holding) {
 			case len(h.holds) == 0:
 			case answer.Err != nil, h.mayChangeLocked(), !h.record.Unchanged(epochs[i]):
 				e.checkAgainLocked(h)
-			case h.missingInLocked(answer.Value):
+			case h.missingInLocked(answer.Value): // end it now: without the mutex, the record can change
 				lost = append(lost, e.loseLocked(h, errHolderGone)...)
 			}
 			e.mu.Unlock()

@@ -51,21 +51,25 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 	r.failures, r.lastErr = 0, nil
 	r.check = r.check && h.stillNeedsCheckLocked(sent)
 	due := sent + max(min(lease-timeout*2/3, e.Config.Trust(lease)-timeout/3), lease/3)
-	if !r.check || due < r.due {
+	if !r.check || r.due == 0 || due < r.due {
 		r.due = due
 	}
 	e.scheduleLocked(h)
 }
 
-// stillNeedsCheckLocked says whether a planned check stays after the success of a request sent at
-// sent. It does if the request is older than the reason for the check. It also does if the owner
-// has holds of both modes: a request for one mode says nothing about the other.
+// stillNeedsCheckLocked says whether a check is still needed after a request has succeeded. sent is
+// when that request was sent.
 func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
-	due := h.renewal.due
-	if due == 0 { // the check has begun
+	switch r := &h.renewal; {
+	case r.inFlight: // the renewal is the check, and can still fail
+		return true
+	case r.due == 0: // the check is over, or checkFixed repeats it by itself
 		return false
+	case sent < r.due-shortHold: // the request may be older than the reason for the check
+		return true
+	default: // a request for one mode says nothing about the other
+		return h.countLocked(belief.Exclusive) > 0 && h.countLocked(belief.Shared) > 0
 	}
-	return sent < due-shortHold || h.countLocked(belief.Exclusive) > 0 && h.countLocked(belief.Shared) > 0
 }
 
 // checkSoonLocked plans a renewal for a lock that somebody else may have: it was passed on without
@@ -96,13 +100,13 @@ func (e *Engine) checkWithinLocked(h *holding, d time.Duration) {
 	e.scheduleLocked(h)
 }
 
-// renewSoonLocked schedules a renewal soon, with back-off.
+// renewSoonLocked schedules a renewal soon, with back-off. If it was a check, it stays one.
 func (e *Engine) renewSoonLocked(h *holding) {
 	r := &h.renewal
 	pause := e.Config.LockWatchdogTimeout / 30 << min(r.failures, 3)
 	soon := e.now() + min(pause, e.Config.LockWatchdogTimeout/6)
 	if r.due == 0 || soon < r.due { // otherwise a shorter lease was set while the renewal was on its way
-		r.due, r.check = soon, r.check && r.due != 0 // a planned check stays one
+		r.due = soon
 	}
 	e.scheduleLocked(h)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/rwlock"
 )
 
@@ -123,4 +124,64 @@ func TestWriteSideIsReleasedAfterTheReadSideWasFoundGone(t *testing.T) {
 	require.ErrorIs(t, unlocks[0].Ends(), redlatch.ErrLost)
 	require.NoError(t, unlocks[1].Ends())
 	require.Zero(t, r.Server.Do(t, "EXISTS", fixture.LockName).Int())
+}
+
+// The check of both sides shows nothing, since it fails or overlaps the release of the write side.
+// After that release the next writer can come, so the check is repeated at once.
+func TestCheckOfBothSidesOutlastsTheWriteHold(t *testing.T) {
+	t.Parallel()
+	fails := func(chan struct{}) redistest.Action { return redistest.AnswerError("LOADING Redis is loading") }
+	isSlow := func(goOn chan struct{}) redistest.Action { return redistest.HoldReply(goOn) }
+	for name, c := range map[string]struct {
+		lease  []redlatch.AcquireOption
+		script string
+		action func(chan struct{}) redistest.Action
+	}{
+		"RenewalFails":    {nil, "rw_renew", fails},
+		"RenewalOverlaps": {nil, "rw_renew", isSlow},
+		"LookFails":       {[]redlatch.AcquireOption{forAnHour}, "inspect", fails},
+		"LookOverlaps":    {[]redlatch.AcquireOption{forAnHour}, "inspect", isSlow},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, goOn := newUnwatched(t), make(chan struct{})
+			writing, reading := takeBothSides(r, c.lease...)
+			r.Server.Do(t, "HDEL", fixture.LockName, reading.Owner().String())
+			r.Relay.Next(fixture.RunsScript("write_set"), redistest.AnswerError("WRONGTYPE this starts a check"))
+			check := r.Relay.Next(fixture.RunsScript(c.script), c.action(goOn))
+			require.ErrorIs(t, writing.Extend(t.Context(), time.Hour), redlatch.ErrWrongType)
+			check.AwaitRequest(t)
+			release := r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.Pass())
+			unlock := r.StartUnlock(writing)
+			release.AwaitRequest(t)
+			close(goOn)
+			require.NoError(t, unlock.Ends())
+			r.IsLost(reading, redlatch.ErrLost)
+		})
+	}
+}
+
+// ForceUnlock finds no lock, and its look at the lock says nothing about the holder of this client.
+func TestForceUnlockHasHoldersCheckedThatItCanNotJudge(t *testing.T) {
+	t.Parallel()
+	forceFindsNothing := func(r *fixture.Fixture, hold *redlatch.Hold, force func(context.Context) (bool, error)) {
+		r.Server.Do(r, "DEL", fixture.LockName)
+		freed, err := force(r.Context())
+		require.NoError(r, err)
+		require.False(r, freed)
+		r.IsLost(hold, redlatch.ErrLost)
+	}
+	t.Run("GroupOfOtherValues", func(t *testing.T) {
+		t.Parallel()
+		r := newUnwatched(t)
+		hold := r.Take(grouped.New(r.Client, fixture.LockName, "a", "b"), forAnHour)
+		forceFindsNothing(r, hold, grouped.New(r.Client, fixture.LockName, "b", "c").ForceUnlock)
+	})
+	t.Run("LookFails", func(t *testing.T) {
+		t.Parallel()
+		r := newUnwatched(t)
+		hold := r.Take(r.Lock(), forAnHour)
+		r.Relay.Next(fixture.RunsScript("inspect"), redistest.AnswerError("LOADING Redis is loading"))
+		forceFindsNothing(r, hold, r.Lock().ForceUnlock)
+	})
 }
