@@ -38,8 +38,8 @@ BUILD := .build
 # about servers. Vetting is a step of its own.
 TESTFLAGS := -race -count=1 -p 3 -timeout 15m -vet=off
 
-# $(call tested,FOLDER,RECORD,ARGUMENTS) runs go test in a module and judges the record of the run.
-# That is done after a failure too, so that the output ends with what failed and why.
+# $(call tested,FOLDER,RECORD,ARGUMENTS) runs go test in FOLDER, writes .build/RECORD.json, and runs
+# testaudit on it, even if tests have failed. So the output ends with what failed and why.
 tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -f $$record; \
 	go -C $(1) tool -modfile=$(abspath tools/go.mod) gotestsum --format pkgname \
 		--format-hide-empty-pkg --jsonfile $$record -- $(3) || status=$$?; \

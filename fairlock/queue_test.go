@@ -441,7 +441,7 @@ func TestLookingAtADeadHeadCostsLittle(t *testing.T) {
 func TestWaitersKeepTheirPlacesHoweverLongTheHolderStays(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	wait := fixture.Span(1500 * time.Millisecond) // a waiter may ask a sixth of it late
+	wait := fixture.Span(1500 * time.Millisecond) // a waiter's request may be late by a sixth of this
 	patient := func() *fairlock.Lock {
 		return fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf, func(c *config.Config) {
 			c.FairLockWaitTimeout = wait

@@ -136,7 +136,7 @@ func (e *Engine) eachHolding(look func(*holding)) {
 }
 
 // goneHolders returns the holdings that the server does not have after a forced release. They got
-// the lock during the release, or lost it earlier. For those that it can't judge, it plans a check.
+// the lock during the release, or lost it earlier. It plans a check for those it can't judge.
 func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*holding]uint32 {
 	holders := e.holdersOf(l)
 	if len(holders) == 0 {

@@ -5,8 +5,7 @@ import (
 	"syscall"
 )
 
-// stopListening ends the listening for all descriptors of the socket, also those of other
-// processes.
+// stopListening shuts the socket down, even if another process has a copy of its descriptor.
 func stopListening(l *net.TCPListener) {
 	raw, err := l.SyscallConn()
 	if err != nil {

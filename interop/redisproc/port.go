@@ -10,10 +10,10 @@ import (
 
 // The ports lie below the range from which Linux takes the ports of outgoing connections (32768 and
 // up), so that none of those can sit on a server's port between its Kill and its Restart. The
-// cluster bus, at port + 10000, lies between the two ranges, so it is nobody's port either.
+// ports of the cluster bus (port + 10000) are 20000 to 29999, so they collide with neither.
 const (
-	lowestPort  = 10000
-	highestPort = 20000
+	lowestPort = 10000
+	portLimit  = 20000 // exclusive
 )
 
 // reservations are one UDP socket for each port that this process was given. A server that was
@@ -29,7 +29,7 @@ var reservations struct {
 func FreePort() (int, error) {
 	var err error
 	for range 200 {
-		port := lowestPort + rand.IntN(highestPort-lowestPort)
+		port := lowestPort + rand.IntN(portLimit-lowestPort)
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		var reservation net.PacketConn
 		if reservation, err = net.ListenPacket("udp", address); err != nil {
@@ -45,14 +45,14 @@ func FreePort() (int, error) {
 		reservations.Unlock()
 		return port, l.Close()
 	}
-	return 0, fmt.Errorf("redisproc: no free port of 127.0.0.1 between %d and %d: %w", lowestPort, highestPort, err)
+	return 0, fmt.Errorf("redisproc: no free port of 127.0.0.1 between %d and %d: %w", lowestPort, portLimit, err)
 }
 
 // Listen is net.Listen for a TCP address that must be free again as soon as Close returns.
 //
-// A plain listener does not give that in a program that starts processes. Each child has a copy of
-// the descriptor until it runs its program, and so long the port accepts connections and can't be
-// bound. Only on Linux does Listen prevent this.
+// A plain listener does not give that in a program that starts processes. A child process has a
+// copy of the descriptor until it calls exec. Until then, the port accepts connections and can't be
+// bound. Listen prevents this on Linux only.
 func Listen(address string) (net.Listener, error) {
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {

@@ -8,10 +8,13 @@ import (
 
 // The limits keep a few failures within the end of a log, which may be all that CI keeps.
 const (
-	mostLines   = 16
-	ofAMessage  = 10  // lines; what follows is seldom more than a dump of goroutines
-	longestLine = 160 // in characters
+	maxLinesPerTest    = 16
+	maxLinesPerMessage = 10  // what follows is seldom more than a dump of goroutines
+	maxLineLength      = 160 // in characters
 )
+
+// serverLog begins the messages in which redistest and locktest show what a server has logged.
+const serverLog = ": output of the "
 
 // excerpt is the end of what one test wrote itself. The logs of its servers are left out: they come
 // last, and would hide the reason for a failure.
@@ -28,26 +31,26 @@ func (e *excerpt) add(line string) {
 	switch {
 	case text == "", strings.HasPrefix(text, "=== "), strings.HasPrefix(text, "--- FAIL"):
 		return
-	case strings.Contains(text, ": output of the "):
+	case strings.Contains(text, serverLog):
 		e.left = 0
 	case !strings.HasPrefix(line, "        "): // a message begins; its other lines are indented
-		e.left = ofAMessage
+		e.left = maxLinesPerMessage
 	}
 	if e.left == 0 {
 		return
 	}
 	e.left--
-	e.lines = append(e.lines, fmt.Sprintf("%.*s", longestLine, text))
-	e.lines = e.lines[max(0, len(e.lines)-mostLines):]
+	e.lines = append(e.lines, fmt.Sprintf("%.*s", maxLineLength, text))
+	e.lines = e.lines[max(0, len(e.lines)-maxLinesPerTest):]
 }
 
-// String has each line indented, and after a line break.
+// String puts a line break and an indent before each line.
 func (e *excerpt) String() string {
 	return strings.Join(append([]string{""}, e.lines...), "\n    ")
 }
 
 // failedPackage names a package with its tests that were still running, as after a timeout or a
-// panic. written has the tests that have not ended, by "package test".
+// panic. written has the output of unfinished tests. Its keys are "package test".
 func failedPackage(name string, written map[string]excerpt) string {
 	var running []string
 	for key, output := range written {
@@ -56,6 +59,6 @@ func failedPackage(name string, written map[string]excerpt) string {
 		}
 	}
 	slices.Sort(running)
-	list := excerpt{lines: running[:min(len(running), mostLines)]}
+	list := excerpt{lines: running[:min(len(running), maxLinesPerTest)]}
 	return "package " + name + " failed" + list.String()
 }

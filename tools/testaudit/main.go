@@ -7,6 +7,7 @@
 //
 //   - a test failed: it names the test once more, with the end of its output, since the runner's
 //     report ends with the logs of the test's servers;
+//   - a package failed, as by a timeout: it names the tests that did not end;
 //   - a test was skipped that the allow list does not name: a skipped test proves nothing, and a
 //     missing server or JDK must be seen as the failure it is;
 //   - no test ran at all.
