@@ -29,9 +29,9 @@ func (h *Hold) held() kindapi.Holder {
 // Unlock waits in the same way, and returns nil when the lock is released. After a release that the
 // server has confirmed, a further Unlock returns ErrNotHeld and sends nothing.
 //
-// ErrLost says that the lock had ended before. What may still be on the server is released. If the
-// server refuses to notify the waiters, the lock is free, and the error says so. When an answer was
-// lost, nil can also mean that the lock had ended before.
+// ErrLost says that the lock had ended before the release reached the server. What may still be on
+// the server is released. If the server refuses to notify the waiters, the lock is free, and the
+// error says so. When an answer was lost, nil can also mean that the lock had ended before.
 func (h *Hold) Unlock(ctx context.Context) error {
 	hold, asked := h.held(), false
 	defer func() {

@@ -486,7 +486,8 @@ func (s *settling) applyCountsLocked() (lost []*Hold) {
 		}
 		expected := s.record.Settle(mode, count)
 		if !expected {
-			s.losses++
+			s.losses[belief.Exclusive]++ // the record is empty now, in both modes
+			s.losses[belief.Shared]++
 		}
 		if !expected || count == 0 {
 			lost = append(lost, s.lock.Engine.loseSomeLocked(s.holding, errHolderGone, func(h *Hold) bool { return h.mode() == mode })...)

@@ -36,11 +36,11 @@ type holding struct {
 	slotQueue []chan struct{}
 	busy      bool
 
-	dropped bool   // it is not in engine.holdings any more
-	fresh   bool   // the last call that got the holding has made the owner, too
-	losses  uint8  // how often a release or the resolver has found holds gone, see unlockCall
-	passes  uint32 // how often the lock was passed on without a request, see passLocked
-	users   int32  // calls that work on it
+	dropped bool     // it is not in engine.holdings any more
+	fresh   bool     // the last call that got the holding has made the owner, too
+	losses  [2]uint8 // by mode: how often holds were found gone, see sawLossLocked
+	passes  uint32   // how often the lock was passed on without a request, see passLocked
+	users   int32    // calls that work on it
 	// handOffs is how many there were in a row. seriesBegan is when the request was sent that brought
 	// the lock to this client. Hand-offs skip the waiters of other processes, so they are bounded,
 	// except for a fair lock.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -76,7 +77,7 @@ func (h *Hold) finishUnlock(ctx context.Context, u *unlockCall) (err error) {
 		err = h.Err() // the loss
 	}
 	unsettled := e.awaitSettled(&u.limit, u.holding)
-	if err == nil && !u.again && !u.confirmed && u.sawLoss() {
+	if err == nil && !u.again && !u.confirmed && u.sawLoss(h.mode()) {
 		err = errHolderGone
 	}
 	if unsettled == nil {
@@ -104,21 +105,21 @@ type unlockCall struct {
 	outOfOrder bool    // a later hold of the same owner goes on
 	passed     bool    // another call has the lock now, without a request
 	hasTime    bool    // the caller's context had not ended before
-	confirmed  bool    // the server had the hold, and this call's own request has released it
-	losses     uint8   // of the holding, when the call began
+	confirmed  bool    // this call's own request has released the owner's last hold of the mode
+	losses     uint8   // of the holding in the hold's mode, when the call began
 	lost       []*Hold // holds that this call found to be lost
 }
 
-// sawLossLocked says whether the server was found without holds of the owner since the call began.
-// The hold of this call had ended by then, so nobody has told it. A count of 0 in the record is no
-// proof of a release then.
-func (u *unlockCall) sawLossLocked() bool { return u.holding.losses != u.losses }
+// sawLossLocked says whether the server was found without the owner's holds of a mode since the
+// call began. The hold of this call had ended by then, so nobody has told it. A count of 0 in the
+// record is no proof of a release then.
+func (u *unlockCall) sawLossLocked(m belief.Mode) bool { return u.holding.losses[m] != u.losses }
 
-func (u *unlockCall) sawLoss() bool {
+func (u *unlockCall) sawLoss(m belief.Mode) bool {
 	mu := &u.holding.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
-	return u.sawLossLocked()
+	return u.sawLossLocked(m)
 }
 
 // startUnlock lets a call begin, and ends the hold. From now on the watchdog does not renew for it,
@@ -149,7 +150,7 @@ func (h *Hold) startUnlock(now time.Duration) (*unlockCall, error) {
 	}
 	u.lost = e.loseExpiredLocked(h.holding, now)
 	u.outOfOrder = h.err == nil && h.holding.holds[len(h.holding.holds)-1] != h
-	u.wasLive, u.losses = h.endLocked(), u.holding.losses
+	u.wasLive, u.losses = h.endLocked(), u.holding.losses[h.mode()]
 	u.hasSlot = u.holding.tryAcquireSlotLocked()
 	return u, nil
 }
@@ -186,7 +187,7 @@ func (e *Engine) releaseOrHandOff(limit context.Context, hold *Hold, u *unlockCa
 	l, h := hold.lock, u.holding
 	e.mu.Lock()
 	// The resolver or another call of the owner may have released the hold already.
-	released := u.wasLive && !u.sawLossLocked() && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode))
+	released := u.wasLive && !u.sawLossLocked(l.Kind.Mode) && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode))
 	if released || len(h.holds) > 0 && h.inDoubt() {
 		if !released { // the request in doubt can still change the lease of the holds that are left
 			e.releaseLaterLocked(h, l, nil)
@@ -284,7 +285,7 @@ func (e *Engine) sendRelease(limit context.Context, c *change, u *unlockCall) er
 	if err != nil {
 		return nil //nolint:nilerr // the owner is in doubt
 	}
-	u.confirmed = answer.Held
+	u.confirmed = answer.Held && c.count == 0 // other holds can be newer than a loss
 	if kind.Tidy != nil && len(answer.Hash) > 0 {
 		if tidy, due := kind.Tidy(c.target(), answer); due {
 			_, _, _ = request.CallAndNode(limit, e.Sender, e.Timeouts.Rest, tidy) // without it the others end later, by their TTL
@@ -306,7 +307,7 @@ func (e *Engine) sendRelease(limit context.Context, c *change, u *unlockCall) er
 func (c *change) concludeReleaseLocked(answer lua.Release, err error) {
 	c.concludeLocked(err, err == nil) // it took effect also where the owner held nothing
 	if err == nil && !answer.Held && !c.repeats {
-		c.holding.losses++
+		c.holding.losses[c.lock.Kind.Mode]++
 	}
 }
 

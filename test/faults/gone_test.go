@@ -114,6 +114,25 @@ func TestTwoUnlocksBothReportALoss(t *testing.T) {
 	}
 }
 
+// The release of an old read hold finds nothing. The newer write hold was never lost.
+func TestLossOfOneSideIsNotReportedForTheOther(t *testing.T) {
+	t.Parallel()
+	r, goOn := newUnwatched(t), make(chan struct{})
+	l, owner := rwlock.New(r.Client, fixture.LockName), redlatch.WithThreadID(t.Context(), 7)
+	reading := r.TakeAs(owner, l.Read())
+	r.Server.Do(t, "DEL", fixture.LockName)
+	writing := r.TakeAs(owner, l.Write())
+	r.IsLost(reading, redlatch.ErrLost)
+	slow := r.Relay.Next(fixture.RunsScript("read_release"), redistest.HoldReply(goOn))
+	r.Relay.Next(fixture.RunsScript("write_release"), redistest.LoseReply())
+	old := r.StartUnlock(reading)
+	slow.AwaitReply(t)
+	unlock := startUnlocks(r, writing)[0]
+	close(goOn)
+	require.ErrorIs(t, old.Ends(), redlatch.ErrLost)
+	require.NoError(t, unlock.Ends())
+}
+
 // A new master can have the write hold without the read hold.
 func TestWriteSideIsReleasedAfterTheReadSideWasFoundGone(t *testing.T) {
 	t.Parallel()
