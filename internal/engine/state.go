@@ -180,6 +180,9 @@ func (e *Engine) checkFixed(all []*holding) {
 			e.mu.Lock()
 			switch {
 			case len(h.holds) == 0:
+			case h.record.Epoch() != epochs[i] && !h.mayChangeLocked():
+				// A request came in between. The server answers, so there is no reason to wait long.
+				e.checkHoldsLocked(h)
 			case answer.Err != nil, h.mayChangeLocked(), !h.record.Unchanged(epochs[i]):
 				e.checkAgainLocked(h)
 			case h.missingInLocked(answer.Value): // end it now: without the mutex, the record can change

@@ -180,6 +180,21 @@ func TestCheckOfBothSidesOutlastsTheWriteHold(t *testing.T) {
 	}
 }
 
+// With a replica, Extend has a connection of its own, and can pass the look at the lock.
+func TestCheckOfBothSidesOutlastsAnExtendThatPassesIt(t *testing.T) {
+	t.Parallel()
+	r, goOn := fixture.NewReplicated(t, patient, fixture.Watchdog(time.Hour)), make(chan struct{})
+	writing, reading := takeBothSides(r, forAnHour)
+	r.Server.Do(t, "HDEL", fixture.LockName, reading.Owner().String())
+	r.Relay.Next(fixture.RunsScript("write_set"), redistest.AnswerError("WRONGTYPE this starts a check"))
+	look := r.Relay.Next(fixture.RunsScript("inspect"), redistest.HoldReply(goOn))
+	require.ErrorIs(t, writing.Extend(t.Context(), time.Hour), redlatch.ErrWrongType)
+	look.AwaitReply(t)
+	require.NoError(t, writing.Extend(t.Context(), time.Hour))
+	close(goOn)
+	r.IsLost(reading, redlatch.ErrLost)
+}
+
 // ForceUnlock finds no lock, and its look at the lock says nothing about the holder of this client.
 func TestForceUnlockHasHoldersCheckedThatItCanNotJudge(t *testing.T) {
 	t.Parallel()
