@@ -450,7 +450,8 @@ func TestWaitersKeepTheirPlacesHoweverLongTheHolderStays(t *testing.T) {
 	holder := fixture.Take(t, patient(), redlatch.WithLease(fixture.Patience))
 	s.Do(t, "PERSIST", name) // a time of death counts from the end of the lease, if there is one
 	first, second := enqueue(t, s, 1, patient()), enqueue(t, s, 2, patient())
-	order, dead := queued(t, s), clock(t, s).Add(2*wait)
+	// If both lost their places, the order would be the old one again after two waits.
+	order, dead := queued(t, s), clock(t, s).Add(wait*3/2)
 	fixture.Until(t, func() bool { return clock(t, s).After(dead) })
 	require.Equal(t, order, queued(t, s))
 	fixture.Release(t, holder)
