@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,19 +16,20 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
-// grant gives the nodes a user with the first rule that a release has documented for a role. A
-// second rule is for the tool.
-func grant(t *testing.T, nodes []*redistest.Node, commit, role string) (user string) {
+// grant gives the nodes a user with the first rule that a release has documented for a role, and
+// with more commands. A second rule is for the tool.
+func grant(t *testing.T, nodes []*redistest.Node, commit, role string, more ...string) (user string) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + commit + ".acl")
 	require.NoError(t, err, "make upgrade records the rules of a new release")
 	_, rule, found := strings.Cut(string(text), "ACL SETUSER "+role+" ")
 	require.True(t, found, "%s has no rule for %s", commit, role)
 	rule, _, _ = strings.Cut(rule, "\n")
+	user = commit + strings.Join(more, "")
 	for _, n := range nodes {
-		n.Do(t, append([]string{"ACL", "SETUSER", commit}, strings.Fields(rule)...)...)
+		n.Do(t, slices.Concat([]string{"ACL", "SETUSER", user}, strings.Fields(rule), more)...)
 	}
-	return commit
+	return user
 }
 
 func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
@@ -66,6 +68,14 @@ func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
 					t.Run(commit+"/"+kind, func(t *testing.T) {
 						t.Parallel()
 						useAllCalls(t, cfg, lock, "app:"+commit+":"+kind, kind == "read")
+					})
+				}
+				if hasCounters(commit) {
+					counting := cfg
+					counting.Username = grant(t, d.nodes, commit, "locks", counterCommands...)
+					t.Run(commit+"/counters", func(t *testing.T) {
+						t.Parallel()
+						useCounters(t, counting, "app:"+commit)
 					})
 				}
 			}

@@ -40,31 +40,37 @@ func TestReleaseAndWorkingTreeShareLocks(t *testing.T) {
 			released := build(t, tree)
 			t.Run("fixtures", func(t *testing.T) { recordFixtures(t, commit, tree, released) })
 			for name, programs := range map[string][2]string{"old-to-new": {released, current}, "new-to-old": {current, released}} {
-				t.Run(name, func(t *testing.T) { beside(t, programs[0], programs[1]) })
+				t.Run(name, func(t *testing.T) {
+					beside(t, programs[0], programs[1])
+					if hasCounters(commit) {
+						countersBeside(t, programs[0], programs[1])
+					}
+				})
 			}
 		})
 	}
 }
 
+// inPair gives a test its own processes, so that one that is stuck does not fail the next ones.
+func inPair(t *testing.T, one, other, name string, test func(*testing.T, pair)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		server, database := redistest.Start(t), filepath.Join(t.TempDir(), "stock.db")
+		test(t, pair{server, start(t, one, server, database), start(t, other, server, database)})
+	})
+}
+
 func beside(t *testing.T, one, other string) {
-	// Each test has its own processes, so that one that is stuck does not fail the next ones.
-	test := func(name string, f func(*testing.T, pair)) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			server, database := redistest.Start(t), filepath.Join(t.TempDir(), "stock.db")
-			f(t, pair{server, start(t, one, server, database), start(t, other, server, database)})
-		})
-	}
 	for _, kinds := range conflicts {
-		test(kinds[1]+" waits for "+kinds[0], func(t *testing.T, p pair) {
+		inPair(t, one, other, kinds[1]+" waits for "+kinds[0], func(t *testing.T, p pair) {
 			excludesAndWakes(t, p, kinds[0], kinds[1])
 			if !slices.Contains(kinds[:], "read") {
 				losesNoUpdate(t, p, kinds[0], kinds[1])
 			}
 		})
 	}
-	test("shared", sharesWhatDoesNotConflict)
-	test("tokens and gates", tokensGrowAndGatesRefuseOldOnes)
+	inPair(t, one, other, "shared", sharesWhatDoesNotConflict)
+	inPair(t, one, other, "tokens and gates", tokensGrowAndGatesRefuseOldOnes)
 	t.Run("fair queue", func(t *testing.T) {
 		t.Parallel()
 		server := redistest.Start(t)
@@ -76,9 +82,15 @@ func beside(t *testing.T, one, other string) {
 // that, so that only a message can tell it of the release.
 func wait(t *testing.T, server *redistest.Server, p *peer, kind, name string) {
 	t.Helper()
+	waitWith(t, server, p, name, "lock", kind, name)
+}
+
+// waitWith is wait for any command that waits for the object with that name.
+func waitWith(t *testing.T, server *redistest.Server, p *peer, name string, command ...any) {
+	t.Helper()
 	monitor := server.Monitor(t)
 	defer monitor.Stop()
-	p.send(t, "lock", kind, name)
+	p.send(t, command...)
 	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		commands := monitor.Commands(t)
 		listens := slices.IndexFunc(commands, func(c redistest.Command) bool { // a peer that starts also subscribes

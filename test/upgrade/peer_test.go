@@ -55,7 +55,11 @@ func build(t *testing.T, tree string) (program string) {
 		module = filepath.Join(tree, "test", "thirdparty")
 	}
 	program = filepath.Join(t.TempDir(), "peer")
-	run(t, module, "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", program, filepath.Join(source, "main.go"), filepath.Join(source, group))
+	args := []string{"build", "-buildvcs=false", "-ldflags=-s", "-o", program, filepath.Join(source, "main.go"), filepath.Join(source, group)}
+	if has("semaphore") {
+		args = append(args, filepath.Join(source, "counters.go"))
+	}
+	run(t, module, "go", args...)
 	return program
 }
 

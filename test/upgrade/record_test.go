@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,6 +48,10 @@ func recordFixtures(t *testing.T, commit, tree, program string) {
 	p.expect(t, "ok", "sql", lastToken, "apples")
 	row := p.ask(t, "query", "SELECT quote(id) || ', ' || quote(item) || ', ' || quote(fence) FROM stock")
 	writeOnce(t, "../thirdparty/sqlite/testdata/"+commit+".sql", fmt.Sprintf("%s\nINSERT INTO stock VALUES (%s);\n", stockTable, row))
+
+	if hasCounters(commit) {
+		recordCounters(t, commit, program)
+	}
 }
 
 func writeOnce(t *testing.T, path, text string) {
@@ -64,6 +70,11 @@ func dump(t *testing.T, server *redistest.Server) string {
 	var out strings.Builder
 	now, milliseconds := time.Now().UnixMilli(), regexp.MustCompile(`"\d{13}"`)
 	add := func(command ...string) {
+		for i, word := range command {
+			if !utf8.ValidString(word) { // JSON would replace such bytes
+				command[i] = "hex:" + hex.EncodeToString([]byte(word))
+			}
+		}
 		line, err := json.Marshal(command)
 		require.NoError(t, err)
 		fmt.Fprintln(&out, milliseconds.ReplaceAllStringFunc(string(line), func(quoted string) string {

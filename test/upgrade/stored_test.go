@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"os"
 	"strconv"
@@ -27,10 +28,11 @@ const lastToken = 3
 
 func redisFixture(commit string) string { return "testdata/" + commit + ".jsonl" }
 
-// restore runs the commands of a fixture, one on each line. "now+n" is a time, n ms from now.
-func restore(t *testing.T, server *redistest.Server, commit string) {
+// restore runs the commands of a fixture, one on each line. "now+n" is a time, n ms from now, and
+// "hex:…" are bytes.
+func restore(t *testing.T, server *redistest.Server, file string) {
 	t.Helper()
-	text, err := os.ReadFile(redisFixture(commit))
+	text, err := os.ReadFile(file)
 	require.NoError(t, err, "make upgrade records the fixtures of a new release")
 	for line := range strings.Lines(string(text)) {
 		var command []string
@@ -40,6 +42,11 @@ func restore(t *testing.T, server *redistest.Server, commit string) {
 				ms, err := strconv.ParseInt(offset, 10, 64)
 				require.NoError(t, err)
 				command[i] = strconv.FormatInt(time.Now().UnixMilli()+ms, 10)
+			}
+			if digits, isHex := strings.CutPrefix(word, "hex:"); isHex {
+				bytes, err := hex.DecodeString(digits)
+				require.NoError(t, err)
+				command[i] = string(bytes)
 			}
 		}
 		server.Do(t, command...)
@@ -53,7 +60,7 @@ func TestWhatAReleaseLeftInRedisIsUnderstood(t *testing.T) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			server := redistest.Start(t)
-			restore(t, server, commit)
+			restore(t, server, redisFixture(commit))
 			counter, err := strconv.ParseInt(server.Do(t, "GET", "redisson_lock_token:{fenced}").Text(), 10, 64)
 			require.NoError(t, err)
 			c := fixture.Open(t, server.URL())

@@ -1,5 +1,6 @@
-// Peer is a program of a user. It is built on each release and on the working tree, so it may use
-// only what the first release has. It reads one command per line, and answers each with one line.
+// Peer is a program of a user. It is built on each release and on the working tree, so this file
+// may use only what the first release has. It reads one command per line, and answers each with one
+// line.
 package main
 
 import (
@@ -28,6 +29,14 @@ import (
 )
 
 var ctx = context.Background()
+
+var errUnknown = errors.New("unknown command")
+
+// counters.go sets these.
+var (
+	permit func(c *redlatch.Client, name string) redlatch.Locker
+	doMore = func(*peer, string, []string) (any, error) { return nil, errUnknown }
+)
 
 type peer struct {
 	client *redlatch.Client
@@ -107,7 +116,7 @@ func (p *peer) do(command string, args []string) (answer any, err error) {
 		err = p.db.QueryRowContext(ctx, strings.Join(args, " ")).Scan(&answer)
 		return answer, err
 	}
-	return nil, errors.New("unknown command")
+	return doMore(p, command, args)
 }
 
 func (p *peer) lock(args []string) redlatch.Locker {
@@ -122,6 +131,8 @@ func (p *peer) lock(args []string) redlatch.Locker {
 		return rwlock.New(p.client, name).Read()
 	case "write":
 		return rwlock.New(p.client, name).Write()
+	case "permit":
+		return permit(p.client, name)
 	default: // "grouped:a,b"
 		return newGroup(p.client, name, strings.Split(strings.TrimPrefix(kind, "grouped:"), ",")...)
 	}
