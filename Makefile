@@ -127,11 +127,11 @@ check-lua:
 	@go test -race -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:
-	@$(call tested,tools,tools,-race -vet=off ./...)
+	@$(call tested,tools,tools,-race -count=1 -vet=off ./...)
 
 test-modules:
 	@scripts/setup.sh go cc redis prometheus
-	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},-race -vet=off ./...); done
+	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},-race -count=1 -vet=off ./...); done
 
 # Each module is found by its go.mod, so that a new one can't be forgotten.
 lint-go:
