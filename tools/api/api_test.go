@@ -100,7 +100,7 @@ func TestRecordingAddsAndNeverDrops(t *testing.T) {
 		if err := run(t.Context(), root, true, t.Output()); (err == nil) != strings.Contains(source, "A") {
 			t.Errorf("record %q: %v", source, err)
 		}
-		if text, err := os.ReadFile(filepath.Join(root, "api", "b.txt")); string(text) != "func A()\nfunc B()\npackage b\n" {
+		if text, err := os.ReadFile(filepath.Join(root, "api", "b.txt")); string(text) != "func A()\nfunc B()\nimport \"example.com/a/b\"\npackage b\n" {
 			t.Errorf("after %q, the file has %q, %v", source, text, err)
 		}
 	}
@@ -116,6 +116,15 @@ func TestCheckFailsWithoutAModuleOrWithoutARecord(t *testing.T) {
 		if run(t.Context(), root, false, t.Output()) == nil {
 			t.Errorf("the check passes without the folder %s", folder)
 		}
+	}
+}
+
+func TestCheckFailsIfAModuleGetsAnotherPath(t *testing.T) {
+	t.Parallel()
+	root := released(t, "")
+	write(t, root, "b/go.mod", "module example.com/a/b/v2\ngo 1.26.0\n")
+	if run(t.Context(), root, false, t.Output()) == nil {
+		t.Error("the check passes")
 	}
 }
 

@@ -1,11 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"go/types"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -17,7 +15,7 @@ const promoted = " (promoted)"
 const movingConstant = "javaagent.DefaultRedisson"
 
 // describeLibrary returns the lines of all packages that others can import.
-func describeLibrary(modules []*module, promised promises) (promises, error) {
+func describeLibrary(ctx context.Context, modules []*module, promised promises) (promises, error) {
 	packages, offered := make(map[string]*types.Package), make(promises)
 	for _, m := range modules {
 		for _, p := range m.packages {
@@ -28,7 +26,7 @@ func describeLibrary(modules []*module, promised promises) (promises, error) {
 			if packages[p.folder], err = m.importer.Import(p.ImportPath); err != nil {
 				return nil, fmt.Errorf("read the types of %s: %w", p.folder, err)
 			}
-			if offered[p.folder], err = telemetryNames(p); err != nil {
+			if offered[p.folder], err = describeTelemetry(ctx, m, p); err != nil {
 				return nil, err
 			}
 		}
@@ -37,6 +35,7 @@ func describeLibrary(modules []*module, promised promises) (promises, error) {
 	for folder, p := range packages {
 		d := &describer{printer: printer{in: p, public: public}}
 		d.add("package %s", p.Name())
+		d.add("import %q", p.Path())
 		for _, name := range p.Scope().Names() {
 			if o := p.Scope().Lookup(name); o.Exported() {
 				d.object(o)
@@ -45,27 +44,6 @@ func describeLibrary(modules []*module, promised promises) (promises, error) {
 		offered[folder] = append(offered[folder], d.lines...)
 	}
 	return offered, nil
-}
-
-var telemetryName = regexp.MustCompile(`"(redlatch\.[a-z_.]+|error\.type)"`)
-
-// telemetryNames returns the names of the metrics, spans and attributes for OpenTelemetry. Those
-// for Prometheus are put together at run time, and the tests of that package have them.
-func telemetryNames(p *listed) (lines []string, err error) {
-	if p.folder != "observe/otel" {
-		return nil, nil
-	}
-	for _, file := range p.GoFiles {
-		text, err := os.ReadFile(filepath.Join(p.Dir, file))
-		if err != nil {
-			return nil, fmt.Errorf("read the names of metrics: %w", err)
-		}
-		for _, name := range telemetryName.FindAllSubmatch(text, -1) {
-			lines = append(lines, "telemetry "+string(name[1]))
-		}
-	}
-	slices.Sort(lines)
-	return slices.Compact(lines), nil
 }
 
 // describer collects the lines of one package.

@@ -1,6 +1,7 @@
-// Api checks that all that a release has offered is still there: the exported names of each package
-// that others can import, in every module, and the commands, flags, exit codes and JSON fields of
-// the tool. The folder api of the repository has one line for each of these promises.
+// Api checks that all that a release has offered is still there: the path and the exported names of
+// each package that others can import, in every module, the names of metrics, and the commands,
+// flags, variables, exit codes and JSON fields of the tool. The folder api of the repository has
+// one line for each of these promises.
 //
 //	api [-record] [-root FOLDER]
 //
@@ -64,7 +65,7 @@ func describe(ctx context.Context, root string, promised promises) (promises, er
 	if err != nil {
 		return nil, err
 	}
-	offered, err := describeLibrary(modules, promised)
+	offered, err := describeLibrary(ctx, modules, promised)
 	if err != nil {
 		return nil, err
 	}

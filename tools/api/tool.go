@@ -3,13 +3,9 @@ package main
 import (
 	"context"
 	_ "embed"
-	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/types"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -29,7 +25,8 @@ func isOfTool(p *listed) bool {
 }
 
 func describeTool(ctx context.Context, m *module) ([]string, error) {
-	lines, err := commands(ctx, m)
+	// The help text would leave out hidden commands and flags, and some types and defaults.
+	lines, err := printedWith(ctx, m, toolFolder, commandsSource)
 	if err != nil {
 		return nil, err
 	}
@@ -42,8 +39,12 @@ func describeTool(ctx context.Context, m *module) ([]string, error) {
 			return nil, err
 		}
 		for _, o := range info.Defs {
-			if c, isConst := o.(*types.Const); isConst && p.folder == toolFolder && isExitCode(c) {
+			switch c, isConst := o.(*types.Const); {
+			case !isConst || p.folder != toolFolder:
+			case isExitCode(c):
 				lines = append(lines, fmt.Sprintf("exit code %s: %s", c.Val(), strings.TrimPrefix(c.Name(), "exit")))
+			case strings.HasPrefix(c.Val().String(), `"REDLATCH_`):
+				lines = append(lines, "variable "+c.Val().String())
 			}
 		}
 		for _, t := range info.Types {
@@ -54,33 +55,6 @@ func describeTool(ctx context.Context, m *module) ([]string, error) {
 	}
 	slices.Sort(lines)
 	return slices.Compact(lines), nil
-}
-
-// commands builds the tool with a further file, which prints the commands and flags. The help text
-// leaves out hidden ones, and some types and defaults.
-func commands(ctx context.Context, m *module) ([]string, error) {
-	folder, err := os.MkdirTemp("", "redlatch-api")
-	if err != nil {
-		return nil, fmt.Errorf("make a folder: %w", err)
-	}
-	defer os.RemoveAll(folder)
-	source, overlay, program := filepath.Join(folder, "commands.go"), filepath.Join(folder, "overlay.json"), filepath.Join(folder, "tool")
-	text, err := json.Marshal(map[string]map[string]string{"Replace": {filepath.Join(m.dir, toolFolder, "zz_commands.go"): source}})
-	if err != nil {
-		return nil, fmt.Errorf("write an overlay: %w", err)
-	}
-	for path, content := range map[string][]byte{source: commandsSource, overlay: text} {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			return nil, fmt.Errorf("write an overlay: %w", err)
-		}
-	}
-	if _, err := output(goCommand(ctx, m.dir, "build", "-ldflags=-s", "-overlay", overlay, "-o", program, "./"+toolFolder)); err != nil {
-		return nil, err
-	}
-	cmd := exec.CommandContext(ctx, program) //nolint:gosec // built above
-	cmd.Env = []string{}                     // a default can come from the environment
-	out, err := output(cmd)
-	return strings.Split(strings.TrimSpace(string(out)), "\n"), err
 }
 
 func isExitCode(c *types.Const) bool {
