@@ -124,6 +124,47 @@ func TestIdleListenerCostsReadersATenthAtMost(t *testing.T) {
 	}
 }
 
+func TestIdleListenerBesideAWriterCostsReadersAThirdAtMost(t *testing.T) {
+	readers := service{callers: 4, lock: reads, work: 30 * ms, think: 7 * ms}
+	var sections [2]int
+	for i := range sections {
+		virtual(t, func(_ *testing.T, n *network) {
+			if i == 1 {
+				defer n.subscribe(rwChannel, func() {})()
+			}
+			got := n.run(6*time.Second, readers, readers, service{callers: 1, lock: writes, think: 2 * time.Second})
+			sections[i] = got[0].sections + got[1].sections
+		})
+	}
+	require.Greater(t, sections[1], sections[0]*2/3)
+}
+
+func TestReadersWithALimitOfSeveralReadsLetAWriterIn(t *testing.T) {
+	virtual(t, func(t *testing.T, n *network) {
+		const read = 80 * ms
+		lock := redlatch.With(reads(n.open(config.Config{}, usual)), redlatch.WithWait(4*read))
+		ctx, stop := context.WithCancel(t.Context())
+		var readers sync.WaitGroup
+		defer readers.Wait()
+		defer stop()
+		for range 8 {
+			readers.Go(func() {
+				for ctx.Err() == nil {
+					_ = redlatch.Do(ctx, lock, func(context.Context) error { time.Sleep(read); return nil }) // only the writer counts
+				}
+			})
+			time.Sleep(read / 8)
+		}
+		time.Sleep(time.Second)
+		writer := writes(n.open(config.Config{}, usual))
+		_, err := writer.TryLock(t.Context())
+		require.ErrorIs(t, err, redlatch.ErrNotAcquired, "the reads overlap")
+		hold, err := writer.Lock(t.Context(), redlatch.WithWait(time.Second))
+		require.NoError(t, err)
+		require.NoError(t, hold.Unlock(t.Context()))
+	})
+}
+
 func TestWriterBesideShortAndLongReads(t *testing.T) {
 	virtual(t, func(t *testing.T, n *network) {
 		client := n.open(config.Config{}, usual)
