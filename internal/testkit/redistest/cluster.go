@@ -44,6 +44,7 @@ func LaunchCluster(ctx context.Context, opts ...Option) (*Cluster, error) {
 	if o.replicas < 0 {
 		o.replicas = 1
 	}
+	o.steadyWithoutReplicas()
 	nodes, err := launchGroup(ctx, o.masters*(1+o.replicas), func(int) Options { return o.clusterNode() })
 	if err != nil {
 		return nil, err

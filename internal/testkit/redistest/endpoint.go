@@ -62,6 +62,9 @@ func (e *Endpoint) ClientOption() rueidis.ClientOption {
 		PipelineMultiplex: -1, // one connection
 		ClientSetInfo:     rueidis.DisableClientSetInfo,
 	}
+	if !OnVirtualClock() {
+		o.Dialer.Timeout = ioTimeout // a busy machine can stall for the default of 5 s
+	}
 	if inMemory(e.addr) {
 		o.DialCtxFn = func(ctx context.Context, addr string, _ *net.Dialer, _ *tls.Config) (net.Conn, error) {
 			return dialTCPOrMemory(ctx, addr)

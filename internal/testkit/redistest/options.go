@@ -72,6 +72,13 @@ func WithDownAfter(d time.Duration) Option { return func(o *Options) { o.downAft
 // seconds, and then none of the others takes it for dead.
 func Steady() Option { return func(o *Options) { o.steady, o.downAfter = true, never } }
 
+// steadyWithoutReplicas makes real servers steady if there can be no failover.
+func (o *Options) steadyWithoutReplicas() {
+	if o.replicas == 0 && !OnVirtualClock() {
+		Steady()(o)
+	}
+}
+
 // never is longer than any test.
 const never = time.Hour
 

@@ -47,6 +47,7 @@ func LaunchSentinel(ctx context.Context, opts ...Option) (*Sentinel, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.steadyWithoutReplicas()
 	if o.replicas < 0 {
 		o.replicas = 2
 	}

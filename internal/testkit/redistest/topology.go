@@ -170,14 +170,14 @@ func (g group) urls() []string {
 	return out
 }
 
-// dataNode is the options of a server that replicates or is replicated: quick to copy, quick to see
-// that the other end is gone.
+// dataNode is the options of a server that replicates or is replicated: quick to copy. It takes the
+// other end for gone after a silence that is longer than a busy machine stalls.
 func dataNode(o Options, config ...redisproc.Directive) Options {
 	lines := []redisproc.Directive{
 		{Key: "repl-diskless-sync", Value: "yes"},
 		{Key: "repl-diskless-sync-delay", Value: "0"},
 		{Key: "repl-ping-replica-period", Value: "1"},
-		{Key: "repl-timeout", Value: "5"},
+		{Key: "repl-timeout", Value: "15"},
 	}
 	if o.steady {
 		lines = append(lines, redisproc.Directive{Key: "repl-timeout", Value: strconv.Itoa(int(never.Seconds()))})
