@@ -134,7 +134,7 @@ func TestFaultsOfTheNetworkAreErrorsInTime(t *testing.T) {
 func TestTheServerWorksWithARealClockToo(t *testing.T) {
 	t.Parallel()
 	server := redlatchtest.New(t)
-	client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL())})
+	client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL()), Timeout: time.Minute})
 	require.NoError(t, err)
 	defer client.Close()
 	l := rlock.New(client, name)

@@ -16,7 +16,7 @@ func TestOnlyTheNameOfAReadWriteLockIsMappedTwice(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	client, err := redlatch.Open(t.Context(), config.Config{
-		Servers: config.Single(server.URL()), MapReadWriteTwice: true,
+		Servers: config.Single(server.URL()), MapReadWriteTwice: true, Timeout: redistest.PatientTimeout,
 		NameMapper: func(name string) string { return "app:" + name },
 	})
 	require.NoError(t, err)

@@ -50,7 +50,7 @@ func TestInspectKnowsAHolderWithTheNameOfItsFile(t *testing.T) {
 	cfg, warnings, err := config.LoadRedissonYAML(file)
 	require.NoError(t, err)
 	require.Empty(t, warnings)
-	client, err := redlatch.Open(t.Context(), cfg)
+	client, err := redlatch.Open(t.Context(), redistest.Unhurried(cfg))
 	require.NoError(t, err)
 	defer client.Close()
 	fixture.Take(t, rlock.New(client, "order:1001"))

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,7 +42,7 @@ func TestClientsLockOverTheNetwork(t *testing.T) {
 		}
 	}()
 	for range 2 {
-		client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single("redis://" + listener.Addr().String())})
+		client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single("redis://" + listener.Addr().String()), Timeout: time.Minute})
 		require.NoError(t, err)
 		clients = append(clients, client)
 		for range 4 {

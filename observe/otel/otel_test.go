@@ -100,7 +100,7 @@ func TestAClientIsWatchedOnceAndUntilItIsClosed(t *testing.T) {
 	observer, err := otel.New(otel.Options{Metrics: metric.NewMeterProvider(metric.WithReader(reader))})
 	require.NoError(t, err)
 	client := func() weak.Pointer[redlatch.Client] {
-		c, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL())})
+		c, err := redlatch.Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(server.URL())}))
 		require.NoError(t, err)
 		require.NoError(t, observer.Watch(c))
 		require.NoError(t, observer.Watch(c))

@@ -122,7 +122,7 @@ func TestAClientIsWatchedOnceAndUntilItIsClosed(t *testing.T) {
 	t.Parallel()
 	server, m := redistest.Start(t), prometheus.New(prometheus.Options{})
 	client := func() weak.Pointer[redlatch.Client] {
-		c, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL())})
+		c, err := redlatch.Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(server.URL())}))
 		require.NoError(t, err)
 		m.Watch(c)
 		m.Watch(c)

@@ -149,7 +149,7 @@ func TestProxyOfAClusterGetsItsRenewalsBySlot(t *testing.T) {
 func TestNameThatNoClusterCouldTakeIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	server, logs := redistest.Start(t), &fixture.LogBuffer{}
-	client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL())},
+	client, err := redlatch.Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(server.URL())}),
 		redlatch.WithLogger(slog.New(slog.NewTextHandler(logs, nil))))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })

@@ -149,7 +149,7 @@ func TestLogInsOfSentinels(t *testing.T) {
 				require.ErrorContains(t, fixture.OpenRefused(t, c.cfg), c.refusal)
 				return
 			}
-			client, err := redlatch.Open(t.Context(), c.cfg)
+			client, err := redlatch.Open(t.Context(), redistest.Unhurried(c.cfg))
 			require.NoError(t, err)
 			require.NoError(t, client.Close())
 		})

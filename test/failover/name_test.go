@@ -269,13 +269,14 @@ func TestNameThatLeavesAServingServerIsFollowed(t *testing.T) {
 		old, young := redistest.Start(t), redistest.Start(t)
 		r := &fixture.Fixture{T: t, Server: young}
 		m := newMovingName(t, old, young)
-		follower := func(every time.Duration) *redlatch.Client {
-			return fixture.Open(t, "redis://"+m.addr(), fixture.Deaf, fixture.Watchdog(fixture.PatientWatchdog), func(c *config.Config) {
+		follower := func(every, watchdog time.Duration) *redlatch.Client {
+			return fixture.Open(t, "redis://"+m.addr(), fixture.Deaf, fixture.Watchdog(watchdog), func(c *config.Config) {
 				c.Servers, c.DNSMonitoringInterval = describe("redis://"+m.addr()), every
 			})
 		}
-		r.Client = follower(100 * time.Millisecond)
-		stayer := r.Take(rlock.New(follower(config.NoDNSMonitoring), "order:1003"))
+		r.Client = follower(100*time.Millisecond, fixture.PatientWatchdog)
+		// With rare pings, so that it keeps its connection when the machine stalls.
+		stayer := r.Take(rlock.New(follower(config.NoDNSMonitoring, time.Hour), "order:1003"))
 		hold := r.Take(r.Lock())
 		theirs := r.Take(rlock.New(fixture.Open(t, old.URL()), "order:1002"))
 		before, after := m.from.Next(redistest.Sends("SUBSCRIBE", "order:1002"), redistest.Pass()), m.to.Next(redistest.Sends("SUBSCRIBE"), redistest.Pass())

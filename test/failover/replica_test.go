@@ -509,7 +509,8 @@ func TestReplicaThatHasAcknowledgedIsWaitedFor(t *testing.T) {
 	info := func(s string) bool { return strings.Contains(master.Do(t, "INFO", "replication").Text(), s) }
 	fixture.Until(t, func() bool { return info("state=online") })
 	fixture.Until(t, func() bool { return strings.Contains(replica.Do(t, "INFO", "replication").Text(), "link_status:up") })
-	c := fixture.Open(t, master.URL(), func(c *config.Config) { c.Servers = config.MasterSlave(master.URL(), replica.URL()) })
+	c := fixture.Open(t, master.URL(), syncWithin(time.Second), // the test waits for all of it
+		func(c *config.Config) { c.Servers = config.MasterSlave(master.URL(), replica.URL()) })
 	fixture.IsHeld(t, rlock.New(c, "busy"))
 	master.Do(t, "SET", "k", "v")
 	fixture.Until(t, func() bool { return !info("offset=0,") })

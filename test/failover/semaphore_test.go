@@ -118,7 +118,7 @@ func TestRequestOfAPlainSemaphoreCountsOnceAcrossAFailover(t *testing.T) {
 			b := newLaggingReplica(t)
 			relay := redistest.NewRelay(t, b.master)
 			cfg := config.Config{Servers: config.Replicated(relay.URL(), b.newMaster.URL())}
-			client := fixture.Client(b, cfg, []func(*config.Config){syncWithin(fixture.Patience)})
+			client := fixture.Client(b, cfg, []func(*config.Config){syncWithin(fixture.Patience), replacesSoon})
 			stock := semaphore.New(client, fixture.LockName)
 			require.NoError(t, stock.Release(t.Context(), 1)) // the server has the script now
 			value := func(on *redistest.Node) string { return on.Do(t, "GET", fixture.LockName).Text() }

@@ -114,7 +114,7 @@ func TestReleaseWhoseReplyWasLostIsRepeatedOnNewMaster(t *testing.T) {
 			b := newLaggingReplica(t)
 			relay := redistest.NewRelay(t, b.master)
 			cfg := config.Config{Servers: config.Replicated("redis://"+relay.Addr(), b.newMaster.URL())}
-			lock := kind(fixture.Client(b, cfg, nil), fixture.LockName)
+			lock := kind(fixture.Client(b, cfg, []func(*config.Config){fixture.Patient, replacesSoon}), fixture.LockName)
 			b.Release(b.Take(lock)) // the server has the scripts now
 			hold := b.Take(lock)
 			b.stopCopying()
@@ -154,7 +154,7 @@ func TestLeavingAQueueIsRepeatedOnNewMasterThoughItsOwnerWaitsAgain(t *testing.T
 	relay := redistest.NewRelay(t, b.newMaster)
 	pause := config.Delay{Min: 5 * time.Second, Max: 5 * time.Second}
 	cfg := config.Config{Servers: config.Replicated(b.master.URL(), relay.URL()), RetryDelay: pause}
-	client := fixture.Client(b, cfg, nil)
+	client := fixture.Client(b, cfg, []func(*config.Config){replacesSoon})
 	lock, owner := fairlock.New(client, fixture.LockName), redlatch.WithThreadID(t.Context(), 7)
 	b.Take(fairlock.New(b.Other, fixture.LockName))
 	waiter := b.StartAs(owner, lock)

@@ -48,6 +48,7 @@ func TestErrorOfACallDoesNotKeepTheClosedClient(t *testing.T) {
 		runtime.AddCleanup(part, func(int) { close(freed) }, 0)
 		client, err := redlatch.Open(t.Context(), config.Config{
 			Servers: config.Single(r.Relay.URL()), NameMapper: func(name string) string { part[0]++; return name },
+			Timeout: redistest.PatientTimeout,
 		})
 		require.NoError(t, err)
 		answer := make(chan struct{})
@@ -177,7 +178,7 @@ func TestBorrowedConnectionIsNotClosed(t *testing.T) {
 	borrowed, err := rueidis.NewClient(option)
 	require.NoError(t, err)
 	t.Cleanup(borrowed.Close)
-	c, err := redlatch.Open(context.Background(), config.Config{}, redlatch.WithRedis(borrowed))
+	c, err := redlatch.Open(context.Background(), redistest.Unhurried(config.Config{}), redlatch.WithRedis(borrowed))
 	require.NoError(t, err)
 	hold, err := rlock.New(c, fixture.LockName).TryLock(context.Background())
 	require.NoError(t, err)

@@ -19,7 +19,8 @@ import (
 )
 
 // All connections of an idle client die, and nothing tells it. The server is well, so the next call
-// succeeds, although the client may not retry.
+// succeeds, although the client may not retry. The watchdog timeout decides how long the client
+// listens to a silent connection: about two seconds.
 func TestCallsOfAnIdleClientGetNewConnections(t *testing.T) {
 	t.Parallel()
 	calls := map[string]func(c *redlatch.Client, name string) error{
@@ -54,7 +55,7 @@ func TestCallsOfAnIdleClientGetNewConnections(t *testing.T) {
 					t.Run(name, func(t *testing.T) {
 						nat := newNAT(t, master.Addr(), death == "reset")
 						client := fixture.Client(t, config.Config{Servers: servers(nat.url), RetryAttempts: config.NoRetry,
-							Timeout: 5 * time.Second, SlavesSyncTimeout: 5 * time.Second, ScanInterval: time.Hour}, nil)
+							LockWatchdogTimeout: fixture.PatientWatchdog, ScanInterval: time.Hour}, nil)
 						for range 3 { // until it has all its connections
 							require.NoError(t, calls["Lock"](client, name))
 						}

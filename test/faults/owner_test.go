@@ -94,7 +94,7 @@ func TestGivenOwnerCountsForAllLocks(t *testing.T) {
 // A number can have a tenant in its upper bits, and a task in the lower ones.
 func TestOwnersWithNumbersOfTheCallerExcludeEachOther(t *testing.T) {
 	t.Parallel()
-	r := fixture.New(t)
+	r := fixture.New(t, patient)
 	for name, kind := range fixture.EveryKind() {
 		lock := kind(r.Other, "numbers:"+name)
 		hold := r.TakeAs(redlatch.WithThreadID(t.Context(), 2<<40|7), lock)

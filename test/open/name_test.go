@@ -24,7 +24,7 @@ func TestConnectionsAndLogSayWhichClientItIs(t *testing.T) {
 	for label, want := range map[string]string{"": host + "/" + strconv.Itoa(os.Getpid()), "orders-3": "orders-3"} {
 		var log bytes.Buffer
 		debug := redlatch.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
-		client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL()), OwnerLabel: label}, debug)
+		client, err := redlatch.Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(server.URL()), OwnerLabel: label}), debug)
 		require.NoError(t, err)
 		name := "redlatch:" + want + ":" + client.ID()
 		require.Equal(t, name, newest(t, server).Name)

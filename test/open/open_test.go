@@ -139,18 +139,19 @@ func TestOpenSaysThatTLSIsOnAtOneSideOnly(t *testing.T) {
 	t.Parallel()
 	encrypted, plain := redistest.Start(t, redistest.WithTLS()), redistest.Start(t)
 	with := func(url string) config.Config {
-		return config.Config{Servers: config.Single(url), ConnectTimeout: 5 * time.Second}
+		return config.Config{Servers: config.Single(url)}
 	}
 	require.ErrorContains(t, fixture.OpenRefused(t, with("redis://"+encrypted.Addr())), "TLS")
 
 	cfg := with("rediss://" + plain.Addr())
 	cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	cfg.ConnectTimeout = 5 * time.Second // the server may never answer the handshake
 	require.Error(t, fixture.OpenRefused(t, cfg))
 
 	cfg = with("rediss://" + encrypted.Addr())
 	require.ErrorContains(t, fixture.OpenRefused(t, cfg), "certificate", "it is not one that the system trusts")
 	cfg.TLS = encrypted.TLS()
-	c, err := redlatch.Open(context.Background(), cfg)
+	c, err := redlatch.Open(context.Background(), redistest.Unhurried(cfg))
 	require.NoError(t, err)
 	require.NoError(t, c.Close())
 }
@@ -167,7 +168,7 @@ func TestOpenSaysForWhichNamesTheCertificateIs(t *testing.T) {
 	require.ErrorContains(t, err, "127.0.0.1")
 	require.ErrorContains(t, err, "set TLS.ServerName")
 	cfg.TLS.ServerName = "example.com"
-	c, err := redlatch.Open(t.Context(), cfg)
+	c, err := redlatch.Open(t.Context(), redistest.Unhurried(cfg))
 	require.NoError(t, err)
 	require.NoError(t, c.Close())
 	cfg = config.Config{Servers: config.Single(server.URL())}
@@ -238,6 +239,7 @@ func TestTooNarrowACLIsReportedBeforeAnythingIsHeld(t *testing.T) {
 	require.ErrorIs(t, err, redlatch.ErrUnavailable)
 	require.ErrorContains(t, err, "ACL")
 	require.Empty(t, server.Snapshot(t).Entries)
+	server.Do(t, "ACL", "SETUSER", "orders", "allkeys") // Close waits until the request is settled
 }
 
 // Nothing that a client is told of passwords comes out of it again.
@@ -257,6 +259,7 @@ func TestErrorsOfAClientShowNoPassword(t *testing.T) {
 	require.Error(t, err)
 	require.NotContains(t, err.Error(), "s3cret")
 	require.NotContains(t, err.Error(), "\n")
+	server.Restart(t) // Close waits until the release is settled
 }
 
 // A connection that is not ours stays open, also when the opening with it is given up.

@@ -6,7 +6,6 @@ import (
 	"encoding/pem"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -26,7 +25,7 @@ func TestTLSWithClientCertificates(t *testing.T) {
 		settings := server.TLS()
 		settings.Certificates = []tls.Certificate{known}
 		change(settings)
-		return config.Config{Servers: config.Single("rediss://" + server.Addr()), TLS: settings, ConnectTimeout: 5 * time.Second}
+		return config.Config{Servers: config.Single("rediss://" + server.Addr()), TLS: settings}
 	}
 
 	r := &fixture.Fixture{T: t, Client: fixture.Client(t, with(func(*tls.Config) {}), nil)}

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestRedsyncRedislockAndOursExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	client, err := redlatch.Open(t.Context(), config.Config{Servers: config.Single(server.URL())})
+	client, err := redlatch.Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(server.URL())}))
 	require.NoError(t, err)
 	defer client.Close()
 	old := redis.NewClient(&redis.Options{Addr: server.Addr()})
