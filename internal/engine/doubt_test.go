@@ -40,32 +40,34 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 // Close waits one command timeout, and the answer can take longer: for as long as replicas may.
 func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t)
-	e, _ := openEngine(t, config.Config{Servers: config.Single(server.URL()), Timeout: 100 * time.Millisecond})
-	server.Stop(t)
-	defer server.Cont(t)
-	l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), int64(1)
-	e.mu.Lock()
-	h := e.refHoldingLocked(l, ownership.Owner{Thread: owner})
-	e.markInDoubtLocked(h, doubt{lock: l, latch: e.latches.Add(1)}, nil)
-	e.mu.Unlock()
-	ended := make(chan error, 1)
-	go func() {
-		_, err := e.Acquire(context.Background(), l, Terms{Owner: ownership.Owner{Thread: owner}, Wait: -1})
-		ended <- err
-	}()
-	require.Eventually(t, func() bool {
+	virtual(t, func(t *testing.T) {
+		server := redistest.Start(t)
+		e, _ := openEngine(t, config.Config{Servers: config.Single(server.URL()), Timeout: 100 * time.Millisecond})
+		server.Stop(t)
+		defer server.Cont(t)
+		l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), int64(1)
 		e.mu.Lock()
-		defer e.mu.Unlock()
-		return h.users == 2
-	}, 10*time.Second, time.Millisecond, "the call waits")
-	e.session.Close()
-	select {
-	case err := <-ended:
-		require.ErrorIs(t, err, fault.ErrClosed)
-	case <-time.After(10 * time.Second):
-		require.Fail(t, "the call has not ended")
-	}
+		h := e.refHoldingLocked(l, ownership.Owner{Thread: owner})
+		e.markInDoubtLocked(h, doubt{lock: l, latch: e.latches.Add(1)}, nil)
+		e.mu.Unlock()
+		ended := make(chan error, 1)
+		go func() {
+			_, err := e.Acquire(context.Background(), l, Terms{Owner: ownership.Owner{Thread: owner}, Wait: -1})
+			ended <- err
+		}()
+		require.Eventually(t, func() bool {
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			return h.users == 2
+		}, 10*time.Second, time.Millisecond, "the call waits")
+		e.session.Close()
+		select {
+		case err := <-ended:
+			require.ErrorIs(t, err, fault.ErrClosed)
+		case <-time.After(10 * time.Second):
+			require.Fail(t, "the call has not ended")
+		}
+	})
 }
 
 // A server can come back with a long lease after an outage that was shorter. If the resolver had

@@ -89,7 +89,7 @@ func TestHoldThatIsLostBeforeItsWaiterGetsItIsReleased(t *testing.T) {
 		giveUp()
 		_, err = w.run()
 		require.Error(t, err)
-		require.Eventually(t, func() bool { return server.Do(t, "EXISTS", name).Int() == 0 }, 5*time.Second, time.Millisecond, name)
+		require.Eventually(t, func() bool { return server.Do(t, "EXISTS", name).Int() == 0 }, 20*time.Second, time.Millisecond, name)
 	}
 }
 

@@ -53,7 +53,7 @@ func bare(cfg config.Config) *Engine { return newEngine(cfg, session.Options{}) 
 func openEngine(t *testing.T, cfg config.Config) (*Engine, *logBook) {
 	t.Helper()
 	logs := &logBook{}
-	e, err := Open(t.Context(), cfg, session.Options{Log: slog.New(slog.NewTextHandler(logs, nil))})
+	e, err := Open(t.Context(), redistest.Unhurried(cfg), session.Options{Log: slog.New(slog.NewTextHandler(logs, nil))})
 	require.NoError(t, err)
 	t.Cleanup(e.session.Close)
 	return e, logs
@@ -63,12 +63,15 @@ func openEngine(t *testing.T, cfg config.Config) (*Engine, *logBook) {
 func openStopped(t *testing.T, cfg config.Config) (*Engine, *logBook) {
 	t.Helper()
 	cfg.LockWatchdogTimeout = time.Hour // holds must last without renewals
-	cfg, err := cfg.WithDefaults()
+	cfg, err := redistest.Unhurried(cfg).WithDefaults()
 	require.NoError(t, err)
 	e, logs := bare(cfg), &logBook{}
 	e.session.Log = slog.New(slog.NewTextHandler(logs, nil)) // without a goroutine in between
 	require.NoError(t, e.session.Open(t.Context()))
-	t.Cleanup(e.session.Close)
+	t.Cleanup(func() {
+		e.cfg.Timeout = time.Millisecond // Close waits that long for doubts, and nobody settles them
+		e.session.Close()
+	})
 	return e, logs
 }
 

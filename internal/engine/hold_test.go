@@ -83,24 +83,26 @@ func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 // twice that it is lost would end the program, or leave its client in a deadlock.
 func TestExtensionFindsAnotherHoldLost(t *testing.T) {
 	t.Parallel()
-	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
-	reads := *plainKind
-	reads.Mode = belief.Shared
-	reads.Acquire = func(t kinds.Target) lua.Call[lua.Grant] {
-		t.Lease = time.Hour // the lock itself lives on
-		return plainKind.Acquire(t)
-	}
-	owner := ownership.Owner{Thread: ownership.NewThread()}
-	take := func(k *kinds.Kind, lease time.Duration) *Hold {
-		hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", k, LockOptions{}), Terms{Owner: owner, Lease: lease})
-		require.NoError(t, err)
-		return hold
-	}
-	write, read := take(plainKind, time.Hour), take(&reads, 100*time.Millisecond)
-	lost := read.Lost()
-	time.Sleep(time.Until(e.session.ClockTime(read.leaseEnd)))
-	require.NoError(t, write.Extend(t.Context(), time.Hour))
-	<-lost
-	require.ErrorIs(t, read.Err(), fault.ErrLost)
-	require.NoError(t, write.Err())
+	virtual(t, func(t *testing.T) {
+		e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
+		reads := *plainKind
+		reads.Mode = belief.Shared
+		reads.Acquire = func(t kinds.Target) lua.Call[lua.Grant] {
+			t.Lease = time.Hour // the lock itself lives on
+			return plainKind.Acquire(t)
+		}
+		owner := ownership.Owner{Thread: ownership.NewThread()}
+		take := func(k *kinds.Kind, lease time.Duration) *Hold {
+			hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", k, LockOptions{}), Terms{Owner: owner, Lease: lease})
+			require.NoError(t, err)
+			return hold
+		}
+		write, read := take(plainKind, time.Hour), take(&reads, 100*time.Millisecond)
+		lost := read.Lost()
+		time.Sleep(time.Until(e.session.ClockTime(read.leaseEnd)))
+		require.NoError(t, write.Extend(t.Context(), time.Hour))
+		<-lost
+		require.ErrorIs(t, read.Err(), fault.ErrLost)
+		require.NoError(t, write.Err())
+	})
 }

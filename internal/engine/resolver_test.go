@@ -64,39 +64,41 @@ func TestNewRequestInDoubtReachesTheSettlerAtWork(t *testing.T) {
 // A dead server costs a round one pipeline, and so one timeout.
 func TestWhenNothingIsAnsweredTheOthersAreNotSettled(t *testing.T) {
 	t.Parallel()
-	relay := relayTo(t, redistest.Start(t))
-	e, _ := openStopped(t, config.Config{Servers: config.Single(relay.URL())})
-	const number = 2*scriptsAtOnce + 1
-	for _, name := range names(number) {
-		e.inDoubt(name)
-	}
-	settles := func() int {
-		before, left := e.resolver.round(e.session.Servers.Masters()[0])
-		require.Equal(t, number, before)
-		return before - left
-	}
-	var scripts atomic.Int32
-	count := func(action redistest.Action) func([]string) redistest.Action {
-		return func(cmd []string) redistest.Action {
-			if redistest.SendsScript()(cmd) {
-				scripts.Add(1)
-				return action
-			}
-			return redistest.Pass()
+	virtual(t, func(t *testing.T) {
+		relay := relayTo(t, redistest.Start(t))
+		e, _ := openStopped(t, config.Config{Servers: config.Single(relay.URL())})
+		const number = 2*scriptsAtOnce + 1
+		for _, name := range names(number) {
+			e.inDoubt(name)
 		}
-	}
-	resume := make(chan struct{})
-	relay.OnRequest(count(redistest.HoldReply(resume)))
-	require.Zero(t, settles())
-	require.Positive(t, scripts.Load())
-	require.LessOrEqual(t, scripts.Swap(0), int32(scriptsAtOnce))
-	close(resume)
-	relay.OnRequest(count(redistest.CutRequest())) // and all of the pipeline
-	require.Zero(t, settles())
-	require.Equal(t, int32(1), scripts.Load(), "pipelines")
-	relay.OnRequest(nil)
-	require.Equal(t, number, settles())
-	require.Equal(t, newHoldingTable(), e.holdings)
+		settles := func() int {
+			before, left := e.resolver.round(e.session.Servers.Masters()[0])
+			require.Equal(t, number, before)
+			return before - left
+		}
+		var scripts atomic.Int32
+		count := func(action redistest.Action) func([]string) redistest.Action {
+			return func(cmd []string) redistest.Action {
+				if redistest.SendsScript()(cmd) {
+					scripts.Add(1)
+					return action
+				}
+				return redistest.Pass()
+			}
+		}
+		resume := make(chan struct{})
+		relay.OnRequest(count(redistest.HoldReply(resume)))
+		require.Zero(t, settles())
+		require.Positive(t, scripts.Load())
+		require.LessOrEqual(t, scripts.Swap(0), int32(scriptsAtOnce))
+		close(resume)
+		relay.OnRequest(count(redistest.CutRequest())) // and all of the pipeline
+		require.Zero(t, settles())
+		require.Equal(t, int32(1), scripts.Load(), "pipelines")
+		relay.OnRequest(nil)
+		require.Equal(t, number, settles())
+		require.Equal(t, newHoldingTable(), e.holdings)
+	})
 }
 
 // A refusal is an answer, and a redirect to a dead server says nothing about this one: it may
@@ -105,7 +107,6 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, redistest.WithMasters(1), redistest.WithReplicas(0))
 	cfg, relays := relaysTo(t, cluster)
-	cfg.Timeout = 6 * time.Second // many scripts go through the relay, on a busy machine
 	e, _ := openStopped(t, cfg)
 	relay, dead := relays[cluster.Nodes()[0]], redistest.NewRelay(t, cluster.Nodes()[0])
 	dead.Down()

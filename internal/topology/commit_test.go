@@ -34,9 +34,9 @@ func committing(t *testing.T, master *redistest.Server, change func(*config.Conf
 		master.Do(t, "SCRIPT", "LOAD", s.Source)
 	}
 	line, logs = redistest.NewRelay(t, master), &logBook{}
-	cfg := config.Config{Servers: config.MasterSlave(line.URL()), SlavesSyncTimeout: 2 * time.Second}
+	cfg := config.Config{Servers: config.MasterSlave(line.URL())}
 	change(&cfg)
-	cfg, err := cfg.WithDefaults()
+	cfg, err := redistest.Unhurried(cfg).WithDefaults()
 	require.NoError(t, err)
 	top, err = Open(t.Context(), cfg, Options{Log: slog.New(slog.NewTextHandler(logs, nil))})
 	require.NoError(t, err)

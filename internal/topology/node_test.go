@@ -21,7 +21,7 @@ import (
 // bare is a topology without nodes and a follower, which ends with the test.
 func bare(t *testing.T, cfg config.Config) *Topology {
 	t.Helper()
-	cfg, err := cfg.WithDefaults()
+	cfg, err := redistest.Unhurried(cfg).WithDefaults()
 	require.NoError(t, err)
 	top := &Topology{
 		cfg: cfg, log: slog.New(slog.DiscardHandler), refreshRequested: make(chan struct{}, 1),

@@ -29,7 +29,7 @@ type replicated struct {
 func openReplicated(t *testing.T, replicas int) *replicated {
 	t.Helper()
 	r := &replicated{T: t, servers: redistest.StartReplicated(t, replicas)}
-	cfg, err := config.Config{Servers: config.Replicated(r.servers.Addresses()...)}.WithDefaults()
+	cfg, err := redistest.Unhurried(config.Config{Servers: config.Replicated(r.servers.Addresses()...)}).WithDefaults()
 	require.NoError(t, err)
 	r.top, err = Open(t.Context(), cfg, Options{Log: slog.New(slog.DiscardHandler), Changed: func(func(string) bool) {}})
 	require.NoError(t, err)
@@ -131,12 +131,14 @@ func TestWritesAreWatchedUntilTheReplicaComesBack(t *testing.T) {
 
 // WAIT looks back to the last write of its connection, and who is refused has written nothing.
 func TestRefusalTellsNothingOfEarlierWrites(t *testing.T) {
-	r := openReplicated(t, 1)
-	r.grants("order:1001", "first", true)
-	r.servers.Replicas()[0].Freeze(t)
-	r.writes(later())
-	r.grants("order:1001", "second", false)
-	require.Equal(t, 1, r.watched())
+	virtual(t, func(t *testing.T) {
+		r := openReplicated(t, 1)
+		r.grants("order:1001", "first", true)
+		r.servers.Replicas()[0].Freeze(t)
+		r.writes(later())
+		r.grants("order:1001", "second", false)
+		require.Equal(t, 1, r.watched())
+	})
 }
 
 // One of several is enough, as for a grant. Grants do not stand behind the others.
@@ -198,15 +200,17 @@ func TestWritesThatAreWatchedAreBounded(t *testing.T) {
 
 // A master without its replicas may be cut off from them. Then one of them becomes the master.
 func TestWritesAreWatchedWhileTheReplicasAreAway(t *testing.T) {
-	r := openReplicated(t, 1)
-	r.grants("order:1001", "first", true)
-	r.servers.Replicas()[0].Kill(t)
-	r.eventually(func() bool {
-		_, _ = Commit(t.Context(), r.top, lua.Acquire(nil, "order:1002", "latch", "first", time.Minute, true))
-		return r.node().commits.needsNoWait()
-	}, "the master has no replicas any more")
-	r.writes(later())
-	require.Equal(t, 1, r.watched())
+	virtual(t, func(t *testing.T) {
+		r := openReplicated(t, 1)
+		r.grants("order:1001", "first", true)
+		r.servers.Replicas()[0].Kill(t)
+		r.eventually(func() bool {
+			_, _ = Commit(t.Context(), r.top, lua.Acquire(nil, "order:1002", "latch", "first", time.Minute, true))
+			return r.node().commits.needsNoWait()
+		}, "the master has no replicas any more")
+		r.writes(later())
+		require.Equal(t, 1, r.watched())
+	})
 }
 
 func TestWritesOfAMasterWithoutReplicasAreNotWatched(t *testing.T) {
