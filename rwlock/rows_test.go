@@ -173,25 +173,27 @@ func TestTwoUnlocksSucceedIfTheReplyToTheFirstIsLost(t *testing.T) {
 
 func TestWriterThatKeepsReadingIsRenewedAsAReader(t *testing.T) {
 	t.Parallel()
-	s := redistest.Start(t)
-	seen := make(fixture.Events, 1000)
-	here := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
-	there := rwlock.New(fixture.Open(t, s.URL()), name)
-	writing := fixture.Take(t, here.Write())
-	reading := fixture.TakeAs(t, writing.Context(), here.Read())
-	fixture.Release(t, writing)
-	require.Equal(t, "read", field(t, s, "mode"))
-	other := fixture.Take(t, there.Read())
-	fixture.IsHeld(t, there.Write())
-	fixture.Release(t, other)
+	fixture.Virtual(t, func(t *testing.T) {
+		s := redistest.Start(t)
+		seen := make(fixture.Events, 1000)
+		here := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
+		there := rwlock.New(fixture.Open(t, s.URL()), name)
+		writing := fixture.Take(t, here.Write())
+		reading := fixture.TakeAs(t, writing.Context(), here.Read())
+		fixture.Release(t, writing)
+		require.Equal(t, "read", field(t, s, "mode"))
+		other := fixture.Take(t, there.Read())
+		fixture.IsHeld(t, there.Write())
+		fixture.Release(t, other)
 
-	fixture.AwaitRenewals(t, seen, lively()*3/2)
-	require.NoError(t, reading.Err())
-	require.Positive(t, s.TTL(t, name))
-	require.Positive(t, s.TTL(t, marker(reading)))
-	fixture.IsHeld(t, there.Write())
-	fixture.Release(t, reading)
-	require.Empty(t, s.Snapshot(t).Entries)
+		fixture.AwaitRenewals(t, seen, lively()*3/2)
+		require.NoError(t, reading.Err())
+		require.Positive(t, s.TTL(t, name))
+		require.Positive(t, s.TTL(t, marker(reading)))
+		fixture.IsHeld(t, there.Write())
+		fixture.Release(t, reading)
+		require.Empty(t, s.Snapshot(t).Entries)
+	})
 }
 
 func TestReaderThatAsksForTheWriteSideFailsAtOnce(t *testing.T) {
@@ -215,19 +217,21 @@ func TestReaderThatAsksForTheWriteSideFailsAtOnce(t *testing.T) {
 // The hold of a crashed reader ends by its lease, however long another one reads.
 func TestDeadReaderIsNotRenewedByAnother(t *testing.T) {
 	t.Parallel()
-	s := redistest.Start(t)
-	seen := make(fixture.Events, 1000)
-	dying := fixture.Open(t, s.URL(), watchful)
-	dead := fixture.Take(t, rwlock.New(dying, name).Read())
-	here := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
-	alive := fixture.Take(t, here.Read())
-	require.NoError(t, dying.Close())
-	fixture.AwaitRenewals(t, seen, lively()*3/2)
-	require.NoError(t, alive.Err())
-	require.Negative(t, s.TTL(t, marker(dead)))
-	require.Positive(t, s.TTL(t, marker(alive)))
-	fixture.Release(t, alive)
-	require.Empty(t, s.Snapshot(t).Entries)
+	fixture.Virtual(t, func(t *testing.T) {
+		s := redistest.Start(t)
+		seen := make(fixture.Events, 1000)
+		dying := fixture.Open(t, s.URL(), watchful)
+		dead := fixture.Take(t, rwlock.New(dying, name).Read())
+		here := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
+		alive := fixture.Take(t, here.Read())
+		require.NoError(t, dying.Close())
+		fixture.AwaitRenewals(t, seen, lively()*3/2)
+		require.NoError(t, alive.Err())
+		require.Negative(t, s.TTL(t, marker(dead)))
+		require.Positive(t, s.TTL(t, marker(alive)))
+		fixture.Release(t, alive)
+		require.Empty(t, s.Snapshot(t).Entries)
+	})
 }
 
 // A server forgets everything. The release wakes waiters all the same, and the next hold is
@@ -237,29 +241,31 @@ func TestReleaseOfALostHoldWakesWaitersAndTheNextIsRenewed(t *testing.T) {
 	for side, published := range map[string][]string{"read": {"0"}, "write": {"1", "0"}} {
 		t.Run(side, func(t *testing.T) {
 			t.Parallel()
-			s := redistest.Start(t)
-			seen := make(fixture.Events, 1000)
-			lock := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
-			of := lock.Read()
-			if side == "write" {
-				of = lock.Write()
-			}
-			hold := fixture.Take(t, of)
-			s.FlushAll(t)
-			messages := s.Record(t, channel)
-			require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrLost)
-			require.Equal(t, published[0], messages.Wait(t, len(published))[0].Payload)
-			require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrNotHeld)
-			require.Len(t, messages.Messages(t), len(published))
+			fixture.Virtual(t, func(t *testing.T) {
+				s := redistest.Start(t)
+				seen := make(fixture.Events, 1000)
+				lock := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
+				of := lock.Read()
+				if side == "write" {
+					of = lock.Write()
+				}
+				hold := fixture.Take(t, of)
+				s.FlushAll(t)
+				messages := s.Record(t, channel)
+				require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrLost)
+				require.Equal(t, published[0], messages.Wait(t, len(published))[0].Payload)
+				require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrNotHeld)
+				require.Len(t, messages.Messages(t), len(published))
 
-			next := fixture.Take(t, of)
-			for len(seen) > 0 {
-				<-seen
-			}
-			fixture.AwaitRenewals(t, seen, lively()*3/2)
-			require.NoError(t, next.Err())
-			fixture.Release(t, next)
-			require.Empty(t, s.Snapshot(t).Entries)
+				next := fixture.Take(t, of)
+				for len(seen) > 0 {
+					<-seen
+				}
+				fixture.AwaitRenewals(t, seen, lively()*3/2)
+				require.NoError(t, next.Err())
+				fixture.Release(t, next)
+				require.Empty(t, s.Snapshot(t).Entries)
+			})
 		})
 	}
 }
@@ -298,25 +304,27 @@ func TestReleaseOfAWriterLetsAllReadersIn(t *testing.T) {
 
 func TestFiftyReadersAreKeptBeyondTheWatchdogTimeout(t *testing.T) {
 	t.Parallel()
-	const readers = 50
-	s := redistest.Start(t)
-	seen := make(fixture.Events, 10_000)
-	lock := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
-	var holds []*redlatch.Hold
-	for range readers {
-		holds = append(holds, fixture.Take(t, lock.Read()))
-	}
-	fixture.AwaitRenewals(t, seen, lively()*3/2)
-	var all sync.WaitGroup
-	for _, h := range holds {
-		all.Go(func() {
-			if err := h.Unlock(t.Context()); err != nil {
-				t.Errorf("release one of %d readers: %v", readers, err)
-			}
-		})
-	}
-	all.Wait()
-	require.Empty(t, s.Snapshot(t).Entries)
+	fixture.Virtual(t, func(t *testing.T) {
+		const readers = 50
+		s := redistest.Start(t)
+		seen := make(fixture.Events, 10_000)
+		lock := rwlock.New(fixture.Observed(t, s.URL(), seen, watchful), name)
+		var holds []*redlatch.Hold
+		for range readers {
+			holds = append(holds, fixture.Take(t, lock.Read()))
+		}
+		fixture.AwaitRenewals(t, seen, lively()*3/2)
+		var all sync.WaitGroup
+		for _, h := range holds {
+			all.Go(func() {
+				if err := h.Unlock(t.Context()); err != nil {
+					t.Errorf("release one of %d readers: %v", readers, err)
+				}
+			})
+		}
+		all.Wait()
+		require.Empty(t, s.Snapshot(t).Entries)
+	})
 }
 
 // A minimum hold is kept by somebody who never releases it. Beside a reader that would last as long
