@@ -390,10 +390,14 @@ func TestHeadThatListensToPlainMessagesOnAClusterKeepsItsPlace(t *testing.T) {
 	plant(t, s, strangers[0], clock(t, s).Add(time.Hour))
 	heard := s.Record(t, channel+":"+strangers[0])
 	lock := fairlock.New(fixture.Client(t, config.Config{Servers: cluster.Servers(), FallbackPoll: time.Second}, nil), name)
-	_, err := lock.TryLock(t.Context(), redlatch.WithWait(5*time.Second))
-	require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+	waiter := fixture.Start(t, lock, redlatch.WithWait(time.Hour))
+	dropped := time.After(5 * time.Second) // a dead head would be gone by then
+	fixture.Until(t, func() bool { return len(heard.Messages(t)) > 0 }, "a message for the head")
+	<-dropped
+	waiter.Waits()
+	waiter.GiveUp(fixture.ErrCallerLeft)
+	require.ErrorIs(t, waiter.Fails(), fixture.ErrCallerLeft)
 	awaitQueue(t, s, strangers[:1])
-	require.NotEmpty(t, heard.Messages(t))
 }
 
 // A JVM listens at a replica, and the master does not count it. It is queued behind a crashed
