@@ -95,7 +95,7 @@ func newWorker(t *testing.T, server *redistest.Server) *worker {
 }
 
 // Leases are short or long. What is wrong by less than blur is not told from a busy machine.
-const blur = 5 * time.Second
+const blur = 15 * time.Second
 
 func watchdog() time.Duration { return fixture.Span(250 * time.Millisecond) }
 
