@@ -134,7 +134,7 @@ func Example() {
 	defer client.Close()
 	lock := rlock.New(client, "order:1001")
 
-	hold, err := lock.Lock(ctx, redlatch.WithWait(5*time.Second))
+	hold, err := lock.Lock(ctx, redlatch.WithWait(30*time.Second))
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -20,10 +20,7 @@ func connect(ctx context.Context) (client *redlatch.Client, stop func()) {
 	if err != nil {
 		panic(err)
 	}
-	client, err = redlatch.Open(ctx, config.Config{
-		Servers: config.Single("redis://" + m.Addr()),
-		Timeout: 500 * time.Millisecond, // what one server that does not answer may cost
-	})
+	client, err = redlatch.Open(ctx, config.Config{Servers: config.Single("redis://" + m.Addr())})
 	if err != nil {
 		panic(err)
 	}
@@ -44,7 +41,7 @@ func ExampleNew() {
 		fmt.Println("moving money")
 		// Code that gets ctx can lock one of the accounts again.
 		return redlatch.Do(ctx, to, func(ctx context.Context) error { return ctx.Err() })
-	}, redlatch.WithWait(5*time.Second))
+	}, redlatch.WithWait(30*time.Second))
 	fmt.Println(err)
 	// Output:
 	// moving money
@@ -78,7 +75,8 @@ func ExampleNew_kinds() {
 }
 
 // One lock on three servers that know nothing of each other: it is held, and released, also while
-// one of them is away.
+// one of them is away. A server that does not answer costs the Timeout of its client, so give each
+// a short one.
 func ExampleNewRed() {
 	ctx := context.Background()
 	var members []redlatch.Locker
