@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/interop/redisproc"
@@ -105,11 +107,11 @@ func (c *Cluster) form(ctx context.Context, o *Options) error {
 			return err
 		}
 	}
-	if err := c.introduce(); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
+	if err := c.acquaint(ctx); err != nil {
+		return err
+	}
 	for _, n := range c.nodes[o.masters:] {
 		// Refused until the nodes have shaken hands.
 		err := await(ctx, "a replica to know its master", func() error {
@@ -130,6 +132,36 @@ func addSlots(i, masters int) []string {
 		cmd = append(cmd, strconv.Itoa(slot))
 	}
 	return cmd
+}
+
+// acquaint returns when each node knows all others. A node gives up a handshake after the node
+// timeout and never begins it again, so after a stall of the machine they must be introduced anew.
+func (c *Cluster) acquaint(ctx context.Context) error {
+	var introduced time.Time
+	return await(ctx, "the nodes to know each other", func() error {
+		strangers := c.strangers()
+		if strangers == nil || time.Since(introduced) < defaultPatience {
+			return strangers
+		}
+		introduced = time.Now()
+		return errors.Join(strangers, c.introduce())
+	})
+}
+
+// strangers is an error if a node does not know another one.
+func (c *Cluster) strangers() error {
+	for _, n := range c.nodes {
+		known, err := n.TryDo("CLUSTER", "NODES")
+		if err != nil {
+			return err
+		}
+		for _, other := range c.nodes {
+			if !strings.Contains("\n"+known.Text(), "\n"+other.id) {
+				return fmt.Errorf("%s does not know %s", n.Addr(), other.Addr())
+			}
+		}
+	}
+	return nil
 }
 
 // introduce makes each pair of nodes meet, which is quicker than to let them hear of each other.
