@@ -228,7 +228,16 @@ func (f *fixture) clients(t *testing.T) clients {
 func (f *fixture) javaYAML(more ...string) string {
 	yaml := f.yaml(slices.Concat(f.settings, more)...)
 	if f.patient {
-		yaml = strings.Replace(yaml, "Config:\n", fmt.Sprintf("Config:\n  timeout: %d\n", patience.Milliseconds()), 1)
+		return patientYAML(yaml)
+	}
+	return yaml
+}
+
+// patientYAML makes a redisson.yaml wait for answers and for replicas for as long as a test does.
+func patientYAML(yaml string) string {
+	yaml = strings.Replace(yaml, "Config:\n", fmt.Sprintf("Config:\n  timeout: %d\n", patience.Milliseconds()), 1)
+	if javaIs(4, 0) && !strings.Contains(yaml, "slavesSyncTimeout") { // old releases refuse the setting
+		yaml += fmt.Sprintf("slavesSyncTimeout: %d\n", patience.Milliseconds())
 	}
 	return yaml
 }

@@ -142,7 +142,7 @@ var differences = []difference{
 	},
 }
 
-// usualTTL is by how much TTLs may always differ: the runs look at them at different moments.
+// usualTTL is by how much TTLs may always differ, beside the time that a run has taken so far.
 const usualTTL = 3 * time.Second
 
 // allowance is what may differ in the step.

@@ -37,7 +37,9 @@ func failoverSentinel(t *testing.T) failover {
 
 func newFailover(s redistest.FailoverServers, yaml func(...string) string) failover {
 	const watchdog = 30 * time.Second // longer than a failover
-	return failover{fixtureOf(&deployment{servers: s.Servers(), yaml: yaml}, watchdog), s}
+	f := fixtureOf(&deployment{servers: s.Servers(), yaml: yaml}, watchdog)
+	f.cfg = redistest.Unhurried(f.cfg)
+	return failover{f, s}
 }
 
 // TestInteropFailover: waiters of both languages get the lock from a new master. The lock lasts for

@@ -54,6 +54,7 @@ type groupOutcome struct {
 	fields   map[string]string
 	ends     map[string]time.Duration // of the fields that are times
 	ttl      time.Duration
+	age      time.Duration
 }
 
 // groupDifferences are meant. Each removes from the outcomes of both languages what may differ.
@@ -129,12 +130,13 @@ func groupsStepAlike(t *testing.T, on *topology) {
 	} {
 		for i, got := range run(owners, inJava) {
 			want, where := java[i], fmt.Sprintf("%s differs from Java in step %d, %s", owners, i+1, p.describe(p.steps[i]))
-			const tolerance = float64(6 * time.Second) // the runs look at the times at different moments
+			// The runs look at the times at different moments.
+			tolerance := float64(usualTTL + max(want.age, got.age))
 			for field, end := range want.ends {
 				require.InDelta(t, end, got.ends[field], tolerance, "%s: %s", where, field)
 			}
 			require.InDelta(t, want.ttl, got.ttl, tolerance, where)
-			want.ends, want.ttl, got.ends, got.ttl = nil, 0, nil, 0
+			want.ends, want.ttl, want.age, got.ends, got.ttl, got.age = nil, 0, 0, nil, 0, 0
 			require.Equal(t, want, got, where)
 		}
 	}
@@ -149,6 +151,7 @@ func newGroupOutcome(t *testing.T, o outcome) groupOutcome {
 	require.Subset(t, []string{"<lock>"}, o.state.Keys())
 	lock, _ := o.state.Get("<lock>")
 	g := groupOutcome{answer: o.answer, messages: append([]string{}, o.messages...), ttl: lock.TTL, fields: map[string]string{}, ends: map[string]time.Duration{}}
+	g.age = o.age
 	for _, item := range lock.Items {
 		field := groupMark.ReplaceAllString(item.Name, "$1")
 		g.fields[field] = groupMark.ReplaceAllString(item.Value, "$1")

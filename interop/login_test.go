@@ -54,7 +54,7 @@ func openGo(t *testing.T, yaml string) []config.Warning {
 	t.Helper()
 	cfg, warnings, err := config.ReadRedissonYAML(strings.NewReader(yaml))
 	require.NoError(t, err)
-	client, err := redlatch.Open(t.Context(), cfg)
+	client, err := redlatch.Open(t.Context(), redistest.Unhurried(cfg))
 	require.NoError(t, err)
 	require.NoError(t, client.Close())
 	return warnings

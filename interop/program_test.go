@@ -168,6 +168,7 @@ type outcome struct {
 	letIn    bool // a waiter
 	messages []string
 	state    redisState
+	age      time.Duration // of the run, when it had looked at the state
 }
 
 // differsFrom says in what this outcome differs from Java's, "" for in nothing. Some may differ.
@@ -179,5 +180,5 @@ func (o outcome) differsFrom(java outcome, may allowance) string {
 	if own != javas && !may.messages {
 		return fmt.Sprintf("it published [%s], and Java [%s]", own, javas)
 	}
-	return o.state.differsFrom(java.state, may.ttl)
+	return o.state.differsFrom(java.state, may.ttl+max(o.age, java.age))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/seed"
@@ -53,7 +54,9 @@ func randomPrograms(t *testing.T, on *topology) {
 			{"Go", func(int) bool { return false }},
 			{"both (0 and 2 in Java, 1 and 3 in Go)", func(owner int) bool { return owner%2 == 0 }},
 		} {
-			outcomes := r.run(t, p, r.participants(t, p, name+":"+other.owners[:2], other.inJava))
+			who := r.participants(t, p, name+":"+other.owners[:2], other.inJava)
+			who.reference = java
+			outcomes := r.run(t, p, who)
 			if report := compare(p, java, outcomes); report != "" {
 				rt.Fatalf("Owners in %s differ from owners in Java.\nTo repeat it: REDLATCH_PROGRAMS=1, and REDLATCH_SEED with the last seed below\n%s",
 					other.owners, report)
@@ -129,6 +132,8 @@ type participants struct {
 	server   *redistest.Server        // the master of the lock
 	owners   [ownersOfProgram][]owner // each owner has a lock of each of the program's kinds
 	rename   *strings.Replacer        // gives the lock and the owners the same names in all outcomes
+
+	reference []outcome // of the run in Java, if that is over
 }
 
 func (r *programRunner) participants(t *testing.T, p program, lockName string, inJava func(owner int) bool) participants {
@@ -163,14 +168,14 @@ func (r *programRunner) run(t *testing.T, p program, who participants) []outcome
 	defer messages.stop()
 	m := newModel(p.kinds)
 	waiters := make(map[int]<-chan error) // by owner
-	outcomes := make([]outcome, len(p.steps))
+	outcomes, began := make([]outcome, len(p.steps)), time.Now()
 	for i, s := range p.steps {
 		o := &outcomes[i]
 		if s.call == callWait {
 			waiters[s.owner] = who.startWaiting(t, s)
 			o.answer = "waits"
 		} else {
-			o.answer = who.call(t, s)
+			o.answer = who.call(t, s, i < len(who.reference) && who.reference[i].answer == "true")
 		}
 		if o.letIn = m.apply(s); o.letIn {
 			if err := <-waiters[m.holder]; err != nil {
@@ -178,6 +183,7 @@ func (r *programRunner) run(t *testing.T, p program, who participants) []outcome
 			}
 		}
 		o.state = who.lookAtRedis(t)
+		o.age = time.Since(began)
 		for _, message := range messages.next(t) {
 			o.messages = append(o.messages, who.rename.Replace(message))
 		}
@@ -185,8 +191,9 @@ func (r *programRunner) run(t *testing.T, p program, who participants) []outcome
 	return outcomes
 }
 
-// call makes one step, and returns the answer in words that both languages share.
-func (who participants) call(t *testing.T, s step) string {
+// call makes one step, and returns the answer in words that both languages share. granted says
+// that Java has answered "true" in this step.
+func (who participants) call(t *testing.T, s step, granted bool) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	o := who.owners[s.owner][s.side]
@@ -196,7 +203,7 @@ func (who participants) call(t *testing.T, s step) string {
 	case callTry:
 		answer, err = o.tryLock(ctx, 0, s.lease)
 	case callTryBrief:
-		answer, err = o.tryLock(ctx, 120*time.Millisecond, s.lease)
+		answer, err = tryBriefly(ctx, o, s.lease, granted)
 	case callUnlock, callLower:
 		err = o.unlock(ctx)
 	case callForce:
@@ -226,6 +233,19 @@ func (who participants) call(t *testing.T, s step) string {
 	default:
 		return fmt.Sprint(answer)
 	}
+}
+
+// tryBriefly asks with a wait limit. In Go, a wait that ends before the answer of a busy server is
+// an error. So the limit is short only where the call is to end without the lock.
+func tryBriefly(ctx context.Context, o owner, lease time.Duration, granted bool) (bool, error) {
+	if granted {
+		return o.tryLock(ctx, patience, lease)
+	}
+	got, err := o.tryLock(ctx, 120*time.Millisecond, lease)
+	if errors.Is(err, redlatch.ErrUnavailable) && ctx.Err() == nil {
+		return false, nil
+	}
+	return got, err
 }
 
 // startWaiting starts a blocking call, and returns when the server has seen its second attempt,

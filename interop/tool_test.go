@@ -2,6 +2,7 @@ package interop
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"os"
 	"os/exec"
@@ -43,12 +44,14 @@ func newTool(t *testing.T, f *fixture) tool {
 	program, err := buildTool()
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "redisson.yaml")
-	require.NoError(t, os.WriteFile(file, []byte(f.yaml(f.settings...)), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(f.javaYAML()), 0o600))
 	return tool{t, program, file}
 }
 
 func (tl tool) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(bounded(tl.T), tl.program, args...)
+	ctx, cancel := context.WithTimeout(tl.Context(), 4*patience) // a watch lasts for several steps
+	tl.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, tl.program, args...)
 	cmd.Env = append(os.Environ(), "REDLATCH_CONFIG="+tl.file)
 	return cmd
 }

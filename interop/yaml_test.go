@@ -67,7 +67,7 @@ func replicated(t *testing.T, yaml func(addresses []string, topLevel ...string) 
 // yamlPairs opens a client of each language by the same file. Each language is first once.
 func yamlPairs(t *testing.T, d *deployment, yaml string, k kind) []pair {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "redisson.yaml")
+	file, yaml := filepath.Join(t.TempDir(), "redisson.yaml"), patientYAML(yaml)
 	require.NoError(t, os.WriteFile(file, []byte(yaml), 0o600))
 	cfg, warnings, err := config.LoadRedissonYAML(file)
 	require.NoError(t, err)
@@ -98,14 +98,14 @@ func shareByYAML(t *testing.T, d *deployment, freed string, settings ...string) 
 	yaml = regexp.MustCompile(`(?m)^    - .*\n`).ReplaceAllString(yaml, "$0$0")
 	for _, p := range yamlPairs(t, d, yaml, plain) {
 		messages := p.listen(t, lockName)
-		waits := p.server.CommandStats(t)["wait"]
+		waits, began := p.server.CommandStats(t)["wait"], time.Now()
 		acquire(t, p.first)
 		require.Equal(t, d.replicates, p.server.CommandStats(t)["wait"] > waits, "whether it waited for the replicas")
 		require.Equal(t, "1", p.server.Do(t, "HGET", lockName, p.first.field()).Text())
 		ttl, err := p.second.remainingTTL(bounded(t))
 		require.NoError(t, err)
 		require.LessOrEqual(t, ttl, yamlWatchdog)
-		require.Greater(t, ttl, yamlWatchdog*2/3-2*time.Second, "renewed at a third")
+		require.GreaterOrEqual(t, ttl, yamlWatchdog-time.Since(began)-time.Millisecond)
 		requireKeptOut(t, p.second)
 
 		acquired := p.startWaiting(t, p.second)

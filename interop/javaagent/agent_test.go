@@ -67,9 +67,10 @@ func TestErrorsSayWhatTheJVMThrew(t *testing.T) {
 		})
 	}
 	t.Run("server that does not answer", func(t *testing.T) {
+		hasty := openBy(t, jvm, "hasty", javaagent.YAMLSingle(server.Addr())).Thread("owner")
 		server.Stop(t)
 		defer server.Cont(t)
-		_, err := thread.IsLocked(bounded(t), held)
+		_, err := hasty.IsLocked(bounded(t), held)
 		require.Equal(t, javaagent.CodeTimeout, javaagent.CodeOf(err), "%v", err)
 	})
 }

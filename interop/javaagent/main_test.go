@@ -57,10 +57,17 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// open opens a client that ends with the test.
+// open opens a client that ends with the test, and waits for the answers of a busy machine.
 func open(t *testing.T, agent *javaagent.Agent, name string, topLevel ...string) *javaagent.Client {
 	t.Helper()
-	client, err := agent.Open(bounded(t), t.Name()+"/"+name, javaagent.YAMLSingle(server.Addr(), topLevel...))
+	yaml := javaagent.YAMLSingle(server.Addr(), topLevel...)
+	return openBy(t, agent, name, strings.Replace(yaml, "Config:\n", "Config:\n  timeout: 30000\n", 1))
+}
+
+// openBy opens a client by a redisson.yaml. It ends with the test.
+func openBy(t *testing.T, agent *javaagent.Agent, name, yaml string) *javaagent.Client {
+	t.Helper()
+	client, err := agent.Open(bounded(t), t.Name()+"/"+name, yaml)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = client.Close(bounded(t)) // an error when the agent has ended
