@@ -147,6 +147,7 @@ func TestRunEndsWhenItsUserIsRefused(t *testing.T) {
 			defer cancel()
 			require.ErrorContains(t, leader.Run(ctx, rlock.New(client, name), nil), says)
 			require.NoError(t, ctx.Err())
+			server.Do(t, "ACL", "SETUSER", "shop", "allkeys", ">s3cret") // Close waits until all is settled
 		})
 	}
 }
