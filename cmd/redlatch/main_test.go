@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -165,15 +166,15 @@ func (c *tool) stubborn() (awaitDeath func()) {
 	}
 }
 
-// notesThat waits for a line on stderr with the text.
-func (c *tool) notesThat(text string) {
+// notesThat waits for a line on stderr with one of the texts.
+func (c *tool) notesThat(texts ...string) {
 	c.t.Helper()
 	for c.notes.Scan() {
-		if strings.Contains(c.notes.Text(), text) {
+		if slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(c.notes.Text(), text) }) {
 			return
 		}
 	}
-	c.t.Fatalf("ended without %q: %s", text, c.errors)
+	c.t.Fatalf("ended without %q: %s", texts, c.errors)
 }
 
 func (c *tool) signal(sig os.Signal) {

@@ -70,7 +70,7 @@ func TestWatchAndTopGoOnAfterAnOutage(t *testing.T) {
 	fixture.Until(t, listening)
 	server.Stop(t)
 	w.lineWith("failed ")
-	top.notesThat("no answer within 3s")
+	top.notesThat("no answer within 3s", "i/o timeout") // on a busy machine a ping can time out first
 	server.Cont(t)
 	w.lineWith("answered ")
 
