@@ -39,8 +39,13 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	// Under nohup, children ignore SIGHUP unless this process listens for it.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	// Under nohup or in the background of a script, children ignore these signals unless this
+	// process listens for them.
+	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
 	fixture.Main(m)
 }
 

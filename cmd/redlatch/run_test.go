@@ -362,9 +362,9 @@ func TestHoldAtLeastKeepsTheLockAfterTheCommand(t *testing.T) {
 func TestMaxHoldEndsTheCommand(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	c := launch(t, with(server, []string{"--max-hold", "12s", "--watchdog-timeout", "12s", "--grace", "4s"}, child("obey"))...)
+	c := launch(t, with(server, []string{"--max-hold", "18s", "--watchdog-timeout", "18s", "--grace", "6s"}, child("obey"))...)
 	c.says("ready")
-	c.notesThat("about to end") // SIGKILL can come before a command on a busy machine says anything
+	c.says("terminated")
 	require.Equal(t, exitLost, c.ends())
 	require.False(t, locked(t, server))
 }
