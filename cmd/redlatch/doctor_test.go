@@ -19,6 +19,12 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
+// patientFile has a long timeout: doctor warns of a round trip that takes a quarter of it.
+func patientFile(t *testing.T, url string) string {
+	t.Helper()
+	return write(t, "redisson.yaml", "singleServerConfig: {address: '"+url+"', timeout: 60000}")
+}
+
 func TestDoctorSaysWhatIsWrongAndHowBad(t *testing.T) {
 	t.Parallel()
 	const user = "user on >word ~redlatch-doctor* ~{redlatch-doctor* ~redisson_* +@all "
@@ -41,7 +47,7 @@ func TestDoctorSaysWhatIsWrongAndHowBad(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server := redistest.Start(t, c.options...)
-			code, stdout, stderr := here(t, append([]string{"doctor", "--redis", "redis://" + server.Addr()}, c.args...)...)
+			code, stdout, stderr := here(t, append([]string{"doctor", "--config", patientFile(t, server.URL())}, c.args...)...)
 			require.Equal(t, c.code, code, "%s%s", stdout, stderr)
 			for _, words := range c.words {
 				require.Contains(t, stdout, words)
@@ -119,7 +125,7 @@ func TestDoctorNoticesAServiceThatReadsScripts(t *testing.T) {
 	t.Parallel()
 	relay := redistest.NewRelay(t, redistest.Start(t, redistest.WithConfig("appendonly", "yes")))
 	relay.OnRequest(redistest.ManagedProxy(true))
-	code, stdout, stderr := here(t, "doctor", "--redis", relay.URL())
+	code, stdout, stderr := here(t, "doctor", "--config", patientFile(t, relay.URL()))
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
 	require.Contains(t, stdout, "looks at scripts before it runs them")
 	require.Contains(t, stdout, "A fair lock is acquired")
