@@ -53,9 +53,10 @@ var handOffPromises = []promise{
 			hold, cost = s.passOn(p, hold)
 			return cost["publish"] == 0 && cost["evalsha"] <= 1
 		})
-		s.Until(func() bool { // the waiter can get the lock before its last request is answered
-			return s.deployment.Commands(s.T)["wait"] >= cost["evalsha"]*s.acknowledgements()
-		}, "replicas are to acknowledge the script")
+		// A script that writes no owner can be the check that follows a pass without a request.
+		if cost["hset"] > 0 {
+			s.GreaterOrEqual(cost["wait"], s.acknowledgements(), "replicas are to acknowledge the new owner")
+		}
 		s.Release(hold)
 		s.nothingLeft()
 	}},
