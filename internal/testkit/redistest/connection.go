@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -31,6 +32,8 @@ type Connection struct {
 	subscribed bool          // a subscribing command has passed: on RESP2, arrays can then be messages
 	resp3      bool          // HELLO 3 has been answered: only pushes can then be messages
 	wake       chan struct{} // capacity 1: out has grown; merging is safe since deliver empties out each time
+
+	forgotten atomic.Pointer[Action] // what happens to each command; see Relay.Forget
 }
 
 // exchange is a command whose reply is awaited.

@@ -132,6 +132,9 @@ func (r *Relay) Next(fits func(cmd []string) bool, action Action) *Trap {
 func (r *Relay) decide(c *Connection, cmd []string) (Action, *Trap) {
 	r.hookMu.Lock()
 	defer r.hookMu.Unlock()
+	if action := c.forgotten.Load(); action != nil {
+		return *action, nil
+	}
 	for i, trap := range r.traps {
 		if trap.fits(cmd) {
 			r.traps = slices.Delete(r.traps, i, i+1)
@@ -169,6 +172,16 @@ func (r *Relay) Cut() int {
 		<-c.finished
 	}
 	return len(cut)
+}
+
+// Forget forgets the open connections, as a NAT does. Nobody notices that before the client sends
+// a command, which then meets the action. New connections work.
+func (r *Relay) Forget(action Action) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for c := range r.conns {
+		c.forgotten.Store(&action)
+	}
 }
 
 // Drain refuses new connections until Up, and goes on with the open ones.
