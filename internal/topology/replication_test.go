@@ -130,15 +130,15 @@ func TestWritesAreWatchedUntilTheReplicaComesBack(t *testing.T) {
 }
 
 // WAIT looks back to the last write of its connection, and who is refused has written nothing.
+// Only a real server counts by connection.
 func TestRefusalTellsNothingOfEarlierWrites(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		r := openReplicated(t, 1)
-		r.grants("order:1001", "first", true)
-		r.servers.Replicas()[0].Freeze(t)
-		r.writes(later())
-		r.grants("order:1001", "second", false)
-		require.Equal(t, 1, r.watched())
-	})
+	t.Parallel()
+	r := openReplicated(t, 1)
+	r.grants("order:1001", "first", true)
+	r.servers.Replicas()[0].Freeze(t)
+	r.writes(later())
+	r.grants("order:1001", "second", false)
+	require.Equal(t, 1, r.watched())
 }
 
 // One of several is enough, as for a grant. Grants do not stand behind the others.
