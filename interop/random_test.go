@@ -236,14 +236,15 @@ func (who participants) call(t *testing.T, s step, granted bool) string {
 }
 
 // tryBriefly asks with a wait limit. In Go, a wait that ends before the answer of a busy server is
-// an error. So the limit is short only where the call is to end without the lock.
+// an error. So the limit is short only where the call is to end without the lock, and a server that
+// was too slow for it gets a longer one.
 func tryBriefly(ctx context.Context, o owner, lease time.Duration, granted bool) (bool, error) {
 	if granted {
 		return o.tryLock(ctx, patience, lease)
 	}
 	got, err := o.tryLock(ctx, 120*time.Millisecond, lease)
 	if errors.Is(err, redlatch.ErrUnavailable) && ctx.Err() == nil {
-		return false, nil
+		return o.tryLock(ctx, 5*time.Second, lease)
 	}
 	return got, err
 }
