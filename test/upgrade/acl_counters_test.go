@@ -10,7 +10,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/countdown"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
-	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -54,10 +53,20 @@ func useCounters(t *testing.T, cfg config.Config, prefix string) {
 	opened := fixture.Go(t, func() error { return loaded.Wait(ctx) })
 	require.NoError(t, loaded.CountDown(ctx))
 	require.NoError(t, opened.Ends())
+	require.NotContains(t, logs.String(), "NOPERM")
+}
 
-	order := rlock.New(c, prefix+":order")
-	ticket, err = fixture.Take(t, order).Detach(ctx, time.Hour)
-	require.NoError(t, err)
-	require.NoError(t, order.Release(ctx, ticket))
+// useTickets needs no more than the rule for locks.
+func useTickets(t *testing.T, cfg config.Config, prefix string) {
+	logs := &fixture.LogBuffer{}
+	for kind, lock := range locksWithTickets(fixture.Client(t, cfg, nil, logs.Option()), prefix+":ticket:") {
+		ticket, err := fixture.Take(t, lock).Detach(t.Context(), time.Hour)
+		require.NoError(t, err, kind)
+		hold, err := lock.Resume(t.Context(), ticket)
+		require.NoError(t, err, kind)
+		ticket, err = hold.Detach(t.Context(), time.Hour)
+		require.NoError(t, err, kind)
+		require.NoError(t, lock.Release(t.Context(), ticket), kind)
+	}
 	require.NotContains(t, logs.String(), "NOPERM")
 }

@@ -76,6 +76,7 @@ func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
 					t.Run(commit+"/counters", func(t *testing.T) {
 						t.Parallel()
 						useCounters(t, counting, "app:"+commit)
+						useTickets(t, cfg, "app:"+commit)
 					})
 				}
 			}

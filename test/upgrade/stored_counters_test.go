@@ -49,16 +49,24 @@ func TestCountersAndTicketsOfAReleaseAreUnderstood(t *testing.T) {
 	}
 }
 
+type resumable interface {
+	redlatch.Locker
+	Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error)
+	Release(ctx context.Context, ticket string) error
+}
+
+// locksWithTickets are named by a prefix and their kind.
+func locksWithTickets(c *redlatch.Client, prefix string) map[string]resumable {
+	return map[string]resumable{
+		"plain": rlock.New(c, prefix+"plain"), "fair": fairlock.New(c, prefix+"fair"),
+		"fenced": fencedlock.New(c, prefix+"fenced"), "write": rwlock.New(c, prefix+"write").Write(),
+	}
+}
+
 func resumeAll(t *testing.T, c *redlatch.Client, tickets map[string]string) {
 	t.Helper()
-	type resumable interface {
-		redlatch.Locker
-		Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error)
-	}
-	locks := map[string]resumable{
-		"plain": rlock.New(c, "plain"), "fair": fairlock.New(c, "fair"), "fenced": fencedlock.New(c, "fenced"),
-		"write": rwlock.New(c, "write").Write(), "permit": semaphore.NewExpirable(c, "permit"),
-	}
+	locks := locksWithTickets(c, "")
+	locks["permit"] = semaphore.NewExpirable(c, "permit")
 	for _, kind := range ticketKinds {
 		l := locks[kind]
 		_, err := l.TryLock(t.Context())

@@ -16,6 +16,7 @@ var metricsSource []byte
 var (
 	telemetryName = regexp.MustCompile(`"(redlatch\.[a-z_.]+|error\.type)"`)
 	telemetryUnit = regexp.MustCompile(`WithUnit\("([^"]+)"\)`)
+	gaugeUnit     = regexp.MustCompile(`gauge\("([^"]+)", "([^"]+)"`)
 )
 
 // describeTelemetry returns the names that dashboards and alerts rely on, if a package has any.
@@ -41,6 +42,9 @@ func openTelemetryNames(p *listed) (lines []string, err error) {
 		}
 		for _, unit := range telemetryUnit.FindAllSubmatch(text, -1) {
 			lines = append(lines, "unit "+string(unit[1]))
+		}
+		for _, gauge := range gaugeUnit.FindAllSubmatch(text, -1) {
+			lines = append(lines, fmt.Sprintf("telemetry %s has the unit %s", gauge[1], gauge[2]))
 		}
 	}
 	slices.Sort(lines)
