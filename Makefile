@@ -196,7 +196,7 @@ interop: ## test Go and a real Redisson on one Redis, on a cluster and with Sent
 	@scripts/setup.sh go cc redis java maven
 	@go test -json -race -count=1 -p 1 -timeout 30m -tags interop $(ARGS) ./interop/... | go -C tools run ./interoptable
 
-matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; half an hour
+matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; over an hour
 	@scripts/setup.sh go cc redis java maven
 	@mkdir -p $(BUILD)
 	@go -C tools run ./matrix -out ../docs/compatibility.md $(ARGS)
