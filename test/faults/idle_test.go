@@ -43,6 +43,7 @@ func TestCallsOfAnIdleClientGetNewConnections(t *testing.T) {
 		for death, action := range map[string]redistest.Action{"reset": redistest.CutRequest(), "silence": redistest.SwallowRequest()} {
 			for name, call := range calls {
 				t.Run(mode+"/"+death+"/"+name, func(t *testing.T) {
+					t.Parallel()
 					fixture.Virtual(t, func(t *testing.T) {
 						master := redistest.StartReplicated(t, 1).Master()
 						nat := redistest.NewRelay(t, master)
