@@ -9,7 +9,6 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/engine"
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/session"
@@ -27,7 +26,8 @@ func (c *Client) engine() *engine.Engine { return ref.Get(c) }
 
 type options struct {
 	session.Options
-	err error
+	observers observers
+	err       error
 }
 
 // Option is an extra of Open.
@@ -38,11 +38,13 @@ type Option func(*options)
 // that blocks delays no lock.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.Log = l } }
 
-// WithObserver sets the observer of each acquisition, release, loss and renewal. Nil means none.
+// WithObserver adds an observer of each acquisition, release, loss and renewal. Each one gets every
+// event once, in the order of the options, also if another one panics. Nil adds none.
 func WithObserver(v Observer) Option {
 	return func(o *options) {
 		if v != nil {
-			o.Observe = func(e event.Event) { v.Observe(newEvent(e)) }
+			o.observers = o.observers.with(v)
+			o.Observe = o.observers.observe
 		}
 	}
 }

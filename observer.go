@@ -3,6 +3,8 @@ package redlatch
 import (
 	"context"
 	"errors"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/event"
@@ -16,6 +18,26 @@ import (
 // The modules observe/prometheus and observe/otel have Observers for metrics and traces.
 type Observer interface {
 	Observe(Event)
+}
+
+// observers are those of one client.
+type observers []Observer
+
+// with adds an observer, unless it is there already: it would count everything twice.
+func (all observers) with(v Observer) observers {
+	if reflect.ValueOf(v).Comparable() && slices.Contains(all, v) {
+		return all
+	}
+	return append(all, v)
+}
+
+// observe calls each observer. The later ones are deferred, so that they get the event also when
+// an earlier one panics or ends the goroutine.
+func (all observers) observe(e event.Event) {
+	if len(all) > 1 {
+		defer all[1:].observe(e)
+	}
+	all[0].Observe(newEvent(e))
 }
 
 // EventKind says what happened.
@@ -93,8 +115,9 @@ type Event struct {
 }
 
 // Result says in one word what Err means: "ok", "taken" (somebody else holds the lock), "canceled"
-// (the caller's context has ended), "unavailable", "lost", "closed", or "error" for a wrong use of
-// the lock. These are all words, so they are good for the label of a metric.
+// (the caller's context has ended), "unavailable", "lost", "closed", "spent" (a ticket has expired,
+// or was used before), or "error" for a wrong use of the lock. These are all words, so they are
+// good for the label of a metric.
 func (e Event) Result() string {
 	for _, result := range results {
 		if errors.Is(e.Err, result.err) {
@@ -115,6 +138,7 @@ var results = []struct {
 }{
 	{ErrLost, "lost"}, {context.Canceled, "canceled"}, {context.DeadlineExceeded, "canceled"},
 	{ErrUnavailable, "unavailable"}, {ErrNotReplicated, "unavailable"}, {ErrClosed, "closed"}, {ErrNotAcquired, "taken"},
+	{ErrTicketSpent, "spent"},
 }
 
 func newEvent(e event.Event) Event {

@@ -12,6 +12,18 @@ groups:
             Two holders may have been at work at the same time. The log has a line "a lock was lost" with the
             name of the lock, its owner and the cause.
 
+      # The second part is for a worker that finds old tickets before its first scrape.
+      - alert: RedlatchTicketSpent
+        expr: >-
+          sum by (job, kind) (increase(redlatch_acquisitions_total{result="spent"}[5m]) > 0
+          or redlatch_acquisitions_total{result="spent"} unless redlatch_acquisitions_total{result="spent"} offset 5m) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has got tickets of {{ $labels.kind }} locks that hold nothing any more"
+          description: >-
+            A ticket has waited for longer than its lease, so others may have got the lock. Give Detach a longer
+            lease, or run more workers. A queue that delivers a message twice also causes this.
+
       - alert: RedlatchRenewalsFail
         expr: sum by (job, instance) (increase(redlatch_renewals_total{result!="ok"}[2m])) > 0
         labels: {severity: warning}

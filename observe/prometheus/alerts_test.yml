@@ -65,3 +65,19 @@ tests:
           - {labels: '{alertname="RedlatchLongWaits"}', value: 1}
           - {labels: '{alertname="RedlatchHeldLong"}', value: 1}
           - {labels: '{alertname="RedlatchInDoubt"}', value: 1}
+
+  - interval: 1m
+    name: a spent ticket raises an alert for a while, also the first one of a process
+    input_series:
+      - series: 'redlatch_acquisitions_total{job="shop", instance="a", kind="plain", result="spent"}'
+        values: _x4 3x14 4x20
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 3m}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="RedlatchTicketSpent"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 15m}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 21m
+        exp_samples: [{labels: '{alertname="RedlatchTicketSpent"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 30m}
