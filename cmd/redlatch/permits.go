@@ -28,28 +28,27 @@ func (f *takeFlags) completePermits() error {
 	return nil
 }
 
-// semaphore returns the semaphore when it has the total of --permits. Others rely on the total that
-// it has, so only --resize changes that. left is the rest of --wait.
-func (r *taker) semaphore(ctx context.Context, client *redlatch.Client, left time.Duration) (redlatch.Locker, error) {
+// agreeOnTotal makes sure that the semaphore has the total of --permits. Others rely on the total
+// that it has, so only --resize changes that. wait is how long the server may be missing.
+func (r *taker) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
 	// Unlike Lock, TrySetPermits has no option to wait for a server that is not there yet.
-	if err := ref.SessionOf(client).AwaitServers(ctx, max(left, time.Millisecond)); err != nil {
-		return nil, failure(fmt.Errorf("%s: %w", r.subject(), err))
+	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {
+		return fmt.Errorf("%s: %w", r.subject(), err)
 	}
-	s := semaphore.NewExpirable(client, r.name)
 	if isNew, err := s.TrySetPermits(ctx, r.permits); err != nil || isNew {
-		return s, failure(err)
+		return err
 	}
 	switch total, err := s.TotalPermits(ctx); {
 	case err != nil || total == r.permits:
-		return s, failure(err)
+		return err
 	case r.resize:
 		r.verbosef("changing the total from %d to %d", total, r.permits)
-		return s, failure(s.SetPermits(ctx, r.permits))
+		return s.SetPermits(ctx, r.permits)
 	case total < 1:
-		return nil, usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
+		return usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
 			r.subject(), total, r.permits)
 	default:
-		return nil, usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
+		return usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
 			r.subject(), total, r.permits, total)
 	}
 }

@@ -69,6 +69,7 @@ write: redlatch run [flags] -- NAME -- CMD
 		Example: "  redlatch run nightly-report -- ./report.sh\n" +
 			"  redlatch run -n -E 0 import -- ./import.sh    # if another one runs, that is fine\n" +
 			"  redlatch run -n -E 0 --hold-at-least 10m nightly-report -- ./report.sh    # in the crontab of several hosts\n" +
+			"  redlatch run --outage 5m billing -- ./billing    # a standby, in a unit of systemd\n" +
 			"  redlatch run --map carts --codec kryo5 --key-type long 1001 -- ./repair.sh\n" +
 			"  redlatch run --permits 3 exports -- ./export.sh    # at most three at a time\n" +
 			"  redlatch run --kind read catalogue -- ./export.sh\n" +
@@ -198,6 +199,7 @@ func (f *runFlags) holdOptions() (opts []redlatch.AcquireOption) {
 func (f *runFlags) run(ctx context.Context, std stdio, name string, argv []string) error {
 	outliveReaders()
 	r := &taker{takeFlags: &f.takeFlags, std: std, name: name, notes: f.asJSON, instead: "the command was started"}
+	r.mute = f.conflict == 0 && !r.watched() && !f.asJSON // it is no failure, and cron would send a mail
 	warn := std.say
 	if f.asJSON {
 		warn = r.report
@@ -242,14 +244,15 @@ func (f *runFlags) run(ctx context.Context, std stdio, name string, argv []strin
 		Grace: f.grace, Signals: signals, Alone: std.alone,
 		Report: func(text string) { reports.Go(func() { r.report(text) }) },
 	})
-	released := r.release(client, hold)
-	reports.Wait()
 	if err != nil {
+		_ = r.giveBack(client, hold) // that the command has not started matters more
 		if errors.Is(err, redlatch.ErrLost) {
 			return exit(exitLost, err)
 		}
 		return notStarted(argv[0], err)
 	}
+	released := r.release(client, hold)
+	reports.Wait()
 	return r.result(outcome, released)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 const (
@@ -26,7 +29,7 @@ const (
 type takeFlags struct {
 	connection
 	mapFlags
-	wait, watchdog          time.Duration
+	wait, outage, watchdog  time.Duration
 	kindName, label         string
 	noWait, verbose, resize bool
 	permits                 int // of the semaphore in all; 0: it is a lock
@@ -41,6 +44,7 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	f.registerNames(cmd)
 	flags := cmd.Flags()
 	flags.DurationVar(&f.wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
+	flags.DurationVar(&f.outage, "outage", 0, "go on waiting for the lock while the server fails, for up to this time at each outage (default: some seconds; then exit code 69)")
 	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "do not wait for the lock, as --wait 0")
 	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exitNotAcquired, "the exit `code` if the lock was not acquired in time")
 	flags.StringVar(&f.kindName, "kind", "plain", "`kind` of lock: "+kinds)
@@ -64,6 +68,10 @@ func (f *takeFlags) complete() (err error) {
 		return usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.conflict)
 	case f.wait < 0 && f.wait != noWaitLimit:
 		return usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.wait)
+	case f.outage < 0:
+		return usagef("--outage is %v; give a time such as 5m, or leave it out", f.outage)
+	case f.outage > 0 && f.wait == 0:
+		return usagef("--outage is a part of the wait for the lock, so it has no effect with -n or --wait 0; leave one of them out")
 	}
 	return f.completePermits()
 }
@@ -75,7 +83,9 @@ type taker struct {
 	name    string
 	notes   bool   // reports are JSON
 	instead string // what does not happen after a signal
+	mute    bool   // a lock that is not acquired is worth no message
 	signals <-chan os.Signal
+	began   time.Time   // the wait
 	failing atomic.Bool // the last renewal failed
 }
 
@@ -96,7 +106,7 @@ func (r *taker) acquire(parent context.Context, cfg config.Config, opts ...redla
 		return client, hold, err
 	}
 	if err == nil {
-		_ = r.release(client, hold) // the exit code is that of the signal in any case
+		_ = r.giveBack(client, hold) // the exit code is that of the signal in any case
 	}
 	return nil, nil, r.endedBy(signalled)
 }
@@ -120,9 +130,9 @@ func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFu
 }
 
 func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
-	opened := time.Now()
+	r.began = time.Now()
 	client, err := r.open(ctx, cfg)
-	if err != nil && time.Since(opened) < r.wait { // wait for the server, too, unless it refuses
+	if err != nil && (r.waitLeft() > 0 || r.outage > 0) { // wait for the server, too, unless it refuses
 		if r.watched() {
 			r.report(fmt.Sprintf("waiting for the server: %v", err))
 		}
@@ -132,18 +142,11 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 	if err != nil {
 		return nil, nil, exit(exitUnavailable, err)
 	}
-	lock, err := r.locker(ctx, client, opened)
-	if err != nil {
-		_ = client.Close() // always nil
-		return nil, nil, err
-	}
+	lock := r.locker(client)
 	r.verbosef("waiting for the %s", r.wanted())
 	began := time.Now()
-	if r.wait != noWaitLimit {
-		opts = append(opts, redlatch.WithWait(max(r.wait-began.Sub(opened), 0)))
-	}
 	stopAnnouncing := r.announce(ctx, cfg, lock)
-	hold, err := lock.Lock(ctx, opts...)
+	hold, err := r.throughOutages(ctx, r.attempt(client, lock, opts))
 	announced := stopAnnouncing()
 	if err != nil {
 		err = r.explain(ctx, cfg, lock, err)
@@ -160,12 +163,28 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 	return client, hold, nil
 }
 
-// locker returns the lock, or the semaphore with its permits set. The wait has begun at opened.
-func (r *taker) locker(ctx context.Context, client *redlatch.Client, opened time.Time) (redlatch.Locker, error) {
+// locker returns the lock or the semaphore.
+func (r *taker) locker(client *redlatch.Client) redlatch.Locker {
 	if r.permits > 0 {
-		return r.semaphore(ctx, client, r.wait-time.Since(opened))
+		return semaphore.NewExpirable(client, r.name)
 	}
-	return r.kind.lock(client, r.name), nil
+	return r.kind.lock(client, r.name)
+}
+
+// attempt is a call of Lock. Before it, a semaphore must have the total of --permits.
+func (r *taker) attempt(client *redlatch.Client, lock redlatch.Locker, opts []redlatch.AcquireOption) attempt {
+	return func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error) {
+		began := time.Now()
+		if s, is := lock.(*semaphore.Expirable); is {
+			if err := r.agreeOnTotal(ctx, client, s, wait); err != nil {
+				return nil, err
+			}
+		}
+		if wait == noWaitLimit {
+			return lock.Lock(ctx, opts...)
+		}
+		return lock.Lock(ctx, append(slices.Clip(opts), redlatch.WithWait(max(wait-time.Since(began), 0)))...)
+	}
 }
 
 // open connects within the time of --wait, or a second if that is shorter: a server that works can
@@ -177,6 +196,13 @@ func (r *taker) open(ctx context.Context, cfg config.Config) (*redlatch.Client, 
 		defer cancel()
 	}
 	return redlatch.Open(ctx, cfg, redlatch.WithObserver(r))
+}
+
+// giveBack is release for work that has not begun. Another host can do it at once then, whatever
+// --hold-at-least says.
+func (r *taker) giveBack(client *redlatch.Client, hold *redlatch.Hold) error {
+	ref.DropMinHold(ref.Get(hold))
+	return r.release(client, hold)
 }
 
 // release releases the lock and closes the client, within releaseBound.

@@ -62,6 +62,9 @@ func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Lo
 	if !errors.Is(err, redlatch.ErrNotAcquired) {
 		return failure(err)
 	}
+	if r.mute {
+		return &exitError{code: r.conflict}
+	}
 	tried := "at the first attempt"
 	if r.wait > 0 {
 		tried = fmt.Sprintf("within %v", r.wait)

@@ -1,11 +1,13 @@
 package supervise
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"os"
 	"os/exec"
 	"runtime"
+	"syscall"
 	"time"
 )
 
@@ -33,8 +35,31 @@ type child struct {
 // keeps the pipe open. Files are inherited and need no copying.
 const pipeBound = time.Second
 
-// start starts the command, in this program's process group or in its own.
+// start starts the command, in this program's process group or in its own. A script without "#!"
+// goes to the shell, as it does under cron, env and flock.
 func start(c Command, shared, alone bool) (*child, error) {
+	ch, err := startProgram(c, shared, alone)
+	if errors.Is(err, syscall.ENOEXEC) && isText(c.Path) {
+		c.Path, c.Args = "/bin/sh", append([]string{"--", c.Path}, c.Args...)
+		return startProgram(c, shared, alone)
+	}
+	return ch, err
+}
+
+// isText tells a script from a program for another machine, which a shell would try to read, too.
+func isText(path string) bool {
+	f, err := os.Open(path) //nolint:gosec // the caller chooses the command
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	const enough = 256
+	head, err := io.ReadAll(io.LimitReader(f, enough))
+	line, _, _ := bytes.Cut(head, []byte("\n"))
+	return err == nil && bytes.IndexByte(line, 0) < 0 && !bytes.HasPrefix(line, []byte("\x7fELF"))
+}
+
+func startProgram(c Command, shared, alone bool) (*child, error) {
 	cmd := exec.Command(c.Path) //nolint:gosec,noctx // the caller chooses the command, and the lock ends it, not a context
 	cmd.Args, cmd.Env = append([]string{c.Path}, c.Args...), c.Env
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr

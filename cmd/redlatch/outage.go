@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// outagePause is the time between two attempts during an outage.
+const outagePause = 500 * time.Millisecond
+
+// attempt asks for the lock, and waits for it that long, or with noWaitLimit until ctx ends.
+type attempt func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error)
+
+// isOutage says whether an attempt has failed because of a state of the servers that can pass.
+func isOutage(err error) bool {
+	return fault.WaitingHelps(err) && !errors.Is(err, redlatch.ErrNotAcquired)
+}
+
+// waitLeft is the rest of --wait.
+func (r *taker) waitLeft() time.Duration {
+	if r.wait == noWaitLimit {
+		return noWaitLimit
+	}
+	return max(r.wait-time.Since(r.began), 0)
+}
+
+// throughOutages waits for the lock, also through each outage that is not longer than --outage.
+func (r *taker) throughOutages(ctx context.Context, try attempt) (*redlatch.Hold, error) {
+	for {
+		hold, err := try(ctx, r.waitLeft())
+		if r.outage == 0 || !isOutage(err) || r.waitLeft() == 0 || ctx.Err() != nil {
+			return hold, err
+		}
+		if r.watched() {
+			r.report(fmt.Sprintf("waiting for up to %v until the server works: %v", r.outage, trimmed(err)))
+		}
+		if hold, err = r.sitOut(ctx, try, err); !errors.Is(err, redlatch.ErrNotAcquired) {
+			return hold, err
+		}
+		r.verbosef("the server works again")
+	}
+}
+
+// sitOut makes single attempts until one has an answer. Only that ends an outage: a server that
+// answers a ping can still refuse locks. last is the error that has begun it.
+func (r *taker) sitOut(parent context.Context, try attempt, last error) (*redlatch.Hold, error) {
+	limit, flag := r.outage, "--outage"
+	if left := r.waitLeft(); left != noWaitLimit && left < limit {
+		limit, flag = left, "--wait"
+	}
+	ctx, cancel := context.WithTimeout(parent, limit)
+	defer cancel()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%s is over, and the server does not work: %w", flag, trimmed(last))
+		case <-time.After(outagePause):
+		}
+		switch hold, err := try(ctx, 0); {
+		case err != nil && ctx.Err() != nil: // it says less than the last one
+		case isOutage(err):
+			last = err
+		default:
+			return hold, err
+		}
+	}
+}
