@@ -56,9 +56,9 @@
 // The server drops one channel, for example because a sharded channel's slot moved: the same, but
 // for this channel only.
 //
-// The server refuses a channel: if the refusal can pass, such as LOADING, BUSY or CLUSTERDOWN, the
-// Hub tries again with growing pauses. Any other refusal, such as NOPERM, MOVED or an unknown
-// command, becomes the Err of the present members. The next Join tries again.
+// The server refuses a channel: if the refusal can pass, such as LOADING, BUSY, OOM or
+// CLUSTERDOWN, the Hub tries again with growing pauses. Any other refusal, such as NOPERM, MOVED or
+// an unknown command, becomes the Err of the present members. The next Join tries again.
 //
 // The server runs a long script, or can't write to its disk: the Hub postpones each UNSUBSCRIBE.
 // rueidis 1.0.79 panics when it sends that command to such a server, so the Hub first sends PING.

@@ -48,8 +48,8 @@ func (e *RefusedError) remedy() string {
 }
 
 // retryable says whether the server may accept the same command later. A moved channel stays with
-// the other server.
+// the other server. Newer servers refuse a subscription while their memory is full.
 func retryable(err error) bool {
 	r := reply.Of(err)
-	return r.Retryable() && r.Kind != reply.Moved
+	return r.Passing() && r.Kind != reply.Moved
 }

@@ -199,6 +199,10 @@ func (r Reply) RanNothing() bool { return r.follows&ranNothing != 0 }
 // Retryable says whether the same request can succeed later without anybody's help.
 func (r Reply) Retryable() bool { return r.follows&retryable != 0 }
 
+// Passing says whether the reply is about a state of the server that can end. A full memory is one,
+// although it lasts too long for a call to try again.
+func (r Reply) Passing() bool { return r.Retryable() || r.Kind == OutOfMemory }
+
 // LayoutChanged says whether the reply hints at another master.
 func (r Reply) LayoutChanged() bool { return r.follows&layoutChanged != 0 }
 

@@ -112,7 +112,7 @@ func (c *committer) readAcks(replies []rueidis.RedisResult) (state ackState, mis
 
 // isTemporary says whether a refusal is one of the server's state. What nobody knows is that of a
 // proxy or a service which does not offer the command.
-func isTemporary(answer reply.Reply) bool { return answer.Retryable() && answer.Kind != reply.Unknown }
+func isTemporary(answer reply.Reply) bool { return answer.Passing() && answer.Kind != reply.Unknown }
 
 // refused lets grants go without the replicas, which can't be asked: for a minute if the user may
 // not run the command now, and otherwise for good. Proxies and services have many words for a
