@@ -175,12 +175,25 @@ func millis(d time.Duration) string {
 	return strconv.FormatInt(max(d.Milliseconds(), 1), 10)
 }
 
+// longest is the longest time that is read from a reply. Java can set a lease of millions of years,
+// and a Duration ends at 292.
+const longest = 200 * 365 * 24 * time.Hour
+
+// duration reads milliseconds. -1 and -2 are those of PTTL. What is lower has overflowed on its way
+// from a script.
+func duration(ms int64) time.Duration {
+	if ms < -2 || ms > longest.Milliseconds() {
+		return longest
+	}
+	return time.Duration(ms) * time.Millisecond
+}
+
 func readGrant(m rueidis.RedisMessage) (Grant, error) {
 	if m.IsNil() {
 		return Grant{Acquired: true}, nil
 	}
 	ttl, err := m.ToInt64()
-	return Grant{TTL: time.Duration(ttl) * time.Millisecond}, err
+	return Grant{TTL: duration(ttl)}, err
 }
 
 func readRelease(m rueidis.RedisMessage) (Release, error) {
@@ -243,7 +256,7 @@ func readState(m rueidis.RedisMessage) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	s.TTL = time.Duration(ttl) * time.Millisecond
+	s.TTL = duration(ttl)
 	if s.Fields, err = parts[2].AsStrMap(); err != nil {
 		return State{}, err
 	}

@@ -9,8 +9,8 @@
 //
 // What several scripts have in common stands in the folder fragments. A line "--- @include NAME"
 // puts it in when the catalog is built. Lua makes each function anew in each run, so the scripts
-// that run most include a fragment in the branch that needs it. Constant numbers are written as
-// strings: Redis would format them as floating-point numbers, which is slow.
+// that run most include a fragment in the branch that needs it. Commands get text only: a server
+// formats a number as a floating-point one, which is slow, and differs between releases.
 //
 // # What is guaranteed
 //
@@ -27,6 +27,7 @@
 // release only, and each release writes one.)
 //
 // A script that stops half-way leaves no lock without a TTL, and the same request can do the rest.
+// Whichever command the ACL refuses, a lock is as before or as after the script, never in between.
 // What ends or prolongs a hold works on a server without free memory, too.
 //
 // A lock of another kind under the name is recognised by what its hash has: a mode (read/write),

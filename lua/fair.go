@@ -76,7 +76,7 @@ func FairLook(k FairKeys, head, publish string, wait time.Duration) Call[time.Du
 	keys, args := k.noted(k.Channel+":"+head), []string{head, publish, millis(wait)}
 	return Call[time.Duration]{fairLook, keys, args, func(m rueidis.RedisMessage) (time.Duration, error) {
 		ms, err := m.ToInt64()
-		return time.Duration(ms) * time.Millisecond, err
+		return duration(ms), err
 	}}
 }
 
@@ -96,7 +96,7 @@ func readFairGrant(m rueidis.RedisMessage) (Grant, error) {
 	}
 	if !m.IsArray() {
 		ttl, err := m.ToInt64()
-		return Grant{TTL: time.Duration(ttl) * time.Millisecond}, err
+		return Grant{TTL: duration(ttl)}, err
 	}
 	next, err := m.AsStrSlice()
 	grant := Grant{Acquired: err == nil}

@@ -65,18 +65,19 @@ local function sameLength(head)
         return #redis.call('zrange', KEYS[3], '0', '0') == 0
     end
     local low, high = 0, 16 -- the queue has a place low, and no place high
-    while redis.call('lindex', KEYS[2], high) do
+    while redis.call('lindex', KEYS[2], tostring(high)) do
         low, high = high, 2 * high
     end
     while high - low > 16 do
         local middle = (low + high) / 2
-        if redis.call('lindex', KEYS[2], middle) then
+        if redis.call('lindex', KEYS[2], tostring(middle)) then
             low = middle
         else
             high = middle
         end
     end
-    return #redis.call('lrange', KEYS[2], low, high) == #redis.call('zrange', KEYS[3], low, high)
+    local from, to = tostring(low), tostring(high)
+    return #redis.call('lrange', KEYS[2], from, to) == #redis.call('zrange', KEYS[3], from, to)
 end
 
 local fields = redis.call('hlen', KEYS[1])
@@ -116,8 +117,7 @@ if not blocked and (free or redis.call('hexists', KEYS[1], owner) == 1) then
     -- The lock goes first: if the script stops here, the same request finds its hold, and leaves
     -- the queue then.
     if head == owner then
-        redis.call('zrem', KEYS[3], owner)
-        redis.call('lpop', KEYS[2])
+        dropHead(owner)
     end
     -- The others' times of death move earlier, by what the head had left of its wait. Redisson
     -- takes off the whole wait. So one that joined late with a short wait can count as dead at
@@ -133,10 +133,14 @@ end
 
 if enqueue and not blocked and not redis.call('zscore', KEYS[3], owner) then
     local last = redis.call('lindex', KEYS[2], '-1')
-    local before = last and redis.call('zscore', KEYS[3], last) - now or ttl
-    before = math.max(before, 0) -- the last one may be dead
+    local before = last and tonumber(redis.call('zscore', KEYS[3], last)) or now + ttl
+    before = math.max(before, now) -- the last one may be dead
     redis.call('rpush', KEYS[2], owner)
-    redis.call('zadd', KEYS[3], string.format('%.0f', before + wait + now), owner)
+    local timed = redis.pcall('zadd', KEYS[3], string.format('%.0f', before + wait), owner)
+    if type(timed) == 'table' and timed.err then -- without a time of death, the place would never end
+        redis.call('lrem', KEYS[2], '-1', owner)
+        return timed
+    end
     head = head or owner
 end
 

@@ -16,7 +16,6 @@
 
 --- @include live_head
 --- @include move_deaths
---- @include set_hold
 --- @include pass_hold
 --- @include now
 local from, to, lease, wait, strict = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
@@ -27,8 +26,7 @@ if head ~= to or not found[1] or strict and found[2] or redis.call('exists', KEY
     return 0
 end
 passHold(from, to, lease)
-redis.call('zrem', KEYS[3], to)
-redis.call('lpop', KEYS[2])
+dropHead(to)
 if death then
     moveDeaths(-math.min(wait, death - now)) -- as in fair_acquire
 end

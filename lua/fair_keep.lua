@@ -16,7 +16,6 @@
 -- They are also woken if from holds nothing: this can be the repetition after a lost reply.
 
 --- @include live_head
---- @include set_hold
 --- @include pass_hold
 --- @include now
 local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'

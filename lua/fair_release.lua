@@ -18,4 +18,4 @@
 --- @include set_hold
 --- @include fair_lower
 --- @include now
-return {fairLower(now, ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1')}
+return {fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')}

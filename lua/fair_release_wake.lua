@@ -24,7 +24,7 @@
 --- @include set_hold
 --- @include fair_lower
 --- @include now
-local done, waiter = fairLower(now, ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1')
+local done, waiter = fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
 local refusal, listeners = nil, 0
 local function publish(next, message)
     for command in ARGV[5]:gmatch('%u+') do

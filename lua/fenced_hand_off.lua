@@ -15,7 +15,6 @@
 
 --- @include begin_write
 --- @include next_token
---- @include set_hold
 --- @include pass_hold
 local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
 

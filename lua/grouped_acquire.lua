@@ -40,7 +40,7 @@ if fields > 0 then
             return refuse(noLock)
         end
         if fields > 16 then
-            redis.call('set', KEYS[3], '1', 'px', 1000 + fields)
+            redis.call('set', KEYS[3], '1', 'px', string.format('%.0f', 1000 + fields))
         end
     end
 end
@@ -70,8 +70,9 @@ if last > now then
     return last - now
 end
 
-for _, holding in ipairs(stale) do
-    redis.call('hdel', KEYS[1], holding .. ':expire_time', holding .. ':lock_count')
+if stale[1] then
+    --- @include begin_write
+    beginWrite()
 end
 local ends = string.format('%.0f', now + lease)
 if left >= 0 and left < lease then
@@ -84,6 +85,9 @@ for i = 4, #ARGV do
     if refusal then
         return refusal
     end
+end
+for _, holding in ipairs(stale) do -- last, so that no value names an owner without a time
+    redis.call('hdel', KEYS[1], holding .. ':expire_time', holding .. ':lock_count')
 end
 if left ~= -1 and redis.call('pttl', KEYS[1]) < 0 then -- the lease was over before the last value, see set_hold
     redis.call('del', KEYS[1])

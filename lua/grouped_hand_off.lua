@@ -27,8 +27,10 @@ end
 setGroup(ARGV[3], function()
     for i = 4, #ARGV do
         local before, after = ARGV[i] .. ':' .. from, ARGV[i] .. ':' .. to
-        redis.call('hdel', KEYS[1], before .. ':expire_time', before .. ':lock_count')
         redis.call('hset', KEYS[1], ARGV[i], to, after .. ':expire_time', ends, after .. ':lock_count', '1')
+        if from ~= to then
+            redis.call('hdel', KEYS[1], before .. ':expire_time', before .. ':lock_count')
+        end
     end
 end)
 return 1

@@ -20,7 +20,7 @@
 --- @include publish_to_all
 --- @include set_group
 --- @include now
-local owner, count, lease, commands = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3]), ARGV[4]
+local owner, count, lease, commands = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
 
 if redis.call('exists', KEYS[3]) == 1 then
     return nil
@@ -40,7 +40,7 @@ for i = 5, #ARGV do
     held = held and found[1] == owner and ends >= now
 end
 
-if count > 0 then
+if count ~= '0' then
     if not held then
         return nil
     end

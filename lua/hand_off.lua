@@ -11,7 +11,6 @@
 --
 -- Nothing is published, and the key is at no time gone: the lock was never free.
 
---- @include set_hold
 --- @include pass_hold
 local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
 

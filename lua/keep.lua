@@ -16,14 +16,13 @@
 
 --- @include publish
 --- @include publish_to_all
---- @include set_hold
+--- @include pass_hold
 local from, to, lease, commands, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5] == '1'
 
 local found = redis.call('hmget', KEYS[1], from, 'mode')
 if not found[1] or strict and found[2] or redis.call('exists', KEYS[3]) == 1 then
     return nil
 end
-setHold(to, 1, lease)
-redis.call('hdel', KEYS[1], from)
+passHold(from, to, lease)
 publishToAll(commands)
 return 0

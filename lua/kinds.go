@@ -174,7 +174,7 @@ func readWriteGrant(m rueidis.RedisMessage) (Grant, error) {
 	if err != nil || len(ttl) != 1 {
 		return Grant{}, cmp.Or(err, fmt.Errorf("write lock: the server replied %v instead of a TTL", ttl))
 	}
-	return Grant{TTL: time.Duration(ttl[0]) * time.Millisecond, Crowded: true}, nil
+	return Grant{TTL: duration(ttl[0]), Crowded: true}, nil
 }
 
 // WriteSet sets the count and the lease of a writer; not acquired when it has no holds
@@ -235,7 +235,7 @@ func readFencedGrant(m rueidis.RedisMessage) (Grant, error) {
 	}
 	switch ttl, token := pair[0], pair[1]; {
 	case token == -1:
-		return Grant{TTL: time.Duration(ttl) * time.Millisecond}, nil
+		return Grant{TTL: duration(ttl)}, nil
 	case ttl == -1 && token >= 0: // 0 where the owner keeps the token that it has
 		return Grant{Acquired: true, Token: token}, nil
 	default:

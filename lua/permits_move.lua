@@ -38,7 +38,7 @@ if not undo then
 end
 local ends = ARGV[4] == '-1' and 922337203685477 or math.max(now, clock) + tonumber(ARGV[4])
 for i, id in ipairs(to) do -- first: an empty set would lose its TTL
-    redis.call('zadd', KEYS[4], ends, id)
+    redis.call('zadd', KEYS[4], string.format('%.0f', ends), id)
     if id ~= from[i] then
         redis.call('zrem', KEYS[4], from[i])
     end

@@ -35,7 +35,7 @@ if fields > 0 then
             return refuse(noLock)
         end
         if fields > 16 then
-            redis.call('set', KEYS[4], '1', 'px', 1000 + fields)
+            redis.call('set', KEYS[4], '1', 'px', string.format('%.0f', 1000 + fields))
         end
     end
 end
@@ -51,8 +51,8 @@ if not mode or redis.call('pttl', KEYS[1]) < tonumber(lease) then
     if type(set) == 'table' and set.err then
         -- Nothing may stay without a TTL.
         redis.call('hdel', KEYS[1], owner)
-        if not mode then
-            redis.call('del', KEYS[1])
+        if not mode or redis.call('hlen', KEYS[1]) == 1 then
+            redis.call('hdel', KEYS[1], 'mode')
         end
         return set
     end

@@ -18,13 +18,13 @@
 -- reply    list     released; the hash as it is now, with other readers: see read_trim
 -- reply    -1       released; more read holds are left than read_trim can see: it is time for read_sweep
 
-local owner, count, lease, verbs = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
+local owner, count, lease, verbs = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 
 --- @include publish
 local mode = redis.call('hget', KEYS[1], 'mode')
 local reads = mode and redis.call('hexists', KEYS[1], owner) == 1
 if not reads or redis.call('exists', KEYS[4]) == 1 then
-    if not reads and count == 0 then
+    if not reads and count == '0' then
         redis.call('del', KEYS[3]) -- a release by force leaves it
     end
     if not mode then
@@ -32,7 +32,13 @@ if not reads or redis.call('exists', KEYS[4]) == 1 then
     end
     return nil
 end
-if count > 0 then
+local fields = redis.call('hlen', KEYS[1])
+if count == '0' and fields <= 2 then -- in one step: a mode alone would be no lock
+    redis.call('del', KEYS[1], KEYS[3])
+    local refusal, receivers = publish(verbs, '0')
+    return refusal or 1 + receivers
+end
+if count ~= '0' then
     -- First what needs no memory: a server that has none left refuses only a script's first write.
     redis.call('pexpire', KEYS[3], lease)
     redis.call('set', KEYS[3], '1', 'px', lease)
@@ -43,18 +49,12 @@ if count > 0 then
     end
 else
     redis.call('del', KEYS[3])
-    redis.call('hdel', KEYS[1], owner)
-end
-local fields = redis.call('hlen', KEYS[1])
-if fields <= 1 then
-    redis.call('del', KEYS[1])
-    local refusal, receivers = publish(verbs, '0')
-    return refusal or 1 + receivers
+    fields = fields - redis.call('hdel', KEYS[1], owner)
 end
 if mode == 'write' then
     return 0
 end
-if count > 0 and fields == 2 then
+if count ~= '0' and fields == 2 then
     redis.call('pexpire', KEYS[1], lease)
     return 0
 end

@@ -30,14 +30,15 @@ end
 if redis.call('hget', KEYS[1], 'mode') ~= 'read' then
     return reply
 end
-local removed = 0
+local fields = redis.call('hlen', KEYS[1])
 for i = 2, #ARGV, 2 do
     if not alive[ARGV[i]] and redis.call('hget', KEYS[1], ARGV[i]) == ARGV[i + 1] then
-        removed = removed + redis.call('hdel', KEYS[1], ARGV[i])
+        if fields == 2 then -- in one step: a mode alone would be no lock
+            redis.call('del', KEYS[1])
+            publish(ARGV[1], '0')
+            break
+        end
+        fields = fields - redis.call('hdel', KEYS[1], ARGV[i])
     end
-end
-if removed > 0 and redis.call('hlen', KEYS[1]) == 1 then
-    redis.call('del', KEYS[1])
-    publish(ARGV[1], '0')
 end
 return reply

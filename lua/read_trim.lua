@@ -43,7 +43,7 @@ for _, left in ipairs({
     longest = math.max(longest, left)
 end
 if longest > 0 then
-    redis.call('pexpire', KEYS[1], longest)
+    redis.call('pexpire', KEYS[1], string.format('%.0f', longest))
     return 0
 end
 redis.call('del', KEYS[1])

@@ -3,7 +3,6 @@ package lua_test
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"testing"
 
@@ -25,8 +24,6 @@ local redis = {error_reply = real.error_reply}
 function redis.call(...) if fails() then error('ERR stopped') end return real.call(...) end
 function redis.pcall(...) if fails() then return {err = 'ERR stopped'} end return real.pcall(...) end
 `
-	// After these the mode can be all that is left, and keep the others out until the lease ends.
-	modeStays := []string{"read_release", "write_release", "read_sweep"}
 	server := redistest.Start(t)
 	conn := server.Client(t)
 	for _, e := range everyEffect() {
@@ -54,9 +51,7 @@ function redis.pcall(...) if fails() then return {err = 'ERR stopped'} end retur
 				require.ErrorContains(t, err, "stopped")
 				_, err = r.run(t.Context(), conn)
 				require.NoError(t, err)
-				if !slices.Contains(modeStays, r.script.Name) {
-					require.Equal(t, done, s.keys(t), "sent again after call %d failed", n)
-				}
+				require.Equal(t, done, s.keys(t), "sent again after call %d failed", n)
 			}
 		})
 	}

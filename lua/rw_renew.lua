@@ -23,7 +23,7 @@ for i = 1, #KEYS / 2 do
     local held = (reader == '' or found[1]) and (writer == '' or found[2])
     if held and not found.err and not (strict and not found[3]) then
         if reader ~= '' and redis.call('pttl', marker) < lease and redis.call('pexpire', marker, ARGV[1]) == 0 then
-            redis.call('set', marker, '1', 'px', lease) -- without it the next reader to leave frees the lock
+            redis.call('set', marker, '1', 'px', ARGV[1]) -- without it the next reader to leave frees the lock
         end
         if redis.call('pttl', lock) < lease then
             redis.call('pexpire', lock, ARGV[1])

@@ -21,7 +21,7 @@ if not held or strict and not found[3] then
     return {0, 1}
 end
 if reader ~= '' and redis.call('pttl', KEYS[2]) < lease and redis.call('pexpire', KEYS[2], ARGV[1]) == 0 then
-    redis.call('set', KEYS[2], '1', 'px', lease) -- without it the next reader to leave frees the lock
+    redis.call('set', KEYS[2], '1', 'px', ARGV[1]) -- without it the next reader to leave frees the lock
 end
 if redis.call('pttl', KEYS[1]) < lease then
     redis.call('pexpire', KEYS[1], ARGV[1])

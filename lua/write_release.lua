@@ -20,7 +20,7 @@
 --- @include publish
 --- @include publish_to_all
 --- @include set_hold
-local writer, count, lease, verbs = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3]), ARGV[4]
+local writer, count, lease, verbs = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
 
 local mode = redis.call('hget', KEYS[1], 'mode')
 if not mode then
@@ -30,15 +30,19 @@ end
 if mode == 'read' or redis.call('hexists', KEYS[1], writer) == 0 or redis.call('exists', KEYS[4]) == 1 then
     return nil
 end
-if count > 0 then
-    setHold(writer, count, math.max(lease, redis.call('pttl', KEYS[3])))
+if count ~= '0' then
+    setHold(writer, count, string.format('%.0f', math.max(lease, redis.call('pttl', KEYS[3]))))
     return 0
 end
-redis.call('hdel', KEYS[1], writer)
-if redis.call('hlen', KEYS[1]) <= 1 then -- 0 where keys expire while a script runs, as in miniredis
+if redis.call('hlen', KEYS[1]) <= 2 then
     redis.call('del', KEYS[1])
 else
+    --- @include begin_write
+    beginWrite()
     redis.call('hset', KEYS[1], 'mode', 'read')
+    if redis.call('hdel', KEYS[1], writer) == 0 then -- in miniredis, a lock can expire while a script runs
+        redis.call('del', KEYS[1])
+    end
 end
 local refusal, receivers = publishToAll(verbs)
 return refusal or 1 + receivers

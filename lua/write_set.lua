@@ -15,5 +15,5 @@ local lease, writer, count = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 if redis.call('hexists', KEYS[1], writer) == 0 or redis.call('exists', KEYS[3]) == 1 then
     return 0
 end
-setHold(writer, count, math.max(lease, redis.call('pttl', KEYS[2])))
+setHold(writer, count, string.format('%.0f', math.max(lease, redis.call('pttl', KEYS[2]))))
 return 1

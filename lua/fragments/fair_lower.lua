@@ -9,7 +9,7 @@ local function fairLower(now, owner, count, lease, strict)
     if redis.call('exists', KEYS[4]) == 1 then
         return -1, ''
     end
-    if count > 0 then
+    if count ~= '0' then
         setHold(owner, count, lease)
         return 0, ''
     end

@@ -3,7 +3,7 @@
 local function moveDeaths(by)
     local all = redis.call('zrange', KEYS[3], '0', '-1', 'withscores')
     for i = 1, #all, 2 do
-        all[i], all[i + 1] = all[i + 1] + by, all[i]
+        all[i], all[i + 1] = string.format('%.0f', all[i + 1] + by), all[i]
     end
     for i = 1, #all, 4000 do
         redis.call('zadd', KEYS[3], unpack(all, i, math.min(i + 3999, #all)))
