@@ -55,7 +55,7 @@ func (h *Handle) Resume(ctx context.Context, ticket string, opts ...AcquireOptio
 	if err = errors.Join(ticketErr, err); err != nil {
 		return nil, wrap("resume", l.Name, err)
 	}
-	terms.Ticket, terms.Wait, terms.Fresh, terms.Owner.Thread = t, 0, true, ownership.NewThread()
+	terms.Ticket, terms.Wait, terms.Fresh, terms.Owner.Thread = t, 0, true, ownership.ResumedThread(t.Number)
 	hold, err := l.Engine.Acquire(ctx, l, terms)
 	if err != nil {
 		return nil, wrap("resume", l.Name, err)

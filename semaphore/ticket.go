@@ -75,6 +75,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	if err != nil {
 		return nil, s.wrap("resume", err)
 	}
+	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
 	err = h.resume(t, began)
 	report := h.event(event.NotAcquired, h.session().Now()-began, err)
