@@ -40,7 +40,25 @@ lock, and the others get it when its lease is over. At the end, the number must
 equal the number of sections. The exit code says whether the lock worked.
 
 Without --redis and --config, demo starts its own server: an embedded one, or
-with --java a real redis-server. Ctrl-C ends the demo early.`,
+with --java a real redis-server. Ctrl-C ends the demo early.
+
+In a terminal, demo draws a timeline; NO_COLOR turns its colours off. With
+--plain, in a pipe or with TERM=dumb, it prints a line for each event. With
+--json, that is an object: first the event start, then these with atMs and
+worker, in the order in which they became known, and last the verdict.
+
+  waiting    section, counted per worker; with read-write always also its mode
+  acquired   section, tookMs: how long the worker waited
+  released   section, tookMs: how long it held the lock; just before the release
+  crashed    section, tookMs: how long the lock stays valid
+  lost       section, tookMs: how long it held the lock; detail
+  overlap    section, detail: who else was inside
+  failed     detail
+  restarted, left
+  verdict    ok, problems, sections, reads, readersAtOnce, overlaps, lost, crash,
+             workers, tookMs; counter: the number in Redis; handOff (count,
+             p50Ms, p99Ms): from a release until the next waiter has the lock,
+             which says little about a real server if it is the embedded one`,
 		Example: "  redlatch demo\n  redlatch demo --workers 8 --for 10s\n  redlatch demo --kind read-write\n  redlatch demo --java\n  redlatch demo --redis redis://127.0.0.1:6379\n  redlatch demo --json | jq 'select(.event == \"verdict\")'",
 		Args:    noArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), std) },

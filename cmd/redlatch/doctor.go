@@ -35,10 +35,10 @@ func newDoctor(std stdio) *cobra.Command {
 		SuggestFor: []string{"check", "ping"},
 		Short:      "Find what makes locks unsafe or slow here, and say what to do",
 		Long: `doctor looks at the settings and the state of all masters, at the way to them,
-and at all locks. It also tries a plain, a fair, a write and a fenced lock with
-names of its own: one client holds the lock, another one waits and must be
-woken. So it shows whether this user may do what these need. With --no-trial, it
-only reads.
+and at all locks and semaphores. It also tries a plain, a fair, a write and a
+fenced lock with names of its own: one client holds the lock, another one waits
+and must be woken. So it shows whether this user may do what these need. With
+--no-trial, it only reads.
 
 The exit code is 0 if all is well, 1 after a warning, and 2 after an error.
 
@@ -46,7 +46,7 @@ With --lock NAME, doctor does something else: it finds out whether the Java
 services mean the same lock by NAME as you do with these flags. It looks and
 listens in all databases and under prefixes, and only reads. Make a Java service
 take the lock meanwhile. The exit code is 0 for the same lock, 1 if Java was not
-seen, and 2 if Java takes another lock.`,
+seen, and 2 if Java takes another lock. NAME can also be a semaphore or a latch.`,
 		Example: "  redlatch doctor\n  redlatch doctor --name app:doctor    # for a user that may only use app:*\n" +
 			"  redlatch doctor --config application.yml --lock order:1 --for 2m\n" +
 			"  redlatch doctor --json | jq 'select(.level != \"ok\")'",
@@ -107,7 +107,7 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 	search, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	progress, clearLine := progress(std.err)
-	findings := servers.CheckLocks(search, locks.Search{Progress: progress})
+	findings := servers.CheckLocks(search, locks.Search{Progress: progress, Counters: true})
 	clearLine()
 	if err := show(findings); err != nil {
 		return err

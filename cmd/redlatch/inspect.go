@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,7 +22,8 @@ func newInspect(std stdio) *cobra.Command {
 		Short:      "Say who holds a lock, who waits, and what to do",
 		Long: `inspect says who holds the lock, for how long it is valid, who waits, and what
 that means. It changes nothing. NAME is the name in Redis, after the name mapper.
-With --map, NAME is a key of that map.
+With --map, NAME is a key of that map. For a semaphore, it lists the permits that
+expire, and says how to free one.
 
 The exit code is 0 if somebody holds the lock or waits in its queue, or holds a
 permit that expires, and 1 if not.`,
@@ -54,6 +56,7 @@ func inspect(ctx context.Context, std stdio, v *oneLock, name string) error {
 	if err != nil {
 		return exit(exitUnavailable, err)
 	}
+	d.Hints = slices.Insert(d.Hints, 0, v.mappedHints(servers, &d)...)
 	if v.asJSON {
 		err = printJSON(std.out, d)
 	} else {
@@ -129,6 +132,12 @@ func detailRows(d *locks.Details) [][]string {
 	t.add("kind", string(d.Kind))
 	if d.Counter != nil {
 		t.add("count", counterText(d.Lock))
+	}
+	for _, p := range d.Permits {
+		t.add("permit", p.ID+"  "+permitText(p))
+	}
+	if d.Counter != nil {
+		t.addMore("permit", int(d.Counter.Held)-len(d.Permits))
 	}
 	t.addOwners(d)
 	if d.Token != 0 {

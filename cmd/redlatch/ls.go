@@ -217,6 +217,8 @@ func counterText(l locks.Lock) string {
 	switch c := l.Counter; {
 	case l.Kind == locks.Latch:
 		return fmt.Sprintf("%d to go", c.Value)
+	case c.Unset:
+		return "not set"
 	case l.Kind == locks.Semaphore:
 		return fmt.Sprintf("%d free", c.Value)
 	case c.Partial:

@@ -143,7 +143,7 @@ func TestPermitWhoseLeaseIsOverIsShownAsFree(t *testing.T) {
 	server.Do(t, "SET", "job", "0")
 	server.Do(t, "ZADD", "{job}:timeout", "1", "of a dead holder", "922337203685477", "without a lease!")
 	l := examine(t, 0, "--redis", server.URL(), "job")
-	require.Equal(t, &locks.Counter{Value: 1, Held: 1}, l.Counter)
+	require.Equal(t, &locks.Counter{Value: 1, Held: 1, Unleased: 1}, l.Counter)
 	require.EqualValues(t, -1, l.TTLMs)
 }
 
@@ -160,10 +160,18 @@ func TestUserWithoutTheCommandsOfSemaphoresSeesLocksAndIsNotAtFault(t *testing.T
 	require.Equal(t, &locks.Counter{Value: 50, Held: 100, Partial: true}, found["{a}:many"].Counter)
 	_, stdout, _ := here(t, append([]string{"doctor", "--no-trial"}, login...)...)
 	require.Contains(t, stdout, "may run all commands that locks need")
-	require.Contains(t, stdout, "1 locks are held")
+	require.Contains(t, stdout, "Held or waited for: locks 1, ")
 
 	server.Do(t, "ACL", "SETUSER", "tool", "resetkeys", "~lock", "~exports", "~redisson_*")
 	require.Equal(t, "plain", list(t, login...)["lock"].Kind)
 	stdout, _ = exits(t, exitFailed, append([]string{"inspect", "exports"}, login...)...)
 	require.Contains(t, stdout, "may not read the key that could tell")
+}
+
+func TestPermitWhoseLeaseHasOverflowedInJavaIsShownAsHeld(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	server.Do(t, "SET", "job", "0")
+	server.Do(t, "ZADD", "{job}:timeout", "-9223370000000000000", javaBytes)
+	require.Equal(t, &locks.Counter{Held: 1, Unleased: 1}, examine(t, 0, "--redis", server.URL(), "job").Counter)
 }

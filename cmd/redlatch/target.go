@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/codec"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -22,7 +23,10 @@ var (
 	codecNames = []string{"kryo5", "string", "jackson", "jackson3"}
 	keyTypes   = []string{"string", "long", "int"}
 	// mapSuffixes are how the names of the locks on a key of a map end, by kind.
-	mapSuffixes = map[string]string{"plain": "lock", "fair": "fairlock", "read": "rw_lock", "write": "rw_lock", ticket.Permits: "permitexpirablesemaphore"}
+	mapSuffixes = map[string]string{
+		"plain": "lock", "fair": "fairlock", "read": "rw_lock", "write": "rw_lock",
+		ticket.Permits: "permitexpirablesemaphore", "semaphore": "semaphore", "latch": "countdownlatch",
+	}
 	// targetFlags mean nothing for a name as it is in Redis.
 	targetFlags = []string{"codec", "key-type", "kind", "name-prefix", "unmapped-names"}
 )
@@ -113,8 +117,8 @@ type target struct {
 func (t *target) registerTarget(cmd *cobra.Command, c *connection) {
 	t.registerMap(cmd)
 	c.registerNames(cmd)
-	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or permits for its expirable semaphore")
-	completes(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits)
+	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or permits for its expirable semaphore, semaphore, or latch")
+	completes(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 
 // openMapped connects, and returns the key of a lock whose name is as in the code.
@@ -141,7 +145,7 @@ func (t *target) wanted(name, key string) locks.Wanted {
 	for _, keyType := range keyTypes {
 		for _, codecName := range codecNames {
 			hash, err := hashOf(name, codecName, keyType)
-			for _, kind := range []string{"plain", "fair", "write"} {
+			for _, kind := range []string{"plain", "fair", "write", ticket.Permits, "semaphore", "latch"} {
 				if ending := ":" + hash + ":" + mapSuffixes[kind]; err == nil && endings[ending] == "" {
 					endings[ending] = fmt.Sprintf("--codec %s --key-type %s --kind %s", codecName, keyType, kind)
 				}
@@ -172,4 +176,33 @@ func (o *oneLock) openAt(ctx context.Context, std stdio, name string) (*locks.Se
 	}
 	servers, err := o.open(ctx, std)
 	return servers, name, err
+}
+
+// mappedName returns the key that the name mapper of --config makes of NAME, if that is another
+// one. These commands take the name in Redis, but people know the one in their code.
+func (o *oneLock) mappedName(name string) string {
+	if o.file == "" || o.flags.Changed("map") {
+		return ""
+	}
+	cfg, err := o.configWith(nil, func(string) {}) // the warnings were given before
+	if err != nil {
+		return "" // only Java can run this mapper
+	}
+	if key, err := cfg.MapName(name); err == nil && key != name {
+		return key
+	}
+	return ""
+}
+
+func mappedText(name, key string) string {
+	return fmt.Sprintf("The name mapper of --config is not applied here. What the code calls %s is %s in Redis.", printable.Text(name), printable.Text(key))
+}
+
+// mappedHints point to the mapped name, unless the key is a companion or somebody uses it.
+func (o *oneLock) mappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
+	key := o.mappedName(d.Name)
+	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {
+		return nil
+	}
+	return []locks.Hint{{Text: mappedText(d.Name, key), Purpose: "To see that", Command: servers.Command("inspect", key)}}
 }

@@ -16,7 +16,8 @@ import (
 
 type unlockFlags struct {
 	oneLock
-	force bool
+	force  bool
+	permit string // its id
 }
 
 func newUnlock(std stdio) *cobra.Command {
@@ -30,19 +31,27 @@ given. It does not stop the holder: a Redlatch client notices the loss at its
 next renewal, up to 10 seconds later, and Redisson does not tell its caller. So
 two owners can be at work. Stop the holder first, if you can.
 
+With --permit, it frees one permit of the semaphore NAME in the same way.
+"redlatch inspect NAME" lists the ids.
+
 The exit code is 0 if the lock was freed, and 1 if nobody held it, if it got
 another holder meanwhile, or if the answer was no.`,
-		Example:           "  redlatch unlock order:1001\n  redlatch unlock --force --json order:1001",
+		Example: "  redlatch unlock order:1001\n  redlatch unlock --force --json order:1001\n" +
+			"  redlatch unlock --permit 5f0c1b7e9a3d4c68b2e7d90a41c6f853 exports",
 		Args:              oneName,
 		ValidArgsFunction: f.completeName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
 	f.register(cmd, "print a JSON object")
 	cmd.Flags().BoolVarP(&f.force, "force", "f", false, "do not ask")
+	cmd.Flags().StringVar(&f.permit, "permit", "", "free the permit with this `id` of the semaphore NAME, instead of a lock")
 	return cmd
 }
 
 func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
+	if f.flags.Changed("permit") && !locks.IsPermitID(f.permit) {
+		return usagef("--permit is %q; an id has 32 hexadecimal digits, as redlatch inspect lists them", f.permit)
+	}
 	if !f.force && (f.asJSON || !canAnswer(std.in)) {
 		return usagef("unlock asks before it frees a lock, which needs a terminal and no --json; to free it without a question, add --force")
 	}
@@ -55,10 +64,12 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 	switch {
 	case err != nil:
 		return exit(exitUnavailable, err)
+	case f.permit != "":
+		return f.freePermit(ctx, std, servers, &d)
 	case d.Kind == locks.NoLock:
 		return exit(exitFailed, fmt.Errorf("the key %s is no lock; nothing was changed", printable.Text(name)))
 	case d.Counter != nil:
-		return exit(exitFailed, fmt.Errorf("the key %s is %s, and no lock; nothing was changed", printable.Text(name), d.Kind.Noun()))
+		return noLock(servers, &d)
 	case len(d.Holders) > 0 && !f.force:
 		if err := confirm(std, &d); err != nil {
 			return err
@@ -71,32 +82,35 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 	if err != nil {
 		return exit(exitUnavailable, err)
 	}
+	sayUnnotified(std, done)
+	text := "nobody held " + printable.Text(name)
+	if done.Freed {
+		text = fmt.Sprintf("freed %s, which was held by %s", printable.Text(name), holdersOf(&d))
+	}
+	return f.report(std.out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, &d)...)}, text)
+}
+
+func sayUnnotified(std stdio, done locks.Freed) {
 	if done.Unnotified != "" {
 		std.say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
 	}
-	return f.report(std.out, &d, done)
 }
 
-// report says what was done.
-func (f *unlockFlags) report(out io.Writer, d *locks.Details, done locks.Freed) error {
-	var err error
-	switch name := printable.Text(d.Name); {
-	case f.asJSON:
-		err = printLine(out, struct {
-			Name    string         `json:"name"`
-			Freed   bool           `json:"freed"`
-			Holders []locks.Holder `json:"holders"` // before
-			Hints   []locks.Hint   `json:"hints,omitempty"`
-		}{d.Name, done.Freed, d.Holders, done.Hints})
-	case done.Freed:
-		_, err = fmt.Fprintf(out, "freed %s, which was held by %s\n", name, holdersOf(d))
-	default:
-		_, err = fmt.Fprintf(out, "nobody held %s\n", name)
-	}
-	if !f.asJSON {
-		for _, line := range hintLines(done.Hints, widthOf(out)) {
-			fmt.Fprintln(out, line)
-		}
+// unlocked is what unlock prints with --json.
+type unlocked struct {
+	Name    string         `json:"name"`
+	Freed   bool           `json:"freed"`
+	Holders []locks.Holder `json:"holders"` // before
+	Permit  string         `json:"permit,omitempty"`
+	Hints   []locks.Hint   `json:"hints,omitempty"`
+}
+
+// report says what was done: as JSON, or in a text with the hints.
+func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err error) {
+	if f.asJSON {
+		err = printLine(out, done)
+	} else {
+		_, err = fmt.Fprintln(out, strings.Join(append([]string{text}, hintLines(done.Hints, widthOf(out))...), "\n"))
 	}
 	if err == nil && !done.Freed {
 		return &exitError{code: exitFailed}
@@ -131,6 +145,11 @@ func confirm(std stdio, d *locks.Details) error {
 		said := []locks.Hint{{Text: hint.Text}} // without the command, which can be this one
 		fmt.Fprintln(std.err, strings.Join(hintLines(said, widthOf(std.err)), "\n"))
 	}
+	return agrees(std)
+}
+
+// agrees asks the question, and returns an error unless the answer is yes.
+func agrees(std stdio) error {
 	fmt.Fprint(std.err, "Free it? The holder is not stopped. [y/N] ")
 	answer, _ := bufio.NewReader(std.in).ReadString('\n') // no answer is no
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,11 +21,14 @@ func newWatch(std stdio) *cobra.Command {
 	var f watchFlags
 	cmd := &cobra.Command{
 		Use:   "watch NAME",
-		Short: "Show what happens to a lock",
+		Short: "Show what happens to a lock, a semaphore or a latch",
 		Long: `watch prints a line each time when the lock is acquired, renewed or released,
 when a waiter joins or leaves the queue of a fair lock, and for each message. It
 looks at the lock after each message, and every --every. What is shorter can be
-missed. Ctrl-C ends it.`,
+missed. Ctrl-C ends it.
+
+For a semaphore or a latch, it prints its number, how many clients wait, and
+what happens to each permit that expires.`,
 		Example:           "  redlatch watch order:1001\n  redlatch watch --json --for 1m order:1001 | jq -r .event | sort | uniq -c",
 		Args:              oneName,
 		ValidArgsFunction: f.completeName,
@@ -48,6 +52,9 @@ func (f *watchFlags) run(ctx context.Context, std stdio, name string) error {
 		return err
 	}
 	defer servers.Close()
+	if key := f.mappedName(name); key != "" {
+		std.say(mappedText(name, key) + " To watch that: " + servers.Command("watch", key))
+	}
 	limited, cancel := within(ctx, f.length)
 	defer cancel()
 	err = servers.Watch(ctx, limited, name, f.often, func(e locks.Event) {
@@ -69,12 +76,15 @@ func eventText(e locks.Event) string {
 	if e.Text != "" {
 		return text + e.Text
 	}
-	text += e.Owner
+	if e.Value != nil {
+		return text + strconv.FormatInt(*e.Value, 10)
+	}
+	text += e.Owner + e.Permit
 	if e.Client != nil {
 		text += " (" + clientText(e.Client) + ")"
 	}
 	switch e.What {
-	case locks.Held, locks.Acquired, locks.Renewed:
+	case locks.Held, locks.Acquired, locks.Renewed, locks.Detached, locks.Resumed:
 		text += ", ttl " + ttlOf(e.TTL)
 	case locks.Entered:
 		text += ", " + plural(e.Count, "hold")

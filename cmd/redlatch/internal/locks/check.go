@@ -305,10 +305,30 @@ func exact(d time.Duration) string { return d.Round(10 * time.Microsecond).Strin
 // stuckShown is how many locks are examined.
 const stuckShown = 100
 
-// CheckLocks looks for locks that never end, and for queues whose first waiter is dead.
+// inUse says how many locks, semaphores and latches there are.
+func inUse(all []Lock) string {
+	var locks, semaphores, latches int
+	for _, l := range all {
+		switch {
+		case l.Counter == nil:
+			locks++
+		case l.Kind == Latch:
+			latches++
+		default:
+			semaphores++
+		}
+	}
+	if locks == len(all) {
+		return fmt.Sprintf("%d locks are held or waited for.", locks)
+	}
+	return fmt.Sprintf("Held or waited for: locks %d, semaphores %d, latches %d.", locks, semaphores, latches)
+}
+
+// CheckLocks looks for locks and permits that never end, for queues whose first waiter is dead, and
+// for semaphores that let nobody in.
 func (s *Servers) CheckLocks(ctx context.Context, search Search) []Finding {
 	found, err := s.Find(ctx, search)
-	findings := []Finding{{Level: Fine, Text: fmt.Sprintf("%d locks are held or waited for.", len(found.Locks))}}
+	findings := []Finding{{Level: Fine, Text: inUse(found.Locks)}}
 	if err != nil {
 		findings = []Finding{{Level: Warning, Text: "Not all locks could be looked at: " + err.Error()}}
 	}
@@ -317,6 +337,12 @@ func (s *Servers) CheckLocks(ctx context.Context, search Search) []Finding {
 	}
 	examined := 0
 	for _, l := range found.Locks {
+		if l.Counter != nil {
+			if len(findings) < stuckShown {
+				findings = append(findings, s.checkCounter(l)...)
+			}
+			continue
+		}
 		if l.TTL != NoTTL && l.Queued == 0 {
 			continue
 		}

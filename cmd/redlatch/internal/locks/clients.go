@@ -98,6 +98,12 @@ func (s *Servers) ClientOf(ctx context.Context, name, owner string) (c Client, k
 	return c, known
 }
 
+// anyOfRedlatch says whether a client is connected that can take locks. The tool's own can't.
+func (c Clients) anyOfRedlatch() bool {
+	_, tool := c.Named[toolID]
+	return len(c.Named) > 1 || len(c.Named) == 1 && !tool
+}
+
 // markGone notes which holders have no connection. The connections of Java services do not say
 // whose they are, so their owners are gone only if there is none.
 func (c Clients) markGone(l *Lock) {

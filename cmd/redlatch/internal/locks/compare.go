@@ -33,6 +33,7 @@ type comparison struct {
 	candidates []string
 	matches    map[string]match // by candidate
 	heard      map[string]bool  // candidates that were released
+	counted    map[string]bool  // candidates with a message of a semaphore or a latch
 	similar    []string         // other locks that were released
 	messages   int
 	seen       []Sighting
@@ -45,6 +46,7 @@ type comparison struct {
 // found. It fails if a master does and Java was not seen.
 func (s *Servers) Compare(ctx context.Context, wanted Wanted, length time.Duration) (notes []Finding, v Verdict, err error) {
 	c := &comparison{Servers: s, wanted: wanted, matches: make(map[string]match), heard: make(map[string]bool), scanning: s.Masters()}
+	c.counted = make(map[string]bool)
 	for _, key := range append([]string{wanted.key}, wanted.likely...) {
 		c.addLocked(key, match{})
 	}
@@ -101,7 +103,7 @@ func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func())
 		var err error
 		for _, to := range []subscription{similar, allChannels} { // an ACL allows only the second
 			err = c.newListener(func() (*topology.Node, error) { return n, nil }, to, func(m rueidis.PubSubMessage) {
-				if enough := c.hear(lockOfChannel(m.Channel)); enough {
+				if enough := c.hear(m.Channel); enough {
 					cancel()
 				}
 			}).listen(ctx)
@@ -116,13 +118,24 @@ func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func())
 	return func() { cancel(); listening.Wait() }
 }
 
-// hear notes the release of a lock. It is true after too many.
-func (c *comparison) hear(key string) (enough bool) {
+// wasCounted says whether there was a message for a key as for a semaphore or a latch.
+func (c *comparison) wasCounted(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.counted[key]
+}
+
+// hear notes a release. It is true after too many.
+func (c *comparison) hear(channel string) (enough bool) {
+	key, counters := lockOfChannel(channel), countersOf([]string{channel})
+	if len(counters) > 0 {
+		key = counters[len(counters)-1] // the one without braces
+	}
 	c.consider(key)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, is := c.matches[key]; is {
-		c.heard[key] = true
+		c.heard[key], c.counted[key] = true, c.counted[key] || len(counters) > 0
 	} else if len(c.similar) < examplesShown && !slices.Contains(c.similar, key) {
 		c.similar = append(c.similar, key)
 	}

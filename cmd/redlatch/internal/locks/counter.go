@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/topology"
-	"github.com/redlatch/redlatch/lua"
 )
 
 // Counter is the state of a semaphore or a countdown latch.
@@ -19,6 +19,10 @@ type Counter struct {
 	Held  int64 `json:"held"`  // permits that expire, and whose lease is not over
 	// Partial says that both can be higher: the user may not count more than 100 permits.
 	Partial bool `json:"partial,omitempty"`
+	// Unleased are those of the held permits that never end by themselves.
+	Unleased int64 `json:"withoutLease,omitempty"`
+	// Unset says that somebody waits for a semaphore that has no key.
+	Unset bool `json:"unset,omitempty"`
 }
 
 // Noun names a kind with a Counter in a sentence.
@@ -40,9 +44,6 @@ func permitsOf(name string) string          { return config.Suffixed(name, permi
 func semaphoreChannelOf(name string) string { return config.Prefixed(semaphorePrefix, name) }
 func latchChannelOf(name string) string     { return latchPrefix + "{" + name + "}" }
 
-// never is the end of a permit without a lease, in milliseconds since the epoch.
-const never = 922337203685477
-
 // counterValue reads an integer as Redis writes it.
 func counterValue(text string) (value int64, is bool) {
 	value, err := strconv.ParseInt(text, 10, 64)
@@ -55,13 +56,15 @@ type counterState struct {
 	first, last          []rueidis.ZScore // of the permits, by the end of their leases
 	forPermits, forLatch int              // clients that listen
 	value                string
-	out, over            int  // all permits, and those whose lease is over; only if first has not all
-	unread, uncounted    bool // the user may not read the keys, or count the permits
+	left                 Millis // the TTL of the key
+	out, over            int    // all permits, and those whose lease is over; only if first has not all
+	endless, overflowed  int    // those without a lease, see permitOf; the same
+	unread, uncounted    bool   // the user may not read the keys, or count the permits
 }
 
 // kind is what the companions say. The key itself is a number for all kinds.
 func (c *counterState) kind() Kind {
-	foreign := func(permit rueidis.ZScore) bool { return len(permit.Member) != lua.PermitIDLength }
+	foreign := func(permit rueidis.ZScore) bool { return !isPermit(permit) }
 	switch {
 	case len(c.first) > 0 && !slices.ContainsFunc(c.first, foreign):
 		return Permits
@@ -128,40 +131,46 @@ func (c *counterState) numbers(now time.Time) []query {
 	if c.kind() == NoLock {
 		return nil
 	}
-	queries := []query{ifAny(&c.value, text, "GET", c.name).ifAllowed(&c.unread), c.permits(&c.first, 0, holdersShown-1)}
+	queries := []query{
+		into(&c.left, ttl, "PTTL", c.name).ifAllowed(&c.unread), ifAny(&c.value, text, "GET", c.name).ifAllowed(&c.unread),
+		c.permits(&c.first, 0, holdersShown-1),
+	}
 	if len(c.first) < holdersShown {
 		return queries
 	}
 	key := permitsOf(c.name)
-	return append(queries, c.permits(&c.last, -1, -1),
+	return append(queries, c.permits(&c.last, -holdersShown, -1),
 		ifAny(&c.out, number, "ZCARD", key).ifAllowed(&c.uncounted),
-		ifAny(&c.over, number, "ZCOUNT", key, "-inf", strconv.FormatInt(now.UnixMilli(), 10)).ifAllowed(&c.uncounted))
+		ifAny(&c.endless, number, "ZCOUNT", key, strconv.FormatInt(never, 10), "+inf").ifAllowed(&c.uncounted),
+		ifAny(&c.overflowed, number, "ZCOUNT", key, "-inf", "(0").ifAllowed(&c.uncounted),
+		ifAny(&c.over, number, "ZCOUNT", key, "0", strconv.FormatInt(now.UnixMilli(), 10)).ifAllowed(&c.uncounted))
 }
 
 // lock describes the counter after the queries. Its TTL is that of the permit that ends last.
 func (c *counterState) lock(server string, now time.Time) (l Lock, is bool) {
 	value, is := counterValue(c.value)
-	if !is || c.kind() == NoLock {
-		return l, false
-	}
 	l = newLock(c.name, server)
 	l.Kind, l.Waiting, l.Counter = c.kind(), c.forPermits+c.forLatch, &Counter{Value: value}
-	if l.Kind != Permits {
+	switch {
+	case !is && c.left == 0 && c.forPermits > 0 && !c.unread:
+		l.Kind, l.Counter.Unset = Semaphore, true
 		return l, true
+	case !is || l.Kind != Permits:
+		return l, is && l.Kind != NoLock
 	}
-	out, over := c.out, c.over
-	if len(c.last) == 0 || c.uncounted {
-		out, over, l.Counter.Partial = len(c.first), 0, len(c.first) == holdersShown
-		for over < out && c.first[over].Score <= float64(now.UnixMilli()) {
-			over++
+	l.permits = heldOf(slices.Concat(c.first, c.last), now)
+	for _, p := range l.permits {
+		if l.TTL = max(l.TTL, p.Lease); p.Lease == NoTTL {
+			l.Counter.Unleased++
 		}
 	}
+	out, over := len(c.first), len(c.first)-len(heldOf(c.first, now))
+	if l.Counter.Partial = out == holdersShown; len(c.last) > 0 && !c.uncounted {
+		out, over, l.Counter.Unleased, l.Counter.Partial = c.out, c.over, int64(c.endless+c.overflowed), false
+	}
 	l.Counter.Value, l.Counter.Held = value+int64(over), int64(out-over)
-	all := slices.Concat(c.first, c.last)
-	if end := all[len(all)-1].Score; end >= never {
+	if l.Counter.Unleased > 0 {
 		l.TTL = NoTTL
-	} else {
-		l.TTL = Millis(max(time.UnixMilli(int64(end)).Sub(now).Truncate(time.Millisecond), 0))
 	}
 	return l, true
 }
@@ -175,10 +184,10 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 		return nil
 	}
 	found, unread, err := s.counters(ctx, n, []string{d.Name})
-	if d.unread = unread > 0; len(found) == 0 {
-		return err
+	if d.unread = unread > 0; len(found) == 0 { // the last waiter or permit can have changed the number
+		return cmp.Or(err, s.readValue(ctx, n, d))
 	}
-	d.Lock = found[0]
+	d.Lock, d.Permits = found[0], found[0].permits[:min(len(found[0].permits), holdersShown)]
 	channel := Channel{semaphoreChannelOf(d.Name), d.Waiting}
 	if d.Kind == Latch {
 		channel.Name = latchChannelOf(d.Name)
@@ -199,38 +208,9 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 func (s *Servers) readUnset(ctx context.Context, n *topology.Node, d *Details) error {
 	channel := semaphoreChannelOf(d.Name)
 	err := s.ask(ctx, n, s.subscribers(&d.Waiting, d.Name, channel)...)
-	if d.unset = d.Waiting > 0; d.unset {
+	if d.Waiting > 0 {
+		d.Kind, d.Counter = Semaphore, &Counter{Unset: true}
 		d.Channels = append(d.Channels, Channel{channel, d.Waiting})
 	}
 	return err
-}
-
-// counterHints say what the state of a semaphore or a latch means.
-func counterHints(d *Details) []Hint {
-	const expirable = "It is a semaphore whose permits expire. "
-	switch c := d.Counter; {
-	case d.Kind == Latch:
-		return []Hint{hintf("Somebody listens as for a countdown latch. It opens when the count is 0, and has no lease.")}
-	case d.Kind == Semaphore:
-		return []Hint{hintf("Somebody listens as for a semaphore. If its permits do not expire, Redis does not know how many are held, " +
-			"and those of a process that has crashed never come back.")}
-	case c.Partial:
-		return []Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d of them.", holdersShown)}
-	case c.Held == 0:
-		return []Hint{hintf(expirable + "Nobody holds one: those whose lease is over count as free.")}
-	case d.TTL == NoTTL:
-		return []Hint{hintf(expirable + "But at least one has no lease, so it stays until its holder releases it.")}
-	default:
-		return []Hint{hintf(expirable+"Redis does not know who holds them. The last one ends in %s, unless it is renewed.", Short(d.TTL))}
-	}
-}
-
-// numberHint says what a bare integer can be.
-func numberHint(value int64, unread bool) Hint {
-	why := "Redis does not tell these apart while nobody waits and no permit that expires is out."
-	if unread {
-		why = "This user may not read the key that could tell: see docs/operations.md."
-	}
-	return hintf("The key is no lock: it is a string with the number %d. That can be the free permits of a semaphore, "+
-		"the count of a countdown latch, or other data. %s", value, why)
 }

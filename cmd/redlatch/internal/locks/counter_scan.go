@@ -38,9 +38,21 @@ func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 		}
 		var found Found
 		found.Locks, found.Forbidden, err = sc.counters(ctx, n, names)
+		found.Locks = withoutTwins(found.Locks)
 		cursor, last = next.Cursor, sc.add(found) || next.Cursor == 0
 	}
 	return err
+}
+
+// withoutTwins leaves out an unset semaphore whose waiters are those of another one: the names a
+// and {a} have the same channel.
+func withoutTwins(all []Lock) []Lock {
+	return slices.DeleteFunc(slices.Clone(all), func(l Lock) bool {
+		return l.Counter.Unset && slices.ContainsFunc(all, func(other Lock) bool {
+			return other.Name != l.Name && semaphoreChannelOf(other.Name) == semaphoreChannelOf(l.Name) &&
+				(!other.Counter.Unset || len(other.Name) < len(l.Name))
+		})
+	})
 }
 
 // counterChannels lists the channels on which somebody waits for a semaphore or a latch.

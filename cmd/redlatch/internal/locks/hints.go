@@ -54,11 +54,7 @@ func Short(m Millis) string {
 // hints say what the state of a lock means, and what to do.
 func (s *Servers) hints(d *Details) []Hint {
 	if d.Counter != nil {
-		return counterHints(d)
-	}
-	if d.unset {
-		return []Hint{hintf("Somebody waits as for a semaphore, but it was never set, or Redis has lost it. " +
-			"The wait goes on until a service sets its permits.")}
+		return s.counterHints(d)
 	}
 	hints := slices.Concat(s.stateHints(d), s.troubles(d))
 	if err := config.SlotSafe(d.Name); err != nil && s.topology.Clustered() {
@@ -118,8 +114,15 @@ func (s *Servers) stateHints(d *Details) []Hint {
 // otherDataHint says what a key is that is no lock.
 func (s *Servers) otherDataHint(d *Details) Hint {
 	whole, isPart := partOf(d.Name)
+	semaphore, hasPermits := semaphoreOf(d.Name)
 	value, isNumber := counterValue(d.value)
 	switch {
+	case hasPermits && (len(d.Keys) == 0 || d.Keys[0].Type == "zset"):
+		return Hint{
+			Text: "The key is a part of the semaphore " + printable.Text(semaphore) + ": it has the permits while some are held. " +
+				"Do not delete it: they would never come back.",
+			Purpose: "To see the semaphore", Command: s.Command("inspect", semaphore),
+		}
 	case isPart:
 		return Hint{
 			Text:    "The key is a part of the lock " + printable.Text(whole) + ". Do not delete it: see docs/operations.md.",
@@ -138,7 +141,7 @@ func (s *Servers) otherDataHint(d *Details) Hint {
 
 func (s *Servers) stateHint(d *Details) Hint {
 	switch {
-	case d.Kind == NoLock:
+	case d.Kind == NoLock, d.Kind == Free && IsCompanion(d.Name):
 		return s.otherDataHint(d)
 	case d.TTL == NoTTL:
 		return hintf("Somebody holds the lock.")

@@ -20,14 +20,14 @@ type Details struct {
 	Lock
 	Slot     *int      `json:"slot,omitempty"` // on a cluster
 	Keys     []Key     `json:"keys"`
-	Queue    []Waiter  `json:"queue"` // of a fair lock, the next one first; at most 100
+	Queue    []Waiter  `json:"queue"`             // of a fair lock, the next one first; at most 100
+	Permits  []Permit  `json:"permits,omitempty"` // that are held, first those without a lease; at most 100
 	Channels []Channel `json:"channels"`
 	Hints    []Hint    `json:"hints"` // what that means
 
 	at     time.Time // by the server's clock
 	value  string    // how the key begins, if it is a string
 	unread bool      // the user may not read whether the key is a semaphore
-	unset  bool      // somebody waits as for a semaphore, and there is no key
 	others []Client  // connections that do not say which client they are
 }
 
@@ -116,7 +116,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	d.others = clients.Others
 	clients.markGone(&d.Lock)
 	if clients.complete {
-		d.Hints = slices.Concat(goneHints(&d), d.Hints, javaHints(&d))
+		d.Hints = slices.Concat(goneHints(&d), noJavaHint(&d), d.Hints, javaHints(&d))
 	}
 	return d, nil
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // subscription subscribes to the channels of a lock. Sharded messages have no patterns, so the
-// channels of single waiters are left out there.
+// channels of single waiters are left out there. So are those of semaphores and latches, where a
+// subscriber would be taken for a waiter.
 type subscription func(b rueidis.Builder) []rueidis.Completed
 
 func (s *Servers) subscription(name string) subscription {

@@ -60,7 +60,8 @@ type Lock struct {
 	Counter *Counter `json:"counter,omitempty"` // of a semaphore or a latch, which have no owners
 	Server  string   `json:"server"`
 
-	held bool // the key exists
+	held    bool     // the key exists
+	permits []Permit // some of those that are held
 }
 
 // Holder is an owner of a lock.
@@ -205,6 +206,19 @@ func partOf(key string) (lock string, is bool) {
 		return withoutBraces(marker[1]), true
 	}
 	return "", false
+}
+
+// semaphoreOf returns the name of the semaphore whose permits a key can have.
+func semaphoreOf(key string) (semaphore string, is bool) {
+	semaphore = withoutBraces(strings.TrimSuffix(key, ":"+permitsSuffix))
+	return semaphore, permitsOf(semaphore) == key
+}
+
+// IsCompanion says whether a key has the name of a part of a lock or a semaphore.
+func IsCompanion(key string) bool {
+	_, ofLock := partOf(key)
+	_, ofSemaphore := semaphoreOf(key)
+	return ofLock || ofSemaphore
 }
 
 func withoutBraces(name string) string {

@@ -40,6 +40,7 @@ type lookout struct {
 	databases []int          // those in use, the own one first
 	tried     map[int]bool   // databases, also those that can't be selected
 	muted     map[place]bool // keys that are no lock, or can't be read: each error counts in the server's statistics
+	numbers   map[place]bool // keys that can be a semaphore or a latch
 	sent      int            // commands since the last pause
 
 	scanAt int // in databases
@@ -63,7 +64,7 @@ func (l *lookout) run(ctx context.Context, length time.Duration) error {
 	defer conn.Close() // nobody else may get it in another database
 	l.conn, l.selected, l.databases = conn, l.cfg.Database, []int{l.cfg.Database}
 	l.tried, l.muted = map[int]bool{l.cfg.Database: true}, make(map[place]bool)
-	l.unknown, l.told = make(map[place]Sighting), make(map[string]bool)
+	l.unknown, l.told, l.numbers = make(map[place]Sighting), make(map[string]bool), make(map[place]bool)
 	l.listClients(ctx)
 	defer l.finish(ctx)
 	for began := time.Now(); ; {
@@ -159,7 +160,14 @@ func (l *lookout) admit(ctx context.Context, db int) {
 
 // read looks who holds the keys in a database.
 func (l *lookout) read(ctx context.Context, db int, keys []string) error {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return l.muted[place{key, db}] })
+	for _, key := range keys {
+		if at := (place{key, db}); l.numbers[at] && !l.muted[at] {
+			if err := l.readCounter(ctx, at); err != nil && !isRedirect(err) {
+				return explained(err)
+			}
+		}
+	}
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return l.muted[place{key, db}] || l.numbers[place{key, db}] })
 	if len(keys) == 0 {
 		return nil
 	}
@@ -182,11 +190,17 @@ func (l *lookout) read(ctx context.Context, db int, keys []string) error {
 		case said.KeyForbidden():
 			l.muted[at] = true
 			l.gap("", "This user may not read all keys with such a name, so a lock under another prefix can be missed.")
-		case said.Kind != reply.Moved && said.Kind != reply.Ask: // its slot is on the way to another lookout
+		case !isRedirect(err):
 			return explained(err)
 		}
 	}
 	return nil
+}
+
+// isRedirect says that the slot of a key is on the way to another lookout.
+func isRedirect(err error) bool {
+	kind := reply.Of(err).Kind
+	return kind == reply.Moved || kind == reply.Ask
 }
 
 // holders notes the owners in the fields of a lock.
@@ -208,6 +222,10 @@ func (l *lookout) otherData(ctx context.Context, at place) {
 	value := beginningOf(at.Key, ask)
 	var left Millis
 	if ask(into(&left, ttl, "PTTL", at.Key)) != nil || left == 0 { // it has gone, and can come again
+		return
+	}
+	if _, l.numbers[at] = counterValue(value); l.numbers[at] {
+		_ = l.readCounter(ctx, at) // this can be the only round; a later one reports an error
 		return
 	}
 	l.muted[at] = true
@@ -236,8 +254,10 @@ func (l *lookout) listClients(ctx context.Context) {
 		switch use := clients.uses[at.Database]; {
 		case named:
 			s.By = ByGo
-		case clients.complete && use.java && !use.disguisedGo:
+		case clients.complete && use.java && !use.disguisedGo && (!s.Counter || !clients.anyOfRedlatch()):
 			s.By = ByJava
+		case s.Counter: // see readCounter
+			continue
 		default:
 			s.By = ByUnknown
 		}

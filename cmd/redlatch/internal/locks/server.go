@@ -13,6 +13,9 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
+// toolID stands for a client id in the names of this program's connections.
+const toolID = "tool"
+
 // Servers reads the locks of a deployment.
 type Servers struct {
 	cfg      config.Config
@@ -27,7 +30,7 @@ func Open(ctx context.Context, cfg config.Config, flags string) (*Servers, error
 		return nil, err
 	}
 	if cfg.ClientName == "" {
-		cfg.ClientName = clientname.Of("", "tool")
+		cfg.ClientName = clientname.Of("", toolID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
 	defer cancel()

@@ -201,7 +201,7 @@ func (s *Servers) again(ctx context.Context, names []string) (found Found, err e
 		}
 		var others []string
 		for _, state := range states {
-			if state.lock().Kind == NoLock {
+			if kind := state.lock().Kind; kind == NoLock || kind == Free {
 				others = append(others, state.Name)
 			}
 		}

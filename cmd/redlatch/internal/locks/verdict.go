@@ -49,6 +49,7 @@ const (
 	ByUnknown       By = "unknown" // the owner looks like Java's, but the connections do not confirm that
 	ByOtherProtocol By = "other protocol"
 	ByData          By = "other data"
+	ByNumber        By = "number" // a semaphore or a latch whose user is not known, or other data
 )
 
 // Sighting is a key that was in use.
@@ -57,6 +58,7 @@ type Sighting struct {
 	By       By     `json:"by"`
 	Owner    string `json:"owner,omitempty"`
 	Protocol string `json:"protocol,omitempty"`
+	Counter  bool   `json:"counter,omitempty"` // it is used as a semaphore or a latch
 
 	flags   string // as in match
 	weak    bool
@@ -92,6 +94,10 @@ func (c *comparison) verdict(length time.Duration) ([]Finding, Verdict) {
 	case proof >= 0:
 		v.Result, v.Level = Same, Fine
 		v.Text = fmt.Sprintf("It is the same lock: Java locks %s, and so would you.", v.text())
+		if c.seen[proof].Counter {
+			v.Text = fmt.Sprintf("It is the same semaphore or latch: Java uses %s, and so would you.", v.text())
+			v.Advice = "Use the same kind as Java. A lock can't have this name."
+		}
 		if c.seen[proof].grouped {
 			v.Text += " It is a grouped lock, and the codec of its values was not compared."
 			v.Advice = "Give grouped.NewWithCodec the codec and the type that Java has. With others, both sides can hold the same value."
@@ -103,7 +109,8 @@ func (c *comparison) verdict(length time.Duration) ([]Finding, Verdict) {
 		v.Advice = "Make a Java service take the lock meanwhile, or give a longer --for. Check that it uses these servers."
 	}
 	for i, s := range c.seen {
-		if i != decisive {
+		known := s.By == ByNumber && slices.ContainsFunc(c.seen, func(other Sighting) bool { return other.Counter && other.place == s.place })
+		if i != decisive && !known {
 			notes = append(notes, c.note(s))
 		}
 	}
@@ -137,7 +144,15 @@ func (c *comparison) difference(s Sighting) Finding {
 
 // sentence says who uses the key.
 func (s Sighting) sentence() string {
+	switch {
+	case s.Counter && s.By == ByJava:
+		return "Java uses the semaphore or latch " + s.text()
+	case s.Counter:
+		return "A client that is probably of Go has a permit of " + s.text()
+	}
 	switch s.By {
+	case ByNumber:
+		return s.text() + " is a number, as a semaphore or a latch is, and no lock"
 	case ByJava:
 		return "Java locks " + s.text()
 	case ByGo:
@@ -160,6 +175,8 @@ func (c *comparison) note(s Sighting) Finding {
 	switch {
 	case s.By == ByGo:
 		f.Text += " That says nothing about Java."
+	case s.By == ByNumber:
+		f.Advice = "Redis does not say who uses it. Java is seen by a permit that expires; or when it waits or releases while no Go client is connected."
 	case s.By == ByUnknown && s.place == c.own():
 		f.Advice = "That is no proof. The server's connections do not show a Java service, or one can be of a Go client with a ClientName of its own."
 	}

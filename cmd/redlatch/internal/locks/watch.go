@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -16,7 +17,9 @@ type Event struct {
 	At     time.Time `json:"at"`
 	What   What      `json:"event"`
 	Owner  string    `json:"owner,omitempty"`
-	Count  int       `json:"count,omitempty"` // holds of the owner
+	Permit string    `json:"permit,omitempty"` // its id, in place of an owner
+	Value  *int64    `json:"value,omitempty"`  // of a semaphore or a latch
+	Count  int       `json:"count,omitempty"`  // holds of the owner
 	TTL    Millis    `json:"ttlMs,omitempty"`
 	Client *Client   `json:"client,omitempty"`
 	Text   string    `json:"text,omitempty"` // of a message or a failure
@@ -32,11 +35,20 @@ const (
 	Entered  What = "count"    // the owner has another hold count
 	Released What = "released" // or lost
 	Renewed  What = "renewed"
-	Queued   What = "queued" // a waiter joined the queue of a fair lock
-	Left     What = "left"   // a waiter left it
+	Detached What = "detached" // a ticket has taken over from the holder
+	Resumed  What = "resumed"  // the owner or the permit has taken over from a ticket
+	Queued   What = "queued"   // a waiter joined the queue of a fair lock
+	Left     What = "left"     // a waiter left it
 	Message  What = "message"
 	Failed   What = "failed"   // the server does not say the state any more; Text says why
 	Answered What = "answered" // it does so again
+
+	Value       What = "value"   // the free permits of a semaphore, or the count of a latch
+	Total       What = "total"   // of a semaphore of which permits that expire are out
+	HeldPermits What = "permits" // how many are held, if they are too many to follow each
+	Waiting     What = "waiting" // how many clients wait for a semaphore or a latch
+	Opened      What = "opened"  // a latch for which somebody has waited
+	Deleted     What = "deleted" // a number is gone; for a latch, that means open
 
 	Unsubscribed What = "unsubscribed" // there are no messages any more; Text says why
 	Subscribed   What = "subscribed"   // there are some again
@@ -103,7 +115,7 @@ func (w *watch) listen(ctx context.Context, name string) (stop func()) {
 	}
 	master := func() (*topology.Node, error) { return w.servers.master(name) }
 	w.listener = w.servers.newListener(master, w.servers.subscription(name), func(m rueidis.PubSubMessage) {
-		if lockOfChannel(m.Channel) == name {
+		if lockOfChannel(m.Channel) == name || m.Channel == semaphoreChannelOf(name) || m.Channel == latchChannelOf(name) {
 			hear(Event{What: Message, Text: m.Channel + " " + m.Message})
 		}
 	})
@@ -168,8 +180,9 @@ func changes(before, now *Details) (events []Event) {
 	add := func(what What, owner string, count int, client *Client) {
 		events = append(events, Event{What: what, Owner: owner, Count: count, TTL: now.TTL, Client: client})
 	}
+	handed := handOver(before, now)
 	for _, h := range before.Holders {
-		if !now.holds(h) {
+		if !now.holds(h) && handed == Acquired {
 			add(Released, h.Owner, 0, h.Client)
 		}
 	}
@@ -177,7 +190,7 @@ func changes(before, now *Details) (events []Event) {
 		i := slices.IndexFunc(before.Holders, func(old Holder) bool { return old.Owner == h.Owner && old.Writer == h.Writer })
 		switch {
 		case i < 0:
-			add(Acquired, h.Owner, h.Count, h.Client)
+			add(handed, h.Owner, h.Count, h.Client)
 		case before.Holders[i].Count != h.Count:
 			add(Entered, h.Owner, h.Count, h.Client)
 		case now.TTL > before.TTL && before.TTL != NoTTL:
@@ -197,7 +210,23 @@ func changes(before, now *Details) (events []Event) {
 			add(Queued, w.Owner, 0, w.Client)
 		}
 	}
-	return events
+	return append(events, counterChanges(before, now)...)
+}
+
+// handOver says how a new holder has got the lock. It was never free in between, unless that is
+// Acquired. A ticket has the id of the client that has made it.
+func handOver(before, now *Details) What {
+	if len(before.Holders) != 1 || len(now.Holders) != 1 {
+		return Acquired
+	}
+	switch from, to := before.Holders[0], now.Holders[0]; {
+	case ownership.Resumes(threadOf(to.Owner), threadOf(from.Owner)):
+		return Resumed
+	case to.Ticket && !from.Ticket && ClientID(to.Owner) == ClientID(from.Owner):
+		return Detached
+	default:
+		return Acquired
+	}
 }
 
 // holds says whether an owner holds the lock in the same way.

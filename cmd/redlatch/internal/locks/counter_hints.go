@@ -1,0 +1,104 @@
+package locks
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+)
+
+const (
+	unsetText = "Somebody waits as for a semaphore, but it was never set in this database, or Redis has lost it. " +
+		"The wait goes on until a service sets its permits."
+	bareText = "If its permits do not expire, Redis does not know how many are held, and those of a process that has crashed never come back."
+)
+
+// counterHints say what the state of a semaphore or a latch means.
+func (s *Servers) counterHints(d *Details) []Hint {
+	const expirable = "It is a semaphore whose permits expire. "
+	switch c := d.Counter; {
+	case d.Kind == Latch:
+		return []Hint{hintf("Somebody waits as for a countdown latch. It opens when the count is 0, and has no lease: " +
+			"if a worker has ended without counting down, it never opens.")}
+	case c.Unset:
+		return []Hint{{Text: unsetText}}
+	case d.Kind == Semaphore:
+		return []Hint{{Text: "Somebody waits as for a semaphore. " + bareText}}
+	case c.Partial:
+		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d of them.", holdersShown)}, s.permitHints(d)...)
+	case c.Held == 0:
+		return []Hint{hintf(expirable + "Nobody holds one: those whose lease is over count as free.")}
+	case c.Unleased > 0:
+		return append([]Hint{{Text: expirable + unleasedText(c)}}, s.permitHints(d)...)
+	default:
+		return append([]Hint{hintf(expirable+"The last one ends in %s, unless it is renewed.", Short(d.TTL))}, s.permitHints(d)...)
+	}
+}
+
+func unleasedText(c *Counter) string {
+	return fmt.Sprintf("Permits without a lease: %d of %d. Such a permit stays for ever if its holder crashes, "+
+		"and Redis does not know whether that one lives.", c.Unleased, c.Value+c.Held)
+}
+
+// permitHints say how to free the permits without a lease, or else the first one.
+func (s *Servers) permitHints(d *Details) (hints []Hint) {
+	for i, p := range d.Permits[:min(len(d.Permits), hintsShown)] {
+		h := Hint{Purpose: "To free it", Command: s.Command("unlock --permit "+p.ID, d.Name)}
+		switch {
+		case p.Lease == NoTTL:
+			h.Text = "The permit " + p.ID + " never ends by itself. If you free it, a holder that still works is not stopped."
+		case i == 0:
+			h.Text, h.Purpose = "If you free a permit, a holder that still works is not stopped.", "To free the first one now"
+		default:
+			return hints
+		}
+		hints = append(hints, h)
+	}
+	return hints
+}
+
+// noJavaHint says that permits without a lease have probably lost their holder. Go gives each one a
+// lease.
+func noJavaHint(d *Details) []Hint {
+	if d.Counter == nil || d.Counter.Unleased == 0 || len(d.others) > 0 {
+		return nil
+	}
+	return []Hint{hintf("No Java service is connected. So one that has taken a permit has ended, or can't reach the server.")}
+}
+
+// numberHint says what a bare integer can be.
+func numberHint(value int64, unread bool) Hint {
+	why := "Redis does not tell these apart while nobody waits and no permit that expires is out."
+	if unread {
+		why = "This user may not read the key that could tell: see docs/operations.md."
+	}
+	return hintf("The key has the number %d. That can be the free permits of a semaphore, "+
+		"the count of a countdown latch, or other data, but no lock. %s", value, why)
+}
+
+// checkCounter says what keeps waiters from a semaphore, or can do so. Permits that are all held
+// with a lease are no fault: they come back.
+func (s *Servers) checkCounter(l Lock) (findings []Finding) {
+	add := func(level Level, text string) {
+		findings = append(findings, Finding{
+			Level: level, Server: l.Server, Text: printable.Text(l.Name) + ": " + text, Advice: "To see more:", Command: s.Command("inspect", l.Name),
+		})
+	}
+	c := l.Counter
+	if c.Unleased > 0 {
+		add(Warning, unleasedText(c))
+	}
+	exhausted := fmt.Sprintf("The semaphore is exhausted, and clients wait for it: %d. ", l.Waiting)
+	switch leased := slices.ContainsFunc(l.permits, func(p Permit) bool { return p.Lease != NoTTL }); {
+	case c.Unset:
+		add(Warning, unsetText)
+	case l.Kind == Latch || l.Waiting == 0 || c.Value > 0:
+	case l.Kind == Semaphore:
+		add(Warning, exhausted+bareText)
+	case c.Value+c.Held-c.Unleased > 0 && leased:
+		add(Fine, exhausted+"Its permits with a lease come back when they are released, or not renewed.")
+	default:
+		add(Warning, exhausted+"No permit comes free by itself.")
+	}
+	return findings
+}

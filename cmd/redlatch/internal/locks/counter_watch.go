@@ -1,0 +1,85 @@
+package locks
+
+import (
+	"slices"
+
+	"github.com/redlatch/redlatch/internal/ticket"
+)
+
+// number is the value of a key that can be a counter. With permits that expire, it is their total:
+// each of those has events of its own.
+func (d *Details) number() (value int64, is bool) {
+	if c := d.Counter; c != nil {
+		return c.Value + c.Held, !c.Unset
+	}
+	return counterValue(d.value)
+}
+
+// counterChanges are what happened to a semaphore or a latch between two looks.
+func counterChanges(before, now *Details) (events []Event) {
+	old, was := before.number()
+	value, is := now.number()
+	switch sameMeaning := (before.Kind == Permits) == (now.Kind == Permits); {
+	case was && !is && before.Kind == Latch:
+		events = append(events, Event{What: Opened})
+	case was && !is:
+		events = append(events, Event{What: Deleted})
+	case is && (!was || value != old && sameMeaning):
+		e := Event{What: Value, Value: &value}
+		if now.Kind == Permits {
+			e.What = Total
+		}
+		events = append(events, e)
+	}
+	events = append(events, permitChanges(before, now)...)
+	if waiting := now.counterWaiters(); waiting != before.counterWaiters() {
+		events = append(events, Event{What: Waiting, Value: &waiting})
+	}
+	return events
+}
+
+func (d *Details) counterWaiters() int64 {
+	if d.Counter == nil {
+		return 0
+	}
+	return int64(d.Waiting)
+}
+
+func (d *Details) heldPermits() int64 {
+	if d.Counter == nil {
+		return 0
+	}
+	return d.Counter.Held
+}
+
+// permitChanges follow each permit, if both looks have listed them all. Else they give the number.
+func permitChanges(before, now *Details) (events []Event) {
+	if held := now.heldPermits(); max(held, before.heldPermits()) >= holdersShown {
+		if held != before.heldPermits() {
+			events = append(events, Event{What: HeldPermits, Value: &held})
+		}
+		return events
+	}
+	gone := slices.DeleteFunc(slices.Clone(before.Permits), func(old Permit) bool {
+		return slices.ContainsFunc(now.Permits, func(p Permit) bool { return p.ID == old.ID })
+	})
+	for _, p := range now.Permits {
+		e := Event{What: Acquired, Permit: p.ID, TTL: p.Lease}
+		same := slices.IndexFunc(before.Permits, func(old Permit) bool { return old.ID == p.ID })
+		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.ResumesID(p.member, old.member) })
+		switch {
+		case same >= 0 && before.Permits[same].ends == p.ends:
+			continue
+		case same >= 0:
+			e.What = Renewed
+		case from >= 0:
+			e.What, gone = Resumed, slices.Delete(gone, from, from+1)
+		}
+		events = append(events, e)
+	}
+	released := make([]Event, len(gone))
+	for i, p := range gone {
+		released[i] = Event{What: Released, Permit: p.ID}
+	}
+	return append(released, events...)
+}

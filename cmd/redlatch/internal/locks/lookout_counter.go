@@ -1,0 +1,63 @@
+package locks
+
+import (
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/lua"
+)
+
+// permitsRead is how many permits of a semaphore are read, from its end: those without a lease, and
+// those that were taken or renewed last.
+const permitsRead = "-8"
+
+// readCounter looks who uses a number as a semaphore or a latch.
+//
+// The id of a permit tells who has made it. Without such permits there are only waiters and
+// messages, which name neither a database nor a client. They count for Java where the number is in
+// a database that Java uses, and no Go client is connected.
+func (l *lookout) readCounter(ctx context.Context, at place) error {
+	var members []rueidis.ZScore
+	var waiters int
+	var refused bool
+	for _, q := range slices.Concat(
+		[]query{ifAny(&members, (*rueidis.RedisMessage).AsZScores, "ZRANGE", permitsOf(at.Key), permitsRead, "-1", "WITHSCORES")},
+		l.subscribers(&waiters, at.Key, semaphoreChannelOf(at.Key)), l.latchWaiters(&waiters, at.Key),
+	) {
+		if err := l.one(ctx, at.Database, q.ifAllowed(&refused)); err != nil {
+			return err
+		}
+	}
+	if refused {
+		l.muted[at] = true
+		l.gap("", "This user may not read the keys or channels of semaphores, so one can be missed.")
+	}
+	members = slices.DeleteFunc(members, func(m rueidis.ZScore) bool { return !isPermit(m) })
+	for _, m := range members {
+		s := Sighting{place: at, By: ByJava, Counter: true}
+		if mayBeOfRedlatch(m.Member) {
+			s.By = ByGo
+		}
+		l.see(s)
+	}
+	if len(members) == 0 && at == l.own() {
+		l.see(Sighting{place: at, By: ByNumber})
+	}
+	if len(members) == 0 && (waiters > 0 || l.wasCounted(at.Key)) {
+		l.unknown[at] = Sighting{place: at, Counter: true}
+	}
+	return nil
+}
+
+// mayBeOfRedlatch says whether the id of a permit is a random UUID, as all of Redlatch are. Java's
+// are random in all bits, so one in 64 looks like that, too.
+func mayBeOfRedlatch(member string) bool {
+	if len(member) != lua.PermitIDLength {
+		return false
+	}
+	id := uuid.UUID([]byte(member))
+	return id.Version() == 4 && id.Variant() == uuid.RFC4122
+}
