@@ -104,7 +104,9 @@ var methodsOfEither = []method{
 	same("trySetPermits", func(c invocation) (string, error) { return text(c.either().TrySetPermits(c.ctx, c.n)) }, argN),
 	same("addPermits", func(c invocation) (string, error) { return void(c.either().AddPermits(c.ctx, 2*c.n-3)) }, argSigned),
 	same("availablePermits", func(c invocation) (string, error) { return text(c.either().AvailablePermits(c.ctx)) }),
-	same("expire", func(c invocation) (string, error) { return text(c.either().Expire(c.ctx, c.time)) }, argMillis, argUnit),
+	same("expire", func(c invocation) (string, error) { // beyond each lease, see differsOnPurpose
+		return text(c.either().Expire(c.ctx, 4*c.time))
+	}, func(c invocation) any { return 4 * c.time.Milliseconds() }, argUnit),
 	same("clearExpire", func(c invocation) (string, error) { return text(c.either().Expire(c.ctx, semaphore.Never)) }),
 	same("delete", func(c invocation) (string, error) { return text(c.either().Delete(c.ctx)) }),
 	{

@@ -199,19 +199,19 @@ func differsOnPurpose(t *testing.T, p pair) {
 			"2; counter 2, ends never, out []", "2; counter 1, ends never, out [#0 over]",
 		},
 		{
-			"an acquisition sweeps only if too few permits are free",
-			[]counterStep{end, take},
-			"true; counter 1, ends never, out [#1 1h0m0s]", "true; counter 0, ends never, out [#0 over #1 1h0m0s]",
+			"the semaphore outlives a lease",
+			[]counterStep{named("expire", 0), {method: takeOne, hours: 5}},
+			"true; counter 0, ends 4h0m0s, out [#0 1h0m0s #1 5h0m0s]", "true; counter 0, ends 5h0m0s, out [#0 1h0m0s #1 5h0m0s]",
 		},
 		{
-			"it then sweeps more permits than it wants",
+			"an acquisition sweeps more permits than it wants",
 			[]counterStep{take, end, {method: leaseEnds, permits: [2]int{1, 1}}, named("addPermits", 1), take},
 			"false; counter 0, ends never, out [#%d over]", "true; counter 0, ends never, out [#2 1h0m0s]",
 		},
 		{
 			"AddPermits keeps the TTL",
 			[]counterStep{named("expire", 0), named("addPermits", 2)},
-			"<nil>; counter 2, ends never, out [#0 1h0m0s]", "<nil>; counter 2, ends 1h0m0s, out [#0 1h0m0s]",
+			"<nil>; counter 2, ends never, out [#0 1h0m0s]", "<nil>; counter 2, ends 4h0m0s, out [#0 1h0m0s]",
 		},
 		{
 			"the release of an expired id changes nothing",

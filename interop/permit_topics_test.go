@@ -2,6 +2,7 @@ package interop
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -59,7 +60,7 @@ func synchronizersOfBoth(t *testing.T, on *topology) {
 	for _, k := range []kind{counting, expiring, latch} {
 		topics = append(topics, about(k, "random programs leave the same state", randomCounterPrograms))
 	}
-	for _, tp := range append(topics, ticketTopics()...) {
+	for _, tp := range slices.Concat(topics, permitLifeTopics(), ticketTopics()) {
 		on.run(t, tp.name, func(t *testing.T) {
 			t.Parallel()
 			tp.test(t, newPair(t, on, true, tp))

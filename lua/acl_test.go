@@ -26,11 +26,8 @@ type trial struct {
 	parts func(*testing.T, *redistest.Server) map[string]string
 }
 
-// trials have each script of the catalog that writes.
+// trials have each script of locks that writes. Those of counters promise more: see counterCases.
 func trials() []trial { return lockTrials() }
-
-// tried says whether the tests of the whole catalog cover a script.
-func tried(s lua.Script) bool { return !ofCounters(s) }
 
 var (
 	commandOfScript = regexp.MustCompile(`redis\.p?call\(\s*'(\w+)`)
@@ -54,7 +51,7 @@ func TestEveryScriptThatWritesHasATrial(t *testing.T) {
 		has[c.prepare(t, server).script.Name] = true
 	}
 	for _, s := range lua.Catalog() {
-		assert.True(t, has[s.Name] || !tried(s) || !writingCommand.MatchString(s.Source), s.Name)
+		assert.True(t, has[s.Name] || ofCounters(s) || !writingCommand.MatchString(s.Source), s.Name)
 	}
 }
 

@@ -14,11 +14,11 @@
 --- @include counter
 --- @include receipt
 --- @include publish
-local before, wrong = readCounter(2 ^ 63)
+local before, wrong = readCounter()
 if wrong or receiptNumber >= number then
     return wrong or {0}
 end
-redis.call('pexpire', KEYS[3], '300000') -- see writeReceipt; the ACL may still refuse INCRBY
+writeReceipt('')
 local refusal, receivers = nil, 0
 if before and before > 1 then
     redis.call('incrby', KEYS[1], '-1')

@@ -13,7 +13,7 @@
 --- @include counter
 --- @include receipt
 --- @include publish
-local before, wrong = readCounter(2 ^ 63)
+local before, wrong = readCounter()
 if wrong or before or receiptNumber >= number then
     return wrong or {0}
 end

@@ -31,9 +31,16 @@ type CounterKeys struct {
 	Channel string
 	Permits string // the sorted set of a semaphore whose permits expire; else empty
 	Long    bool   // the counter is a long in Java, as that of a latch is; else an int
+
+	// These are for a semaphore whose permits expire.
+
+	Total int           // an acquisition sets it if there is no counter; 0: it does not
+	Idle  time.Duration // the keys end so long after the last lease or change; 0: their TTL stays
 }
 
 func (k CounterKeys) permits() string { return cmp.Or(k.Permits, k.Counter) }
+
+func (k CounterKeys) idle() string { return millisOrZero(k.Idle) }
 
 func (k CounterKeys) limit() string {
 	if k.Long {
@@ -99,10 +106,10 @@ func CounterSettle(k CounterKeys, r Receipt) Call[Grant] {
 
 // CounterRead reads a counter and its TTL. now is the caller's time.
 func CounterRead(k CounterKeys, now time.Time) Call[Grant] {
-	return Call[Grant]{counterRead, []string{k.Counter, k.permits()}, []string{k.limit(), epochMillis(now)}, readCount}
+	return Call[Grant]{counterRead, []string{k.Counter, k.permits()}, []string{epochMillis(now)}, readCount}
 }
 
-// CounterExpire sets the TTL of a semaphore; 0 removes it.
+// CounterExpire sets the TTL of a semaphore; 0 removes it. The keys outlive each lease that ends.
 func CounterExpire(k CounterKeys, r Receipt, ttl time.Duration) Call[Grant] {
 	keys := []string{k.Counter, k.permits(), note(k.Counter, r.Name)}
 	return Call[Grant]{counterExpire, keys, []string{r.number(), millisOrZero(ttl)}, readCount}
@@ -110,7 +117,7 @@ func CounterExpire(k CounterKeys, r Receipt, ttl time.Duration) Call[Grant] {
 
 // CounterDelete deletes a semaphore or a latch. Unless publish is empty, it publishes a 0.
 func CounterDelete(k CounterKeys, r Receipt, publish string) Call[Grant] {
-	return Call[Grant]{counterDelete, k.with(r, k.permits()), []string{r.number(), k.limit(), publish}, readCount}
+	return Call[Grant]{counterDelete, k.with(r, k.permits()), []string{r.number(), publish}, readCount}
 }
 
 // CountdownSet sets the count of a latch that has none.
@@ -150,18 +157,23 @@ func SemaphoreRelease(k CounterKeys, r Receipt, permits int, existing bool, publ
 	if existing {
 		way = "existing"
 	}
-	return Call[Grant]{semaphoreAdd, k.with(r, k.permits()), []string{r.number(), strconv.Itoa(permits), way, publish}, readCount}
+	return addPermits(k, r, permits, way, publish)
 }
 
 // SemaphoreAdd adds free permits, also a negative number, and removes the counter's TTL.
 func SemaphoreAdd(k CounterKeys, r Receipt, permits int, publish string) Call[Grant] {
-	return Call[Grant]{semaphoreAdd, k.with(r, k.permits()), []string{r.number(), strconv.Itoa(permits), "add", publish}, readCount}
+	return addPermits(k, r, permits, "add", publish)
+}
+
+func addPermits(k CounterKeys, r Receipt, permits int, way, publish string) Call[Grant] {
+	args := []string{r.number(), strconv.Itoa(permits), way, publish, k.limit(), k.idle()}
+	return Call[Grant]{semaphoreAdd, k.with(r, k.permits()), args, readCount}
 }
 
 // SemaphoreSet sets the total of the permits: always, or only where there is no counter. ttl is for
 // a new counter; 0 is none.
 func SemaphoreSet(k CounterKeys, r Receipt, total int, always bool, ttl time.Duration, publish string) Call[Grant] {
-	args := []string{r.number(), strconv.Itoa(total), flag(always), millisOrZero(ttl), publish}
+	args := []string{r.number(), strconv.Itoa(total), flag(always), millisOrZero(ttl), publish, k.idle()}
 	return Call[Grant]{semaphoreSet, k.with(r, k.permits()), args, readCount}
 }
 
@@ -170,7 +182,7 @@ func SemaphoreWithdraw(k CounterKeys, id, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreWithdraw, []string{k.Counter, k.Channel, k.reservation()}, []string{id, publish}, readCount}
 }
 
-// SemaphoreRemind wakes the waiters if permits are free.
+// SemaphoreRemind wakes the waiters if permits are free. Count.Value is how many.
 func SemaphoreRemind(k CounterKeys, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreRemind, []string{k.Counter, k.Channel}, []string{publish}, readCount}
 }
@@ -182,7 +194,7 @@ func epochMillis(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 1
 func readCount(m rueidis.RedisMessage) (Grant, error) {
 	n, err := readNumbers(m)
 	return Grant{
-		Acquired: n[0] == 1, TTL: time.Duration(n[2]) * time.Millisecond,
+		Acquired: n[0] == 1, TTL: duration(n[2]),
 		Count: Count{Value: n[1], Receivers: int(n[3]), Permits: n[4], Freed: n[5], Missing: n[0] == -1, Overflow: n[0] == -2},
 	}, err
 }

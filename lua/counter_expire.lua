@@ -8,21 +8,29 @@
 -- reply    1        done
 -- reply    0        there is no counter, or no TTL to remove
 -- reply    error    WRONGTYPE; nothing was changed
+--
+-- The keys outlive the last lease that has an end: its holder trusts it.
 
+--- @include exact
 --- @include counter
 --- @include receipt
-local value, wrong = readCounter(2147483647)
-if KEYS[2] ~= KEYS[1] then
-    redis.call('zscore', KEYS[2], '') -- fails on another type
-end
+local value, wrong = readCounter()
+local ttl = tonumber(ARGV[2])
+local leases = KEYS[2] ~= KEYS[1] and redis.call('zcount', KEYS[2], '-inf', '922337203685476') or 0
 if not value or receiptNumber >= number then
     return wrong or {0}
 end
+if ttl > 0 and leases > 0 then
+    --- @include now
+    local last = redis.call('zrange', KEYS[2], exact(leases - 1), exact(leases - 1), 'withscores')[2]
+    ttl = math.max(ttl, tonumber(last) - now)
+end
+writeReceipt('')
 local changed
-if ARGV[2] == '0' then
+if ttl == 0 then
     changed = redis.call('persist', KEYS[1]) + redis.call('persist', KEYS[2])
 else
-    changed = redis.call('pexpire', KEYS[1], ARGV[2]) + redis.call('pexpire', KEYS[2], ARGV[2])
+    changed = redis.call('pexpire', KEYS[1], exact(ttl)) + redis.call('pexpire', KEYS[2], exact(ttl))
 end
 if changed == 0 then
     return {0}

@@ -2,21 +2,21 @@
 --
 -- KEYS[1]  counter  the free permits, or the count
 -- KEYS[2]  permits  sorted set of the permits that are out; the counter again where there is none
--- ARGV[1]  limit    the largest value that the counter can have
--- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
+-- ARGV[1]  clock    the caller's time, in milliseconds since the epoch
 -- reply    1 value ttl 0 out  permits whose lease is over count as free, and not as out
 -- reply    -1 0 -2 0 out      there is no counter
 -- reply    error    WRONGTYPE
 
+--- @include exact
 --- @include counter
-local value, wrong = readCounter(tonumber(ARGV[1]))
+local value, wrong = readCounter()
 if wrong then
     return wrong
 end
 local out, over = 0, 0
 if KEYS[2] ~= KEYS[1] then
     --- @include now
-    over = redis.call('zcount', KEYS[2], '-inf', math.min(now, tonumber(ARGV[2])))
+    over = redis.call('zcount', KEYS[2], '0', exact(math.min(now, tonumber(ARGV[1]))))
     out = redis.call('zcard', KEYS[2]) - over
 end
 if not value then

@@ -28,7 +28,11 @@ var (
 // counterCalls has a call of each script. Most take effect where 3 permits are free and permitOut
 // is out.
 func counterCalls(now time.Time, publish string) []request {
-	k, r, waiter := counterKeys, receipt, lua.Reservation{ID: "id", Age: time.Second, For: 2 * time.Second}
+	return counterCallsOn(counterKeys, now, publish)
+}
+
+func counterCallsOn(k lua.CounterKeys, now time.Time, publish string) []request {
+	r, waiter := receipt, lua.Reservation{ID: "id", Age: time.Second, For: 2 * time.Second}
 	return []request{
 		untyped(lua.CounterSettle(k, r)),
 		untyped(lua.CounterRead(k, now)),
@@ -47,13 +51,14 @@ func counterCalls(now time.Time, publish string) []request {
 		untyped(lua.PermitsReleaseAll(k, r, permitOut, now, publish)),
 		untyped(lua.PermitsMove(k, r, lua.Move{From: permitOut, To: permitNew, Lease: time.Minute}, now, publish)),
 		untyped(lua.PermitsLease(k, permitOut, now)),
+		untyped(lua.PermitsHeld(k, 9, now)),
 		untyped(lua.PermitsRenew(k, []string{permitOut}, time.Minute, now)),
 	}
 }
 
 func TestCounterCallsSendWhatTheHeadersName(t *testing.T) {
 	want := map[string]string{
-		"number": "7", "clock": "99", "limit": strconv.Itoa(math.MaxInt32), "ttl": "3600000", "count": "5", "total": "5", "wanted": "2",
+		"number": "7", "clock": "99", "limit": strconv.Itoa(math.MaxInt32), "ttl": "3600000", "count": "5", "total": "5|0", "idle": "0", "most": "9", "wanted": "2",
 		"age": "1000", "reserve": "2000", "way": "release", "always": "1", "lease": "60000", "block": "1000", "undo": "0", "pause": "0",
 		"from": permitOut, "to": permitNew, "ids": "(a|b){16}", "id": "id|a{16}", "permits": "permits|5",
 		"receipt": `redisson_unlock_latch:\{counter\}:receipt`, "note": `redisson_unlock_latch:\{counter\}:reserved`,
@@ -142,9 +147,8 @@ func TestSettledCounterRequestHasNoEffect(t *testing.T) {
 	}
 }
 
-// What ends or prolongs a permit must work there. And a user with the ACL of locks alone must get
-// an error that has changed nothing.
-func TestCounterScriptsOnARestrictedServer(t *testing.T) {
+// What ends or prolongs a permit must work there.
+func TestCounterScriptsOnAServerWithoutFreeMemory(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	conn := server.Client(t)
@@ -161,15 +165,6 @@ func TestCounterScriptsOnARestrictedServer(t *testing.T) {
 		} else {
 			require.NoError(t, err, name)
 		}
-		if name == "permits_release" { // nobody has got a permit without INCRBY
-			continue
-		}
-		setCounter(t, server)
-		before = dumpCounter(t, server)
-		server.Do(t, "ACL", "SETUSER", "default", "-incrby", "-persist", "-zcard", "-zcount")
-		_, err = r.run(t.Context(), conn)
-		server.Do(t, "ACL", "SETUSER", "default", "+@all")
-		require.True(t, err == nil || before == dumpCounter(t, server), "%s: %v", name, err)
 	}
 }
 

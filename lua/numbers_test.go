@@ -22,9 +22,7 @@ import (
 // This reads the scripts, and sees every branch.
 func TestNoScriptPassesANumberToACommand(t *testing.T) {
 	for _, s := range lua.Catalog() {
-		if tried(s) {
-			assert.Empty(t, numbersPassed(t, s.Source), s.Name)
-		}
+		assert.Empty(t, numbersPassed(t, s.Source), s.Name)
 	}
 	for _, wrong := range []string{
 		"redis.call('set', KEYS[1], 1)",
@@ -51,7 +49,11 @@ func TestNoCommandOfATrialGetsANumber(t *testing.T) {
 		local redis = setmetatable({call = checked(server.call), pcall = checked(server.pcall)}, {__index = server})
 	`
 	server := redistest.Start(t)
-	for _, c := range trials() {
+	all := trials()
+	for _, c := range counterCases() {
+		all = append(all, trial{name: c.name, prepare: c.prepare})
+	}
+	for _, c := range all {
 		server.Do(t, "FLUSHALL")
 		r := c.prepare(t, server)
 		_, err := server.TryDo(slices.Concat([]string{"EVAL", textOnly + r.script.Source, strconv.Itoa(len(r.keys))}, r.keys, r.args)...)

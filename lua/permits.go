@@ -1,8 +1,14 @@
 package lua
 
 import (
+	"cmp"
 	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
 	"time"
+
+	"github.com/redis/rueidis"
 )
 
 // The functions in this file are for a semaphore whose permits expire. Each takes ids as one
@@ -21,6 +27,7 @@ var (
 	permitsReleaseIDs = named("permits_release_ids")
 	permitsMove       = named("permits_move")
 	permitsLease      = named("permits_lease")
+	permitsHeld       = named("permits_held")
 	permitsRenew      = named("permits_renew")
 )
 
@@ -32,7 +39,8 @@ func (k CounterKeys) latch(ids string) string {
 // PermitsAcquire takes permits with these ids. It can be repeated.
 func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Time, w Reservation, publish string) Call[Grant] {
 	keys := []string{k.Counter, k.Channel, k.latch(ids), k.Permits, k.reservation()}
-	args := append(append(make([]string, 0, 8), ids, millis(lease), epochMillis(now), publish), w.args()...)
+	args := append(append(make([]string, 0, 10), ids, millis(lease), epochMillis(now), publish), w.args()...)
+	args = append(args, strconv.Itoa(k.Total), k.idle())
 	return Call[Grant]{permitsAcquire, keys, args, readCount}
 }
 
@@ -40,7 +48,7 @@ func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Tim
 // a PermitsAcquire with the same ids is ignored afterwards, or 0.
 func PermitsRelease(k CounterKeys, ids string, block time.Duration, publish string) Call[Grant] {
 	keys := []string{k.Counter, k.Channel, k.latch(ids), k.Permits}
-	return Call[Grant]{permitsRelease, keys, []string{ids, millisOrZero(block), publish}, readCount}
+	return Call[Grant]{permitsRelease, keys, []string{ids, millisOrZero(block), publish, k.idle()}, readCount}
 }
 
 // PermitsBlock only does the blocking of PermitsRelease: it frees an id that nobody has.
@@ -52,7 +60,8 @@ func PermitsBlock(k CounterKeys, ids string, block time.Duration) Call[Grant] {
 
 // PermitsReleaseAll frees all of the permits, or none if one is not out.
 func PermitsReleaseAll(k CounterKeys, r Receipt, ids string, now time.Time, publish string) Call[Grant] {
-	return Call[Grant]{permitsReleaseIDs, k.with(r, k.Permits), []string{r.number(), ids, epochMillis(now), publish}, readCount}
+	args := []string{r.number(), ids, epochMillis(now), publish, k.idle()}
+	return Call[Grant]{permitsReleaseIDs, k.with(r, k.Permits), args, readCount}
 }
 
 // Move is a new lease for permits, under the same ids or under new ones.
@@ -68,7 +77,7 @@ func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string
 	if m.Lease >= 0 {
 		lease = millis(m.Lease)
 	}
-	args := []string{r.number(), m.From, m.To, lease, epochMillis(now), publish, flag(m.Undo)}
+	args := []string{r.number(), m.From, m.To, lease, epochMillis(now), publish, flag(m.Undo), k.idle()}
 	return Call[Grant]{permitsMove, k.with(r, k.Permits), args, readCount}
 }
 
@@ -79,6 +88,37 @@ func PermitsLease(k CounterKeys, id string, now time.Time) Call[Grant] {
 
 // PermitsRenew renews the ids of each hold that has all its permits. A lease of 0 only looks.
 func PermitsRenew(k CounterKeys, holds []string, lease time.Duration, now time.Time) Call[[]bool] {
-	args := append([]string{millisOrZero(lease), epochMillis(now)}, holds...)
+	args := append([]string{millisOrZero(lease), epochMillis(now), k.idle()}, holds...)
 	return Call[[]bool]{permitsRenew, []string{k.Counter, k.Permits}, args, readRenewed(len(holds))}
+}
+
+// Permit is one that is out.
+type Permit struct {
+	ID    string        // as Redis has it: 16 bytes, or 32 digits from Redisson before 3.17
+	Lease time.Duration // what is left of it; negative: it never ends
+}
+
+// PermitsHeld lists so many of the permits that are out, those first that end first.
+func PermitsHeld(k CounterKeys, most int, now time.Time) Call[[]Permit] {
+	return Call[[]Permit]{permitsHeld, []string{k.Counter, k.Permits}, []string{strconv.Itoa(most), epochMillis(now)}, readPermits}
+}
+
+func readPermits(m rueidis.RedisMessage) ([]Permit, error) {
+	list, err := m.ToArray()
+	if err != nil {
+		return nil, err
+	}
+	if len(list)%2 != 0 {
+		return nil, fmt.Errorf("the server replied %d elements instead of pairs", len(list))
+	}
+	permits := make([]Permit, 0, len(list)/2)
+	for pair := range slices.Chunk(list, 2) {
+		id, idErr := pair[0].ToString()
+		left, leftErr := pair[1].AsInt64()
+		if err := cmp.Or(idErr, leftErr); err != nil {
+			return nil, err
+		}
+		permits = append(permits, Permit{ID: id, Lease: duration(left)})
+	}
+	return permits, nil
 }

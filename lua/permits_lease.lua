@@ -10,10 +10,10 @@
 
 --- @include counter
 --- @include now
-local _, wrong = readCounter(2147483647)
+local _, wrong = readCounter()
 local ends = tonumber(redis.call('zscore', KEYS[2], ARGV[1])) or 0
 local left = ends - math.min(now, tonumber(ARGV[2]))
-if wrong or left <= 0 then
+if wrong or left <= 0 and ends >= 0 then
     return wrong or {0}
 end
-return {1, 0, ends < 922337203685477 and left or -1}
+return {1, 0, ends >= 0 and ends < 922337203685477 and left or -1}

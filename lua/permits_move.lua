@@ -11,21 +11,25 @@
 -- ARGV[5]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[6]  publish  PUBLISH, SPUBLISH, or both with a space between
 -- ARGV[7]  undo     1: this takes back the request of that number, and blocks it; else 0
+-- ARGV[8]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
 -- reply    1        done; with undo, also if there was nothing to take back
 -- reply    0        one of them is not out, or its lease is over; nothing was changed
 -- reply    error    WRONGTYPE; nothing was changed
 --
 -- A waiter of Java sleeps until the end that it was told, so a shorter lease wakes the waiters.
 
+--- @include exact
 --- @include counter
 --- @include receipt
 --- @include permit_ids
 --- @include permits_live
+--- @include permits_keep
+--- @include permits_idle
 --- @include publish
 --- @include wake_takers
 --- @include now
 local from, to, clock, undo = permitIDs(ARGV[2]), permitIDs(ARGV[3]), tonumber(ARGV[5]), ARGV[7] == '1'
-local free, wrong = readCounter(2147483647)
+local free, wrong = readCounter()
 local before = earliestEnd(from, math.min(now, clock))
 if undo and not wrong then
     writeReceipt('')
@@ -33,16 +37,20 @@ end
 if not free or not before or not undo and receiptNumber >= number then
     return wrong or {undo and 1 or 0}
 end
-if not undo then
-    writeReceipt(1)
-end
 local ends = ARGV[4] == '-1' and 922337203685477 or math.max(now, clock) + tonumber(ARGV[4])
+writeReceipt('')
+redis.call('zrem', KEYS[4], '') -- the ACL must not refuse it after ZADD
+keepKeys(ends, math.min(now, clock), tonumber(ARGV[8]))
 for i, id in ipairs(to) do -- first: an empty set would lose its TTL
-    redis.call('zadd', KEYS[4], string.format('%.0f', ends), id)
+    redis.call('zadd', KEYS[4], exact(ends), id)
     if id ~= from[i] then
         redis.call('zrem', KEYS[4], from[i])
     end
 end
+if not undo then
+    writeReceipt(1)
+end
+keepIdle(ARGV[8]) -- a lease that it has replaced may have been the last one
 if ends < before then
     wakeTakers(ARGV[6], 1)
 end

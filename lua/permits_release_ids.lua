@@ -8,24 +8,30 @@
 -- ARGV[2]  ids      of the permits, 16 bytes each, and no two alike
 -- ARGV[3]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
+-- ARGV[5]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
 -- reply    1 free -1 receivers  freed; receivers is -1 if the message was refused
 -- reply    0        one of them is not out, or its lease is over; nothing was changed
 -- reply    error    WRONGTYPE; nothing was changed
 
+--- @include exact
 --- @include counter
 --- @include receipt
 --- @include permit_ids
 --- @include permits_live
 --- @include publish
 --- @include wake_takers
+--- @include permits_keep
+--- @include permits_idle
 --- @include now
-local before, wrong = readCounter(2147483647)
+local before, wrong = readCounter()
 local ids = permitIDs(ARGV[2])
 if not earliestEnd(ids, math.min(now, tonumber(ARGV[3]))) or not before or receiptNumber >= number then
     return wrong or {0}
 end
-redis.call('pexpire', KEYS[3], '300000') -- see writeReceipt; the ACL may still refuse INCRBY
-local free = redis.call('incrby', KEYS[1], #ids)
+writeReceipt('')
+redis.call('zrem', KEYS[4], '') -- the ACL must not refuse it after INCRBY
+local free = redis.call('incrby', KEYS[1], exact(#ids))
 redis.call('zrem', KEYS[4], unpack(ids))
-writeReceipt(free)
+writeReceipt(exact(free))
+keepIdle(ARGV[5])
 return {1, free, -1, free > 0 and wakeTakers(ARGV[4], math.min(free, #ids)) or 0}

@@ -14,16 +14,17 @@
 -- reply    -1           there is no counter
 -- reply    error        WRONGTYPE; nothing was changed
 
+--- @include exact
 --- @include counter
 --- @include receipt
 --- @include reservation
 --- @include now
-local free, wrong = readCounter(2147483647)
+local free, wrong = readCounter()
 if not free or receiptNumber >= number then
     return wrong or {-1}
 end
 if ARGV[2] == 'all' then
-    writeReceipt(free)
+    writeReceipt(exact(free))
     redis.call('set', KEYS[1], '0')
     return {1, free}
 end
@@ -31,10 +32,11 @@ local wanted, id, age = tonumber(ARGV[2]), ARGV[3], tonumber(ARGV[4])
 local older, own = readReservation(redis.call('get', KEYS[2]), now, id, age)
 local reserved = older or 0
 if free - reserved >= wanted then
-    redis.call('incrby', KEYS[1], '-' .. ARGV[2]) -- first: a server without free memory grants nothing
-    writeReceipt(wanted)
+    redis.call('incrby', KEYS[1], '0') -- first: a server without free memory grants nothing
+    writeReceipt(ARGV[2])
+    redis.call('incrby', KEYS[1], '-' .. ARGV[2])
     if own then
-        redis.call('del', KEYS[2])
+        redis.pcall('del', KEYS[2])
     end
     return {1, free - wanted}
 end

@@ -8,32 +8,37 @@
 -- ARGV[2]  permits  how many; can be negative
 -- ARGV[3]  way      "release"; "existing" does nothing without a counter; "add" removes its TTL
 -- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
+-- ARGV[5]  limit    the largest sum; a counter that is beyond it already can grow further
+-- ARGV[6]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
 -- reply    1 free -1 receivers  added; so many are free; receivers is -1 if the message was refused
 -- reply    -1       there is no counter
 -- reply    -2       the sum would not fit an int of Java; nothing was changed
 -- reply    error    WRONGTYPE; nothing was changed
 
+--- @include exact
 --- @include counter
 --- @include receipt
 --- @include publish
 --- @include wake_takers
-local permits, way = tonumber(ARGV[2]), ARGV[3]
-local before, wrong = readCounter(2147483647)
+--- @include permits_keep
+--- @include permits_idle
+local permits, way, limit = tonumber(ARGV[2]), ARGV[3], tonumber(ARGV[5])
+local before, wrong = readCounter()
 if wrong or not before and way == 'existing' or receiptNumber >= number then
     return wrong or {-1}
 end
 local free = (before or 0) + permits
 local out = KEYS[4] ~= KEYS[1] and redis.call('zcard', KEYS[4]) or 0 -- they come back
-if free + out > 2147483647 or free < -2147483648 then
+if free + out > limit and free + out - permits <= limit or permits < 0 and free < -2147483648 then
     return {-2}
 end
+writeReceipt('')
 if way == 'add' then
-    writeReceipt(free)
-    redis.call('set', KEYS[1], free)
+    redis.call('set', KEYS[1], exact(free))
 else
-    redis.call('pexpire', KEYS[3], '300000') -- see writeReceipt; the ACL may still refuse INCRBY
     redis.call('incrby', KEYS[1], ARGV[2])
-    writeReceipt(free)
 end
+writeReceipt(exact(free))
+keepIdle(ARGV[6])
 local freed = math.min(free, permits)
 return {1, free, -1, freed > 0 and wakeTakers(ARGV[4], freed) or 0}

@@ -9,29 +9,36 @@
 -- ARGV[3]  always   1 also changes a counter that is there; 0 leaves it
 -- ARGV[4]  ttl      milliseconds until a new counter expires; 0: never
 -- ARGV[5]  publish  PUBLISH, SPUBLISH, or both with a space between
+-- ARGV[6]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
 -- reply    1 free -1 receivers  set; receivers is -1 if the message was refused
 -- reply    0        there is a counter; nothing was changed
 -- reply    error    WRONGTYPE; nothing was changed
 --
 -- Permits can be out without a counter, if that was evicted. They count, or the total would grow.
 
+--- @include exact
 --- @include counter
 --- @include receipt
 --- @include publish
 --- @include wake_takers
-local before, wrong = readCounter(2147483647)
+--- @include permits_keep
+--- @include permits_idle
+local before, wrong = readCounter()
 local out = KEYS[4] ~= KEYS[1] and redis.call('zcard', KEYS[4]) or 0
 if wrong or before and ARGV[3] == '0' or receiptNumber >= number then
     return wrong or {0}
 end
 local free = tonumber(ARGV[2]) - out
 if before then
-    redis.call('incrby', KEYS[1], free - before)
+    redis.call('incrby', KEYS[1], '0')
+    writeReceipt('')
+    redis.call('incrby', KEYS[1], exact(free - before))
 elseif ARGV[4] == '0' then
-    redis.call('set', KEYS[1], free)
+    redis.call('set', KEYS[1], exact(free))
 else
-    redis.call('set', KEYS[1], free, 'px', ARGV[4])
+    redis.call('set', KEYS[1], exact(free), 'px', ARGV[4])
 end
-writeReceipt(free)
+writeReceipt(exact(free))
+keepIdle(ARGV[6])
 local freed = math.min(free, free - (before or 0))
 return {1, free, -1, freed > 0 and wakeTakers(ARGV[5], freed) or 0}

@@ -14,13 +14,17 @@
 --- @include receipt
 --- @include publish
 --- @include wake_takers
-local free, wrong = readCounter(2147483647)
+local free, wrong = readCounter()
 if wrong then
     return wrong
 end
-local taken = receiptNumber == number and tonumber(receipt:match(' (.+)$') or 0) or 0
+local taken = free and receiptNumber == number and receipt:match(' (.+)$')
+if taken then
+    writeReceipt(taken)
+    free = redis.call('incrby', KEYS[1], taken)
+end
 writeReceipt('')
-if free and taken ~= 0 and redis.call('incrby', KEYS[1], taken) > 0 then
-    wakeTakers(ARGV[2], taken)
+if taken and math.min(free, tonumber(taken)) > 0 then
+    wakeTakers(ARGV[2], math.min(free, tonumber(taken)))
 end
 return {1}

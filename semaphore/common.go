@@ -18,7 +18,7 @@ import (
 // The errors of this package. After each, nothing was changed.
 var (
 	// ErrRange: a number of permits is negative, is more than one call can have, or would make the
-	// semaphore too large for an int in Java.
+	// semaphore too large for an int in Java, unless Java's releases have made it so before.
 	ErrRange = errors.New("number of permits out of range")
 	// ErrExceedsTotal: a call wants more permits than an [Expirable] has in all, so waiting can't
 	// help. It also ends a waiting call when the total is lowered.
@@ -94,6 +94,9 @@ func (s *common) AvailablePermits(ctx context.Context) (int, error) {
 
 // Expire makes Redis delete the whole semaphore after ttl, which is 1 ms … 100 years, or [Never].
 // It returns false if there is no semaphore, or no TTL to remove. The end is as that by Delete.
+//
+// An [Expirable] lives at least until the last lease of its permits is over, and each acquisition
+// or renewal in Go prolongs it to the end of that lease. Permits without a lease do not keep it.
 func (s *common) Expire(ctx context.Context, ttl time.Duration) (bool, error) {
 	if err := checkLeaseOrNever(ttl); err != nil {
 		return false, s.wrap("expire", err)

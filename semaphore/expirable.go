@@ -3,6 +3,7 @@ package semaphore
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -48,8 +49,39 @@ func ClockMargin(d time.Duration) Option {
 	}}
 }
 
+// Total gives the semaphore so many permits, 1 … 2³¹ − 1, whenever an acquisition finds that it has
+// no total: at its first use, after IdleAfter, and after Redis has lost its data. That takes no
+// further round trip, and also helps a call that already waits. A total that is there stays, as
+// with TrySetPermits; SetPermits changes it.
+func Total(permits int) Option {
+	return Option{func(s *Expirable) {
+		if err := checkRange(permits, 1, math.MaxInt32); err != nil {
+			s.counter().Refuse(fmt.Errorf("semaphore.Total: %w", err))
+		}
+		s.counter().Keys.Total = permits
+	}}
+}
+
+// IdleAfter lets Redis delete the semaphore when it has not been used for d, which is
+// 1 ms … 100 years. Combine it with Total, so that the next acquisition makes it anew.
+//
+// The time begins anew with each attempt, release or other change of permits through this
+// Expirable, which also replaces a TTL set by Expire. Queries do not count. It does not begin
+// before the last lease is over, Java's included, and a permit without a lease stops it until Go's
+// next use. But Java's calls do not start it anew: a permit that Java takes after Go's last use
+// ends with the semaphore. Beside Java, choose a d that is longer than any pause of the Go side.
+func IdleAfter(d time.Duration) Option {
+	return Option{func(s *Expirable) {
+		if err := ref.CheckLease(d); err != nil {
+			s.counter().Refuse(fmt.Errorf("semaphore.IdleAfter: %w", err))
+		}
+		s.counter().Keys.Idle = d
+	}}
+}
+
 // NewExpirable describes the semaphore of that name. It sends nothing and needs no closing. If the
-// name is invalid, each call returns redlatch.ErrBadName.
+// name is invalid, each call returns redlatch.ErrBadName. An option out of range is an error of
+// the calls, too.
 func NewExpirable(client *redlatch.Client, name string, opts ...Option) *Expirable {
 	s := &Expirable{common: newCommon(client, ticket.Permits, name, true), margin: -1}
 	for _, opt := range opts {
@@ -63,7 +95,8 @@ func NewExpirable(client *redlatch.Client, name string, opts ...Option) *Expirab
 	return s
 }
 
-// Lock waits for one permit; see redlatch.Locker. It also waits while the semaphore is not set.
+// Lock waits for one permit; see redlatch.Locker. Without the option Total, it also waits while
+// the semaphore is not set.
 func (s *Expirable) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return s.acquire(ctx, "lock", 1, ref.NoLimit, opts)
 }

@@ -60,7 +60,7 @@ func everyCall(ctx context.Context, c *redlatch.Client, name string) []error {
 		second(e.TrySetPermits(ctx, 1)), e.SetPermits(ctx, 1), e.AddPermits(ctx, 1), second(e.AvailablePermits(ctx)),
 		second(e.AcquiredPermits(ctx)), second(e.TotalPermits(ctx)), second(e.Expire(ctx, time.Hour)), second(e.RemainingTTL(ctx)),
 		second(e.Delete(ctx)), second(e.Lock(ctx)), second(e.Permits(2).TryLock(ctx)),
-		e.ReleaseIDs(ctx, id), e.UpdateLease(ctx, id, time.Hour), second(e.RemainingLease(ctx, id)),
+		e.ReleaseIDs(ctx, id), e.UpdateLease(ctx, id, time.Hour), second(e.RemainingLease(ctx, id)), second(e.Held(ctx)),
 		second(s.TrySetPermitsFor(ctx, 1, time.Hour)), s.AddPermits(ctx, 1), s.Acquire(ctx, 1), s.TryAcquire(ctx, 1), s.Release(ctx, 1),
 		second(s.ReleaseIfExists(ctx, 1)), second(s.DrainPermits(ctx)), second(s.Delete(ctx)),
 	}

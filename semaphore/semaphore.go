@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -17,12 +18,16 @@ import (
 // back, Client.Drain does not wait for them, and anybody can release more than was taken.
 //
 // It is safe for concurrent use. The package comment has the errors.
-type Semaphore struct{ common }
+type Semaphore struct {
+	common
+
+	beyondInt atomic.Bool // it has taken permits that only Java can have put there, and must give them back
+}
 
 // New describes the semaphore of that name. It sends nothing and needs no closing. If the name is
 // invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string) *Semaphore {
-	return &Semaphore{newCommon(client, "semaphore", name, false)}
+	return &Semaphore{common: newCommon(client, "semaphore", name, false)}
 }
 
 // TrySetPermitsFor is TrySetPermits for a semaphore that Redis deletes after ttl, which is
@@ -62,7 +67,10 @@ func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration
 	}})
 	wish := s.wish(permits, terms)
 	wish.Taker, wish.Unbounded = t, true
-	return c.Await(ctx, wish)
+	if err = c.Await(ctx, wish); err == nil && t.left > math.MaxInt32-int64(permits) {
+		s.beyondInt.Store(true)
+	}
+	return err
 }
 
 func (s *Semaphore) undo(r lua.Receipt) lua.Call[lua.Grant] {
@@ -73,11 +81,14 @@ func (s *Semaphore) undo(r lua.Receipt) lua.Call[lua.Grant] {
 type counted struct {
 	*counter.Request
 	reservation lua.Reservation // of the attempt under way
+	left        int64           // the free permits after the last one
 }
 
 func (t *counted) Ask(limit context.Context, r lua.Reservation) (lua.Grant, error) {
 	t.reservation = r
-	return t.Step(limit)
+	answer, err := t.Step(limit)
+	t.left = answer.Count.Value
+	return answer, err
 }
 
 func (t *counted) Accept() error {
@@ -103,9 +114,11 @@ func (s *Semaphore) release(ctx context.Context, permits int, existing bool) (bo
 	if err := errors.Join(checkRange(permits, 0, math.MaxInt32), c.Invalid()); err != nil || permits == 0 {
 		return false, s.wrap("release", err)
 	}
+	keys := c.Keys
+	keys.Long = s.beyondInt.Load()
 	turn := c.BeginRelease(permits, 0, 0)
 	answer, err := c.Do(ctx, counter.Change{Completes: true, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
-		return lua.SemaphoreRelease(c.Keys, r, permits, existing, c.Publish())
+		return lua.SemaphoreRelease(keys, r, permits, existing, c.Publish())
 	}})
 	turn.End(answer)
 	return answer.Acquired, s.wrap("release", overflowOr(answer, err))

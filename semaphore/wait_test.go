@@ -129,9 +129,9 @@ func TestReleasePublishesWhatWakesAllWaitersOfJava(t *testing.T) {
 	for _, m := range messages.Messages(t) {
 		payloads = append(payloads, m.Payload)
 	}
-	want := []string{"1024", "1", "1"}
+	want := []string{"32", "1", "1"}
 	if len(payloads) > len(want) { // the reminder is due already
-		want = append(want, "1024")
+		want = append(want, want...)
 	}
 	require.Equal(t, want, payloads)
 }

@@ -80,8 +80,8 @@ func (r *Request) Step(limit context.Context) (lua.Grant, error) {
 	return answer, err
 }
 
-// MayHaveRun says whether a request that has failed may have taken effect. The scripts of counters
-// change nothing before a command that an ACL of locks may refuse.
+// MayHaveRun says whether a request that has failed may have taken effect. A script of a counter
+// has not if the ACL has refused any of its commands.
 func MayHaveRun(err error) bool {
 	return err != nil && !fault.RanNothing(err) && !reply.Of(err).CommandRefused()
 }

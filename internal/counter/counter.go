@@ -110,8 +110,8 @@ func (c *Counter) Read(ctx context.Context) (lua.Grant, error) {
 // Notified follows a change that may have sent a message. It logs once that the server refuses
 // messages. The change has counted, so that is no error.
 func (c *Counter) Notified(answer lua.Grant) {
-	if n := answer.Count; n.Value > 0 && n.Receivers > 0 && n.Receivers > c.Session.Servers.Subscribed(c.Keys.Channel) {
-		c.remindLater()
+	if c.othersWait(answer.Count) {
+		c.remindLater(answer.Count.Value)
 	}
 	if answer.Count.Receivers < 0 {
 		c.part.refusedMessage.Do(func() {

@@ -25,12 +25,12 @@ type part struct {
 	unused    []lua.Receipt // no request has them, and none of theirs can still run
 	receipts  int           // how many there are
 	errands   int
-	reminders map[string]time.Duration // when each is due, by the counter's key
-	gaveUp    time.Duration            // when that was logged last
+	reminders map[string]reminder // by the counter's key
+	gaveUp    time.Duration       // when that was logged last
 }
 
 func newPart(s *session.Session) *part {
-	return &part{session: s, waiters: wait.NewQueues[*waiter](s), reminders: make(map[string]time.Duration)}
+	return &part{session: s, waiters: wait.NewQueues[*waiter](s), reminders: make(map[string]reminder)}
 }
 
 // Rerouted is part of session.Part. The waiters ask and listen at the new master.

@@ -11,22 +11,36 @@ import (
 // them. So one that wants more than is free can use up that of a slower one, which then sleeps
 // beside a free permit. By then the slower one is the first in the JVM's line, so a second message
 // reaches it. That follows the last release by remindAfter: a busy semaphore needs none.
+//
+// A script also sends only a few messages, and each serves one asynchronous waiter. So reminders go
+// on for as long as others listen, and take permits after each.
 const remindAfter = 250 * time.Millisecond
 
-// remindLater is called after a message that other clients have got.
-func (c *Counter) remindLater() {
-	s, due := c.Session, c.part.reminders
+// reminder is the next one for a semaphore.
+type reminder struct {
+	due  time.Duration
+	free int64 // permits at the last message
+}
+
+// othersWait says whether other clients have got the message of a change, and permits are free.
+func (c *Counter) othersWait(n lua.Count) bool {
+	return n.Value > 0 && n.Receivers > 0 && n.Receivers > c.Session.Servers.Subscribed(c.Keys.Channel)
+}
+
+func (c *Counter) remindLater(free int64) {
+	s, all := c.Session, c.part.reminders
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	if _, planned := due[c.Keys.Counter]; !planned {
+	if _, planned := all[c.Keys.Counter]; !planned {
 		s.GoLocked(c.remind)
 	}
-	due[c.Keys.Counter] = s.Now() + remindAfter
+	all[c.Keys.Counter] = reminder{due: s.Now() + remindAfter, free: free}
 }
 
 func (c *Counter) remind() {
 	s := c.Session
-	for left := remindAfter; left > 0; left = c.untilReminder() {
+	var before int64
+	for left := remindAfter; left > 0; left, before = c.untilReminder() {
 		select {
 		case <-time.After(left):
 		case <-s.Life.Done():
@@ -34,16 +48,19 @@ func (c *Counter) remind() {
 		}
 	}
 	// One try: the release has counted, and its own message has nearly always been enough.
-	_, _ = session.Call(s.Life, s, lua.SemaphoreRemind(c.Keys, c.Publish()))
+	answer, _ := session.Call(s.Life, s, lua.SemaphoreRemind(c.Keys, c.Publish()))
+	if answer.Count.Value < before && c.othersWait(answer.Count) {
+		c.remindLater(answer.Count.Value)
+	}
 }
 
 // untilReminder forgets the reminder when it is due.
-func (c *Counter) untilReminder() time.Duration {
+func (c *Counter) untilReminder() (left time.Duration, free int64) {
 	c.Session.Mu.Lock()
 	defer c.Session.Mu.Unlock()
-	left := c.part.reminders[c.Keys.Counter] - c.Session.Now()
-	if left <= 0 {
+	r := c.part.reminders[c.Keys.Counter]
+	if left = r.due - c.Session.Now(); left <= 0 {
 		delete(c.part.reminders, c.Keys.Counter)
 	}
-	return left
+	return left, r.free
 }

@@ -3,11 +3,14 @@
 local receipt = redis.call('get', KEYS[3]) or ''
 local receiptNumber, number = tonumber(receipt:match('^%d+') or 0), tonumber(ARGV[1])
 
--- Must come before the script's other writes: a server without free memory refuses SET only as the
--- first one. The time is lua.ReceiptLife.
+-- Redis takes nothing back when the ACL refuses a command. So a script runs either this or the
+-- command of its change once without an effect, before it does the other in earnest.
+--
+-- PEXPIRE lets the script go on without free memory: the server refuses SET only as the first
+-- write. The time is lua.ReceiptLife.
 local function writeReceipt(result)
     if receiptNumber <= number then
-        redis.call('pexpire', KEYS[3], '300000')
+        redis.pcall('pexpire', KEYS[3], '300000')
         redis.call('set', KEYS[3], ARGV[1] .. ' ' .. result, 'px', '300000')
     end
 end

@@ -51,6 +51,13 @@ var guards = map[string]struct{ folder, test string }{
 	"permits: an Extend under way may have shortened the lease":             {"semaphore", "TestLateExtendDoesNotEndAPermitThatIsTrusted"},
 	"permits: renewals do not count while an Extend is in doubt":            {"semaphore", "TestRenewalDoesNotCountWhileAnExtendIsInDoubt"},
 	"permits: a renewal lengthens a lease only":                             {"lua", "TestRenewalOfPermitsLengthensALeaseOnly"},
+	"permits: a semaphore with a TTL outlives a grant":                      {"semaphore", "TestSemaphoreWithATTLOutlivesItsHolds"},
+	"permits: a semaphore with a TTL outlives a renewal":                    {"semaphore", "TestSemaphoreWithATTLOutlivesItsHolds"},
+	"permits: Expire does not end a semaphore before its leases":            {"semaphore", "TestSemaphoreWithATTLOutlivesItsHolds"},
+	"permits: an idle semaphore waits for the permits of others":            {"semaphore", "TestIdleSemaphoreLeavesNothingBehind"},
+	"permits: Total counts the permits that are out":                        {"semaphore", "TestTotalIsSetByTheAcquisition"},
+	"permits: a lease that has overflowed in Java is not over":              {"semaphore", "TestPermitWhoseLeaseHasOverflowedInJavaStaysHeld"},
+	"permits: a release that the ACL refuses changes nothing":               {"lua", "TestCounterScriptThatIsRefusedAnyCommandCountsWhollyOrNotAtAll"},
 	"permits: a hold ends when its permit is gone":                          {"semaphore", "TestHoldEndsWhenItsPermitIsGone"},
 	"permits: a release is repeated on a new master that does not have it":  {"test/failover", "TestReleaseOfAPermitOrATicketIsRepeatedOnNewMaster"},
 	"ticket: it works once for a lock":                                      {"test/tickets", "TestRaceForATicketHasOneWinner"},
@@ -265,11 +272,11 @@ var rules = []rule{
 	},
 	{
 		"counter: only what the receipt shows is taken back", "lua/semaphore_undo.lua",
-		"receiptNumber == number and tonumber", "tonumber",
+		"receiptNumber == number and receipt", "receipt",
 	},
 	{
 		"counter: what is taken back is taken back once", "lua/semaphore_undo.lua",
-		"writeReceipt('')\n", "",
+		"end\nwriteReceipt('')\n", "end\n",
 	},
 	{
 		"counter: a pending change is completed", "internal/counter/change.go",
@@ -301,7 +308,7 @@ var rules = []rule{
 	},
 	{
 		"permits: a repeated acquisition counts once", "lua/permits_acquire.lua",
-		"count + (score and 0 or 1)", "count + 1",
+		"wanted + (score and 0 or 1)", "wanted + 1",
 	},
 	{
 		"permits: a release blocks a late acquisition", "semaphore/release.go",
@@ -313,7 +320,7 @@ var rules = []rule{
 	},
 	{
 		"permits: a release frees only those that are out", "lua/permits_release.lua",
-		"if freed == 0 or not free then", "freed = #ARGV[1] / 16\nif not free then",
+		"if freed == 0 then", "freed = #ids\nif freed == 0 then",
 	},
 	{
 		"permits: trust ends a margin before the lease, for the clock of a JVM", "semaphore/expirable.go",
@@ -342,6 +349,34 @@ var rules = []rule{
 	{
 		"permits: a renewal lengthens a lease only", "lua/permits_renew.lua",
 		"if score and score < ends then", "if score and ends > 0 then",
+	},
+	{
+		"permits: a semaphore with a TTL outlives a grant", "lua/fragments/permits_keep.lua",
+		"ends < never and ends - at or 0", "0",
+	},
+	{
+		"permits: a semaphore with a TTL outlives a renewal", "lua/permits_renew.lua",
+		"if ends > 0 and reply[1] > 0 then", "if false then",
+	},
+	{
+		"permits: Expire does not end a semaphore before its leases", "lua/counter_expire.lua",
+		"if ttl > 0 and leases > 0 then", "if false then",
+	},
+	{
+		"permits: an idle semaphore waits for the permits of others", "lua/fragments/permits_keep.lua",
+		"math.max(last - at, 0) + idle", "math.max(ends - at, 0) + idle",
+	},
+	{
+		"permits: Total counts the permits that are out", "lua/permits_acquire.lua",
+		" - redis.call('zcard', KEYS[4])", "",
+	},
+	{
+		"permits: a lease that has overflowed in Java is not over", "lua/permits_acquire.lua",
+		"KEYS[4], '0', exact(earlier))", "KEYS[4], '-inf', exact(earlier))",
+	},
+	{
+		"permits: a release that the ACL refuses changes nothing", "lua/permits_release.lua",
+		"redis.call('zrem', KEYS[4], '')\n", "",
 	},
 	{
 		"permits: a hold ends when its permit is gone", "semaphore/renew.go",

@@ -1,0 +1,30 @@
+-- Lists the permits that are out, those first that end first.
+--
+-- KEYS[1]  counter  the free permits
+-- KEYS[2]  permits  sorted set of the permits that are out, by the end of their leases
+-- ARGV[1]  most     how many are listed at most
+-- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
+-- reply    list     for each its id, and the milliseconds that are left of its lease, or -1
+-- reply    error    WRONGTYPE
+
+--- @include exact
+--- @include counter
+--- @include now
+local _, wrong = readCounter()
+if wrong then
+    return wrong
+end
+local most, at, reply = tonumber(ARGV[1]), math.min(now, tonumber(ARGV[2])), {}
+local function list(first, count)
+    if count > 0 then
+        local some = redis.call('zrange', KEYS[2], exact(first), exact(first + count - 1), 'withscores')
+        for i = 1, #some, 2 do
+            local ends = tonumber(some[i + 1])
+            reply[#reply + 1] = some[i]
+            reply[#reply + 1] = ends >= 0 and ends < 922337203685477 and ends - at or -1
+        end
+    end
+end
+list(redis.call('zcount', KEYS[2], '-inf', exact(at)), most)
+list(0, math.min(redis.call('zcount', KEYS[2], '-inf', '-1'), most - #reply / 2)) -- they have overflowed in Java
+return reply
