@@ -172,13 +172,10 @@ func (r *Record) MayHave(m Mode, count int) bool {
 }
 
 // Renewable says whether a successful renewal counts that was sent in an epoch. It does not if the
-// lease has changed since: nobody knows then which came first. But it counts while a release is
-// under way, which can take long while a slot moves. The Record then takes the release to come
+// lease has changed since: nobody knows then which came first. But it counts while a request is
+// under way, which can take long while a slot moves. The Record then takes the request to come
 // last. Of the two orders, that one has the earlier end.
-func (r *Record) Renewable(epoch uint32) bool {
-	releasing := r.asking && len(r.states) == 1 && r.request.count < r.states[0].Counts[r.request.mode]
-	return r.Unchanged(epoch) || releasing && epoch == r.epoch
-}
+func (r *Record) Renewable(epoch uint32) bool { return epoch == r.epoch && len(r.states) == 1 }
 
 // Renewed applies a renewal that was sent in the given epoch, with a lease until end. It returns
 // false, and changes nothing, when the Record is not Renewable.

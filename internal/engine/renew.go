@@ -292,7 +292,8 @@ func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, e
 	if h.record.Unchanged(r.epoch) {
 		e.planLocked(h, sent, e.cfg.LockWatchdogTimeout)
 	} else {
-		// A release is under way and keeps the trust short. planLocked could renew in a loop then.
+		// A request is under way, and can keep the trust short. planLocked could renew in a loop
+		// then.
 		h.renewal.failures, h.renewal.lastErr = 0, nil
 		e.renewSoonLocked(h)
 	}

@@ -56,7 +56,7 @@ func FromServer(err error) bool {
 		return false
 	}
 	var request *requestError
-	return errors.As(err, &request)
+	return errors.As(err, &request) || topology.AwaitsReplicas(err)
 }
 
 // ErrNoAnswer is a request without an answer of which nothing else is known.
@@ -146,17 +146,20 @@ func IsOtherThing(err error) bool {
 // Retryable says whether the same request can succeed later. A refusal (wrong type, no permission,
 // wrong password, unknown words) stays, and is returned at once.
 func Retryable(err error) bool {
-	var request *requestError
-	if !errors.As(err, &request) || errors.Is(err, rueidis.ErrClosing) {
+	if !FromServer(err) || errors.Is(err, rueidis.ErrClosing) {
 		return false
 	}
 	r := reply.Of(err)
 	return !r.Is() || r.Retryable() || topology.LoginMayChange(err)
 }
 
-// ConnectionBroke says whether a connection broke that had worked. The next request makes a new
-// one, and needs no pause before.
+// ConnectionBroke says whether a request has lost its way to the master: a connection broke that
+// had worked, or the master is being replaced. The next request finds a new one, and needs no pause
+// before.
 func ConnectionBroke(err error) bool {
+	if topology.AwaitsReplicas(err) {
+		return topology.FailingOver(err)
+	}
 	return Retryable(err) && topology.Broke(err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,7 +17,11 @@ type Change struct {
 	Offset  int64 // of the master after it
 	All     bool  // the replica forgets what it had
 	entries map[string]*entry
+	history int64
 }
+
+// histories counts the ids that servers have given to their data.
+var histories atomic.Int64
 
 // Replica is a replica as its master sees it.
 type Replica struct {
@@ -37,7 +42,7 @@ func (s *Server) Attach(send func(Change)) *Replica {
 	for key, e := range s.keys {
 		all[key] = e.clone()
 	}
-	send(Change{s.offset, true, all})
+	send(Change{s.offset, true, all, s.history})
 	return r
 }
 
@@ -66,7 +71,7 @@ func (s *Server) Apply(c Change) {
 	defer s.mu.Unlock()
 	s.replica, s.backlog, s.offset = true, 1, c.Offset
 	if c.All {
-		s.keys = make(map[string]*entry)
+		s.keys, s.history, s.continues = make(map[string]*entry), c.history, 0
 	}
 	for key, e := range c.entries {
 		if e == nil {
@@ -93,6 +98,9 @@ func (s *Server) Demote() { s.setReplica(true) }
 func (s *Server) setReplica(replica bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.replica && !replica {
+		s.history, s.continues = histories.Add(1), s.history
+	}
 	s.replica = replica
 	if replica {
 		for _, w := range slices.Clone(s.waiting) {
@@ -209,6 +217,8 @@ func info(s *Server, _ []string) any {
 		// From 1, as on a real server: 0 means that the replica has acknowledged nothing yet.
 		line("slave%d:ip=10.0.0.%d,port=6379,state=%s,offset=%d,lag=0", i, i+1, state, r.acked+1)
 	}
+	line("master_replid:%040x", s.history)
+	line("master_replid2:%040x", s.continues)
 	line("repl_backlog_active:%d", s.backlog)
 	return text.String()
 }

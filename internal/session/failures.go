@@ -8,22 +8,29 @@ import (
 
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // Failures counts the failed requests of one call in a row.
 type Failures struct {
 	session  *Session
 	count    int
-	began    time.Time       // about when the first one was over
+	began    time.Time       // when the first one was over
 	rerouted <-chan struct{} // from before the request; closed when some locks get another master
 }
 
 // NewFailures is for the requests of a new call.
 func (s *Session) NewFailures() Failures { return Failures{session: s, rerouted: s.LayoutChanged()} }
 
+// replicasPause is the pause after a write that has not counted. The server is well, and the try
+// itself has waited for the replicas.
+const replicasPause = 100 * time.Millisecond
+
 // delay says whether a failed request is made again, and after which pause.
-func (f *Failures) delay(err error) (d time.Duration, again bool) {
+func (f *Failures) delay(ctx context.Context, err error) (d time.Duration, again bool) {
 	switch {
+	case topology.AwaitsReplicas(err):
+		return min(replicasPause, f.session.Config.RetryDelay.Max), f.worthAwaitingReplicas(ctx, err)
 	case f.count == 0 && fault.ConnectionBroke(err):
 		return 0, true // it says nothing about the server
 	case !f.worthRetrying(err):
@@ -45,16 +52,32 @@ func (f *Failures) worthRetrying(err error) bool {
 	if f.count < s.Config.Retries() {
 		return true
 	}
-	patience := time.Duration(s.Config.Retries()) * (s.Config.Timeout + s.Config.RetryDelay.Max)
 	changes := s.Servers.Discovers() || reply.Of(err).Kind == reply.ReadOnly
-	return changes && fault.RanNothing(err) && time.Since(f.began) < patience
+	return changes && fault.RanNothing(err) && f.patient()
+}
+
+// worthAwaitingReplicas says whether to try again after a write that has not counted. Where
+// replicas are silent, a try that ctx would cut short could only hide the reason.
+func (f *Failures) worthAwaitingReplicas(ctx context.Context, err error) bool {
+	end, limited := ctx.Deadline()
+	cutShort := limited && time.Until(end) < 2*replicasPause+f.session.Config.SlavesSyncTimeout
+	return f.patient() && (!cutShort || topology.FailingOver(err))
+}
+
+// patient says whether less time has passed than RetryAttempts slow failures would take.
+func (f *Failures) patient() bool {
+	cfg := &f.session.Config
+	return time.Since(f.began) < time.Duration(cfg.Retries())*(cfg.Timeout+cfg.RetryDelay.Max)
 }
 
 // Pause waits before a failed request is made again, at most until some locks have got another
 // master, or awake fires. It is false if the request must not be made again, and when ctx has ended
 // or shut is closed.
 func (f *Failures) Pause(ctx context.Context, err error, awake, shut <-chan struct{}) bool {
-	d, again := f.delay(err)
+	if f.began.IsZero() {
+		f.began = time.Now()
+	}
+	d, again := f.delay(ctx, err)
 	if !again || ctx.Err() != nil {
 		return false
 	}
@@ -72,10 +95,9 @@ func (f *Failures) Pause(ctx context.Context, err error, awake, shut <-chan stru
 		}
 		f.rerouted = f.session.LayoutChanged()
 	}
-	if f.count == 0 {
-		f.began = time.Now()
+	if !topology.AwaitsReplicas(err) { // these are bounded by time alone
+		f.count++
 	}
-	f.count++
 	return true
 }
 

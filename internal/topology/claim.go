@@ -23,6 +23,9 @@ type claim struct {
 	inForce  bool // the master has slots in the layout in force
 }
 
+// remembered says whether a claim is in force although nobody has repeated it in its epoch.
+func (c claim) remembered() bool { return c.inForce && c.votes == 0 }
+
 // with is what two claims for one master amount to. Within an epoch a master can get further slots,
 // and others can believe that it has some which it has given away: there its own word decides.
 func (c claim) with(newer claim) claim {

@@ -21,6 +21,8 @@ type clusterNode struct {
 	unnamed  bool   // it did not say its host
 	self     bool   // it is the server that was asked
 	master   bool
+	follows  string // the id of its master, if it is a replica
+	failed   bool   // a majority of the masters has given it up
 	epoch    uint64
 	slots    slotSet
 }
@@ -57,6 +59,9 @@ func readClusterNodes(reply, asked string) ([]clusterNode, error) {
 			n = clusterNode{}
 		}
 		n.id, n.self, n.master = fields[0], slices.Contains(flags, "myself"), slices.Contains(flags, "master")
+		if n.failed = slices.Contains(flags, "fail"); !n.master {
+			n.follows = fields[3]
+		}
 		if n.epoch, err = strconv.ParseUint(fields[6], 10, 64); err != nil {
 			return nil, fmt.Errorf("CLUSTER NODES: the epoch %q is no number", clip.Text(fields[6]))
 		}

@@ -29,11 +29,13 @@ func TestClusterNodesAreRead(t *testing.T) {
 	}
 	first := at("aa", "127.0.0.1:7001", 5, true, slotRange(0, 5460), slotRange(5462, 5462))
 	first.name = "host-a:7001"
+	replica, failed := at("cc", "127.0.0.1:7003", 5, false), at("dd", "[::1]:7004", 9, true)
+	replica.follows, failed.failed = "aa", true
 	require.Equal(t, []clusterNode{
 		first,
 		at("bb", "127.0.0.1:7002", 7, true, slotRange(5461, 5461), slotRange(5463, 16383)),
-		at("cc", "127.0.0.1:7003", 5, false),
-		at("dd", "[::1]:7004", 9, true),
+		replica,
+		failed,
 		at("ee", "", 9, true, slotRange(1, 2)),
 	}, nodes)
 }

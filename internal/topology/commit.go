@@ -24,17 +24,18 @@ var ErrNotReplicated = errors.New("lock not replicated")
 const maxBatch = 10_000
 
 // Commit takes a call that may grant a lock to its master as Run does, and waits until replicas
-// have what it wrote (wire-protocol.md §12). When too few say so within SlavesSyncTimeout it
-// returns the grant together with an error that wraps [ErrNotReplicated].
+// have what it wrote (wire-protocol.md §12). When that does not count, it returns the grant
+// together with an error that wraps [ErrNotReplicated]. If that is known before, the error is also
+// a [NotSentError].
 func Commit(ctx context.Context, t *Topology, call lua.Call[lua.Grant]) (lua.Grant, error) {
 	if !t.Replicates() {
 		return Run(ctx, t, call)
 	}
-	return followRedirects(ctx, t, call.Keys[0], func(n *Node, asking bool) (lua.Grant, error) {
+	return followRedirects(ctx, t, call.Keys[0], func(n, named *Node, asking bool) (lua.Grant, error) {
 		if n.commits.needsNoWait() {
-			return runOn(ctx, n, call, asking)
+			return runOn(ctx, t, n, named, call, asking)
 		}
-		return n.commits.grant(ctx, &commit{call: call, asking: asking, waits: RankOf(ctx) == Waiter})
+		return n.commits.grant(ctx, &commit{call: call, named: named, asking: asking, waits: RankOf(ctx) == Waiter})
 	})
 }
 
@@ -42,6 +43,7 @@ func Commit(ctx context.Context, t *Topology, call lua.Call[lua.Grant]) (lua.Gra
 // is free goes out together, with one WAIT at the end (group commit). One goroutine does that, as
 // long as there is something to send.
 type committer struct {
+	topology  *Topology
 	node      *Node
 	connector connector
 	cfg       config.Config
@@ -60,17 +62,19 @@ type committer struct {
 	// noWaitUntil is for how long nobody needs to wait for replicas: there are none, or they can't
 	// be asked. Nil: somebody needs to, or it is unknown.
 	noWaitUntil atomic.Pointer[time.Time]
-	// hadReplicas: without any now, the master may be cut off from them, or have replaced another one
-	// a moment ago. So a failover can follow.
+	// hadReplicas: without any now, the master may be cut off from them, or have replaced another
+	// one a moment ago. So a failover can follow.
 	hadReplicas atomic.Bool
 
-	conn     *connection // the last one; it belongs to the goroutine, as replicas does
+	conn     *connection // the last one; it belongs to the goroutine, as the next two do
 	replicas replicas
+	question question
 }
 
 // commit is one request in the queue: a call, or a mark.
 type commit struct {
 	call      lua.Call[lua.Grant]
+	named     *Node // the master of the call's key when it was queued
 	asking    bool
 	waits     bool   // it has the rank Waiter
 	mark      string // a key to write that nobody needs: WAIT looks back to the last write of its own connection
@@ -81,9 +85,9 @@ type commit struct {
 	err   error
 }
 
-func newCommitter(n *Node, dial dialFunc, cfg config.Config, log *slog.Logger) *committer {
-	c := &committer{node: n, cfg: cfg, log: log, replicas: replicas{demanded: cfg.CheckLockSyncedSlaves.Count()}}
-	c.connector.init(n, dial, true, maxSilence(cfg))
+func newCommitter(t *Topology, n *Node, dial dialFunc) *committer {
+	c := &committer{topology: t, node: n, cfg: t.cfg, log: t.log, replicas: replicas{demanded: t.cfg.CheckLockSyncedSlaves.Count()}}
+	c.connector.init(n, dial, true, maxSilence(t.cfg))
 	return c
 }
 
@@ -159,9 +163,12 @@ func (c *committer) work() {
 	for c.more() {
 		err := c.prepare() // before anything leaves the queue: a caller that leaves meanwhile knows that nothing was sent
 		batch, answered := c.take()
+		batch = slices.DeleteFunc(batch, c.rerouted)
+		state := ackUnknown
 		if err == nil && len(batch) > 0 {
-			c.learn(batch, answered, c.send(batch))
+			state = c.send(batch)
 		}
+		c.learn(batch, answered, state)
 		for _, job := range batch {
 			if err != nil {
 				job.err = err
@@ -169,6 +176,24 @@ func (c *committer) work() {
 			close(job.done)
 		}
 	}
+}
+
+// reroute is for a new layout. Queued calls do not wait for a batch on a master that hangs.
+func (c *committer) reroute() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue, c.waiters = slices.DeleteFunc(c.queue, c.rerouted), slices.DeleteFunc(c.waiters, c.rerouted)
+}
+
+// rerouted ends a call unsent if its key has got another master since it was queued, so that it
+// goes there.
+func (c *committer) rerouted(job *commit) bool {
+	if job.mark != "" || !c.topology.replaced(job.call.Keys[0], job.named, c.node) {
+		return false
+	}
+	job.err = c.node.notSent(errReplaced)
+	close(job.done)
+	return true
 }
 
 // more says whether there is anything to do. If not, the work is over.
@@ -206,10 +231,13 @@ func (c *committer) prepare() error {
 		return err
 	}
 	if conn != c.conn { // it may lead to another server, or to the same after a restart
-		c.conn, c.replicas.until = conn, time.Time{}
+		c.conn, c.replicas.until, c.question.until = conn, time.Time{}, time.Time{}
 		c.loseAll()
 	}
-	return c.countReplicas()
+	if err := c.countReplicas(); err != nil {
+		return err
+	}
+	return c.mayWrite()
 }
 
 // close ends the work and its connection.
@@ -223,15 +251,15 @@ func (c *committer) close() {
 	c.loseAll()
 }
 
-// send sends a batch, and once more in full what the server did not know. It returns what that has
-// shown about the guarded writes before the batch.
+// send sends a batch, and once more what the server did not know or had no slot for. It returns
+// what that has shown about the guarded writes before the batch.
 func (c *committer) send(batch []*commit) (state ackState) {
 	for _, command := range []scriptCommand{lua.Call[lua.Grant].BySHA1, lua.Call[lua.Grant].InFull} {
 		state = max(state, c.pipeline(batch, command))
 		if state == masterGone {
 			break
 		}
-		batch = slices.DeleteFunc(slices.Clone(batch), func(job *commit) bool { return !lua.IsNoScript(job.err) })
+		batch = slices.DeleteFunc(slices.Clone(batch), func(job *commit) bool { return !lua.IsNoScript(job.err) && !c.moveMark(job) })
 		if len(batch) == 0 {
 			break
 		}
@@ -243,9 +271,9 @@ func (c *committer) send(batch []*commit) (state ackState) {
 type scriptCommand = func(lua.Call[lua.Grant], rueidis.Builder) rueidis.Completed
 
 // pipeline sends the batch with WAIT behind it, and reads the replies.
-func (c *committer) pipeline(batch []*commit, command scriptCommand) ackState {
+func (c *committer) pipeline(batch []*commit, command scriptCommand) (state ackState) {
 	b := c.conn.B()
-	commands := make([]rueidis.Completed, 0, len(batch)+2) // up to two WAITs follow
+	commands := make([]rueidis.Completed, 0, len(batch)+3) // up to two WAITs follow, and INFO
 	at := make([]int, len(batch))
 	within := askWithin
 	for i, job := range batch {
@@ -262,12 +290,36 @@ func (c *committer) pipeline(batch []*commit, command scriptCommand) ackState {
 			within = c.cfg.SlavesSyncTimeout
 		}
 	}
-	replies := c.exchange(append(commands, c.replicas.waits(b, within)...))
-	state, missing := c.readAcks(replies[len(commands):])
-	if replies[len(replies)-1].NonRedisError() != nil {
-		state = masterGone
+	first := len(commands)
+	commands = append(commands, c.replicas.waits(b, within)...)
+	last := len(commands)
+	// Where not all replicas are waited for, only the master can say that none has left meanwhile.
+	if r := &c.replicas; r.awaited < c.expected() || r.demanded > 0 && time.Now().After(r.until) {
+		commands = append(commands, c.info())
 	}
-	written := false
+	replies := c.exchange(commands)
+	written, gone := readBatch(batch, at, replies)
+	if len(written) == 0 { // WAIT had nothing to wait for
+		if _, err := acknowledged(replies[first:last]); err != nil {
+			state, _ = c.waitFailed(err)
+		}
+	} else {
+		var missing error
+		state, missing = c.readAcks(replies[first:last], replies[last:])
+		for _, job := range written {
+			job.err = missing
+		}
+	}
+	if gone {
+		return masterGone
+	}
+	return state
+}
+
+// readBatch gives each job its reply, which stands at an index. It returns those that have written
+// something, and whether the server has died or is no master any more.
+func readBatch(batch []*commit, at []int, replies []rueidis.RedisResult) (written []*commit, gone bool) {
+	written, gone = make([]*commit, 0, len(batch)), replies[len(replies)-1].NonRedisError() != nil
 	for i, job := range batch {
 		if job.mark != "" {
 			job.err = replies[at[i]].Error()
@@ -275,23 +327,11 @@ func (c *committer) pipeline(batch []*commit, command scriptCommand) ackState {
 			job.grant, job.err = job.call.Read(replies[at[i]])
 		}
 		if job.err == nil && (job.mark != "" || job.grant.Acquired) {
-			written, job.err = true, missing
+			written = append(written, job)
 		}
-		if reply.Of(job.err).Kind == reply.ReadOnly {
-			state = masterGone
-		}
+		gone = gone || reply.Of(job.err).Kind == reply.ReadOnly
 	}
-	if state != acked {
-		return state
-	}
-	if !written { // WAIT had nothing to wait for
-		if c.replicas.unproven { // the next batch asks INFO whether they have acknowledged since
-			c.replicas.until = time.Time{}
-		}
-		return ackUnknown
-	}
-	c.replicas.unproven = false
-	return acked
+	return written, gone
 }
 
 // exchange sends a pipeline, and ends the connection when not all of it is answered. Other commits

@@ -59,15 +59,6 @@ func two(t *testing.T) (master, replica *redistest.Server) {
 	return servers.Master().Server, servers.Replicas()[0].Server
 }
 
-// leave makes a replica one no more, and waits until the master knows.
-func leave(t *testing.T, master, replica *redistest.Server) {
-	t.Helper()
-	replica.Do(t, "REPLICAOF", "NO", "ONE")
-	require.Eventually(t, func() bool {
-		return readRole(master.Do(t, "INFO", "replication").Text()).replicas == 0
-	}, 20*time.Second, 5*time.Millisecond)
-}
-
 // That a master has no replicas is believed for a while, by a clock that nobody can set.
 func TestMasterHasNoReplicasForAWhileOnly(t *testing.T) {
 	top, _, _ := committing(t, redistest.Start(t), asIs)
@@ -82,13 +73,20 @@ func TestMasterHasNoReplicasForAWhileOnly(t *testing.T) {
 // Behind a new connection there can be another server, or the same with other replicas.
 func TestReplicasAreCountedAnewOnANewConnection(t *testing.T) {
 	master, replica := two(t)
-	top, line, _ := committing(t, master, asIs)
+	top, line, _ := committing(t, master, func(c *config.Config) {
+		c.Servers = config.MasterSlave("redis://"+c.Servers.Addresses()[0].Addr, replica.URL())
+	})
 	require.NoError(t, top.grant(t.Context(), "one"))
-	leave(t, master, replica)
+	replica.Kill(t)
+	require.Eventually(t, func() bool {
+		return readRole(master.Do(t, "INFO", "replication").Text()).replicas == 0
+	}, 20*time.Second, 5*time.Millisecond)
+	master.ResetStats(t)
 	line.Cut()
 	for err := top.grant(t.Context(), "two"); err != nil; err = top.grant(t.Context(), "two") { // until the broken connection is known to be
 		require.NotErrorIs(t, err, ErrNotReplicated)
 	}
+	require.Zero(t, master.CommandStats(t)["wait"])
 }
 
 // A server that refuses WAIT or INFO grants locks as if there were no replicas to wait for, over

@@ -126,7 +126,11 @@ func (t *Topology) nodesToAsk(as askedAs) []*Node {
 		}
 		addresses = slices.Concat(addresses, masters[:min(len(masters), askMasters)], others)
 	}
-	var nodes []*Node
+	return t.nodesAt(addresses, as)
+}
+
+// nodesAt has each node once.
+func (t *Topology) nodesAt(addresses []string, as askedAs) (nodes []*Node) {
 	for _, address := range addresses {
 		if address == "" { // of a server that has moved, nobody knows where
 			continue
@@ -138,19 +142,26 @@ func (t *Topology) nodesToAsk(as askedAs) []*Node {
 	return nodes
 }
 
-// decideLayout decides by the answers of a cluster's nodes or of sentinels.
-func (t *Topology) decideLayout(r inquiry[view]) (*evidence, error) {
-	return t.evidence.next(r, t.cfg.LockWatchdogTimeout)
+// askViews asks a cluster's nodes or sentinels, and returns their answers with what follows.
+func (t *Topology) askViews(
+	ctx context.Context, as askedAs, ask func(context.Context, *Node) (view, error),
+) (next *evidence, last inquiry[view], err error) {
+	next, err = askAll(ctx, t, t.nodesToAsk(as), ask, func(r inquiry[view]) (*evidence, error) {
+		last = r
+		return t.evidence.next(r, t.cfg.LockWatchdogTimeout)
+	})
+	return next, last, err
 }
 
 // askCluster asks nodes of the cluster who serves which slots.
 func (t *Topology) askCluster(ctx context.Context) (draft, error) {
-	next, err := askAll(ctx, t, t.nodesToAsk(asDataServer), t.clusterView, t.decideLayout)
+	next, last, err := t.askViews(ctx, asDataServer, t.clusterView)
 	if next == nil {
 		return draft{}, err
 	}
 	t.evidence = next
 	t.cluster.Store(next)
+	t.enrol(next, last.answers)
 	return next.draft, err
 }
 
@@ -179,7 +190,7 @@ func (t *Topology) readView(text, at string) (view, error) {
 	if err != nil {
 		return view{}, fmt.Errorf("%s: %w", at, err)
 	}
-	v := view{by: at, at: at, servers: make(map[string]string), aliases: make(map[string]string)}
+	v := view{by: at, at: at, servers: make(map[string]string), aliases: make(map[string]string), replicas: make(map[string][]peer)}
 	byName := t.reachableNames(nodes)
 	for _, node := range nodes {
 		if byName[node.name] {
@@ -200,6 +211,8 @@ func (t *Topology) readView(text, at string) (view, error) {
 		}
 		if node.master {
 			v.claims = append(v.claims, claim{master: node.id, epoch: node.epoch, slots: node.slots})
+		} else {
+			v.replicas[node.follows] = append(v.replicas[node.follows], peer{node.address, node.failed})
 		}
 		v.servers[node.id] = node.address
 	}
@@ -248,11 +261,7 @@ func (t *Topology) mapped(address string) string {
 // asked only when no known sentinel names it. If it is a replica, it grants no locks that others
 // would have to wait for.
 func (t *Topology) askSentinels(ctx context.Context) (draft, error) {
-	var last inquiry[view]
-	next, err := askAll(ctx, t, t.nodesToAsk(asSentinel), t.sentinelView, func(r inquiry[view]) (*evidence, error) {
-		last = r
-		return t.decideLayout(r)
-	})
+	next, last, err := t.askViews(ctx, asSentinel, t.sentinelView)
 	if next == nil {
 		return draft{}, err
 	}
@@ -273,6 +282,7 @@ func (t *Topology) askSentinels(ctx context.Context) (draft, error) {
 		}
 	}
 	t.evidence = next
+	t.enrol(next, last.answers)
 	return draft{masters: []string{master}}, err
 }
 
@@ -285,7 +295,8 @@ func (t *Topology) sentinelView(ctx context.Context, n *Node) (view, error) {
 		[]string{"SENTINEL", "MASTER", name},
 		[]string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name},
 		[]string{"SENTINEL", "SENTINELS", name},
-		[]string{"SENTINEL", "MYID"})
+		[]string{"SENTINEL", "MYID"},
+		[]string{"SENTINEL", "REPLICAS", name})
 	if err != nil {
 		return view{}, err
 	}
@@ -302,10 +313,12 @@ func (t *Topology) sentinelView(ctx context.Context, n *Node) (view, error) {
 	}
 	master := claim{master: t.mapped(net.JoinHostPort(address[0], address[1])), slots: slotRange(0, 0)}
 	// An old sentinel, or an ACL, can refuse the rest: then a majority decides alone.
-	if about, err := answers[0].AsStrMap(); err == nil {
-		master.epoch, _ = strconv.ParseUint(about["config-epoch"], 10, 64)
-	}
+	about, _ := answers[0].AsStrMap()
+	master.epoch, _ = strconv.ParseUint(about["config-epoch"], 10, 64)
 	v := view{by: n.address, at: n.address, servers: make(map[string]string), claims: []claim{master}}
+	// From the promotion on, the sentinel names the new master, and still describes the old one.
+	v.failingOver = hasFlag(about, "failover_in_progress") && about["ip"] == address[0] && about["port"] == address[1]
+	v.replicas = map[string][]peer{master.master: t.sentinelReplicas(answers[4], master.master)}
 	if id, err := answers[3].ToString(); err == nil {
 		v.by = id
 	}
@@ -317,6 +330,24 @@ func (t *Topology) sentinelView(ctx context.Context, n *Node) (view, error) {
 	}
 	v.servers[v.by] = n.address
 	return v, nil
+}
+
+// sentinelReplicas reads SENTINEL REPLICAS, which has the new master, too, until a failover is
+// over. The former master counts as down until it has reported as a replica: after a failover, the
+// sentinels need their whole down-after time again to mark one that has died.
+func (t *Topology) sentinelReplicas(answer rueidis.RedisResult, master string) (peers []peer) {
+	all, _ := answer.ToArray()
+	for _, replica := range all {
+		about, err := replica.AsStrMap()
+		if address := t.mapped(net.JoinHostPort(about["ip"], about["port"])); err == nil && address != master {
+			peers = append(peers, peer{address, hasFlag(about, "s_down") || about["master-host"] == "?"})
+		}
+	}
+	return peers
+}
+
+func hasFlag(about map[string]string, flag string) bool {
+	return slices.Contains(strings.Split(about["flags"], ","), flag)
 }
 
 // roleOf asks a server for its role.
@@ -340,12 +371,15 @@ func (t *Topology) askRoles(ctx context.Context) (draft, error) {
 	for _, address := range t.seeds() {
 		nodes = append(nodes, t.node(address, asDataServer))
 	}
+	var roles []serverRole
 	next, err := askAll(ctx, t, nodes, t.roleOf, func(r inquiry[serverRole]) (*mastership, error) {
+		roles = r.answers
 		return t.mastership.next(r, t.cfg.Timeout, t.cfg.LockWatchdogTimeout)
 	})
 	if next == nil {
 		return draft{}, err
 	}
 	t.mastership = next
+	t.enrolSeeds(next.master, roles)
 	return draft{masters: []string{next.master.address}}, err
 }

@@ -9,7 +9,8 @@
 // of date.
 //
 // The follower is one goroutine that asks the servers where the masters are: every scan interval,
-// and at short intervals for a while after a request met trouble.
+// and at short intervals for a while after a request met trouble. A request of which nothing ran
+// waits for its next answer, and goes on if that names another master. So does one that was queued.
 //
 // # Evidence
 //
@@ -29,19 +30,18 @@
 // master has been in doubt for LockWatchdogTimeout. A master that most of the configured servers
 // replicate is taken in any case.
 //
-// Servers are known by their ids and not by their addresses, since an address can be reused. A
-// cluster's node or a sentinel is believed when more than half of the servers that it names are
-// known, or when it names more than half of the known ones. Epochs are compared among these only.
-// Anybody else changes nothing, and serves nothing: a new connection to a stranger is closed, and
-// the slots of a master at whose address one answers have no master, until the cluster says where
-// it is.
+// Evidence ends. When the answers alone have spoken for another layout for LockWatchdogTimeout, the
+// client takes that one, as a new client would: epochs can be reset, and slots given away by hand.
+// By then every lease that the watchdog kept has ended, so no lock has two holders. This needs a
+// majority of the sentinels, since a stale one leads to a master that still writes. Below sentinels
+// nobody waits if the old master says that it is a replica.
 //
-// A deployment that was rebuilt at the same addresses consists of strangers. The client takes it
-// when no known server has confirmed the old layout for LockWatchdogTimeout and a majority of the
-// configured servers belong to the new one. By then every lease of the old deployment that the
-// watchdog kept has ended, so no lock has two holders. The same time must pass before a majority of
-// the known sentinels can go back to a lower epoch, which happens when they are told to monitor the
-// master anew. Below sentinels nobody waits if the old master says that it is a replica.
+// Servers are known by their ids and not by their addresses, since an address can be reused. A
+// cluster's node or a sentinel is believed when it names most of the masters in force, or most of
+// the known servers, or mostly known ones. Anybody else changes nothing, and serves nothing: a new
+// connection to a stranger is closed, and the slots of a master at whose address one answers have
+// no master, until the cluster says where it is. Strangers are taken after the same time as above,
+// if they are a majority of the configured servers and no known one names a master.
 //
 // The first layout is the one of the largest group of configured servers that know each other.
 // Until a majority has answered, the client waits for the others, but no longer than Timeout. When
@@ -101,8 +101,27 @@
 // renewal can wait where replicas are demanded ([Node.AwaitReplicas]). When no grant comes along, a
 // write that nobody needs takes its place.
 //
+// # Missing replicas
+//
+// A replica that does not acknowledge may have been promoted, while the old master goes on. So a
+// write counts at once only if all replicas have it: those that the master has listed, and those on
+// its roster, which the follower gets with the layout. One that the master still fills is excused.
+// Otherwise the committer asks the sentinels, or the master for the cluster's view, and then each
+// replica for its role. [absence.verdict] decides, without I/O:
+//
+//   - A failover is under way, or a replica continues the master's data as a master: the write does
+//     not count. If nobody names that one for two Timeouts, it was taken out on purpose.
+//   - A replica is silent, and no majority names the master: it does not count, since the client
+//     may be on the wrong side of a partition.
+//   - Another replica has the write, or each one is stopped, marked as down, or not linked yet: it
+//     counts. Where nobody marks replicas, one that is silent for two Timeouts counts as stopped.
+//
+// An excuse lasts for a second. Meanwhile INFO travels behind each batch, and shows when a further
+// replica leaves. While a write is known not to count, it is not sent. All this holds for guarded
+// releases, too: they stay guarded, and are repeated at the next master.
+//
 // # Trouble
 //
 // Every request has its own bound, and none is sent a second time here unless the server said that
-// it ran nothing: MOVED, ASK, TRYAGAIN, NOSCRIPT. All else is for the engine to settle.
+// it ran nothing, as by MOVED, TRYAGAIN or NOSCRIPT. All else is for the engine to settle.
 package topology

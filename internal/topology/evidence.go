@@ -17,6 +17,9 @@ type view struct {
 	servers map[string]string // the nodes or sentinels that it knows, itself included: id and address
 	claims  []claim
 	aliases map[string]string // what redirects call a node, and the address that is dialled
+
+	replicas    map[string][]peer // by the master of a claim
+	failingOver bool              // the sentinel is replacing the master that it names
 }
 
 // evidence is the layout in force and what it rests on. It never changes; see next.
@@ -27,7 +30,7 @@ type evidence struct {
 	claims  []claim           // the best first, see claim.compare
 	homes   []home            // who serves what, by the claims, in the order of the addresses
 	draft   draft
-	doubted time.Time // since when no known server has confirmed the layout; zero: one has
+	doubted time.Time // since when the answers alone have not given this layout; zero: they have
 }
 
 // inquiry is what came of asking the servers once.
@@ -59,22 +62,43 @@ func (e *evidence) next(r inquiry[view], forget time.Duration) (*evidence, error
 		return first, nil
 	}
 	next, ours := e.merge(r.answers)
-	if next.confirmedBy(ours) {
+	anew := (&evidence{servers: e.servers, foreign: next.foreign, homes: next.homes, draft: next.draft}).add(nil, ours)
+	if len(anew.homes) > 0 && anew.draft.same(next.draft) && !slices.ContainsFunc(next.claims, claim.remembered) {
 		return next, nil
 	}
 	if next.doubted = e.doubted; next.doubted.IsZero() {
 		next.doubted = r.began
 	}
-	voters, total, why := ours, len(e.servers), errUnconfirmed
-	if len(ours) == 0 && len(r.answers) > 0 {
-		voters, total, why = r.answers, r.configured, errForeign
+	over := r.ended.Sub(next.doubted) >= forget
+	switch {
+	case over && len(anew.homes) > 0 && (anew.ofCluster() || quorum(len(ours), len(e.servers))):
+		return anew, nil
+	case next.confirmedBy(ours):
+		return next, nil
+	case len(anew.homes) > 0 || len(ours) == len(r.answers):
+		return next, errUnconfirmed
 	}
-	if r.ended.Sub(next.doubted) >= forget {
-		if anew, votes, err := firstLayout(voters); err == nil && 2*votes > total {
-			return anew, nil
-		}
+	if first, votes, err := firstLayout(r.answers); over && err == nil && 2*votes > r.configured {
+		return first, nil
 	}
-	return next, why
+	return next, errForeign
+}
+
+// quorum says whether so many of the known servers can speak for all: a majority, or three. Large
+// deployments are not asked in full, and sentinels never forget one that has left.
+func quorum(agreeing, known int) bool { return 2*agreeing > known || agreeing >= 3 }
+
+// ofCluster says whether the masters are among the servers, which they are not below sentinels.
+func (e *evidence) ofCluster() bool {
+	return slices.ContainsFunc(e.claims, func(c claim) bool { _, listed := e.servers[c.master]; return listed })
+}
+
+// addressOf is that of a claim's master; empty: nobody knows it.
+func (e *evidence) addressOf(c claim) string {
+	if address, listed := e.servers[c.master]; listed {
+		return address
+	}
+	return c.master // below sentinels
 }
 
 // firstLayout believes the largest group of servers that know each other, and says how many they
@@ -83,8 +107,8 @@ func (e *evidence) next(r inquiry[view], forget time.Duration) (*evidence, error
 func firstLayout(views []view) (first *evidence, votes int, err error) {
 	err = errNoMasters
 	for _, v := range views {
-		group := len(related(v.servers, views))
-		if group < votes || group == votes && v.belongsTo(first.servers) {
+		group := len(related(&evidence{servers: v.servers}, views))
+		if group < votes || group == votes && v.belongsTo(&evidence{servers: first.servers}) {
 			continue
 		}
 		next, _ := (&evidence{servers: v.servers}).merge(views)
@@ -99,22 +123,40 @@ func firstLayout(views []view) (first *evidence, votes int, err error) {
 	return first, votes, err
 }
 
-// belongsTo says whether a view comes from the deployment of the known servers: more than half of
-// these are named in it, or more than half of those named in it are known. One server in common is
-// not enough, since a node that leaves a cluster for another one can keep its id.
-func (v view) belongsTo(known map[string]string) bool {
+// belongsTo says whether a view comes from the known deployment. It does if it names most of the
+// masters in force, whatever has become of the other servers. It also does if more than half of the
+// known servers are named in it, or more than half of those named in it are known. One server in
+// common is not enough, since a node that leaves a cluster for another one can keep its id.
+func (v view) belongsTo(known *evidence) bool {
 	common := 0
 	for id := range v.servers {
-		if _, ok := known[id]; ok {
+		if _, ok := known.servers[id]; ok {
 			common++
 		}
 	}
-	return 2*common > len(known) || 2*common > len(v.servers)
+	if 2*common > len(known.servers) || 2*common > len(v.servers) {
+		return true
+	}
+	masters, named := 0, 0
+	for _, c := range known.claims {
+		if c.inForce {
+			masters++
+			if v.names(c.master) {
+				named++
+			}
+		}
+	}
+	return 2*named > masters
+}
+
+// names says whether the server takes another one for a master.
+func (v view) names(master string) bool {
+	return slices.ContainsFunc(v.claims, func(c claim) bool { return c.master == master })
 }
 
 // related returns the views from the deployment of the known servers, one of each server: one that
 // has two addresses has one vote.
-func related(known map[string]string, views []view) []view {
+func related(known *evidence, views []view) []view {
 	var ours []view
 	for _, v := range views {
 		if v.belongsTo(known) {
@@ -127,11 +169,16 @@ func related(known map[string]string, views []view) []view {
 
 // merge adds what servers of the same deployment say, and returns their views.
 func (e *evidence) merge(views []view) (next *evidence, ours []view) {
-	ours = related(e.servers, views)
-	next = &evidence{servers: e.locate(ours), foreign: make(map[string]bool), aliases: make(map[string]string)}
+	ours = related(e, views)
+	return e.add(views, ours), ours
+}
+
+// add is merge when it is known which of the views are ours.
+func (e *evidence) add(views, ours []view) *evidence {
+	next := &evidence{servers: e.locate(ours), foreign: make(map[string]bool), aliases: make(map[string]string)}
 	maps.Copy(next.foreign, e.foreign)
 	for _, v := range views {
-		if v.belongsTo(e.servers) {
+		if v.belongsTo(e) {
 			delete(next.foreign, v.at)
 		} else {
 			next.foreign[v.at] = true
@@ -153,17 +200,16 @@ func (e *evidence) merge(views []view) (next *evidence, ours []view) {
 	}
 	next.claims = slices.Collect(maps.Values(claims))
 	next.assign(e)
-	return next, ours
+	return next
 }
 
 // locate finds the servers and their addresses. A server's own word counts more than that of all
-// others. One that nobody names any more has left when a majority answered, or three servers of a
-// large deployment: a few that are cut off from the others must not become a majority by
-// themselves.
+// others. One that nobody names any more has left when a quorum answered: a few that are cut off
+// from the others must not become a majority by themselves.
 func (e *evidence) locate(ours []view) map[string]string {
 	type idAddress struct{ id, address string }
 	votes := make(map[idAddress]int)
-	agreed := 2*len(ours) > len(e.servers) || len(ours) >= 3
+	agreed := quorum(len(ours), len(e.servers))
 	for id, address := range e.servers {
 		if !agreed || slices.ContainsFunc(e.claims, func(c claim) bool { return c.inForce && c.master == id }) {
 			votes[idAddress{id, address}] = 0
@@ -230,11 +276,7 @@ func (e *evidence) assign(before *evidence) {
 	for i, slots := range e.contest() {
 		c := &e.claims[i]
 		c.inForce = slices.ContainsFunc(slots, func(word uint64) bool { return word != 0 })
-		address, listed := e.servers[c.master]
-		if !listed {
-			address = c.master // below sentinels
-		}
-		if c.inForce && address != "" && !e.foreign[address] {
+		if address := e.addressOf(*c); c.inForce && address != "" && !e.foreign[address] {
 			e.homes = append(e.homes, home{address, slots})
 		}
 	}
@@ -256,12 +298,7 @@ func (e *evidence) assign(before *evidence) {
 
 // confirmedBy says whether servers name a master that is in force.
 func (e *evidence) confirmedBy(ours []view) bool {
-	for _, v := range ours {
-		for _, c := range v.claims {
-			if slices.ContainsFunc(e.claims, func(own claim) bool { return own.inForce && own.master == c.master }) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.claims, func(c claim) bool {
+		return c.inForce && slices.ContainsFunc(ours, func(v view) bool { return v.names(c.master) })
+	})
 }

@@ -35,6 +35,25 @@ func (t *Topology) RequestRefresh() {
 	}
 }
 
+// awaitRefresh has the follower ask the servers, and waits until it has. It is false if ctx ends
+// before.
+func (t *Topology) awaitRefresh(ctx context.Context) bool {
+	t.mu.Lock()
+	if t.nextRefresh == nil {
+		t.nextRefresh = make(chan struct{})
+	}
+	done := t.nextRefresh
+	t.mu.Unlock()
+	t.RequestRefresh()
+	select {
+	case <-done:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+	case <-t.life.Done():
+	}
+	return false
+}
+
 // follow is the follower's goroutine. After a request met trouble it asks soon, and then again and
 // again for a while. The intervals grow, so that an outage does not flood the healthy servers with
 // questions.
@@ -87,6 +106,12 @@ func (t *Topology) follow() {
 func (t *Topology) refresh(ctx context.Context) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)
 	defer cancel()
+	t.mu.Lock()
+	if t.nextRefresh != nil {
+		defer close(t.nextRefresh)
+		t.nextRefresh = nil
+	}
+	t.mu.Unlock()
 	d, err := t.discover(ctx)
 	if d.masters == nil && d.slots == nil {
 		return false, err
@@ -107,6 +132,7 @@ func (t *Topology) refresh(ctx context.Context) (changed bool, err error) {
 			})
 		}
 		for _, n := range before.masters {
+			n.commits.reroute()
 			n.commits.loseMoved(next)
 		}
 	}
@@ -171,6 +197,7 @@ func (t *Topology) redial() {
 		next := single(newMaster)
 		t.layout.Store(next)
 		t.changed(func(string) bool { return true })
+		old.commits.reroute()
 		old.commits.loseMoved(next)
 		live := sleepWithin(t.life, pace.NextBackOff())
 		old.close() // what was on its way has its answer, and is not in doubt
@@ -186,6 +213,11 @@ func (t *Topology) retire(masters []string) {
 	named := slices.Concat(masters, t.seeds())
 	if t.evidence != nil {
 		named = slices.AppendSeq(named, maps.Values(t.evidence.servers))
+	}
+	for _, n := range t.Masters() {
+		for _, p := range n.roster.Load().peers {
+			named = append(named, p.address)
+		}
 	}
 	var gone []*Node
 	t.mu.Lock()

@@ -34,7 +34,7 @@ func (t *Topology) identify(ctx context.Context, client rueidis.Client, address 
 		return err
 	}
 	v, err := t.readView(text, address)
-	if err != nil || v.belongsTo(known.servers) {
+	if err != nil || v.belongsTo(known) {
 		return err
 	}
 	return &strangerError{v}

@@ -40,26 +40,34 @@ func listedReplicas(text string) (replicas []map[string]string) {
 // that begins after a failover knows that another one can follow.
 func hasBacklog(text string) bool { return infoField(text, "repl_backlog_active") == "1" }
 
-// haveAcknowledged says, by INFO replication, whether any replica has acknowledged something since
-// it connected. One that still loads its copy counts as online, but can't do that, maybe for
-// minutes. Redis 8.4 and later also counts the connections over which slots move to another master,
-// without listing them.
-func haveAcknowledged(text string) bool {
-	for _, replica := range listedReplicas(text) {
-		if replica["state"] == "online" && replica["offset"] != "0" {
-			return true
-		}
-	}
-	return false
+// census counts the replicas that a master lists in INFO replication. Redis 8.4 and later also
+// counts the connections over which slots move to another master, without listing them.
+type census struct {
+	listed int // all of them, also those that wait for their copy
+	// unproven ones count as online, but have acknowledged nothing since they connected. They may
+	// still load their copy, for minutes.
+	unproven  int
+	linked    int // the other ones that are online
+	answering int // of these, those that have sent a sign of life lately; they do so every second
 }
 
-// answering counts the replicas that have sent a sign of life lately, by INFO replication. They do
-// so every second.
-func answering(text string) (n int) {
+func readCensus(text string) (c census) {
 	for _, replica := range listedReplicas(text) {
-		if lag, err := strconv.Atoi(replica["lag"]); replica["state"] == "online" && (err != nil || lag <= 2) {
-			n++
+		c.listed++
+		switch lag, err := strconv.Atoi(replica["lag"]); {
+		case replica["state"] != "online":
+		case replica["offset"] == "0":
+			c.unproven++
+		case err != nil || lag <= 2:
+			c.answering++
+			fallthrough
+		default:
+			c.linked++
 		}
 	}
-	return n
+	if c.listed == 0 { // a service may not list them
+		c.unproven, _ = strconv.Atoi(infoField(text, "connected_slaves"))
+		c.listed = c.unproven
+	}
+	return c
 }

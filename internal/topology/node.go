@@ -22,6 +22,7 @@ type Node struct {
 	loneBusy atomic.Bool // there is one on its connection
 	far      atomic.Bool // the last one took so long that reading by itself gains nothing
 	commits  *committer
+	roster   atomic.Pointer[roster] // of the follower's last answers, if it is a master
 	newHub   func(n *Node, sharded bool) *pubsub.Hub
 	moved    func() // called when the name of the address has led a new connection to another host
 	roleOn   func(context.Context, *connection) serverRole
@@ -42,7 +43,8 @@ func (t *Topology) newNode(address string, as askedAs, dial dialFunc) *Node {
 	n.life, n.end = context.WithCancel(context.Background()) // not with the topology: hubs take leave before it ends
 	n.requests.init(n, dial, false, maxSilence(t.cfg))
 	n.lone.init(n, dial, true, maxSilence(t.cfg))
-	n.commits = newCommitter(n, dial, t.cfg, t.log)
+	n.commits = newCommitter(t, n, dial)
+	n.roster.Store(&roster{})
 	n.lone.leader, n.commits.connector.leader = &n.requests, &n.requests
 	return n
 }

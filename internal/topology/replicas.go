@@ -29,14 +29,17 @@ const (
 // have granted the lock, or not, and another server is asked next.
 var errDemoted = errors.New("the server stopped being the master while its replicas were waited for")
 
-// replicas is what is known of a master's replicas.
+// replicas is what a master has said of its replicas.
 type replicas struct {
-	demanded  int       // how many must acknowledge; 0: one, if there is any
-	linked    int       // follow the master
-	answering int       // of these, how many answer it
-	unproven  bool      // none of them has acknowledged anything yet, see haveAcknowledged
-	until     time.Time // for how long that is remembered; zero: it is not known
-	warned    bool      // the log has the refusal of WAIT or INFO
+	demanded int    // how many must acknowledge; 0: one, if there is any
+	history  string // of the master's data, see serverRole
+	census
+	awaited  int       // how many are waited for: the linked ones, less those that were late
+	most     int       // the most that were listed since the last verdict that let a write count
+	until    time.Time // for how long all this is remembered; zero: it is not known
+	tryAfter time.Time // from when on one is waited for that has never acknowledged anything
+	unasked  bool      // the server refuses INFO
+	warned   bool      // the log has the refusal of WAIT or INFO
 }
 
 // waits are the WAITs behind a pipeline; none where there is nobody to wait for. As Redisson, the
@@ -45,60 +48,67 @@ func (r *replicas) waits(b rueidis.Builder, within time.Duration) []rueidis.Comp
 	wait := func(n int, d time.Duration) rueidis.Completed {
 		return b.Wait().Numreplicas(int64(n)).Timeout(d.Milliseconds()).Build().ToPipe()
 	}
-	switch {
-	case r.demanded > 0:
-		return []rueidis.Completed{wait(r.demanded, within)}
-	case r.linked == 0:
-		return nil
-	case r.unproven:
+	switch least := max(r.demanded, 1); {
+	case r.awaited > least && within > stragglers:
+		return []rueidis.Completed{wait(r.awaited, stragglers), wait(least, within-stragglers)}
+	case r.awaited > 0 || r.demanded > 0:
+		return []rueidis.Completed{wait(max(r.awaited, least), within)}
+	case r.unproven > 0 && !time.Now().Before(r.tryAfter):
 		return []rueidis.Completed{wait(1, min(within, stragglers))}
-	case r.answering > 1 && within > stragglers:
-		return []rueidis.Completed{wait(r.answering, stragglers), wait(1, within-stragglers)}
 	default:
-		return []rueidis.Completed{wait(1, within)}
+		return nil
 	}
 }
 
 // acknowledged takes the answers to waits, and returns how many replicas have all that was written.
-func (r *replicas) acknowledged(replies []rueidis.RedisResult) (int, error) {
-	have := 0
+func acknowledged(replies []rueidis.RedisResult) (have int, err error) {
 	for _, reply := range replies {
 		n, err := reply.AsInt64()
 		if err != nil {
 			return 0, err
 		}
 		have = max(have, int(n))
-		if len(replies) > 1 {
-			r.answering = min(r.answering, max(have, 1))
-		}
-	}
-	if have < max(r.demanded, 1) {
-		r.until = time.Time{}
 	}
 	return have, nil
 }
 
-// readAcks reads the answers to the WAITs behind a pipeline. missing is why its grants do not
-// count; nil if enough replicas have them, or nobody needs to wait.
-func (c *committer) readAcks(replies []rueidis.RedisResult) (state ackState, missing error) {
-	if len(replies) == 0 {
-		return ackUnknown, nil
+// readAcks reads the answers to the WAITs behind a pipeline that has written something, and to the
+// INFO behind them, if one was sent. missing is why its grants do not count.
+func (c *committer) readAcks(waits, info []rueidis.RedisResult) (state ackState, missing error) {
+	r := &c.replicas
+	have, err := acknowledged(waits)
+	if err != nil {
+		return c.waitFailed(err)
 	}
-	least := max(c.replicas.demanded, 1)
-	have, err := c.replicas.acknowledged(replies)
+	if len(waits) > 0 && have == 0 && r.linked == 0 {
+		r.tryAfter = time.Now().Add(recountNone)
+	}
+	r.most = max(r.most, have)
+	if len(info) == 0 && have < c.expected() && !r.unasked {
+		info = append(info, c.askInfo())
+	}
+	if len(info) > 0 {
+		if err := c.readInfo(info[0]); err != nil {
+			return masterGone, &unreplicatedError{why: "INFO failed: " + err.Error()}
+		}
+	}
+	r.awaited = max(r.awaited, have) // one that was late, or new, has caught up
+	switch missing = c.judge(have); {
+	case missing != nil:
+		return ackUnknown, missing
+	case have == 0:
+		return ackUnknown, nil
+	default:
+		return acked, nil
+	}
+}
+
+// waitFailed is readAcks for a WAIT that has no number as its answer.
+func (c *committer) waitFailed(err error) (state ackState, missing error) {
 	answer := reply.Of(err)
 	switch {
-	case err == nil && have >= least:
-		return acked, nil
-	case err == nil && c.replicas.unproven: // as if there were none
-		c.replicas.linked, c.replicas.until = 0, time.Now().Add(recountNone)
-		c.noWait(recountNone)
-		return ackUnknown, nil
-	case err == nil:
-		return ackUnknown, fmt.Errorf("%w: %d of %d replicas acknowledged it within %v (at least %d must)",
-			ErrNotReplicated, have, max(c.replicas.linked, least), c.cfg.SlavesSyncTimeout, least)
 	case !answer.Is():
-		return masterGone, fmt.Errorf("%w: WAIT failed: %v", ErrNotReplicated, err) //nolint:errorlint // the acquisition itself had no error
+		return masterGone, &unreplicatedError{why: "WAIT failed: " + err.Error()}
 	case isTemporary(answer):
 		return masterGone, fmt.Errorf("%w: %v", errDemoted, err) //nolint:errorlint // it is no refusal of the acquisition
 	}
@@ -146,33 +156,61 @@ func (c *committer) needsNoWait() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-// countReplicas asks for the number of replicas when that is unknown, or was asked long ago.
+func (c *committer) info() rueidis.Completed { return c.conn.B().Info().Section("replication").Build() }
+
+func (c *committer) askInfo() rueidis.RedisResult {
+	return c.exchange([]rueidis.Completed{c.info()})[0]
+}
+
+// countReplicas asks for the number of replicas when that is unknown, or was asked long ago. Where
+// a number is demanded, WAIT does not depend on it, and INFO can travel with the next batch.
 func (c *committer) countReplicas() error {
 	r := &c.replicas
-	if r.demanded > 0 || time.Now().Before(r.until) {
+	if time.Now().Before(r.until) || r.demanded > 0 && !r.until.IsZero() {
 		return nil
 	}
-	result := c.exchange([]rueidis.Completed{c.conn.B().Info().Section("replication").Build()})[0]
-	text, err := result.ToString()
-	switch answer := reply.Of(err); {
+	err := c.readInfo(c.askInfo())
+	switch {
 	case err == nil:
-		r.linked, r.answering, r.until = readRole(text).replicas, answering(text), time.Now().Add(recount)
-		r.unproven = !haveAcknowledged(text)
-		if r.linked > 0 || hasBacklog(text) {
-			c.hadReplicas.Store(true)
-		}
-		if r.linked == 0 {
-			r.until = time.Now().Add(recountNone)
-			c.noWait(recountNone)
-		}
 		return nil
-	case answer.Is() && !isTemporary(answer):
-		r.linked = 0
-		c.refused("INFO", answer)
-		return nil
-	case !answer.Is() && !IsTimeout(err) && !NotSent(err):
+	case !reply.Of(err).Is() && !IsTimeout(err) && !NotSent(err):
 		return c.node.notSent(fmt.Errorf("%w: %v", errBroken, err)) //nolint:errorlint // the context that ended is not the caller's
 	default:
 		return c.node.notSent(err)
 	}
+}
+
+// readInfo takes the answer to INFO. A refusal for good is no error.
+func (c *committer) readInfo(result rueidis.RedisResult) error {
+	r, now := &c.replicas, time.Now()
+	text, err := result.ToString()
+	if answer := reply.Of(err); answer.Is() && !isTemporary(answer) {
+		r.census, r.awaited, r.most, r.unasked = census{}, 0, 0, true
+		if r.demanded > 0 {
+			r.until = now.Add(askRefusedAgain)
+		} else {
+			c.refused("INFO", answer)
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	before, role := r.census, readRole(text)
+	if role.history != r.history || !role.master { // what it had as an earlier master says nothing
+		r.most, c.question = 0, question{}
+	}
+	r.census, r.history, r.unasked = readCensus(text), role.history, false
+	r.most, r.awaited = max(r.most, r.listed), min(r.awaited, r.linked)
+	if !now.Before(r.until) || r.linked > before.linked {
+		r.awaited, r.until = r.answering, now.Add(recount)
+	}
+	if r.listed > 0 || hasBacklog(text) {
+		c.hadReplicas.Store(true)
+	}
+	if c.expected() == 0 {
+		r.until = now.Add(recountNone)
+		c.noWait(recountNone)
+	}
+	return nil
 }

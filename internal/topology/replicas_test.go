@@ -17,18 +17,16 @@ func TestReplicasAreReadByTheNamesOfTheirFields(t *testing.T) {
 		info := func(offset, lag int) string {
 			return "role:master\r\nconnected_slaves:1\r\nslave0:" + fmt.Sprintf(format, offset, lag) + "\r\n"
 		}
-		require.Equal(t, 1, answering(info(7, 1)), name)
-		require.Equal(t, 0, answering(info(7, 9)), "%s: a frozen replica", name)
-		require.True(t, haveAcknowledged(info(7, 1)), name)
-		require.False(t, haveAcknowledged(info(0, 1)), name)
+		require.Equal(t, census{listed: 1, linked: 1, answering: 1}, readCensus(info(7, 1)), name)
+		require.Equal(t, census{listed: 1, linked: 1}, readCensus(info(7, 9)), "%s: a frozen replica", name)
+		require.Equal(t, census{listed: 1, unproven: 1}, readCensus(info(0, 1)), name)
 		require.Equal(t, 1, readRole(info(7, 1)).replicas, name)
 	}
 }
 
 func TestReplicasThatHaveNeverAcknowledgedAnythingAreKnown(t *testing.T) {
 	const loads, follows = "slave0:ip=h,port=1,state=online,offset=0,lag=1\r\n", "slave1:ip=h,port=2,state=online,offset=10,lag=1\r\n"
-	require.True(t, haveAcknowledged("role:master\r\nconnected_slaves:2\r\n"+loads+follows))
-	require.False(t, haveAcknowledged("role:master\r\nconnected_slaves:1\r\n"+loads))
+	require.Equal(t, census{listed: 2, unproven: 1, linked: 1, answering: 1}, readCensus("role:master\r\nconnected_slaves:2\r\n"+loads+follows))
 	// Redis 8.8 without replicas, while a slot moves to another master.
-	require.False(t, haveAcknowledged("role:master\r\nconnected_slaves:2\r\nmaster_failover_state:no-failover\r\n"))
+	require.Zero(t, readCensus("role:master\r\nconnected_slaves:2\r\nmaster_failover_state:no-failover\r\n").linked)
 }

@@ -3,12 +3,13 @@ package topology
 import (
 	"context"
 	"errors"
-	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -73,6 +74,27 @@ func (n *Node) GuardReplication(key string, until time.Time, lost func()) {
 
 // markOf is a key in the slot of a lock that nobody needs, and that is gone at once.
 func markOf(key string) string { return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated" }
+
+// moveMark finds another place for a mark that the node has sent elsewhere, since its slot is
+// moving. It is false for all other jobs. A node that only imports slots takes it after ASKING.
+func (c *committer) moveMark(job *commit) bool {
+	if job.mark == "" || reply.Of(job.err).Address() == "" {
+		return false
+	}
+	l, moving := c.topology.layout.Load(), config.Slot(job.mark)
+	if job.asking = reply.Of(job.err).Kind == reply.Moved; job.asking {
+		return true
+	}
+	first := rand.N(config.Slots)     //nolint:gosec // any will do; the next try may need another one
+	for i := range config.Slots * 8 { // enough to find a master of a single slot
+		name := probeName(first + i)
+		if slot := config.Slot(name); slot != moving && l.master(slot) == c.node {
+			job.mark = markOf(name)
+			return true
+		}
+	}
+	return false
+}
 
 // nobodyFollows says that no replica can take over: the master has none, and is not known to
 // have had any.
@@ -172,10 +194,14 @@ func (n *Node) AwaitReplicas(ctx context.Context, key string) error {
 		return nil
 	}
 	err := n.commits.do(ctx, &commit{mark: markOf(key)})
-	if err == nil || errors.Is(err, ErrNotReplicated) {
+	if err == nil || errors.Is(err, ErrNotReplicated) && !NotSent(err) {
 		return err
 	}
-	return fmt.Errorf("%w: %v", ErrNotReplicated, err) //nolint:errorlint // what the node has answered did not fail
+	var verdict *unreplicatedError
+	if errors.As(err, &verdict) {
+		return verdict
+	}
+	return &unreplicatedError{why: err.Error()} // what the node has answered did not fail
 }
 
 // RunAllReplicated is [RunAll], and then [Node.AwaitReplicas] for the calls that succeeded. One

@@ -204,10 +204,7 @@ func TestWritesAreWatchedWhileTheReplicasAreAway(t *testing.T) {
 		r := openReplicated(t, 1)
 		r.grants("order:1001", "first", true)
 		r.servers.Replicas()[0].Kill(t)
-		r.eventually(func() bool {
-			_, _ = Commit(t.Context(), r.top, lua.Acquire(nil, "order:1002", "latch", "first", time.Minute, true))
-			return r.node().commits.needsNoWait()
-		}, "the master has no replicas any more")
+		r.grants("order:1002", "first", true)
 		r.writes(later())
 		require.Equal(t, 1, r.watched())
 	})

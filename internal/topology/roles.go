@@ -40,7 +40,7 @@ func readRole(text string) serverRole {
 // mastership says which of the servers with fixed addresses is the master.
 type mastership struct {
 	master  serverRole // what it said last
-	doubted time.Time  // since when it has not said that it is the master; zero: it has
+	doubted time.Time  // since when the answers have not spoken for it; zero: they have
 }
 
 // errNoMasterThere says that no server can be taken for the master.
@@ -60,7 +60,7 @@ func (now *mastership) next(r inquiry[serverRole], timeout, forget time.Duration
 		known = r.answers[i]
 	}
 	switch {
-	case known.master && (!majority || best.history == known.history):
+	case known.master && (followers == 0 || best.history == known.history):
 		return &mastership{master: known}, nil
 	case majority:
 		return &mastership{master: best}, nil
@@ -70,6 +70,9 @@ func (now *mastership) next(r inquiry[serverRole], timeout, forget time.Duration
 		next.doubted = r.began
 	}
 	silence := r.ended.Sub(next.doubted)
+	if known.master && silence < forget { // a new client would take another one
+		return &mastership{known, next.doubted}, nil
+	}
 	if known.address == "" && silence < timeout {
 		return next, fmt.Errorf("the master %s does not answer", now.master.address)
 	}

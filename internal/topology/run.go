@@ -28,16 +28,29 @@ func Run[T any](ctx context.Context, t *Topology, call lua.Call[T]) (T, error) {
 
 // RunAndNode is Run, and gives the node that was asked last.
 func RunAndNode[T any](ctx context.Context, t *Topology, call lua.Call[T]) (v T, by *Node, err error) {
-	v, err = followRedirects(ctx, t, call.Keys[0], func(n *Node, asking bool) (T, error) {
+	v, err = followRedirects(ctx, t, call.Keys[0], func(n, named *Node, asking bool) (T, error) {
 		by = n
-		return runOn(ctx, n, call, asking)
+		return runOn(ctx, t, n, named, call, asking)
 	})
 	return v, by, err
 }
 
+// errReplaced: another master was named while the request waited to be sent.
+var errReplaced = errors.New("the server is not the master any more")
+
+// replaced says whether a request for a key must not be sent to n any more. named is the master
+// that the layout had when the request set out.
+func (t *Topology) replaced(key string, named, n *Node) bool {
+	now := t.Master(key)
+	return now != named && now != n
+}
+
 // runOn sends a call to one node.
-func runOn[T any](ctx context.Context, n *Node, call lua.Call[T], asking bool) (T, error) {
+func runOn[T any](ctx context.Context, t *Topology, n, named *Node, call lua.Call[T], asking bool) (T, error) {
 	conn, err := n.conn(ctx)
+	if err == nil && t.replaced(call.Keys[0], named, n) { // connecting can take seconds
+		err = n.notSent(errReplaced)
+	}
 	if err != nil {
 		var none T
 		return none, err
@@ -52,29 +65,69 @@ func runOn[T any](ctx context.Context, n *Node, call lua.Call[T], asking bool) (
 	return lua.Run(ctx, conn, call)
 }
 
-// followRedirects does send on the node of a key and on those that it is sent to from there.
-func followRedirects[T any](ctx context.Context, t *Topology, key string, send func(n *Node, asking bool) (T, error)) (T, error) {
-	n, asking := t.Master(key), false
-	for hop := 0; ; hop++ {
-		if n == nil {
-			t.RequestRefresh()
-			var none T
-			return none, ErrNoMaster
+// followRedirects does send on the node of a key and on those that it is sent to from there. named
+// is the key's master by the layout. While the servers run nothing because the slot is moving, or
+// the layout is out of date, it begins anew.
+func followRedirects[T any](ctx context.Context, t *Topology, key string, send func(n, named *Node, asking bool) (T, error)) (v T, err error) {
+	var troubled time.Time // when the first try failed
+	for try := 0; ; try++ {
+		named := t.Master(key)
+		if v, err = hop(t, named, send); err == nil {
+			return v, nil
 		}
-		v, err := send(n, asking)
-		if err == nil {
+		if try == 0 {
+			troubled = time.Now()
+		}
+		switch r := reply.Of(err); {
+		case r.Kind == reply.TryAgain || t.discover != nil && r.Address() != "":
+			if !sleepTillKeysMoved(ctx, try) {
+				return v, err
+			}
+		case !NotSent(err) && (!r.RanNothing() || !r.LayoutChanged()):
+			return v, err
+		case !t.awaitOtherMaster(ctx, key, named, err, troubled):
+			return v, err
+		}
+	}
+}
+
+// hop does send on a master, and on the nodes that MOVED and ASK name.
+func hop[T any](t *Topology, named *Node, send func(n, named *Node, asking bool) (T, error)) (v T, err error) {
+	if named == nil {
+		t.RequestRefresh()
+		return v, ErrNoMaster
+	}
+	for n, asking, hops := named, false, 0; ; hops++ {
+		if v, err = send(n, named, asking); err == nil {
 			return v, nil
 		}
 		next, nextAsking := t.redirected(n, err)
-		switch {
-		case hop < maxHops && next != nil:
-			n, asking = next, nextAsking
-		case reply.Of(err).Kind == reply.TryAgain && sleepTillKeysMoved(ctx, hop):
-			n, asking = t.Master(key), false
-		default:
+		if next == nil || hops == maxHops {
 			return v, t.noticed(n, err)
 		}
+		n, asking = next, nextAsking
 	}
+}
+
+// awaitOtherMaster is for a request of which nothing ran, because of err. It says whether to send
+// it again: its key has another master than the one named, now or after the follower has asked
+// once more. So a single attempt does not fail for an old layout. During a failover it is worth
+// another try in any case. It waits for half a Timeout after troubled at most, so that a release
+// has time left after a hand-off.
+func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node, err error, troubled time.Time) bool {
+	if t.Master(key) != named {
+		return ctx.Err() == nil
+	}
+	if t.discover == nil || AwaitsReplicas(err) && !FailingOver(err) {
+		return false
+	}
+	end := troubled.Add(t.cfg.Timeout / 2)
+	if limit, ok := ctx.Deadline(); ok && limit.Add(-timeForReply).Before(end) {
+		end = limit.Add(-timeForReply)
+	}
+	ctx, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	return t.awaitRefresh(ctx) && (t.Master(key) != named || FailingOver(err))
 }
 
 // redirected gives the node that an answer sends a request to, nil when it does not.
@@ -115,8 +168,8 @@ const timeForReply = 50 * time.Millisecond
 // sleepTillKeysMoved is the pause while a slot's keys are on their way from one node to the other:
 // some of the request's keys are here, some there. That is over as soon as the slot's last key has
 // moved. It is false when ctx leaves no time to ask again.
-func sleepTillKeysMoved(ctx context.Context, hop int) bool {
-	pause := 20 * time.Millisecond << min(hop, 5)
+func sleepTillKeysMoved(ctx context.Context, try int) bool {
+	pause := 20 * time.Millisecond << min(try, 4)
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < pause+timeForReply {
 		return false
 	}

@@ -47,9 +47,10 @@ type Topology struct {
 	shardsAsked time.Time      // when all of them were asked last
 	otherWayOf  soleMaster     // who has answered askOtherWay last
 
-	// mu guards the table of nodes. It is never held over network I/O.
-	mu    sync.Mutex
-	nodes map[nodeKey]*Node
+	// mu guards the rest. It is never held over network I/O.
+	mu          sync.Mutex
+	nodes       map[nodeKey]*Node
+	nextRefresh chan struct{} // closed after the next refresh that begins; nil: nobody waits for it
 }
 
 // nodeKey names a node. A sentinel and a data server at one address are two nodes.

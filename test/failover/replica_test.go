@@ -67,7 +67,7 @@ func (p *replicated) freezeReplicas(n int) {
 func TestLockThatNoReplicaAcknowledgesIsGivenBack(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		p := newReplicated(t, 1)
+		p := newReplicated(t, 1, synced(config.SyncedSlavesAtLeast(1)))
 		p.freezeReplicas(1)
 		for _, take := range []func() (*redlatch.Hold, error){
 			func() (*redlatch.Hold, error) { return p.Lock().TryLock(t.Context()) },
@@ -239,7 +239,7 @@ func TestHoldThatNoReplicaRenewsEndsWithItsLease(t *testing.T) {
 		require.NoError(t, hold.Err())
 		p.servers.Replicas()[0].Do(t, "REPLICAOF", "NO", "ONE")
 		cutOff := time.Now()
-		p.RequireLost(hold, "0 of 1 replicas")
+		p.RequireLost(hold, "not replicated")
 		require.Less(t, time.Since(cutOff), fixture.ShortWatchdog()+fixture.Span(200*time.Millisecond))
 	})
 }
@@ -350,7 +350,7 @@ func TestRenewalWithoutAcknowledgementCounts(t *testing.T) {
 func TestEntryThatNoReplicaAcknowledgesIsTakenBack(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		p := newReplicated(t, 1)
+		p := newReplicated(t, 1, synced(config.SyncedSlavesAtLeast(1)), fixture.Watchdog(time.Hour))
 		hold := p.Take(p.Lock())
 		p.freezeReplicas(1)
 		for range 2 {
@@ -367,7 +367,9 @@ func TestEntryThatNoReplicaAcknowledgesIsTakenBack(t *testing.T) {
 func TestHandOffThatNoReplicaAcknowledgesIsTakenBack(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		p := newReplicated(t, 1, func(c *config.Config) { c.HandOffWindow, c.SlavesSyncTimeout = time.Minute, time.Second })
+		p := newReplicated(t, 1, synced(config.SyncedSlavesAtLeast(1)), func(c *config.Config) {
+			c.HandOffWindow, c.SlavesSyncTimeout, c.RetryAttempts = time.Minute, time.Second, 1
+		})
 		hold := p.Take(p.Lock())
 		waiter := p.Start(p.Lock(), redlatch.WithMaxHold(time.Hour)) // which needs a request
 		p.Until(func() bool { return p.Server.Listeners(t, fixture.LockChannel) == 1 }, "the waiter's subscription")
@@ -447,11 +449,10 @@ func TestMasterThatAnswersLaterThanItsReplicasIsFoundAndFollowed(t *testing.T) {
 	})
 }
 
-// A replica that has left is not waited for, and one that has come back is. One acquisition can
-// fail: that is how it is found out.
+// A replica that has left is not waited for, and one that has come back is.
 func TestReplicaThatLeavesAndReturnsIsCountedAnew(t *testing.T) {
 	t.Parallel()
-	p := newReplicated(t, 1, syncWithin(fixture.Patience/3)) // one acquisition waits for all of it
+	p := newReplicated(t, 1, syncWithin(time.Second)) // one acquisition waits for all of it
 	p.Release(p.Take(p.Lock()))
 	replica := p.servers.Replicas()[0]
 	replica.Kill(t)
@@ -459,11 +460,8 @@ func TestReplicaThatLeavesAndReturnsIsCountedAnew(t *testing.T) {
 		return strings.Contains(p.Server.Do(t, "INFO", "replication").Text(), "connected_slaves:0")
 	}, "the master to notice")
 	hold, err := p.Lock().TryLock(t.Context())
-	if err == nil {
-		p.Release(hold)
-	} else {
-		require.ErrorIs(t, err, redlatch.ErrNotReplicated)
-	}
+	require.NoError(t, err)
+	p.Release(hold)
 	p.Server.ResetStats(t)
 	p.Release(p.Take(p.Lock()))
 	require.Zero(t, p.Server.CommandStats(t)["wait"], "there is nobody to wait for")
@@ -500,7 +498,8 @@ func TestServerWithAnAppendOnlyFileIsNotWaitedForToWriteIt(t *testing.T) {
 // The first request meets a busy lock, so its WAIT shows nothing about the new replica.
 func TestReplicaThatHasAcknowledgedIsWaitedFor(t *testing.T) {
 	t.Parallel()
-	// With these, the replica follows at once, and has nothing to acknowledge before the first write.
+	// With these, the replica follows at once, and has nothing to acknowledge before the first
+	// write.
 	master := redistest.Start(t, redistest.WithConfig("repl-diskless-sync", "no"), redistest.WithConfig("repl-ping-replica-period", "3600"))
 	replica := redistest.Start(t)
 	fixture.Take(t, rlock.New(fixture.Open(t, master.URL()), "busy"), redlatch.WithLease(time.Hour))

@@ -15,7 +15,7 @@ func TestExtensionWaitsForReplicas(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		servers := redistest.StartReplicated(t, 1)
-		r := fixture.NewOfMaster(t, servers)
+		r := fixture.NewOfMaster(t, servers, fixture.NoRetry)
 		hold := r.Take(r.Lock())
 		servers.Replicas()[0].Stop(t)
 		require.ErrorIs(t, hold.Extend(t.Context(), time.Minute), redlatch.ErrNotReplicated)

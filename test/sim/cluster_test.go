@@ -80,6 +80,10 @@ func (s *simulation) buildCluster() {
 
 func (h *host) address() string { return net.JoinHostPort(h.ip, port) }
 
+func (h *host) id() string {
+	return fmt.Sprintf("%s-%d", strings.ReplaceAll(h.name, " ", ""), h.exchanged)
+}
+
 // place is what a node believes of a slot.
 func (s *simulation) place(h *host, slot uint16) memredis.Place {
 	master := h.knows.masters[h.knows.group(slot)]
@@ -96,17 +100,22 @@ func (s *simulation) place(h *host, slot uint16) memredis.Place {
 func (s *simulation) clusterNodes(h *host) string {
 	var text strings.Builder
 	for _, n := range s.hosts {
+		if n.forgotten {
+			continue
+		}
 		g := n.group.number
 		master := h.knows.masters[g]
-		flags, follows, slots := "slave", master.name, ""
+		flags, follows, slots := "slave", master.id(), ""
 		if n == master {
 			flags, follows, slots = "master", "-", h.knows.slots[g]
 		}
 		if n == h {
 			flags = "myself," + flags
 		}
-		id := func(name string) string { return strings.ReplaceAll(name, " ", "") }
-		fmt.Fprintf(&text, "%s %s@1%s %s %s 0 0 %d connected%s\n", id(n.name), n.address(), port, flags, id(follows), h.knows.epochs[g], slots)
+		if n.isGivenUp() {
+			flags += ",fail"
+		}
+		fmt.Fprintf(&text, "%s %s@1%s %s %s 0 0 %d connected%s\n", n.id(), n.address(), port, flags, follows, h.knows.epochs[g], slots)
 	}
 	return text.String()
 }

@@ -8,6 +8,10 @@ func (s *simulation) planFaults() {
 	if s.peaceful {
 		return
 	}
+	possible := faults
+	if s.planned {
+		possible = procedures
+	}
 	for range s.rnd.IntN(8) {
 		length := time.Duration(s.rnd.Int64N(int64(commandTimeout * 3)))
 		if s.rnd.IntN(4) == 0 {
@@ -15,7 +19,7 @@ func (s *simulation) planFaults() {
 		}
 		begin := time.Duration(s.rnd.Int64N(int64(2 * watchdogTimeout)))
 		s.extendFaults(begin + length)
-		fault := faults[s.rnd.IntN(len(faults))]
+		fault := possible[s.rnd.IntN(len(possible))]
 		s.after(begin, func() { fault(s, length) })
 		for range 2 {
 			s.after(begin+time.Duration(s.rnd.Int64N(int64(length)+1)), s.makeBusy)

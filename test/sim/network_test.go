@@ -21,18 +21,21 @@ import (
 
 // host is a server in the network.
 type host struct {
-	name     string
-	ip       string
-	group    *group  // nil: a sentinel
-	knows    *layout // of the cluster, if it is a node of one
-	clock    clock
-	server   *memredis.Server
-	down     bool      // connections are refused
-	frozen   time.Time // until when the server does nothing
-	conns    []*conn
-	source   *replication // nil: it is a master, or a sentinel
-	replaced bool         // another server is the master, and this one does not know yet
-	alone    [1]*host     // itself, for homes
+	name      string
+	ip        string
+	group     *group  // nil: a sentinel
+	knows     *layout // of the cluster, if it is a node of one
+	clock     clock
+	server    *memredis.Server
+	down      bool      // connections are refused
+	frozen    time.Time // until when the server does nothing
+	conns     []*conn
+	source    *replication // nil: it is a master, or a sentinel
+	replaced  bool         // another server is the master, and this one does not know yet
+	exchanged int          // how often it was replaced by a server with another id
+	forgotten bool         // the cluster does not list it
+	absent    time.Time    // since when an operator has had it stopped or hanging; zero: it runs
+	alone     [1]*host     // itself, for homes
 }
 
 // machine is a client's end of the network.
@@ -258,7 +261,7 @@ func (w *world) connect(d *attempt) {
 // arrive plans what one end notices of the other, in the order of the connection.
 func (w *world) arrive(c *conn, to *way, do func()) {
 	at := time.Now().Add(c.from.distance + c.latency + time.Duration(w.rnd.Int64N(int64(c.latency))))
-	if w.rnd.IntN(200) == 0 && !w.peaceful {
+	if w.rnd.IntN(200) == 0 && !w.peaceful && !w.planned {
 		at = at.Add(time.Duration(w.rnd.Int64N(int64(lateBy))))
 	}
 	if !at.After(to.last) {

@@ -472,6 +472,8 @@ func (s *simulation) result(w *worker, call string, err error) {
 	case w.p.life.Err() != nil, w.p.closed && errors.Is(err, redlatch.ErrClosed):
 	case err == nil:
 		s.calls[call]++
+	case s.planned && isAvoidable(err):
+		s.surprises = append(s.surprises, fmt.Sprintf("%s: %s during planned work: %v", w.name, call, err))
 	case errors.Is(err, redlatch.ErrReentry) && w.leads.shares: // one of them reads, and the other one wants to write
 	case errors.Is(err, redlatch.ErrNotAcquired), errors.Is(err, redlatch.ErrLost), errors.Is(err, redlatch.ErrNotHeld),
 		errors.Is(err, redlatch.ErrUnavailable), errors.Is(err, redlatch.ErrNotReplicated), errors.Is(err, redlatch.ErrTicketSpent),

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -74,7 +75,7 @@ func (s *simulation) follow(to, from *host) {
 // copy plans what one end of a replication notices of the other, in order.
 func (s *simulation) copy(r *replication, do func()) {
 	at := time.Now().Add(time.Duration(s.rnd.Int64N(int64(2 * time.Millisecond))))
-	if s.rnd.IntN(50) == 0 && !s.peaceful {
+	if s.rnd.IntN(50) == 0 && !s.peaceful && !s.planned {
 		at = at.Add(time.Duration(s.rnd.Int64N(int64(lateBy))))
 	}
 	if !at.After(r.last) {
@@ -113,6 +114,7 @@ func latest(a, b time.Time) time.Time {
 type sentinel struct {
 	master *host
 	epoch  int
+	leads  *host // the master that it is replacing; nil: none
 }
 
 // buildSentinel makes a master with one or two replicas, and three sentinels.
@@ -134,12 +136,18 @@ func (s *simulation) askSentinel(view *sentinel, self, first int, args []string)
 	if args[0] != "SENTINEL" {
 		return nil, false
 	}
-	id := func(i int) string { return fmt.Sprintf("sentinel-%d", i) }
+	id := func(i int) string { return s.hosts[first+i].id() }
 	switch args[1] {
 	case "MYID":
 		return id(self), true
 	case "MASTER":
-		return []any{"name", masterName, "config-epoch", strconv.Itoa(view.epoch)}, true
+		described, flags := view.master, "master"
+		if view.leads != nil {
+			described, flags = view.leads, "master,failover_in_progress"
+		}
+		return []any{"name", masterName, "ip", described.ip, "port", port, "flags", flags, "config-epoch", strconv.Itoa(view.epoch)}, true
+	case "REPLICAS":
+		return s.sentinelReplicas(view), true
 	case "GET-MASTER-ADDR-BY-NAME":
 		return []any{view.master.ip, port}, true
 	}
@@ -150,6 +158,25 @@ func (s *simulation) askSentinel(view *sentinel, self, first int, args []string)
 		}
 	}
 	return others, true
+}
+
+// sentinelReplicas answers SENTINEL REPLICAS.
+func (s *simulation) sentinelReplicas(view *sentinel) []any {
+	replicas := []any{}
+	for _, h := range s.groups[0].hosts {
+		flags := "slave"
+		if h.isGivenUp() {
+			flags = "s_down,slave"
+		}
+		follows := view.master.ip
+		if h.source == nil && h != h.group.master { // the former master
+			follows = "?"
+		}
+		if h != cmp.Or(view.leads, view.master) {
+			replicas = append(replicas, []any{"ip", h.ip, "port", port, "flags", flags, "master-host", follows})
+		}
+	}
+	return replicas
 }
 
 // failOver takes a master away from the other servers: it is stopped, frozen, or only the network

@@ -30,8 +30,8 @@ type simulation struct {
 	layout     *layout   // the newest one of the cluster; nil: there is none
 	moving     *move     // the slot that is on its way in the cluster
 	failedOver time.Time // when a server became a master, or a replica, last
-	// endedSilently is when a lock was deleted, or its lease was over, on one server. Nobody hears of
-	// that, and a red lock can still have other members.
+	// endedSilently is when a lock was deleted, or its lease was over, on one server. Nobody hears
+	// of that, and a red lock can still have other members.
 	endedSilently time.Time
 	processes     []*process
 	names         []string   // of the locks that are used
@@ -155,6 +155,7 @@ func (s *simulation) buildServers(red bool) (servers func(*process) []config.Ser
 	default:
 		s.addGroup("redis", 1, s.newClock())
 	}
+	s.planned = s.replicated() && !s.peaceful && s.rnd.IntN(3) == 0
 	return servers
 }
 

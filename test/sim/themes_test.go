@@ -16,7 +16,7 @@ var themes = []story{(*simulation).permitsAreShared, (*simulation).locksTravel, 
 // open makes the servers of a theme. Half of those with faults have a meddler.
 func (s *simulation) open(targets ...string) (servers func(*process) []config.Servers) {
 	s.targets, servers = targets, s.buildServers(false)
-	if !s.peaceful && s.rnd.IntN(2) == 0 {
+	if !s.peaceful && !s.planned && s.rnd.IntN(2) == 0 {
 		s.meddleWithScripts()
 	}
 	return servers

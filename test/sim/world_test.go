@@ -28,6 +28,8 @@ type world struct {
 	faults []string
 	// peaceful: nothing goes wrong, and no message is late.
 	peaceful bool
+	// planned: no message is late, and all that happens is an operator's work on healthy servers.
+	planned bool
 	// meddle, unless it is nil, is told what a client has just sent.
 	meddle func(c *conn, sent []byte)
 

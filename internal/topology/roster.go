@@ -1,0 +1,186 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/redlatch/redlatch/config"
+)
+
+// peer is a server that could take a master's place.
+type peer struct {
+	address string
+	down    bool // those who would promote it have given it up
+}
+
+// roster is what others than a master say of it and its replicas. It never changes.
+type roster struct {
+	peers    []peer
+	backed   bool // see absence
+	failover bool
+
+	// Below sentinels, whom to ask again, and in which epoch they have named the master.
+
+	sentinels map[string]string
+	epoch     uint64
+}
+
+// expected is how many replicas the master should have.
+func (r *roster) expected() (n int) {
+	for _, p := range r.peers {
+		if !p.down {
+			n++
+		}
+	}
+	return n
+}
+
+// next is the roster of a master by the views of a cluster's nodes or of sentinels. A replica is
+// down if all who know it say so. Where nobody names the master, its replicas are those of before.
+func (r *roster) next(master string, views []view) *roster {
+	next := &roster{sentinels: r.sentinels, epoch: r.epoch}
+	up, names := make(map[string]bool), 0
+	for _, v := range views {
+		if !v.names(master) {
+			next.failover = next.failover || r.sentinels != nil && v.claims[0].epoch > r.epoch
+			continue
+		}
+		names++
+		next.failover = next.failover || v.failingOver
+		for _, p := range v.replicas[master] {
+			up[p.address] = up[p.address] || !p.down
+		}
+	}
+	if names == 0 {
+		for _, p := range r.peers {
+			up[p.address] = true
+		}
+	}
+	// A cluster marks a node as failed by a majority, and stops a master that has lost its own.
+	next.backed = names > 0 && (r.sentinels == nil || quorum(names, len(r.sentinels)))
+	for _, address := range slices.Sorted(maps.Keys(up)) {
+		next.peers = append(next.peers, peer{address, next.backed && !up[address]})
+	}
+	return next
+}
+
+// enrol gives each master the roster that follows from the follower's last answers.
+func (t *Topology) enrol(e *evidence, views []view) {
+	views = related(e, views)
+	for _, c := range e.claims {
+		address := e.addressOf(c)
+		if !c.inForce || address == "" {
+			continue
+		}
+		n := t.node(address, asDataServer)
+		before := *n.roster.Load()
+		if !e.ofCluster() {
+			before.sentinels, before.epoch = e.servers, c.epoch
+		}
+		n.roster.Store(before.next(c.master, views))
+	}
+}
+
+// enrolSeeds is enrol for replicated servers: all that are not the master are its peers.
+func (t *Topology) enrolSeeds(master serverRole, roles []serverRole) {
+	r := &roster{backed: true}
+	for _, address := range t.seeds() {
+		alias := slices.ContainsFunc(roles, func(s serverRole) bool {
+			return s.address == address && s.master && s.history == master.history
+		})
+		if address != master.address && !alias {
+			r.peers = append(r.peers, peer{address: address})
+		}
+	}
+	t.node(master.address, asDataServer).roster.Store(r)
+}
+
+// inquire finds out what has become of the replicas of a master whose data has a history. It asks
+// those who would promote one, and then the replicas. successor is the history of a promoted one.
+func (t *Topology) inquire(n *Node, history string) (a absence, successor string) {
+	r := t.askArbiters(n)
+	a = absence{backed: r.backed, failover: r.failover}
+	a.arbitrated = t.cfg.Servers.Mode() == config.ModeCluster || t.cfg.Servers.Mode() == config.ModeSentinel
+	if a.failover {
+		return a, ""
+	}
+	var asked []*Node
+	for _, p := range r.peers {
+		switch {
+		case p.down:
+			a.peers = append(a.peers, down)
+		case p.address == "":
+			a.peers = append(a.peers, stopped)
+		default:
+			asked = append(asked, t.node(p.address, asDataServer))
+		}
+	}
+	ctx, cancel := context.WithTimeout(n.life, min(2*askGrace, t.cfg.Timeout/4))
+	defer cancel()
+	answers, _ := gather(ctx, t.cfg.Timeout, asked, t.askPeer, func([]*serverRole) bool { return false })
+	for _, role := range answers {
+		s := stopped
+		if role != nil {
+			s = standingOf(*role, history)
+		}
+		if a.peers = append(a.peers, s); s == promoted {
+			successor = max(successor, role.history)
+		}
+	}
+	a.peers = append(a.peers, slices.Repeat([]standing{silent}, len(asked)-len(answers))...)
+	return a, successor
+}
+
+// askPeer asks a server for its role; nil: it is stopped.
+func (t *Topology) askPeer(ctx context.Context, n *Node) (*serverRole, error) {
+	role, err := t.roleOf(ctx, n)
+	if Broke(err) { // a sentinel ends the connections of a replica that it promotes
+		role, err = t.roleOf(ctx, n)
+	}
+	const refusedOnWindows = syscall.Errno(10061)
+	var stranger *strangerError
+	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) || errors.As(err, &stranger) {
+		return nil, nil //nolint:nilnil // that is an answer
+	}
+	return &role, err
+}
+
+// askArbiters returns a master's roster as it is now.
+func (t *Topology) askArbiters(n *Node) *roster {
+	r := n.roster.Load()
+	ctx, cancel := context.WithTimeout(n.life, t.cfg.Timeout/2)
+	defer cancel()
+	switch t.cfg.Servers.Mode() {
+	case config.ModeSentinel:
+		// All are asked: at first only one knows of a failover that an operator has asked for.
+		nodes := t.nodesAt(slices.Concat(t.seeds(), slices.Sorted(maps.Values(r.sentinels))), asSentinel)
+		views, _ := gather(ctx, t.cfg.Timeout, nodes, t.sentinelView, func(views []view) bool {
+			return quorum(len(views), len(r.sentinels))
+		})
+		return r.next(n.address, related(&evidence{servers: r.sentinels, claims: []claim{{master: n.address, inForce: true}}}, views))
+	case config.ModeCluster:
+		v, err := t.clusterView(ctx, n)
+		if err != nil {
+			return r.next("", nil)
+		}
+		r = r.next(v.by, []view{v})
+		r.failover = !r.backed // it is no master in its own eyes
+		return r
+	case config.ModeMasterSlave:
+		r = &roster{backed: true}
+		for _, address := range t.seeds()[1:] {
+			if address != n.address {
+				r.peers = append(r.peers, peer{address: address})
+			}
+		}
+	}
+	return r
+}
+
+// patience is for how long it is waited for somebody to name a replica that has become a master,
+// and for a silent one where nobody says that it is down.
+func patience(cfg config.Config) time.Duration { return 2 * cfg.Timeout }

@@ -1,0 +1,282 @@
+package failover_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/countdown"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
+)
+
+// virtually runs a test on the virtual clock, beside others.
+func virtually(t *testing.T, name string, test func(t *testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		fixture.Virtual(t, test)
+	})
+}
+
+// The old master goes on, and a second replica still acknowledges what it writes.
+func TestLockDuringAPlannedFailoverIsTakenAtTheNewMaster(t *testing.T) {
+	t.Parallel()
+	clients := map[string]func(w *watched){
+		"Busy":  func(w *watched) { w.Release(w.Take(w.Lock())); w.promote() },
+		"Quiet": func(w *watched) { w.Release(w.Take(w.Lock())); time.Sleep(time.Minute); w.promote() },
+		"New":   func(w *watched) { w.promote(); w.Client = w.open() },
+	}
+	for replicas := 1; replicas <= 2; replicas++ {
+		for name, begin := range clients {
+			virtually(t, fmt.Sprint(name, replicas), func(t *testing.T) {
+				w := newWatched(t, replicas)
+				begin(w)
+				w.nameAfter(time.Second)
+				require.Less(t, took(func() {
+					hold, err := w.Lock().TryLock(t.Context())
+					require.NoError(t, err)
+					w.RequireSoleHolder(hold, 1)
+				}), 2500*time.Millisecond)
+			})
+		}
+	}
+	virtually(t, "OneReplicaIsDemanded", func(t *testing.T) {
+		w := newWatched(t, 2)
+		w.Client = w.open(synced(config.SyncedSlavesAtLeast(1)))
+		clients["Busy"](w)
+		w.nameAfter(time.Second)
+		time.AfterFunc(2*time.Second, func() { w.servers.Promote(t, w.next) })
+		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+	})
+}
+
+// A sentinel that fails over is enough, and so is a replica that says that it is a master.
+func TestEitherWitnessOfAFailoverKeepsALockFromTheOldMaster(t *testing.T) {
+	t.Parallel()
+	for name, hide := range map[string]func(w *watched){
+		"TheReplicaIsSilent":  func(w *watched) { w.next.Freeze(w); time.AfterFunc(3*time.Second, func() { w.next.Thaw(w) }) },
+		"TheSentinelIsSilent": func(w *watched) { w.change(func() { w.sentinels[2].unreachable = true }) },
+	} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 2)
+			w.Release(w.Take(w.Lock()))
+			w.promote()
+			time.Sleep(time.Millisecond)
+			hide(w)
+			w.nameAfter(4 * time.Second)
+			w.RequireSoleHolder(w.Take(w.Lock()), 1)
+		})
+	}
+}
+
+func TestNothingIsLostInAPlannedFailover(t *testing.T) {
+	t.Parallel()
+	for replicas := 1; replicas <= 2; replicas++ {
+		virtually(t, fmt.Sprint("Releases", replicas), func(t *testing.T) {
+			w := newWatched(t, replicas)
+			permits := semaphore.NewExpirable(w.Client, "exports")
+			_, err := permits.TrySetPermits(t.Context(), 1)
+			require.NoError(t, err)
+			lock, permit, travels := w.Take(w.Lock()), w.Take(permits), rlock.New(w.Client, "travels")
+			ticket, err := w.Take(travels).Detach(t.Context(), time.Hour)
+			require.NoError(t, err)
+			w.promote()
+			w.nameAfter(time.Second)
+			w.Release(lock, permit)
+			require.NoError(t, travels.Release(t.Context(), ticket))
+			time.Sleep(3 * time.Second)
+			fixture.IsFree(t, w.Lock(), permits, travels)
+		})
+		virtually(t, fmt.Sprint("Counts", replicas), func(t *testing.T) {
+			w := newWatched(t, replicas)
+			latch := countdown.New(w.Client, "latch")
+			_, err := latch.TrySetCount(t.Context(), 100)
+			require.NoError(t, err)
+			w.promote()
+			w.nameAfter(time.Second)
+			for range 10 {
+				require.NoError(t, latch.CountDown(t.Context()))
+			}
+			require.Equal(t, "90", w.next.Do(t, "GET", "latch").Text())
+		})
+		virtually(t, fmt.Sprint("Ticket", replicas), func(t *testing.T) {
+			w := newWatched(t, replicas)
+			hold := w.Take(w.Lock())
+			w.promote()
+			w.nameAfter(time.Second)
+			ticket, err := hold.Detach(t.Context(), time.Hour)
+			require.NoError(t, err)
+			hold, err = rlock.New(w.open(), fixture.LockName).Resume(t.Context(), ticket)
+			require.NoError(t, err)
+			w.RequireSoleHolder(hold, 1)
+		})
+	}
+}
+
+func TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		leave         func(w *watched)
+		after, within time.Duration
+	}{
+		"Stopped": {func(w *watched) { w.next.Kill(w) }, 0, 1100 * time.Millisecond},
+		"MarkedAsDown": {func(w *watched) {
+			w.next.Freeze(w)
+			time.AfterFunc(5*time.Second, func() { w.change(func() { w.down[w.next] = true }) })
+		}, 5 * time.Second, 7 * time.Second},
+		"TakenOut": {func(w *watched) { w.next.Do(w, "REPLICAOF", "NO", "ONE") }, 6 * time.Second, 8 * time.Second},
+	} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			w.Release(w.Take(w.Lock()))
+			c.leave(w)
+			first := took(func() { w.Release(w.Take(w.Lock())) })
+			require.GreaterOrEqual(t, first, c.after)
+			require.Less(t, first, c.within)
+			for range 10 {
+				time.Sleep(700 * time.Millisecond)
+				require.Less(t, took(func() { w.Release(w.Take(w.Lock())) }), 1100*time.Millisecond)
+			}
+		})
+	}
+}
+
+// The other two sentinels may have promoted the replica, on their side.
+func TestMinorityOfTheSentinelsExcusesNoReplica(t *testing.T) {
+	t.Parallel()
+	for replicas := 1; replicas <= 2; replicas++ {
+		virtually(t, fmt.Sprint(replicas), func(t *testing.T) {
+			w := newWatched(t, replicas)
+			w.Release(w.Take(w.Lock()))
+			w.next.Freeze(t)
+			w.change(func() { w.down[w.next], w.sentinels[1].unreachable, w.sentinels[2].unreachable = true, true, true })
+			_, err := w.Lock().Lock(t.Context())
+			require.ErrorIs(t, err, redlatch.ErrNotReplicated)
+			require.NotErrorIs(t, err, redlatch.ErrUnavailable)
+			w.RequireNothingLeft()
+
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(3*time.Second, cancel)
+			require.Less(t, took(func() { _, err = w.Lock().Lock(ctx) }), 3100*time.Millisecond)
+			require.ErrorIs(t, err, context.Canceled)
+		})
+	}
+}
+
+// A replica that was stopped comes back, and is promoted before this client has used it.
+func TestReplicaThatWasExcusedIsAskedAboutAgain(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.next.Kill(t)
+		w.Release(w.Take(w.Lock()))
+		w.next.Restart(t)
+		w.servers.Promote(t, w.old)
+		time.Sleep(2 * time.Second)
+		w.promote()
+		w.nameAfter(time.Second)
+		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+	})
+}
+
+func TestHealthyReplicasAreNotAskedAbout(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 2)
+		w.Release(w.Take(w.Lock()))
+		for _, n := range w.servers.Nodes() {
+			n.ResetStats(t)
+		}
+		for range 20 {
+			w.Release(w.Take(w.Lock()))
+		}
+		for _, n := range w.servers.Nodes() {
+			require.LessOrEqual(t, n.CommandStats(t)["info"], int64(1), "the test's own")
+		}
+	})
+}
+
+// Nobody says that the replica is down.
+func TestSilentReplicaOfReplicatedServersCountsAsStopped(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newReplicated(t, 1)
+		p.Release(p.Take(p.Lock()))
+		p.freezeReplicas(1)
+		_, err := p.Lock().TryLock(t.Context())
+		require.ErrorIs(t, err, redlatch.ErrNotReplicated)
+		require.InDelta(t, 8, took(func() { p.Release(p.Take(p.Lock())) }).Seconds(), 2)
+	})
+}
+
+func TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
+	t.Parallel()
+	for name, replace := range map[string]func(w *watched){
+		"Demoted": func(w *watched) { w.servers.Promote(w, w.next) },
+		"Stopped": func(w *watched) { w.old.Kill(w) },
+	} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			w.Client = w.open(func(c *config.Config) { c.ScanInterval = time.Hour })
+			w.promote()
+			replace(w)
+			w.nameAfter(0)
+			time.Sleep(10 * time.Millisecond)
+			hold, err := w.Lock().TryLock(t.Context())
+			require.NoError(t, err)
+			w.RequireSoleHolder(hold, 1)
+		})
+	}
+}
+
+// The first request hangs with the old master, and the second one is queued behind it.
+func TestQueuedAcquisitionGoesToTheNewMasterAtOnce(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.Client = w.open(func(c *config.Config) { c.Timeout, c.ScanInterval = 10*time.Second, 100*time.Millisecond })
+		w.Release(w.Take(w.Lock()))
+		w.old.Freeze(t)
+		defer w.old.Thaw(t)
+		first := w.Start(rlock.New(w.Client, "first"))
+		time.Sleep(10 * time.Millisecond)
+		w.promote()
+		w.nameAfter(500 * time.Millisecond)
+		require.Less(t, took(func() { w.RequireSoleHolder(w.Take(w.Lock()), 1) }), 2*time.Second)
+		first.Succeeds()
+	})
+}
+
+func TestSingleAttemptWaitsForAShortMove(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		d := newCluster(t)
+		slot, to := d.cluster.Slot(fixture.LockName), d.elsewhere()
+		d.cluster.BeginMove(t, slot, to)
+		time.AfterFunc(2*time.Second, func() { d.cluster.EndMove(t, slot, to) })
+		hold, err := d.Lock().TryLock(t.Context())
+		require.NoError(t, err)
+		d.Release(hold)
+	})
+}
+
+// The server refuses each try, for longer than the lease.
+func TestHoldIsRenewedWhileItsDetachWaitsForAMove(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		d := newCluster(t, fixture.Watchdog(6*time.Second))
+		hold := d.Take(d.Lock())
+		slot, to := d.cluster.Slot(fixture.LockName), d.elsewhere()
+		d.cluster.BeginMove(t, slot, to)
+		time.AfterFunc(12*time.Second, func() { d.cluster.MoveKeys(t, slot, to); d.cluster.EndMove(t, slot, to) })
+		_, err := hold.Detach(t.Context(), time.Minute)
+		require.NoError(t, err)
+	})
+}

@@ -1,0 +1,149 @@
+package failover_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/memredis"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/topology"
+)
+
+// watched is a master with replicas below three sentinels that say what the test wants. So a test
+// on the virtual clock can stop at each step of a failover. Its clients have the default settings.
+type watched struct {
+	*fixture.Fixture
+	servers   *redistest.Replicated
+	old, next *redistest.Node // the first master, and its first replica
+	urls      []string
+
+	mu        sync.Mutex // guards the rest
+	sentinels [3]scriptedSentinel
+	down      map[*redistest.Node]bool
+}
+
+type scriptedSentinel struct {
+	master      *redistest.Node
+	epoch       int
+	leads       bool // it is replacing the first master
+	unreachable bool
+}
+
+var sentinelPorts atomic.Int64
+
+func newWatched(t *testing.T, replicas int) *watched {
+	t.Helper()
+	w := &watched{Fixture: &fixture.Fixture{T: t}, servers: redistest.StartReplicated(t, replicas), down: make(map[*redistest.Node]bool)}
+	w.old, w.next = w.servers.Master(), w.servers.Replicas()[0]
+	w.Server = w.old.Server
+	var addresses [3]string
+	for i := range addresses {
+		addresses[i] = fmt.Sprintf("203.0.113.1:%d", 1+sentinelPorts.Add(1))
+	}
+	for i, address := range addresses {
+		w.sentinels[i].master, w.urls = w.old, append(w.urls, "redis://"+address)
+		server := memredis.New(memredis.System{})
+		server.Intercept(func(args []string) (any, bool) {
+			if args[0] != "SENTINEL" {
+				return nil, false
+			}
+			return w.answer(i, addresses, args[1]), true
+		})
+		topology.ConnectTo(address, func(context.Context) (net.Conn, error) {
+			ours, theirs := net.Pipe()
+			go server.Serve(theirs)
+			return ours, nil
+		})
+	}
+	w.Client = w.open()
+	return w
+}
+
+func (w *watched) open(changes ...func(*config.Config)) *redlatch.Client {
+	w.Helper()
+	return fixture.Client(w, config.Config{Servers: config.Sentinel("locks", w.urls...)}, changes)
+}
+
+func (w *watched) answer(self int, addresses [3]string, subcommand string) any {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.sentinels[self]
+	at := func(address string, more ...any) []any {
+		host, port, _ := net.SplitHostPort(address)
+		return append([]any{"ip", host, "port", port}, more...)
+	}
+	described, flags, list := s.master, "master", []any{}
+	if s.leads {
+		described, flags = w.old, "master,failover_in_progress"
+	}
+	switch {
+	case s.unreachable:
+		return memredis.Error("ERR the test keeps this sentinel from answering")
+	case subcommand == "MYID":
+		return addresses[self]
+	case subcommand == "MASTER":
+		return at(described.Addr(), "flags", flags, "config-epoch", strconv.Itoa(s.epoch))
+	case subcommand == "GET-MASTER-ADDR-BY-NAME":
+		master := at(s.master.Addr())
+		return []any{master[1], master[3]}
+	case subcommand == "SENTINELS":
+		for _, address := range addresses {
+			list = append(list, at(address, "runid", address))
+		}
+		return list
+	}
+	for _, n := range w.servers.Nodes() {
+		flags, follows := "slave", "203.0.113.2"
+		if w.down[n] {
+			flags = "s_down,slave"
+		}
+		if n == w.old { // it has not reported as a replica
+			follows = "?"
+		}
+		if n != described {
+			list = append(list, at(n.Addr(), "flags", flags, "master-host", follows))
+		}
+	}
+	return list
+}
+
+func (w *watched) change(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+// promote is the first step of SENTINEL FAILOVER. Only the last sentinel knows of it.
+func (w *watched) promote() {
+	w.Helper()
+	w.change(func() { w.sentinels[2].leads = true })
+	w.next.Do(w, "REPLICAOF", "NO", "ONE")
+	w.Server = w.next.Server
+}
+
+// nameAfter is the second step. The old master, and its other replicas, go on as before.
+func (w *watched) nameAfter(d time.Duration) {
+	time.AfterFunc(d, func() {
+		w.change(func() {
+			for i := range w.sentinels {
+				w.sentinels[i].master, w.sentinels[i].epoch = w.next, 1
+			}
+		})
+	})
+}
+
+// took is the virtual time that f needs.
+func took(f func()) time.Duration {
+	began := time.Now()
+	f()
+	return time.Since(began)
+}
