@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redlatch/redlatch/config/internal/javaconfig"
+	"github.com/redlatch/redlatch/config/internal/javafile"
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 	"github.com/redlatch/redlatch/internal/clip"
 )
@@ -87,7 +89,7 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 		return Config{}, nil, fmt.Errorf("config: %w", err)
 	}
 	defer file.Close()
-	cfg, warnings, err := readFile(file, redissonyaml.Options{
+	cfg, warnings, err := readFile(file, javafile.Options{
 		Path: path, Profiles: options.Profiles, Env: options.Env, Advice: options.Advice,
 	})
 	if err != nil {
@@ -158,18 +160,18 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // RetryDelay is an equal jitter: each pause is between half and the whole of the delay. The other
 // delay classes and retryInterval are turned into one.
 func ReadRedissonYAML(in io.Reader) (Config, []Warning, error) {
-	return readFile(in, redissonyaml.Options{})
+	return readFile(in, javafile.Options{})
 }
 
-func readFile(in io.Reader, options redissonyaml.Options) (Config, []Warning, error) {
-	text, err := io.ReadAll(io.LimitReader(in, redissonyaml.MaxSize+1))
+func readFile(in io.Reader, options javafile.Options) (Config, []Warning, error) {
+	text, err := io.ReadAll(io.LimitReader(in, javafile.MaxSize+1))
 	if err != nil {
 		return Config{}, nil, fmt.Errorf("config: read YAML: %w", err)
 	}
-	file, warnings, wrong := redissonyaml.Parse(string(text), options)
+	file, report := javaconfig.Parse(string(text), options)
 	r := redissonReader{file: file}
-	r.warn(warnings...)
-	for _, fault := range wrong {
+	r.warn(report.Warnings...)
+	for _, fault := range report.Faults {
 		r.faults = append(r.faults, fieldError(fault))
 	}
 	if file.Kind != "" {
@@ -239,7 +241,7 @@ func (r *redissonReader) readNames() {
 	}
 }
 
-func fieldError(f redissonyaml.Fault) *FieldError {
+func fieldError(f javafile.Fault) *FieldError {
 	return &FieldError{Field: f.Field, Value: f.Value, Allowed: f.Allowed, sentence: f.Sentence}
 }
 
@@ -247,7 +249,7 @@ func fieldError(f redissonyaml.Fault) *FieldError {
 // of fields that the file does not set, because Go code may still set them.
 func (r *redissonReader) checkRanges() {
 	f := &r.file
-	places := map[string]redissonyaml.Position{
+	places := map[string]javafile.Position{
 		"Database":              f.Database.Position,
 		"OwnerLabel":            f.ClientName.Position,
 		"ScanInterval":          f.ScanInterval.Position,
@@ -270,17 +272,17 @@ func (r *redissonReader) checkRanges() {
 	}
 }
 
-func (r *redissonReader) warn(warnings ...redissonyaml.Warning) {
+func (r *redissonReader) warn(warnings ...javafile.Warning) {
 	for _, w := range warnings {
 		r.warnings = append(r.warnings, Warning(w))
 	}
 }
 
-func (r *redissonReader) warnAt(at redissonyaml.Position, text string) {
+func (r *redissonReader) warnAt(at javafile.Position, text string) {
 	r.warnings = append(r.warnings, Warning{Key: at.Key, Line: at.Line, Text: text, File: at.File})
 }
 
-func (r *redissonReader) fault(at redissonyaml.Position, value, allowed string) {
+func (r *redissonReader) fault(at javafile.Position, value, allowed string) {
 	r.faults.add(at.String(), value, allowed)
 }
 

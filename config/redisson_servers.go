@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/redlatch/redlatch/config/internal/redissonyaml"
+	"github.com/redlatch/redlatch/config/internal/javafile"
 )
 
 var redissonModes = map[string]Mode{
@@ -150,7 +150,7 @@ func (r *redissonReader) readUsersAlone(t *topology, emptyPassword bool) {
 	}
 }
 
-func (r *redissonReader) warnAlone(user redissonyaml.Position, missing string) {
+func (r *redissonReader) warnAlone(user javafile.Position, missing string) {
 	key := r.file.Section.Key + "." + missing
 	if place, ofSpring := strings.CutSuffix(user.Key, ".username"); ofSpring && strings.HasPrefix(place, "spring.") {
 		key = place + ".password"

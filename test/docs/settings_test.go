@@ -146,7 +146,7 @@ func TestSettingsPageHasTheLimitsOfTheCode(t *testing.T) {
 		"values in a grouped lock": constant("multilock/grouped/values.go", "MaxValues"),
 		"permits in a hold":        constant("lua/permits.go", "MaxPermits"),
 		"replicas demanded":        constant("config/types.go", "maxSyncedSlaves"),
-		"bytes in a YAML file":     constant("config/internal/redissonyaml/file.go", "MaxSize"),
+		"bytes in a YAML file":     constant("config/internal/javafile/text.go", "MaxSize"),
 
 		"events queued for a slow observer":                     constant("internal/event/event.go", "maxWaitingEvents"),
 		"lost locks logged per 10 s":                            constant("internal/engine/overdue.go", "maxLogged"),

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
 // place is a set of places where a key may stand.
@@ -51,61 +54,61 @@ var sections = map[string]struct {
 	"replicatedServersConfig":  {inReplicated, "nodeAddresses"},
 }
 
-func isSection(v value) bool { return sections[v.name].place != 0 }
+func isSection(v yamltree.Value) bool { return sections[v.Name].place != 0 }
 
 // key says where a key may stand and how it is read.
 type key struct {
 	where place
-	read  func(*reader, value) // nil: the key has no meaning for a client of locks
+	read  func(*Reader, yamltree.Value) // nil: the key has no meaning for a client of locks
 }
 
 // keys has every key of Redisson 3.16.8 to 4.8.0.
 var keys = map[string]key{
-	"address":           {inSingle, (*reader).readAddress},
-	"masterAddress":     {inMasterSlave, (*reader).readMasterAddress},
-	"slaveAddresses":    {inMasterSlave, (*reader).readAddresses},
-	"nodeAddresses":     {inCluster | inReplicated, (*reader).readAddresses},
-	"sentinelAddresses": {inSentinel, (*reader).readAddresses},
+	"address":           {inSingle, (*Reader).readAddress},
+	"masterAddress":     {inMasterSlave, (*Reader).readMasterAddress},
+	"slaveAddresses":    {inMasterSlave, (*Reader).readAddresses},
+	"nodeAddresses":     {inCluster | inReplicated, (*Reader).readAddresses},
+	"sentinelAddresses": {inSentinel, (*Reader).readAddresses},
 	"masterName":        {inSentinel, words(func(f *File) *Setting[string] { return &f.MasterName })},
 
 	"username":            {anywhere, words(func(f *File) *Setting[string] { return &f.Username })},
 	"password":            {anywhere, secret(func(f *File) *Setting[string] { return &f.Password })},
 	"sentinelUsername":    {inSentinel, words(func(f *File) *Setting[string] { return &f.SentinelUsername })},
 	"sentinelPassword":    {inSentinel, secret(func(f *File) *Setting[string] { return &f.SentinelPassword })},
-	"credentialsResolver": {anywhere, (*reader).readCredentialsResolver},
-	"clientName":          {inAny, (*reader).readClientName},
+	"credentialsResolver": {anywhere, (*Reader).readCredentialsResolver},
+	"clientName":          {inAny, (*Reader).readClientName},
 	"database":            {inAny, number(0, func(f *File) *Setting[int] { return &f.Database })},
 
 	"scanInterval": {
 		inCluster | inSentinel | inReplicated,
 		millisOrZero(func(f *File) *Setting[time.Duration] { return &f.ScanInterval }),
 	},
-	"dnsMonitoringInterval": {inAny, (*reader).readDNSMonitoringInterval},
-	"natMapper":             {inCluster | inSentinel | inReplicated, (*reader).readNATMapper},
-	"natMap":                {inCluster | inSentinel, (*reader).readNATMap},
+	"dnsMonitoringInterval": {inAny, (*Reader).readDNSMonitoringInterval},
+	"natMapper":             {inCluster | inSentinel | inReplicated, (*Reader).readNATMapper},
+	"natMap":                {inCluster | inSentinel, (*Reader).readNATMap},
 
-	"nameMapper":    {anywhere, (*reader).readNameMapper},
-	"commandMapper": {anywhere, (*reader).readCommandMapper},
-	"codec":         {atTop, (*reader).readCodec},
+	"nameMapper":    {anywhere, (*Reader).readNameMapper},
+	"commandMapper": {anywhere, (*Reader).readCommandMapper},
+	"codec":         {atTop, (*Reader).readCodec},
 
 	"lockWatchdogTimeout":   {atTop, millis(func(f *File) *Setting[time.Duration] { return &f.LockWatchdogTimeout })},
 	"lockWatchdogBatchSize": {atTop, number(1, func(f *File) *Setting[int] { return &f.LockWatchdogBatchSize })},
-	"fairLockWaitTimeout":   {atTop, (*reader).readFairLockWaitTimeout},
+	"fairLockWaitTimeout":   {atTop, (*Reader).readFairLockWaitTimeout},
 	"slavesSyncTimeout":     {atTop, millisOrZero(func(f *File) *Setting[time.Duration] { return &f.SlavesSyncTimeout })},
 	"checkLockSyncedSlaves": {atTop, flag(func(f *File) *Setting[bool] { return &f.CheckLockSyncedSlaves })},
 	"lazyInitialization":    {atTop, flag(func(f *File) *Setting[bool] { return &f.LazyInitialization })},
 
-	"shardedSubscriptionMode": {inCluster, (*reader).readShardedSubscriptionMode},
+	"shardedSubscriptionMode": {inCluster, (*Reader).readShardedSubscriptionMode},
 
 	"timeout":        {inAny, millisOrZero(func(f *File) *Setting[time.Duration] { return &f.Timeout })},
 	"connectTimeout": {inAny, millis(func(f *File) *Setting[time.Duration] { return &f.ConnectTimeout })},
 	"retryAttempts":  {inAny, number(0, func(f *File) *Setting[int] { return &f.RetryAttempts })},
-	"retryDelay":     {inAny, (*reader).readRetryDelay},
-	"retryInterval":  {inAny, (*reader).readRetryInterval},
+	"retryDelay":     {inAny, (*Reader).readRetryDelay},
+	"retryInterval":  {inAny, (*Reader).readRetryInterval},
 
-	"sslVerificationMode":             {anywhere, (*reader).readVerificationMode},
-	"sslEnableEndpointIdentification": {inAny, (*reader).readEndpointIdentification},
-	"sslProtocols":                    {anywhere, (*reader).readProtocols},
+	"sslVerificationMode":             {anywhere, (*Reader).readVerificationMode},
+	"sslEnableEndpointIdentification": {inAny, (*Reader).readEndpointIdentification},
+	"sslProtocols":                    {anywhere, (*Reader).readProtocols},
 	"sslTruststore": {anywhere, tlsOnly("is a Java key store",
 		"TLS.RootCAs", "load its certificates as PEM into Config.TLS.RootCAs")},
 	"sslKeystore": {anywhere, tlsOnly("is a Java key store",
@@ -169,22 +172,18 @@ func init() {
 // nearestKey returns the known key that was probably meant: one that may stand here, and differs
 // only by case, by hyphens or by less than a third of its letters. It returns "" if there is none.
 func nearestKey(here place, name string) string {
-	name = plainName(name)
+	name = javafile.PlainName(name)
 	best, least := "", len(name)/3+1
 	for known, k := range keys {
 		if k.where&here == 0 || len(known) > 2*len(name) || len(name) > 2*len(known) {
 			continue
 		}
-		if d := distance(name, plainName(known)); d < least || d == least && best != "" && known < best {
+		if d := distance(name, javafile.PlainName(known)); d < least || d == least && best != "" && known < best {
 			best, least = known, d
 		}
 	}
 	return best
 }
-
-var withoutHyphens = strings.NewReplacer("-", "", "_", "")
-
-func plainName(name string) string { return strings.ToLower(withoutHyphens.Replace(name)) }
 
 // distance is the number of bytes to insert, delete or change to turn a into b.
 func distance(a, b string) int {

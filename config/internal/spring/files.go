@@ -1,15 +1,14 @@
-package redissonyaml
+package spring
 
 import (
-	"cmp"
-	"errors"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
 var (
@@ -21,10 +20,10 @@ var (
 	applicationFile = regexp.MustCompile(`^application(?:-(.+))?\.(?:ya?ml|properties)$`)
 )
 
-// isSpring reports whether a file is one of Spring Boot.
-func isSpring(text, path string) bool {
-	text = strings.TrimPrefix(text, byteOrderMark)
-	return springYAML.MatchString(text) || isProperties(text, path) || isJSON(text) && springJSON.MatchString(text) ||
+// Recognizes reports whether a file is one of Spring Boot.
+func Recognizes(text, path string) bool {
+	text = strings.TrimPrefix(text, javafile.ByteOrderMark)
+	return springYAML.MatchString(text) || isProperties(text, path) || javafile.IsJSON(text) && springJSON.MatchString(text) ||
 		applicationFile.MatchString(filepath.Base(path)) && !anySection.MatchString(text)
 }
 
@@ -35,7 +34,7 @@ func isProperties(text, path string) bool {
 	case ".yml", ".yaml":
 		return false
 	}
-	return springProperties.MatchString(strings.TrimPrefix(text, byteOrderMark))
+	return springProperties.MatchString(strings.TrimPrefix(text, javafile.ByteOrderMark))
 }
 
 // family is the files that Spring reads together. Of each list, the last wins.
@@ -93,13 +92,43 @@ func (f family) profiles() (profiles []string) {
 	return profiles
 }
 
+// service has the properties that Spring gives to the code of a service.
+type service struct {
+	javafile.Options
+	*javafile.Report
+	spring *properties.Sources
+
+	imported      []string // the files that spring.config.import has named
+	serverImports []serverImport
+}
+
+func load(text string, o javafile.Options, report *javafile.Report) *service {
+	r := &service{Options: o, Report: report}
+	r.loadSpring(text)
+	return r
+}
+
+// setting returns the property of a name. Its text is empty if there is none, or after a fault.
+func (r *service) setting(name string) properties.Property {
+	p, _ := properties.LookUp(name, r.spring.All()...)
+	if p = r.spring.Resolved(p); !r.Sure(p.Position, p.Unknown) {
+		p.Text = ""
+	}
+	return p
+}
+
+// settings is setting for a list.
+func (r *service) settings(name string, in ...properties.Source) []properties.Property {
+	return slices.DeleteFunc(r.spring.Words(properties.LookUpList(name, in...)), func(p properties.Property) bool { return !r.Sure(p.Position, p.Unknown) })
+}
+
 // loadSpring fills r.spring with the documents that count, in Spring's order. text is the content
 // of the file that was loaded.
-func (r *reader) loadSpring(text string) {
-	r.spring = &sources{env: envProperties(r.env)}
+func (r *service) loadSpring(text string) {
+	r.spring = &properties.Sources{Env: properties.FromEnv(r.Environment())}
 	r.loadStart()
 	f := familyOf(r.Path)
-	var docs []*document
+	var docs []*properties.Document
 	if r.Path == "" {
 		docs = r.parseSpring(text, "", isProperties(text, ""))
 	}
@@ -110,70 +139,70 @@ func (r *reader) loadSpring(text string) {
 		f.profile = r.soleProfile(docs[0]) // it is the text or a copy of application-<profile>.yml
 	}
 	// Documents without a condition, and what they import, say which profiles are active.
-	always := func(d *document) bool { return len(d.condition()) == 0 }
-	r.spring.files = filter(docs, always)
+	always := func(d *properties.Document) bool { return len(condition(d)) == 0 }
+	r.spring.Files = filter(docs, always)
 	docs = r.withImports(docs, always)
-	r.spring.files = filter(docs, always)
+	r.spring.Files = filter(docs, always)
 	// Who loads application-prod.yml means that profile. Placeholders must see it too, also those
 	// in the imports above.
 	if f.profile != "" && len(r.Profiles) == 0 && r.leftOut(f.profile) {
-		*r = reader{Options: r.Options, tree: r.tree, addressed: r.addressed}
+		*r.Report, r.imported, r.serverImports = javafile.Report{}, nil, nil
 		r.Profiles = []string{f.profile}
 		r.loadSpring(text)
 		return
 	}
 	known := f.profiles()
 	for _, d := range docs {
-		for _, expression := range texts(r.spring.words(d.condition())) {
+		for _, expression := range properties.Texts(r.spring.Words(condition(d))) {
 			known = append(known, profilesIn(expression)...)
 		}
 	}
 	known = slices.Compact(slices.Sorted(slices.Values(known)))
 	active := r.profiles(f.profile, known)
 	r.warnOfUnknownProfiles(active, known)
-	profiles := texts(active)
+	profiles := properties.Texts(active)
 	for _, profile := range profiles {
 		for _, path := range f.paths(profile) {
 			docs = append(docs, r.loadMember(path, text)...)
 		}
 	}
-	first := r.spring.files
-	docs = filter(docs, func(d *document) bool { return r.counts(d, profiles) })
-	r.spring.files = docs
-	docs = r.withImports(docs, func(d *document) bool { return !slices.Contains(first, d) && r.counts(d, profiles) })
-	r.spring.files = filter(docs, func(d *document) bool { return r.counts(d, profiles) })
+	first := r.spring.Files
+	docs = filter(docs, func(d *properties.Document) bool { return r.counts(d, profiles) })
+	r.spring.Files = docs
+	docs = r.withImports(docs, func(d *properties.Document) bool { return !slices.Contains(first, d) && r.counts(d, profiles) })
+	r.spring.Files = filter(docs, func(d *properties.Document) bool { return r.counts(d, profiles) })
 	r.checkServerImports()
 	inactive := slices.DeleteFunc(known, func(p string) bool { return slices.Contains(profiles, p) })
 	r.checkDocuments(first, inactive)
 	r.checkBootstrap(f, profiles, inactive)
 }
 
-func filter(docs []*document, keep func(*document) bool) []*document {
-	return slices.DeleteFunc(slices.Clone(docs), func(d *document) bool { return !keep(d) })
+func filter(docs []*properties.Document, keep func(*properties.Document) bool) []*properties.Document {
+	return slices.DeleteFunc(slices.Clone(docs), func(d *properties.Document) bool { return !keep(d) })
 }
 
 // loadStart reads what the service gets at its start and what comes before its environment.
-func (r *reader) loadStart() {
+func (r *service) loadStart() {
 	if len(r.Profiles) > 0 {
-		d := &document{}
-		d.add(property{Position: Position{Key: activeProfiles}, text: strings.Join(r.Profiles, ",")})
-		r.spring.above = append(r.spring.above, d)
+		d := &properties.Document{}
+		d.Add(properties.Property{Position: javafile.Position{Key: activeProfiles}, Text: strings.Join(r.Profiles, ",")})
+		r.spring.Above = append(r.spring.Above, d)
 	}
-	if json := r.env["SPRING_APPLICATION_JSON"]; strings.TrimSpace(json) != "" {
+	if json := r.Environment()["SPRING_APPLICATION_JSON"]; strings.TrimSpace(json) != "" {
 		for _, parsed := range r.parseSpring(json, "$SPRING_APPLICATION_JSON", false) {
-			d := &document{}
-			for _, p := range parsed.properties {
-				if !p.null { // here it hides nothing
-					d.add(p)
+			d := &properties.Document{}
+			for _, p := range parsed.Properties {
+				if !p.Null { // here it hides nothing
+					d.Add(p)
 				}
 			}
-			r.spring.above = append(r.spring.above, d)
+			r.spring.Above = append(r.spring.Above, d)
 		}
 	}
 	for _, name := range []string{"spring.config.location", "spring.config.additional-location", "spring.config.import"} {
-		p, _ := lookUp(name, r.spring.all()...)
-		if p.text != "" && (r.Path == "" || strings.TrimPrefix(strings.TrimPrefix(p.text, "optional:"), "file:") != r.Path) {
-			r.refuse(p.Position, "names further files of the Java service",
+		p, _ := properties.LookUp(name, r.spring.All()...)
+		if p.Text != "" && (r.Path == "" || strings.TrimPrefix(strings.TrimPrefix(p.Text, "optional:"), "file:") != r.Path) {
+			r.Refuse(p.Position, "names further files of the Java service",
 				"load the one with the settings of Redis, in an environment without this variable")
 		}
 	}
@@ -181,106 +210,68 @@ func (r *reader) loadStart() {
 
 // warnOfUnknownProfiles reports profiles that change nothing. A name may be misspelt, or its file
 // may not have been copied.
-func (r *reader) warnOfUnknownProfiles(active []property, known []string) {
-	if len(active) == 0 || slices.ContainsFunc(active, func(p property) bool { return p.Key == "" || slices.Contains(known, p.text) }) {
+func (r *service) warnOfUnknownProfiles(active []properties.Property, known []string) {
+	if len(active) == 0 || slices.ContainsFunc(active, func(p properties.Property) bool { return p.Key == "" || slices.Contains(known, p.Text) }) {
 		return
 	}
-	text := "names " + quote(strings.Join(texts(active), ",")) + ", for which there is no document and no file beside this one"
+	text := "names " + javafile.Quote(strings.Join(properties.Texts(active), ",")) + ", for which there is no document and no file beside this one"
 	if r.Path == "" {
 		text += " that could be read; to have Spring's other files read, use LoadFile"
 	}
-	r.warn(value{Position: active[0].Position}, text)
+	r.Warn(active[0].Position, text)
 }
 
 // checkDocuments finds what depends on the release of Spring, or on where the service runs. first
 // has the documents that count without a profile, and inactive the profiles whose settings do not.
-func (r *reader) checkDocuments(first []*document, inactive []string) {
-	var old []property
-	for _, d := range r.spring.files {
-		if len(old) > 0 && slices.ContainsFunc(d.properties, func(p property) bool { return p.File == old[0].File && aboutRedis(p) }) {
-			r.refuse(old[0].Position, "is followed by another document about Redis, and releases of Spring differ in which one wins",
+func (r *service) checkDocuments(first []*properties.Document, inactive []string) {
+	var old []properties.Property
+	for _, d := range r.spring.Files {
+		if len(old) > 0 && slices.ContainsFunc(d.Properties, func(p properties.Property) bool { return p.File == old[0].File && aboutRedis(p) }) {
+			r.Refuse(old[0].Position, "is followed by another document about Redis, and releases of Spring differ in which one wins",
 				"write "+onProfile+" instead, or put the settings into one document")
 		}
-		if condition := d.list(onProfileOld); len(condition) > 0 && slices.ContainsFunc(d.properties, aboutRedis) {
+		if condition := listIn(d, onProfileOld); len(condition) > 0 && slices.ContainsFunc(d.Properties, aboutRedis) {
 			old = condition
 		}
 		for _, name := range []string{activeProfiles, "spring.profiles.include"} {
-			list := r.spring.words(lookUpList(name, d.find))
-			if !slices.Contains(first, d) && slices.ContainsFunc(list, func(p property) bool { return slices.Contains(inactive, p.text) }) {
-				r.refuse(list[0].Position, "is in the settings of a profile, which Spring Boot refuses since 2.4",
+			list := r.spring.Words(properties.LookUpList(name, d.Find))
+			if !slices.Contains(first, d) && slices.ContainsFunc(list, func(p properties.Property) bool { return slices.Contains(inactive, p.Text) }) {
+				r.Refuse(list[0].Position, "is in the settings of a profile, which Spring Boot refuses since 2.4",
 					"move it to the settings without a profile, as spring.profiles.group")
 			}
 		}
-		if platform, found := lookUp(onPlatform, d.find); found {
-			for i := range d.properties {
-				d.properties[i].doubt = doubt{
-					"counts only on a certain platform, by " + platform.String(),
-					"set " + envName(d.properties[i].Key) + " in the environment to the value that the Java service has",
+		if platform, found := properties.LookUp(onPlatform, d.Find); found {
+			for i := range d.Properties {
+				d.Properties[i].Unknown = javafile.Unknown{
+					What:   "counts only on a certain platform, by " + platform.String(),
+					WayOut: "set " + javafile.EnvName(d.Properties[i].Key) + " in the environment to the value that the Java service has",
 				}
 			}
 		}
 	}
 }
 
-func aboutRedis(p property) bool { return strings.Contains(plainName(p.Key), "redis") }
+func aboutRedis(p properties.Property) bool {
+	return strings.Contains(javafile.PlainName(p.Key), "redis")
+}
 
 // loadMember returns the documents of a file of the family, if it exists.
-func (r *reader) loadMember(path, loaded string) []*document {
+func (r *service) loadMember(path, loaded string) []*properties.Document {
 	if path == filepath.Clean(r.Path) {
 		return r.parseSpring(loaded, "", isProperties(loaded, path))
 	}
-	text, found := r.load(path)
+	text, found := r.Load(path)
 	if !found {
 		return nil
 	}
 	return r.parseSpring(text, path, isProperties(text, path))
 }
 
-func (r *reader) parseSpring(text, file string, properties bool) []*document {
-	if properties {
-		return parseProperties(text, file)
+func (r *service) parseSpring(text, file string, flat bool) []*properties.Document {
+	if flat {
+		return properties.Parse(text, file)
 	}
-	docs, fault := parseSpringYAML(text, file)
-	r.failIn(file, fault)
+	docs, fault := properties.ParseYAML(text, file)
+	r.FailIn(file, fault)
 	return docs
-}
-
-// failIn reports a fault of a whole file, if there is one.
-func (r *reader) failIn(file string, fault *Fault) {
-	if fault != nil {
-		fault.Field = cmp.Or(file, fault.Field)
-		r.faults = append(r.faults, *fault)
-	}
-}
-
-// load returns the text of a file. That it does not exist is no fault.
-func (r *reader) load(path string) (text string, found bool) {
-	if !isFile(path) {
-		return "", false
-	}
-	raw, err := readStart(path)
-	if err != nil {
-		if inner, ok := errors.AsType[*fs.PathError](err); ok {
-			err = inner.Err
-		}
-		r.failIn(path, fileFault("can't be read ("+err.Error()+")", "Spring reads it, so make it readable here, too"))
-		return "", false
-	}
-	text, fault := decode(string(raw))
-	r.failIn(path, fault)
-	return text, fault == nil
-}
-
-func isFile(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular()
-}
-
-func readStart(path string) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, MaxSize+1))
 }

@@ -1,4 +1,4 @@
-package redissonyaml
+package spring
 
 import (
 	"cmp"
@@ -9,17 +9,20 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
 // withImports puts after each of the chosen documents those that its spring.config.import names.
-func (r *reader) withImports(docs []*document, chosen func(*document) bool) []*document {
-	var all []*document
+func (r *service) withImports(docs []*properties.Document, chosen func(*properties.Document) bool) []*properties.Document {
+	var all []*properties.Document
 	for _, d := range docs {
 		all = append(all, d)
 		if !chosen(d) {
 			continue
 		}
-		for _, p := range r.settings("spring.config.import", d.find) {
+		for _, p := range r.settings("spring.config.import", d.Find) {
 			all = append(all, r.withImports(r.loadImport(p), chosen)...)
 		}
 	}
@@ -29,8 +32,8 @@ func (r *reader) withImports(docs []*document, chosen func(*document) bool) []*d
 // importForm has "optional:", the place, and the format of a file without an extension.
 var importForm = regexp.MustCompile(`(?s)^(optional:)?(.*?)(?:\[(\.\w+)\])?$`)
 
-func (r *reader) loadImport(p property) []*document {
-	m := importForm.FindStringSubmatch(p.text)
+func (r *service) loadImport(p properties.Property) []*properties.Document {
+	m := importForm.FindStringSubmatch(p.Text)
 	optional, place := m[1] != "", m[2]
 	if key := serverSwitches[schemeOf(place)]; key != "" && optional {
 		r.serverImports = append(r.serverImports, serverImport{p.Position, key, r.isOff(key)})
@@ -42,7 +45,7 @@ func (r *reader) loadImport(p property) []*document {
 	}
 	if scheme := schemeOf(place); scheme != "" && scheme != "classpath" && scheme != "file" ||
 		strings.HasSuffix(place, "/") || strings.Contains(place, "*") {
-		r.refuse(p.Position, "takes settings from a server or a folder, which may change those of Redis",
+		r.Refuse(p.Position, "takes settings from a server or a folder, which may change those of Redis",
 			"load a copy of the file that has the service's settings of Redis in place of this import")
 		return nil
 	}
@@ -51,11 +54,11 @@ func (r *reader) loadImport(p property) []*document {
 
 // loadImportedFile reads the file of an import. hint is the extension that the import names, if
 // any.
-func (r *reader) loadImportedFile(p property, place, hint string, optional bool) []*document {
-	if p.text = place; schemeOf(place) == "" && !filepath.IsAbs(place) { // beside the file that imports it
-		p.text = "classpath:" + place
-		if beside := filepath.Join(filepath.Dir(cmp.Or(p.File, r.Path)), place); r.Path != "" && isFile(beside) {
-			p.text = "file:" + absolute(beside)
+func (r *service) loadImportedFile(p properties.Property, place, hint string, optional bool) []*properties.Document {
+	if p.Text = place; schemeOf(place) == "" && !filepath.IsAbs(place) { // beside the file that imports it
+		p.Text = "classpath:" + place
+		if beside := filepath.Join(filepath.Dir(cmp.Or(p.File, r.Path)), place); r.Path != "" && javafile.IsFile(beside) {
+			p.Text = "file:" + absolute(beside)
 		}
 	}
 	path := r.locate(p, optional)
@@ -63,15 +66,15 @@ func (r *reader) loadImportedFile(p property, place, hint string, optional bool)
 	case path == "":
 		return nil
 	case slices.Contains(r.imported, absolute(path)):
-		r.refuse(p.Position, "names "+path+" a second time", "import each file once")
+		r.Refuse(p.Position, "names "+path+" a second time", "import each file once")
 		return nil
 	case len(familyOf(path).profiles()) > 0 && !applicationFile.MatchString(filepath.Base(path)):
-		r.refuse(p.Position, "names "+path+", which has files for profiles beside it",
+		r.Refuse(p.Position, "names "+path+", which has files for profiles beside it",
 			"move their settings into documents of that file, with "+onProfile)
 		return nil
 	}
 	r.imported = append(r.imported, absolute(path))
-	text, _ := r.load(path)
+	text, _ := r.Load(path)
 	return r.parseSpring(text, path, cmp.Or(hint, filepath.Ext(path)) == ".properties")
 }
 
@@ -84,23 +87,23 @@ var serverSwitches = map[string]string{
 
 // serverImport is an optional import from a server.
 type serverImport struct {
-	Position
+	javafile.Position
 	key    string // its switch
 	wasOff bool   // when the import was read; a profile can still turn it on
 }
 
-func (r *reader) isOff(key string) bool {
-	p, _ := lookUp(key, r.spring.all()...)
-	p = r.spring.resolved(p)
-	return p.doubt == doubt{} && strings.EqualFold(strings.TrimSpace(p.text), "false")
+func (r *service) isOff(key string) bool {
+	p, _ := properties.LookUp(key, r.spring.All()...)
+	p = r.spring.Resolved(p)
+	return p.Known() && strings.EqualFold(strings.TrimSpace(p.Text), "false")
 }
 
 // checkServerImports refuses those that are not turned off.
-func (r *reader) checkServerImports() {
+func (r *service) checkServerImports() {
 	for _, i := range r.serverImports {
 		if !i.wasOff || !r.isOff(i.key) {
-			r.refuse(i.Position, "takes settings from a server, which may change those of Redis",
-				"if it has none for Redis, set "+envName(i.key)+"=false in the environment; "+
+			r.Refuse(i.Position, "takes settings from a server, which may change those of Redis",
+				"if it has none for Redis, set "+javafile.EnvName(i.key)+"=false in the environment; "+
 					"else load a copy of the file that has them in place of this import")
 		}
 	}
@@ -122,15 +125,15 @@ func absolute(path string) string {
 
 // locate returns the file that a property names, or "" after a message. The class path is taken to
 // be the folder of the loaded file. The service's working folder is either that or ours.
-func (r *reader) locate(p property, optional bool) string {
-	scheme := schemeOf(p.text)
-	name := strings.TrimPrefix(p.text, scheme+":")
+func (r *service) locate(p properties.Property, optional bool) string {
+	scheme := schemeOf(p.Text)
+	name := strings.TrimPrefix(p.Text, scheme+":")
 	var places []string
 	switch {
 	case r.Path == "" && !optional:
-		r.refuse(p.Position, "names another file, but only this text was given", "use LoadFile with the path of this one")
+		r.Refuse(p.Position, "names another file, but only this text was given", "use LoadFile with the path of this one")
 		return ""
-	case scheme == "file" && filepath.IsAbs(name), scheme == "" && filepath.IsAbs(name) && isFile(name):
+	case scheme == "file" && filepath.IsAbs(name), scheme == "" && filepath.IsAbs(name) && javafile.IsFile(name):
 		places = []string{filepath.Clean(name)}
 	case scheme == "file":
 		places = []string{filepath.Clean(name)}
@@ -140,30 +143,30 @@ func (r *reader) locate(p property, optional bool) string {
 			places = append(places, filepath.Join(familyOf(r.Path).folders[0], name))
 		}
 	default:
-		r.refuse(p.Position, "is not the name of a local file", "load a copy of the file that it names")
+		r.Refuse(p.Position, "is not the name of a local file", "load a copy of the file that it names")
 		return ""
 	}
-	found := slices.DeleteFunc(slices.Clone(places), func(path string) bool { return r.Path == "" || !isFile(path) })
+	found := slices.DeleteFunc(slices.Clone(places), func(path string) bool { return r.Path == "" || !javafile.IsFile(path) })
 	switch {
 	case len(found) == 2 && !sameFile(found[0], found[1]):
-		r.refuse(p.Position, "may mean "+found[0]+" or "+found[1], "write the whole path")
+		r.Refuse(p.Position, "may mean "+found[0]+" or "+found[1], "write the whole path")
 	case len(found) > 0:
 		return found[0]
 	case optional:
 		r.warnOfMissing(p, name)
 	default:
-		r.refuse(p.Position, "names a file that is not at "+strings.Join(places, " or "), "copy it there")
+		r.Refuse(p.Position, "names a file that is not at "+strings.Join(places, " or "), "copy it there")
 	}
 	return ""
 }
 
-func (r *reader) warnOfMissing(p property, name string) {
-	r.warn(value{Position: p.Position}, "names "+quote(name)+", which is not here; if the Java service has it, copy it")
+func (r *service) warnOfMissing(p properties.Property, name string) {
+	r.Warn(p.Position, "names "+javafile.Quote(name)+", which is not here; if the Java service has it, copy it")
 }
 
 // missingFolder returns the local folder that an import names, and whether it is in none of the
 // places where locate looks.
-func (r *reader) missingFolder(place string) (folder string, missing bool) {
+func (r *service) missingFolder(place string) (folder string, missing bool) {
 	scheme := schemeOf(place)
 	if !strings.HasSuffix(place, "/") || scheme != "configtree" && scheme != "file" {
 		return "", false

@@ -1,9 +1,13 @@
-package redissonyaml
+package spring
 
 import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
 // The keys that have a redisson.yaml, or name one.
@@ -15,11 +19,18 @@ const (
 	ownFile   = "spring.redisson.file"
 )
 
-// readSpring reads what the Spring Boot starter of Redisson reads: a redisson.yaml in a key or in a
+// starter reads the keys that Redisson's starter reads.
+type starter struct {
+	*service
+	redisson *redissonyaml.Reader
+	file     *redissonyaml.File // that of redisson
+}
+
+// Read reads what the Spring Boot starter of Redisson reads: a redisson.yaml in a key or in a
 // file, or else the settings that Spring has for any client of Redis.
-func (r *reader) readSpring(text string) {
-	r.loadSpring(text)
-	if len(r.faults) > 0 {
+func Read(text string, into *redissonyaml.Reader) {
+	r := starter{load(text, into.Options, into.Report), into, &into.File}
+	if r.Failed() {
 		return
 	}
 	if !r.readRedissonOf(starterConfig, starterFile) {
@@ -28,9 +39,9 @@ func (r *reader) readSpring(text string) {
 	r.readKeyPrefix()
 }
 
-func (r *reader) readWithoutRedisson() {
+func (r *starter) readWithoutRedisson() {
 	if p, found := r.firstKey(starterConfig + "."); found {
-		r.refuse(p.Position, "is a key of its own to Spring, so the starter ignores it",
+		r.Refuse(p.Position, "is a key of its own to Spring, so the starter ignores it",
 			`write "config: |", which makes a text of the lines below`)
 		return
 	}
@@ -40,17 +51,16 @@ func (r *reader) readWithoutRedisson() {
 		r.checkOwnKeys()
 		return
 	}
-	if len(r.faults) > 0 || r.readRedissonOf(ownConfig, ownFile) {
+	if r.Failed() || r.readRedissonOf(ownConfig, ownFile) {
 		return
 	}
-	for _, d := range slices.Backward(r.spring.files) {
-		if !d.config.empty() {
-			r.anchors, r.path, r.placeholders = d.anchors, d.config.File, true
-			r.readConfig(d.config)
+	for _, d := range slices.Backward(r.spring.Files) {
+		if config, found := d.Mappings[ownConfig]; found {
+			r.redisson.ReadMapping(d.Tree, config, r.spring)
 			return
 		}
 	}
-	r.failIn("", &Fault{
+	r.FailIn("", &javafile.Fault{
 		Field: "the configuration of Spring", Value: "does not say where Redis is", Sentence: true,
 		Allowed: "it needs spring.data.redis.host, .url, .cluster.nodes or .sentinel.nodes, or " + starterConfig +
 			" or .file. If a profile has them, " + r.adviseProfiles(),
@@ -58,30 +68,30 @@ func (r *reader) readWithoutRedisson() {
 }
 
 // firstKey returns a property of the files whose name has the prefix.
-func (r *reader) firstKey(prefix string) (property, bool) {
-	for _, d := range r.spring.files {
-		for _, p := range d.properties {
-			if strings.HasPrefix(plainName(p.Key), prefix) {
+func (r *starter) firstKey(prefix string) (properties.Property, bool) {
+	for _, d := range r.spring.Files {
+		for _, p := range d.Properties {
+			if strings.HasPrefix(javafile.PlainName(p.Key), prefix) {
 				return p, true
 			}
 		}
 	}
-	return property{}, false
+	return properties.Property{}, false
 }
 
 // checkOwnKeys refuses keys that the starter ignores, if they name other servers or another
 // database. The service's own code probably makes its client of them.
-func (r *reader) checkOwnKeys() {
+func (r *starter) checkOwnKeys() {
 	seen := map[string]bool{}
-	for _, d := range slices.Backward(r.spring.files) {
-		for _, p := range d.properties {
-			name := plainName(p.Key)
+	for _, d := range slices.Backward(r.spring.Files) {
+		for _, p := range d.Properties {
+			name := javafile.PlainName(p.Key)
 			if seen[name] || !strings.HasPrefix(strings.TrimPrefix(name, "spring."), "redisson.") {
 				continue
 			}
 			seen[name] = true
-			if r.namesOtherServers(name, r.spring.resolved(p).text) {
-				r.refuse(p.Position, "is ignored by Redisson's starter, and may name other servers or another database than "+
+			if r.namesOtherServers(name, r.spring.Resolved(p).Text) {
+				r.Refuse(p.Position, "is ignored by Redisson's starter, and may name other servers or another database than "+
 					r.file.Section.String(), "load a file that has only the keys that the Java service uses")
 				return
 			}
@@ -89,7 +99,7 @@ func (r *reader) checkOwnKeys() {
 	}
 }
 
-func (r *reader) namesOtherServers(name, text string) bool {
+func (r *starter) namesOtherServers(name, text string) bool {
 	last, _, _ := strings.Cut(name[strings.LastIndexByte(name, '.')+1:], "[")
 	switch {
 	case text == "":
@@ -102,7 +112,7 @@ func (r *reader) namesOtherServers(name, text string) bool {
 	case last == "host", last == "port", strings.HasSuffix(last, "address"), strings.HasSuffix(last, "addresses"):
 		return slices.ContainsFunc(strings.Split(text, ","), func(word string) bool {
 			word = strings.TrimSpace(word)
-			return word != "" && !slices.ContainsFunc(r.file.Addresses, func(a Setting[string]) bool { return fits(a.Value, last, word) })
+			return word != "" && !slices.ContainsFunc(r.file.Addresses, func(a redissonyaml.Setting[string]) bool { return fits(a.Value, last, word) })
 		})
 	}
 	return false
@@ -128,27 +138,22 @@ func hostPort(address string) string {
 
 // readRedissonOf reads the redisson.yaml that one key has or another names. It returns false if
 // both are empty.
-func (r *reader) readRedissonOf(configKey, fileKey string) bool {
-	config, _ := lookUp(configKey, r.spring.all()...)
-	config, r.missing = r.spring.resolveAll(config)
-	scheme := schemeOf(config.text)
+func (r *starter) readRedissonOf(configKey, fileKey string) bool {
+	config, _ := properties.LookUp(configKey, r.spring.All()...)
+	config, missing := r.spring.ResolveAll(config)
+	scheme := schemeOf(config.Text)
 	switch {
-	case !r.sure(config):
+	case !r.Sure(config.Position, config.Unknown):
 	case scheme == "classpath", scheme == "file": // so it was before Redisson 3.14
 		r.readRedissonFile(r.setting(configKey))
-	case len(r.missing) == 1 && config.text == "${"+r.missing[0]+"}":
+	case len(missing) == 1 && config.Text == "${"+missing[0]+"}":
 		r.setting(configKey) // reports it
-	case strings.TrimSpace(config.text) != "":
-		// Empty lines give those of a block the numbers that they have in the whole file.
-		r.path, r.built = config.File, true
-		if config.Line == 0 {
-			r.path = config.Key
-		}
-		r.readRedisson(strings.Repeat("\n", config.Line) + config.text)
+	case strings.TrimSpace(config.Text) != "":
+		r.redisson.ReadEmbedded(config, missing)
 	default:
 		file := r.setting(fileKey)
-		if file.text == "" {
-			return len(r.faults) > 0
+		if file.Text == "" {
+			return r.Failed()
 		}
 		r.readRedissonFile(file)
 	}
@@ -156,12 +161,20 @@ func (r *reader) readRedissonOf(configKey, fileKey string) bool {
 }
 
 // readRedissonFile reads a file that Spring does not look into: it has Redisson's variables.
-func (r *reader) readRedissonFile(p property) {
-	if p.text == "" {
+func (r *starter) readRedissonFile(p properties.Property) {
+	if p.Text == "" {
 		return
 	}
-	if text, found := r.load(r.locate(p, false)); found {
-		r.path = r.locate(p, false)
-		r.readRedisson(text)
+	if text, found := r.Load(r.locate(p, false)); found {
+		r.redisson.Read(text, r.locate(p, false))
+	}
+}
+
+// readKeyPrefix reads a key that neither Spring nor Redisson knows. Project templates such as RuoYi
+// make a mapper of it, each in its own way, and that replaces the mapper of the file.
+func (r *starter) readKeyPrefix() {
+	p, _ := properties.LookUp("redisson.key-prefix", r.spring.All()...)
+	if p = r.spring.Resolved(p); strings.TrimSpace(p.Text) != "" || !p.Known() {
+		r.redisson.UnknownMapper(p.Position, "is "+javafile.Quote(p.Text)+", so Java code probably puts "+javafile.Quote(p.Text+":")+" before each name")
 	}
 }

@@ -1,4 +1,4 @@
-package redissonyaml_test
+package javaconfig_test
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/config/internal/javaconfig"
+	"github.com/redlatch/redlatch/config/internal/javafile"
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
@@ -18,12 +20,12 @@ const (
 
 // parse returns the settings and, as text, all warnings and faults.
 func parse(text string) (redissonyaml.File, []string) {
-	file, warnings, faults := redissonyaml.Parse(text, redissonyaml.Options{})
+	file, report := javaconfig.Parse(text, javafile.Options{})
 	var problems []string
-	for _, w := range append(warnings, file.TLS.Warnings...) {
+	for _, w := range append(report.Warnings, file.TLS.Warnings...) {
 		problems = append(problems, fmt.Sprintf("line %d: %s: %s", w.Line, w.Key, w.Text))
 	}
-	for _, f := range faults {
+	for _, f := range report.Faults {
 		if f.Sentence {
 			problems = append(problems, f.Field+" "+f.Value+"; "+f.Allowed)
 			continue
@@ -137,8 +139,8 @@ func TestEveryKeyOfRedissonIsKnown(t *testing.T) {
 			indent = ""
 		}
 		for name := range strings.FieldsSeq(names) {
-			_, warnings, _ := redissonyaml.Parse(section+indent+name+": null\n", redissonyaml.Options{})
-			require.Empty(t, warnings, "%s in %s", name, section)
+			_, report := javaconfig.Parse(section+indent+name+": null\n", javafile.Options{})
+			require.Empty(t, report.Warnings, "%s in %s", name, section)
 		}
 	}
 }
@@ -267,8 +269,8 @@ func TestTextThatIsNotReadableIsReported(t *testing.T) {
 	requireProblems(t, map[string]string{
 		single + "  timeout: 1: 2\n": "the YAML can't be read at line 3, column 12 (mapping value is not allowed in this " +
 			"context); check the indentation, and put quotes around a value or variable with special characters",
-		single + strings.Repeat("#", redissonyaml.MaxSize): "the YAML is too long; check the path",
-		strings.Repeat("[", 10_000):                        "nested too deep",
+		single + strings.Repeat("#", javafile.MaxSize): "the YAML is too long; check the path",
+		strings.Repeat("[", 10_000):                    "nested too deep",
 		// These anchors contain themselves, or do not exist.
 		"codec: &x\n  <<: *x\nsingleServerConfig: *x\n":       "has no address",
 		"codec: &x *x\nsingleServerConfig: *x\n":              "be read at line 1, column 11",
@@ -276,7 +278,7 @@ func TestTextThatIsNotReadableIsReported(t *testing.T) {
 		"codec: &x [*x]\nsingleServerConfig: {address: *x}\n": "a mapping or a list",
 		manyMerges(): "merges too many mappings",
 	})
-	_, problems := parse(single + strings.Repeat("#", redissonyaml.MaxSize-len(single)))
+	_, problems := parse(single + strings.Repeat("#", javafile.MaxSize-len(single)))
 	require.Empty(t, problems)
 }
 

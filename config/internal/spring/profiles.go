@@ -1,9 +1,12 @@
-package redissonyaml
+package spring
 
 import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
 const (
@@ -14,107 +17,99 @@ const (
 )
 
 // condition returns the profiles for which a document counts. Without any, it always does.
-func (d *document) condition() []property {
-	return append(d.list(onProfile), d.list(onProfileOld)...)
+func condition(d *properties.Document) []properties.Property {
+	return append(listIn(d, onProfile), listIn(d, onProfileOld)...)
 }
 
-// list leaves out what is empty, such as "profiles:" with only a comment below it.
-func (d *document) list(name string) []property {
-	return slices.DeleteFunc(lookUpList(name, d.find), func(p property) bool { return p.text == "" })
+// listIn leaves out what is empty, such as "profiles:" with only a comment below it.
+func listIn(d *properties.Document, name string) []properties.Property {
+	return slices.DeleteFunc(properties.LookUpList(name, d.Find), func(p properties.Property) bool { return p.Text == "" })
 }
 
 // soleProfile returns the condition of a document, if that is the name of one profile.
-func (r *reader) soleProfile(d *document) string {
-	words := r.spring.words(d.condition())
-	if len(words) != 1 || words[0].doubt != (doubt{}) || strings.ContainsAny(words[0].text, "()&|!") {
+func (r *service) soleProfile(d *properties.Document) string {
+	words := r.spring.Words(condition(d))
+	if len(words) != 1 || !words[0].Known() || strings.ContainsAny(words[0].Text, "()&|!") {
 		return ""
 	}
-	return words[0].text
+	return words[0].Text
 }
 
-func (r *reader) adviseProfiles() string {
-	return r.advise("Profiles", "set FileOptions.Profiles") + " or set SPRING_PROFILES_ACTIVE"
+func (r *service) adviseProfiles() string {
+	return r.Advise("Profiles", "set FileOptions.Profiles") + " or set SPRING_PROFILES_ACTIVE"
 }
 
 // namedProfiles returns the included and the active profiles, and whether no file has the latter.
-func (r *reader) namedProfiles() (included, active []property, outside bool) {
-	all := r.spring.all()
+func (r *service) namedProfiles() (included, active []properties.Property, outside bool) {
+	all := r.spring.All()
 	for _, find := range all {
-		included = append(included, r.spring.words(lookUpList("spring.profiles.include", find))...)
+		included = append(included, r.spring.Words(properties.LookUpList("spring.profiles.include", find))...)
 	}
-	active = r.spring.words(lookUpList(activeProfiles, all...))
+	active = r.spring.Words(properties.LookUpList(activeProfiles, all...))
 	return included, active, len(active) > 0 && active[0].Line == 0
 }
 
 // leftOut reports whether the files choose the profiles, and not this one.
-func (r *reader) leftOut(profile string) bool {
+func (r *service) leftOut(profile string) bool {
 	included, active, outside := r.namedProfiles()
-	return !outside && !slices.Contains(texts(r.withGroups(slices.Concat(included, active))), profile)
+	return !outside && !slices.Contains(properties.Texts(r.withGroups(slices.Concat(included, active))), profile)
 }
 
 // profiles returns the profiles that count, the last of which wins. The sources must have only the
 // documents without a condition. others are the profiles that have a document or a file.
-func (r *reader) profiles(own string, others []string) []property {
-	all := r.spring.all()
+func (r *service) profiles(own string, others []string) []properties.Property {
+	all := r.spring.All()
 	named, active, outside := r.namedProfiles()
 	if named = append(named, active...); len(named) == 0 {
-		named = r.spring.words(lookUpList("spring.profiles.default", all...))
+		named = r.spring.Words(properties.LookUpList("spring.profiles.default", all...))
 	}
 	if len(named) == 0 {
 		if len(others) > 0 && !slices.Contains(others, "default") {
-			r.warnings = append(r.warnings, Warning{Key: activeProfiles, Text: "is not set, so the settings for " +
+			r.Warnings = append(r.Warnings, javafile.Warning{Key: activeProfiles, Text: "is not set, so the settings for " +
 				strings.Join(others, ", ") + " do not count; if the Java service has a profile, " + r.adviseProfiles()})
 		}
-		return []property{{text: "default"}}
+		return []properties.Property{{Text: "default"}}
 	}
-	named = slices.DeleteFunc(r.withGroups(named), func(p property) bool {
-		if p.doubt != (doubt{}) && len(others) > 0 { // else no profile changes anything
-			r.refuse(p.Position, p.doubt.what, r.adviseProfiles()+", or "+p.doubt.wayOut)
+	named = slices.DeleteFunc(r.withGroups(named), func(p properties.Property) bool {
+		if !p.Known() && len(others) > 0 { // else no profile changes anything
+			r.Refuse(p.Position, p.Unknown.What, r.adviseProfiles()+", or "+p.Unknown.WayOut)
 		}
-		return p.doubt != doubt{}
+		return !p.Known()
 	})
-	if own != "" && !slices.Contains(texts(named), own) && outside {
-		r.refuse(active[0].Position, "does not have the profile "+own+", so Spring does not read this file",
+	if own != "" && !slices.Contains(properties.Texts(named), own) && outside {
+		r.Refuse(active[0].Position, "does not have the profile "+own+", so Spring does not read this file",
 			"add that profile, or load the application file without a profile in its name")
 	}
 	return named
 }
 
-func texts(list []property) []string {
-	words := make([]string, len(list))
-	for i, p := range list {
-		words[i] = p.text
-	}
-	return words
-}
-
 // withGroups puts the members of a group after it, and each profile once.
-func (r *reader) withGroups(todo []property) []property {
-	var done []property
+func (r *service) withGroups(todo []properties.Property) []properties.Property {
+	var done []properties.Property
 	seen := map[string]bool{}
 	for len(todo) > 0 {
 		p := todo[0]
-		if todo = todo[1:]; seen[p.text] {
+		if todo = todo[1:]; seen[p.Text] {
 			continue
 		}
-		seen[p.text], done = true, append(done, p)
-		if members := lookUpList("spring.profiles.group."+p.text, r.spring.all()...); len(members) > 0 {
-			todo = append(r.spring.words(members), todo...)
+		seen[p.Text], done = true, append(done, p)
+		if members := properties.LookUpList("spring.profiles.group."+p.Text, r.spring.All()...); len(members) > 0 {
+			todo = append(r.spring.Words(members), todo...)
 		}
 	}
 	return done
 }
 
 // counts reports whether a document is for one of the profiles.
-func (r *reader) counts(d *document, profiles []string) bool {
-	expressions := r.spring.words(d.condition())
+func (r *service) counts(d *properties.Document, profiles []string) bool {
+	expressions := r.spring.Words(condition(d))
 	for _, p := range expressions {
-		if !r.sure(p) {
+		if !r.Sure(p.Position, p.Unknown) {
 			continue
 		}
-		matches, ok := matchProfiles(p.text, profiles)
+		matches, ok := matchProfiles(p.Text, profiles)
 		if !ok {
-			r.refuse(p.Position, "is no expression of profiles", `write it as "prod", "!dev" or "prod & (eu | us)"`)
+			r.Refuse(p.Position, "is no expression of profiles", `write it as "prod", "!dev" or "prod & (eu | us)"`)
 		}
 		if matches {
 			return true
@@ -169,7 +164,7 @@ func (e *expression) list(depth int) bool {
 
 func (e *expression) operand(depth int) bool {
 	switch {
-	case depth > maxDepth, len(e.tokens) == 0, strings.ContainsAny(e.tokens[0], ")&|"):
+	case depth > javafile.MaxDepth, len(e.tokens) == 0, strings.ContainsAny(e.tokens[0], ")&|"):
 		e.wrong = true
 		return false
 	case e.take("!"):

@@ -1,4 +1,4 @@
-package redissonyaml
+package spring
 
 import (
 	"cmp"
@@ -8,8 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
 // Spring Boot 3 has moved the settings of the servers. Each release ignores the other place.
@@ -27,8 +28,8 @@ var serverKeys = []string{
 var serverDefaults = map[string]string{"host": "localhost", "port": "6379", "database": "0", "ssl.enabled": "false"}
 
 // serverWords returns the value of one of serverKeys.
-func (r *reader) serverWords(prefix, key string) []property {
-	words := r.spring.words(lookUpList(prefix+key, r.spring.all()...))
+func (r *starter) serverWords(prefix, key string) []properties.Property {
+	words := r.spring.Words(properties.LookUpList(prefix+key, r.spring.All()...))
 	if len(words) == 0 && key == "ssl.enabled" {
 		return r.serverWords(prefix, "ssl") // its name before Spring Boot 3.1
 	}
@@ -36,22 +37,22 @@ func (r *reader) serverWords(prefix, key string) []property {
 }
 
 // meaning returns the value of one of serverKeys, or its default.
-func meaning(key string, words []property) string {
-	return cmp.Or(strings.Join(texts(words), ","), serverDefaults[key])
+func meaning(key string, words []properties.Property) string {
+	return cmp.Or(strings.Join(properties.Texts(words), ","), serverDefaults[key])
 }
 
 // usesVariable reports whether p is a variable that a placeholder in a key names. Services keep
 // names such as SPRING_REDIS_HOST in this way when they move to Spring Boot 3.
-func (r *reader) usesVariable(key string, p property) bool {
-	user, _ := lookUp(key, r.spring.all()...)
+func (r *starter) usesVariable(key string, p properties.Property) bool {
+	user, _ := properties.LookUp(key, r.spring.All()...)
 	name, isVariable := strings.CutPrefix(p.Key, "$")
-	return isVariable && (strings.Contains(user.text, "${"+name+":") || strings.Contains(user.text, "${"+name+"}"))
+	return isVariable && (strings.Contains(user.Text, "${"+name+":") || strings.Contains(user.Text, "${"+name+"}"))
 }
 
 // serversPrefix returns the place of the settings, or "" if there are none. If both places are
 // used, they must agree, because the file does not tell the release.
-func (r *reader) serversPrefix() string {
-	var newer, older, differs []property
+func (r *starter) serversPrefix() string {
+	var newer, older, differs []properties.Property
 	for _, key := range serverKeys {
 		a, b := r.serverWords(sinceBoot3, key), r.serverWords(beforeBoot3, key)
 		newer = append(newer, a...)
@@ -68,7 +69,7 @@ func (r *reader) serversPrefix() string {
 		if !slices.Contains(newer, differs[0]) {
 			other = newer[0]
 		}
-		r.refuse(differs[0].Position, "and "+other.String()+" are for different releases: Spring Boot 2 reads "+beforeBoot3+
+		r.Refuse(differs[0].Position, "and "+other.String()+" are for different releases: Spring Boot 2 reads "+beforeBoot3+
 			"*, and later ones read "+sinceBoot3+"*", "remove the keys that the Java service ignores, or make both agree")
 	case len(newer) > 0:
 		return sinceBoot3
@@ -78,19 +79,14 @@ func (r *reader) serversPrefix() string {
 	return ""
 }
 
-// value returns a resolved property in the form that the readers of Redisson's keys take.
-func (p property) value() value {
-	return value{Position: p.Position, node: ast.String(token.String(p.text, p.text, &token.Position{})), final: true}
-}
-
 // readSpringServers reads the settings that Spring has for any client of Redis.
-func (r *reader) readSpringServers(prefix string) {
-	f := &r.file
+func (r *starter) readSpringServers(prefix string) {
+	f := r.file
 	scheme := r.readSpringTLS(prefix)
-	sentinels := r.settings(prefix+"sentinel.nodes", r.spring.all()...)
-	var nodes []property
+	sentinels := r.settings(prefix+"sentinel.nodes", r.spring.All()...)
+	var nodes []properties.Property
 	if nodes, f.Kind = sentinels, "sentinelServersConfig"; len(nodes) == 0 {
-		nodes, f.Kind = r.settings(prefix+"cluster.nodes", r.spring.all()...), "clusterServersConfig"
+		nodes, f.Kind = r.settings(prefix+"cluster.nodes", r.spring.All()...), "clusterServersConfig"
 	}
 	if len(nodes) == 0 {
 		f.Kind = "singleServerConfig"
@@ -98,8 +94,8 @@ func (r *reader) readSpringServers(prefix string) {
 	if f.Kind != "clusterServersConfig" { // there the starter ignores it
 		r.readSpringDatabase(r.setting(prefix + "database"))
 	}
-	var server property
-	if address := r.setting(prefix + "url"); address.text != "" {
+	var server properties.Property
+	if address := r.setting(prefix + "url"); address.Text != "" {
 		server = r.readSpringURL(prefix, address, scheme)
 	} else {
 		r.readSpringLogIn(r.setting(prefix+"username"), r.setting(prefix+"password"))
@@ -108,44 +104,44 @@ func (r *reader) readSpringServers(prefix string) {
 		}
 	}
 	if len(nodes) == 0 {
-		nodes = []property{server}
+		nodes = []properties.Property{server}
 	}
 	f.Section = nodes[0].Position
 	for _, node := range nodes {
-		if !strings.Contains(node.text, "://") {
-			node.text = scheme + node.text
+		if !strings.Contains(node.Text, "://") {
+			node.Text = scheme + node.Text
 		}
-		f.Addresses = append(f.Addresses, Setting[string]{node.Position, node.text})
+		f.Addresses = append(f.Addresses, redissonyaml.Setting[string]{Position: node.Position, Value: node.Text})
 	}
 	if len(sentinels) > 0 {
-		keys["masterName"].read(r, r.setting(prefix+"sentinel.master").value())
-		keys["sentinelUsername"].read(r, r.setting(prefix+"sentinel.username").value())
-		keys["sentinelPassword"].read(r, r.setting(prefix+"sentinel.password").value())
+		r.redisson.ReadAs("masterName", r.setting(prefix+"sentinel.master"))
+		r.redisson.ReadAs("sentinelUsername", r.setting(prefix+"sentinel.username"))
+		r.redisson.ReadAs("sentinelPassword", r.setting(prefix+"sentinel.password"))
 	}
 	// The name is only a label. It often has the name of the host, or a random number.
-	if name, _ := lookUp(prefix+"client-name", r.spring.all()...); r.spring.resolved(name).doubt == (doubt{}) {
-		keys["clientName"].read(r, r.spring.resolved(name).value())
+	if name, _ := properties.LookUp(prefix+"client-name", r.spring.All()...); r.spring.Resolved(name).Known() {
+		r.redisson.ReadAs("clientName", r.spring.Resolved(name))
 	}
 	r.readSpringTime(r.setting(prefix+"timeout"), &f.Timeout)
 	r.readSpringTime(r.setting(prefix+"connect-timeout"), &f.ConnectTimeout)
-	if len(r.faults) > 0 {
+	if r.Failed() {
 		f.Kind = "" // a value that is missing would lead to further messages
 	}
 }
 
 // springHost returns host:port.
-func (r *reader) springHost(prefix string) property {
+func (r *starter) springHost(prefix string) properties.Property {
 	host, port := r.setting(prefix+"host"), r.setting(prefix+"port")
-	if host.text = strings.TrimSpace(host.text); host.text == "" && len(r.faults) == 0 {
-		host = property{Position: Position{Key: prefix + "host"}, text: "localhost"}
-		r.warn(host.value(), "is not set, so the server is on localhost, as in Spring")
+	if host.Text = strings.TrimSpace(host.Text); host.Text == "" && !r.Failed() {
+		host = properties.Property{Position: javafile.Position{Key: prefix + "host"}, Text: "localhost"}
+		r.Warn(host.Position, "is not set, so the server is on localhost, as in Spring")
 	}
-	if n, ok := springNumber(port.text); ok {
-		host.text += ":" + strconv.Itoa(n)
-	} else if port.text != "" {
-		r.fault(port.value(), quote(port.text), "a port from 1 to 65535")
-	} else if strings.Count(host.text, ":") > 1 && !strings.ContainsAny(host.text, "[/") {
-		host.text += ":6379" // IPv6
+	if n, ok := springNumber(port.Text); ok {
+		host.Text += ":" + strconv.Itoa(n)
+	} else if port.Text != "" {
+		r.Wrong(port.Position, javafile.Quote(port.Text), "a port from 1 to 65535")
+	} else if strings.Count(host.Text, ":") > 1 && !strings.ContainsAny(host.Text, "[/") {
+		host.Text += ":6379" // IPv6
 	}
 	return host
 }
@@ -160,42 +156,42 @@ func springNumber(text string) (int, bool) {
 	return int(n), err == nil && n >= 0
 }
 
-func (r *reader) readSpringDatabase(p property) {
-	if n, ok := springNumber(p.text); ok {
-		r.file.Database = Setting[int]{p.Position, n}
-	} else if p.text != "" {
-		r.fault(p.value(), quote(p.text), "a whole number from 0 to 2147483647")
+func (r *starter) readSpringDatabase(p properties.Property) {
+	if n, ok := springNumber(p.Text); ok {
+		r.file.Database = redissonyaml.Setting[int]{Position: p.Position, Value: n}
+	} else if p.Text != "" {
+		r.Wrong(p.Position, javafile.Quote(p.Text), "a whole number from 0 to 2147483647")
 	}
 }
 
-func (r *reader) readSpringLogIn(user, password property) {
-	keys["username"].read(r, user.value())
+func (r *starter) readSpringLogIn(user, password properties.Property) {
+	r.redisson.ReadAs("username", user)
 	if password.Key != "" {
-		keys["password"].read(r, password.value())
+		r.redisson.ReadAs("password", password)
 	}
-	for _, p := range []property{user, password} {
-		if text := p.text; text != strings.TrimSpace(text) || len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"' {
-			r.warn(p.value(), "has spaces or quotes around it, which are a part of it, as in Spring")
+	for _, p := range []properties.Property{user, password} {
+		if text := p.Text; text != strings.TrimSpace(text) || len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"' {
+			r.Warn(p.Position, "has spaces or quotes around it, which are a part of it, as in Spring")
 		}
 	}
 }
 
 // readSpringTLS returns the scheme of the addresses.
-func (r *reader) readSpringTLS(prefix string) string {
+func (r *starter) readSpringTLS(prefix string) string {
 	bundle := r.setting(prefix + "ssl.bundle")
-	encrypted := bundle.text != ""
+	encrypted := bundle.Text != ""
 	if encrypted {
-		tlsOnly("names certificates of the Java service", "TLS.RootCAs", "set them in Config.TLS")(r, bundle.value())
+		r.redisson.WarnOfCertificates(bundle)
 	}
 	for _, key := range []string{"ssl", "ssl.enabled"} {
-		switch p := r.setting(prefix + key); strings.ToLower(strings.TrimSpace(p.text)) {
+		switch p := r.setting(prefix + key); strings.ToLower(strings.TrimSpace(p.Text)) {
 		case "":
 		case "true", "yes", "on", "1":
 			encrypted = true
 		case "false", "no", "off", "0":
 			encrypted = false
 		default:
-			r.fault(p.value(), quote(p.text), "true or false")
+			r.Wrong(p.Position, javafile.Quote(p.Text), "true or false")
 		}
 	}
 	if encrypted {
@@ -206,19 +202,19 @@ func (r *reader) readSpringTLS(prefix string) string {
 
 // readSpringURL reads the log-in of a URL, and returns its host:port. It refuses a URL whose
 // meaning depends on the release.
-func (r *reader) readSpringURL(prefix string, p property, scheme string) property {
-	u, err := url.Parse(strings.TrimSpace(p.text))
+func (r *starter) readSpringURL(prefix string, p properties.Property, scheme string) properties.Property {
+	u, err := url.Parse(strings.TrimSpace(p.Text))
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Host == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-		r.refuse(p.Position, "is no URL that Spring reads",
+		r.Refuse(p.Position, "is no URL that Spring reads",
 			"write redis://user:password@host:port, with special characters in user and password percent-encoded")
 		return p
 	}
 	if u.Scheme == "rediss" && scheme != "rediss://" {
-		r.refuse(p.Position, "starts with rediss://, but Redisson's starter uses TLS only if a key of its own says so",
-			"set "+prefix+"ssl.enabled to true, or "+envName(prefix+"ssl.enabled")+" in the environment")
+		r.Refuse(p.Position, "starts with rediss://, but Redisson's starter uses TLS only if a key of its own says so",
+			"set "+prefix+"ssl.enabled to true, or "+javafile.EnvName(prefix+"ssl.enabled")+" in the environment")
 	}
 	r.checkDatabaseOfURL(prefix, p, u)
-	user, password := property{Position: p.Position}, property{}
+	user, password := properties.Property{Position: p.Position}, properties.Property{}
 	if u.User != nil {
 		logIn := u.User.Username()
 		if rest, both := u.User.Password(); both {
@@ -226,55 +222,55 @@ func (r *reader) readSpringURL(prefix string, p property, scheme string) propert
 		}
 		var both bool
 		password.Position = p.Position
-		if user.text, password.text, both = strings.Cut(logIn, ":"); !both {
-			user.text, password.text = "", logIn
+		if user.Text, password.Text, both = strings.Cut(logIn, ":"); !both {
+			user.Text, password.Text = "", logIn
 		}
 	}
 	r.readSpringLogIn(user, password)
-	r.checkBesideURL(prefix, u, user.text, password.text)
-	return property{Position: p.Position, text: u.Host}
+	r.checkBesideURL(prefix, u, user.Text, password.Text)
+	return properties.Property{Position: p.Position, Text: u.Host}
 }
 
 // checkDatabaseOfURL refuses a URL whose database not all releases take.
-func (r *reader) checkDatabaseOfURL(prefix string, p property, u *url.URL) {
+func (r *starter) checkDatabaseOfURL(prefix string, p properties.Property, u *url.URL) {
 	inURL, ok := springNumber(cmp.Or(strings.TrimPrefix(u.Path, "/"), "0"))
 	if inKey := r.file.Database.Value; !ok {
-		r.refuse(p.Position, "has no number after the slash", "write the database there, or no slash")
+		r.Refuse(p.Position, "has no number after the slash", "write the database there, or no slash")
 	} else if inURL != inKey && r.file.Kind != "clusterServersConfig" && (prefix == sinceBoot3 || inURL != 0) {
 		// Spring Boot 2 always takes the key. Only a number in the URL makes that doubtful.
-		r.refuse(p.Position, "means database "+strconv.Itoa(inURL)+" in newer releases of Spring Boot, but older ones take "+
+		r.Refuse(p.Position, "means database "+strconv.Itoa(inURL)+" in newer releases of Spring Boot, but older ones take "+
 			strconv.Itoa(inKey)+" from "+prefix+"database",
-			"write the one that the Java service uses both into the URL and into that key, or into "+envName(prefix+"database"))
+			"write the one that the Java service uses both into the URL and into that key, or into "+javafile.EnvName(prefix+"database"))
 	}
 }
 
 // checkBesideURL is about the keys that a URL replaces. The starter for Spring Boot 2 ignores the
 // URL, and some for Spring Boot 3 ignore its user.
-func (r *reader) checkBesideURL(prefix string, u *url.URL, user, password string) {
+func (r *starter) checkBesideURL(prefix string, u *url.URL, user, password string) {
 	for _, k := range []struct{ key, inURL string }{
 		{"host", u.Hostname()}, {"port", cmp.Or(u.Port(), "6379")}, {"username", user}, {"password", password},
 	} {
-		p, _ := lookUp(prefix+k.key, r.spring.all()...)
-		switch p = r.spring.resolved(p); {
-		case p.text == "", p.text == k.inURL:
+		p, _ := properties.LookUp(prefix+k.key, r.spring.All()...)
+		switch p = r.spring.Resolved(p); {
+		case p.Text == "", p.Text == k.inURL:
 		case prefix == beforeBoot3, k.key == "username":
-			r.refuse(p.Position, "differs from "+prefix+"url, and releases of Redisson's starter differ in which one counts",
+			r.Refuse(p.Position, "differs from "+prefix+"url, and releases of Redisson's starter differ in which one counts",
 				"remove the one that the Java service ignores")
 		default:
-			r.warn(p.value(), "is ignored, because "+prefix+"url replaces it, as in Spring")
+			r.Warn(p.Position, "is ignored, because "+prefix+"url replaces it, as in Spring")
 		}
 	}
 }
 
 // readSpringTime reads "3s", "PT3S", or a number of milliseconds.
-func (r *reader) readSpringTime(p property, into *Setting[time.Duration]) {
-	text := strings.ToLower(strings.TrimSpace(p.text))
+func (r *starter) readSpringTime(p properties.Property, into *redissonyaml.Setting[time.Duration]) {
+	text := strings.ToLower(strings.TrimSpace(p.Text))
 	if _, err := strconv.Atoi(text); err == nil {
 		text += "ms"
 	} else if strings.HasSuffix(text, "d") && !strings.HasPrefix(text, "p") {
 		text = "p" + text
 	}
-	d, ok := isoDuration(text)
+	d, ok := redissonyaml.ISODuration(text)
 	if !ok {
 		var err error
 		d, err = time.ParseDuration(text)
@@ -283,10 +279,10 @@ func (r *reader) readSpringTime(p property, into *Setting[time.Duration]) {
 	switch {
 	case text == "":
 	case !ok:
-		r.fault(p.value(), quote(p.text), "a time such as 3s or 500ms")
+		r.Wrong(p.Position, javafile.Quote(p.Text), "a time such as 3s or 500ms")
 	case d == 0:
-		r.warn(p.value(), "0 is passed over, and the default is used")
+		r.Warn(p.Position, "0 is passed over, and the default is used")
 	default:
-		*into = Setting[time.Duration]{p.Position, d}
+		*into = redissonyaml.Setting[time.Duration]{Position: p.Position, Value: d}
 	}
 }

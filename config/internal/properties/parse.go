@@ -1,4 +1,4 @@
-package redissonyaml
+package properties
 
 import (
 	"regexp"
@@ -6,16 +6,18 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
 )
 
 const blanks = " \t\f"
 
 var documentSeparator = regexp.MustCompile(`^[#!]---[ \t\f]*$`)
 
-// parseProperties reads a .properties file as Spring Boot does. Every text is one.
-func parseProperties(text, file string) []*document {
-	text, marked := strings.CutPrefix(text, byteOrderMark)
-	docs := []*document{{}}
+// Parse reads a .properties file as Spring Boot does. Every text is one.
+func Parse(text, file string) []*Document {
+	text, marked := strings.CutPrefix(text, javafile.ByteOrderMark)
+	docs := []*Document{{}}
 	lines := strings.Split(text, "\n")
 	var commentBefore byte // the first character of the line before, if that is a comment
 	for i := 0; i < len(lines); i++ {
@@ -24,22 +26,25 @@ func parseProperties(text, file string) []*document {
 		case line == "":
 			commentBefore = 0
 		case documentSeparator.MatchString(lines[i]) && line[0] != commentBefore:
-			if len(doc.properties) > 0 {
-				docs = append(docs, &document{})
+			if len(doc.Properties) > 0 {
+				docs = append(docs, &Document{})
 			}
 		case line[0] == '#' || line[0] == '!':
-			if commentBefore = line[0]; len(doc.properties) == 0 && len(docs) > 1 {
+			if commentBefore = line[0]; len(doc.Properties) == 0 && len(docs) > 1 {
 				docs = docs[:len(docs)-1] // a separator before a comment is a part of it
 			}
 		default:
 			commentBefore = 0
-			at := Position{Line: i + 1, File: file}
+			at := javafile.Position{Line: i + 1, File: file}
 			line, i = joinLines(lines, i)
 			p := parseProperty(line, at)
 			if marked && at.Line == 1 {
-				p.doubt = doubt{"comes after a byte order mark, which Spring takes for a part of the key", "save the file without the mark"}
+				p.Unknown = javafile.Unknown{
+					What:   "comes after a byte order mark, which Spring takes for a part of the key",
+					WayOut: "save the file without the mark",
+				}
 			}
-			doc.add(p)
+			doc.Add(p)
 		}
 	}
 	return docs
@@ -59,7 +64,7 @@ func joinLines(lines []string, i int) (string, int) {
 	return joined.String(), i
 }
 
-func parseProperty(line string, at Position) property {
+func parseProperty(line string, at javafile.Position) Property {
 	end := 0
 	for ; end < len(line) && !strings.ContainsRune("=:"+blanks, rune(line[end])); end++ {
 		if line[end] == '\\' && end+1 < len(line) {
@@ -73,14 +78,14 @@ func parseProperty(line string, at Position) property {
 	key, _ := unescape(line[:end])
 	at.Key = strings.TrimSuffix(key, "[]") // a list between commas, as without the brackets
 	text, ok := unescape(rest)
-	p := property{Position: at, text: text}
+	p := Property{Position: at, Text: text}
 	switch {
 	case !ok:
-		p.doubt = doubt{`has a \u without four hexadecimal digits`, `write \\ for a backslash`}
+		p.Unknown = javafile.Unknown{What: `has a \u without four hexadecimal digits`, WayOut: `write \\ for a backslash`}
 	case strings.ContainsFunc(rest, func(r rune) bool { return r >= utf8.RuneSelf }):
-		p.doubt = doubt{
-			"has characters outside ASCII, which Spring reads as ISO 8859-1 unless the build converts them",
-			`write them as \uXXXX`,
+		p.Unknown = javafile.Unknown{
+			What:   "has characters outside ASCII, which Spring reads as ISO 8859-1 unless the build converts them",
+			WayOut: `write them as \uXXXX`,
 		}
 	}
 	return p

@@ -1,0 +1,46 @@
+package javafile
+
+import (
+	"regexp"
+	"strings"
+)
+
+var withoutHyphens = strings.NewReplacer("-", "", "_", "")
+
+// PlainName is the same for all spellings of a key: client-name, clientName and client_name.
+func PlainName(name string) string { return strings.ToLower(withoutHyphens.Replace(name)) }
+
+// EnvName returns the usual name of the variable for a key: A_B_0 for a.b[0].
+func EnvName(key string) string { return strings.TrimSuffix(strings.ToUpper(Underscored(key)), "_") }
+
+// Underscored is EnvName without the change of case.
+func Underscored(key string) string { return toEnv.Replace(key) }
+
+var toEnv = strings.NewReplacer(".", "_", "-", "_", "[", "_", "]", "")
+
+// NotSet is about a placeholder without a value.
+func NotSet(name string) Unknown {
+	return Unknown{
+		"needs ${" + name + "}, which is not set",
+		"set " + EnvName(name) + " in the environment to the value that the Java service has",
+	}
+}
+
+// mavenValue is what Maven replaces when it builds the service.
+var mavenValue = regexp.MustCompile(`@[\w.-]+@`)
+
+// UnknownIn finds what is not the final value. A password may have an "@" anywhere.
+func UnknownIn(key, text string) Unknown {
+	maven := mavenValue.FindString(text)
+	if name := PlainName(key); strings.HasSuffix(name, "password") && maven != text ||
+		strings.Contains(text, "://") && strings.Count(text, "@") == 2 && !strings.Contains(text, "/"+maven) {
+		maven = ""
+	}
+	switch {
+	case maven != "":
+		return Unknown{"has a value between two @, which Maven fills in", "load the file of the built service, from target/classes"}
+	case strings.ContainsRune(text, '\ufffd'):
+		return Unknown{"has characters that are not UTF-8", "save the file as UTF-8"}
+	}
+	return Unknown{}
+}

@@ -1,0 +1,174 @@
+package properties
+
+import (
+	"fmt"
+	"math/big"
+	"regexp"
+	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/yamltree"
+)
+
+// Property is one key of Spring with its value. Its Key is the whole name as it is written, such as
+// "spring.data.redis.cluster.nodes[0]".
+type Property struct {
+	javafile.Position
+	Text    string
+	Null    bool             // the text is empty then
+	Unknown javafile.Unknown // counts only if the value is needed
+}
+
+// Known reports whether Text is the value that the Java service has.
+func (p Property) Known() bool { return p.Unknown == javafile.Unknown{} }
+
+// Value returns a resolved property in the form that the readers of Redisson's keys take.
+func (p Property) Value() yamltree.Value {
+	return yamltree.Text(p.Position, p.Text)
+}
+
+// Texts returns the text of each property.
+func Texts(list []Property) []string {
+	words := make([]string, len(list))
+	for i, p := range list {
+		words[i] = p.Text
+	}
+	return words
+}
+
+// Document is one source of properties: a file, or a part of one.
+type Document struct {
+	Properties []Property
+	byName     map[string][]int // the places in properties, by PlainName
+
+	// Tree is the YAML of the document, and Mappings has its mappings by PlainName. They keep the
+	// tags, which properties lose.
+	Tree     yamltree.Tree
+	Mappings map[string]yamltree.Value
+}
+
+// Add adds a property, or replaces one that is spelt in the same way.
+func (d *Document) Add(p Property) {
+	name := javafile.PlainName(p.Key)
+	for _, i := range d.byName[name] {
+		if d.Properties[i].Key == p.Key {
+			d.Properties[i] = p
+			return
+		}
+	}
+	if d.byName == nil {
+		d.byName = map[string][]int{}
+	}
+	d.byName[name] = append(d.byName[name], len(d.Properties))
+	d.Properties = append(d.Properties, p)
+}
+
+// These limits stop at aliases that stand for millions of keys, and at a file that is all "---".
+const (
+	maxFlatSize  = 16 * javafile.MaxSize
+	maxDocuments = 200
+)
+
+var (
+	documentStart = regexp.MustCompile(`(?m)^---(?:[ \t]|$)`)
+	directive     = regexp.MustCompile(`(?m)^%(YAML|TAG) .*`)
+)
+
+// ParseYAML returns the documents of a file. Each is parsed alone, because the parser loses
+// those after an empty one.
+func ParseYAML(text, file string) ([]*Document, *javafile.Fault) {
+	parts := documentStart.Split(directive.ReplaceAllString(strings.TrimPrefix(text, javafile.ByteOrderMark), ""), -1)
+	if len(parts) > maxDocuments {
+		return nil, javafile.FileFault("has too many documents", fmt.Sprintf("use at most %d", maxDocuments))
+	}
+	var docs []*Document
+	f := flattener{Tree: yamltree.Tree{Path: file, Built: true}}
+	linesBefore := 0
+	for _, part := range parts {
+		root, fault := f.Parse(strings.Repeat("\n", linesBefore) + part)
+		if fault != nil {
+			return nil, fault
+		}
+		linesBefore += strings.Count(part, "\n")
+		f.doc = &Document{Tree: f.Tree, Mappings: map[string]yamltree.Value{}}
+		for _, v := range f.Entries(root) {
+			f.flatten(v, 0)
+		}
+		docs = append(docs, f.doc)
+	}
+	if fault := f.Overrun(); fault != nil {
+		return nil, fault
+	}
+	if f.size > maxFlatSize {
+		return nil, javafile.FileFault("has aliases that stand for too many keys", "remove aliases that contain other aliases")
+	}
+	return docs, nil
+}
+
+// flattener turns nested keys into properties.
+type flattener struct {
+	yamltree.Tree
+	doc  *Document
+	size int // of all names so far
+}
+
+func (f *flattener) flatten(v yamltree.Value, depth int) {
+	if f.size += len(v.Key) + 16; f.size > maxFlatSize || depth > javafile.MaxDepth {
+		return
+	}
+	if v.IsMapping() {
+		f.doc.Mappings[javafile.PlainName(v.Key)] = v
+		for _, entry := range f.Entries(v) {
+			if strings.HasPrefix(entry.Name, "[") {
+				entry.Key = v.Key + entry.Name
+			}
+			f.flatten(entry, depth+1)
+		}
+		return
+	}
+	if items, _ := f.Items(v); len(items) > 0 {
+		for i, item := range items {
+			item.Key = fmt.Sprintf("%s[%d]", v.Key, i)
+			f.flatten(item, depth+1)
+		}
+		return
+	}
+	p := Property{Position: v.Position, Null: v.Empty()}
+	p.Text, _ = v.Scalar()
+	if v.IsPlain() {
+		p.Text, p.Unknown = asJavaPrints(p.Text)
+	}
+	f.doc.Add(p)
+}
+
+// The types of YAML 1.1.
+var (
+	yamlTrue   = regexp.MustCompile(`^(yes|Yes|YES|true|True|TRUE|on|On|ON)$`)
+	yamlFalse  = regexp.MustCompile(`^(no|No|NO|false|False|FALSE|off|Off|OFF)$`)
+	yamlWhole  = regexp.MustCompile(`^[-+]?(0b_*[01][01_]*|0_*[0-7][0-7_]*|0|[1-9][\d_]*|0x_*[\da-fA-F][\da-fA-F_]*)$`)
+	yamlNumber = regexp.MustCompile(`^[-+]?((\d[\d_]*\.[\d_]*|\.[\d_]+)([eE][-+]?\d+)?|\d[\d_]*[eE][-+]?\d+|` +
+		`[1-9][\d_]*(:[0-5]?\d)+(\.[\d_]*)?|\.(inf|Inf|INF|nan|NaN|NAN))$`)
+	// shortFraction is printed by Java as it is written.
+	shortFraction = regexp.MustCompile(`^[1-9]\d{0,5}\.(0|\d{0,5}[1-9])$`)
+)
+
+// asJavaPrints returns the text that Spring makes of a value without quotes. It reads the value as
+// a number or a truth if it can, so the password 0123 is "83".
+func asJavaPrints(text string) (string, javafile.Unknown) {
+	switch {
+	case yamlTrue.MatchString(text):
+		return "true", javafile.Unknown{}
+	case yamlFalse.MatchString(text):
+		return "false", javafile.Unknown{}
+	case yamlWhole.MatchString(text):
+		if n, ok := new(big.Int).SetString(strings.ReplaceAll(text, "_", ""), 0); ok {
+			return n.String(), javafile.Unknown{}
+		}
+	case yamlNumber.MatchString(text) && !shortFraction.MatchString(text):
+		return text, javafile.Unknown{
+			What:   "is a number to Spring, which writes it in another way",
+			WayOut: "put the value that is meant in quotes",
+		}
+	}
+	return text, javafile.Unknown{}
+}

@@ -1,0 +1,255 @@
+package redissonyaml
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+	"github.com/redlatch/redlatch/config/internal/yamltree"
+)
+
+// Reader collects the settings while it goes through the keys.
+type Reader struct {
+	javafile.Options
+	*javafile.Report
+	File File
+
+	env  map[string]string
+	tree yamltree.Tree
+
+	addressed     map[string]bool // the keys that have at least one address, right or wrong
+	retryInterval Setting[Delay]  // counts only if there is no retryDelay
+	hasTruststore bool
+
+	dotted       map[string]bool     // variables named like a Java system property that got their default
+	oddDefault   map[string]bool     // variables that got a default which Redisson does not read
+	springForm   bool                // a variable in the form of Spring was reported
+	missing      []string            // the placeholders that Spring has left in the text
+	placeholders *properties.Sources // set: each value that is read still has Spring's placeholders
+}
+
+// NewReader returns a reader for the settings of one client.
+func NewReader(o javafile.Options, report *javafile.Report) *Reader {
+	return &Reader{Options: o, Report: report, env: o.Environment(), addressed: map[string]bool{}}
+}
+
+// Finish returns the settings. With faults, it has those that are right.
+func (r *Reader) Finish() File {
+	if fault := r.tree.Overrun(); fault != nil {
+		*r.Report = javafile.Report{Faults: []javafile.Fault{*fault}}
+		return File{}
+	}
+	r.warnOfMapper()
+	return r.File
+}
+
+// Read reads the text of a redisson.yaml. path is empty for the file that was loaded.
+func (r *Reader) Read(text, path string) {
+	r.tree.Path = path
+	root, fault := r.tree.Parse(r.expand(strings.TrimPrefix(text, javafile.ByteOrderMark)))
+	r.warnOfDefaults()
+	if fault != nil {
+		r.FailIn(path, fault)
+		return
+	}
+	r.readConfig(r.unwrap(root))
+}
+
+// ReadEmbedded reads a redisson.yaml that is the text of a property. missing are the placeholders
+// in it that have no value.
+func (r *Reader) ReadEmbedded(p properties.Property, missing []string) {
+	path := p.File
+	if p.Line == 0 {
+		path = p.Key
+	}
+	r.tree.Built, r.missing = true, missing
+	// Empty lines give those of a block the numbers that they have in the whole file.
+	r.Read(strings.Repeat("\n", p.Line)+p.Text, path)
+}
+
+// ReadMapping reads the keys of a redisson.yaml that stand below a key of another file.
+func (r *Reader) ReadMapping(tree yamltree.Tree, root yamltree.Value, placeholders *properties.Sources) {
+	r.tree, r.placeholders = tree, placeholders
+	r.readConfig(root)
+}
+
+// ReadAs reads a resolved property as the value of one of Redisson's keys.
+func (r *Reader) ReadAs(key string, p properties.Property) { keys[key].read(r, p.Value()) }
+
+// unwrap returns the mapping below "redisson", where Micronaut has the keys of a redisson.yaml. If
+// there is none, or the servers are beside it, it returns root.
+func (r *Reader) unwrap(root yamltree.Value) yamltree.Value {
+	entries := r.tree.Entries(root)
+	for _, v := range entries {
+		if v.Name == "redisson" && len(r.tree.Entries(v)) > 0 && !slices.ContainsFunc(entries, isSection) {
+			r.Warn(v.Position, "is no key of a redisson.yaml, and Redisson itself refuses it; what is below it is read here")
+			return v
+		}
+	}
+	return root
+}
+
+// readConfig reads a mapping with the keys of a redisson.yaml.
+func (r *Reader) readConfig(root yamltree.Value) {
+	entries := r.tree.Entries(root)
+	section, ok := r.findSection(entries)
+	if !ok {
+		return
+	}
+	r.File.Kind, r.File.Section = section.Name, section.Position
+	r.readAll(sections[section.Name].place, r.tree.Entries(section))
+	verification := r.File.TLS.Verification
+	r.readAll(atTop, slices.DeleteFunc(entries, isSection))
+	if r.File.TLS.Verification == VerifyAll && verification != "" {
+		r.File.TLS.Verification = verification // at the top level, the default is as if it were not there
+	}
+
+	if key := sections[section.Name].addresses; !r.addressed[section.Key+"."+key] {
+		r.Refuse(section.Position, "has no "+key, "add the address of at least one server, as redis://host:port")
+	}
+	if r.File.RetryDelay.Value == (Delay{}) {
+		r.File.RetryDelay = r.retryInterval
+	}
+	// Redisson uses a trust store even with NONE.
+	if r.hasTruststore && r.File.TLS.Verification == VerifyNothing {
+		r.File.TLS.Verification = VerifyCA
+	}
+}
+
+// warnOfDefaults reports variables that look like Java system properties, because the Java service
+// may have been started with another value. It also reports those that only Go replaces.
+func (r *Reader) warnOfDefaults() {
+	for _, name := range slices.Sorted(maps.Keys(r.dotted)) {
+		r.Warnings = append(r.Warnings, javafile.Warning{
+			Key: "${" + name + "}",
+			Text: "has its default here; if the Java service is started with -D" + name +
+				", set a variable of that name in the environment, too",
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.oddDefault)) {
+		r.Warnings = append(r.Warnings, javafile.Warning{
+			Key:  "${" + name + "}",
+			Text: `has its default here, but Redisson keeps the variable as it is if the default is empty or has a ":-"`,
+		})
+	}
+}
+
+// findSection returns the one section that names the servers.
+func (r *Reader) findSection(entries []yamltree.Value) (yamltree.Value, bool) {
+	var found []yamltree.Value
+	var names []string
+	hint := ""
+	for _, v := range entries {
+		if isSection(v) && !v.Empty() {
+			found = append(found, v)
+			names = append(names, v.String())
+		}
+		if near := r.nearestSection(v); near != "" && !isSection(v) {
+			hint = fmt.Sprintf(" (did you mean %s on line %d?)", near, v.Line)
+		}
+	}
+	if len(found) == 1 {
+		return found[0], true
+	}
+	problem := "has " + strings.Join(names, " and ")
+	if len(found) == 0 {
+		problem = "has no section that says where the servers are" + hint
+	}
+	r.FailIn(r.tree.Path, javafile.FileFault(problem, "it needs exactly one of singleServerConfig, clusterServersConfig, "+
+		"sentinelServersConfig, masterSlaveServersConfig and replicatedServersConfig"))
+	return yamltree.Value{}, false
+}
+
+// nearestSection returns the section that a key was probably meant to be, by its name or by the
+// addresses below it.
+func (r *Reader) nearestSection(v yamltree.Value) string {
+	if near := nearestKey(atTop, v.Name); sections[near].place != 0 {
+		return near
+	}
+	for _, entry := range r.tree.Entries(v) {
+		for _, name := range slices.Sorted(maps.Keys(sections)) {
+			if sections[name].addresses == entry.Name {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// readAll reads the entries of one mapping. If a key is there twice, the last one counts, as in
+// Redisson.
+func (r *Reader) readAll(here place, entries []yamltree.Value) {
+	last := map[string]int{}
+	for i, v := range entries {
+		if before, twice := last[v.Name]; twice {
+			r.Warn(v.Position, fmt.Sprintf("is there twice; this one counts, not the one on line %d", entries[before].Line))
+		}
+		last[v.Name] = i
+	}
+	for i, v := range entries {
+		if last[v.Name] != i {
+			continue
+		}
+		if k, known := keys[v.Name]; !known || k.where&here == 0 {
+			r.warnUnknown(here, v)
+		} else if k.read != nil && !v.Null() {
+			k.read(r, v)
+		}
+	}
+}
+
+// warnUnknown reports an unknown key, with the key that was probably meant. In a mapping in braces,
+// an unknown word may be the end of a password that has a comma. Such a word is not shown.
+func (r *Reader) warnUnknown(here place, v yamltree.Value) {
+	near := nearestKey(here, v.Name)
+	switch elsewhere, known := keys[v.Name]; {
+	case known:
+		r.Warn(v.Position, "has no meaning here and is passed over; its place is "+elsewhere.where.String())
+	case near != "":
+		r.Warn(v.Position, "is unknown and passed over; did you mean "+near+"?")
+	case v.InBraces || !plainKey.MatchString(v.Name):
+		r.Warnings = append(r.Warnings, javafile.Warning{
+			Line: v.Line, File: v.File, Text: "an unknown key is passed over (not shown, it may be part of a password)",
+		})
+	default:
+		r.Warn(v.Position, "is unknown and passed over")
+	}
+}
+
+var (
+	// variable has the form that Redisson replaces. An empty default is allowed too.
+	variable = regexp.MustCompile(`\$\{([\w.]+)(:-[^}\n]*)?\}`)
+	// springVariable has the form of Spring's variables with a default. Redisson does not replace
+	// them.
+	springVariable = regexp.MustCompile(`\$\{([\w.-]+):(?:[^-}\n][^}\n]*)?\}`)
+	// plainKey is the form of Redisson's keys.
+	plainKey = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*([._-][A-Za-z0-9]+)*$`)
+)
+
+// expand replaces variables once, as Redisson does: a variable inside a value is not replaced. A
+// variable that is not set stays, because it may be in a comment.
+func (r *Reader) expand(text string) string {
+	r.tree.Unset, r.dotted, r.oddDefault = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	return variable.ReplaceAllStringFunc(text, func(whole string) string {
+		m := variable.FindStringSubmatch(whole)
+		if value, set := r.env[m[1]]; set {
+			return value
+		}
+		if m[2] == "" {
+			r.tree.Unset[m[1]] = true
+			return whole
+		}
+		if strings.Contains(m[1], ".") {
+			r.dotted[m[1]] = true
+		}
+		byDefault := strings.TrimPrefix(m[2], ":-")
+		if byDefault == "" || strings.Contains(byDefault, ":-") {
+			r.oddDefault[m[1]] = true
+		}
+		return byDefault
+	})
+}

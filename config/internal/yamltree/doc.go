@@ -1,0 +1,3 @@
+// Package yamltree parses YAML, and keeps the tags and the line of each key. No message shows a
+// value.
+package yamltree

@@ -1,0 +1,371 @@
+package yamltree
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/parser"
+	"github.com/goccy/go-yaml/token"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+)
+
+// Value is the value of one key, or one item of a list.
+type Value struct {
+	javafile.Position
+	Name     string   // the key without the section before it
+	node     ast.Node // nil or a null if there is no value
+	Class    string   // the Java class or other tag before the value
+	InBraces bool     // the key is in a mapping written as {a: b}
+	Final    bool     // it is resolved, so it has no variables
+}
+
+// Empty reports whether the value is left out or null.
+func (v Value) Empty() bool {
+	_, null := v.node.(*ast.NullNode)
+	return v.node == nil || null
+}
+
+// Null reports whether the value is written as null or "~", and not only left out.
+func (v Value) Null() bool {
+	n, null := v.node.(*ast.NullNode)
+	return null && v.Class == "" && n.GetToken() != nil && n.GetToken().Type == token.NullType
+}
+
+// Absent reports whether there is neither a value nor a class.
+func (v Value) Absent() bool { return v.Class == "" && v.Empty() }
+
+// ClassName returns the Java class without its package.
+func (v Value) ClassName() string { return v.Class[strings.LastIndex(v.Class, ".")+1:] }
+
+// Tree is the parsed YAML.
+type Tree struct {
+	Path  string          // of the file, if it is not the one that was loaded
+	Built bool            // the text is from a file that Maven may fill in
+	Unset map[string]bool // variables that the text uses and that are not set, for messages
+
+	anchors map[string]ast.Node
+	merges  int // how many mappings were merged into others
+}
+
+// javaClass is the form of a tag that is safe to show.
+var javaClass = regexp.MustCompile(`^[\w.$]{1,200}$`)
+
+// IsClass reports whether a text has the form of the name of a Java class.
+func IsClass(text string) bool { return javaClass.MatchString(text) }
+
+// Text returns a value without variables that is from another format.
+func Text(at javafile.Position, text string) Value {
+	return Value{Position: at, node: ast.String(token.String(text, text, &token.Position{})), Final: true}
+}
+
+// IsMapping reports whether the value has keys below it.
+func (v Value) IsMapping() bool {
+	_, mapping := v.node.(ast.MapNode)
+	return mapping
+}
+
+// IsPlain reports whether YAML guesses the type of a value: it has no quotes and no tag.
+func (v Value) IsPlain() bool {
+	if _, block := v.node.(*ast.LiteralNode); block || v.Empty() || v.Class != "" || v.node.GetToken() == nil {
+		return false
+	}
+	kind := v.node.GetToken().Type
+	return kind != token.SingleQuoteType && kind != token.DoubleQuoteType
+}
+
+// Parse returns the one document of a text.
+func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
+	switch {
+	case len(strings.TrimLeft(text, "\n")) > javafile.MaxSize:
+		return Value{}, javafile.TooLong()
+	case nesting(text) > maxNesting:
+		return Value{}, javafile.FileFault("is nested too deep",
+			fmt.Sprintf("use at most %d brackets and braces within each other", maxNesting))
+	}
+	if t.Built {
+		text = mavenFirst.ReplaceAllString(text, "${1}"+mavenMark+"$2")
+	}
+	if javafile.IsJSON(text) { // JSON may be indented with tabs
+		text = tabIndent.ReplaceAllStringFunc(text, func(s string) string { return strings.ReplaceAll(s, "\t", " ") })
+	}
+	file, err := parser.ParseBytes([]byte(text), 0, parser.AllowDuplicateMapKey())
+	if err != nil {
+		return Value{}, cmp.Or(tabFault(text), t.syntaxFault(err))
+	}
+	var root Value
+	for _, doc := range file.Docs {
+		if _, directive := doc.Body.(*ast.DirectiveNode); doc.Body == nil || directive { // such as %YAML 1.1
+			continue
+		}
+		if root.node != nil {
+			return root, javafile.FileFault("has more than one document", `Redisson reads only one, so remove the "---" between them`)
+		}
+		root.node = doc.Body
+		t.anchors = map[string]ast.Node{}
+		ast.Walk(t, doc.Body)
+	}
+	root = t.resolve(root)
+	if _, mapping := root.node.(ast.MapNode); !root.Empty() && !mapping {
+		return root, javafile.FileFault("has no keys with values", `check the path, and that each key has ": " after it`)
+	}
+	return root, nil
+}
+
+// maxNesting protects the parser: ten thousand open brackets keep it busy for seconds.
+const maxNesting = 100
+
+// nesting returns the depth of brackets and braces. It also counts those in quotes and comments.
+func nesting(text string) int {
+	depth, deepest := 0, 0
+	for _, b := range []byte(text) {
+		switch b {
+		case '[', '{':
+			depth++
+			deepest = max(deepest, depth)
+		case ']', '}':
+			depth = max(depth-1, 0)
+		}
+	}
+	return deepest
+}
+
+// Overrun returns a fault if entries were left out because too many mappings are merged.
+func (t *Tree) Overrun() *javafile.Fault {
+	if t.merges <= maxMerges {
+		return nil
+	}
+	return javafile.FileFault("merges too many mappings", fmt.Sprintf(`use "<<" for at most %d`, maxMerges))
+}
+
+// syntaxFault names the place where the text is no YAML. It does not return the parser's own error,
+// because that quotes the text around the place, which may be a password.
+func (t *Tree) syntaxFault(err error) *javafile.Fault {
+	what := "can't be read"
+	if at, ok := err.(yaml.Error); ok { //nolint:errorlint // the parser never wraps it
+		if t := at.GetToken(); t != nil && t.Position != nil {
+			what = fmt.Sprintf("can't be read at line %d, column %d", t.Position.Line, t.Position.Column)
+		}
+		// The messages are fixed words, except those that quote something.
+		if message := at.GetMessage(); !strings.ContainsAny(message, "\"\n") {
+			what += " (" + message + ")"
+		}
+	}
+	allowed := "check the indentation, and put quotes around a value or variable with special characters"
+	if len(t.Unset) > 0 {
+		allowed += ". These variables are not set: " + strings.Join(slices.Sorted(maps.Keys(t.Unset)), ", ")
+	}
+	return javafile.FileFault(what, allowed)
+}
+
+// Visit collects the anchors. It implements ast.Visitor.
+func (t *Tree) Visit(n ast.Node) ast.Visitor {
+	if a, ok := n.(*ast.AnchorNode); ok && a.Name != nil && a.Name.GetToken() != nil {
+		t.anchors[a.Name.GetToken().Value] = a.Value
+	}
+	return t
+}
+
+// resolve follows anchors, aliases and tags to the value itself.
+func (t *Tree) resolve(v Value) Value {
+	for range javafile.MaxDepth {
+		switch n := v.node.(type) {
+		case *ast.TagNode:
+			v.Class, v.node = classOf(n), n.Value
+		case *ast.AnchorNode:
+			v.node = n.Value
+		case *ast.AliasNode:
+			v.node = nil
+			if n.Value != nil && n.Value.GetToken() != nil {
+				v.node = t.anchors[n.Value.GetToken().Value]
+			}
+		default:
+			return v
+		}
+	}
+	v.node = nil
+	return v
+}
+
+// classOf returns the name in a tag. Redisson accepts three forms: !<a.b.C>, !a.b.C and !!a.b.C.
+func classOf(n *ast.TagNode) string {
+	if n.GetToken() == nil {
+		return ""
+	}
+	name := strings.TrimRight(strings.TrimLeft(n.GetToken().Value, "!<"), ">")
+	if !javaClass.MatchString(name) {
+		return "(not shown)"
+	}
+	return name
+}
+
+// maxMerges stops at mappings that merge others many times, which do the same in turn. A few lines
+// can stand for millions.
+const maxMerges = 1000
+
+// Entries returns the entries of a mapping in the order of the file, after those that are merged
+// into it with "<<". It returns nothing for other values.
+func (t *Tree) Entries(v Value) []Value { return t.entriesBelow(v, 0) }
+
+func (t *Tree) entriesBelow(v Value, depth int) []Value {
+	mapping, ok := v.node.(ast.MapNode)
+	if !ok || depth > javafile.MaxDepth {
+		return nil
+	}
+	var own, merged []Value
+	for pair := mapping.MapRange(); pair.Next(); {
+		if _, merges := pair.Key().(*ast.MergeKeyNode); merges {
+			t.merges++
+			if t.merges > maxMerges {
+				return nil
+			}
+			from := t.resolve(Value{Position: javafile.Position{Key: v.Key}, node: pair.Value()})
+			merged = append(merged, t.mergedEntries(from, depth+1)...)
+			continue
+		}
+		entry := t.entry(v, pair)
+		// If a tag has no value, the parser gives it all the lines below as its value. Lines that
+		// are not indented deeper than the key belong beside it.
+		below := firstKey(entry.node)
+		if entry.Class != "" && below != nil && below.Position.Column <= column(pair.Key()) {
+			beside := Value{Position: javafile.Position{Key: v.Key}, node: entry.node}
+			entry.node = nil
+			own = append(append(own, entry), t.entriesBelow(beside, depth+1)...)
+			continue
+		}
+		own = append(own, entry)
+	}
+	return overlay(merged, own)
+}
+
+// mergedEntries returns the entries of a mapping, or of a list of them, where the first one wins.
+func (t *Tree) mergedEntries(from Value, depth int) []Value {
+	list, isList := t.Items(from)
+	if !isList {
+		return t.entriesBelow(from, depth)
+	}
+	var all []Value
+	for _, item := range list {
+		t.merges++
+		if t.merges <= maxMerges {
+			all = overlay(t.entriesBelow(item, depth), all)
+		}
+	}
+	return all
+}
+
+// overlay returns the entries of below that above does not have, and then those of above.
+func overlay(below, above []Value) []Value {
+	return append(slices.DeleteFunc(below, func(b Value) bool {
+		return slices.ContainsFunc(above, func(a Value) bool { return a.Name == b.Name })
+	}), above...)
+}
+
+func (t *Tree) entry(in Value, pair *ast.MapNodeIter) Value {
+	v := Value{Position: javafile.Position{Line: in.Line, File: t.Path}, node: pair.Value()}
+	if mapping, ok := in.node.(*ast.MappingNode); ok {
+		v.InBraces = mapping.IsFlowStyle
+	}
+	key := pair.Key().GetToken()
+	if complicated, ok := pair.Key().(*ast.MappingKeyNode); ok && complicated.Value != nil {
+		key = complicated.Value.GetToken()
+	}
+	if key != nil {
+		v.Name = key.Value
+		if key.Position != nil {
+			v.Line = key.Position.Line
+		}
+	}
+	v.Key = strings.TrimPrefix(in.Key+"."+v.Name, ".")
+	return t.resolve(v)
+}
+
+// firstKey returns the first key of a mapping that is written without braces.
+func firstKey(n ast.Node) *token.Token {
+	mapping, ok := n.(*ast.MappingNode)
+	if !ok || mapping.IsFlowStyle || len(mapping.Values) == 0 {
+		return nil
+	}
+	key := mapping.Values[0].Key.GetToken()
+	if key == nil || key.Position == nil {
+		return nil
+	}
+	return key
+}
+
+func column(n ast.Node) int {
+	if t := n.GetToken(); t != nil && t.Position != nil {
+		return t.Position.Column
+	}
+	return 0
+}
+
+// Items returns the items of a list, or the keys of a set. It returns false for other values.
+func (t *Tree) Items(v Value) ([]Value, bool) {
+	if list, ok := v.node.(*ast.SequenceNode); ok {
+		items := make([]Value, 0, len(list.Values))
+		for _, n := range list.Values {
+			item := Value{Position: v.Position, node: n}
+			if t := n.GetToken(); t != nil && t.Position != nil {
+				item.Line = t.Position.Line
+			}
+			items = append(items, t.resolve(item))
+		}
+		return items, true
+	}
+	if v.Class != "set" {
+		return nil, false
+	}
+	var items []Value
+	for _, entry := range t.Entries(v) {
+		word := ast.String(token.New(entry.Name, entry.Name, &token.Position{Line: entry.Line}))
+		items = append(items, Value{Position: javafile.Position{Key: v.Key, Line: entry.Line, File: v.File}, node: word})
+	}
+	return items, true
+}
+
+// Scalar returns the text of a value as it is written, without quotes, and "" if there is no value.
+// It returns false for a mapping or a list.
+func (v Value) Scalar() (string, bool) {
+	if v.Empty() {
+		return "", true
+	}
+	switch n := v.node.(type) {
+	case *ast.LiteralNode:
+		if n.Value == nil {
+			return "", true
+		}
+		return strings.ReplaceAll(n.Value.Value, mavenMark, "@"), true
+	case ast.ScalarNode:
+		if t := n.GetToken(); t != nil {
+			return strings.ReplaceAll(t.Value, mavenMark, "@"), true
+		}
+	}
+	return "", false
+}
+
+var (
+	tabIndent = regexp.MustCompile(`(?m)^ *\t[ \t]*[^\s#]`)
+	// mavenFirst is a value of Maven without quotes. That is no YAML until Maven has replaced it.
+	mavenFirst = regexp.MustCompile(`([:,-][ \t]+|\[)@([\w.-]+@)`)
+)
+
+// tabFault names the first line that is indented with a tab, if there is one. The parser's own
+// message for it is often about another line.
+func tabFault(text string) *javafile.Fault {
+	at := tabIndent.FindStringIndex(text)
+	if at == nil {
+		return nil
+	}
+	return javafile.FileFault(fmt.Sprintf("is indented with a tab on line %d", 1+strings.Count(text[:at[0]], "\n")),
+		"indent with spaces, because YAML allows no tabs there")
+}
+
+// mavenMark stands for the first "@" of mavenFirst while the YAML is parsed.
+const mavenMark = "\ue000"
