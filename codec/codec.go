@@ -25,7 +25,7 @@ const (
 	Jackson3
 )
 
-// Value is what a codec can encode: a String, a Long or an Integer of Java.
+// Value is what a codec can encode: a String, a Long or an Integer of Java, or a [UUID].
 type Value interface{ ~string | ~int64 | ~int32 }
 
 // String is "string", "kryo5", "jackson" or "jackson3".
@@ -60,10 +60,19 @@ func Parse(name string) (Codec, error) {
 }
 
 // Encode returns the bytes that the codec makes of a value in Java. It fails if c is none of the
-// four codecs, or if a string is not valid UTF-8: no String in Java equals such a one.
+// four codecs, or if a string is not valid UTF-8: no String in Java equals such a one. [UUID] has
+// its own errors.
 func Encode[V Value](c Codec, value V) ([]byte, error) {
 	if c < String || c > Jackson3 {
 		return nil, errors.New(c.String() + " is no codec; use codec.String, Kryo5, Jackson or Jackson3")
+	}
+	switch id := any(value).(type) {
+	case UUID:
+		return c.uuid(string(id), 0)
+	case UUIDRedisson3:
+		return c.uuid(string(id), 3)
+	case UUIDRedisson4:
+		return c.uuid(string(id), 4)
 	}
 	v := reflect.ValueOf(value) // a type switch would miss named types
 	if v.Kind() != reflect.String {

@@ -42,6 +42,22 @@ func TestJacksonsDifferInLongsAndLargeCharacters(t *testing.T) {
 	require.Equal(t, "7", encode(t, codec.Jackson3, int64(7)))
 }
 
+func TestAUUIDIsNoString(t *testing.T) {
+	const id, typed = "00112233-4455-6677-8899-aabbccddeeff", `["java.util.UUID","00112233-4455-6677-8899-aabbccddeeff"]`
+	require.Equal(t, "01006a6176612e7574696c2e555549c47766554433221100ffeeddccbbaa9988",
+		fmt.Sprintf("%x", encode(t, codec.Kryo5, codec.UUID(id))))
+	require.Equal(t, id, encode(t, codec.String, codec.UUID(strings.ToUpper(id))))
+	require.Equal(t, `"`+id+`"`, encode(t, codec.Jackson, codec.UUIDRedisson3(id)))
+	require.Equal(t, typed, encode(t, codec.Jackson, codec.UUIDRedisson4(id))) //nolint:testifylint // the bytes count
+	require.Equal(t, typed, encode(t, codec.Jackson3, codec.UUID(id)))         //nolint:testifylint // the bytes count
+	_, err := codec.Encode(codec.Jackson, codec.UUID(id))
+	require.ErrorContains(t, err, "use codec.UUIDRedisson3 or UUIDRedisson4")
+	for _, text := range []string{"", "1001", "{" + id + "}", strings.ReplaceAll(id, "-", ""), id[:35] + "g"} {
+		_, err := codec.Encode(codec.Kryo5, codec.UUID(text))
+		require.ErrorContains(t, err, "is no UUID")
+	}
+}
+
 func TestNamedTypesAreEncodedAsWhatTheyAre(t *testing.T) {
 	type (
 		sku   string

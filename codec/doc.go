@@ -1,4 +1,4 @@
-// Package codec encodes a string, a long or an int as Redisson's codecs do.
+// Package codec encodes a string, a long, an int or a UUID as Redisson's codecs do.
 //
 // # Overview
 //
@@ -16,5 +16,6 @@
 // # Which type
 //
 // A String in Java is a string here, a Long an int64, and an Integer an int32. An int could mean
-// either, so it does not compile: write int64(id) or int32(id). Other objects are not offered.
+// either, so it does not compile: write int64(id) or int32(id). A java.util.UUID is a [UUID]; a
+// type that is defined as one is a string again. Other objects are not offered.
 package codec

@@ -1,10 +1,12 @@
 package interop
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/bits"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +54,9 @@ func withEachCodec(t *testing.T, on *topology, test func(*testing.T, clients, co
 // typed makes a lock of Java have these values, with the type that stands for V.
 func typed[V codec.Value](l javaagent.Lock, values ...V) javaagent.Lock {
 	l.ValueType = map[string]string{"string": "String", "int64": "Long", "int32": "Integer"}[fmt.Sprintf("%T", values[0])]
+	if l.ValueType == "" {
+		l.ValueType = "UUID"
+	}
 	for _, v := range values {
 		l.Values = append(l.Values, fmt.Sprint(v))
 	}
@@ -99,6 +104,15 @@ func randomNumbers[N int32 | int64](rnd *rand.Rand, largest N, count int) []N {
 	return numbers
 }
 
+func randomUUIDs[U ~string](rnd *rand.Rand, count int) []U {
+	ids := []U{"00000000-0000-0000-0000-000000000000", "FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF"}
+	for range count {
+		digits := fmt.Sprintf("%016x%016x", rnd.Uint64(), rnd.Uint64())
+		ids = append(ids, U(strings.Join([]string{digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]}, "-")))
+	}
+	return ids
+}
+
 func sameNames(t *testing.T, c clients, with codec.Codec) {
 	count := 20
 	if everything {
@@ -108,6 +122,15 @@ func sameNames(t *testing.T, c clients, with codec.Codec) {
 	n := requireSameNames(t, c, with, randomTexts(rnd, 2*count)) +
 		requireSameNames(t, c, with, randomNumbers[int64](rnd, math.MaxInt64, count)) +
 		requireSameNames(t, c, with, randomNumbers[int32](rnd, math.MaxInt32, count))
+	switch release := cmp.Or(os.Getenv("REDLATCH_REDISSON_VERSION"), javaagent.DefaultRedisson); {
+	case release < "3.27": // what the manual promises; all minor numbers have two digits
+	case with != codec.Jackson:
+		n += requireSameNames(t, c, with, randomUUIDs[codec.UUID](rnd, count))
+	case release < "4":
+		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDRedisson3](rnd, count))
+	default:
+		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDRedisson4](rnd, count))
+	}
 	t.Logf("interop-note: %d keys compared for each codec", n)
 }
 

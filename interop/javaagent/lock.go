@@ -30,7 +30,8 @@ type Lock struct {
 	// In makes it the plain, fair, read or write lock of a key in the collection Name: "map",
 	// "mapCache", "set", "setCache" or "multimap".
 	In string `json:"in,omitempty"`
-	// ValueType is the class of the Values in Java: "String" (also ""), "Long" or "Integer".
+	// ValueType is the class of the Values in Java: "String" (also ""), "Long", "Integer"
+	// or "UUID".
 	ValueType string `json:"valueType,omitempty"`
 }
 

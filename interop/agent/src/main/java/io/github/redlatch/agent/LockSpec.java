@@ -2,6 +2,7 @@ package io.github.redlatch.agent;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.UUID;
 
 /**
  * Says which lock is meant. Two equal specs are one lock object of the agent: see {@link Locks}.
@@ -38,7 +39,8 @@ record LockSpec(String client, String kind, String name, List<LockSpec> members,
                 case "String" -> values.add(text);
                 case "Long" -> values.add(Long.valueOf(text));
                 case "Integer" -> values.add(Integer.valueOf(text));
-                default -> throw new BadRequest("unknown valueType \"" + type + "\"; there are String, Long and Integer");
+                case "UUID" -> values.add(UUID.fromString(text));
+                default -> throw new BadRequest("unknown valueType \"" + type + "\"; there are String, Long, Integer and UUID");
             }
         }
         return values;
