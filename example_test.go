@@ -30,7 +30,7 @@ func ExampleOpen_redissonYAML() {
 	defer remove()
 	ctx := context.Background()
 
-	cfg, warnings, err := config.LoadRedissonYAML(file)
+	cfg, warnings, err := config.LoadFile(file, config.FileOptions{Strict: true})
 	if err != nil {
 		fmt.Println(err)
 		return

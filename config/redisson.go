@@ -37,6 +37,7 @@ type Warning struct {
 type fileNotes struct {
 	codec         string
 	unknownMapper *FieldError
+	doubts        []Warning
 }
 
 // JavaCodec returns the Java class of the codec in the file that c was loaded from, such as
@@ -44,6 +45,10 @@ type fileNotes struct {
 // 3.19, "org.redisson.codec.Kryo5Codec". It is empty if c is not from a file. Java code can still
 // choose another codec, which no file shows.
 func (c Config) JavaCodec() string { return c.file.codec }
+
+// Doubts returns the warnings about the file that c was loaded from which FileOptions.Strict would
+// have made errors: by each of them, the Java service may mean another lock. Open logs them.
+func (c Config) Doubts() []Warning { return slices.Clone(c.file.doubts) }
 
 // String returns "line 3: singleServerConfig.nameMapper: " and the text. A warning about a variable
 // has no line.
@@ -63,16 +68,39 @@ func (w Warning) String() string {
 type FileOptions struct {
 	// Profiles are the active profiles of Spring, as --spring.profiles.active names them; the last
 	// one wins. Empty, the default: those of SPRING_PROFILES_ACTIVE, or else those that the file
-	// names. They have no effect on a redisson.yaml.
+	// names. They are also the profiles of Quarkus and the environments of Micronaut, and have no
+	// effect on a redisson.yaml.
 	Profiles []string
 
 	// Env is the environment of the Java service, as "NAME=value". Nil, the default: that of this
-	// process.
+	// process. The -D options in its JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and _JAVA_OPTIONS count.
 	Env []string
 
+	// Strict refuses a file by which the Java service may mean another lock: one that names a config
+	// server, has keys of its own for other servers or another database, or is read differently by
+	// releases of Spring Boot. Set it. Without it, each such doubt is a Warning: see Config.Doubts.
+	Strict bool
+
+	// SpringBoot is the service's release of Spring Boot, from 2.4 on, such as "2.7" or "3.5.16". It
+	// decides what releases read differently. Empty, the default: any release that knows the keys.
+	SpringBoot string
+
+	// PropertyPrefix is where the keys are of which the service's own code makes its Redisson client,
+	// such as "app.redis". Below it are read: address, url, nodes, or host and port; database,
+	// username, password, ssl, mode and master-name; or config, file or the sections of a
+	// redisson.yaml. "spring" says that Redisson's starter makes the client, whatever other keys there
+	// are. Empty, the default: the starter's keys, and other keys that differ from them are a doubt.
+	PropertyPrefix string
+
+	// Fetched is the text that a Spring service gets from its config server, as YAML or properties, of
+	// at most 64 KiB. It wins over the files. Empty, the default: a server in the files is an error or
+	// a doubt.
+	Fetched string
+
 	// Advice replaces what messages say about Go code, for a program whose users have flags instead.
-	// Each value is a clause such as "give --name-prefix". The keys are "Profiles", and these fields
-	// of Config: "NameMapper", "NATMapper", "Password", "Credentials", "RetryDelay", "TLS.RootCAs",
+	// Each value is a clause such as "give --name-prefix". The keys are "Profiles", "SpringBoot",
+	// "Fetched", "PropertyPrefix", whose clause the prefix follows, and these fields of Config:
+	// "NameMapper", "NATMapper", "Password", "Credentials", "RetryDelay", "TLS.RootCAs",
 	// "TLS.Certificates" and "TLS.CipherSuites".
 	Advice map[string]string
 }
@@ -81,17 +109,23 @@ type FileOptions struct {
 func LoadRedissonYAML(path string) (Config, []Warning, error) { return LoadFile(path, FileOptions{}) }
 
 // LoadFile makes a Config from a redisson.yaml, or from the application.yml or
-// application.properties of a Spring Boot service. ReadRedissonYAML has the rules. For Spring, it
-// also reads the files that this one leads to.
+// application.properties of a service on Spring Boot, Quarkus or Micronaut. ReadRedissonYAML has
+// the rules. It also reads the files that this one leads to.
 func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return Config{}, nil, fmt.Errorf("config: %w", err)
 	}
 	defer file.Close()
+	fetched, fault := javafile.Decode(options.Fetched)
+	if options.Fetched = fetched; fault != nil {
+		fault.Field = "the fetched text"
+		return Config{}, nil, fieldError(*fault)
+	}
 	cfg, warnings, err := readFile(file, javafile.Options{
 		Path: path, Profiles: options.Profiles, Env: options.Env, Advice: options.Advice,
-	})
+		SpringBoot: options.SpringBoot, PropertyPrefix: options.PropertyPrefix, Fetched: options.Fetched,
+	}, options.Strict)
 	if err != nil {
 		return Config{}, warnings, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -110,10 +144,10 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // and before the YAML is parsed, as in Redisson. So a value that contains ": " or " #" needs
 // quotes. If a variable is not set, Redisson keeps the text as it is; here it is an error where the
 // value is needed. In Java, a system property (-DNAME=…) comes before the environment, and Redlatch
-// cannot see it. So a name with a dot that gets its default gives a Warning. So does a default that
-// only Go replaces: an empty one, or one with ":-" in it.
+// cannot see the command line. So a name with a dot that gets its default gives a Warning. So does
+// a default that only Go replaces: an empty one, or one with ":-" in it.
 //
-// # Files of Spring Boot and Micronaut
+// # Files of Spring Boot, Quarkus and Micronaut
 //
 // An application.yml or application.properties is read as Spring Boot and the starter of Redisson
 // read it: the text of spring.redis.redisson.config, or the file that spring.redis.redisson.file
@@ -123,7 +157,11 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // a variable or by another key. A value that can't be known here, or that releases of Spring read
 // differently, is an error if it is needed. Only LoadFile can read further files.
 //
-// The keys of a redisson.yaml may also be below a key "redisson", where Micronaut has them.
+// A file by which the service may mean another lock gives a Warning: see FileOptions.Strict.
+//
+// Quarkus has the keys of a redisson.yaml below quarkus.redisson, and Micronaut below redisson,
+// both with hyphens: single-server-config.address. For Quarkus, the file that quarkus.redisson.file
+// names comes first, or else a redisson.yaml beside.
 //
 // A file may be UTF-8 or UTF-16, and JSON is read as YAML. A value of null means that the key is
 // not set.
@@ -160,10 +198,10 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // RetryDelay is an equal jitter: each pause is between half and the whole of the delay. The other
 // delay classes and retryInterval are turned into one.
 func ReadRedissonYAML(in io.Reader) (Config, []Warning, error) {
-	return readFile(in, javafile.Options{})
+	return readFile(in, javafile.Options{}, false)
 }
 
-func readFile(in io.Reader, options javafile.Options) (Config, []Warning, error) {
+func readFile(in io.Reader, options javafile.Options, strict bool) (Config, []Warning, error) {
 	text, err := io.ReadAll(io.LimitReader(in, javafile.MaxSize+1))
 	if err != nil {
 		return Config{}, nil, fmt.Errorf("config: read YAML: %w", err)
@@ -176,6 +214,14 @@ func readFile(in io.Reader, options javafile.Options) (Config, []Warning, error)
 	}
 	if file.Kind != "" {
 		r.read()
+	}
+	for _, d := range report.Doubts {
+		if strict {
+			r.faults = append(r.faults, &FieldError{Field: d.String(), Value: d.What, Allowed: d.WayOut, sentence: true})
+			continue
+		}
+		w := Warning{Key: d.Key, Line: d.Line, File: d.File, Text: d.What + "; " + d.WayOut}
+		r.warnings, r.cfg.file.doubts = append(r.warnings, w), append(r.cfg.file.doubts, w)
 	}
 	slices.SortStableFunc(r.warnings, func(a, b Warning) int { return cmp.Compare(a.Line, b.Line) })
 	if err := r.faults.join(); err != nil {

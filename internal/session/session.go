@@ -96,6 +96,9 @@ func New(cfg config.Config, o Options, connectedLocked func(*topology.Topology))
 // opening only. After an error nothing is left to close.
 func (s *Session) Open(ctx context.Context) error {
 	s.Events.Run(s.Life.Done())
+	for _, doubt := range s.Config.Doubts() {
+		s.Log.Warn("the Java service may mean another lock; FileOptions.Strict refuses its file", "reason", doubt.String())
+	}
 	find := topology.Options{Log: s.Log, Redis: s.redis, Changed: s.reroute, Listening: s.listening}
 	if s.Config.LazyOpen {
 		s.Go(func() {

@@ -4,28 +4,71 @@
 package javaconfig
 
 import (
+	"slices"
+
 	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/micronaut"
+	"github.com/redlatch/redlatch/config/internal/quarkus"
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 	"github.com/redlatch/redlatch/config/internal/spring"
 )
 
-// Parse reads the text of a file. It reports all warnings and all faults. With faults, the File has
-// the settings that are right.
+// Parse reads the text of a file. It reports all warnings, doubts and faults. With faults, the File
+// has the settings that are right.
 func Parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report) {
-	var report javafile.Report
-	r := redissonyaml.NewReader(o, &report)
-	text, fault := javafile.Decode(text)
-	switch {
-	case fault != nil:
-		r.FailIn("", fault)
-	case spring.Recognizes(text, o.Path):
-		spring.Read(text, r)
-	default:
-		r.Read(text, "")
+	env := o.Environment()
+	with := func(variables ...string) (redissonyaml.File, javafile.Report) {
+		o.System, _ = systemProperties(env, variables)
+		return parse(text, o)
 	}
-	if r.Failed() {
-		r.FailIn("", javafile.HiddenCause(text))
+	file, report := with(jvmVariables...)
+	// Releases that did not read these variables loaded such files, so programs must keep starting.
+	if _, variable := systemProperties(env, jvmVariables); variable != "" && report.Failed() {
+		if plain, rest := with(); !rest.Failed() {
+			fault := report.Faults[0]
+			rest.Doubt(javafile.Position{Key: "$" + variable},
+				"has options that can't be followed ("+fault.Field+": "+fault.Value+")", fault.Allowed)
+			return plain, rest
+		}
 	}
-	file := r.Finish()
+	if _, variable := systemProperties(env, scriptVariables); variable != "" && !report.Failed() {
+		other, rest := with(slices.Concat(jvmVariables[:2], scriptVariables, jvmVariables[2:])...)
+		if rest.Failed() || meaning(other) != meaning(file) || len(rest.Doubts) > len(report.Doubts) {
+			report.Doubt(javafile.Position{Key: "$" + variable},
+				"has options that change the settings of Redis, if a start script gives them to the JVM",
+				"if it does, move them to JAVA_TOOL_OPTIONS in the environment; else remove them")
+		}
+	}
 	return file, report
+}
+
+// parse chooses the format. Spring's files and redisson.yaml come first, since a file that has
+// their settings may have keys of the others, too.
+func parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report) {
+	text, fault := javafile.Decode(text)
+	read := func(format func(string, *redissonyaml.Reader)) (redissonyaml.File, javafile.Report) {
+		r := redissonyaml.NewReader(o, &javafile.Report{})
+		if r.FailIn("", fault); fault == nil {
+			format(text, r)
+		}
+		if r.Failed() {
+			r.FailIn("", javafile.HiddenCause(text))
+		}
+		file := r.Finish()
+		return file, *r.Report
+	}
+	first := func(text string, r *redissonyaml.Reader) { r.Read(text, "") }
+	if o.PropertyPrefix != "" || o.Fetched != "" {
+		return read(spring.Read)
+	} else if spring.Recognizes(text, o.Path) {
+		first = spring.Read
+	}
+	switch file, report := read(first); {
+	case file.Kind == "" && quarkus.Recognizes(text):
+		return read(quarkus.Read)
+	case file.Kind == "" && !spring.HasKeys(text) && micronaut.Recognizes(text):
+		return read(micronaut.Read)
+	default:
+		return file, report
+	}
 }

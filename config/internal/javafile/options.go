@@ -12,6 +12,10 @@ type Options struct {
 	Profiles []string
 	Env      []string
 	Advice   map[string]string
+
+	SpringBoot, PropertyPrefix, Fetched string
+
+	System map[string]string // the system properties of the JVM
 }
 
 // Advise returns how to set a field of Config: in the words of the program, or else in Go.

@@ -3,6 +3,7 @@ package javafile
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -44,10 +45,17 @@ type Fault struct {
 // Unknown says why a value can't be known here, and what to do. Zero means that it can.
 type Unknown struct{ What, WayOut string }
 
+// Doubt is about a key by which the Java service may mean another lock than the one that was read.
+type Doubt struct {
+	Position
+	Unknown
+}
+
 // Report collects what the readers find wrong.
 type Report struct {
 	Warnings []Warning
 	Faults   []Fault
+	Doubts   []Doubt
 }
 
 // Warn reports a key that has no effect, or not the one that it seems to have.
@@ -63,6 +71,13 @@ func (r *Report) Wrong(at Position, value, allowed string) {
 // Refuse reports a fault as a sentence about a key, and says what to do.
 func (r *Report) Refuse(at Position, what, wayOut string) {
 	r.Faults = append(r.Faults, Fault{Field: at.String(), Value: what, Allowed: wayOut, Sentence: true})
+}
+
+// Doubt reports a doubt as Refuse reports a fault. Reading goes on: the caller of LoadFile decides.
+func (r *Report) Doubt(at Position, what, wayOut string) {
+	if d := (Doubt{at, Unknown{what, wayOut}}); !slices.Contains(r.Doubts, d) {
+		r.Doubts = append(r.Doubts, d)
+	}
 }
 
 // Sure reports whether a value that is needed is known, and refuses it if not.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"unicode/utf16"
@@ -107,4 +108,10 @@ func readStart(path string) ([]byte, error) {
 	}
 	defer file.Close()
 	return io.ReadAll(io.LimitReader(file, MaxSize+1))
+}
+
+// Absolute returns the whole path of a file.
+func Absolute(path string) string {
+	whole, _ := filepath.Abs(path) // without a working folder, no relative path leads anywhere
+	return whole
 }

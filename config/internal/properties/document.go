@@ -24,7 +24,9 @@ func (p Property) Known() bool { return p.Unknown == javafile.Unknown{} }
 
 // Value returns a resolved property in the form that the readers of Redisson's keys take.
 func (p Property) Value() yamltree.Value {
-	return yamltree.Text(p.Position, p.Text)
+	v := yamltree.Text(p.Position, p.Text)
+	v.Unknown = p.Unknown
+	return v
 }
 
 // Texts returns the text of each property.

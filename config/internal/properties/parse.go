@@ -84,7 +84,7 @@ func parseProperty(line string, at javafile.Position) Property {
 		p.Unknown = javafile.Unknown{What: `has a \u without four hexadecimal digits`, WayOut: `write \\ for a backslash`}
 	case strings.ContainsFunc(rest, func(r rune) bool { return r >= utf8.RuneSelf }):
 		p.Unknown = javafile.Unknown{
-			What:   "has characters outside ASCII, which Spring reads as ISO 8859-1 unless the build converts them",
+			What:   "has characters outside ASCII, which Java may read as ISO 8859-1",
 			WayOut: `write them as \uXXXX`,
 		}
 	}

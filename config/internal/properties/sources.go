@@ -244,3 +244,44 @@ func (s *Sources) Over(docs ...*Document) *Sources {
 
 // ValueOf returns the items that the winning source has for a name.
 func (s *Sources) ValueOf(name string) []Property { return s.Words(LookUpList(name, s.All()...)) }
+
+var wordStart = regexp.MustCompile(`([a-z\d])([A-Z])`)
+
+// Hyphenated returns the spelling of a key that finds all others: client-name for clientName.
+func Hyphenated(key string) string {
+	return strings.ToLower(strings.ReplaceAll(wordStart.ReplaceAllString(key, "$1-$2"), "_", "-"))
+}
+
+// Names returns each key that a document has once, hyphenated and without the index of a list.
+// Those of the winning documents come first.
+func (s *Sources) Names() (names []string) {
+	seen := map[string]bool{}
+	docs := slices.Clone(s.Files)
+	slices.Reverse(docs)
+	for _, d := range slices.Concat(s.Above, docs) {
+		for _, p := range d.Properties {
+			name := Hyphenated(strings.TrimSuffix(p.Key, "[0]"))
+			if plain := javafile.PlainName(name); !seen[plain] && !strings.HasSuffix(name, "]") {
+				seen[plain], names = true, append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// NamesBelow returns the Names that begin with a prefix, without it. The prefix ends with a dot.
+func (s *Sources) NamesBelow(prefix string) (names []string) {
+	for _, name := range s.Names() {
+		if strings.HasPrefix(javafile.PlainName(name), javafile.PlainName(prefix)) {
+			parts := strings.SplitN(name, ".", strings.Count(prefix, ".")+1)
+			names = append(names, parts[len(parts)-1])
+		}
+	}
+	return names
+}
+
+// Get returns the resolved property of a name. It is zero if there is none.
+func (s *Sources) Get(name string) Property {
+	p, _ := LookUp(name, s.All()...)
+	return s.Resolved(p)
+}

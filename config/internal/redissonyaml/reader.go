@@ -34,7 +34,9 @@ type Reader struct {
 
 // NewReader returns a reader for the settings of one client.
 func NewReader(o javafile.Options, report *javafile.Report) *Reader {
-	return &Reader{Options: o, Report: report, env: o.Environment(), addressed: map[string]bool{}}
+	env := o.Environment()
+	maps.Copy(env, o.System) // Redisson looks there first
+	return &Reader{Options: o, Report: report, env: env, addressed: map[string]bool{}}
 }
 
 // Finish returns the settings. With faults, it has those that are right.
@@ -108,7 +110,7 @@ func (r *Reader) readConfig(root yamltree.Value) {
 		r.File.TLS.Verification = verification // at the top level, the default is as if it were not there
 	}
 
-	if key := sections[section.Name].addresses; !r.addressed[section.Key+"."+key] {
+	if key := sections[section.Name].addresses; !r.addressed[key] {
 		r.Refuse(section.Position, "has no "+key, "add the address of at least one server, as redis://host:port")
 	}
 	if r.File.RetryDelay.Value == (Delay{}) {

@@ -25,6 +25,9 @@ func (r *Reader) text(v yamltree.Value) (string, bool) {
 		return "", false
 	}
 	if v.Final {
+		if !r.Sure(v.Position, v.Unknown) {
+			return "", false
+		}
 		return text, true
 	}
 	p := properties.Property{Position: v.Position, Text: text}
@@ -87,6 +90,9 @@ func words(of func(*File) *Setting[string]) func(*Reader, yamltree.Value) {
 
 // readClientName passes over a name that only Spring or Maven knows, because it is only a label.
 func (r *Reader) readClientName(v yamltree.Value) {
+	if v.Unknown != (javafile.Unknown{}) {
+		return
+	}
 	if text, _ := v.Scalar(); r.tree.Built && r.unknownIn(properties.Property{Position: v.Position, Text: text}) != (javafile.Unknown{}) {
 		return
 	}
@@ -230,7 +236,7 @@ func (r *Reader) readAddress(v yamltree.Value) {
 	if v.Empty() {
 		return
 	}
-	r.addressed[v.Key] = true
+	r.addressed[v.Name] = true
 	if text, ok := r.text(v); ok {
 		r.File.Addresses = append(r.File.Addresses, Setting[string]{v.Position, text})
 	}
@@ -247,10 +253,11 @@ func (r *Reader) readMasterAddress(v yamltree.Value) {
 func (r *Reader) readAddresses(v yamltree.Value) {
 	items, ok := r.tree.Items(v)
 	if !ok && !v.Empty() {
-		r.addressed[v.Key] = true
+		r.addressed[v.Name] = true
 		r.Refuse(v.Position, "is not a list", `write each address on a line of its own, after "- "`)
 	}
 	for _, item := range items {
+		item.Name = v.Name
 		r.readAddress(item)
 	}
 }

@@ -1,7 +1,9 @@
 package spring
 
 import (
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/redlatch/redlatch/config/internal/javafile"
 	"github.com/redlatch/redlatch/config/internal/properties"
@@ -12,16 +14,22 @@ const onlyWithBootstrap = "counts only if the Java service reads bootstrap files
 // checkBootstrap refuses what a bootstrap.yml beside the application's files would change. Spring
 // reads that file only with certain libraries of Spring Cloud, and all other files win over it.
 // inactive are the profiles whose settings do not count.
-func (r *service) checkBootstrap(f family, profiles, inactive []string) {
-	if f.name != "application" {
-		return
+func (r *service) checkBootstrap(f family, inactive []string) {
+	var docs []*properties.Document
+	if _, usual := properties.Application(r.Path); usual && len(f.folders) > 1 {
+		f.names = []string{"bootstrap"}
+		docs = r.loadBootstrap(f, r.active)
 	}
-	f.name = "bootstrap"
-	docs := r.loadBootstrap(f, profiles)
+	with := r.spring.Over(docs...)
+	r.checkConfigServers(with, len(docs) > 0 || strings.HasPrefix(filepath.Base(r.Path), "bootstrap"))
 	if len(docs) == 0 {
 		return
 	}
-	with := r.spring.Over(docs...)
+	for _, d := range docs {
+		if p := with.Words(listIn(d, "spring.config.import")); len(p) > 0 && r.Fetched == "" {
+			r.Doubt(p[0].Position, onlyWithBootstrap+", and may change the settings of Redis", "move the import to the application's file")
+		}
+	}
 	active := with.ValueOf(activeProfiles)
 	if len(properties.LookUpList(activeProfiles, r.spring.All()...)) > 0 {
 		active = nil // not those of bootstrap
@@ -52,7 +60,7 @@ func includedBy(s *properties.Sources, docs []*properties.Document) (included []
 func (r *service) loadBootstrap(f family, profiles []string) []*properties.Document {
 	var docs []*properties.Document
 	for _, path := range f.paths("") {
-		docs = append(docs, r.loadMember(path, "")...)
+		docs = append(docs, r.Documents(path, "")...)
 	}
 	always := filter(docs, func(d *properties.Document) bool { return len(condition(d)) == 0 })
 	own := &properties.Sources{Above: r.spring.Above, Env: r.spring.Env, Files: always}
@@ -66,7 +74,7 @@ func (r *service) loadBootstrap(f family, profiles []string) []*properties.Docum
 	}
 	for _, profile := range profiles {
 		for _, path := range f.paths(profile) {
-			docs = append(docs, r.loadMember(path, "")...)
+			docs = append(docs, r.Documents(path, "")...)
 		}
 	}
 	return filter(docs, func(d *properties.Document) bool { return r.counts(d, profiles) })

@@ -1,7 +1,6 @@
 package spring
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -14,99 +13,112 @@ import (
 	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
-// withImports puts after each of the chosen documents those that its spring.config.import names.
-func (r *service) withImports(docs []*properties.Document, chosen func(*properties.Document) bool) []*properties.Document {
-	var all []*properties.Document
-	for _, d := range docs {
-		all = append(all, d)
-		if !chosen(d) {
-			continue
-		}
-		for _, p := range r.settings("spring.config.import", d.Find) {
-			all = append(all, r.withImports(r.loadImport(p), chosen)...)
-		}
+const classPath = "classpath:"
+
+// wayOf returns how an import gets to its file. Most releases of Spring take a file that is reached
+// in two ways for two files.
+func wayOf(place string) string {
+	switch name, isFile := strings.CutPrefix(place, "file:"); {
+	case !isFile && schemeOf(place) != "":
+		return classPath
+	case filepath.IsAbs(name):
+		return "file:/"
 	}
-	return all
+	return "file:"
 }
 
 // importForm has "optional:", the place, and the format of a file without an extension.
 var importForm = regexp.MustCompile(`(?s)^(optional:)?(.*?)(?:\[(\.\w+)\])?$`)
 
-func (r *service) loadImport(p properties.Property) []*properties.Document {
-	m := importForm.FindStringSubmatch(p.Text)
-	optional, place := m[1] != "", m[2]
-	if key := serverSwitches[schemeOf(place)]; key != "" && optional {
-		r.serverImports = append(r.serverImports, serverImport{p.Position, key, r.isOff(key)})
-		return nil
+// resolveImport returns the location of one item of spring.config.import. Places with ";" between
+// them are one location.
+func (r *service) resolveImport(in *node, p properties.Property) location {
+	var parts []location
+	if r.Sure(p.Position, p.Unknown) {
+		for place := range strings.SplitSeq(p.Text, ";") {
+			m := importForm.FindStringSubmatch(strings.TrimSpace(place))
+			p.Text = m[2]
+			if optional := m[1] != ""; r.isLocalFile(in, p, optional) {
+				parts = append(parts, r.resolveFile(in.from, p, m[3], optional))
+			}
+		}
 	}
-	if folder, missing := r.missingFolder(place); missing && optional {
+	return func(profile string) (files []resource) {
+		for _, part := range parts {
+			files = append(files, part(profile)...)
+		}
+		return files
+	}
+}
+
+// isLocalFile reports whether an import names a file. It deals with all others.
+func (r *service) isLocalFile(in *node, p properties.Property, optional bool) bool {
+	scheme := schemeOf(p.Text)
+	if key := serverSwitches[scheme]; key != "" {
+		r.servers = append(r.servers, serverImport{p.Position, in.Document, key, optional && r.isOff(key)})
+		return false
+	}
+	if folder, missing := r.missingFolder(p.Text); missing && optional {
 		r.warnOfMissing(p, folder)
-		return nil
+		return false
 	}
-	if scheme := schemeOf(place); scheme != "" && scheme != "classpath" && scheme != "file" ||
-		strings.HasSuffix(place, "/") || strings.Contains(place, "*") {
+	if scheme != "" && scheme != "classpath" && scheme != "file" || strings.HasSuffix(p.Text, "/") || strings.Contains(p.Text, "*") {
 		r.Refuse(p.Position, "takes settings from a server or a folder, which may change those of Redis",
 			"load a copy of the file that has the service's settings of Redis in place of this import")
-		return nil
+		return false
 	}
-	return r.loadImportedFile(p, place, m[3], optional)
+	return true
 }
 
-// loadImportedFile reads the file of an import. hint is the extension that the import names, if
-// any.
-func (r *service) loadImportedFile(p properties.Property, place, hint string, optional bool) []*properties.Document {
-	if p.Text = place; schemeOf(place) == "" && !filepath.IsAbs(place) { // beside the file that imports it
-		p.Text = "classpath:" + place
-		if beside := filepath.Join(filepath.Dir(cmp.Or(p.File, r.Path)), place); r.Path != "" && javafile.IsFile(beside) {
-			p.Text = "file:" + absolute(beside)
-		}
+// resolveFile returns the location of a file with those of its profiles. hint is the extension that
+// the import names, if any.
+func (r *service) resolveFile(from resource, p properties.Property, hint string, optional bool) location {
+	file := resource{extension: hint, way: wayOf(p.Text), bare: !strings.Contains(p.Text, "/"), by: p.Position}
+	if schemeOf(p.Text) == "" && !filepath.IsAbs(p.Text) {
+		file.way, file.bare = from.way, file.bare && from.bare
+		p.Text = r.besideImporter(from, p, optional)
 	}
 	path := r.locate(p, optional)
-	switch {
-	case path == "":
-		return nil
-	case slices.Contains(r.imported, absolute(path)):
-		r.Refuse(p.Position, "names "+path+" a second time", "import each file once")
-		return nil
-	case len(familyOf(path).profiles()) > 0 && !applicationFile.MatchString(filepath.Base(path)):
-		r.Refuse(p.Position, "names "+path+", which has files for profiles beside it",
-			"move their settings into documents of that file, with "+onProfile)
-		return nil
+	extension := ""
+	if hint == "" {
+		extension = filepath.Ext(p.Text)
 	}
-	r.imported = append(r.imported, absolute(path))
-	text, _ := r.Load(path)
-	return r.parseSpring(text, path, cmp.Or(hint, filepath.Ext(path)) == ".properties")
-}
-
-// serverSwitches has the key that turns off the imports from a server, by their scheme.
-var serverSwitches = map[string]string{
-	"nacos":        "spring.cloud.nacos.config.enabled",
-	"configserver": "spring.cloud.config.enabled",
-	"consul":       "spring.cloud.consul.config.enabled",
-}
-
-// serverImport is an optional import from a server.
-type serverImport struct {
-	javafile.Position
-	key    string // its switch
-	wasOff bool   // when the import was read; a profile can still turn it on
-}
-
-func (r *service) isOff(key string) bool {
-	p, _ := properties.LookUp(key, r.spring.All()...)
-	p = r.spring.Resolved(p)
-	return p.Known() && strings.EqualFold(strings.TrimSpace(p.Text), "false")
-}
-
-// checkServerImports refuses those that are not turned off.
-func (r *service) checkServerImports() {
-	for _, i := range r.serverImports {
-		if !i.wasOff || !r.isOff(i.key) {
-			r.Refuse(i.Position, "takes settings from a server, which may change those of Redis",
-				"if it has none for Redis, set "+javafile.EnvName(i.key)+"=false in the environment; "+
-					"else load a copy of the file that has them in place of this import")
+	for _, place := range r.placesOf(p.Text) {
+		f, _ := familyOf(place)
+		r.imported = append(r.imported, f.profiles()...)
+	}
+	return func(profile string) []resource {
+		file.path = path
+		if profile != "" {
+			variant := p
+			variant.Text = strings.TrimSuffix(p.Text, extension) + "-" + profile + extension
+			if file.path = ""; r.Path != "" && slices.ContainsFunc(r.placesOf(variant.Text), javafile.IsFile) {
+				file.path = r.locate(variant, true)
+			}
 		}
+		if file.path == "" {
+			return nil
+		}
+		return []resource{file}
 	}
+}
+
+// besideImporter returns the place of an import without a scheme. If the file is only where Spring
+// does not look, a service with an optional import starts without it.
+func (r *service) besideImporter(from resource, p properties.Property, optional bool) string {
+	place, beside := classPath+p.Text, filepath.Join(filepath.Dir(from.path), p.Text)
+	if r.Path == "" {
+		return place
+	}
+	elsewhere := slices.ContainsFunc(r.placesOf(place), javafile.IsFile)
+	if javafile.IsFile(beside) || !elsewhere {
+		// Spring looks in the working folder if it knows no folder of the importing file.
+		place, elsewhere = "file:"+javafile.Absolute(beside), javafile.IsFile(beside) && from.bare && from.way == classPath
+	}
+	if elsewhere && optional {
+		r.Doubt(p.Position, "names "+javafile.Quote(p.Text)+", which is not where Spring looks for it", "write classpath: or file: before it")
+	}
+	return place
 }
 
 var schemeForm = regexp.MustCompile(`^([a-z][a-z*+-]+):`)
@@ -118,31 +130,32 @@ func schemeOf(place string) string {
 	return ""
 }
 
-func absolute(path string) string {
-	whole, _ := filepath.Abs(path) // without a working folder, no relative path leads anywhere
-	return whole
+// placesOf returns where a local file may be. The class path is taken to be the folder of the
+// loaded file. The service's working folder is either that or ours.
+func (r *service) placesOf(text string) (places []string) {
+	scheme := schemeOf(text)
+	name := strings.TrimPrefix(text, scheme+":")
+	if filepath.IsAbs(name) && (scheme == "file" || scheme == "" && javafile.IsFile(name)) {
+		return []string{filepath.Clean(name)}
+	}
+	if scheme == "file" {
+		places = []string{filepath.Clean(name)}
+	}
+	if r.Path != "" {
+		places = append(places, filepath.Join(r.folder, name))
+	}
+	return places
 }
 
-// locate returns the file that a property names, or "" after a message. The class path is taken to
-// be the folder of the loaded file. The service's working folder is either that or ours.
+// locate returns the file that a property names, or "" after a message.
 func (r *service) locate(p properties.Property, optional bool) string {
 	scheme := schemeOf(p.Text)
-	name := strings.TrimPrefix(p.Text, scheme+":")
-	var places []string
+	name, places := strings.TrimPrefix(p.Text, scheme+":"), r.placesOf(p.Text)
 	switch {
 	case r.Path == "" && !optional:
 		r.Refuse(p.Position, "names another file, but only this text was given", "use LoadFile with the path of this one")
 		return ""
-	case scheme == "file" && filepath.IsAbs(name), scheme == "" && filepath.IsAbs(name) && javafile.IsFile(name):
-		places = []string{filepath.Clean(name)}
-	case scheme == "file":
-		places = []string{filepath.Clean(name)}
-		fallthrough
-	case scheme == "classpath", scheme == "":
-		if r.Path != "" {
-			places = append(places, filepath.Join(familyOf(r.Path).folders[0], name))
-		}
-	default:
+	case scheme != "" && scheme != "file" && scheme != "classpath":
 		r.Refuse(p.Position, "is not the name of a local file", "load a copy of the file that it names")
 		return ""
 	}
@@ -174,7 +187,7 @@ func (r *service) missingFolder(place string) (folder string, missing bool) {
 	folder, _, _ = strings.Cut(place[len(scheme)+1:], "*")
 	places := []string{filepath.Clean(folder)}
 	if r.Path != "" && !filepath.IsAbs(folder) {
-		places = append(places, filepath.Join(familyOf(r.Path).folders[0], folder))
+		places = append(places, filepath.Join(r.folder, folder))
 	}
 	return folder, !slices.ContainsFunc(places, func(path string) bool {
 		_, err := os.Stat(path)

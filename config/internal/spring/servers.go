@@ -19,6 +19,13 @@ const (
 	beforeBoot3 = "spring.redis."
 )
 
+// The sections of a redisson.yaml that Spring's keys can stand for.
+const (
+	single   = "singleServerConfig"
+	cluster  = "clusterServersConfig"
+	sentinel = "sentinelServersConfig"
+)
+
 // serverKeys are the keys that say which servers are meant, and how to get in.
 var serverKeys = []string{
 	"sentinel.nodes", "cluster.nodes", "url", "host", "port", "database", "sentinel.master", "username", "password",
@@ -50,7 +57,7 @@ func (r *starter) usesVariable(key string, p properties.Property) bool {
 }
 
 // serversPrefix returns the place of the settings, or "" if there are none. If both places are
-// used, they must agree, because the file does not tell the release.
+// used, they must agree, unless the release is known.
 func (r *starter) serversPrefix() string {
 	var newer, older, differs []properties.Property
 	for _, key := range serverKeys {
@@ -63,6 +70,11 @@ func (r *starter) serversPrefix() string {
 			differs = slices.Concat(differs, b, a)
 		}
 	}
+	if r.boot.before(boot30) {
+		newer = nil
+	} else if r.boot != 0 {
+		older = nil
+	}
 	switch {
 	case len(newer) > 0 && len(older) > 0 && len(differs) > 0:
 		other := older[0]
@@ -70,7 +82,7 @@ func (r *starter) serversPrefix() string {
 			other = newer[0]
 		}
 		r.Refuse(differs[0].Position, "and "+other.String()+" are for different releases: Spring Boot 2 reads "+beforeBoot3+
-			"*, and later ones read "+sinceBoot3+"*", "remove the keys that the Java service ignores, or make both agree")
+			"*, and later ones read "+sinceBoot3+"*", r.adviseRelease()+", or remove the keys that the Java service ignores")
 	case len(newer) > 0:
 		return sinceBoot3
 	case len(older) > 0:
@@ -83,19 +95,21 @@ func (r *starter) serversPrefix() string {
 func (r *starter) readSpringServers(prefix string) {
 	f := r.file
 	scheme := r.readSpringTLS(prefix)
-	sentinels := r.settings(prefix+"sentinel.nodes", r.spring.All()...)
+	sentinels := r.settings(prefix + "sentinel.nodes")
 	var nodes []properties.Property
-	if nodes, f.Kind = sentinels, "sentinelServersConfig"; len(nodes) == 0 {
-		nodes, f.Kind = r.settings(prefix+"cluster.nodes", r.spring.All()...), "clusterServersConfig"
+	if nodes, f.Kind = sentinels, sentinel; len(nodes) == 0 {
+		nodes, f.Kind = r.settings(prefix+"cluster.nodes"), cluster
 	}
 	if len(nodes) == 0 {
-		f.Kind = "singleServerConfig"
+		f.Kind = single
 	}
-	if f.Kind != "clusterServersConfig" { // there the starter ignores it
+	if f.Kind != cluster { // there the starter ignores it
 		r.readSpringDatabase(r.setting(prefix + "database"))
 	}
 	var server properties.Property
-	if address := r.setting(prefix + "url"); address.Text != "" {
+	ignoresURL := r.boot.before(boot31) || prefix == beforeBoot3 && r.PropertyPrefix == onlyStarter
+	if !ignoresURL && r.setting(prefix+"url").Text != "" {
+		address := r.setting(prefix + "url")
 		server = r.readSpringURL(prefix, address, scheme)
 	} else {
 		r.readSpringLogIn(r.setting(prefix+"username"), r.setting(prefix+"password"))
@@ -106,6 +120,7 @@ func (r *starter) readSpringServers(prefix string) {
 	if len(nodes) == 0 {
 		nodes = []properties.Property{server}
 	}
+	r.doubtURL(prefix)
 	f.Section = nodes[0].Position
 	for _, node := range nodes {
 		if !strings.Contains(node.Text, "://") {
@@ -227,6 +242,9 @@ func (r *starter) readSpringURL(prefix string, p properties.Property, scheme str
 		}
 	}
 	r.readSpringLogIn(user, password)
+	if user.Text != "" && r.boot.before(boot40) && r.spring.Get(prefix+"username").Text == "" {
+		r.Refuse(p.Position, "has a user, which starters for Spring Boot 3 ignore", "set "+prefix+"username to it, or remove it from the URL")
+	}
 	r.checkBesideURL(prefix, u, user.Text, password.Text)
 	return properties.Property{Position: p.Position, Text: u.Host}
 }
@@ -236,11 +254,13 @@ func (r *starter) checkDatabaseOfURL(prefix string, p properties.Property, u *ur
 	inURL, ok := springNumber(cmp.Or(strings.TrimPrefix(u.Path, "/"), "0"))
 	if inKey := r.file.Database.Value; !ok {
 		r.Refuse(p.Position, "has no number after the slash", "write the database there, or no slash")
-	} else if inURL != inKey && r.file.Kind != "clusterServersConfig" && (prefix == sinceBoot3 || inURL != 0) {
+	} else if r.boot >= boot35 && r.file.Kind != cluster {
+		r.file.Database = redissonyaml.Setting[int]{Position: p.Position, Value: inURL}
+	} else if inURL != inKey && r.file.Kind != cluster && (prefix == sinceBoot3 || inURL != 0) {
 		// Spring Boot 2 always takes the key. Only a number in the URL makes that doubtful.
 		r.Refuse(p.Position, "means database "+strconv.Itoa(inURL)+" in newer releases of Spring Boot, but older ones take "+
 			strconv.Itoa(inKey)+" from "+prefix+"database",
-			"write the one that the Java service uses both into the URL and into that key, or into "+javafile.EnvName(prefix+"database"))
+			"with 3.5 or later, "+r.adviseRelease()+"; else write the one that the Java service uses both into the URL and into that key, or into "+javafile.EnvName(prefix+"database"))
 	}
 }
 
@@ -259,6 +279,29 @@ func (r *starter) checkBesideURL(prefix string, u *url.URL, user, password strin
 		default:
 			r.Warn(p.Position, "is ignored, because "+prefix+"url replaces it, as in Spring")
 		}
+	}
+}
+
+// doubtURL is about a URL that means something else than the keys beside it. Starters before Spring
+// Boot 3.1 ignore it, and then the service's own code may follow it.
+func (r *starter) doubtURL(prefix string) {
+	p := r.spring.Get(prefix + "url")
+	if p.Text == "" || r.boot >= boot31 || r.PropertyPrefix == onlyStarter && (r.boot != 0 || prefix == beforeBoot3) {
+		return
+	}
+	get := func(key string) string { return cmp.Or(r.spring.Get(prefix+key).Text, serverDefaults[key]) }
+	logIn := ""
+	if u, err := url.Parse(p.Text); err == nil && u.User != nil {
+		password, _ := u.User.Password()
+		logIn = u.User.Username() + password
+	}
+	database := databaseOf(p.Text)
+	switch {
+	case serverOf(p.Text) == get("host")+":"+get("port") && logIn == get("username")+get("password") && (database == "" || database == get("database")):
+	case r.boot == 0 && prefix == sinceBoot3:
+		r.Doubt(p.Position, "is followed since Spring Boot 3.1, and ignored by Redisson's starter before", r.adviseRelease())
+	default:
+		r.Doubt(p.Position, "is ignored by Redisson's starter, and differs from the keys that it reads", r.adviseOwn(prefix)+", or "+r.adviseStarter())
 	}
 }
 

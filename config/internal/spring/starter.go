@@ -1,7 +1,6 @@
 package spring
 
 import (
-	"net"
 	"slices"
 	"strings"
 
@@ -24,17 +23,28 @@ type starter struct {
 	*service
 	redisson *redissonyaml.Reader
 	file     *redissonyaml.File // that of redisson
+	boot     release
+	read     []string // the beginnings of the keys that were read
 }
 
 // Read reads what the Spring Boot starter of Redisson reads: a redisson.yaml in a key or in a
 // file, or else the settings that Spring has for any client of Redis.
 func Read(text string, into *redissonyaml.Reader) {
-	r := starter{load(text, into.Options, into.Report), into, &into.File}
-	if r.Failed() {
+	r := starter{
+		service:  load(properties.Files{Options: into.Options, Report: into.Report, Text: text}),
+		redisson: into, file: &into.File,
+	}
+	if r.boot = releaseOf(r.SpringBoot, r.Report); r.Failed() {
 		return
 	}
-	if !r.readRedissonOf(starterConfig, starterFile) {
+	r.read = []string{starterConfig, starterFile, sinceBoot3, beforeBoot3}
+	if r.PropertyPrefix != "" && r.PropertyPrefix != onlyStarter {
+		r.readOwnKeys()
+	} else if !r.readRedissonOf(starterConfig, starterFile) {
 		r.readWithoutRedisson()
+	}
+	if r.PropertyPrefix == "" && !r.Failed() {
+		r.doubtOwnKeys()
 	}
 	r.readKeyPrefix()
 }
@@ -48,9 +58,15 @@ func (r *starter) readWithoutRedisson() {
 	prefix := r.serversPrefix()
 	if prefix != "" {
 		r.readSpringServers(prefix)
-		r.checkOwnKeys()
+		if r.boot != 0 { // code that is older than the release may still read the other keys
+			r.read = []string{starterConfig, starterFile, prefix}
+		}
+		if r.PropertyPrefix == "" {
+			r.checkOwnKeys()
+		}
 		return
 	}
+	r.read = append(r.read, ownConfig, ownFile)
 	if r.Failed() || r.readRedissonOf(ownConfig, ownFile) {
 		return
 	}
@@ -60,9 +76,19 @@ func (r *starter) readWithoutRedisson() {
 			return
 		}
 	}
+	if stems := r.ownStems(); len(stems) > 0 {
+		if keys := r.ownKeysAt(stems[0]); len(keys.addresses) > 0 {
+			r.Refuse(keys.addresses[0].Position, "is ignored by Redisson's starter, and no other key says where Redis is", r.adviseOwn(stems[0]))
+			return
+		}
+	}
+	prefix = sinceBoot3
+	if r.boot.before(boot30) {
+		prefix = beforeBoot3
+	}
 	r.FailIn("", &javafile.Fault{
 		Field: "the configuration of Spring", Value: "does not say where Redis is", Sentence: true,
-		Allowed: "it needs spring.data.redis.host, .url, .cluster.nodes or .sentinel.nodes, or " + starterConfig +
+		Allowed: "it needs " + prefix + "host, .url, .cluster.nodes or .sentinel.nodes, or " + starterConfig +
 			" or .file. If a profile has them, " + r.adviseProfiles(),
 	})
 }
@@ -77,63 +103,6 @@ func (r *starter) firstKey(prefix string) (properties.Property, bool) {
 		}
 	}
 	return properties.Property{}, false
-}
-
-// checkOwnKeys refuses keys that the starter ignores, if they name other servers or another
-// database. The service's own code probably makes its client of them.
-func (r *starter) checkOwnKeys() {
-	seen := map[string]bool{}
-	for _, d := range slices.Backward(r.spring.Files) {
-		for _, p := range d.Properties {
-			name := javafile.PlainName(p.Key)
-			if seen[name] || !strings.HasPrefix(strings.TrimPrefix(name, "spring."), "redisson.") {
-				continue
-			}
-			seen[name] = true
-			if r.namesOtherServers(name, r.spring.Resolved(p).Text) {
-				r.Refuse(p.Position, "is ignored by Redisson's starter, and may name other servers or another database than "+
-					r.file.Section.String(), "load a file that has only the keys that the Java service uses")
-				return
-			}
-		}
-	}
-}
-
-func (r *starter) namesOtherServers(name, text string) bool {
-	last, _, _ := strings.Cut(name[strings.LastIndexByte(name, '.')+1:], "[")
-	switch {
-	case text == "":
-		return false
-	case name == ownConfig, name == ownFile:
-		return true
-	case last == "database":
-		n, ok := springNumber(text)
-		return !ok || n != r.file.Database.Value
-	case last == "host", last == "port", strings.HasSuffix(last, "address"), strings.HasSuffix(last, "addresses"):
-		return slices.ContainsFunc(strings.Split(text, ","), func(word string) bool {
-			word = strings.TrimSpace(word)
-			return word != "" && !slices.ContainsFunc(r.file.Addresses, func(a redissonyaml.Setting[string]) bool { return fits(a.Value, last, word) })
-		})
-	}
-	return false
-}
-
-// fits reports whether the value of a key agrees with an address. Some keys have only a part of it.
-func fits(address, key, text string) bool {
-	address = hostPort(address)
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		host, port = address, "6379"
-	}
-	return address == hostPort(text) || key == "host" && host == hostPort(text) || key == "port" && port == text
-}
-
-// hostPort returns an address without its scheme, and without the default port.
-func hostPort(address string) string {
-	if _, rest, isURL := strings.Cut(address, "://"); isURL {
-		address = rest
-	}
-	return strings.TrimSuffix(address, ":6379")
 }
 
 // readRedissonOf reads the redisson.yaml that one key has or another names. It returns false if
@@ -173,8 +142,7 @@ func (r *starter) readRedissonFile(p properties.Property) {
 // readKeyPrefix reads a key that neither Spring nor Redisson knows. Project templates such as RuoYi
 // make a mapper of it, each in its own way, and that replaces the mapper of the file.
 func (r *starter) readKeyPrefix() {
-	p, _ := properties.LookUp("redisson.key-prefix", r.spring.All()...)
-	if p = r.spring.Resolved(p); strings.TrimSpace(p.Text) != "" || !p.Known() {
+	if p := r.spring.Get("redisson.key-prefix"); strings.TrimSpace(p.Text) != "" || !p.Known() {
 		r.redisson.UnknownMapper(p.Position, "is "+javafile.Quote(p.Text)+", so Java code probably puts "+javafile.Quote(p.Text+":")+" before each name")
 	}
 }

@@ -24,6 +24,10 @@ type Value struct {
 	Class    string   // the Java class or other tag before the value
 	InBraces bool     // the key is in a mapping written as {a: b}
 	Final    bool     // it is resolved, so it has no variables
+
+	// These are for values from another format.
+	Unknown javafile.Unknown // counts only if the value is needed
+	below   []Value          // the entries or items
 }
 
 // Empty reports whether the value is left out or null.
@@ -63,6 +67,16 @@ func IsClass(text string) bool { return javaClass.MatchString(text) }
 // Text returns a value without variables that is from another format.
 func Text(at javafile.Position, text string) Value {
 	return Value{Position: at, node: ast.String(token.String(text, text, &token.Position{})), Final: true}
+}
+
+// Mapping returns a mapping with these entries.
+func Mapping(at javafile.Position, entries []Value) Value {
+	return Value{Position: at, node: &ast.MappingNode{}, below: entries}
+}
+
+// List returns a list with these items.
+func List(at javafile.Position, items []Value) Value {
+	return Value{Position: at, node: &ast.SequenceNode{}, below: items}
 }
 
 // IsMapping reports whether the value has keys below it.
@@ -218,6 +232,9 @@ func (t *Tree) entriesBelow(v Value, depth int) []Value {
 	if !ok || depth > javafile.MaxDepth {
 		return nil
 	}
+	if v.below != nil {
+		return slices.Clone(v.below)
+	}
 	var own, merged []Value
 	for pair := mapping.MapRange(); pair.Next(); {
 		if _, merges := pair.Key().(*ast.MergeKeyNode); merges {
@@ -309,7 +326,7 @@ func column(n ast.Node) int {
 // Items returns the items of a list, or the keys of a set. It returns false for other values.
 func (t *Tree) Items(v Value) ([]Value, bool) {
 	if list, ok := v.node.(*ast.SequenceNode); ok {
-		items := make([]Value, 0, len(list.Values))
+		items := slices.Clone(v.below)
 		for _, n := range list.Values {
 			item := Value{Position: v.Position, node: n}
 			if t := n.GetToken(); t != nil && t.Position != nil {

@@ -19,9 +19,15 @@ import (
 type Service struct {
 	Name     string
 	Files    map[string]string
-	Load     string // the file that Go is given
-	Env      []string
+	Load     string   // the file that Go is given
+	Env      []string // "{folder}" stands for the folder of the files
 	Profiles []string
+
+	// These are the options of the same names.
+	Strict                              bool
+	SpringBoot, PropertyPrefix, Fetched string
+
+	System map[string]string // the system properties that a JVM makes of Env
 
 	Means   string // as Meaning prints it
 	Refused string // instead: words of the error
@@ -38,7 +44,7 @@ func Services() []Service {
 	for _, text := range strings.Split("\n"+services, "\n=== ")[1:] {
 		parts := strings.Split(text, "\n>>> ")
 		head := strings.Split(parts[0], "\n")
-		s := Service{Name: head[0], Files: map[string]string{}}
+		s := Service{Name: head[0], Files: map[string]string{}, System: map[string]string{}}
 		for _, line := range head[1:] {
 			key, value, _ := strings.Cut(line, ": ")
 			switch key {
@@ -46,6 +52,9 @@ func Services() []Service {
 				s.Env = append(s.Env, value)
 			case "profiles":
 				s.Profiles = strings.Split(value, ",")
+			case "system":
+				name, text, _ := strings.Cut(value, "=")
+				s.System[name] = text
 			case "boot 2":
 				s.Boot2 = true
 			default:
@@ -111,8 +120,14 @@ func (m Meaning) String() string {
 
 // InGo returns what the files in a folder mean to Redlatch. An error is one that Open would return.
 func (s Service) InGo(folder string) (Meaning, []config.Warning, error) {
-	cfg, warnings, err := config.LoadFile(filepath.Join(folder, s.Load),
-		config.FileOptions{Profiles: s.Profiles, Env: append([]string{}, s.Env...)})
+	env := make([]string, len(s.Env))
+	for i, entry := range s.Env {
+		env[i] = strings.ReplaceAll(entry, "{folder}", folder)
+	}
+	cfg, warnings, err := config.LoadFile(filepath.Join(folder, s.Load), config.FileOptions{
+		Profiles: s.Profiles, Env: env,
+		Strict: s.Strict, SpringBoot: s.SpringBoot, PropertyPrefix: s.PropertyPrefix, Fetched: s.Fetched,
+	})
 	if err == nil {
 		_, err = cfg.WithDefaults()
 	}

@@ -1,0 +1,105 @@
+package redissonyaml
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+	"github.com/redlatch/redlatch/config/internal/yamltree"
+)
+
+// ReadFlat reads the keys of a redisson.yaml from the properties below a prefix, which ends with a
+// dot. They may be spelt in any way, such as single-server-config.
+func (r *Reader) ReadFlat(prefix string, in *properties.Sources) {
+	var top []yamltree.Value
+	inSection := map[string][]yamltree.Value{}
+	names := in.NamesBelow(prefix)
+	for _, name := range names {
+		list := properties.LookUpList(prefix+name, in.All()...)
+		head, rest, _ := strings.Cut(name, ".")
+		if section := spelt(head); sections[section].place != 0 && rest != "" {
+			inSection[section] = append(inSection[section], flatValue(rest, list, in)...)
+		} else {
+			top = append(top, flatValue(name, list, in)...)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(inSection)) {
+		if entries := inSection[name]; len(entries) > 0 {
+			at := entries[0].Position
+			at.Key = prefix + properties.Hyphenated(name)
+			section := yamltree.Mapping(at, entries)
+			section.Name = name
+			top = append(top, section)
+		}
+	}
+	r.checkVariables(prefix, names, in)
+	r.readConfig(yamltree.Mapping(javafile.Position{}, top))
+}
+
+// HasFlat reports whether the properties below a prefix have a section of a redisson.yaml.
+func HasFlat(prefix string, in *properties.Sources) bool {
+	return slices.ContainsFunc(in.NamesBelow(prefix), func(name string) bool {
+		head, _, _ := strings.Cut(name, ".")
+		return sections[spelt(head)].place != 0
+	})
+}
+
+// spelt returns a known key as Redisson spells it, and any other as it is.
+func spelt(name string) string {
+	for known := range keys {
+		if strings.EqualFold(known, javafile.PlainName(name)) {
+			return known
+		}
+	}
+	return name
+}
+
+// flatValue returns the entry for a key, or none if it is empty or "null".
+func flatValue(name string, list []properties.Property, in *properties.Sources) []yamltree.Value {
+	if len(list) == 0 {
+		return nil
+	}
+	p := in.Resolved(list[0])
+	if p.Known() && (p.Text == "" || p.Text == "null") {
+		return nil
+	}
+	name, inner, _ := strings.Cut(name, ".")
+	name = spelt(name)
+	v := p.Value()
+	switch {
+	case inner != "": // a field of an object, whose class the keys do not show
+		v = yamltree.Mapping(p.Position, nil)
+	case strings.HasSuffix(name, "Addresses"), name == "sslProtocols":
+		var items []yamltree.Value
+		for _, word := range in.Words(list) {
+			items = append(items, word.Value())
+		}
+		v = yamltree.List(p.Position, items)
+	case name == "codec" && !yamltree.IsClass(p.Text):
+		v.Class = "(not known)"
+	// Other classes stay without a name: they may have fields, such as a mapper's prefix.
+	case name == "codec", yamltree.IsClass(p.Text) && strings.HasPrefix(p.Text, "org.redisson.") && strings.Contains(p.Text, ".Default"):
+		v.Class = p.Text
+	}
+	v.Name = name
+	return []yamltree.Value{v}
+}
+
+// checkVariables refuses a variable for a key that no file has. Its name does not say where the
+// dots and the hyphens are, and frameworks guess that in different ways.
+func (r *Reader) checkVariables(prefix string, names []string, in *properties.Sources) {
+	plain := func(key string) string { return javafile.PlainName(javafile.Underscored(key)) }
+	for _, variable := range slices.Sorted(maps.Keys(in.Env)) {
+		before, rest, below := strings.Cut(plain(variable), plain(prefix))
+		if !below || before != "" && variable[0] != '_' { // _PROD_… is for a profile
+			continue
+		}
+		matters := rest == "namemapper" || rest == "codec" || strings.Contains(rest, "serverconfig") || strings.Contains(rest, "serversconfig")
+		if matters && (before != "" || !slices.ContainsFunc(names, func(name string) bool { return plain(name) == rest })) {
+			r.Refuse(in.Env[variable][0].Position, "overrides no key of the files, so it is not known what Java makes of it",
+				"write the key into the file, or remove the variable")
+		}
+	}
+}

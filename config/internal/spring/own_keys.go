@@ -1,0 +1,242 @@
+package spring
+
+import (
+	"cmp"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+	"github.com/redlatch/redlatch/config/internal/redissonyaml"
+)
+
+// onlyStarter is the PropertyPrefix which says that the service's code reads no keys of its own.
+const onlyStarter = "spring"
+
+// The usual names of keys by which a service makes its own client.
+var (
+	addressNames = []string{
+		"sentinel.nodes", "sentinel-addresses", "cluster.nodes", "node-addresses", "master-address",
+		"address", "addresses", "addr", "url", "uri", "server", "servers", "nodes", "hosts", "host", "host-name",
+	}
+	databaseNames = []string{"database", "db", "db-index", "database-index"}
+	masterNames   = []string{"sentinel.master", "master-name"}
+	textNames     = []string{"config", "file"}
+	placeNames    = slices.Concat(addressNames, databaseNames, masterNames, textNames, []string{"port"})
+
+	otherWord  = regexp.MustCompile(`redis(tri|cov|cou|pat|pla)`)
+	sectionEnd = regexp.MustCompile(`[a-z-]*servers?-?config\.$`)
+)
+
+// stemOf returns what stands before a usual name in a key about Redis: "app.redis." or
+// "app.redis-".
+func stemOf(key string) (string, bool) {
+	for _, name := range placeNames {
+		stem, ok := strings.CutSuffix(key, name)
+		if ok && (strings.HasSuffix(stem, ".") || strings.HasSuffix(stem, "redis-") || strings.HasSuffix(stem, "redisson-")) {
+			return stem, strings.Contains(otherWord.ReplaceAllString(stem, ""), "redis")
+		}
+	}
+	return "", false
+}
+
+// ownStems returns the stems of the keys about Redis that were not read.
+func (r *starter) ownStems() (stems []string) {
+	for _, key := range r.spring.Names() {
+		stem, ok := stemOf(key)
+		read := slices.ContainsFunc(r.read, func(start string) bool { return stem == start || strings.HasPrefix(key+".", start+".") })
+		if ok && !read && !slices.Contains(stems, stem) {
+			stems = append(stems, stem)
+		}
+	}
+	return stems
+}
+
+// ownKeys are the resolved keys with the usual names after one stem.
+type ownKeys struct {
+	addresses []properties.Property // each as a URL with a port
+	name      string                // of the first key with addresses
+	rival     properties.Property   // a later key with other addresses
+	port      properties.Property
+	database  properties.Property
+	master    properties.Property
+}
+
+func (r *starter) firstOf(stem string, names ...string) properties.Property {
+	for _, name := range names {
+		if p := r.spring.Get(stem + name); p.Text != "" || !p.Known() {
+			return p
+		}
+	}
+	return properties.Property{}
+}
+
+func (r *starter) ownKeysAt(stem string) ownKeys {
+	k := ownKeys{port: r.firstOf(stem, "port"), database: r.firstOf(stem, databaseNames...), master: r.firstOf(stem, masterNames...)}
+	for _, name := range addressNames {
+		list := slices.DeleteFunc(r.spring.ValueOf(stem+name), func(p properties.Property) bool {
+			return strings.HasPrefix(p.Text, "http") && strings.Contains(p.Text, "://")
+		})
+		for i := range list {
+			list[i].Text = withPort(list[i].Text, cmp.Or(strings.TrimSpace(k.port.Text), "6379"))
+		}
+		switch {
+		case len(list) == 0:
+		case k.name == "":
+			k.addresses, k.name = list, name
+		case !slices.EqualFunc(list, k.addresses, func(a, b properties.Property) bool { return serverOf(a.Text) == serverOf(b.Text) }):
+			k.rival = list[0]
+		}
+	}
+	return k
+}
+
+// addressForm has the scheme with the log-in, the host, the port and the path.
+var addressForm = regexp.MustCompile(`(?s)^((?:\w+://)?(?:.*@)?)(\[[^\]]*\]|[^:/]*)(:[^/]*)?(.*)$`)
+
+func withPort(address, port string) string {
+	m := addressForm.FindStringSubmatch(address)
+	return m[1] + m[2] + cmp.Or(m[3], ":"+port) + m[4]
+}
+
+// serverOf returns the host:port of an address.
+func serverOf(address string) string {
+	m := addressForm.FindStringSubmatch(address)
+	return m[2] + cmp.Or(m[3], ":6379")
+}
+
+// databaseOf returns what an address has after its port.
+func databaseOf(address string) string {
+	return strings.Trim(addressForm.FindStringSubmatch(address)[4], "/")
+}
+
+func (r *starter) adviseOwn(stem string) string {
+	prefix := strings.TrimSuffix(sectionEnd.ReplaceAllString(stem, ""), ".")
+	return "if the service's own code makes its Redisson client of it, " + r.advisePrefix() + " " + strconv.Quote(prefix)
+}
+
+func (r *starter) adviseStarter() string {
+	return strconv.Quote(onlyStarter) + " if the starter makes the client"
+}
+
+func (r *starter) advisePrefix() string {
+	return r.Advise("PropertyPrefix", "set FileOptions.PropertyPrefix to")
+}
+
+// doubtOwnKeys is about keys that the starter ignores, and of which the service's code may make a
+// client for another lock.
+func (r *starter) doubtOwnKeys() {
+	for _, stem := range r.ownStems() {
+		if p, what := r.differenceAt(stem); what != "" {
+			r.Doubt(p.Position, "is ignored by Redisson's starter, and "+what+" than "+r.file.Section.String(),
+				r.adviseOwn(stem)+", or "+r.adviseStarter())
+		}
+	}
+}
+
+// differenceAt returns a key after the stem that does not agree with what was read, and how.
+func (r *starter) differenceAt(stem string) (properties.Property, string) {
+	const servers, database = "may name other servers", "may mean another database"
+	isRead := func(fits func(server string) bool) bool {
+		return slices.ContainsFunc(r.file.Addresses, func(a redissonyaml.Setting[string]) bool { return fits(serverOf(a.Value)) })
+	}
+	isDatabase := func(text string) bool {
+		n, ok := springNumber(text)
+		return ok && n == r.file.Database.Value
+	}
+	k := r.ownKeysAt(stem)
+	for _, p := range k.addresses {
+		if !isRead(func(server string) bool { return server == serverOf(p.Text) }) {
+			return p, servers
+		}
+		// Without a key for it, the database is mostly 0. But keys that only fill placeholders say
+		// nothing.
+		if n := databaseOf(p.Text); n != "" && !isDatabase(n) || n == "" && k.database.Key == "" && !isDatabase("0") && !r.fillsPlaceholder(stem) {
+			return p, database
+		}
+	}
+	switch text := r.firstOf(stem, textNames...); {
+	case k.rival.Key != "":
+		return k.rival, servers
+	case k.port.Key != "" && !isRead(func(server string) bool { return strings.HasSuffix(server, ":"+strings.TrimSpace(k.port.Text)) }):
+		return k.port, servers
+	case k.master.Key != "" && k.master.Text != r.file.MasterName.Value:
+		return k.master, servers
+	case k.database.Key != "" && !isDatabase(k.database.Text):
+		return k.database, database
+	case text.Key != "" && strings.Contains(stem, "redisson") && stem != beforeBoot3+"redisson." && !slices.Contains(r.read, stem+"config"):
+		return text, servers
+	}
+	return properties.Property{}, ""
+}
+
+// fillsPlaceholder reports whether a key that was read takes its value from one after the stem.
+func (r *starter) fillsPlaceholder(stem string) bool {
+	return slices.ContainsFunc(r.spring.Names(), func(key string) bool {
+		if !slices.ContainsFunc(r.read, func(start string) bool { return strings.HasPrefix(key, start) }) {
+			return false
+		}
+		p, _ := properties.LookUp(key, r.spring.All()...)
+		return strings.Contains(javafile.PlainName(p.Text), "${"+javafile.PlainName(stem))
+	})
+}
+
+// checkOwnKeys refuses keys that the starter ignores, if they name other servers or another
+// database. The service's own code probably makes its client of them.
+func (r *starter) checkOwnKeys() {
+	seen := map[string]bool{}
+	for _, d := range slices.Backward(r.spring.Files) {
+		for _, p := range d.Properties {
+			name := javafile.PlainName(p.Key)
+			if seen[name] || !strings.HasPrefix(strings.TrimPrefix(name, "spring."), "redisson.") {
+				continue
+			}
+			seen[name] = true
+			if r.namesOtherServers(name, r.spring.Resolved(p).Text) {
+				r.Refuse(p.Position, "is ignored by Redisson's starter, and may name other servers or another database than "+
+					r.file.Section.String(), r.adviseOwn(name[:strings.Index(name, "redisson.")]+"redisson.")+", or "+r.adviseStarter())
+				return
+			}
+		}
+	}
+}
+
+func (r *starter) namesOtherServers(name, text string) bool {
+	last, _, _ := strings.Cut(name[strings.LastIndexByte(name, '.')+1:], "[")
+	switch {
+	case text == "":
+		return false
+	case name == ownConfig, name == ownFile:
+		return true
+	case last == "database":
+		n, ok := springNumber(text)
+		return !ok || n != r.file.Database.Value
+	case last == "host", last == "port", strings.HasSuffix(last, "address"), strings.HasSuffix(last, "addresses"):
+		return slices.ContainsFunc(strings.Split(text, ","), func(word string) bool {
+			word = strings.TrimSpace(word)
+			return word != "" && !slices.ContainsFunc(r.file.Addresses, func(a redissonyaml.Setting[string]) bool { return fits(a.Value, last, word) })
+		})
+	}
+	return false
+}
+
+// fits reports whether the value of a key agrees with an address. Some keys have only a part of it.
+func fits(address, key, text string) bool {
+	address = hostPort(address)
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		host, port = address, "6379"
+	}
+	return address == hostPort(text) || key == "host" && host == hostPort(text) || key == "port" && port == text
+}
+
+// hostPort returns an address without its scheme, and without the default port.
+func hostPort(address string) string {
+	if _, rest, isURL := strings.Cut(address, "://"); isURL {
+		address = rest
+	}
+	return strings.TrimSuffix(address, ":6379")
+}

@@ -1,0 +1,42 @@
+package spring
+
+import (
+	"regexp"
+	"strconv"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+)
+
+// release is one of Spring Boot: 305 for 3.5. Zero means that it is not known.
+type release int
+
+const (
+	boot24 release = 204 // the first that reads its files as this package does
+	boot30 release = 300 // has moved the keys to spring.data.redis
+	boot31 release = 301 // gives the URL to the starter
+	boot35 release = 305 // takes the database from the URL
+	boot40 release = 400 // its starters take the user from the URL
+)
+
+var releaseForm = regexp.MustCompile(`^([2-9])\.(\d{1,2})(\.\w+)?$`)
+
+// releaseOf reads the option SpringBoot.
+func releaseOf(text string, report *javafile.Report) release {
+	var r release
+	if m := releaseForm.FindStringSubmatch(text); m != nil {
+		major, _ := strconv.Atoi(m[1]) // digits
+		minor, _ := strconv.Atoi(m[2])
+		r = release(100*major + minor)
+	}
+	if text != "" && r < boot24 {
+		report.Wrong(javafile.Position{Key: "the release of Spring Boot"}, javafile.Quote(text), "one from 2.4 on, such as 2.7 or 3.5.16")
+	}
+	return r
+}
+
+// before reports whether the release is known, and older than another.
+func (r release) before(other release) bool { return r != 0 && r < other }
+
+func (r *starter) adviseRelease() string {
+	return r.Advise("SpringBoot", "name the release in FileOptions.SpringBoot")
+}

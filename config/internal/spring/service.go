@@ -1,0 +1,154 @@
+package spring
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+)
+
+// service has the properties that Spring gives to the code of a service.
+type service struct {
+	properties.Files
+	spring *properties.Sources
+
+	folder   string // the root of the class path
+	root     *node
+	active   []string          // the profiles; nil until they are known
+	loaded   map[string]string // the way to each file that was read, by its whole path
+	imported []string          // the profiles for which an import has a file
+	servers  []serverImport
+}
+
+// load fills the sources with the documents that count, in Spring's order.
+func load(files properties.Files) *service {
+	r := &service{Files: files, loaded: map[string]string{}}
+	r.loadStart()
+	f, way := r.findFamily()
+	r.folder = filepath.Dir(r.Path)
+	if _, usual := properties.Application(r.Path); usual || len(f.folders) > 1 {
+		r.folder = properties.Folders(r.Path)[0]
+	}
+	r.root = &node{bound: true, counts: true, locations: []location{r.locationOf(f, way)}}
+	// Documents without a condition, and what they import, say which profiles are active.
+	r.follow(r.root, beforeProfiles)
+	if _, usual := properties.Application(r.Path); !usual && len(r.root.imports[beforeProfiles]) == 1 && f.profile == "" {
+		f.profile = r.soleProfile(r.root.imports[beforeProfiles][0].Document) // a copy of application-<profile>.yml
+	}
+	// Who loads application-prod.yml means that profile. Placeholders must see it too, also those
+	// in the imports above.
+	if f.profile != "" && len(r.Profiles) == 0 && r.leftOut(f.profile) {
+		*r.Report, files.Profiles = javafile.Report{}, []string{f.profile}
+		return load(files)
+	}
+	known := append(f.profiles(), r.imported...)
+	for _, n := range r.root.all() {
+		for _, expression := range properties.Texts(r.spring.Words(condition(n.Document))) {
+			known = append(known, profilesIn(expression)...)
+		}
+	}
+	known = slices.Compact(slices.Sorted(slices.Values(known)))
+	active := r.profiles(f.profile, known)
+	r.warnOfUnknownProfiles(active, known)
+	first := r.spring.Files
+	r.active = properties.Texts(active)
+	r.choose(r.root.all(), afterProfiles)
+	r.follow(r.root, afterProfiles)
+	inactive := slices.DeleteFunc(known, func(p string) bool { return slices.Contains(r.active, p) })
+	r.checkDocuments(first, inactive)
+	r.addFetched()
+	r.checkServerImports()
+	r.checkBootstrap(f, inactive)
+	return r
+}
+
+// loadStart reads what the service gets at its start.
+func (r *service) loadStart() {
+	r.spring = r.Start()
+	var above []*properties.Document
+	if len(r.Profiles) > 0 {
+		d := &properties.Document{}
+		d.Add(properties.Property{Position: javafile.Position{Key: activeProfiles}, Text: strings.Join(r.Profiles, ",")})
+		above = append(above, d)
+	}
+	if json := cmp.Or(r.System["spring.application.json"], r.Environment()["SPRING_APPLICATION_JSON"]); strings.TrimSpace(json) != "" {
+		for _, parsed := range r.Parse(json, "$SPRING_APPLICATION_JSON", false) {
+			d := &properties.Document{}
+			for _, p := range parsed.Properties {
+				if !p.Null { // here it hides nothing
+					d.Add(p)
+				}
+			}
+			above = append(above, d)
+		}
+	}
+	r.spring.Above = append(above, r.spring.Above...)
+}
+
+// setting returns the property of a name. Its text is empty if there is none, or after a fault.
+func (r *service) setting(name string) properties.Property {
+	p := r.spring.Get(name)
+	if !r.Sure(p.Position, p.Unknown) {
+		p.Text = ""
+	}
+	return p
+}
+
+// settings is setting for a list.
+func (r *service) settings(name string) []properties.Property {
+	return slices.DeleteFunc(r.spring.ValueOf(name), func(p properties.Property) bool { return !r.Sure(p.Position, p.Unknown) })
+}
+
+func filter(docs []*properties.Document, keep func(*properties.Document) bool) []*properties.Document {
+	return slices.DeleteFunc(slices.Clone(docs), func(d *properties.Document) bool { return !keep(d) })
+}
+
+// warnOfUnknownProfiles reports profiles that change nothing. A name may be misspelt, or its file
+// may not have been copied.
+func (r *service) warnOfUnknownProfiles(active []properties.Property, known []string) {
+	if len(active) == 0 || slices.ContainsFunc(active, func(p properties.Property) bool { return p.Key == "" || slices.Contains(known, p.Text) }) {
+		return
+	}
+	text := "names " + javafile.Quote(strings.Join(properties.Texts(active), ",")) + ", for which there is no document and no file beside this one"
+	if r.Path == "" {
+		text += " that could be read; to have Spring's other files read, use LoadFile"
+	}
+	r.Warn(active[0].Position, text)
+}
+
+// checkDocuments finds what depends on the release of Spring, or on where the service runs. first
+// has the documents that count without a profile, and inactive the profiles whose settings do not.
+func (r *service) checkDocuments(first []*properties.Document, inactive []string) {
+	var old []properties.Property
+	for _, d := range r.spring.Files {
+		if len(old) > 0 && slices.ContainsFunc(d.Properties, func(p properties.Property) bool { return p.File == old[0].File && aboutRedis(p) }) {
+			r.Refuse(old[0].Position, "is followed by another document about Redis, and releases of Spring differ in which one wins",
+				"write "+onProfile+" instead, or put the settings into one document")
+		}
+		if condition := listIn(d, onProfileOld); len(condition) > 0 && slices.ContainsFunc(d.Properties, aboutRedis) {
+			old = condition
+		}
+		for _, name := range []string{activeProfiles, "spring.profiles.include"} {
+			list := r.spring.Words(properties.LookUpList(name, d.Find))
+			if !slices.Contains(first, d) && slices.ContainsFunc(list, func(p properties.Property) bool { return slices.Contains(inactive, p.Text) }) {
+				r.Refuse(list[0].Position, "is in the settings of a profile, which Spring Boot refuses since 2.4",
+					"move it to the settings without a profile, as spring.profiles.group")
+			}
+		}
+		if platform, found := properties.LookUp(onPlatform, d.Find); found {
+			for i := range d.Properties {
+				d.Properties[i].Unknown = javafile.Unknown{
+					What:   "counts only on a certain platform, by " + platform.String(),
+					WayOut: "set " + javafile.EnvName(d.Properties[i].Key) + " in the environment to the value that the Java service has",
+				}
+			}
+		}
+	}
+}
+
+func aboutRedis(p properties.Property) bool {
+	return strings.Contains(javafile.PlainName(p.Key), "redis")
+}

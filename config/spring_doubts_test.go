@@ -1,0 +1,123 @@
+package config_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/springtest"
+)
+
+const starterKeys = "spring.redis: {host: a.test, database: 1}\n"
+
+func application(text string) files { return files{"application.yml": text} }
+
+func TestADoubtIsAWarningOrWithStrictAnError(t *testing.T) {
+	bootstrap := func(text string) files { return files{"application.yml": starterKeys, "bootstrap.yml": text} }
+	for _, s := range []springtest.Service{
+		{Warns: "SPRING_CLOUD_CONFIG_ENABLED=false", Files: bootstrap("spring.cloud.config.uri: http://c.test")},
+		{Warns: "spring.cloud.nacos.server-addr", Files: bootstrap("spring.cloud.nacos.server-addr: n.test:8848")},
+		{Warns: "$SPRING_CLOUD_CONFIG_URI", Files: bootstrap("a: b"), Env: []string{"SPRING_CLOUD_CONFIG_URI=http://c.test"}},
+		{Warns: "move the import", Files: bootstrap("spring.config.import: more.yml")},
+		{Warns: "APOLLO_BOOTSTRAP_ENABLED", Files: application(starterKeys + "apollo.bootstrap.enabled: true")},
+		{Warns: `PropertyPrefix to "shop.redisson"`, Files: application(starterKeys + "shop.redisson: {address: 'b.test:6379', database: 1}")},
+		{Warns: "may mean another database", Files: application(starterKeys + "shop.cache.redis.server: redis://a.test:6379")},
+		{Warns: "spring.redis.redisson.database", Files: application(starterKeys + "spring.redis.redisson.database: 2")},
+		{Warns: `to "lock.redis-"`, Files: application(starterKeys + "lock.redisPort: 7000")},
+		{Warns: `to "shop.redisson"`, Files: application(starterKeys + "shop.redisson.singleServerConfig.database: ${DB}")},
+		{Warns: "shop.redisson.config", Files: application(starterKeys + "shop.redisson.config: classpath:r.yml")},
+		{Warns: "$SHOP_REDIS_DB", Files: application(starterKeys + "shop.redis.db: 1"), Env: []string{"SHOP_REDIS_DB=2"}},
+		{Warns: "spring.data.redis.host", SpringBoot: "2.7", Files: application(starterKeys + "spring.data.redis.host: b.test")},
+		{Warns: "spring.redis.url", Files: application("spring.redis: {url: 'redis://a.test:6379', database: 1}")},
+		{Warns: "$JAVA_OPTS", Files: application(starterKeys), Env: []string{"JAVA_OPTS=-Dspring.redis.database=2"}},
+		{Warns: "$JAVA_TOOL_OPTIONS", Files: application(starterKeys), Env: []string{"JAVA_TOOL_OPTIONS=-Dspring.config.location=/etc/app/"}},
+		{Warns: "$SPRING_CONFIG_NAME", Files: application(starterKeys), Env: []string{"SPRING_CONFIG_NAME=orders"}},
+		{Warns: "in two ways", Files: files{"application.yml": starterKeys + "spring.config.import: classpath:a.yml, file:a.yml", "a.yml": "a: b"}},
+		{Warns: "either may win", Files: application(starterKeys), Fetched: "spring.redis.database=2", Env: []string{"SPRING_REDIS_DATABASE=1"}},
+	} {
+		t.Run(s.Warns, func(t *testing.T) {
+			s.Load = "application.yml"
+			folder := s.Write(t)
+			got, warnings, err := s.InGo(folder)
+			require.NoError(t, err)
+			require.Equal(t, "single a.test:6379 database=1", got.String())
+			require.Contains(t, lines(warnings), s.Warns)
+			s.Strict = true
+			_, _, err = s.InGo(folder)
+			require.ErrorContains(t, err, s.Warns)
+		})
+	}
+}
+
+func TestWhatCannotMeanAnotherLockIsNoDoubt(t *testing.T) {
+	for _, s := range []springtest.Service{
+		{Name: "own keys agree", Files: application(starterKeys + "shop.redis: {host: a.test, port: 6379, database: 1}")},
+		{Name: "they fill placeholders", Files: application("my-redis.host: a.test\nspring.redis: {host: '${my-redis.host}', database: 1}")},
+		{Name: "other words", Files: application(starterKeys + "redistribution.host: b.test\nredis.console.url: https://b.test")},
+		{Name: "the starter is named", PropertyPrefix: "spring", Files: application(starterKeys + "redisson.address: b.test:1\nspring.redis.url: redis://b.test")},
+		{Name: "the release is named", SpringBoot: "2.7.18", PropertyPrefix: "spring", Files: application(starterKeys + "spring.data.redis.host: b.test")},
+		{Name: "options without effect", Files: application(starterKeys), Env: []string{"JAVA_OPTS=-Xmx1g -Dfile.encoding=UTF-8"}},
+		{Name: "the server is off", Files: files{
+			"application.yml": starterKeys, "bootstrap.yml": "spring.cloud.nacos: {server-addr: n.test, config.enabled: false}",
+		}},
+		{Name: "its text is given", Fetched: "spring:\r\n  redis.database: 1\r\n", Files: files{
+			"application.yml": "spring.redis: {host: a.test, database: 5}", "bootstrap.yml": "spring.cloud.config.uri: http://c.test",
+		}},
+		{Name: "the text of an import is given", Fetched: "spring.redis.host=a.test", Files: application(
+			"spring.config.import: nacos:orders.yml\nspring.redis.database: 1")},
+	} {
+		s.Strict, s.Means = true, "single a.test:6379 database=1"
+		checkServices(t, s)
+	}
+}
+
+func TestTheUsualNamesAreReadBelowAPrefix(t *testing.T) {
+	for keys, want := range map[string]string{
+		"{address: 'b.test:1', type: STANDALONE}":                          "single b.test:1",
+		"{host: b.test, port: 1, database: 2, password: pw, ssl: true}":    "single b.test:1 database=2 tls=true password=pw",
+		"{url: 'redis://:pw@b.test:1/3'}":                                  "single b.test:1 database=3 password=pw",
+		"{server: 'redis://b.test:1,redis://c.test:2', cluster: true}":     "cluster b.test:1,c.test:2",
+		"{sentinel: {master: m, nodes: ['b.test:1']}, db: 2}":              "sentinel b.test:1 master=m database=2",
+		"{singleServerConfig: {address: 'redis://b.test:1', database: 4}}": "single b.test:1 database=4",
+		"{config: \"singleServerConfig: {address: 'redis://b.test:1'}\"}":  "single b.test:1",
+		"{address: 'b.test:1,c.test:2'}":                                   "!SHOP_REDISLOCK_MODE",
+		"{address: 'b.test:1', host: c.test}":                              "!names other servers",
+		"{address: 'redis://b.test:1/3'}":                                  "!has a database after its port",
+		"{address: 'b.test:1', database: '${DB}'}":                         "!needs ${DB}",
+		"{address: 'b.test:1', type: MASTERSLAVE}":                         "!single, standalone, cluster or sentinel",
+		"{database: 2}": "!has no address",
+	} {
+		s := springtest.Service{Name: keys, Strict: true, PropertyPrefix: "shop.redislock", Files: application(starterKeys + "shop.redislock: " + keys)}
+		if s.Means = want; want[0] == '!' {
+			s.Refused = want[1:]
+		}
+		checkServices(t, s)
+	}
+	checkServices(t, springtest.Service{
+		Name: "the error leads there", Files: application("spring.application.name: a\nshop.redis.host: b.test"), Refused: `PropertyPrefix to "shop.redis"`,
+	}, springtest.Service{
+		Name: "a variable", PropertyPrefix: "lock.redis-", Env: []string{"LOCK_REDIS_DATABASE=2"},
+		Files: application("lock.redisHost: b.test"), Means: "single b.test:6379 database=2",
+	}, springtest.Service{
+		Name: "no key", PropertyPrefix: "a b", Files: application(starterKeys), Refused: "such as app.redis",
+	})
+}
+
+func TestTheReleaseDecidesWhatAURLMeans(t *testing.T) {
+	url := application("spring.data.redis: {url: 'redis://u.test:1/3', host: a.test, database: 2}")
+	checkServices(t,
+		springtest.Service{Name: "3.0", SpringBoot: "3.0", PropertyPrefix: "spring", Strict: true, Files: url, Means: "single a.test:6379 database=2"},
+		springtest.Service{Name: "3.5", SpringBoot: "3.5", Strict: true, Files: url, Means: "single u.test:1 database=3"},
+		springtest.Service{Name: "2.3", SpringBoot: "2.3", Files: url, Refused: "from 2.4 on"},
+		springtest.Service{Name: "2.7", SpringBoot: "2.7", Files: url, Refused: "it needs spring.redis.host"},
+	)
+}
+
+func TestTheFetchedTextHasTheLimitOfAFile(t *testing.T) {
+	path := filepath.Join(springtest.Service{Files: application(starterKeys)}.Write(t), "application.yml")
+	_, _, err := config.LoadFile(path, config.FileOptions{Fetched: strings.Repeat("a=b\n", 1<<15)})
+	require.ErrorContains(t, err, "the fetched text is too long")
+}
