@@ -7,7 +7,7 @@
 #   SECONDS=…  how long simulate, soak and each test of fuzz run, and, if given, each run of
 #              bench-cluster
 #   TOPOLOGY=… the servers of soak: single, sentinel or cluster
-#   SEED=…     repeats the faults of a run of soak, or the input of random
+#   SEED=…     repeats the faults of a run of soak, or the input of random and spring
 #   REPLICAS=… how many replicas must have each lock of Go in soak; default: as in Redisson
 #   PAIRS=…    how often endurance takes and releases a lock (10000000)
 #   HOLDS=…    how many locks bench-cluster holds (100000)
@@ -56,7 +56,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup test contract contract-docker check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record upgrade lint-go test-root random
+	api-record spring upgrade lint-go test-root random
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -112,7 +112,7 @@ check-comments:
 # so that the files behind them are compiled at all. The module that needs Docker is left to the
 # linter, which also vets: no test uses its many dependencies.
 check-vet:
-	@go vet -race -tags interop,contract,downloads,simulation,upgrade ./...
+	@go vet -race -tags interop,contract,downloads,simulation,spring,upgrade ./...
 	@go -C tools vet -race ./...
 	@for module in $(MODULES); do go -C $$module vet -race ./...; done
 
@@ -195,6 +195,10 @@ scripts: ## list the Lua scripts that Redlatch runs on the server
 interop: ## test Go and a real Redisson on one Redis, on a cluster and with Sentinel
 	@scripts/setup.sh go cc redis java maven
 	@go test -json -race -count=1 -p 1 -timeout 30m -tags interop $(ARGS) ./interop/... | go -C tools run ./interoptable
+
+spring: ## compare the reading of files with Spring Boot 2.7 to 4.1; ARGS="-services n" for each release
+	@scripts/setup.sh go java maven
+	@REDLATCH_SEED=$(SEED) nice go test -count=1 -v -timeout 60m -tags spring ./interop/spring $(ARGS)
 
 matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; over an hour
 	@scripts/setup.sh go cc redis java maven

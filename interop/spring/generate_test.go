@@ -1,14 +1,13 @@
-//go:build interop
+//go:build spring
 
 package spring
 
 import (
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"strconv"
 	"strings"
-
-	"github.com/redlatch/redlatch/internal/testkit/springtest"
 )
 
 // setting is a key with one value, or with a list.
@@ -21,12 +20,13 @@ type setting struct {
 // in the order of the sources shows.
 type generator struct {
 	*rand.Rand
-	springtest.Service
-	form string // how the service names its servers
-	last int    // makes each value another one
+	service
+	release
+	imports bool
+	options []setting // of the JVM
+	form    string    // how the service names its servers
+	last    int       // makes each value another one
 }
-
-const redis = "spring.data.redis."
 
 var profileNames = []string{"dev", "prod", "eu"}
 
@@ -40,36 +40,94 @@ func (g *generator) next(format string) string {
 
 func one(key, value string) setting { return setting{key, []string{value}} }
 
-func generate(seed, n uint64) springtest.Service {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, n))}
-	g.Name, g.Files = fmt.Sprintf("service %d of seed %d", n, seed), map[string]string{}
-	g.form = g.oneOf("host", "host", "url", "cluster", "sentinel", "text", "file")
-	g.Load = "application" + g.oneOf(".yml", ".yml", ".yaml", ".properties")
-	first := append(g.settings(100), g.start()...)
-	if g.chance(20) {
-		name := "imported" + g.oneOf(".yml", ".properties")
-		first = append(first, one("spring.config.import", g.oneOf("", "classpath:", "optional:classpath:")+name))
-		g.file(name, g.settings(30))
+func generate(r release, seed, n uint64) service {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, n)), release: r}
+	g.Name, g.Files, g.System = fmt.Sprintf("service %d of seed %d", n, seed), map[string]string{}, map[string]string{}
+	g.form = g.oneOf("host", "host", "host", "url", "cluster", "sentinel", "text", "file")
+	g.unpacked, g.imports = g.chance(20), g.chance(60)
+	name := "application"
+	if g.chance(12) {
+		name = "orders"
 	}
-	g.file(g.Load, first)
+	g.Load = name + g.oneOf(".yml", ".yml", ".yaml", ".properties")
+	g.findFiles(name)
+	if g.imports {
+		for _, imported := range importable {
+			extension := path.Ext(imported)
+			g.file(imported, g.settings(30))
+			for _, profile := range profileNames {
+				if g.chance(25) {
+					g.file(strings.TrimSuffix(imported, extension)+"-"+profile+extension, g.settings(30))
+				}
+			}
+		}
+	}
+	g.file(g.Load, append(g.settings(100), g.chooseProfiles()...))
 	for _, folder := range []string{"", "config/"} {
 		for _, profile := range []string{"", "-dev", "-prod", "-eu", "-default"} {
 			for _, extension := range []string{".yml", ".yaml", ".properties"} {
-				if name := folder + "application" + profile + extension; name != g.Load && g.chance(15) {
-					g.file(name, g.settings(30))
+				if file := folder + name + profile + extension; file != g.Load && g.chance(15) {
+					g.file(file, g.settings(30))
 				}
 			}
 		}
 	}
 	for _, s := range g.settings(8) {
-		name := strings.ToUpper(strings.NewReplacer(".", "_", "-", g.oneOf("", "_")).Replace(s.key))
-		g.Env = append(g.Env, name+"="+strings.Join(s.values, ","))
+		g.atStart(s)
 	}
-	return g.Service
+	g.setJVMOptions()
+	return g.service
 }
 
-// start chooses the profiles, in any of the ways to name them.
-func (g *generator) start() (all []setting) {
+// findFiles tells Spring where its files are.
+func (g *generator) findFiles(name string) {
+	if name != "application" {
+		g.atStart(one("spring.config.name", g.oneOf(name, name, name, "other,"+name)))
+	} else if g.chance(3) {
+		g.atStart(one("spring.config.name", "other"))
+		g.Files["other.properties"], g.Refused = g.keys+"host=other.test\n", "another name"
+	}
+	if g.chance(15) {
+		key := g.oneOf("location", "location", "additional-location", "import")
+		g.atStart(one("spring.config."+key, g.oneOf("", "file:", "optional:file:")+"{folder}/"+g.Load))
+		if g.unpacked = true; key != "location" || g.imports {
+			g.Refused = "a file may be reached in two ways"
+		}
+	}
+}
+
+// atStart gives a setting to the service as a variable, or as an option of the JVM.
+func (g *generator) atStart(s setting) {
+	value := strings.Join(s.values, ",")
+	if g.chance(60) || strings.ContainsAny(value, "\n\"") {
+		name := strings.ToUpper(strings.NewReplacer(".", "_", "-", g.oneOf("", "_")).Replace(s.key))
+		g.Env = append(g.Env, name+"="+value)
+		return
+	}
+	g.options = append(g.options, one(s.key, value))
+}
+
+// setJVMOptions puts the options into a variable that the JVM reads, or into one that only a start
+// script may pass on.
+func (g *generator) setJVMOptions() {
+	variable := g.oneOf("JAVA_TOOL_OPTIONS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", "JAVA_OPTS")
+	// A service that is not told the name of its files would read none.
+	passedOn := variable != "JAVA_OPTS" || g.chance(50) || !strings.HasPrefix(g.Load, "application")
+	text := "-Xmx1g"
+	for _, s := range g.options {
+		text += " -D" + s.key + `="` + s.values[0] + `"`
+		if passedOn {
+			g.System[s.key] = s.values[0]
+		}
+		if variable == "JAVA_OPTS" {
+			g.Refused = "only a script reads the variable"
+		}
+	}
+	g.Env = append(g.Env, variable+"="+text)
+}
+
+// chooseProfiles names profiles in any of the ways, and returns the keys for the first file.
+func (g *generator) chooseProfiles() (all []setting) {
 	some := func() (names []string) {
 		for _, i := range g.Perm(len(profileNames))[:1+g.IntN(2)] {
 			names = append(names, profileNames[i])
@@ -79,15 +137,51 @@ func (g *generator) start() (all []setting) {
 	if g.chance(25) {
 		g.Profiles = some()
 	}
-	if g.chance(25) {
-		g.Env = append(g.Env, "SPRING_PROFILES_ACTIVE="+strings.Join(some(), ","))
-	}
-	for _, key := range []string{"active", "active", "include", "default", "group.prod"} {
-		if g.chance(20) && (len(all) == 0 || key != "active") {
+	for _, key := range []string{"active", "include", "default", "group.prod"} {
+		percent := 15
+		if key == "active" {
+			percent = 35
+		}
+		if g.chance(percent) {
+			g.atStart(setting{"spring.profiles." + key, some()})
+		}
+		if g.chance(percent) {
 			all = append(all, setting{"spring.profiles." + key, some()})
 		}
 	}
 	return all
+}
+
+// importable are the files that documents import, also several times and in a circle.
+var importable = []string{"imported.yml", "more/shared.properties", "more/deep.yml"}
+
+// importsOf returns the imports of one document of a file, if it gets any.
+func (g *generator) importsOf(file string) []setting {
+	if !g.imports || !g.chance(35) {
+		return nil
+	}
+	scheme := g.oneOf("classpath:", "classpath:/")
+	if g.unpacked {
+		scheme = g.oneOf("file:", "file:./")
+	}
+	var places []string
+	for range 1 + g.IntN(2) {
+		name := g.oneOf(importable...)
+		switch {
+		case g.chance(12):
+			places = append(places, "optional:"+scheme+g.oneOf("application-dev.yml", "application-prod.properties"))
+			if g.unpacked {
+				g.Refused = "a file may be reached in two ways"
+			}
+		case g.chance(2):
+			places, g.Refused = append(places, "optional:"+name), "it may not be beside the file"
+		case path.Dir(name) == path.Dir(file) && file != importable[0] && !strings.HasPrefix(file, "imported-") && g.chance(50):
+			places = append(places, path.Base(name))
+		default:
+			places = append(places, g.oneOf("", "optional:")+scheme+g.oneOf(name, name, "${NOT_SET:"+name+"}"))
+		}
+	}
+	return []setting{{"spring.config.import", places}}
 }
 
 // settings returns each key of the service's form with a chance.
@@ -98,31 +192,30 @@ func (g *generator) settings(percent int) (some []setting) {
 	database := g.oneOf(strconv.Itoa(g.IntN(16)), "${locks.db:0}")
 	password := g.next(g.oneOf("pw%d", "a+b %d", "#%d: x", "%d", "p@ss'%d", `a\%d`, "0%d"))
 	nodes := []string{server + ":7000", g.next("n%d.test:7001")}[:1+g.IntN(2)]
-	redisson := "singleServerConfig:\n  address: \"redis%s://%s:7000\"\n  database: %s\npassword: %s\n" +
-		g.oneOf("", "nameMapper: !<org.redisson.config.PrefixNameMapper> {prefix: \""+g.oneOf("shop:", "app:")+"\"}\n")
-	all = append(all, one(redis+"ssl.enabled", g.oneOf("true", "false", "false", "on")))
+	redisson := "singleServerConfig:\n  address: \"redis%s://%s:7000\"\n  database: %s\n  password: %s\n"
+	if g.prefixMapper && g.chance(50) {
+		redisson += "nameMapper: !<org.redisson.config.PrefixNameMapper> {prefix: \"" + g.oneOf("shop:", "app:") + "\"}\n"
+	}
+	all = append(all, one(g.keys+g.tlsKey, g.oneOf("true", "false", "false", "on")))
 	switch g.form {
 	case "url":
-		path := ""
-		if g.chance(10) {
-			path, g.Refused = "/3", "releases differ"
-		}
-		all = append(all, one(redis+"url", "redis://"+g.oneOf("", "pw@", ":a+b@", "app:a%2Fb@")+server+":7000"+path))
+		g.Refused = "the starter may ignore a URL"
+		all = append(all, one(g.keys+"url", "redis://"+g.oneOf("", "pw@", ":a+b@", "app:a%2Fb@")+server+":7000"+g.oneOf("", "", "/3")))
 	case "cluster":
-		all = append(all, setting{redis + "cluster.nodes", nodes})
+		all = append(all, setting{g.keys + "cluster.nodes", nodes})
 	case "sentinel":
-		all = append(all, setting{redis + "sentinel.nodes", nodes}, one(redis+"sentinel.master", g.next("m%d")),
-			one(redis+"sentinel.password", g.next("watch%d")))
+		all = append(all, setting{g.keys + "sentinel.nodes", nodes}, one(g.keys+"sentinel.master", g.next("m%d")),
+			one(g.keys+"sentinel.password", g.next("watch%d")))
 	case "text":
 		all = append(all, one("spring.redis.redisson.config", fmt.Sprintf(redisson, g.oneOf("", "s"), server, database, g.next("pw%d"))))
 	case "file":
 		name := g.next("redisson-%d.yaml")
 		g.Files[name] = fmt.Sprintf(redisson, g.oneOf("", "s"), "${NOT_SET:-"+host+"}", strconv.Itoa(g.IntN(16)), g.next("pw%d"))
-		all = append(all, one("spring.redis.redisson.file", "classpath:"+name))
+		all = append(all, one("spring.redis.redisson.file", map[bool]string{false: "classpath:", true: "file:"}[g.unpacked]+name))
 	}
-	if g.form != "url" {
-		all = append(all, one(redis+"host", server), one(redis+"port", strconv.Itoa(7000+g.IntN(99))),
-			one(redis+"database", database), one(redis+"username", g.next("user%d")), one(redis+"password", password))
+	if g.form != "url" || g.chance(30) {
+		all = append(all, one(g.keys+"host", server), one(g.keys+"port", strconv.Itoa(7000+g.IntN(99))),
+			one(g.keys+"database", database), one(g.keys+"username", g.next("user%d")), one(g.keys+"password", password))
 	}
 	for _, s := range all {
 		if g.chance(percent) {
@@ -139,9 +232,9 @@ func (g *generator) file(name string, first []setting) {
 		write, separator = g.properties, g.oneOf("#---\n", "!---\n", "\n#---\n\n")
 	}
 	var text strings.Builder
-	text.WriteString(write(append(first, one("info.version", "@project.version@"))))
+	text.WriteString(write(append(append(first, g.importsOf(name)...), one("info.version", "@project.version@"))))
 	for g.chance(45) {
-		more := append(g.settings(30), one("info.other", "${NOT_SET}"))
+		more := append(append(g.settings(30), g.importsOf(name)...), one("info.other", "${NOT_SET}"))
 		if g.chance(75) {
 			condition := g.oneOf("dev", "prod", "eu", "default", "!dev", "prod & eu", "dev | eu", "dev,prod", "!(dev | prod) & eu")
 			more = append(more, one("spring.config.activate.on-profile", condition))

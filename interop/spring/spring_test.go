@@ -1,4 +1,4 @@
-//go:build interop
+//go:build spring
 
 // Package spring compares what the files of a service mean to Redlatch and to the real Spring Boot
 // with Redisson's starter. Neither side connects to a server.
@@ -6,13 +6,13 @@ package spring
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,49 +22,104 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/springtest"
 )
 
-const generatedServices = 300
-
-// Topics are named as in the other interop tests.
-func TestInteropSpring(t *testing.T) {
-	t.Run("both", func(t *testing.T) { t.Run("Spring Boot: the same lock, or refused", compare) })
+// release is one of Spring Boot, with a starter of its time.
+type release struct {
+	boot, starter string
+	keys, tlsKey  string
+	prefixMapper  bool // Redisson has that class
+	// The starter gives the sentinels no log-in, and uses TLS only for a single server.
+	plainNodes bool
 }
 
-// compare has both sides read all services. REDLATCH_SEED gives other generated ones.
-func compare(t *testing.T) {
+var releases = []release{
+	{boot: "2.7.18", starter: "3.17.7", keys: "spring.redis.", tlsKey: "ssl", plainNodes: true},
+	{boot: "3.0.13", starter: "3.21.3", keys: "spring.data.redis.", tlsKey: "ssl", plainNodes: true},
+	{boot: "3.5.16", starter: "3.52.0", keys: "spring.data.redis.", tlsKey: "ssl.enabled"},
+	{boot: "4.1.3", starter: "4.8.0", keys: "spring.data.redis.", tlsKey: "ssl.enabled", prefixMapper: true},
+}
+
+type service struct {
+	springtest.Service
+	unpacked bool // the files are in the working folder, not on the class path
+	written  bool // it is from services.txt
+}
+
+var generated = flag.Int("services", 200, "how many services are generated for each release")
+
+// Both sides read all services. REDLATCH_SEED gives other generated ones.
+func TestSpringBootMeansTheSameLockOrTheFilesAreRefused(t *testing.T) {
 	seed, _ := strconv.ParseUint(os.Getenv("REDLATCH_SEED"), 10, 64)
-	services := slices.DeleteFunc(springtest.Services(), func(s springtest.Service) bool { return s.Boot2 })
-	written := len(services)
-	for i := range uint64(generatedServices) {
-		services = append(services, generate(seed, i))
+	for _, r := range releases {
+		t.Run(r.boot, func(t *testing.T) {
+			var services []service
+			for _, s := range springtest.Services() {
+				if s.Boot2 == (r.keys == "spring.redis.") && (r.tlsKey != "ssl" || !strings.Contains(show(s), "ssl.enabled")) {
+					services = append(services, service{Service: s, written: true})
+				}
+			}
+			for i := range uint64(*generated) {
+				services = append(services, generate(r, seed, i))
+			}
+			compare(t, r, services)
+		})
 	}
-	folders := make([]string, len(services))
-	for i, s := range services {
-		folders[i] = built(s).Write(t)
-	}
-	var same, refused, different, noStart int
-	for i, inJava := range askSpring(t, services, folders) {
+}
+
+// counts says how Go's results compare with Spring's.
+type counts struct{ same, safer, refused, different int }
+
+func (c counts) String() string {
+	return fmt.Sprintf("%d same (%d with TLS or a sentinels' log-in that the starter drops), %d refused, %d different",
+		c.same+c.safer, c.safer, c.refused, c.different)
+}
+
+func compare(t *testing.T, r release, services []service) {
+	var named, unnamed counts
+	noStart := 0
+	for i, inJava := range askSpring(t, r, services) {
 		s := services[i]
-		inGo, _, err := s.InGo(s.Write(t))
-		switch {
-		case inJava.Fails != "":
-			noStart++
-			if s.Refused == "" {
-				t.Errorf("Spring does not start: %s\n%s", inJava.Fails, show(s))
+		if inJava.Fails != "" {
+			// Those of services.txt use what only the newest Redisson has.
+			if noStart++; s.Refused == "" && (!s.written || s.Boot2 || r.prefixMapper) {
+				t.Errorf("Spring does not start: %s\n%s", inJava.Fails, show(s.Service))
 			}
-		case err != nil:
-			refused++
-			if s.Refused == "" {
-				t.Errorf("an ordinary service is refused: %v\n%s", err, show(s))
-			}
-		case inGo.String() == inJava.String():
-			same++
-		default:
-			different++
-			t.Errorf("Go:     %s\nSpring: %s\n%s", inGo, inJava.Meaning, show(s))
+			continue
+		}
+		folder := s.Write(t)
+		s.Strict = true
+		_ = unnamed.add(t, r, s, folder, inJava.Meaning) // where releases differ, it has to refuse
+		s.SpringBoot = r.boot
+		err := named.add(t, r, s, folder, inJava.Meaning)
+		if err != nil && s.Refused == "" && (!s.written || s.Boot2 || r.prefixMapper) {
+			t.Errorf("an ordinary service is refused: %v\n%s", err, show(s.Service))
 		}
 	}
-	t.Logf("interop-note: %d written and %d generated services: %d same, %d refused, %d different; Spring does not start with %d",
-		written, generatedServices, same, refused, different, noStart)
+	t.Logf("starter %s, %d services; Spring does not start with %d\nStrict: %v\nStrict and SpringBoot: %v",
+		r.starter, len(services), noStart, unnamed, named)
+}
+
+// add counts one service, and returns the error if Go refuses it.
+func (c *counts) add(t *testing.T, r release, s service, folder string, inJava springtest.Meaning) error {
+	t.Helper()
+	inGo, _, err := s.InGo(folder)
+	// Go follows these keys on every release, since an old Spring Boot may have a new starter. They
+	// can't lead to another lock.
+	plain := inGo
+	if r.plainNodes && inGo.Mode != "single" {
+		plain.TLS, plain.SentinelUsername, plain.SentinelPassword = false, "", ""
+	}
+	switch {
+	case err != nil:
+		c.refused++
+	case inGo.String() == inJava.String():
+		c.same++
+	case plain.String() == inJava.String():
+		c.safer++
+	default:
+		c.different++
+		t.Errorf("with SpringBoot %q\nGo:     %s\nSpring: %s\n%s", s.SpringBoot, inGo, inJava, show(s.Service))
+	}
+	return err
 }
 
 var mavenValue = regexp.MustCompile(`@[\w.]+@`)
@@ -92,8 +147,9 @@ type answer struct {
 }
 
 // askSpring builds the oracle, and has one JVM start all services.
-func askSpring(t *testing.T, services []springtest.Service, folders []string) []answer {
+func askSpring(t *testing.T, r release, services []service) []answer {
 	t.Helper()
+	work := t.TempDir()
 	var questions []map[string]any
 	for i, s := range services {
 		env, args := map[string]string{}, []string{}
@@ -104,9 +160,12 @@ func askSpring(t *testing.T, services []springtest.Service, folders []string) []
 		if len(s.Profiles) > 0 {
 			args = append(args, "--spring.profiles.active="+strings.Join(s.Profiles, ","))
 		}
-		questions = append(questions, map[string]any{"folder": folders[i], "env": env, "args": args})
+		folder := "service-" + strconv.Itoa(i)
+		require.NoError(t, os.Rename(built(s.Service).Write(t), filepath.Join(work, folder)))
+		questions = append(questions, map[string]any{
+			"folder": folder, "unpacked": s.unpacked, "env": env, "system": s.System, "args": args,
+		})
 	}
-	work := t.TempDir()
 	run := func(program string, args ...string) {
 		cmd := exec.CommandContext(t.Context(), program, args...)
 		cmd.Dir, cmd.Env = work, append(os.Environ(), "JAVA_TOOL_OPTIONS=-XX:+UseSerialGC -XX:TieredStopAtLevel=1")
@@ -122,7 +181,7 @@ func askSpring(t *testing.T, services []springtest.Service, folders []string) []
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(work, "questions.json"), asked, 0o600))
 	require.NoError(t, os.CopyFS(work, os.DirFS("oracle")))
-	run("mvn", "-q", "-B", "compile")
+	run("mvn", "-q", "-B", "-Dboot="+r.boot, "-Dstarter="+r.starter, "compile")
 	classpath := filepath.Join("target", "classes") + string(os.PathListSeparator) + string(read("target/classpath.txt"))
 	run("java", "-cp", classpath, "Oracle", "questions.json", "answers.json")
 	var answers []answer

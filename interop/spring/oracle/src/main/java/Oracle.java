@@ -1,4 +1,5 @@
 import com.google.gson.Gson;
+import java.lang.reflect.Method;
 import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.file.Files;
@@ -8,40 +9,37 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.stream.Stream;
 import org.redisson.api.RedissonClient;
-import org.redisson.config.BaseConfig;
-import org.redisson.config.ClusterServersConfig;
 import org.redisson.config.Config;
-import org.redisson.config.ConfigSupport;
-import org.redisson.config.DefaultNameMapper;
-import org.redisson.config.NameMapper;
-import org.redisson.config.SentinelServersConfig;
-import org.redisson.config.SingleServerConfig;
 import org.redisson.misc.RedisURI;
 import org.redisson.spring.starter.RedissonAutoConfigurationCustomizer;
-import org.redisson.spring.starter.RedissonAutoConfigurationV4;
 import org.springframework.boot.Banner;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.WebApplicationType;
-import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.context.PropertyPlaceholderAutoConfiguration;
-import org.springframework.boot.data.redis.autoconfigure.DataRedisAutoConfiguration;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.NestedExceptionUtils;
+import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.MutablePropertySources;
 import org.springframework.core.env.StandardEnvironment;
 import org.springframework.core.env.SystemEnvironmentPropertySource;
 import org.springframework.core.io.DefaultResourceLoader;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 
 /**
  * Starts a Spring Boot service for each question in the file args[0], and writes into the file
- * args[1] what the starter would give to Redisson. No client is made, so nothing connects.
+ * args[1] what the starter would give to Redisson. No client is made, so nothing connects. What
+ * differs between the releases is reached by reflection.
  */
 public final class Oracle {
-    /** A service: the folder on its class path, its environment and its arguments. */
+    /** A service. Its folder is on the class path, or is its working folder if it is unpacked. */
     static final class Question {
         String folder;
+        boolean unpacked;
         Map<String, String> env;
+        Map<String, String> system;
         String[] args;
     }
 
@@ -55,9 +53,6 @@ public final class Oracle {
         }
     }
 
-    @ImportAutoConfiguration({
-        PropertyPlaceholderAutoConfiguration.class, RedissonAutoConfigurationV4.class, DataRedisAutoConfiguration.class
-    })
     static class Service {
         @Bean
         RedissonAutoConfigurationCustomizer stop() {
@@ -65,6 +60,20 @@ public final class Oracle {
                 throw new Resolved(config);
             };
         }
+    }
+
+    private static final String STARTER = "org.redisson.spring.starter.RedissonAutoConfiguration";
+    private static final Class<?>[] SOURCES = {
+        Service.class,
+        PropertyPlaceholderAutoConfiguration.class,
+        newest(STARTER + "V4", STARTER + "V2", STARTER),
+        newest("org.springframework.boot.data.redis.autoconfigure.DataRedisAutoConfiguration",
+                "org.springframework.boot.autoconfigure.data.redis.RedisAutoConfiguration"),
+    };
+
+    private static Class<?> newest(String... names) {
+        String name = Stream.of(names).filter(n -> ClassUtils.isPresent(n, null)).findFirst().orElseThrow();
+        return ClassUtils.resolveClassName(name, null);
     }
 
     public static void main(String[] args) throws Exception {
@@ -86,17 +95,29 @@ public final class Oracle {
     }
 
     private static Config resolve(Question question) throws Exception {
-        try (URLClassLoader classPath = new URLClassLoader(new URL[] {Path.of(question.folder).toUri().toURL()})) {
-            SpringApplication service = new SpringApplication(new DefaultResourceLoader(classPath), Service.class);
+        Path folder = Path.of(question.folder).toAbsolutePath();
+        URL[] roots = question.unpacked ? new URL[0] : new URL[] {folder.toUri().toURL()};
+        try (URLClassLoader classPath = new URLClassLoader(roots)) {
+            DefaultResourceLoader resources = new DefaultResourceLoader(classPath);
+            if (question.unpacked) {
+                // A JVM can't change its working folder. The last "." keeps a relative name apart
+                // from the absolute one, as it is there.
+                resources.addProtocolResolver((location, loader) -> location.matches("file:(?!/).*")
+                        ? loader.getResource("file:" + folder + "/./" + location.substring("file:".length()))
+                        : null);
+            }
+            SpringApplication service = new SpringApplication(resources, SOURCES);
             service.setEnvironment(new StandardEnvironment() {
                 @Override
                 protected void customizePropertySources(MutablePropertySources sources) {
+                    sources.addLast(new MapPropertySource(SYSTEM_PROPERTIES_PROPERTY_SOURCE_NAME, in(folder, question.system)));
                     sources.addLast(new SystemEnvironmentPropertySource(
-                            SYSTEM_ENVIRONMENT_PROPERTY_SOURCE_NAME, new HashMap<>(question.env)));
+                            SYSTEM_ENVIRONMENT_PROPERTY_SOURCE_NAME, in(folder, question.env)));
                 }
             });
             service.setWebApplicationType(WebApplicationType.NONE);
             service.setBannerMode(Banner.Mode.OFF);
+            service.setLogStartupInfo(false);
             service.setRegisterShutdownHook(false);
             service.setLazyInitialization(true);
             try (var context = service.run(question.args)) {
@@ -111,31 +132,53 @@ public final class Oracle {
         throw new AssertionError("the starter has made a client");
     }
 
-    @SuppressWarnings("deprecation") // the log-in and the mapper may still be in the section
-    private static Map<String, Object> describe(Config config) {
-        BaseConfig<?> section = ConfigSupport.getConfig(config);
-        Map<String, Object> answer = new HashMap<>();
-        List<String> addresses;
-        if (section instanceof SingleServerConfig single) {
-            addresses = List.of(single.getAddress());
-            answer.putAll(Map.of("Mode", "single", "Database", single.getDatabase()));
-        } else if (section instanceof SentinelServersConfig sentinel) {
-            addresses = sentinel.getSentinelAddresses();
-            answer.putAll(Map.of("Mode", "sentinel", "Database", sentinel.getDatabase(), "Master", sentinel.getMasterName()));
-            answer.put("SentinelUsername", sentinel.getSentinelUsername());
-            answer.put("SentinelPassword", sentinel.getSentinelPassword());
-        } else {
-            ClusterServersConfig cluster = (ClusterServersConfig) section;
-            addresses = cluster.getNodeAddresses();
-            answer.putAll(Map.of("Mode", "cluster", "Database", cluster.getDatabase()));
+    private static Map<String, Object> in(Path folder, Map<String, String> values) {
+        Map<String, Object> placed = new HashMap<>();
+        values.forEach((name, value) -> placed.put(name, value.replace("{folder}", folder.toString())));
+        return placed;
+    }
+
+    /** Returns null if this release has no such method. */
+    private static Object call(Object on, String name, Object... arguments) {
+        Method method = ReflectionUtils.findMethod(on.getClass(), name, ClassUtils.toClassArray(
+                Stream.of(arguments).<Class<?>>map(Object::getClass).toList()));
+        if (method == null) {
+            return null;
         }
-        List<RedisURI> servers = addresses.stream().map(RedisURI::new).toList();
+        ReflectionUtils.makeAccessible(method);
+        return ReflectionUtils.invokeMethod(method, on, arguments);
+    }
+
+    private static Map<String, Object> describe(Config config) {
+        Map<String, Object> answer = new HashMap<>();
+        Object section;
+        List<?> addresses;
+        if ((section = call(config, "getSingleServerConfig")) != null) {
+            addresses = List.of(call(section, "getAddress"));
+            answer.put("Mode", "single");
+        } else if ((section = call(config, "getSentinelServersConfig")) != null) {
+            addresses = (List<?>) call(section, "getSentinelAddresses");
+            answer.put("Mode", "sentinel");
+            answer.put("Master", call(section, "getMasterName"));
+            answer.put("SentinelUsername", call(section, "getSentinelUsername"));
+            answer.put("SentinelPassword", call(section, "getSentinelPassword"));
+        } else {
+            section = call(config, "getClusterServersConfig");
+            addresses = (List<?>) call(section, "getNodeAddresses");
+            answer.put("Mode", "cluster");
+        }
+        answer.put("Database", call(section, "getDatabase"));
+        List<RedisURI> servers = addresses.stream().map(address -> new RedisURI((String) address)).toList();
         answer.put("Servers", servers.stream().map(server -> server.getHost() + ":" + server.getPort()).toList());
         answer.put("TLS", servers.get(0).isSsl());
-        answer.put("Username", Objects.toString(config.getUsername(), section.getUsername()));
-        answer.put("Password", Objects.toString(config.getPassword(), section.getPassword()));
-        NameMapper mapper = config.getNameMapper() instanceof DefaultNameMapper ? section.getNameMapper() : config.getNameMapper();
-        answer.put("Names", List.of(mapper.map("order:1"), mapper.map("shop:order:1")));
+        for (String name : List.of("Username", "Password")) {
+            answer.put(name, Objects.toString(call(config, "get" + name), (String) call(section, "get" + name)));
+        }
+        Object mapper = call(config, "getNameMapper");
+        if (mapper == null || mapper.getClass().getSimpleName().equals("DefaultNameMapper")) {
+            mapper = call(section, "getNameMapper");
+        }
+        answer.put("Names", List.of(call(mapper, "map", "order:1"), call(mapper, "map", "shop:order:1")));
         return answer;
     }
 }
