@@ -41,6 +41,7 @@ type connection struct {
 	cert, key                        string   // of the client
 	serverName                       string   // in the servers' certificate
 	profiles                         []string // of Spring
+	java                             javaFlags
 	names                            nameFlags
 	flags                            *pflag.FlagSet
 	guessed                          bool // nobody has named a server
@@ -64,6 +65,7 @@ func (c *connection) register(cmd *cobra.Command, redisUsage string) {
 	flags.StringVar(&c.serverName, "tls-server-name", "", "the `name` in the server's certificate, if it is not the one in the address")
 	flags.StringVar(&c.file, "config", "", "the redisson.yaml, application.yml or application.properties `file` of a Java service, for every topology; replaces --redis, --cluster, --sentinel and --database (default $"+envConfig+", not for demo)")
 	flags.Var((*commaList)(&c.profiles), "profile", "the active `profiles` of Spring for --config, separated by commas (default $SPRING_PROFILES_ACTIVE, else those of the file)")
+	c.java.register(flags)
 	cmd.MarkFlagsMutuallyExclusive("cluster", "sentinel")
 	cmd.MarkFlagsRequiredTogether("tls-cert", "tls-key")
 	for _, name := range topologyFlags {
@@ -119,6 +121,8 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 		read = func() (config.Config, error) { return c.fromFile(warn) }
 	} else if len(c.profiles) > 0 {
 		return config.Config{}, usagef("--profile has no effect without --config; add the application.yml of the Java service")
+	} else if flag := c.java.given(); flag != "" {
+		return config.Config{}, usagef("--%s has no effect without --config; add the application.yml of the Java service", flag)
 	}
 	cfg, err := read()
 	if err != nil {
@@ -135,10 +139,15 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 
 func (c *connection) fromFile(warn func(string)) (config.Config, error) {
 	advice := c.advice()
-	cfg, warned, err := config.LoadFile(c.file, config.FileOptions{Profiles: c.profiles, Advice: advice})
+	options, err := c.java.options()
+	if err != nil {
+		return config.Config{}, err
+	}
+	options.Profiles, options.Advice = c.profiles, advice
+	cfg, warned, err := config.LoadFile(c.file, options)
 	for _, w := range warned {
 		// An unknown mapper is an error where it matters, and of no interest elsewhere.
-		if !strings.HasSuffix(w.Text, advice["NameMapper"]) {
+		if !strings.HasSuffix(w.Text, advice["NameMapper"]) && (!c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)) {
 			warn(fmt.Sprintf("%s: %s", c.file, w))
 		}
 	}

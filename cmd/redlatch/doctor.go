@@ -48,7 +48,7 @@ listens in all databases and under prefixes, and only reads. Make a Java service
 take the lock meanwhile. The exit code is 0 for the same lock, 1 if Java was not
 seen, and 2 if Java takes another lock. NAME can also be a semaphore or a latch.`,
 		Example: "  redlatch doctor\n  redlatch doctor --name app:doctor    # for a user that may only use app:*\n" +
-			"  redlatch doctor --config application.yml --lock order:1 --for 2m\n" +
+			"  redlatch doctor --config application.yml --strict --lock order:1 --for 2m\n" +
 			"  redlatch doctor --json | jq 'select(.level != \"ok\")'",
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -76,6 +76,7 @@ seen, and 2 if Java takes another lock. NAME can also be a semaphore or a latch.
 func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 	ctx, finish := interruptible(ctx)
 	defer finish()
+	f.java.ownDoubts = true
 	servers, err := f.open(ctx, std)
 	if err != nil {
 		return err
@@ -96,7 +97,7 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 		}
 		return nil
 	}
-	if err := show(servers.Check(ctx, f.name)); err != nil {
+	if err := show(append(doubtsOf(f.cfg), servers.Check(ctx, f.name)...)); err != nil {
 		return err
 	}
 	if !f.noTrial {

@@ -13,6 +13,9 @@ import (
 // adviceInFlags replaces what package config says about Go code.
 var adviceInFlags = map[string]string{
 	"Profiles":         "give --profile",
+	"SpringBoot":       "give the release by --spring-boot",
+	"PropertyPrefix":   "give --property-prefix",
+	"Fetched":          "save the server's text in a file, and give it by --fetched",
 	"NameMapper":       "give --name-prefix with the prefix that Java adds, or --unmapped-names with the name that the lock has in Redis",
 	"Password":         "give the password by --password-file or $" + envPassword,
 	"Credentials":      "give --username, and the password by --password-file or $" + envPassword,
