@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/engine"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 )
@@ -26,7 +27,7 @@ type hold struct {
 	name   string
 	need   int             // how many must stay held
 	caller context.Context // parent of the work's context
-	ctx    ownership.WorkContext
+	ctx    lifetime.WorkContext
 	lost   chan struct{}
 
 	// again takes the member of that index of the lock once more; nil: lost members stay lost.
@@ -55,7 +56,7 @@ func (a *acquisition) newHold(members []member) *hold {
 		missing = a.expect(members, &owners)
 	}
 	parent := ownership.WithGroup(a.parent, owners)
-	h.ctx = ownership.NewWorkContext(parent, h)
+	h.ctx = lifetime.NewWorkContext(parent, h)
 	h.live, h.end = context.WithCancel(context.WithoutCancel(ownership.WithDefaultOwner(parent, a.owner)))
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -165,11 +166,8 @@ func (h *hold) Unlock(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if hadTime && errors.Is(context.Cause(ctx), fault.ErrReleased) { // it is a context of the work
-		after, end := ownership.AfterWork(ctx, h.caller)
-		defer end()
-		ctx = after
-	}
+	ctx, end := lifetime.AfterWork(ctx, h.caller, hadTime)
+	defer end()
 	members := h.current()
 	var before atomic.Int64 // members that an earlier call has released
 	failed := each(ctx, members, h.need, func(ctx context.Context, m *redlatch.Hold) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -72,7 +73,7 @@ func (l *Locker) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*red
 	}
 	h := &hold{locker: l, owner: ownership.Owner{Client: "redlatchtest", Thread: threads.Add(1)}, lost: make(chan struct{})}
 	h.extend(request.Lease)
-	h.work = ownership.NewWorkContext(ctx, h)
+	h.work = lifetime.NewWorkContext(ctx, h)
 	if l.holds == nil {
 		l.holds = make(map[*hold]struct{})
 	}
@@ -89,7 +90,7 @@ func (l *Locker) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*
 type hold struct {
 	locker *Locker
 	owner  ownership.Owner
-	work   ownership.WorkContext
+	work   lifetime.WorkContext
 	lost   chan struct{}
 	until  atomic.Pointer[time.Time]
 	err    atomic.Pointer[error]

@@ -67,7 +67,7 @@ func TestContextEndsAMarginBeforeTheLease(t *testing.T) {
 			lasts  time.Duration
 		}{
 			{own, redlatch.WithLease(10 * time.Second), 8898 * ms},
-			{own, redlatch.WithMaxHold(time.Second), 296*ms + 26698*ms}, // one renewal
+			{own, redlatch.WithMaxHold(time.Second), 333*ms + 26698*ms}, // one renewal
 			{semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(4*time.Second)), redlatch.WithLease(10 * time.Second), 5898 * ms},
 		} {
 			began := time.Now()
@@ -257,7 +257,7 @@ func TestPermitsAreRenewedInBatches(t *testing.T) {
 			}
 		}
 		scripts := countScripts(r, "permits_renew")
-		time.Sleep(time.Minute)
+		time.Sleep(65 * time.Second)
 		require.Equal(r, 6*semaphores, scripts())
 		r.Release(holds...)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -16,8 +17,8 @@ func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
 }
 
 // extend sets the lease, which can make it shorter. Until the request is answered or blocked, the
-// hold is trusted only for the shorter of the two leases, and renewals do not count: the request
-// could still run after them. With detach the hold ends before another request can begin.
+// hold is trusted only for the shorter of the two leases, also after a renewal: the request could
+// still run after that. With detach the hold ends before another request can begin.
 func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) error {
 	if err := h.semaphore.checkLease(lease); err != nil {
 		return err
@@ -37,7 +38,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 			h.endLocked(fault.ErrReleased)
 			h.unlocked = true
 		default:
-			h.semaphore.holds.leaseSetLocked(h, sent, lease, sent+h.semaphore.trust(lease))
+			h.semaphore.holds.leaseSetLocked(h, sent, lease, max(h.trustEnd, sent+h.semaphore.trust(lease)))
 		}
 		return nil
 	})
@@ -47,7 +48,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 	h.session().Mu.Lock()
 	defer h.session().Mu.Unlock()
 	h.endLocked(errGone)
-	return h.err
+	return h.Why
 }
 
 var errChanging = errors.New("an earlier request for the same hold is still waiting for the server's answer")
@@ -60,7 +61,7 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now time.D
 	}
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	for h.changing != nil && h.err == nil && err == nil {
+	for h.changing != nil && h.Why == nil && err == nil {
 		earlier := h.changing
 		s.Mu.Without(func() {
 			select {
@@ -77,10 +78,10 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now time.D
 		return 0, err
 	}
 	h.changing, h.askedUntil = make(chan struct{}), max(h.askedUntil, now+lease)
-	h.changes++
+	h.changeTo, h.renewal.most = lease, min(h.renewal.most, lease)
 	if end := now + h.semaphore.trust(lease); end < h.trustEnd {
 		h.trustEnd = end
-		h.semaphore.holds.renewByLocked(h, now+(end-now)/3)
+		h.semaphore.holds.renewByLocked(h, now+lifetime.RenewAfter(&s.Config, lease, end-now))
 	}
 	return now, nil
 }
@@ -90,5 +91,4 @@ func (h *hold) endChange() {
 	defer h.session().Mu.Unlock()
 	close(h.changing)
 	h.changing = nil
-	h.changes++
 }

@@ -3,6 +3,8 @@ package semaphore_test
 import (
 	"context"
 	"errors"
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -219,7 +221,7 @@ func TestLateAcquisitionDoesNotReviveATicket(t *testing.T) {
 }
 
 // As long as the request is not blocked, it can end the permit 9 s after any renewal.
-func TestRenewalDoesNotCountWhileAnExtendIsInDoubt(t *testing.T) {
+func TestPermitIsRenewedWhileAnExtendIsInDoubt(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, _ := expirable(r, 1)
 		hold := r.Take(own)
@@ -232,12 +234,61 @@ func TestRenewalDoesNotCountWhileAnExtendIsInDoubt(t *testing.T) {
 			}
 			return redistest.Pass()
 		})
-		began := time.Now()
 		extend := fixture.Go(r, func() error { return hold.Extend(r.Context(), 9*time.Second) })
-		time.Sleep(time.Until(began.Add(9 * time.Second)))
-		require.ErrorIs(r, hold.Err(), redlatch.ErrLost)
-		r.Relay.OnRequest(nil)
+		for range 120 {
+			time.Sleep(time.Second)
+			require.NoError(r, hold.Err())
+			require.Less(r, time.Until(hold.ValidUntil()), 9*time.Second)
+		}
 		require.Error(r, extend.Ends())
+		r.Relay.OnRequest(nil)
+		time.Sleep(10 * time.Second)
+		require.Greater(r, time.Until(hold.ValidUntil()), 10*time.Second, "it is settled")
+	})
+}
+
+// With a replica, an Extend has a connection of its own, and can overtake the answer to a renewal.
+func TestLateAnswerOfARenewalDoesNotUndoAShorterLease(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.NewReplicated(t)
+		own, _ := expirable(r, 1)
+		hold, late := r.Take(own), make(chan struct{})
+		r.Relay.Next(fixture.RunsScript("permits_renew"), redistest.HoldReply(late)).AwaitReply(t)
+		require.NoError(t, hold.Extend(t.Context(), 9*time.Second))
+		close(late)
+		time.Sleep(ms)
+		require.NoError(t, hold.Err())
+		require.Less(t, time.Until(hold.ValidUntil()), 9*time.Second)
+	})
+}
+
+// An outage can leave any number of them.
+func TestPendingChangesShareTheirGoroutinesAndRetries(t *testing.T) {
+	fixture.OneProcessor(t) // and not parallel, since it counts the goroutines
+	fixture.Virtual(t, func(t *testing.T) {
+		const changes = 1000
+		r := fixture.New(t, fixture.NoRetry)
+		own, _ := plain(r, 0)
+		var requests atomic.Int32
+		r.Relay.OnRequest(func([]string) redistest.Action {
+			requests.Add(1)
+			return redistest.AnswerError("BUSY Redis is busy running a script.")
+		})
+		before := runtime.NumGoroutine()
+		for range changes {
+			require.ErrorIs(t, own.Release(t.Context(), 1), redlatch.ErrPending)
+		}
+		time.Sleep(10 * time.Second)
+		requests.Store(0)
+		time.Sleep(3 * time.Second)
+		require.Less(t, runtime.NumGoroutine()-before, changes/10)
+		require.Less(t, int(requests.Load()), changes, "less than one for each in three seconds")
+		require.Equal(t, changes, r.Client.Stats().InDoubt)
+		r.Relay.OnRequest(nil)
+		time.Sleep(2 * time.Second)
+		require.Zero(t, r.Client.Stats().InDoubt)
+		requireState(r, changes, 0)
 	})
 }
 

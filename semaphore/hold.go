@@ -2,15 +2,14 @@ package semaphore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/schedule"
@@ -24,13 +23,14 @@ const forEver = time.Duration(math.MaxInt64)
 // hold is the inside of a redlatch.Hold of permits. Its ids are its own, and are never used again.
 // So its release can be repeated, and a late request can't touch another hold.
 type hold struct {
+	lifetime.End
+
 	semaphore  *Expirable
 	caller     context.Context // parent of the work's context
 	owner      ownership.Owner
 	ids        string
 	renewFor   time.Duration // for how long the watchdog renews it; 0: it has a lease of its own
 	unanswered bool          // a request that takes the ids can still run
-	work       atomic.Pointer[ownership.WorkContext]
 
 	// Guarded by the session's mutex, once the hold is live. Times are those of the session.
 
@@ -39,12 +39,10 @@ type hold struct {
 	leaseSet   time.Duration // and when that was asked for
 	trustEnd   time.Duration
 	askedUntil time.Duration // the latest end that an extension has asked for, granted or not
-	err        error         // why it has ended; nil while it is live
-	lost       chan struct{} // nil until somebody asks for it
 	renewal    renewal
 	place      schedule.Place[*hold]
 	changing   chan struct{}   // closed when a request that sets the lease can't run any more; nil: there is none
-	changes    uint32          // how many of those have begun or ended
+	changeTo   time.Duration   // the lease of that request
 	unlocked   bool            // Unlock was called, or the hold was detached
 	release    *counter.Errand // that of an Unlock without an answer, until a further one has seen its end
 }
@@ -72,7 +70,7 @@ func (*hold) Overlaps(ownership.Lock) bool { return false }
 func (h *hold) Identity() any              { return h }
 
 func (h *hold) HeldLocked(s *session.Session, _ ownership.Owner) bool {
-	return h.session() == s && h.err == nil
+	return h.session() == s && h.Why == nil
 }
 
 func (h *hold) event(k event.Kind, took time.Duration, err error) event.Event {
@@ -80,28 +78,13 @@ func (h *hold) event(k event.Kind, took time.Duration, err error) event.Event {
 }
 
 func (h *hold) Context() context.Context {
-	work := h.work.Load()
-	if work == nil {
-		made := ownership.NewWorkContext(ownership.WithHold(h.caller, h, h.owner), h)
-		if work = &made; !h.work.CompareAndSwap(nil, work) {
-			made.Cancel(nil)
-			work = h.work.Load()
-		}
-	}
-	_ = work.Err() // ends it, if the hold has ended before
-	return work
+	return h.Work(h, func() context.Context { return ownership.WithHold(h.caller, h, h.owner) })
 }
 
 func (h *hold) Lost() <-chan struct{} {
 	h.session().Mu.Lock()
 	defer h.session().Mu.Unlock()
-	if h.lost == nil {
-		h.lost = make(chan struct{})
-		if h.err != nil && !errors.Is(h.err, fault.ErrReleased) {
-			close(h.lost)
-		}
-	}
-	return h.lost
+	return h.LostLocked()
 }
 
 func (h *hold) Err() error {
@@ -112,14 +95,10 @@ func (h *hold) Err() error {
 
 // errLocked looks at the clock, so that it is right also after the process was stopped.
 func (h *hold) errLocked(now time.Duration) error {
-	switch {
-	case h.err != nil || now < h.trustEnd:
-	case h.renewal.lastErr != nil:
-		h.endLocked(fmt.Errorf("%w: its lease could not be renewed in time: %w", fault.ErrLost, h.renewal.lastErr))
-	default:
-		h.endLocked(fmt.Errorf("%w: its lease is over", fault.ErrLost))
+	if h.Why == nil && now >= h.trustEnd {
+		h.endLocked(lifetime.Expired(h.renewal.lastErr))
 	}
-	return h.err
+	return h.Why
 }
 
 func (h *hold) ValidUntil() time.Time {
@@ -132,30 +111,18 @@ func (h *hold) ValidUntil() time.Time {
 	return s.ClockTime(h.trustEnd)
 }
 
-// endLocked is the only place where a hold ends. All reasons but fault.ErrReleased are a loss. The
-// holder is notified as soon as the mutex is released, since that runs a caller's code.
+// endLocked is the only place where a hold ends.
 func (h *hold) endLocked(why error) {
-	if h.err != nil {
+	if h.Why != nil {
 		return
 	}
-	s, lost := h.session(), h.lost
-	h.err = why
+	s := h.session()
+	h.Why = why
 	h.semaphore.holds.removeLocked(h)
-	if errors.Is(why, fault.ErrReleased) {
-		if work := h.work.Load(); work != nil {
-			s.Mu.AfterUnlock(func() { work.Cancel(why) })
-		}
-		return
+	s.Mu.AfterUnlock(h.Notify)
+	if h.Loss() != nil {
+		loss := h.event(event.Lost, s.Now()-h.since, why)
+		loss.Lease, loss.Renewed = h.lease, s.ClockTime(h.leaseSet)
+		s.Mu.AfterUnlock(func() { s.Events.Report(loss) })
 	}
-	loss := h.event(event.Lost, s.Now()-h.since, why)
-	loss.Lease, loss.Renewed = h.lease, s.ClockTime(h.leaseSet)
-	s.Mu.AfterUnlock(func() {
-		if work := h.work.Load(); work != nil {
-			work.Cancel(why)
-		}
-		if lost != nil {
-			close(lost)
-		}
-		s.Events.Report(loss)
-	})
 }

@@ -11,13 +11,10 @@ import (
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
-
-// blockFor is how long a release blocks a late acquisition of its ids, as with locks.
-const blockFor = time.Minute
 
 // release frees the ids of a hold or a ticket. It can be repeated.
 type release struct {
@@ -32,7 +29,7 @@ func (h *hold) giveBack(left time.Duration) *release {
 	s := h.session()
 	r := &release{counter: h.semaphore.counter(), ids: h.ids, until: s.Now() + min(max(left, s.Config.LockWatchdogTimeout), config.MaxLease)}
 	if h.unanswered {
-		r.block = blockFor
+		r.block = lifetime.BlockFor
 	}
 	return r
 }
@@ -55,7 +52,7 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 // later repeats it in the background.
 func (r *release) later() *counter.Errand {
 	s := r.counter.Session
-	return r.counter.Later("releasing permits, which end with their lease", max(r.until-s.Now(), 0)+blockFor, func(limit context.Context) error {
+	return r.counter.Later("releasing permits, which end with their lease", max(r.until-s.Now(), 0)+lifetime.BlockFor, func(limit context.Context) error {
 		_, err := r.send(limit, s.Timeouts.Command)
 		return err
 	}, nil)
@@ -78,11 +75,8 @@ func (h *hold) Unlock(ctx context.Context) error {
 		return err
 	}
 	defer u.end()
-	if hasTime && errors.Is(context.Cause(ctx), fault.ErrReleased) { // it is a context of the work
-		after, end := ownership.AfterWork(ctx, h.caller)
-		defer end()
-		ctx = after
-	}
+	ctx, end := lifetime.AfterWork(ctx, h.caller, hasTime)
+	defer end()
 	limit := s.ForRelease(ctx)
 	defer limit.End()
 	err := u.run(&limit)

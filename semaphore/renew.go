@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -22,7 +23,6 @@ type batch struct {
 	target
 	holds   []*hold
 	permits int
-	changes []uint32 // of each hold when the script was sent
 }
 
 // target is what the holds of a batch have in common.
@@ -34,13 +34,10 @@ type target struct {
 // renewAll renews holds in the background. Each master has a goroutine of its own, so that a slow
 // or dead one delays only its own holds.
 func (w *watchdog) renewAll(due []*hold) {
-	s, now := w.session, w.session.Now()
+	s := w.session
 	filling, masters := make(map[target]*batch), make(map[*topology.Node][]*batch)
 	for _, h := range due {
-		to := target{keys: h.semaphore.counter().Keys}
-		if h.watchedAt(now) {
-			to.lease = s.Config.LockWatchdogTimeout
-		}
+		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease}
 		b := filling[to]
 		if b == nil || b.permits+h.permits() > permitsAtOnce {
 			n := s.Servers.Master(to.keys.Counter)
@@ -70,10 +67,7 @@ func (w *watchdog) renewOn(batches []*batch) {
 		sent, calls := w.calls(some)
 		for i, result := range w.sendUnless(broken, calls) {
 			if topology.Unsettled(result.Err) { // its slot moves, and the next master may be slow
-				moving.Go(func() {
-					held, err := w.session.RenewOne(calls[i])
-					w.renewed(some[i], sent, lua.Result[[]bool]{Value: held, Err: err})
-				})
+				moving.Go(func() { w.renewed(some[i], sent, w.renewApart(some[i])) })
 				continue
 			}
 			if result.Err != nil {
@@ -90,6 +84,26 @@ func (w *watchdog) renewOn(batches []*batch) {
 	}
 }
 
+// renewApart renews a batch whose two keys can be on two nodes, with a script for each.
+func (w *watchdog) renewApart(b *batch) lua.Result[[]bool] {
+	s, counter, permits := w.session, b.keys, b.keys
+	counter.Permits, permits.Counter = b.keys.Counter, b.keys.Permits
+	there, err := s.RenewOne(lua.PermitsRenew(counter, []string{""}, b.lease, s.Wall()))
+	if err != nil || !there[0] {
+		return lua.Result[[]bool]{Value: make([]bool, len(b.holds)), Err: err}
+	}
+	held, err := s.RenewOne(lua.PermitsRenew(permits, b.ids(), b.lease, s.Wall()))
+	return lua.Result[[]bool]{Value: held, Err: err}
+}
+
+func (b *batch) ids() []string {
+	ids := make([]string, len(b.holds))
+	for i, h := range b.holds {
+		ids[i] = h.ids
+	}
+	return ids
+}
+
 func (w *watchdog) sendUnless(broken error, calls []lua.Call[[]bool]) []lua.Result[[]bool] {
 	if broken != nil {
 		return slices.Repeat([]lua.Result[[]bool]{{Err: broken}}, len(calls))
@@ -97,21 +111,22 @@ func (w *watchdog) sendUnless(broken error, calls []lua.Call[[]bool]) []lua.Resu
 	return w.session.Renew(calls)
 }
 
-// calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now.
+// calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now. One
+// that is being given a shorter lease since is renewed for that one instead.
 func (w *watchdog) calls(batches []*batch) (now time.Duration, calls []lua.Call[[]bool]) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now, wall := w.session.Now(), w.session.Wall()
 	for _, b := range batches {
-		b.holds = slices.DeleteFunc(b.holds, func(h *hold) bool { return h.err != nil })
-		ids := make([]string, len(b.holds))
-		for i, h := range b.holds {
-			ids[i], b.changes = h.ids, append(b.changes, h.changes)
-			if h.changing != nil { // it would be answered in vain, and could lengthen a ticket's lease
-				ids[i] = ""
+		b.holds = slices.DeleteFunc(b.holds, func(h *hold) bool {
+			if h.Why == nil && h.renewal.most < b.lease {
+				h.renewal.sending = false
+				w.renewByLocked(h, now)
+				return true
 			}
-		}
-		calls = append(calls, lua.PermitsRenew(b.keys, ids, b.lease, wall))
+			return h.Why != nil
+		})
+		calls = append(calls, lua.PermitsRenew(b.keys, b.ids(), b.lease, wall))
 	}
 	return now, calls
 }
@@ -128,25 +143,20 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 		case h.errLocked(now) != nil: // an answer that comes too late changes nothing
 		case failure != nil:
 			h.renewal.lastErr = failure
-			w.retryLocked(h, now)
+			w.renewByLocked(h, now+lifetime.RetryAfter(&s.Config, h.renewal.failures, h.trustEnd-now))
+			h.renewal.failures++
 			w.reportLocked(h, event.RenewalFailed, now-sent)
 		case !result.Value[i]:
 			h.endLocked(errGone)
-		case h.changing != nil || h.changes != b.changes[i]: // nobody knows which request came last
-			w.retryLocked(h, now)
 		case b.lease == 0:
 			h.renewal.check = h.renewal.due != forEver // another master again
 			w.scheduleLocked(h)
 		default:
-			w.leaseSetLocked(h, sent, max(b.lease, h.leaseSet+h.lease-sent), max(h.trustEnd, sent+h.semaphore.trust(b.lease)))
+			trust := h.semaphore.trust(min(b.lease, h.renewal.most)) // nobody knows which request comes last
+			w.leaseSetLocked(h, sent, max(b.lease, h.leaseSet+h.lease-sent), max(h.trustEnd, sent+trust))
 			w.reportLocked(h, event.Renewed, now-sent)
 		}
 	}
-}
-
-func (w *watchdog) retryLocked(h *hold, now time.Duration) {
-	timeout := w.session.Config.LockWatchdogTimeout
-	w.renewByLocked(h, now+min(timeout/30, max((h.trustEnd-now)/3, time.Millisecond)))
 }
 
 // reportLocked reports a renewal, and a hold that has become older than the config's LongHold.

@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/session"
@@ -50,7 +51,7 @@ func (h *hold) blockAcquisition(ctx context.Context) error {
 	}
 	c := h.semaphore.counter()
 	return c.Retry(ctx, func(limit context.Context) error {
-		_, err := session.Call(limit, c.Session, lua.PermitsBlock(c.Keys, h.ids, blockFor))
+		_, err := session.Call(limit, c.Session, lua.PermitsBlock(c.Keys, h.ids, lifetime.BlockFor))
 		return err
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
 )
@@ -24,18 +25,17 @@ type watchdog struct {
 // renewal is the next or the present one of a hold.
 type renewal struct {
 	due      time.Duration // forEver: none is planned
+	lease    time.Duration // of the one under way; 0: the permits are only looked for
+	most     time.Duration // the shortest lease that another request can set after that one
+	failures int           // since the last success
 	sending  bool          // one is under way
 	check    bool          // a hold that is not renewed is looked for instead: a new master may lack it
 	longHeld bool          // the hold was reported as older than the config's LongHold
 	lastErr  error         // why the last one has failed
 }
 
-const (
-	// holdsAtOnce bounds how many holds are looked at before other calls get the mutex.
-	holdsAtOnce = 500
-	// checkDelay is how soon a hold is checked on a new master. Most holds are over before.
-	checkDelay = 20 * time.Millisecond
-)
+// holdsAtOnce bounds how many holds are looked at before other calls get the mutex.
+const holdsAtOnce = 500
 
 func newWatchdog(s *session.Session) *watchdog {
 	return &watchdog{session: s, holds: make(map[*hold]struct{}), permits: make(map[string]int)}
@@ -71,12 +71,11 @@ func (w *watchdog) removeLocked(h *hold) {
 	w.session.FewerLocked()
 }
 
-// leaseSetLocked applies a lease that the server has confirmed. The next renewal is due when two
-// thirds of the watchdog timeout are left of the trust, or after a third of a shorter trust.
+// leaseSetLocked applies a lease that the server has confirmed.
 func (w *watchdog) leaseSetLocked(h *hold, sent, lease, trustEnd time.Duration) {
 	h.leaseSet, h.lease, h.trustEnd = sent, lease, trustEnd
-	h.renewal.lastErr, h.renewal.check = nil, false
-	h.renewal.due = max(trustEnd-w.session.Config.LockWatchdogTimeout*2/3, sent+(trustEnd-sent)/3)
+	h.renewal.lastErr, h.renewal.failures, h.renewal.check = nil, 0, false
+	h.renewal.due = sent + lifetime.RenewAfter(&w.session.Config, lease, trustEnd-sent)
 	if sent < w.moved { // the answer can be that of the former master
 		w.checkSoonLocked(h)
 	}
@@ -91,7 +90,7 @@ func (w *watchdog) renewByLocked(h *hold, due time.Duration) {
 
 func (w *watchdog) checkSoonLocked(h *hold) {
 	h.renewal.check = true
-	w.renewByLocked(h, w.session.Now()+checkDelay)
+	w.renewByLocked(h, w.session.Now()+lifetime.CheckDelay)
 }
 
 func (w *watchdog) scheduleLocked(h *hold) {
@@ -146,11 +145,25 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 			return due, false
 		}
 		if r.due = forEver; r.check || h.watchedAt(now) {
-			r.sending, due = true, append(due, h)
+			h.beginRenewalLocked(now)
+			due = append(due, h)
 		}
 		w.scheduleLocked(h)
 	}
 	return due, true
+}
+
+// beginRenewalLocked asks for no more than a change under way does: the hold could not trust it,
+// and it would lengthen the lease of a ticket.
+func (h *hold) beginRenewalLocked(now time.Duration) {
+	r := &h.renewal
+	r.sending, r.lease, r.most = true, 0, forEver
+	if h.changing != nil {
+		r.most = h.changeTo
+	}
+	if h.watchedAt(now) {
+		r.lease = min(h.session().Config.LockWatchdogTimeout, r.most)
+	}
 }
 
 func (h *hold) watchedAt(now time.Duration) bool { return now-h.since < h.renewFor }

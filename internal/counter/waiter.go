@@ -221,6 +221,7 @@ func (w *waiter) granted(answer lua.Grant, sent time.Duration) {
 	w.trip = now - sent
 	w.waiting.GrantedLocked(now)
 	switch {
+	case w.turn == atOnce: // if each of these looked at all others, a crowd would take quadratic time
 	case w.Permits == 0:
 		for other := range w.waiting.OthersLocked() {
 			if other.Call.turn == inOrder && other.Call.began <= sent { // it was open while that one waited
@@ -228,7 +229,7 @@ func (w *waiter) granted(answer lua.Grant, sent time.Duration) {
 				other.WakeLocked()
 			}
 		}
-	case w.turn != atOnce:
+	default:
 		w.inviteLocked(min(answer.Count.Value/int64(w.Permits), invitedAtOnce))
 	}
 	w.waiting.LeaveLocked(nil)

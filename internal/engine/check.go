@@ -5,19 +5,16 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
-
-// checkDelay is how soon a lock is checked that somebody else may have. It bounds how long its
-// holder does not know of that. Most holds are over before, and so cost no request.
-const checkDelay = 20 * time.Millisecond
 
 // checkSoonLocked plans a renewal for a lock that somebody else may have: it was passed on without
 // a request, and may have been released by force before, or it has another master. Most holds are
 // over before that. A hold with a fixed lease is only looked for.
 func (e *Engine) checkSoonLocked(h *holding) {
-	h.renewal.planAt(e.now() + checkDelay)
+	h.renewal.planAt(e.now() + lifetime.CheckDelay)
 	h.renewal.purpose = asCheck
 	e.scheduleLocked(h)
 }
@@ -25,7 +22,7 @@ func (e *Engine) checkSoonLocked(h *holding) {
 // checkHoldsLocked plans a check after a reply that makes the owner's holds doubtful.
 func (e *Engine) checkHoldsLocked(h *holding) {
 	if len(h.holds) > 0 {
-		e.checkWithinLocked(h, checkDelay)
+		e.checkWithinLocked(h, lifetime.CheckDelay)
 	}
 }
 
@@ -47,7 +44,7 @@ func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
 		return true
 	case !r.hasPlan(): // the check is over, or checkFixed repeats it by itself
 		return false
-	case sent < r.due-checkDelay: // the request may be older than the reason for the check
+	case sent < r.due-lifetime.CheckDelay: // the request may be older than the reason for the check
 		return true
 	default: // a request for one mode says nothing about the other
 		return h.countLocked(belief.Exclusive) > 0 && h.countLocked(belief.Shared) > 0

@@ -101,7 +101,7 @@ func (a *acquisition) collectLocked() *Hold {
 	}
 	hold := a.handedOff
 	a.handedOff = nil
-	if hold.err != nil {
+	if hold.Why != nil {
 		a.engine.giveBackLocked(hold)
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/wait"
@@ -62,7 +63,7 @@ func TestWaiterDoesNotGetALostHold(t *testing.T) {
 	for _, lost := range []error{nil, errHolderGone} {
 		w := e.joined(l, 1)
 		w.waiter.OfferLocked()
-		w.handedOff = &Hold{lock: l, holding: w.holding, err: lost}
+		w.handedOff = &Hold{lock: l, holding: w.holding, End: lifetime.End{Why: lost}}
 		w.waiter.EndOfferLocked(true)
 		require.Equal(t, lost == nil, w.leave(nil) != nil)
 	}

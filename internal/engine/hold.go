@@ -3,26 +3,26 @@ package engine
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/lua"
 )
 
 // Hold is one acquisition. It is safe for concurrent use.
 type Hold struct {
+	lifetime.End
+
 	holding *holding
 	lock    *Lock
 	token   int64
 	since   time.Duration
-	caller  context.Context                       // parent of the work's context
-	work    atomic.Pointer[ownership.WorkContext] // nil until somebody asks for it
+	caller  context.Context // parent of the work's context
 
 	passes     uint32        // of the holding when it got the hold, see passLocked
 	watched    bool          // the watchdog renews it
@@ -31,8 +31,6 @@ type Hold struct {
 
 	// Guarded by engine.mu.
 
-	err      error         // why it has ended; nil while it is live
-	lost     chan struct{} // nil until somebody asks for it
 	leaseSet time.Duration // when its lease was set last
 	leaseEnd time.Duration // when its own lease ends, for the lease of shared holds; the record says what to trust
 	unlock   unlocking
@@ -47,45 +45,15 @@ func (h *Hold) event(k event.Kind, took time.Duration, err error) event.Event {
 
 // Context is the context of the work done under the lock. Calls with it can enter the lock again.
 func (h *Hold) Context() context.Context {
-	work := h.work.Load()
-	if work == nil {
-		made := ownership.NewWorkContext(ownership.WithHold(h.caller, h.lock, h.Owner()), h)
-		if work = &made; !h.work.CompareAndSwap(nil, work) {
-			made.Cancel(nil)
-			work = h.work.Load()
-		}
-	}
-	_ = work.Err() // ends it, if the hold has ended before
-	return work
-}
-
-// endWork ends the work's context, after the hold has ended. It must be called without the mutex.
-func (h *Hold) endWork() {
-	if work := h.work.Load(); work != nil {
-		work.Cancel(h.err)
-	}
+	return h.Work(h, func() context.Context { return ownership.WithHold(h.caller, h.lock, h.Owner()) })
 }
 
 // Lost is closed when the hold was lost before its release.
 func (h *Hold) Lost() <-chan struct{} {
 	h.lock.Engine.mu.Lock()
 	defer h.lock.Engine.mu.Unlock()
-	switch {
-	case h.lost != nil:
-	case h.err != nil && !errors.Is(h.err, fault.ErrReleased):
-		return closed
-	default:
-		h.lost = make(chan struct{})
-	}
-	return h.lost
+	return h.LostLocked()
 }
-
-// closed is the Lost of a hold that was lost before anybody asked.
-var closed = func() chan struct{} {
-	c := make(chan struct{})
-	close(c)
-	return c
-}()
 
 // Name is the name of the lock.
 func (h *Hold) Name() string { return h.lock.Name }
@@ -103,7 +71,7 @@ func (h *Hold) Err() error {
 	e := h.lock.Engine
 	e.mu.Lock()
 	e.loseExpiredLocked(h.holding, e.now())
-	err := h.err
+	err := h.Why
 	e.mu.Unlock()
 	return err
 }
@@ -113,7 +81,8 @@ func (h *Hold) ValidUntil() time.Time {
 	e := h.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if h.err != nil {
+	e.loseExpiredLocked(h.holding, e.now())
+	if h.Why != nil {
 		return time.Time{}
 	}
 	return e.session.ClockTime(h.holding.record.Until(h.mode()))
@@ -168,8 +137,8 @@ func (h *Hold) beginExtensionLocked(lease time.Duration) (change, error) {
 	e, owner, mode := h.lock.Engine, h.holding, h.mode()
 	now := e.now()
 	e.loseExpiredLocked(owner, now)
-	if h.err != nil {
-		return change{}, h.err
+	if h.Why != nil {
+		return change{}, h.Why
 	}
 	if mode == belief.Shared {
 		lease = max(lease, owner.leaseLeftLocked(mode, now, h))
@@ -179,10 +148,10 @@ func (h *Hold) beginExtensionLocked(lease time.Duration) (change, error) {
 
 // endLocked ends a live hold; false when it was lost.
 func (h *Hold) endLocked() (wasLive bool) {
-	if h.err != nil {
+	if h.Why != nil {
 		return false
 	}
-	h.err = fault.ErrReleased
+	h.Why = fault.ErrReleased
 	h.lock.Engine.held--
 	rest := slices.DeleteFunc(h.holding.holds, func(other *Hold) bool { return other == h })
 	h.lock.Engine.setHoldsLocked(h.holding, rest)

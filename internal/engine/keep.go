@@ -7,7 +7,7 @@ func (h *Hold) DropMinHold() {
 	mu := h.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
-	if h.err == nil && len(h.holding.holds) == 1 {
+	if h.Why == nil && len(h.holding.holds) == 1 {
 		h.holding.keepUntil = 0
 	}
 }

@@ -7,20 +7,12 @@ import (
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 )
 
 // errHolderGone: the server does not know the holder.
 var errHolderGone = fmt.Errorf(
 	"%w: the server has no such holder any more (expired, deleted, or released by force)", fault.ErrLost)
-
-// whyExpiredLocked is why the time of a holding is over. It must be called before the holding is
-// lost.
-func (h *holding) whyExpiredLocked() error {
-	if h.renewal.lastErr != nil {
-		return fmt.Errorf("%w: its lease could not be renewed in time: %w", fault.ErrLost, h.renewal.lastErr)
-	}
-	return fmt.Errorf("%w: its lease is over", fault.ErrLost)
-}
 
 // loseLocked ends all holds of a holding.
 func (e *Engine) loseLocked(h *holding, why error) {
@@ -40,7 +32,7 @@ func (e *Engine) loseExpiredLocked(h *holding, now time.Duration) {
 		expired[m] = now >= h.record.Until(m)
 	}
 	if expired[belief.Exclusive] || expired[belief.Shared] {
-		e.loseSomeLocked(h, h.whyExpiredLocked(), func(hold *Hold) bool { return expired[hold.mode()] })
+		e.loseSomeLocked(h, lifetime.Expired(h.renewal.lastErr), func(hold *Hold) bool { return expired[hold.mode()] })
 	}
 }
 
@@ -51,7 +43,7 @@ func (e *Engine) loseSomeLocked(h *holding, why error, which func(*Hold) bool) {
 	var lost, rest []*Hold
 	for _, hold := range h.holds {
 		if which(hold) {
-			hold.err = why
+			hold.Why = why
 			lost = append(lost, hold)
 		} else {
 			rest = append(rest, hold)
@@ -71,14 +63,12 @@ func (e *Engine) loseSomeLocked(h *holding, why error, which func(*Hold) bool) {
 // notifyLost runs without the mutex, because the end of a context calls a caller's code.
 func (e *Engine) notifyLost(lost []*Hold) {
 	for _, hold := range lost {
-		hold.endWork()
+		hold.EndWork()
 	}
 	for _, hold := range lost {
+		hold.Notify()
 		e.mu.Lock()
-		if hold.lost != nil {
-			close(hold.lost)
-		}
-		loss := hold.event(event.Lost, e.now()-hold.since, hold.err)
+		loss := hold.event(event.Lost, e.now()-hold.since, hold.Why)
 		loss.Lease, loss.Renewed = hold.leaseEnd-hold.leaseSet, e.session.ClockTime(hold.leaseSet)
 		e.mu.Unlock()
 		e.session.Events.Report(loss)

@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
@@ -73,9 +74,9 @@ func TestPassIsCheckedByALaterRenewal(t *testing.T) {
 	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{watched: true}, e.now()+time.Minute)
 	e.checkSoonLocked(h)
 	soon := h.renewal.due
-	e.planLocked(h, soon-checkDelay-1, cfg.LockWatchdogTimeout)
+	e.planLocked(h, soon-lifetime.CheckDelay-1, cfg.LockWatchdogTimeout)
 	require.Equal(t, soon, h.renewal.due)
-	e.planLocked(h, soon-checkDelay, cfg.LockWatchdogTimeout)
+	e.planLocked(h, soon-lifetime.CheckDelay, cfg.LockWatchdogTimeout)
 	require.Greater(t, h.renewal.due, soon+time.Second)
 }
 
@@ -103,7 +104,7 @@ func TestLostPassedHoldIsReleasedUnderTheIDThatRedisHas(t *testing.T) {
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
 	thread := ownership.NewThread()
 	passed := e.refHoldingLocked(l, ownership.Owner{Thread: thread, Passes: 1})
-	lost := &Hold{lock: l, holding: passed, passes: 1, err: fault.ErrLost}
+	lost := &Hold{lock: l, holding: passed, passes: 1, End: lifetime.End{Why: fault.ErrLost}}
 	e.unrefHoldingLocked(passed)
 	e.refHoldingLocked(l, ownership.Owner{Thread: thread})
 	u := &release{hold: lost}

@@ -9,6 +9,7 @@ type renewal struct {
 	failures int32
 	state    renewalState
 	purpose  renewalPurpose
+	hurried  bool // its pause is so short that sending it early would leave none
 }
 
 // renewalState says what the watchdog does next for a holding. The package comment has a drawing.
@@ -72,5 +73,5 @@ func (r *renewal) planBy(due time.Duration) {
 
 // isDue says whether the renewal is sent now. A routine one that is due soon goes with the others.
 func (r *renewal) isDue(now, soon time.Duration) bool {
-	return r.state == planned && (r.due <= now || r.purpose == asRoutine && r.due <= soon)
+	return r.state == planned && (r.due <= now || r.purpose == asRoutine && !r.hurried && r.due <= soon)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -15,9 +16,6 @@ import (
 
 // scriptsAtOnce bounds one pipeline, as locksAtOnce does for renewals.
 const scriptsAtOnce = 500
-
-// blockFor is how long a latch lives. A request that is later than that is not blocked any more.
-const blockFor = time.Minute
 
 // settling is a holding whose doubts are being settled. It has the request slot.
 type settling struct {
@@ -94,7 +92,7 @@ func (r *resolver) block(all []*settling) error {
 		for _, d := range s.list {
 			if d.latch != 0 {
 				field := d.lock.Kind.Field(s.owner().String())
-				calls = append(calls, lua.Settle(s.lock.Key, d.lock.latch(d.latch), field, blockFor))
+				calls = append(calls, lua.Settle(s.lock.Key, d.lock.latch(d.latch), field, lifetime.BlockFor))
 				of, modes = append(of, s), append(modes, d.lock.Kind.Mode)
 			}
 		}

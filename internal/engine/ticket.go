@@ -92,7 +92,7 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 	if err = cmp.Or(fault.Describe(noSlot), err); err != nil {
 		return "", err
 	}
-	h.endWork()
+	h.EndWork()
 	released := h.event(event.Released, began-h.since, nil)
 	released.RoundTrip = e.now() - began
 	e.session.Events.Report(released)
@@ -103,8 +103,8 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 func (h *Hold) whyNotDetachableLocked(now time.Duration) error {
 	h.lock.Engine.loseExpiredLocked(h.holding, now)
 	switch {
-	case h.err != nil:
-		return h.err
+	case h.Why != nil:
+		return h.Why
 	case len(h.holding.holds) > 1:
 		return fmt.Errorf("%w: its owner has %d holds of this lock; unlock the others first", errors.ErrUnsupported, len(h.holding.holds))
 	case now < h.holding.keepUntil:
@@ -147,7 +147,7 @@ func (h *Hold) detachLocked(ctx context.Context, keeper *holding, lease time.Dur
 // endByTransferLocked ends the hold, and returns why there is no ticket.
 func (h *Hold) endByTransferLocked(t *transfer) error {
 	switch {
-	case h.err != nil: // it was lost or unlocked meanwhile
+	case h.Why != nil: // it was lost or unlocked meanwhile
 	case t.done():
 		h.endLocked()
 		h.unlock = unlocked
@@ -158,7 +158,7 @@ func (h *Hold) endByTransferLocked(t *transfer) error {
 		h.lock.Engine.loseLocked(h.holding,
 			fmt.Errorf("%w: Detach was not confirmed, so the lock is released: %w", fault.ErrLost, t.failure()))
 	}
-	return h.err
+	return h.Why
 }
 
 // Ticket reads a ticket of this lock.

@@ -2,13 +2,12 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -105,7 +104,7 @@ func (r *release) begin(now time.Duration) (nested bool, err error) {
 		return true, nil
 	}
 	e.loseExpiredLocked(h.holding, now)
-	nested = h.err != nil || h.holding.holds[len(h.holding.holds)-1] == h
+	nested = h.Why != nil || h.holding.holds[len(h.holding.holds)-1] == h
 	if !h.endLocked() {
 		r.state = cleaningUp
 	}
@@ -116,7 +115,7 @@ func (r *release) begin(now time.Duration) (nested bool, err error) {
 // refHoldingLocked returns the holding in which the hold is released. The owner can have another
 // holding by now, while the lease of a lost hold goes on.
 func (h *Hold) refHoldingLocked() *holding {
-	if h.err == nil {
+	if h.Why == nil {
 		h.holding.users++
 		return h.holding
 	}
@@ -143,12 +142,10 @@ func (r *release) end(left unlocking) {
 func (r *release) run(ctx context.Context) (unsettled, err error) {
 	h, e := r.hold, r.hold.lock.Engine
 	if r.state == releasing {
-		h.endWork()
-		if r.hasTime && errors.Is(context.Cause(ctx), fault.ErrReleased) { // it is a context of the work
-			after, end := ownership.AfterWork(ctx, h.caller)
-			defer end()
-			ctx = after
-		}
+		h.EndWork()
+		after, end := lifetime.AfterWork(ctx, h.caller, r.hasTime)
+		defer end()
+		ctx = after
 	}
 	r.limit = e.session.ForRelease(ctx)
 	defer r.limit.End()
@@ -159,8 +156,8 @@ func (r *release) run(ctx context.Context) (unsettled, err error) {
 	if r.state == passedOn { // what is in doubt from now on is the next hold
 		return nil, nil
 	}
-	if !errors.Is(h.err, fault.ErrReleased) { // begin has made sure that it does not change any more
-		err = h.err // the loss
+	if loss := h.Loss(); loss != nil { // begin has made sure that it does not change any more
+		err = loss
 	}
 	unsettled = e.awaitSettled(&r.limit, r.holding)
 	if err == nil && r.state == releasing && r.sawLoss() {

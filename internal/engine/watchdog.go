@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -25,25 +26,20 @@ func (e *Engine) scheduleLocked(h *holding) {
 	}
 }
 
-// planLocked schedules the renewal of a lease that a request sent at sent has set. It is due when
-// two thirds of the watchdog timeout are left of the lease. For a lease of the watchdog, that is a
-// third of the timeout after the request. A lease shorter than the timeout is renewed after a third
-// of it. A very long lease has a long drift margin, so its renewal is due earlier: at least a third
-// of the timeout must be left of the trust.
+// planLocked schedules the renewal of a lease that a request sent at sent has set.
 //
 // The owner's holds of the other mode can end before the lease, and are renewed by the same
 // request.
 func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
-	timeout := e.cfg.LockWatchdogTimeout
 	if end := h.trustEndsLocked(); end < e.trustEnd(sent, lease) {
 		lease = end - sent
 	}
 	r := &h.renewal
-	r.failures, r.lastErr = 0, nil
+	r.failures, r.lastErr, r.hurried = 0, nil, false
 	if r.purpose == asCheck && !h.stillNeedsCheckLocked(sent) {
 		r.purpose = asRoutine
 	}
-	due := sent + max(min(lease-timeout*2/3, e.cfg.Trust(lease)-timeout/3), lease/3)
+	due := sent + lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease))
 	if r.purpose == asCheck {
 		r.planBy(due)
 	} else {
@@ -54,9 +50,10 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 
 // renewSoonLocked schedules a renewal soon, with back-off. If it was a check, it stays one.
 func (e *Engine) renewSoonLocked(h *holding) {
-	r := &h.renewal
-	pause := e.cfg.LockWatchdogTimeout / 30 << min(r.failures, 3)
-	r.planBy(e.now() + min(pause, e.cfg.LockWatchdogTimeout/6)) // a shorter lease may have been set meanwhile
+	r, now := &h.renewal, e.now()
+	pause := lifetime.RetryAfter(e.cfg, int(r.failures), h.trustEndsLocked()-now)
+	r.hurried = pause < e.cfg.LockWatchdogTimeout/30
+	r.planBy(now + pause) // a shorter lease may have been set meanwhile
 	e.scheduleLocked(h)
 }
 

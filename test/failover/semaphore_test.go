@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -51,22 +52,26 @@ func TestPermitSurvivesItsMaster(t *testing.T) {
 	}, fixture.Deaf)
 }
 
-// A renewal needs both keys in one place. It is repeated while they are not.
+// Each of its two keys can be on another node for any time, and both have a TTL.
 func TestPermitIsRenewedWhileItsSlotMoves(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		d := newCluster(t, fixture.Watchdog(fixture.ShortWatchdog()), fixture.Deaf)
 		own, other := onePermit(d.Fixture)
+		_, err := own.Expire(t.Context(), fixture.ShortWatchdog())
+		require.NoError(t, err)
 		hold := d.Take(own)
 		slot, to := d.cluster.Slot(fixture.LockName), d.elsewhere()
 		d.cluster.BeginMove(t, slot, to)
 		d.renewedOften()
 		d.cluster.MoveKeys(t, slot, to, permitsKey)
-		d.seen.Await(t, redlatch.EventRenewalFailed)
+		extend := fixture.Go(t, func() error { return hold.Extend(t.Context(), time.Minute) }) // it must wait
+		fixture.AwaitRenewals(t, d.seen, 3*fixture.ShortWatchdog())
 		d.cluster.MoveKeys(t, slot, to)
 		d.renewedOften()
 		d.cluster.EndMove(t, slot, to)
-		d.renewedOften()
+		_ = extend.Ends() // it may have given up
+		require.NoError(t, hold.Err())
 		d.IsHeld(other)
 		d.Release(hold)
 		require.Equal(t, "1", to.Do(t, "GET", fixture.LockName).Text())

@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
 // Make makes a lock of the given name for a process.
@@ -55,6 +56,9 @@ type Traits struct {
 	// Composed: the lock is made of others, such as a multi-lock, and a Handle's queries are not
 	// there.
 	Composed bool
+	// Permits: it is a semaphore with one permit. It makes the promises about a hold, but none about
+	// owners or the keys of a lock.
+	Permits bool
 	// Called is what the lock says its name is. Nil: the name that it was made with.
 	Called func(name string) string
 	// Key names one key of the lock, for a lock name that the name mapper has been through. Nil:
@@ -106,6 +110,9 @@ type Deployment struct {
 	// included, by lower-case name. Both are nil where nobody counts.
 	Commands      func(t testing.TB) map[string]int64
 	ResetCommands func(t testing.TB)
+
+	server *redistest.Server // these two are there for the promises about outages
+	relay  *redistest.Relay
 }
 
 // Handle is what every lock that is not composed has beside redlatch.Locker.
@@ -155,13 +162,13 @@ func Run(t *testing.T, w Wiring, on ...Topology) {
 				t.Parallel()
 				w := w
 				w.Topology = topology
-				run(t, w)
+				run(t, w, contract(w))
 			})
 		}
 	})
 }
 
-func run(t *testing.T, w Wiring) {
+func run(t *testing.T, w Wiring, promises []promise) {
 	t.Helper()
 	if w.Rival == nil {
 		w.Rival = w.New
@@ -181,7 +188,7 @@ func run(t *testing.T, w Wiring) {
 	if w.Forced == nil {
 		w.Forced = func(string) bool { return false }
 	}
-	for _, p := range contract(w.Topology) {
+	for _, p := range promises {
 		if p.of != nil && !p.of(w) {
 			continue
 		}
@@ -197,9 +204,9 @@ func run(t *testing.T, w Wiring) {
 	}
 }
 
-// contract is the promises for a topology. A timed one bounds a time, or needs a lease or a wait
+// contract is the promises for a wiring. A timed one bounds a time, or needs a lease or a wait
 // that must not end too early, so real servers get it with the build tag "contract" only.
-func contract(t Topology) []promise {
+func contract(w Wiring) []promise {
 	timed := slices.Concat(
 		timedClosePromises, timedContextPromises, timedDoPromises, timedExtendPromises, timedForcePromises,
 		timedHandOffPromises, timedQueuePromises, timedUnlockPromises, timedWaitPromises, timedReentryPromises, timedLeasePromises,
@@ -209,8 +216,12 @@ func contract(t Topology) []promise {
 		forcePromises, queryPromises, doPromises, closePromises, contextPromises, inputPromises, namePromises, handOffPromises, kindPromises,
 		keepPromises,
 	)
+	if w.Permits {
+		timed = slices.Concat(timedClosePromises, timedContextPromises, timedDoPromises, timedExtendPromises, timedUnlockPromises, timedLeasePromises)
+		untimed = slices.Concat(unlockPromises, leasePromises, extendPromises, doPromises, closePromises, contextPromises)
+	}
 	switch {
-	case t.virtual:
+	case w.Topology.virtual:
 		return append(timed, uncontendedPair)
 	case full:
 		return slices.Concat(untimed, timed)
@@ -222,12 +233,12 @@ func contract(t Topology) []promise {
 // Which wirings make a promise.
 
 func exclusive(w Wiring) bool    { return !w.Shared }
-func reentrant(w Wiring) bool    { return !w.NonReentrant }
+func reentrant(w Wiring) bool    { return !w.NonReentrant && !w.Permits }
 func nonReentrant(w Wiring) bool { return w.NonReentrant }
 func counted(w Wiring) bool      { return w.Topology.Counts }
 func inTurn(w Wiring) bool       { return !w.Together && !w.Unordered }
 func ordered(w Wiring) bool      { return !w.Unordered }
-func queried(w Wiring) bool      { return !w.Composed }
+func queried(w Wiring) bool      { return !w.Composed && !w.Permits }
 func listens(w Wiring) bool      { return w.Listens }
 func lingers(w Wiring) bool      { return !w.NoLinger }
 func keeps(w Wiring) bool        { return w.Keeps }

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/rwlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // The wirings, each of which its package runs on some topologies.
@@ -62,6 +63,15 @@ var (
 		Traits: Traits{Listens: true, HandsOff: true, Messages: 2},
 	}
 
+	// Permit is a semaphore that has one. Its counter stays.
+	Permit = Wiring{
+		Name: "permit",
+		New: func(p *Process, name string) redlatch.Locker {
+			return semaphore.NewExpirable(p.Client(), name, semaphore.Total(1))
+		},
+		Traits: Traits{Permits: true, Listens: true, NoLinger: true, Stays: func(key string) bool { return !strings.HasSuffix(key, ":timeout") }},
+	}
+
 	// Multi has a single member and promises all that its member does, order and events included.
 	// It is nested, so that both sorts, and a multi-lock as a member, are tested.
 	Multi = Wiring{
@@ -77,7 +87,7 @@ var (
 	MultiRed = several("red", multilock.NewRed, " again", " once more")
 )
 
-// Wirings are all of them.
+// Wirings are those of all locks.
 func Wirings() []Wiring {
 	return []Wiring{
 		Plain, PlainNonReentrant, PlainSpin, Fair, FairNonReentrant, Fenced, Read, Write, Grouped, Multi, MultiAll, MultiRed,

@@ -1,6 +1,11 @@
-package ownership
+package lifetime
 
-import "context"
+import (
+	"context"
+	"errors"
+
+	"github.com/redlatch/redlatch/internal/fault"
+)
 
 // WorkContext is the context of the work under a lock. It asks the hold before it answers. After
 // the process was stopped, the code that runs first must not believe in a hold whose time has
@@ -17,10 +22,14 @@ func NewWorkContext(parent context.Context, hold interface{ Err() error }) WorkC
 	return WorkContext{ctx, hold, cancel}
 }
 
-// AfterWork returns the context for a release with a context of the work, which has ended with the
-// hold: the one around the work, with the same deadline. Call the function after the release.
-func AfterWork(work, around context.Context) (context.Context, context.CancelFunc) {
-	if end, limited := work.Deadline(); limited {
+// AfterWork returns the context for the release of a hold that has just ended. hadTime says that
+// ctx was live before. If it has ended with the hold, it is a context of the work, and the release
+// gets the one around the work, with the same deadline. Call the function after the release.
+func AfterWork(ctx, around context.Context, hadTime bool) (context.Context, context.CancelFunc) {
+	if !hadTime || !errors.Is(context.Cause(ctx), fault.ErrReleased) {
+		return ctx, func() {}
+	}
+	if end, limited := ctx.Deadline(); limited {
 		return context.WithDeadline(around, end)
 	}
 	return around, func() {}
