@@ -2,7 +2,6 @@ package locks
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -89,16 +88,18 @@ func (s *Servers) checkCounter(l Lock) (findings []Finding) {
 		add(Warning, unleasedText(c))
 	}
 	exhausted := fmt.Sprintf("The semaphore is exhausted, and clients wait for it: %d. ", l.Waiting)
-	switch leased := slices.ContainsFunc(l.permits, func(p Permit) bool { return p.Lease != NoTTL }); {
+	switch {
 	case c.Unset:
 		add(Warning, unsetText)
 	case l.Kind == Latch || l.Waiting == 0 || c.Value > 0:
 	case l.Kind == Semaphore:
 		add(Warning, exhausted+bareText)
-	case c.Value+c.Held-c.Unleased > 0 && leased:
-		add(Fine, exhausted+"Its permits with a lease come back when they are released, or not renewed.")
+	case c.Unleased > 0:
+		add(Warning, exhausted+"Not all of its permits come back by themselves.")
+	case c.Value+c.Held <= 0:
+		add(Warning, exhausted+"It has no permits at all.")
 	default:
-		add(Warning, exhausted+"No permit comes free by itself.")
+		add(Fine, exhausted+"Its permits come back when they are released, or not renewed.")
 	}
 	return findings
 }
