@@ -1,6 +1,6 @@
 # Builds, tests, measures and shows everything. `make help` lists the targets.
 #
-#   PKGS=…     the packages of test and cover (./...)
+#   PKGS=…     the packages of test, test-quick and cover (./...)
 #   ARGS=…     further arguments of demo, scripts, matrix, mutants and the benchmarks;
 #              flags of go test for contract and interop
 #   COUNT=…    how often test-virtual runs each test (50)
@@ -35,6 +35,7 @@ TOOL := go tool -modfile=tools/go.mod
 MODULES := $(patsubst %/go.mod,%,$(shell git ls-files bench/go.mod 'observe/*/go.mod' 'adapters/*/go.mod' \
 	test/thirdparty/go.mod 'examples/*/go.mod'))
 BUILD := .build
+EVERYTHING := $(filter ./...,$(PKGS))
 
 # Four packages at a time: tests on real servers mostly wait, and those on the virtual clock use the
 # processors meanwhile. No cached results: the cache does not know about servers. Vetting is a step
@@ -56,7 +57,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup test contract contract-docker check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record spring upgrade lint-go test-root random
+	api-record spring upgrade lint-go test-root test-all test-quick random
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -69,12 +70,18 @@ setup: ## check what building and testing needs; install what is missing (as roo
 test: export RAPID_SEED ?= 1
 test: export GOGC ?= 300
 test: export GOMEMLIMIT ?= 1GiB
-test: setup check example ## run the quick checks and all tests; takes minutes, or less with PKGS=./rlock/...
+test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and all tests; takes minutes; with PKGS=./rlock/... those tests alone
+
+test-all:
 	@scripts/side-by-side.sh test-root test-tools test-modules test-views
+
+test-quick: export RAPID_SEED ?= 1
+test-quick: ## the library's tests that need only Go; about a minute
+	@scripts/test-quick.sh $(PKGS)
 
 # The longest packages begin first, or one of them would run alone in the end.
 test-root:
-	@$(call tested,.,test,$(TESTFLAGS) $(if $(filter ./...,$(PKGS)),./interop ./cmd/redlatch) $(PKGS))
+	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch) $(PKGS))
 
 random: ## run the tests that draw their input with a new seed, or with SEED=n
 	@scripts/setup.sh go cc redis java maven

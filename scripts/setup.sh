@@ -12,8 +12,8 @@
 # installed, because a distribution's Go is older than what go.mod needs. Nor is micromamba, which
 # Debian 12 does not have.
 #
-# No server keeps running. The packages' services don't start, and the tests start their own
-# servers.
+# No server keeps running. The packages' services neither start nor stay enabled, and the tests
+# start their own servers.
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -104,14 +104,20 @@ without_services() {
   trap - EXIT
 }
 
-# The servers must not start after a reboot either. Only new packages are changed.
+# The servers must not start after a reboot either. Only new packages are changed. A package enables
+# its service also where no init system runs, as in an image that is booted later.
 disable_services() {
-  [ -d /run/systemd/system ] || return 0
   local package
   for package in "${packages[@]}"; do
-    case $package in
-      redis-server | redis-sentinel | prometheus) systemctl disable --now "$package.service" ;;
-    esac
+    case $package in redis-server | redis-sentinel | prometheus) ;; *) continue ;; esac
+    if has update-rc.d && [ -e "/etc/init.d/$package" ]; then update-rc.d "$package" disable; fi
+    if [ -d /run/systemd/system ]; then
+      systemctl disable --now "$package.service"
+    elif has systemctl; then
+      systemctl disable "$package.service"
+    else
+      rm -f /etc/systemd/system/*.wants/"$package.service"
+    fi
   done
 }
 

@@ -3,6 +3,7 @@
 # still fail by chance: the order of goroutines and random pauses differ from run to run.
 #
 #   scripts/test-virtual.sh COUNT [FOLDER…]
+#   scripts/test-virtual.sh --list FOLDER
 #
 # test/sim is left out: make simulate repeats it.
 
@@ -12,25 +13,19 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 readonly count=$1 marks='synctest[.]Test|fixture[.](Virtual|EachFault)|locktest[.]Run'
 shift
 
-# pattern FOLDER prints the tests that have a mark, or get to one by their calls, for -run.
-pattern() {
-  awk -v marks="$marks" '
-    /^func [A-Za-z]/ { name = $2; sub(/[[(].*/, "", name) }
-    name != "" { body[name] = body[name] $0 "\n" }
-    /^}/ || /^func .*}$/ { name = "" }
-    END {
-      do {
-        more = 0
-        for (f in body) if (f !~ /^Test/ && !(f in known) && body[f] ~ marks helpers) {
-          known[f] = more = 1
-          helpers = helpers "|[^A-Za-z.]" f "[(]"
-        }
-      } while (more)
-      for (f in body) if (f ~ /^Test/ && body[f] ~ marks helpers)
-        print "^" f "$" (body[f] ~ /locktest[.]Run/ ? "/./^virtual" : "")
-    }' "$1"/*_test.go | sort | paste -s -d '|' -
+# list FOLDER prints a pattern of -run for each test. The contract has real servers, too.
+list() {
+  local contract test
+  contract=$(scripts/tests-reaching.sh "$1" 'locktest[.]Run')
+  for test in $(scripts/tests-reaching.sh "$1" "$marks"); do
+    if grep -qx "$test" <<<"$contract"; then echo "^$test\$/./^virtual"; else echo "^$test\$"; fi
+  done
 }
 
+if [ "$count" = --list ]; then
+  list "$1"
+  exit
+fi
 if [ $# = 0 ]; then
   mapfile -t folders < <(git grep -lE "$marks" -- '*_test.go' ':!test/sim' ':!test/thirdparty' ':!internal/testkit/container' |
     xargs -n 1 dirname | sort -u)
@@ -38,6 +33,6 @@ if [ $# = 0 ]; then
 fi
 status=0
 for folder; do
-  go -C "$folder" test -vet=off -count="$count" -timeout 60m -run "$(pattern "$folder")" -skip '././OnARealServer|./OnARealServer' . || status=1
+  go -C "$folder" test -vet=off -count="$count" -timeout 60m -run "$(list "$folder" | paste -s -d '|' -)" -skip './OnARealServer|././OnARealServer' . || status=1
 done
 exit $status
