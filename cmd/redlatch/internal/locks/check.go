@@ -208,15 +208,24 @@ func checkReplicas(v vitals) (Finding, bool) {
 	return Finding{Level: Fine, Text: "Replicas that are up to date: " + strconv.FormatInt(count, 10) + "."}, true
 }
 
-// checkCutOff uses that INFO has the field only if the setting is on.
+// checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
+// the new master has one replica less.
 func checkCutOff(v vitals) (Finding, bool) {
-	if _, on := v.info["min_slaves_good_slaves"]; on || v.number("connected_slaves") == 0 {
+	_, on := v.info["min_slaves_good_slaves"]
+	switch replicas := v.number("connected_slaves"); {
+	case on && replicas < 2:
+		return Finding{
+			Level: Warning, Text: "The master has min-replicas-to-write, and no replica to spare. After a failover, or while a replica restarts, no lock works.",
+			Advice: "Give each master two replicas, or set min-replicas-to-write to 0 on all servers.",
+		}, true
+	case !on && replicas >= 2:
+		return Finding{
+			Level: Warning, Text: "A master that is cut off from its replicas goes on to renew locks, and to give them to Java, as the new master does.",
+			Advice: "If each master has two replicas or more, set min-replicas-to-write to 1 on all servers.",
+		}, true
+	default:
 		return Finding{}, false
 	}
-	return Finding{
-		Level: Warning, Text: "A master that is cut off from its replicas goes on to give out locks, as the new master does.",
-		Advice: "Set min-replicas-to-write to 1 on all servers.",
-	}, true
 }
 
 func checkClients(v vitals) (Finding, bool) {
