@@ -116,16 +116,23 @@ func startProcess(t *testing.T, f *fixture, k kind, owners int) *process {
 		if p.killed {
 			return
 		}
+		defer p.killIfItHangs().Stop()
 		assert.NoError(t, p.calls.Call("Owners.Close", 0, new(bool)))
 		assert.NoError(t, p.calls.Close())
 		assert.NoError(t, p.cmd.Wait())
 	})
 	var fields []string
+	defer p.killIfItHangs().Stop()
 	require.NoError(t, p.calls.Call("Owners.Open", OpenCall{yaml, f.cfg.PlainAndSharded, k.name, owners}, &fields))
 	for i, field := range fields {
 		p.owners = append(p.owners, &processOwner{calls: p.calls, number: i, id: field})
 	}
 	return p
+}
+
+// killIfItHangs bounds the calls that have no context, until the timer is stopped.
+func (p *process) killIfItHangs() *time.Timer {
+	return time.AfterFunc(3*time.Minute, func() { _ = p.cmd.Process.Kill() })
 }
 
 // kill ends the process as a crash does, and returns when it is gone.

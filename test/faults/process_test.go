@@ -91,6 +91,7 @@ func TestStoppedProcessWakesUpWithoutBelief(t *testing.T) {
 				_ = child.Process.Kill() // it has ended by then, if all is well
 				_ = child.Wait()
 			})
+			defer time.AfterFunc(3*time.Minute, func() { _ = child.Process.Kill() }).Stop() // it hangs
 			lines := bufio.NewScanner(out)
 			says := func() string {
 				require.True(t, lines.Scan(), "the child has ended: %v", lines.Err())
