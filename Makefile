@@ -9,6 +9,9 @@
 #   TOPOLOGY=… the servers of soak: single, sentinel or cluster
 #   SEED=…     repeats the faults of a run of soak, or the input of random and spring
 #   REPLICAS=… how many replicas must have each lock of Go in soak; default: as in Redisson
+#   PLANNED=1  the servers of soak get planned work alone, after which no overlap is excused
+#   SERVERS=…  the releases of maintenance (7.0.15,8.8.0,valkey-9.1.0)
+#   PROCEDURES=… a regular expression for those of maintenance; ARGS=-redisson measures Redisson
 #   PAIRS=…    how often endurance takes and releases a lock (10000000)
 #   HOLDS=…    how many locks bench-cluster holds (100000)
 
@@ -56,7 +59,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 
 .PHONY: help setup test contract contract-docker check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
-	interop matrix soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
+	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
 	api-record spring upgrade lint-go test-root test-all test-quick random
 
 help: ## list the targets
@@ -119,7 +122,7 @@ check-comments:
 # so that the files behind them are compiled at all. The module that needs Docker is left to the
 # linter, which also vets: no test uses its many dependencies.
 check-vet:
-	@go vet -race -tags interop,contract,downloads,simulation,spring,upgrade ./...
+	@go vet -race -tags interop,contract,downloads,simulation,spring,upgrade,maintenance ./...
 	@go -C tools vet -race ./...
 	@for module in $(MODULES); do go -C $$module vet -race ./...; done
 
@@ -227,8 +230,16 @@ soak: ## Go and Java while things break, for SECONDS=n on TOPOLOGY=single, senti
 	@scripts/setup.sh go redis java maven
 	@mkdir -p $(BUILD) && rm -rf $(BUILD)/_artifacts
 	@REDLATCH_SOAK_SECONDS=$(SECONDS) REDLATCH_SOAK_TOPOLOGY=$(TOPOLOGY) REDLATCH_SEED=$(SEED) REDLATCH_SOAK_REPLICAS=$(REPLICAS) \
+		REDLATCH_SOAK_PLANNED=$(PLANNED) \
 		go test -count=1 -v -timeout $$((2 * $(SECONDS) + 600))s -run ThroughFaults \
 		-artifacts -outputdir $(abspath $(BUILD)) ./test/soak
+
+# The procedures mostly wait for their servers, so many run side by side.
+maintenance: ## failovers, restarts and reshards under load; 10 minutes, or less with SERVERS=… PROCEDURES=…
+	@scripts/setup.sh go redis conda $(if $(findstring -redisson,$(ARGS)),java maven)
+	@rm -rf $(BUILD)/maintenance
+	@go -C test/maintenance test -count=1 -tags maintenance -timeout 60m -parallel 16 -run EachProcedure \
+		-logs $(abspath $(BUILD))/maintenance $(if $(SERVERS),-servers '$(SERVERS)') -procedures '$(PROCEDURES)' $(ARGS)
 
 endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual clock, 10000 waiters: nothing may grow
 	@scripts/setup.sh go redis

@@ -1,0 +1,66 @@
+//go:build maintenance
+
+package maintenance
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/interop/javaagent"
+)
+
+// withRedisson does the work under the plain locks of the load. What Redisson does is no fault of
+// Redlatch, so it only counts.
+func (r *run) withRedisson(agent *javaagent.Agent) outcome {
+	l := r.newLoad()
+	for _, name := range plainNames {
+		r.newResource(name, 1)
+	}
+	for i := range services {
+		name := fmt.Sprint(r.t.Name(), "/", i)
+		c, err := agent.Open(l.ctx, name, r.redissonYAML())
+		require.NoError(r.t, err)
+		r.t.Cleanup(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), grace)
+			defer cancel()
+			_ = c.Close(ctx) // the JVM is killed in the end
+		})
+		for _, res := range r.resources {
+			thread := c.Thread(name + res.name)
+			l.repeat(func() { l.visitInJava(thread, res) })
+		}
+	}
+	return r.measure(r.operate())
+}
+
+func (l *load) visitInJava(thread *javaagent.Thread, res *resource) {
+	lock := javaagent.Plain(res.name)
+	err := thread.Lock(l.ctx, lock)
+	if err == nil {
+		leave := res.enter(1, 0)
+		time.Sleep(section)
+		leave()
+		err = thread.Unlock(l.ctx, lock)
+	}
+	if err != nil && l.ctx.Err() == nil {
+		l.noteFailure(err.Error())
+		l.log.Info("failed", "call", err)
+	}
+}
+
+// redissonYAML has the default settings, but fewer threads.
+func (s *site) redissonYAML() string {
+	list := "[" + "'" + strings.Join(s.addresses(), "', '") + "']"
+	servers := map[config.Mode]string{
+		config.ModeSingle:     "singleServerConfig: {address: '" + s.addresses()[0] + "'}",
+		config.ModeReplicated: "replicatedServersConfig: {nodeAddresses: " + list + "}",
+		config.ModeCluster:    "clusterServersConfig: {nodeAddresses: " + list + "}",
+		config.ModeSentinel:   "sentinelServersConfig: {masterName: " + masterName + ", sentinelAddresses: " + list + "}",
+	}
+	return servers[s.mode] + "\nthreads: 4\nnettyThreads: 4\n"
+}

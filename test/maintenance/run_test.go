@@ -1,0 +1,275 @@
+// Package maintenance has an operator work on real servers while services use them. The procedures
+// are those of the manuals of Redis and Valkey.
+//
+//	make maintenance
+//	make maintenance SERVERS=8.8.0 PROCEDURES='sentinel/failover|reshard'
+//	make maintenance SERVERS=7.0.15 ARGS=-redisson
+//
+// Its parts are:
+//
+//   - A site is the servers of one run (site_test.go). The procedures are in sentinel_test.go,
+//     cluster_test.go and replicated_test.go.
+//   - Three busy services use every kind of lock, permits, tickets and a latch (load_test.go). What
+//     these protect notes overlaps, tokens and stalls (resource_test.go).
+//   - Beside them are long holds with their waiters, quiet clients, and clients that open or
+//     release at the worst moment (holds_test.go).
+//   - Afterwards, each client must work as well as a new one, all counts must be exact, and nothing
+//     may be left (checks_test.go).
+//
+// make test runs a few procedures on servers that are hurried, and judges no time.
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/interop/redisproc"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// procedure is a piece of planned work.
+type procedure struct {
+	name  string
+	setUp func(s *site)
+	// work returns when the operator's last command has. It calls worstMoment where there is one.
+	work func(r *run)
+	// on says whether a server has the commands; nil: all have.
+	on func(redisproc.Version) bool
+	// outage is how long the procedure itself leaves a lock without a server that can grant it.
+	outage time.Duration
+	// mayFail is what such an outage allows to fail with ErrUnavailable or ErrPending.
+	mayFail excuse
+	// noOpen: at the worst moment the master is dead, or there are two. Open does not wait for that.
+	noOpen bool
+}
+
+type excuse int
+
+const (
+	noCall         excuse = iota
+	callsThatLeave        // releases and counts, which the client completes in the background
+	anyCall               // the outage is longer than the retries of a call
+)
+
+var procedures = slices.Concat(onSentinel, onCluster, onReplicated)
+
+func isValkey(v redisproc.Version) bool { return strings.HasPrefix(string(v), "valkey") }
+
+const (
+	// grace is how much longer than its outage a stall may be. It is less than the fallback poll, so
+	// a waiter that missed its message is found, and so is a lock that had to expire.
+	grace = 8 * time.Second
+	// patience ends a wait for what never comes.
+	patience = 2 * time.Minute
+)
+
+// run is one procedure on one site.
+type run struct {
+	*site
+	procedure
+	log       *slog.Logger
+	clients   map[string]*redlatch.Client // guarded by mu; all that were opened, by name
+	resources []*resource
+	// worstMoment has clients open, acquire and release, and does not wait for them.
+	worstMoment func()
+
+	mu       sync.Mutex
+	failures []string // guarded by mu: the calls that failed, excused or not
+}
+
+// outcome is a row of the table.
+type outcome struct {
+	sections, failed, overlaps int
+	stall                      time.Duration
+}
+
+// newRun starts the servers.
+func newRun(s *site, p procedure) *run {
+	t := s.t
+	r := &run{site: s, procedure: p, clients: map[string]*redlatch.Client{}, worstMoment: func() {}}
+	file, err := os.Create(filepath.Join(r.dir, "clients.log"))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, file.Close()) })
+	r.log = slog.New(slog.NewTextHandler(file, nil))
+	p.setUp(r.site)
+	r.settle()
+	r.awaitStreams()
+	t.Cleanup(func() { // after the goroutines that use them, and before the servers
+		for _, c := range r.clients {
+			_ = c.Close() // checkNothingLeft has looked at what it could complain of
+		}
+	})
+	return r
+}
+
+// withRedlatch does the work under the whole load, and checks everything.
+func (r *run) withRedlatch() (o outcome) {
+	quiet := r.mustOpen("quiet")
+	require.NoError(r.t, r.probe(quiet))
+	busy := r.startLoad()
+	holds := r.startHolds(busy)
+	r.worstMoment = holds.worstMoment
+
+	began := r.operate()
+	if err := r.probe(quiet); err != nil {
+		r.t.Errorf("the first calls of a quiet client after the work: %v", err)
+	}
+	o = r.measure(began)
+	holds.finish()
+	busy.stop()
+	r.checkClients()
+	r.checkCounts(busy)
+	r.checkNothingLeft()
+
+	for _, res := range r.resources {
+		for _, fault := range res.faults() {
+			r.t.Errorf("%s: %s", res.name, fault)
+		}
+		if stall, from := res.stall(); !r.quick && stall > r.outage+grace {
+			r.t.Errorf("%s: nobody got in for %v from %s", res.name, stall.Round(time.Millisecond), stamp(from))
+		}
+	}
+	o.failed = len(r.failedCalls())
+	return o
+}
+
+// operate does the work when the load runs, and returns when the servers agree again.
+func (r *run) operate() (began time.Time) {
+	r.awaitSections(time.Now(), patience)
+	began = time.Now()
+	for _, res := range r.resources {
+		res.watch()
+	}
+	r.note("the work begins")
+	r.work(r)
+	r.settle()
+	r.note("the servers agree")
+	return began
+}
+
+// measure waits for a stall that still lasts.
+func (r *run) measure(began time.Time) (o outcome) {
+	r.pause(3 * time.Second)
+	r.awaitSections(time.Now(), config.DefaultLockWatchdogTimeout+grace)
+	for _, res := range r.resources {
+		sections, overlaps := res.endWatch()
+		stall, _ := res.stall()
+		o.sections, o.overlaps, o.stall = o.sections+sections, o.overlaps+overlaps, max(o.stall, stall)
+	}
+	o.failed = len(r.failedCalls())
+	r.note("%d sections in %v", o.sections, time.Since(began).Round(time.Second))
+	return o
+}
+
+func (r *run) awaitSections(since time.Time, limit time.Duration) {
+	if r.quick {
+		limit = patience
+	}
+	err := eventually(limit, func() error {
+		for _, res := range r.resources {
+			if !res.enteredSince(since) {
+				return fmt.Errorf("nobody gets into %s", res.name)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		r.note("%v", err) // the stall shows it
+	}
+}
+
+// limit is how long something may take that needs no time on an idle machine.
+func (r *run) limit(d time.Duration) time.Duration {
+	if r.quick {
+		return patience
+	}
+	return d
+}
+
+// open opens a client with the default settings, which is closed with the test.
+func (r *run) open(name string, servers config.Servers) (*redlatch.Client, error) {
+	cfg := config.Config{Servers: servers}
+	if r.quick {
+		cfg = redistest.Unhurried(cfg)
+		cfg.SubscriptionLinger = 100 * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+	c, err := redlatch.Open(ctx, cfg, redlatch.WithLogger(r.log.With("client", name)))
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.clients[name] = c
+	return c, nil
+}
+
+func (r *run) mustOpen(name string) *redlatch.Client {
+	c, err := r.open(name, r.servers())
+	require.NoError(r.t, err, name)
+	return c
+}
+
+// called notes the result of a call, and says whether it has succeeded.
+func (r *run) called(needs excuse, what string, err error) bool {
+	if err == nil {
+		return true
+	}
+	text := fmt.Sprintf("%s %s: %v", stamp(time.Now()), what, err)
+	outage := errors.Is(err, redlatch.ErrUnavailable) || errors.Is(err, redlatch.ErrPending)
+	excused := outage && r.mayFail >= needs
+	const shown = 12 // one cause can fail hundreds of calls
+	switch count := r.noteFailure(text); {
+	case excused:
+		r.log.Info("excused", "call", text)
+	case count <= shown || !r.t.Failed():
+		r.t.Error(text)
+	default:
+		r.log.Error("failed", "call", text)
+	}
+	return false
+}
+
+func (r *run) noteFailure(text string) (count int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failures = append(r.failures, text)
+	return len(r.failures)
+}
+
+func (r *run) failedCalls() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.failures)
+}
+
+// eventually returns the last error if there still is one after the limit.
+func eventually(limit time.Duration, look func() error) error {
+	pause := 5 * time.Millisecond
+	for deadline := time.Now().Add(limit); ; pause = min(2*pause, 400*time.Millisecond) {
+		err := look()
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		time.Sleep(pause)
+	}
+}
+
+func stamp(at time.Time) string { return at.Format("15:04:05.000") }
