@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/redlatch/redlatch/internal/ref"
 )
 
 // Do runs fn under the lock. It takes the lock with Lock and the given options, calls fn with the
@@ -28,12 +30,26 @@ func Do(ctx context.Context, l Locker, fn func(context.Context) error, opts ...A
 		return err
 	}
 	defer func() { err = releaseAfter(context.WithoutCancel(ctx), hold, err) }()
-	return fn(hold.Context())
+	return fn(ref.WithHold(hold.Context(), hold))
+}
+
+// HoldOf returns the hold under which [Do] or leader.Run has called a function, from the context of
+// that function or one made of it. Of several, it is the innermost. Without one it is nil, which is
+// a Hold that holds nothing.
+//
+// The function can Detach or Unlock the hold. Do then has nothing to release, and returns the error
+// of the function.
+func HoldOf(ctx context.Context) *Hold {
+	hold, _ := ref.HoldOf(ctx).(*Hold)
+	return hold
 }
 
 // releaseAfter releases a hold whose work has returned work, and makes the error of Do.
 func releaseAfter(ctx context.Context, hold *Hold, work error) error {
 	loss := hold.held().Err()
+	if errors.Is(loss, ErrNotHeld) && !errors.Is(loss, ErrLost) { // the work has ended the hold, and knows what came of that
+		return work
+	}
 	release := hold.Unlock(ctx)
 	var lost error
 	switch {

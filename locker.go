@@ -103,6 +103,24 @@ func WithMinHold(d time.Duration) AcquireOption {
 	}
 }
 
+// MaxNoteLength is the most bytes that a note can have.
+const MaxNoteLength = 1024
+
+// WithNote stores a text with the hold, such as the address of its process. Any client reads it as
+// Holder.Note of Inspect, or from Held of a semaphore.Expirable. It is there exactly as long as the
+// hold, and goes along with a ticket. It can be any MaxNoteLength bytes; the empty text is no note.
+//
+// An owner with several holds of one lock shows the newest note of these. A multi-lock gives the
+// note to each member. A grouped lock returns errors.ErrUnsupported.
+func WithNote(text string) AcquireOption {
+	return func(o *acquireOptions) {
+		if len(text) > MaxNoteLength {
+			o.Refuse(fmt.Errorf("WithNote: the text has %d bytes; allowed are %d", len(text), MaxNoteLength))
+		}
+		o.Note = text
+	}
+}
+
 // Handle is the part that the lock types of all kinds have in common. It has no connection, needs
 // no closing, and is safe for concurrent use.
 //
@@ -136,6 +154,9 @@ func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opt
 	request, err := ref.Resolve(opts, wait)
 	if request.MinHold > 0 && h.lock().Kind.Keep == nil {
 		err = errors.Join(err, fault.ErrNoMinHold)
+	}
+	if request.Note != "" && h.lock().Kind.Values != nil {
+		err = errors.Join(err, engine.ErrNoNotes)
 	}
 	owner, given, ownerErr := ownership.Of(ctx, h.lock())
 	if err != nil || ownerErr != nil {
@@ -216,11 +237,12 @@ type Holder struct {
 	Owner Owner  // the client and its thread
 	Field string // as in Redis
 	Count int    // how often the owner holds the lock
+	Note  string // see WithNote; empty for a holder without one, such as Java
 }
 
 // Inspect reads who holds the lock, for example during an outage.
 func (h *Handle) Inspect(ctx context.Context) (Inspection, error) {
-	s, err := h.lock().Engine.State(ctx, h.lock())
+	s, err := h.lock().Engine.StateWithNotes(ctx, h.lock())
 	if err != nil {
 		return Inspection{}, wrap("inspect", h.Name(), err)
 	}
@@ -230,7 +252,7 @@ func (h *Handle) Inspect(ctx context.Context) (Inspection, error) {
 	}
 	for _, field := range slices.Sorted(maps.Keys(s.Fields)) {
 		if owner, ok := parseOwner(field); ok {
-			view.Holders = append(view.Holders, Holder{Owner{h.lock().Known(owner.id)}, field, h.lock().Kind.Count(s, field)})
+			view.Holders = append(view.Holders, Holder{Owner{h.lock().Known(owner.id)}, field, h.lock().Kind.Count(s, field), s.Notes[field]})
 		}
 	}
 	for _, field := range s.Queue {

@@ -2,14 +2,16 @@ package redlatch
 
 import (
 	"context"
+	"time"
 
 	"github.com/redlatch/redlatch/internal/engine"
 	"github.com/redlatch/redlatch/internal/ref"
 )
 
-// With returns a lock whose calls have these options. An option of a call comes first: its WithWait
-// and WithMinHold replace the same ones, and its WithLease and WithMaxHold replace both. A wait
-// limit is for Lock only, so TryLock stays a single attempt.
+// With returns a lock whose calls have these options. An option of a call comes first: its WithWait,
+// WithMinHold and WithNote replace the same ones, and its WithLease and WithMaxHold replace both. A
+// wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf] gives the lock's calls
+// for tickets, where Resume has the options, too.
 func With(l Locker, opts ...AcquireOption) Locker {
 	defaults, err := ref.Resolve(opts, engine.NoLimit)
 	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})
@@ -35,3 +37,17 @@ func (l *withDefaults) Lock(ctx context.Context, opts ...AcquireOption) (*Hold, 
 func (l *withDefaults) TryLock(ctx context.Context, opts ...AcquireOption) (*Hold, error) {
 	return l.Locker.TryLock(ctx, append([]AcquireOption{l.defaults}, opts...)...)
 }
+
+func (l *withDefaults) Resume(ctx context.Context, ticket string, opts ...AcquireOption) (*Hold, error) {
+	return TicketsOf(l.Locker).Resume(ctx, ticket, append([]AcquireOption{l.defaults}, opts...)...)
+}
+
+func (l *withDefaults) Release(ctx context.Context, ticket string) error {
+	return TicketsOf(l.Locker).Release(ctx, ticket)
+}
+
+func (l *withDefaults) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
+	return TicketsOf(l.Locker).ExtendTicket(ctx, ticket, lease)
+}
+
+func (l *withDefaults) Ticket(ticket string) Locker { return ticketOf(l, ticket) }

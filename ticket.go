@@ -6,9 +6,49 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/engine"
-	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 )
+
+// TicketLocker is a Locker that takes the tickets of [Hold.Detach]. [Handle] documents the methods.
+// A semaphore.Expirable is one, too. For a Locker that hides these methods, see [TicketsOf].
+type TicketLocker interface {
+	Locker
+	Resume(ctx context.Context, ticket string, opts ...AcquireOption) (*Hold, error)
+	Release(ctx context.Context, ticket string) error
+	ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error
+	Ticket(ticket string) Locker
+}
+
+var _ TicketLocker = (*Handle)(nil)
+
+// TicketsOf returns a Locker with its calls for tickets, such as the result of [With], or of Permits
+// of a semaphore.Expirable. If it has none, as a multi-lock, they return errors.ErrUnsupported.
+func TicketsOf(l Locker) TicketLocker {
+	if with, has := l.(TicketLocker); has {
+		return with
+	}
+	return noTickets{l}
+}
+
+type noTickets struct{ Locker }
+
+func (l noTickets) Resume(context.Context, string, ...AcquireOption) (*Hold, error) {
+	return nil, wrap("resume", l.Name(), engine.ErrNoTickets)
+}
+
+func (l noTickets) Release(context.Context, string) error {
+	return wrap("release", l.Name(), engine.ErrNoTickets)
+}
+
+func (l noTickets) ExtendTicket(context.Context, string, time.Duration) error {
+	return wrap("extend ticket", l.Name(), engine.ErrNoTickets)
+}
+
+func (l noTickets) Ticket(ticket string) Locker { return ticketOf(l, ticket) }
+
+func ticketOf(l TicketLocker, ticket string) Locker {
+	return &ref.Ticket[*Hold, AcquireOption]{Of: l, Text: ticket}
+}
 
 // Detach ends this hold, leaves the lock held for lease, and returns a ticket: a text of about 60
 // characters, and more for a long name. With it, any process can Resume the hold or Release the
@@ -38,16 +78,18 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (ticket string, 
 
 // Resume takes the lock over from a ticket of [Hold.Detach], and returns a hold as Lock does. The
 // lock is not free in between. A fenced lock gets a new token. The hold has an owner of its own,
-// whatever ctx names. The options are those of Lock, but Resume never waits for the lock.
+// whatever ctx names. The options are those of Lock, but Resume never waits for the lock. The
+// hold has the note of the ticket, unless WithNote gives it another.
 //
 // A ticket works once: of several calls with it, one succeeds, and the others return
 // ErrTicketSpent. So does a call after its lease. ErrBadTicket is a damaged ticket, or that of
 // another lock. Read and grouped locks return errors.ErrUnsupported.
 //
 // After any other error, what the server has granted goes back to the ticket, which then works
-// again. Until then, other calls with it return ErrTicketSpent. The client must reach the server
-// within the new hold's lease for that, or the lock ends as after a crash. Resume returns at most
-// 0.1 s after ctx has ended.
+// again. Calls of the same client with the ticket wait for that, so Resume can be retried at once.
+// Those of other clients return ErrTicketSpent until then. The client must reach the server within
+// the new hold's lease, or the lock ends as after a crash. Resume returns at most 0.1 s after ctx
+// has ended.
 func (h *Handle) Resume(ctx context.Context, ticket string, opts ...AcquireOption) (*Hold, error) {
 	l := h.lock()
 	terms, err := ref.Resolve(opts, 0)
@@ -55,8 +97,7 @@ func (h *Handle) Resume(ctx context.Context, ticket string, opts ...AcquireOptio
 	if err = errors.Join(ticketErr, err); err != nil {
 		return nil, wrap("resume", l.Name, err)
 	}
-	terms.Ticket, terms.Wait, terms.Fresh, terms.Owner.Thread = t, 0, true, ownership.ResumedThread(t.Number)
-	hold, err := l.Engine.Acquire(ctx, l, terms)
+	hold, err := l.Engine.Resume(ctx, l, t, terms)
 	if err != nil {
 		return nil, wrap("resume", l.Name, err)
 	}
@@ -76,4 +117,22 @@ func (h *Handle) Release(ctx context.Context, ticket string) error {
 		err = l.Engine.ReleaseTicket(ctx, l, t)
 	}
 	return wrap("release", l.Name, err)
+}
+
+// Ticket returns a Locker whose Lock and TryLock are Resume with this ticket, for [Do]. So it gives
+// one hold at most.
+func (h *Handle) Ticket(ticket string) Locker { return ticketOf(h, ticket) }
+
+// ExtendTicket makes the lock that a ticket of [Hold.Detach] holds last for lease at least, counted
+// from now. The ticket stays valid, and a longer lease stays as it is. lease is 1 ms … 100 years.
+//
+// Its errors for a ticket are those of Resume. After another error the lease is the old or the new
+// one, and the call can be repeated. It returns at most 0.1 s after ctx has ended.
+func (h *Handle) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
+	l := h.lock()
+	t, err := l.Ticket(ticket)
+	if err == nil {
+		err = l.Engine.ExtendTicket(ctx, l, t, lease)
+	}
+	return wrap("extend ticket", l.Name, err)
 }

@@ -13,7 +13,8 @@
 //
 // Run is Campaign and Resign, or RunOrDie with ReleaseOnCancel, but it goes on after a lost
 // leadership and after an outage. The function is OnStartedLeading, and its return
-// OnStoppedLeading. The lock's Inspect says who leads. Java services can take part with Redisson's
+// OnStoppedLeading. [Who] is Leader, and [Watch] is Observe or OnNewLeader. The leader's value, such
+// as its address, is the redlatch.WithNote of its Run. Java services can take part with Redisson's
 // getLock.
 //
 // # What is not guaranteed
@@ -30,6 +31,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ref"
 )
 
 // longestPause is between two attempts while the servers are out of order, on average.
@@ -73,7 +75,7 @@ func lead(ctx context.Context, hold *redlatch.Hold, fn func(context.Context) err
 		// Without an answer the lock is released in the background, or is free when its lease ends.
 		_ = hold.Unlock(context.WithoutCancel(ctx))
 	}()
-	err = fn(context.WithValue(hold.Context(), holdKey{}, hold))
+	err = fn(context.WithValue(ref.WithHold(hold.Context(), hold), holdKey{}, hold))
 	return ctx.Err() == nil && hold.Err() != nil, err
 }
 

@@ -50,7 +50,7 @@ func TestEveryScriptThatWritesHasATrial(t *testing.T) {
 		server.Do(t, "FLUSHALL")
 		has[c.prepare(t, server).script.Name] = true
 	}
-	for _, s := range lua.Catalog() {
+	for _, s := range plainScripts() {
 		assert.True(t, has[s.Name] || ofCounters(s) || !writingCommand.MatchString(s.Source), s.Name)
 	}
 }
@@ -93,7 +93,7 @@ func lockTrials() (all []trial) {
 	readers := reads(own, 1, foreign, 1).marked(readHold(own, 1, old), readHold(foreign, 1, old))
 	over := state{members: []member{{value: both[0], owner: theirs, count: 1, ends: -time.Second}}, ttl: short}
 	long := func(s *fixture) []string { return []string{s.lock, s.lock + "2"} }
-	for _, e := range append(everyEffect(), []effect{
+	for _, e := range slices.Concat(everyEffect(), notedTrials(), []effect{
 		{name: "fair ask behind a dead head", given: nobody.waiting(dead, at(own, 40), behind), ask: ask(own)},
 		{name: "fair ask that repairs", given: others.waiting(waiter{third, never}, behind), ask: ask(own)},
 		{name: "fair release to a dead head", given: hadOnce.waiting(dead, behind), ask: fairRelease(own, 0)},
@@ -119,7 +119,7 @@ func lockTrials() (all []trial) {
 		{name: "gate", ask: func(s *fixture) request {
 			return untyped(lua.FenceSet("data", s.token, 7, 0, lua.WriteHash(map[string]string{"a": "1", "b": "2"})))
 		}},
-	}...) {
+	}) {
 		var s *fixture
 		var of *redistest.Server
 		all = append(all, trial{e.name, func(t *testing.T, server *redistest.Server) request {

@@ -16,6 +16,7 @@ type Grant struct {
 	Acquired  bool
 	Crowded   bool          // a writer was refused, and should look whether the readers live: see ReadSweep
 	Shortened bool          // see Transfer
+	Note      *string       // see Note.Ticket; nil: the reply does not say
 	TTL       time.Duration // when not acquired: how long the lock may still be held; -1 ms when it has no TTL, -2 ms when it has just gone
 	Token     int64         // fencing token of this acquisition, 0 where the kind has none
 	Next      string        // the next waiter of a fair lock that was acquired, or see FairAcquire; empty: none
@@ -45,8 +46,9 @@ type State struct {
 	Type   string // as the TYPE command says it; "none" when there is no key; other words for a hash that is no lock
 	TTL    time.Duration
 	Fields map[string]string
-	Queue  []string // who waits, the next one first
-	Token  int64    // the last fencing token
+	Queue  []string          // who waits, the next one first
+	Token  int64             // the last fencing token
+	Notes  map[string]string // by field, see InspectNotes; nil if no holder has one
 }
 
 var (
@@ -165,7 +167,7 @@ func Inspect(lock, beside string) Call[State] {
 	if beside == "" {
 		beside = lock
 	}
-	return Call[State]{inspect, []string{lock, beside}, nil, readState}
+	return Call[State]{inspect, []string{lock, beside, lock}, nil, readState}
 }
 
 func millis(d time.Duration) string {
@@ -245,10 +247,15 @@ func readState(m rueidis.RedisMessage) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	if len(parts) != 5 {
-		return State{}, fmt.Errorf("inspect: the server replied %d elements instead of 5", len(parts))
+	if len(parts) != 5 && len(parts) != 6 {
+		return State{}, fmt.Errorf("inspect: the server replied %d elements instead of 5 or 6", len(parts))
 	}
 	var s State
+	if len(parts) == 6 {
+		if s.Notes, err = parts[5].AsStrMap(); err != nil {
+			return State{}, err
+		}
+	}
 	if s.Type, err = parts[0].ToString(); err != nil {
 		return State{}, err
 	}

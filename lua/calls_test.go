@@ -52,7 +52,10 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.Renew(many, lua.Fields{Prefix: "prefix", Rests: "rests"}, d, true)),
 		untyped(lua.HandOff("lock", "latch", "from", "to", d, true)),
 		untyped(lua.Keep("lock", "channel", "latch", "to", kept)),
-		untyped(lua.Inspect("lock", "beside")),
+		untyped(lua.InspectNotes(lua.Inspect("lock", "beside"))),
+		untyped(lua.RenewNotes("lock", d, false)),
+		untyped(lua.TicketExtend("lock", "owner", d)),
+		untyped(lua.TicketReturn("lock", "from", "to", d)),
 		untyped(lua.Transfer("lock", "token", "latch", "from", "to", d, true)),
 		untyped(lua.Alert("lock", "channel", "publish")),
 		untyped(lua.FairAlert(fair, "publish")),
@@ -121,7 +124,7 @@ func TestCallsSendWhatTheHeadersName(t *testing.T) {
 					switch {
 					case slices.Contains(times, p.Name):
 						want = millis
-					case p.Name == "note":
+					case p.Name == "note", p.Name == "notes":
 						want = list.values[i]
 						require.Regexp(t, `^redisson_unlock_latch:\{lock\}:[a-z]+$`, want)
 					case p.Name == "channel" && r.script.Name == "fair_look":

@@ -42,7 +42,7 @@ func Catalog() []Script {
 	return list
 }
 
-var catalog = load()
+var catalog = withNotedScripts(load())
 
 func load() []*Script {
 	entries, err := files.ReadDir(".")

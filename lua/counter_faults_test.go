@@ -73,7 +73,7 @@ func counterState(t *testing.T, server *redistest.Server) string {
 		local free, receipt = tonumber(redis.call('get', KEYS[1])), redis.call('get', KEYS[3]) or ''
 		return (free and free + redis.call('zcount', KEYS[2], '0', '1') or 'no counter') ..
 			', out: ' .. table.concat(redis.call('zrangebyscore', KEYS[2], '2', '+inf'), ' ') ..
-			', result: ' .. (receipt:match(' (.+)$') or '')`, "3", "counter", "permits", receiptKey).Text()
+			', result: ' .. (receipt:match(' (.+)$') or ''):gsub('^%d%d%d%d%d%d%d%d%d%d%d%d%d$', 'a time')`, "3", "counter", "permits", receiptKey).Text()
 }
 
 // The client takes a refusal for a request that has not counted, and no refusal for one that has.

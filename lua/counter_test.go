@@ -16,7 +16,7 @@ import (
 
 func ofCounters(s lua.Script) bool { return s.Keys[0].Name == "counter" }
 
-func lockScripts() []lua.Script { return slices.DeleteFunc(lua.Catalog(), ofCounters) }
+func lockScripts() []lua.Script { return slices.DeleteFunc(plainScripts(), ofCounters) }
 
 var (
 	counterKeys = lua.CounterKeys{Counter: "counter", Channel: "channel", Permits: "permits"}
@@ -62,6 +62,7 @@ func TestCounterCallsSendWhatTheHeadersName(t *testing.T) {
 		"age": "1000", "reserve": "2000", "way": "release", "always": "1", "lease": "60000", "block": "1000", "undo": "0", "pause": "0",
 		"from": permitOut, "to": permitNew, "ids": "(a|b){16}", "id": "id|a{16}", "permits": "permits|5",
 		"receipt": `redisson_unlock_latch:\{counter\}:receipt`, "note": `redisson_unlock_latch:\{counter\}:reserved`,
+		"notes": `redisson_unlock_latch:\{counter\}:notes`,
 		"latch": `redisson_unlock_latch:\{counter\}:(61|62){16}`,
 	}
 	called := map[string]bool{}
@@ -78,7 +79,7 @@ func TestCounterCallsSendWhatTheHeadersName(t *testing.T) {
 			require.Regexp(t, "^("+pattern+")$", values[i], "%s: %s", r.script.Name, p.Name)
 		}
 	}
-	require.Len(t, called, len(lua.Catalog())-len(lockScripts()), "each script has a call")
+	require.Len(t, called, len(plainScripts())-len(lockScripts()), "each script has a call")
 }
 
 func setCounter(t *testing.T, server *redistest.Server) {

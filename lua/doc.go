@@ -40,6 +40,9 @@
 // no script deletes it, writes into it or gives it a TTL, also without the check for another kind.
 // Latches and markers are known by their names, which have the client's random id.
 //
+// The notes of holders stand in a hash beside the lock. [Noted] makes a call keep them: it has a
+// script of its own, which is the plain one and then a file of the folder notes.
+//
 // Semaphores and countdown latches are counters. They have no owner and no count to set, so their
 // requests count once by a [Receipt], or by the ids of their permits.
 //

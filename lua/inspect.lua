@@ -2,7 +2,8 @@
 --
 -- KEYS[1]  lock    key of the lock
 -- KEYS[2]  beside  queue (a list) or fencing token (a string); the lock again if it has neither
--- reply    list    type; TTL in ms (-1 none, -2 no key); fields and values in turn; queue; token
+-- KEYS[3]  notes   hash of the notes of its holders; the lock again if they are not wanted
+-- reply    list    type; TTL in ms (-1 none, -2 no key); fields and values in turn; queue; token; if there are any, fields and notes in turn
 --
 -- A hash that is no lock has words that say so as its type.
 
@@ -23,4 +24,14 @@ elseif beside == 'string' then
         token = '0'
     end
 end
-return {what, redis.call('pttl', KEYS[1]), fields, queue, token}
+local notes = {}
+if KEYS[3] ~= KEYS[1] and redis.call('type', KEYS[3]).ok == 'hash' then
+    for i = 1, #fields, 2 do -- those of earlier holders can still be there
+        local note = redis.call('hget', KEYS[3], fields[i])
+        if note then
+            notes[#notes + 1] = fields[i]
+            notes[#notes + 1] = note
+        end
+    end
+end
+return {what, redis.call('pttl', KEYS[1]), fields, queue, token, notes[1] and notes}

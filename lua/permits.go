@@ -69,6 +69,7 @@ type Move struct {
 	From, To string
 	Lease    time.Duration // negative: it never ends
 	Undo     bool          // it takes back the request of its receipt, and blocks that; it can be repeated
+	AtLeast  bool          // a lease that lasts longer is left alone
 }
 
 // PermitsMove changes all of the permits, or none if one is not out.
@@ -77,7 +78,11 @@ func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string
 	if m.Lease >= 0 {
 		lease = millis(m.Lease)
 	}
-	args := []string{r.number(), m.From, m.To, lease, epochMillis(now), publish, flag(m.Undo), k.idle()}
+	way := flag(m.Undo)
+	if m.AtLeast {
+		way = "2"
+	}
+	args := []string{r.number(), m.From, m.To, lease, epochMillis(now), publish, way, k.idle()}
 	return Call[Grant]{permitsMove, k.with(r, k.Permits), args, readCount}
 }
 
@@ -96,11 +101,13 @@ func PermitsRenew(k CounterKeys, holds []string, lease time.Duration, now time.T
 type Permit struct {
 	ID    string        // as Redis has it: 16 bytes, or 32 digits from Redisson before 3.17
 	Lease time.Duration // what is left of it; negative: it never ends
+	Note  string        // see Noted
 }
 
 // PermitsHeld lists so many of the permits that are out, those first that end first.
 func PermitsHeld(k CounterKeys, most int, now time.Time) Call[[]Permit] {
-	return Call[[]Permit]{permitsHeld, []string{k.Counter, k.Permits}, []string{strconv.Itoa(most), epochMillis(now)}, readPermits}
+	keys := []string{k.Counter, k.Permits, NotesKey(k.Counter)}
+	return Call[[]Permit]{permitsHeld, keys, []string{strconv.Itoa(most), epochMillis(now)}, readPermits}
 }
 
 func readPermits(m rueidis.RedisMessage) ([]Permit, error) {
@@ -108,17 +115,18 @@ func readPermits(m rueidis.RedisMessage) ([]Permit, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(list)%2 != 0 {
-		return nil, fmt.Errorf("the server replied %d elements instead of pairs", len(list))
+	if len(list)%3 != 0 {
+		return nil, fmt.Errorf("the server replied %d elements instead of three for each permit", len(list))
 	}
-	permits := make([]Permit, 0, len(list)/2)
-	for pair := range slices.Chunk(list, 2) {
-		id, idErr := pair[0].ToString()
-		left, leftErr := pair[1].AsInt64()
-		if err := cmp.Or(idErr, leftErr); err != nil {
+	permits := make([]Permit, 0, len(list)/3)
+	for one := range slices.Chunk(list, 3) {
+		id, idErr := one[0].ToString()
+		left, leftErr := one[1].AsInt64()
+		note, noteErr := one[2].ToString()
+		if err := cmp.Or(idErr, leftErr, noteErr); err != nil {
 			return nil, err
 		}
-		permits = append(permits, Permit{ID: id, Lease: duration(left)})
+		permits = append(permits, Permit{ID: id, Lease: duration(left), Note: note})
 	}
 	return permits, nil
 }

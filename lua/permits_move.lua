@@ -10,13 +10,15 @@
 -- ARGV[4]  lease    milliseconds until they expire; -1: never
 -- ARGV[5]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[6]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[7]  undo     1: this takes back the request of that number, and blocks it; else 0
+-- ARGV[7]  undo     1: this takes back the request of that number, and blocks it; 2: a later end stays; else 0
 -- ARGV[8]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
 -- reply    1        done; with undo, also if there was nothing to take back
 -- reply    0        one of them is not out, or its lease is over; nothing was changed
 -- reply    error    WRONGTYPE; nothing was changed
 --
 -- A waiter of Java sleeps until the end that it was told, so a shorter lease wakes the waiters.
+--
+-- The result in the receipt is the end that the permits had. An undo gives them no earlier one.
 
 --- @include exact
 --- @include counter
@@ -38,6 +40,11 @@ if not free or not before or not undo and receiptNumber >= number then
     return wrong or {undo and 1 or 0}
 end
 local ends = ARGV[4] == '-1' and 922337203685477 or math.max(now, clock) + tonumber(ARGV[4])
+if undo and receiptNumber == number then
+    ends = math.max(ends, tonumber(receipt:match(' (%d+)$')) or 0)
+elseif ARGV[7] == '2' then
+    ends = math.max(ends, before)
+end
 writeReceipt('')
 redis.call('zrem', KEYS[4], '') -- the ACL must not refuse it after ZADD
 keepKeys(ends, math.min(now, clock), tonumber(ARGV[8]))
@@ -48,7 +55,7 @@ for i, id in ipairs(to) do -- first: an empty set would lose its TTL
     end
 end
 if not undo then
-    writeReceipt(1)
+    writeReceipt(exact(math.min(before, 922337203685477)))
 end
 keepIdle(ARGV[8]) -- a lease that it has replaced may have been the last one
 if ends < before then

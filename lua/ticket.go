@@ -7,9 +7,11 @@ import (
 )
 
 var (
-	transfer  = named("transfer")
-	alert     = named("alert")
-	fairAlert = named("fair_alert")
+	transfer     = named("transfer")
+	ticketExtend = named("ticket_extend")
+	ticketReturn = named("ticket_return")
+	alert        = named("alert")
+	fairAlert    = named("fair_alert")
 )
 
 // Transfer gives a lock from one field to another, one of which is a ticket's. It can be repeated.
@@ -24,6 +26,17 @@ func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict
 		n, err := readNumbers(m)
 		return Grant{Acquired: n[0] == 1, Token: n[1], Shortened: n[2] == 1}, err
 	}}
+}
+
+// TicketExtend gives a lock a lease at least, if the field of a ticket holds it. It can be repeated.
+func TicketExtend(lock, ticket string, lease time.Duration) Call[Grant] {
+	return Call[Grant]{ticketExtend, []string{lock, NotesKey(lock)}, []string{ticket, millis(lease)}, readEntry}
+}
+
+// TicketReturn takes back a [Transfer] from a ticket. The ticket gets the lease, or what is left of
+// a longer one from [TicketExtend]. It can be repeated. The caller must [Alert] the waiters.
+func TicketReturn(lock, from, ticket string, lease time.Duration) Call[Grant] {
+	return Call[Grant]{ticketReturn, []string{lock, NotesKey(lock)}, []string{from, ticket, millis(lease)}, readEntry}
 }
 
 // Alert makes the waiters of a lock ask again, so that they learn its new TTL.

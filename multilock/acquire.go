@@ -331,6 +331,7 @@ func (a *acquisition) take(ctx context.Context, m redlatch.Locker, wait, lease t
 // through the lockers of users, and through nested multi-locks.
 func (a *acquisition) asMember(o *ref.Options) {
 	o.Member, o.Optional, o.Age = true, a.terms.Optional || a.lock.spare() > 0, a.terms.Age
+	o.Note = a.terms.Note
 	if o.Within = a.terms.Within; a.terms.Wait != 0 && a.terms.Age == 0 { // healing takes no turns
 		o.Within = a.left()
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
-	"github.com/redlatch/redlatch/internal/ticket"
 )
 
 // Locker is a redlatch.Locker without a server. Each call gets a hold at once, or the error that
 // the test has set. It keeps nobody out; for that use a lock on a [Server]. The zero value works.
 type Locker struct {
-	mu    sync.Mutex // guards the rest
-	name  string
-	err   error
-	holds map[*hold]struct{}
+	mu      sync.Mutex // guards the rest
+	name    string
+	err     error
+	holds   map[*hold]struct{}
+	tickets map[int64]time.Time // the end of each one that is not spent, by its number
 }
 
 var _ redlatch.Locker = (*Locker)(nil)
@@ -37,14 +37,14 @@ func (l *Locker) Fail(err error) {
 	l.err = err
 }
 
-// Lose ends all holds with redlatch.ErrLost.
+// Lose ends all holds with redlatch.ErrLost, and spends all tickets.
 func (l *Locker) Lose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for h := range l.holds {
 		h.end(redlatch.ErrLost)
 	}
-	l.holds = nil
+	l.holds, l.tickets = nil, nil
 }
 
 // Holds is how many holds were neither released nor lost.
@@ -71,14 +71,18 @@ func (l *Locker) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*red
 	if err != nil {
 		return nil, &redlatch.Error{Op: "lock", Name: l.name, Err: err}
 	}
+	return l.holdLocked(ctx, request.Lease), nil
+}
+
+func (l *Locker) holdLocked(ctx context.Context, lease time.Duration) *redlatch.Hold {
 	h := &hold{locker: l, owner: ownership.Owner{Client: "redlatchtest", Thread: threads.Add(1)}, lost: make(chan struct{})}
-	h.extend(request.Lease)
+	h.extend(lease)
 	h.work = lifetime.NewWorkContext(ctx, h)
 	if l.holds == nil {
 		l.holds = make(map[*hold]struct{})
 	}
 	l.holds[h] = struct{}{}
-	return ref.New[redlatch.Hold, ref.Holder](h), nil
+	return ref.New[redlatch.Hold, ref.Holder](h)
 }
 
 // TryLock is Lock.
@@ -132,18 +136,6 @@ func (h *hold) Extend(_ context.Context, lease time.Duration) error {
 	}
 	h.extend(lease)
 	return h.Err()
-}
-
-// Detach ends the hold as Unlock does. No lock can resume its ticket.
-func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) {
-	if err := engine.CheckLease(lease); err != nil {
-		return "", err
-	}
-	if err := h.Unlock(ctx); err != nil {
-		return "", err
-	}
-	t := ticket.Ticket{Kind: "plain", Key: "redlatchtest:" + h.Name(), Ends: time.Now().Add(lease), Number: ownership.NewTicketThread()}
-	return t.String(), nil
 }
 
 func (h *hold) Err() error {

@@ -20,6 +20,7 @@ import (
 // ids, so one that runs twice counts once.
 type acquisition struct {
 	hold    *hold // not live before Accept
+	note    string
 	sent    time.Duration
 	granted bool // the server may have the ids
 }
@@ -32,7 +33,7 @@ func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait ti
 	wish := s.wish(permits, terms)
 	h, err := s.newHold(ctx, wish, terms)
 	if err == nil {
-		wish.Taker = &acquisition{hold: h}
+		wish.Taker = &acquisition{hold: h, note: terms.Note}
 		err = s.counter().Await(ctx, wish)
 	}
 	if err != nil {
@@ -51,6 +52,7 @@ func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms ref.Te
 	}
 	cfg := &s.counter().Session.Config
 	h := &hold{semaphore: s, caller: ctx, owner: wish.Owner, ids: idsFrom(uuid.New(), wish.Permits), lease: terms.Lease}
+	h.noted = terms.Note != ""
 	if h.lease == 0 {
 		h.renewFor = cmp.Or(terms.MaxHold, cfg.MaxHold, forEver)
 		h.lease = min(cfg.LockWatchdogTimeout, h.renewFor)
@@ -61,7 +63,8 @@ func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms ref.Te
 func (a *acquisition) Ask(limit context.Context, r lua.Reservation) (lua.Grant, error) {
 	h, c := a.hold, a.hold.semaphore.counter()
 	a.sent = c.Session.Now()
-	answer, err := c.Session.Commit(limit, c.Session.Timeouts.Grant, lua.PermitsAcquire(c.Keys, h.ids, h.lease, c.Session.Wall(), r, c.Publish()))
+	call := lua.PermitsAcquire(c.Keys, h.ids, h.lease, c.Session.Wall(), r, c.Publish())
+	answer, err := c.Session.Commit(limit, c.Session.Timeouts.Grant, withNote(call, h.ids, a.note))
 	h.unanswered = h.unanswered || counter.MayHaveRun(err)
 	a.granted = a.granted || h.unanswered || answer.Acquired
 	if total := answer.Count.Value + answer.Count.Permits; err == nil && !answer.Acquired && total > 0 && total < int64(h.permits()) {

@@ -27,7 +27,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 	if err != nil {
 		return err
 	}
-	change := counter.Change{Call: h.semaphore.move(lua.Move{From: h.ids, To: h.ids, Lease: lease}), Settled: h.endChange}
+	change := counter.Change{Call: h.semaphore.setLease(lua.Move{From: h.ids, To: h.ids, Lease: lease}, h.noted), Settled: h.endChange}
 	answer, err := h.semaphore.counter().Apply(ctx, change, func() error {
 		h.session().Mu.Lock()
 		defer h.session().Mu.Unlock()

@@ -19,6 +19,8 @@ type Permit struct {
 	ID string
 	// RemainingLease is how long it is still held unless it is renewed, or [Never].
 	RemainingLease time.Duration
+	// Note is that of its hold, see redlatch.WithNote. A permit of Java has none.
+	Note string
 }
 
 // Held lists the permits that are held now, by all processes, in the order in which their leases
@@ -37,7 +39,7 @@ func (s *Expirable) Held(ctx context.Context) ([]Permit, error) {
 	}
 	permits := make([]Permit, len(stored))
 	for i, p := range stored {
-		permits[i] = Permit{ID: p.ID, RemainingLease: max(p.Lease, Never)}
+		permits[i] = Permit{ID: p.ID, RemainingLease: max(p.Lease, Never), Note: p.Note}
 		if len(p.ID) != 2*lua.PermitIDLength { // Redisson before 3.17 stores the digits
 			permits[i].ID = hex.EncodeToString([]byte(p.ID))
 		}

@@ -20,6 +20,7 @@ import (
 type release struct {
 	counter *counter.Counter
 	ids     string
+	noted   bool // they may have a note
 	block   time.Duration
 	until   time.Duration // when the permits have ended without it
 }
@@ -28,6 +29,7 @@ type release struct {
 func (h *hold) giveBack(left time.Duration) *release {
 	s := h.session()
 	r := &release{counter: h.semaphore.counter(), ids: h.ids, until: s.Now() + min(max(left, s.Config.LockWatchdogTimeout), config.MaxLease)}
+	r.noted = h.noted
 	if h.unanswered {
 		r.block = lifetime.BlockFor
 	}
@@ -38,7 +40,8 @@ func (h *hold) giveBack(left time.Duration) *release {
 // it is repeated at the next one.
 func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, error) {
 	c, s := r.counter, r.counter.Session
-	answer, by, err := session.CallAndNode(limit, s, within, lua.PermitsRelease(c.Keys, r.ids, r.block, c.Publish()))
+	call := lua.PermitsRelease(c.Keys, r.ids, r.block, c.Publish())
+	answer, by, err := session.CallAndNode(limit, s, within, followedByNote(call, r.ids, r.noted))
 	if fault.IsOtherThing(err) { // so the permits are gone
 		return lua.Grant{}, nil
 	}

@@ -65,9 +65,14 @@ func (w *watchdog) renewOn(batches []*batch) {
 		some := batches[:n]
 		batches = batches[n:]
 		sent, calls := w.calls(some)
-		for i, result := range w.sendUnless(broken, calls) {
+		for i, result := range w.sendUnless(broken, append(calls, w.noteRenewals(some, false)...))[:len(some)] {
 			if topology.Unsettled(result.Err) { // its slot moves, and the next master may be slow
-				moving.Go(func() { w.renewed(some[i], sent, w.renewApart(some[i])) })
+				moving.Go(func() {
+					w.renewed(some[i], sent, w.renewApart(some[i]))
+					for _, call := range w.noteRenewals(some[i:i+1], true) {
+						_, _ = w.session.RenewOne(call)
+					}
+				})
 				continue
 			}
 			if result.Err != nil {

@@ -55,7 +55,7 @@ func (s *Semaphore) TryAcquire(ctx context.Context, permits int, opts ...redlatc
 func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration, opts []redlatch.AcquireOption) error {
 	c := s.counter()
 	terms, err := ref.Resolve(opts, wait)
-	if terms.Lease != 0 || terms.MaxHold != 0 || terms.MinHold != 0 {
+	if terms.Lease != 0 || terms.MaxHold != 0 || terms.MinHold != 0 || terms.Note != "" {
 		err = errors.Join(err, errors.New("these permits have no lease and no hold; use semaphore.NewExpirable for that"))
 	}
 	if err = errors.Join(err, checkRange(permits, 0, math.MaxInt32), c.Invalid()); err != nil || permits == 0 {

@@ -78,7 +78,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	}
 	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
-	err = h.resume(t, began)
+	err = h.resume(t, terms.Note)
 	report := h.event(event.NotAcquired, h.session().Now()-began, err)
 	if err != nil {
 		h.session().Events.Report(report)
@@ -90,15 +90,29 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 }
 
 // resume makes the hold live. What it may have got in vain goes back to the ticket.
-func (h *hold) resume(t *ticket.Ticket, sent time.Duration) error {
+func (h *hold) resume(t *ticket.Ticket, note string) error {
 	s, from := h.semaphore, idsFrom(t.ID, h.permits())
 	if h.refused() {
 		return fault.ErrClosed
 	}
+	endUse, err := t.Use(h.caller, h.session())
+	if err != nil {
+		return err
+	}
+	giveUp := time.AfterFunc(lua.ReceiptLife, endUse) // if the server refuses the undo, nothing is ever settled
+	sent := h.session().Now()
 	answer, err := s.counter().Apply(h.caller, counter.Change{
-		Call: s.move(lua.Move{From: from, To: h.ids, Lease: h.lease}),
+		Call: func(r lua.Receipt) lua.Call[lua.Grant] {
+			call := s.move(lua.Move{From: from, To: h.ids, Lease: h.lease})(r)
+			return lua.Noted(call, lua.Note{Holder: firstID(h.ids), Text: note, Ticket: firstID(from)})
+		},
 		Undo: func(r lua.Receipt) lua.Call[lua.Grant] {
-			return s.move(lua.Move{From: h.ids, To: from, Lease: t.Left(min(h.lease, h.session().Config.LockWatchdogTimeout)), Undo: true})(r)
+			lease := t.Left(min(h.lease, h.session().Config.LockWatchdogTimeout))
+			return followedByNote(s.move(lua.Move{From: h.ids, To: from, Lease: lease, Undo: true})(r), h.ids, true)
+		},
+		Settled: func() {
+			giveUp.Stop()
+			endUse()
 		},
 	}, func() error {
 		if h.caller.Err() != nil {
@@ -109,6 +123,9 @@ func (h *hold) resume(t *ticket.Ticket, sent time.Duration) error {
 	if err == nil && !answer.Acquired {
 		return fault.ErrTicketSpent
 	}
+	h.session().Mu.Lock()
+	defer h.session().Mu.Unlock()
+	h.noted = answer.Note == nil || *answer.Note != "" // after a lost reply, nobody has said
 	return err
 }
 
@@ -128,7 +145,13 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 		return s.wrap("release", err)
 	}
 	c, spent := s.counter(), fault.ErrTicketSpent
+	endUse, err := t.Use(ctx, c.Session)
+	if err != nil {
+		return s.wrap("release", err)
+	}
+	defer endUse()
 	r := &release{counter: c, ids: idsFrom(t.ID, int(t.Number)), until: c.Session.Now() + t.Left(c.Session.Config.LockWatchdogTimeout)}
+	r.noted = true // only the server knows
 	return s.wrap("release", c.Retry(ctx, func(limit context.Context) error {
 		answer, err := r.send(limit, c.Session.Timeouts.Command)
 		if answer.Acquired || counter.MayHaveRun(err) {
@@ -137,3 +160,49 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 		return cmp.Or(err, spent)
 	}))
 }
+
+// ExtendTicket makes the permits of a ticket last for lease at least, as
+// redlatch.Handle.ExtendTicket does with a lock.
+func (s *Expirable) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
+	t, err := s.ticket(ticket)
+	if err = errors.Join(err, ref.CheckLease(lease)); err != nil {
+		return s.wrap("extend ticket", err)
+	}
+	c, ids := s.counter(), idsFrom(t.ID, int(t.Number))
+	endUse, err := t.Use(ctx, c.Session)
+	if err != nil {
+		return s.wrap("extend ticket", err)
+	}
+	defer endUse()
+	answer, err := c.Apply(ctx, counter.Change{Call: s.setLease(lua.Move{From: ids, To: ids, Lease: lease, AtLeast: true}, true)}, nil)
+	if err == nil && !answer.Acquired {
+		err = fault.ErrTicketSpent
+	}
+	return s.wrap("extend ticket", err)
+}
+
+// Ticket returns a Locker whose Lock and TryLock are Resume with this ticket, for redlatch.Do.
+func (s *Expirable) Ticket(ticket string) redlatch.Locker {
+	return &ref.Ticket[*redlatch.Hold, redlatch.AcquireOption]{Of: s, Text: ticket}
+}
+
+var (
+	_ redlatch.TicketLocker = (*Expirable)(nil)
+	_ redlatch.TicketLocker = several{}
+)
+
+// A ticket says how many permits it has, so these take that of any number.
+
+func (s several) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	return s.semaphore.Resume(ctx, ticket, opts...)
+}
+
+func (s several) Release(ctx context.Context, ticket string) error {
+	return s.semaphore.Release(ctx, ticket)
+}
+
+func (s several) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
+	return s.semaphore.ExtendTicket(ctx, ticket, lease)
+}
+
+func (s several) Ticket(ticket string) redlatch.Locker { return s.semaphore.Ticket(ticket) }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -94,10 +93,7 @@ func (a *acquisition) run() (hold *Hold, err error) {
 			}
 		}
 	}()
-	switch {
-	case a.terms.Ticket != nil:
-		return a.resume()
-	case a.terms.Wait != 0:
+	if a.terms.Wait != 0 {
 		return a.wait()
 	}
 	err = a.waiter.TryOnce()
@@ -113,13 +109,7 @@ func (a *acquisition) cleanUp() {
 }
 
 // lease is the lease that the call asks for.
-func (a *acquisition) lease() time.Duration {
-	lease := a.engine.cfg.LockWatchdogTimeout
-	if a.terms.MaxHold > 0 {
-		lease = min(lease, a.terms.MaxHold)
-	}
-	return cmp.Or(a.terms.Lease, lease)
-}
+func (a *acquisition) lease() time.Duration { return a.engine.leaseOf(&a.terms) }
 
 // report reports an event of this call.
 func (a *acquisition) report(k event.Kind, err error) {

@@ -121,6 +121,7 @@ func (a *acquisition) beginGrantLocked(now time.Duration, count int, lease time.
 	e, h := a.engine, a.holding
 	c := e.beginChangeLocked(now, h, a.lock, count, max(lease, a.terms.MinHold))
 	c.aliveFor = a.lock.order().aliveForLocked(a)
+	c.setNoteLocked(a.terms.Note)
 	return c
 }
 
@@ -176,9 +177,9 @@ func (a *acquisition) sendAcquire(c *change, held int, nested bool) (lua.Grant, 
 	s, target := a.engine.session, c.target()
 	target.Enqueue, target.Nested, target.Buffer = a.waiter.Queued(), nested, &a.buffer
 	if held > 0 {
-		return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, a.lock.Kind.Reenter(target, held+1, true))
+		return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, a.lock.Kind.Reenter(target, held+1, true)))
 	}
-	return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, a.lock.Kind.Acquire(target))
+	return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, a.lock.Kind.Acquire(target)))
 }
 
 // grantLocked makes the hold of a grant, or gives the grant back if it is not wanted.
@@ -204,40 +205,14 @@ func (a *acquisition) grantLocked(c *change, answer lua.Grant, unwanted error) w
 }
 
 func (a *acquisition) newHold(sent time.Duration, answer lua.Grant) *Hold {
-	hold := &Hold{
-		holding: a.holding, passes: a.holding.passes, lock: a.lock, token: answer.Token, since: sent,
-		caller: a.caller, leaseSet: sent, leaseEnd: sent + a.lease(), watched: a.terms.Lease == 0,
-	}
-	if a.terms.MaxHold > 0 {
-		hold.renewUntil = sent + a.terms.MaxHold
-	}
-	hold.next = a.engine.threadOf(answer.Next)
-	return hold
+	return a.holding.newHold(a.caller, a.lock, &a.terms, sent, answer)
 }
 
-// addHoldLocked makes a hold live, if it can be trusted now. The record must have its grant
-// already.
+// addHoldLocked is Engine.addHoldLocked for a waiter.
 func (a *acquisition) addHoldLocked(hold *Hold, now time.Duration) error {
-	e, h := a.engine, hold.holding
-	switch {
-	case e.session.StateLocked() == session.Closed:
-		return fault.ErrClosed
-	case now >= h.record.Until(hold.mode()):
-		return fault.ErrLate
+	if err := a.engine.addHoldLocked(hold, &a.terms, now); err != nil {
+		return err
 	}
-	h.holds = append(h.holds, hold)
-	if a.terms.MinHold > 0 { // counted from the answer, so not from before the server's grant
-		h.keepUntil = max(h.keepUntil, now+a.terms.MinHold)
-	}
-	if hold.mode() == belief.Exclusive {
-		h.lease = hold.leaseEnd - hold.leaseSet
-	}
-	e.held++
-	hold.lock.order().heldLocked(h)
-	a.waiter.GotLocked(&h.waiters, now)
-	e.planLocked(h, hold.leaseSet, hold.leaseEnd-hold.leaseSet)
-	if hold.leaseSet < e.moved { // the answer can be that of the former master
-		e.checkSoonLocked(h)
-	}
+	a.waiter.GotLocked(&hold.holding.waiters, now)
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
-	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -18,13 +17,14 @@ type change struct {
 	engine   *Engine
 	holding  *holding
 	lock     *Lock
-	count    int            // what the request sets
-	lease    time.Duration  // what the request sets
-	keep     bool           // a release that keeps the lock for the lease; see Terms.MinHold
-	keepFor  *ticket.Ticket // see doubts
-	repeats  bool           // an earlier release may have freed the lock, so "not held" is no loss
-	latch    uint64         // names the request, so that it can be blocked
-	aliveFor time.Duration  // see holding
+	count    int           // what the request sets
+	lease    time.Duration // what the request sets
+	keep     bool          // a release that keeps the lock for the lease; see Terms.MinHold
+	noted    bool          // the request sets the note, too
+	note     string
+	repeats  bool          // an earlier release may have freed the lock, so "not held" is no loss
+	latch    uint64        // names the request, so that it can be blocked
+	aliveFor time.Duration // see holding
 	sent     time.Duration
 }
 
@@ -33,6 +33,9 @@ func (e *Engine) beginChangeLocked(now time.Duration, h *holding, l *Lock, count
 	c := change{engine: e, holding: h, lock: l, count: count, latch: e.latches.Add(1), sent: now}
 	if len(h.holds) == 0 && count > 0 {
 		h.keepUntil = 0 // it was for an earlier acquisition
+	}
+	if c.noted = h.mayHaveNoteLocked(); c.noted {
+		c.note = h.noteLocked(l.Kind.Mode)
 	}
 	c.lease = max(lease, h.keepUntil-c.sent)
 	h.lastLeaseEnd = max(h.lastLeaseEnd, c.sent+c.lease)

@@ -35,9 +35,9 @@ type doubts struct {
 
 	list []doubt
 	err  error // why they could not be settled yet
-	// keepFor gets the lock instead of its release, after a Resume has failed; nil: no ticket does.
-	keepFor *ticket.Ticket
-	tried   chan struct{} // closed, and replaced, when a try to settle them has failed
+	// returnTo gets the lock instead of its release, after a Resume has failed; nil: no ticket does.
+	returnTo *ticket.Ticket
+	tried    chan struct{} // closed, and replaced, when a try to settle them has failed
 }
 
 func (e *Engine) markInDoubtLocked(h *holding, d doubt, err error) {
@@ -62,9 +62,9 @@ func (e *Engine) releaseLaterLocked(h *holding, l *Lock, err error) {
 
 func (h *holding) inDoubt() bool { return h.doubts.Load() != nil }
 
-func (h *holding) keepForLocked() *ticket.Ticket {
+func (h *holding) returnToLocked() *ticket.Ticket {
 	if all := h.doubts.Load(); all != nil {
-		return all.keepFor
+		return all.returnTo
 	}
 	return nil
 }

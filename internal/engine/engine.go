@@ -44,6 +44,7 @@ type Engine struct {
 	wakeAt    time.Duration                     // when the watchdog wakes by itself
 	moved     time.Duration                     // when some locks have got another master last
 	held      int                               // live holds
+	usesNotes bool                              // a hold has had a note
 }
 
 // Open connects, checks that scripts may run, and starts the watchdog. ctx is for the opening only.

@@ -74,6 +74,8 @@ func canPassLocked(now time.Duration, last *Hold, to *acquisition) bool {
 		return false
 	case !h.fresh, !to.terms.Fresh, h.users > 1: // another call may use one of the two owners
 		return false
+	case h.noted, to.terms.Note != "": // the note in Redis must change
+		return false
 	case h.lease != timeout, last.renewUntil != 0, to.terms.Lease != 0, to.terms.MaxHold != 0, to.terms.MinHold != 0:
 		return false // both must have the usual lease
 	default:
@@ -124,7 +126,8 @@ func (e *Engine) handOffLocked(limit context.Context, from, to *change, w *acqui
 	e.mu.Without(func() {
 		target := from.target()
 		target.Lease, target.Wait = to.lease, to.aliveFor
-		answer, err = e.session.Commit(limit, e.session.Timeouts.HandOff, from.lock.Kind.HandOff(target, to.target().Field))
+		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
+		answer, err = e.session.Commit(limit, e.session.Timeouts.HandOff, call)
 	})
 	granted := err == nil && answer.Acquired
 	from.concludeLocked(err, granted)

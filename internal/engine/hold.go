@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -21,6 +22,7 @@ type Hold struct {
 	holding *holding
 	lock    *Lock
 	token   int64
+	note    *string // nil: none; a pointer takes half of the memory
 	since   time.Duration
 	caller  context.Context // parent of the work's context
 
@@ -35,6 +37,59 @@ type Hold struct {
 	leaseEnd time.Duration // when its own lease ends, for the lease of shared holds; the record says what to trust
 	unlock   unlocking
 	reported bool // it is older than the config's LongHold
+}
+
+// leaseOf is the lease that a call asks for.
+func (e *Engine) leaseOf(terms *Terms) time.Duration {
+	lease := e.cfg.LockWatchdogTimeout
+	if terms.MaxHold > 0 {
+		lease = min(lease, terms.MaxHold)
+	}
+	return cmp.Or(terms.Lease, lease)
+}
+
+// newHold makes the hold of a grant. It is not live yet.
+func (h *holding) newHold(caller context.Context, l *Lock, terms *Terms, sent time.Duration, answer lua.Grant) *Hold {
+	hold := &Hold{
+		holding: h, passes: h.passes, lock: l, token: answer.Token, since: sent, next: l.Engine.threadOf(answer.Next),
+		caller: caller, leaseSet: sent, leaseEnd: sent + l.Engine.leaseOf(terms), watched: terms.Lease == 0,
+	}
+	if terms.MaxHold > 0 {
+		hold.renewUntil = sent + terms.MaxHold
+	}
+	if terms.Note != "" {
+		hold.note = new(terms.Note)
+	}
+	return hold
+}
+
+// addHoldLocked makes a hold live, if it can be trusted now. The record must have its grant
+// already.
+func (e *Engine) addHoldLocked(hold *Hold, terms *Terms, now time.Duration) error {
+	h := hold.holding
+	switch {
+	case e.session.StateLocked() == session.Closed:
+		return fault.ErrClosed
+	case now >= h.record.Until(hold.mode()):
+		return fault.ErrLate
+	}
+	h.holds = append(h.holds, hold)
+	if terms.MinHold > 0 { // counted from the answer, so not from before the server's grant
+		h.keepUntil = max(h.keepUntil, now+terms.MinHold)
+	}
+	if hold.mode() == belief.Exclusive {
+		h.lease = hold.leaseEnd - hold.leaseSet
+	}
+	if hold.note != nil {
+		h.addNoteLocked()
+	}
+	e.held++
+	hold.lock.order().heldLocked(h)
+	e.planLocked(h, hold.leaseSet, hold.leaseEnd-hold.leaseSet)
+	if hold.leaseSet < e.moved { // the answer can be that of the former master
+		e.checkSoonLocked(h)
+	}
+	return nil
 }
 
 func (h *Hold) mode() belief.Mode { return h.lock.Kind.Mode }
@@ -115,7 +170,7 @@ func (h *Hold) extendLocked(limit context.Context, lease time.Duration) error {
 	}
 	var answer lua.Grant
 	e.mu.Without(func() {
-		answer, err = e.session.Commit(limit, e.session.Timeouts.Grant, h.lock.Kind.Reenter(c.target(), c.count, false))
+		answer, err = e.session.Commit(limit, e.session.Timeouts.Grant, noted(&c, h.lock.Kind.Reenter(c.target(), c.count, false)))
 	})
 	c.concludeLocked(err, err == nil && answer.Acquired)
 	switch {

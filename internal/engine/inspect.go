@@ -12,12 +12,21 @@ import (
 )
 
 // State reads a lock. A key of another type, or a lock of another kind, is fault.ErrWrongType.
-func (e *Engine) State(ctx context.Context, l *Lock) (s lua.State, err error) {
+func (e *Engine) State(ctx context.Context, l *Lock) (lua.State, error) {
+	return e.read(ctx, l, l.Kind.Inspect(l.Key))
+}
+
+// StateWithNotes is State with the notes of the holders.
+func (e *Engine) StateWithNotes(ctx context.Context, l *Lock) (lua.State, error) {
+	return e.read(ctx, l, lua.InspectNotes(l.Kind.Inspect(l.Key)))
+}
+
+func (e *Engine) read(ctx context.Context, l *Lock, call lua.Call[lua.State]) (s lua.State, err error) {
 	if err := l.usable(ctx, 0); err != nil {
 		return s, err
 	}
 	err = e.session.Retry(ctx, fault.Retryable, func(ctx context.Context) error {
-		if s, err = session.Call(ctx, e.session, l.Kind.Inspect(l.Key)); err != nil {
+		if s, err = session.Call(ctx, e.session, call); err != nil {
 			return err
 		}
 		return e.checkKind(l, s)

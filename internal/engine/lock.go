@@ -15,7 +15,6 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
-	"github.com/redlatch/redlatch/internal/ticket"
 )
 
 // Lock is one lock of a client: immutable, safe for concurrent use, without a connection.
@@ -139,6 +138,7 @@ type Terms struct {
 	Wait    time.Duration   // NoLimit, 0 for one attempt, or the limit
 	MaxHold time.Duration   // 0: none; else the watchdog stops renewing after it
 	MinHold time.Duration   // 0: none; else the lock is kept so long, also after its release
+	Note    string          // empty: none
 	Member  bool            // the lock is part of a multi-lock, which has a wait limit of its own
 
 	// Within is what is left of the wait of the multi-lock, as in wait.Terms; 0: it does not wait.
@@ -149,8 +149,6 @@ type Terms struct {
 	// Age is how long a red lock was held before this member joins it. Lease and MaxHold count from
 	// then; after Resolve they are negative if nothing is left of them.
 	Age time.Duration
-	// Ticket: the call takes the lock over from it. The owner must be fresh, and Wait 0.
-	Ticket *ticket.Ticket
 }
 
 // Resolve completes the terms with the defaults of the client. It is the last step at the entry of
@@ -204,6 +202,9 @@ func (r Terms) OrDefault(d Terms) Terms {
 	}
 	if r.MinHold == 0 {
 		r.MinHold = d.MinHold
+	}
+	if r.Note == "" {
+		r.Note = d.Note
 	}
 	return r
 }

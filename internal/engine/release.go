@@ -169,7 +169,7 @@ func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 	// an earlier release.
 	repeats := h.record.MayHave(l.Kind.Mode, 0)
 	c := e.beginChangeLocked(now, h, l, count, lease)
-	c.keep, c.keepFor, c.repeats = keep, h.keepForLocked(), repeats
+	c.keep, c.repeats = keep, repeats
 	return c
 }
 
@@ -187,12 +187,9 @@ func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 	target.Buffer = buffer
 	if c.keep {
 		keeper := ownership.Owner{Client: c.engine.session.ID, Thread: ownership.NewThread()} // nobody uses it
-		if c.keepFor != nil {
-			keeper = c.keepFor.Owner()
-		}
-		return kind.Keep(target, kind.Field(keeper.String()))
+		return noted(c, kind.Keep(target, kind.Field(keeper.String())))
 	}
-	return kind.Release(target, c.count)
+	return noted(c, kind.Release(target, c.count))
 }
 
 // concludeReleaseLocked makes the record follow the outcome of a release, and counts a loss.
@@ -229,7 +226,7 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 		return
 	}
 	e.mu.Lock()
-	held, until, keepUntil, keepFor := len(h.holds) > 0, h.serverForgetsLocked(aliveFor), h.keepUntil, h.keepForLocked()
+	held, until, keepUntil, returnTo := len(h.holds) > 0, h.serverForgetsLocked(aliveFor), h.keepUntil, h.returnToLocked()
 	owner := ownership.Owner{Thread: h.thread, Passes: h.passes}
 	e.mu.Unlock()
 	if held { // the next release will set the count anew
@@ -242,7 +239,7 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 		returned.lastLeaseEnd = max(returned.lastLeaseEnd, until)
 		returned.keepUntil = max(returned.keepUntil, keepUntil)
 		e.releaseLaterLocked(returned, l, nil)
-		returned.doubts.Load().keepFor = keepFor
+		returned.doubts.Load().returnTo = returnTo
 		if aliveFor > 0 {
 			e.markInDoubtLocked(returned, doubt{lock: l, aliveFor: aliveFor}, nil)
 		}

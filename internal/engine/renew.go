@@ -32,6 +32,7 @@ type renewing struct {
 	holding           *holding
 	epoch             uint32 // of its record when the renewal was sent
 	exclusive, shared bool   // whether the owner has holds in each mode
+	noted             bool
 }
 
 func (r renewing) renewal() kinds.Renewal {
@@ -151,7 +152,7 @@ func pipeline(batches [][]*holding, locks int) (n int) {
 
 // renewTogether renews batches in one pipeline.
 func (e *Engine) renewTogether(batches [][]renewing) []lua.Result[[]bool] {
-	return e.session.Renew(e.renewalCalls(batches))
+	return e.session.Renew(append(e.renewalCalls(batches), e.noteRenewals(batches, false)...))[:len(batches)]
 }
 
 // renewMoving renews locks at the master that they move to.
@@ -160,6 +161,9 @@ func (e *Engine) renewMoving(locks [][]renewing) []lua.Result[[]bool] {
 	var all sync.WaitGroup
 	for i, call := range e.renewalCalls(locks) {
 		all.Go(func() { results[i] = e.renewApart(locks[i][0], call) })
+	}
+	for _, call := range e.noteRenewals(locks, true) {
+		all.Go(func() { _, _ = e.session.RenewOne(call) })
 	}
 	all.Wait()
 	return results
@@ -212,7 +216,7 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 	held := make([]renewing, 0, len(batch))
 	for _, h := range batch {
 		if len(h.holds) > 0 {
-			held = append(held, renewing{h, h.record.Epoch(), h.countLocked(belief.Exclusive) > 0, h.countLocked(belief.Shared) > 0})
+			held = append(held, renewing{h, h.record.Epoch(), h.countLocked(belief.Exclusive) > 0, h.countLocked(belief.Shared) > 0, h.noted})
 		}
 	}
 	return held

@@ -45,8 +45,9 @@ func (r *resolver) round(n *topology.Node) (before, left int) {
 			s.err = cmp.Or(s.err, unanswered)
 		}
 		if unanswered == nil {
-			r.releaseExcess(belief.Exclusive, idle)
-			r.releaseExcess(belief.Shared, idle)
+			others := r.returnToTickets(idle)
+			r.releaseExcess(belief.Exclusive, others)
+			r.releaseExcess(belief.Shared, others)
 			r.leaveQueues(idle)
 			r.guardSettled(n, idle)
 		}

@@ -40,25 +40,62 @@ func (t *transfer) failure() error {
 // transferLocked gives a lock from one owner to another. It repeats the request until it has an
 // answer, another try can't help, or ctx ends. Needs the slot.
 func (c *change) transferLocked(ctx context.Context, from, to ownership.Owner) (t transfer) {
-	s, kind, target := c.engine.session, c.lock.Kind, c.target()
+	e, s, target := c.engine, c.engine.session, c.target()
 	target.Field = c.lock.Field(from)
-	call := kind.Transfer(target, c.lock.Field(to), ownership.IsTicket(from.Thread))
-	c.engine.mu.Without(func() {
+	call := c.transferCall(target, to, ownership.IsTicket(from.Thread))
+	e.mu.Without(func() {
 		limit, failed := s.GraceAfter(ctx), s.NewFailures()
 		defer limit.End()
 		for again := true; again; {
-			t.Grant, t.err = s.Commit(&limit, s.Timeouts.Grant, call)
-			t.unanswered = t.unanswered || t.err != nil && !fault.RanNothing(t.err)
-			again = t.err != nil && failed.Pause(ctx, t.err, nil, s.Shut(session.Reentry))
+			if t.Grant, t.err = s.Commit(&limit, s.Timeouts.Grant, call); t.err == nil {
+				break
+			}
+			pause := func() bool { return failed.Pause(ctx, t.err, nil, s.Shut(session.Reentry)) }
+			if t.unanswered = t.unanswered || !fault.RanNothing(t.err); t.unanswered {
+				again = pause()
+			} else {
+				again = c.suspend(pause)
+			}
 		}
 		if t.err != nil && ctx.Err() != nil {
 			t.ended = fault.EndOf(ctx)
 		}
 		if t.done() && t.Shortened { // without the message, waiters find out by their poll or the old TTL
-			_, _, _ = session.CallAndNode(&limit, s, s.Timeouts.Rest, kind.Alert(target))
+			_, _, _ = session.CallAndNode(&limit, s, s.Timeouts.Rest, c.lock.Kind.Alert(target))
 		}
 	})
 	return t
+}
+
+// transferCall is the script of a transfer, with which the note goes along.
+func (c *change) transferCall(from kinds.Target, to ownership.Owner, resumes bool) lua.Call[lua.Grant] {
+	note := lua.Note{Holder: c.lock.Field(to), Text: c.note}
+	call := c.lock.Kind.Transfer(from, note.Holder, resumes)
+	switch {
+	case resumes: // only the server knows whether the ticket has a note
+		note.Ticket = from.Field
+	case c.noted:
+		note.Gone = from.Field
+	default:
+		return call
+	}
+	return lua.Noted(call, note)
+}
+
+// suspend takes back a change whose tries have run nothing, and begins it anew if pause says so.
+// Otherwise its lease would count from the first try, and could be over before the last one.
+func (c *change) suspend(pause func() bool) (again bool) {
+	e, h := c.engine, c.holding
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	h.record.HadNoEffect()
+	e.scheduleLocked(h)
+	if e.mu.Without(func() { again = pause() }); again {
+		latch, note := c.latch, c.note // it is the same request
+		*c = e.beginChangeLocked(e.now(), h, c.lock, c.count, c.lease)
+		c.latch, c.note = latch, note
+	}
+	return again
 }
 
 // leaveInDoubtLocked concludes a change that may have had an effect that nobody wants.
@@ -173,50 +210,17 @@ func (l *Lock) Ticket(text string) (*ticket.Ticket, error) {
 	}
 }
 
-// resume takes the lock over from the ticket of the terms.
-func (a *acquisition) resume() (hold *Hold, err error) {
-	if err = a.waiter.Ended(); err != nil {
-		return nil, err
-	}
-	noSlot := a.engine.withSettledSlot(a.caller, a.holding, func() { err = a.resumeLocked() })
-	return a.hold, cmp.Or(noSlot, err)
-}
-
-// resumeLocked needs the slot. What it may have got and does not return goes back to the ticket. A
-// late request is harmless after a success: the ticket never holds the lock again.
-func (a *acquisition) resumeLocked() error {
-	e, h, from := a.engine, a.holding, a.terms.Ticket
-	c := a.beginGrantLocked(e.now(), 1, a.lease())
-	t := c.transferLocked(a.caller, from.Owner(), h.owner())
-	err := t.err
-	switch {
-	case t.done():
-		e.mu.Without(func() { err = a.waiter.Unwanted() })
-		c.concludeLocked(nil, true)
-		if err = a.grantLocked(&c, t.Grant, err).Err; err != nil && t.unanswered {
-			e.markInDoubtLocked(h, doubt{lock: a.lock, latch: c.latch}, nil) // an earlier try must not take it again
-		}
-	case t.unanswered:
-		c.leaveInDoubtLocked(t.err)
-	default:
-		c.concludeLocked(t.err, false)
-	}
-	if a.hold != nil {
-		return nil
-	}
-	if all := h.doubts.Load(); all != nil {
-		h.keepUntil, all.keepFor = e.now()+from.Left(min(c.lease, e.cfg.LockWatchdogTimeout)), from
-		h.lastLeaseEnd = max(h.lastLeaseEnd, h.keepUntil)
-	}
-	return cmp.Or(err, fault.ErrTicketSpent)
-}
-
 // ReleaseTicket frees the lock that a ticket holds. The request can be repeated, and can come late:
 // nobody else ever has the ticket's owner.
 func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) error {
 	if err := l.usable(context.WithoutCancel(ctx), 0); err != nil {
 		return err
 	}
+	endUse, err := t.Use(ctx, e.session)
+	if err != nil {
+		return err
+	}
+	defer endUse()
 	unanswered := false
 	return e.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
 		answer, by, err := session.CallAndNode(limit, e.session, e.session.Timeouts.Command, l.releaseOf(t))
@@ -234,11 +238,35 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 }
 
 func (l *Lock) releaseOf(t *ticket.Ticket) lua.Call[lua.Release] {
-	owner := t.Owner().String()
-	return l.Kind.Release(kinds.Target{
-		Key: l.Key, Latch: l.latch(l.Engine.latches.Add(1)), Channel: kinds.Channel(l.Key), Owner: owner, Field: l.Kind.Field(owner),
+	target := l.targetOf(t.Owner())
+	return lua.Noted(l.Kind.Release(target, 0), lua.Note{Holder: target.Field})
+}
+
+// targetOf is for a request that is no change of a holding.
+func (l *Lock) targetOf(o ownership.Owner) kinds.Target {
+	return kinds.Target{
+		Key: l.Key, Latch: l.latch(l.Engine.latches.Add(1)), Channel: kinds.Channel(l.Key), Owner: o.String(), Field: l.Field(o),
 		Publish: l.publish(), Strict: l.Engine.strict(), Literal: l.Engine.session.Servers.Literal(),
-	}, 0)
+	}
+}
+
+// ExtendTicket makes the lock that a ticket holds last for a lease at least.
+func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, lease time.Duration) error {
+	if err := cmp.Or(CheckLease(lease), l.usable(ctx, 0)); err != nil {
+		return err
+	}
+	endUse, err := t.Use(ctx, e.session)
+	if err != nil {
+		return err
+	}
+	defer endUse()
+	return e.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
+		answer, err := e.session.Commit(limit, e.session.Timeouts.Grant, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
+		if err == nil && !answer.Acquired {
+			return fault.ErrTicketSpent
+		}
+		return err
+	})
 }
 
 // repeatRelease is for a new master, which may still have the ticket.

@@ -234,6 +234,8 @@ func randomArg(rnd *rand.Rand, name string) string {
 		return pick(rnd, "0", "1", "2")
 	case "latest": // over, or far away
 		return pick(rnd, "0", "9999999999999")
+	case "text", "ticket":
+		return pick(rnd, "", "a:2")
 	case "part":
 		return pick(rnd, "a:1", "v1")
 	case "publish":

@@ -69,3 +69,13 @@ func SessionOf[V any, P public[V, *engine.Engine]](client P) *session.Session {
 	}
 	return nil
 }
+
+type holdKey struct{}
+
+// WithHold makes the context for a function that runs under a *redlatch.Hold.
+func WithHold(ctx context.Context, hold any) context.Context {
+	return context.WithValue(ctx, holdKey{}, hold)
+}
+
+// HoldOf is the hold of the innermost WithHold, or nil.
+func HoldOf(ctx context.Context) any { return ctx.Value(holdKey{}) }

@@ -141,6 +141,7 @@ func TestSettingsPageHasTheLimitsOfTheCode(t *testing.T) {
 	}
 	require.Equal(t, map[string]string{
 		"bytes in a name":          strconv.Itoa(config.MaxNameLength),
+		"bytes in a note":          constant("locker.go", "MaxNoteLength"),
 		"years in a lease":         strconv.Itoa(int(config.MaxLease / year)),
 		"locks in a multi-lock":    constant("multilock/multilock.go", "maxLocks"),
 		"values in a grouped lock": constant("multilock/grouped/values.go", "MaxValues"),

@@ -149,13 +149,10 @@ func TestLateResumeDoesNotTakeTheLockThatWentBackToItsTicket(t *testing.T) {
 	}, func(c *config.Config) { c.RetryAttempts = 30 })
 }
 
-// silenceNextMove keeps back the reply to the first client's next Detach or Resume.
+// silenceNextMove is silenceMove for a client that has not used a ticket yet.
 func silenceNextMove(r *fixture.Fixture, own lock) {
 	r.Release(resume(r, own, detach(r, own))) // so that it has its connections
-	never := make(chan struct{})
-	r.Cleanup(func() { close(never) })
-	ofLock, ofPermits := fixture.RunsScript("transfer"), fixture.RunsScript("permits_move")
-	r.Relay.Next(func(cmd []string) bool { return ofLock(cmd) || ofPermits(cmd) }, redistest.HoldReply(never))
+	silenceMove(r)
 }
 
 func TestFailedResumeDoesNotLengthenItsTicket(t *testing.T) {

@@ -26,11 +26,7 @@ const (
 	lease = 10 * time.Minute
 )
 
-type lock interface {
-	redlatch.Locker
-	Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error)
-	Release(ctx context.Context, ticket string) error
-}
+type lock = redlatch.TicketLocker
 
 var kinds = map[string]func(c *redlatch.Client, name string) lock{
 	"plain":   func(c *redlatch.Client, name string) lock { return rlock.New(c, name) },
@@ -87,6 +83,7 @@ func requireRefused(r *fixture.Fixture, l lock, ticket string, want error) {
 	_, err := l.Resume(r.Context(), ticket)
 	require.ErrorIs(r, err, want)
 	require.ErrorIs(r, l.Release(r.Context(), ticket), want)
+	require.ErrorIs(r, l.ExtendTicket(r.Context(), ticket, lease), want)
 }
 
 func TestLockIsNeverFreeBetweenDetachAndResume(t *testing.T) {

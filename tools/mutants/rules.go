@@ -68,6 +68,13 @@ var guards = map[string]struct{ folder, test string }{
 	"ticket: Detach blocks its late request":                                    {"test/tickets", "TestDetachSettlesALostRequest"},
 	"ticket: Detach blocks a late acquisition of its permits":                   {"semaphore", "TestLateAcquisitionDoesNotReviveATicket"},
 	"ticket: a Detach that fails leaves no lock to it":                          {"test/tickets", "TestDetachThatGaveUpLeavesNoLockBehind"},
+	"ticket: a call waits for a failed Resume of its client":                    {"test/tickets", "TestCallAfterAFailedResumeOfTheSameClientFindsTheTicketValid"},
+	"ticket: an extension of a lock outlasts a failed Resume":                   {"test/tickets", "TestExtendedTicketStaysValid"},
+	"ticket: an extension of permits outlasts a failed Resume":                  {"test/tickets", "TestExtendedTicketStaysValid"},
+	"ticket: it extends its own hold only":                                      {"test/tickets", "TestTicketFreesItsOwnHoldOnly"},
+	"note: a lock with one is not passed without a request":                     {"test/tickets", "TestNoteIsNeverShownForTheNextHolder"},
+	"note: that of a lost hold is not shown for the next one":                   {"test/tickets", "TestNoteOfALockThatWasForcedOpenIsNotShownAgain"},
+	"note: a late request does not change it":                                   {"lua", "TestLateRequestDoesNotChangeANote"},
 	"ticket: Resume draws a new token":                                          {"test/tickets", "TestLockIsNeverFreeBetweenDetachAndResume"},
 	"ticket: waiters learn of a shorter lease":                                  {"test/tickets", "TestWaiterLearnsThatAResumedLockEndsSooner"},
 	"ticket: its release is repeated on a new master that does not have it":     {"test/failover", "TestReleaseOfAPermitOrATicketIsRepeatedOnNewMaster"},
@@ -167,7 +174,7 @@ var rules = []rule{
 		"if unwanted != nil {\n\t\te.release", "if unwanted != nil && !OUT {\n\t\te.release",
 	},
 	{
-		"a grant that comes after its lease is none", "internal/engine/attempt.go",
+		"a grant that comes after its lease is none", "internal/engine/hold.go",
 		"case now >= h.record.Until(hold.mode()):", "case !OUT && now >= h.record.Until(hold.mode()):",
 	},
 	{
@@ -400,7 +407,7 @@ var rules = []rule{
 		"if not free or not before or not undo", "before = before or not undo and 0\nif not free or not before or not undo",
 	},
 	{
-		"ticket: a failed Resume gives the lock back to it", "internal/engine/ticket.go",
+		"ticket: a failed Resume gives the lock back to it", "internal/engine/resume.go",
 		"h.doubts.Load(); all != nil {", "h.doubts.Load(); all != nil && !OUT {",
 	},
 	{
@@ -418,6 +425,34 @@ var rules = []rule{
 	{
 		"ticket: a Detach that fails leaves no lock to it", "internal/engine/ticket.go",
 		"if err != nil { // nobody", "if err != nil && !OUT { // nobody",
+	},
+	{
+		"ticket: a call waits for a failed Resume of its client", "internal/ticket/use.go",
+		"if take() != nil {", "if OUT {\nreturn func() {}, nil\n}\nif take() != nil {",
+	},
+	{
+		"ticket: an extension of a lock outlasts a failed Resume", "lua/ticket_return.lua",
+		"ends - now", "0",
+	},
+	{
+		"ticket: an extension of permits outlasts a failed Resume", "lua/permits_move.lua",
+		"if undo and receiptNumber == number then", "if false then",
+	},
+	{
+		"ticket: it extends its own hold only", "lua/ticket_extend.lua",
+		"redis.call('hexists', KEYS[1], owner) == 0", "false",
+	},
+	{
+		"note: a lock with one is not passed without a request", "internal/engine/handoff.go",
+		"case h.noted, to.terms.Note != \"\":", "case !OUT && (h.noted || to.terms.Note != \"\"):",
+	},
+	{
+		"note: that of a lost hold is not shown for the next one", "internal/engine/note.go",
+		"|| !h.fresh &&", "|| !OUT && !h.fresh &&",
+	},
+	{
+		"note: a late request does not change it", "lua/notes/lock.lua",
+		"redis.call('exists', KEYS[latch]) == 1", "false",
 	},
 	{
 		"ticket: Resume draws a new token", "lua/transfer.lua",

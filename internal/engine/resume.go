@@ -1,0 +1,183 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/ticket"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// resumption is one call of Resume. It takes the lock over from a ticket by one request, for a
+// fresh owner, and never waits for the lock. If it may have got the lock and does not return it,
+// the owner is in doubt, and the resolver gives the lock back: see returnToTickets.
+type resumption struct {
+	lock      *Lock
+	ticket    *ticket.Ticket
+	terms     Terms
+	caller    context.Context
+	holding   *holding
+	roundTrip time.Duration
+}
+
+// Resume takes the lock over from a ticket. The owner and the wait of the terms do not count.
+func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms Terms) (*Hold, error) {
+	began, owner := time.Now(), ownership.Owner{Client: e.session.ID, Thread: ownership.ResumedThread(t.Number)}
+	terms.Owner, terms.Fresh, terms.Wait = owner, true, 0
+	r := &resumption{lock: l, ticket: t, terms: l.Resolve(terms), caller: ctx}
+	hold, err := r.run()
+	report := event.Event{
+		Kind: event.Acquired, Context: ctx, Lock: l.Name, LockKind: l.Kind.Name, Owner: owner,
+		Took: time.Since(began), RoundTrip: r.roundTrip, Err: err,
+	}
+	if err != nil {
+		report.Kind = event.NotAcquired
+	}
+	e.session.Events.Report(report)
+	return hold, err
+}
+
+func (r *resumption) run() (hold *Hold, err error) {
+	e := r.lock.Engine
+	if r.holding, err = e.admit(r.caller, r.lock, r.terms); err != nil {
+		return nil, err
+	}
+	defer e.finish(r.holding)
+	endUse, err := r.ticket.Use(r.caller, e.session)
+	if err != nil {
+		return nil, err
+	}
+	defer r.awaitReturn(endUse)
+	if err = r.unwanted(); err != nil {
+		return nil, err
+	}
+	noSlot := e.withSettledSlot(r.caller, r.holding, func() { hold, err = r.takeLocked() })
+	return hold, fault.Describe(cmp.Or(noSlot, err))
+}
+
+// unwanted says why the call must not get a hold any more.
+func (r *resumption) unwanted() error {
+	if r.caller.Err() != nil {
+		return fault.EndOf(r.caller)
+	}
+	s, outer := r.lock.Engine.session, ownership.HeldLocks(r.caller)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if s.Refuses(session.NewCall) && s.Refuses(s.StandingLocked(outer)) {
+		return fault.ErrClosed
+	}
+	return nil
+}
+
+// takeLocked needs the slot. A late request is harmless after a success: the ticket never holds the
+// lock again.
+func (r *resumption) takeLocked() (hold *Hold, err error) {
+	e, h := r.lock.Engine, r.holding
+	c := e.beginChangeLocked(e.now(), h, r.lock, 1, max(e.leaseOf(&r.terms), r.terms.MinHold))
+	c.note, h.lease = r.terms.Note, c.lease
+	t := c.transferLocked(r.caller, r.ticket.Owner(), h.owner())
+	defer func() { // also when a caller's code panics
+		if all := h.doubts.Load(); all != nil {
+			all.returnTo = r.ticket
+			h.lastLeaseEnd = max(h.lastLeaseEnd, e.now()+r.ticket.Left(0))
+		}
+	}()
+	switch {
+	case t.done():
+		c.concludeLocked(nil, true)
+		return r.acceptLocked(&c, &t)
+	case t.unanswered:
+		c.leaveInDoubtLocked(t.err)
+	default:
+		c.concludeLocked(t.err, false)
+	}
+	return nil, cmp.Or(t.failure(), fault.ErrTicketSpent)
+}
+
+// acceptLocked makes the hold of a grant, or has the grant given back.
+func (r *resumption) acceptLocked(c *change, t *transfer) (hold *Hold, err error) {
+	e, h := r.lock.Engine, r.holding
+	defer func() {
+		if hold == nil && t.unanswered {
+			e.markInDoubtLocked(h, doubt{lock: r.lock, latch: c.latch}, nil) // an earlier try must not take it again
+		}
+		if hold == nil {
+			e.releaseLaterLocked(h, r.lock, nil)
+		}
+	}()
+	e.mu.Without(func() { err = r.unwanted() })
+	if err != nil {
+		return nil, err
+	}
+	r.terms.Note = *t.Note
+	granted, now := h.newHold(r.caller, r.lock, &r.terms, c.sent, t.Grant), e.now()
+	if err = e.addHoldLocked(granted, &r.terms, now); err != nil {
+		return nil, err
+	}
+	h.seriesBegan, r.roundTrip = now, now-c.sent
+	return granted, nil
+}
+
+// awaitReturn ends the use of the ticket when nothing is in doubt. The call waits a moment for
+// that, so that the ticket mostly works in other clients, too, when the call has failed.
+func (r *resumption) awaitReturn(endUse func()) {
+	s, all := r.lock.Engine.session, r.holding.doubts.Load()
+	if all == nil {
+		endUse()
+		return
+	}
+	s.Go(func() {
+		defer endUse()
+		select {
+		case <-all.settled:
+		case <-s.Life.Done():
+		}
+	})
+	wait := session.Grace
+	if r.caller.Err() != nil { // the request has had its moment already
+		wait /= 2
+	}
+	moment := session.Within(s.Life, wait)
+	defer moment.End()
+	_ = r.lock.Engine.awaitSettled(moment, r.holding)
+}
+
+// returnToTickets gives back what failed calls of Resume may have got, after their requests were
+// blocked. It returns the other holdings.
+func (r *resolver) returnToTickets(all []*settling) (others []*settling) {
+	e := r.engine
+	var returns []lua.Call[lua.Grant]
+	var alerts []lua.Call[lua.Release]
+	var of []*settling
+	e.mu.Lock()
+	for _, s := range all {
+		t, l := s.returnToLocked(), s.lock
+		switch {
+		case t == nil:
+			others = append(others, s)
+		case s.err == nil:
+			// The clocks of two processes differ. So the ticket gets the lease of the call at least.
+			lease := t.Left(min(cmp.Or(s.lease, e.cfg.LockWatchdogTimeout), e.cfg.LockWatchdogTimeout))
+			returns, of = append(returns, lua.TicketReturn(l.Key, l.Field(s.owner()), l.Field(t.Owner()), lease)), append(of, s)
+		}
+	}
+	e.mu.Unlock()
+	for i, result := range session.All(e.session, returns) {
+		s := of[i]
+		if result.Err != nil && !fault.IsOtherThing(result.Err) {
+			s.err = result.Err
+			continue
+		}
+		s.counts[belief.Exclusive] = 0
+		// Waiters may have been told a later end. An earlier return, whose answer was lost, counts too.
+		alerts = append(alerts, s.lock.Kind.Alert(s.lock.targetOf(s.owner())))
+	}
+	session.All(e.session, alerts) // without the message, they find out by their poll or the old TTL
+	return others
+}

@@ -1,0 +1,94 @@
+package redlatchtest
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/ticket"
+)
+
+var _ redlatch.TicketLocker = (*Locker)(nil)
+
+const ticketKind = "plain"
+
+func (l *Locker) key() string { return "redlatchtest:" + l.name }
+
+// Detach ends the hold as Unlock does. Only its own Locker takes the ticket.
+func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) {
+	if err := engine.CheckLease(lease); err != nil {
+		return "", err
+	}
+	if err := h.Unlock(ctx); err != nil {
+		return "", err
+	}
+	l := h.locker
+	t := ticket.Ticket{Kind: ticketKind, Key: l.key(), Ends: time.Now().Add(lease), Number: ownership.NewTicketThread()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tickets == nil {
+		l.tickets = make(map[int64]time.Time)
+	}
+	l.tickets[t.Number] = t.Ends
+	return t.String(), nil
+}
+
+// Resume returns a hold for a ticket that a hold of this Locker has given. As with a real lock, a
+// ticket works once and until its lease is over, and a call that fails does not spend it.
+func (l *Locker) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (hold *redlatch.Hold, err error) {
+	terms, err := ref.Resolve(opts, 0)
+	if err == nil {
+		err = ctx.Err()
+	}
+	err = l.use("resume", ticket, err, func(number int64) {
+		delete(l.tickets, number)
+		hold = l.holdLocked(ctx, terms.Lease)
+	})
+	return hold, err
+}
+
+// Release spends a ticket; see Resume.
+func (l *Locker) Release(_ context.Context, ticket string) error {
+	return l.use("release", ticket, nil, func(number int64) { delete(l.tickets, number) })
+}
+
+// ExtendTicket makes a ticket last for lease at least; see Resume.
+func (l *Locker) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
+	err := engine.CheckLease(lease)
+	if err == nil {
+		err = ctx.Err()
+	}
+	return l.use("extend ticket", ticket, err, func(number int64) {
+		if ends := time.Now().Add(lease); ends.After(l.tickets[number]) {
+			l.tickets[number] = ends
+		}
+	})
+}
+
+// Ticket returns a Locker whose Lock and TryLock are Resume with this ticket.
+func (l *Locker) Ticket(ticket string) redlatch.Locker {
+	return &ref.Ticket[*redlatch.Hold, redlatch.AcquireOption]{Of: l, Text: ticket}
+}
+
+// use calls valid, with the mutex, unless the call is refused already or the ticket does not work.
+func (l *Locker) use(op, text string, refusal error, valid func(number int64)) error {
+	t, err := ticket.For(text, ticketKind, l.key())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err != nil:
+	case refusal != nil:
+		err = refusal
+	case l.err != nil:
+		err = l.err
+	case !time.Now().Before(l.tickets[t.Number]):
+		err = redlatch.ErrTicketSpent
+	default:
+		valid(t.Number)
+		return nil
+	}
+	return &redlatch.Error{Op: op, Name: l.name, Err: err}
+}

@@ -1,0 +1,45 @@
+package semaphore
+
+import (
+	"slices"
+
+	"github.com/redlatch/redlatch/lua"
+)
+
+// firstID names the holder of some permits in their note.
+func firstID(ids string) string { return ids[:lua.PermitIDLength] }
+
+// withNote makes an acquisition store a note, if there is one.
+func withNote(call lua.Call[lua.Grant], ids, text string) lua.Call[lua.Grant] {
+	if text == "" {
+		return call
+	}
+	return lua.Noted(call, lua.Note{Holder: firstID(ids), Text: text})
+}
+
+// followedByNote makes the note of some permits follow what a call does to them: it lasts for
+// their new lease, or ends with them.
+func followedByNote(call lua.Call[lua.Grant], ids string, noted bool) lua.Call[lua.Grant] {
+	if !noted {
+		return call
+	}
+	return lua.Noted(call, lua.Note{Holder: firstID(ids), Ticket: firstID(ids)})
+}
+
+// setLease is move for permits that keep their ids.
+func (s *Expirable) setLease(m lua.Move, noted bool) func(lua.Receipt) lua.Call[lua.Grant] {
+	return func(r lua.Receipt) lua.Call[lua.Grant] { return followedByNote(s.move(m)(r), m.To, noted) }
+}
+
+// noteRenewals renew the notes of the batches that have any. What becomes of them says nothing
+// about the permits, and the next renewal makes up for one that fails. On apart see lua.RenewNotes.
+func (w *watchdog) noteRenewals(batches []*batch, apart bool) (calls []lua.Call[[]bool]) {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	for _, b := range batches {
+		if b.lease > 0 && slices.ContainsFunc(b.holds, func(h *hold) bool { return h.noted }) {
+			calls = append(calls, lua.RenewNotes(b.keys.Counter, b.lease, apart))
+		}
+	}
+	return calls
+}
