@@ -8,10 +8,10 @@ import (
 	"github.com/redlatch/redlatch/internal/ref"
 )
 
-// With returns a lock whose calls have these options. An option of a call comes first: its WithWait,
-// WithMinHold and WithNote replace the same ones, and its WithLease and WithMaxHold replace both. A
-// wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf] gives the lock's calls
-// for tickets, where Resume has the options, too.
+// With returns a lock whose calls have these options. An option of a call comes first: its
+// WithWait, WithMinHold and WithNote replace the same ones, and its WithLease and WithMaxHold
+// replace both. A wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf] gives
+// the lock's calls for tickets, where Resume has the options, too.
 func With(l Locker, opts ...AcquireOption) Locker {
 	defaults, err := ref.Resolve(opts, engine.NoLimit)
 	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})

@@ -21,8 +21,9 @@ type TicketLocker interface {
 
 var _ TicketLocker = (*Handle)(nil)
 
-// TicketsOf returns a Locker with its calls for tickets, such as the result of [With], or of Permits
-// of a semaphore.Expirable. If it has none, as a multi-lock, they return errors.ErrUnsupported.
+// TicketsOf returns a Locker with its calls for tickets, such as the result of [With], or of
+// Permits of a semaphore.Expirable. If it has none, as a multi-lock, they return
+// errors.ErrUnsupported.
 func TicketsOf(l Locker) TicketLocker {
 	if with, has := l.(TicketLocker); has {
 		return with

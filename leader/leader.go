@@ -13,9 +13,9 @@
 //
 // Run is Campaign and Resign, or RunOrDie with ReleaseOnCancel, but it goes on after a lost
 // leadership and after an outage. The function is OnStartedLeading, and its return
-// OnStoppedLeading. [Who] is Leader, and [Watch] is Observe or OnNewLeader. The leader's value, such
-// as its address, is the redlatch.WithNote of its Run. Java services can take part with Redisson's
-// getLock.
+// OnStoppedLeading. [Who] is Leader, and [Watch] is Observe or OnNewLeader. The leader's value,
+// such as its address, is the redlatch.WithNote of its Run. Java services can take part with
+// Redisson's getLock.
 //
 // # What is not guaranteed
 //

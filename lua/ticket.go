@@ -28,7 +28,8 @@ func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict
 	}}
 }
 
-// TicketExtend gives a lock a lease at least, if the field of a ticket holds it. It can be repeated.
+// TicketExtend gives a lock a lease at least, if the field of a ticket holds it. It can be
+// repeated.
 func TicketExtend(lock, ticket string, lease time.Duration) Call[Grant] {
 	return Call[Grant]{ticketExtend, []string{lock, NotesKey(lock)}, []string{ticket, millis(lease)}, readEntry}
 }

@@ -1,0 +1,82 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ref"
+)
+
+// Leader is who leads at one moment. The zero Leader is nobody. Leaders can be compared with ==.
+type Leader struct {
+	Owner redlatch.Owner
+	// Note is the text that it has given to Run by redlatch.WithNote, such as its address. A leader
+	// in Java has none.
+	Note string
+}
+
+// Exists says whether anybody leads.
+func (l Leader) Exists() bool { return l != Leader{} }
+
+var errNoLeader = fmt.Errorf("%w: only plain, fair, fenced and write locks can say who leads", errors.ErrUnsupported)
+
+// Who asks the server who leads. That can have changed when it returns, and a leader that has
+// crashed is named until its lease ends. The errors are those of the lock's Inspect, and
+// errors.ErrUnsupported for a lock that can have several holders, or is made of several.
+func Who(ctx context.Context, lock redlatch.Locker) (Leader, error) {
+	inner, _ := ref.Unwrap(lock)
+	inspectable, can := inner.(interface {
+		Inspect(context.Context) (redlatch.Inspection, error)
+	})
+	if !can {
+		return Leader{}, errNoLeader
+	}
+	seen, err := inspectable.Inspect(ctx)
+	if err != nil {
+		return Leader{}, err
+	}
+	if seen.Kind == "read" || seen.Kind == "grouped" {
+		return Leader{}, errNoLeader
+	}
+	for _, holder := range seen.Holders {
+		if seen.Kind != "write" || strings.HasSuffix(holder.Field, ":write") { // readers do not lead
+			return Leader{holder.Owner, holder.Note}, nil
+		}
+	}
+	return Leader{}, nil
+}
+
+// Watch calls fn with who leads now, and again each time that has changed, also to nobody. It does
+// not take part in the election. Nothing is published when a lock is taken or expires, so Watch
+// asks the server after each interval, which is 1 ms or more. It can miss a leadership that is
+// shorter.
+//
+// Watch returns when ctx ends, and when waiting can't help, as Run does. During an outage of the
+// servers it goes on, and fn is not called.
+func Watch(ctx context.Context, lock redlatch.Locker, interval time.Duration, fn func(Leader)) error {
+	if interval < time.Millisecond || fn == nil {
+		return fmt.Errorf("leader: Watch needs a function, and an interval of 1ms or more; it is %v", interval)
+	}
+	ticks := time.NewTicker(interval)
+	defer ticks.Stop()
+	var last *Leader
+	for {
+		switch now, err := Who(ctx, lock); {
+		case err != nil && (ctx.Err() != nil || !fault.WaitingHelps(err)):
+			return err
+		case err == nil && (last == nil || now != *last):
+			last = &now
+			fn(now)
+		}
+		select {
+		case <-ticks.C:
+		case <-ctx.Done():
+			return fault.EndOf(ctx)
+		}
+	}
+}
