@@ -171,6 +171,14 @@ func (r *Record) MayHave(m Mode, count int) bool {
 	return slices.ContainsFunc(r.states, func(s State) bool { return int(s.Counts[m]) == count })
 }
 
+// Limit says that the server has the lock until end at most. The Record must be Unchanged since it
+// was asked. A new master can lack the last request that lengthened the lease.
+func (r *Record) Limit(end time.Duration) {
+	for m := range r.states[0].Ends {
+		r.states[0].Ends[m] = min(r.states[0].Ends[m], end)
+	}
+}
+
 // Renewable says whether a successful renewal counts that was sent in an epoch. It does not if the
 // lease has changed since: nobody knows then which came first. But it counts while a request is
 // under way, which can take long while a slot moves. The Record then takes the request to come

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -51,8 +52,9 @@ func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
 	}
 }
 
-// checkFixed ends holds with a fixed lease that the server does not have. A renewal would change
-// their lease. It tries again when there is no answer, or another request can have changed it.
+// checkFixed ends holds with a fixed lease that the server does not have, and trusts the others no
+// longer than it has them. A renewal would change their lease. It tries again when there is no
+// answer, or another request can have changed it.
 func (e *Engine) checkFixed(all []*holding) {
 	for some := range slices.Chunk(all, locksAtOnce) {
 		calls := make([]lua.Call[lua.State], len(some))
@@ -62,6 +64,7 @@ func (e *Engine) checkFixed(all []*holding) {
 			calls[i], epochs[i] = h.lock.Kind.Inspect(h.lock.Key), h.record.Epoch()
 		}
 		e.mu.Unlock()
+		sent := e.now()
 		for i, answer := range session.All(e.session, calls) {
 			h := some[i]
 			e.mu.Lock()
@@ -74,6 +77,9 @@ func (e *Engine) checkFixed(all []*holding) {
 				e.checkAgainLocked(h)
 			case h.missingInLocked(answer.Value): // end it now: without the mutex, the record can change
 				e.loseLocked(h, errHolderGone)
+			case answer.Value.TTL >= 0:
+				h.record.Limit(e.trustEnd(sent, min(answer.Value.TTL, config.MaxLease)))
+				e.scheduleLocked(h)
 			}
 			e.mu.Unlock()
 		}

@@ -120,6 +120,23 @@ func TestNothingIsLostInAPlannedFailover(t *testing.T) {
 	}
 }
 
+// The release of an inner hold sets the lease anew, and only the old master has got it.
+func TestFixedLeaseIsTrustedNoLongerThanTheNewMasterHasIt(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		outer := w.Take(w.Lock(), redlatch.WithLease(time.Minute))
+		inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(time.Minute))
+		time.Sleep(30 * time.Second)
+		w.promote()
+		w.nameAfter(time.Second)
+		w.Release(inner)
+		time.Sleep(3 * time.Second)
+		require.NoError(t, outer.Err())
+		w.RequireTrustWithinTTL(outer)
+	})
+}
+
 func TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
