@@ -32,8 +32,8 @@ var (
 	// in the background, or ends with its lease. The error also matches the cause, mostly
 	// ErrUnavailable, so test for this one first.
 	ErrUnreleased = errors.New("the work is done, but its release is not confirmed")
-	// ErrNotReplicated: the lock was taken, but too few replicas acknowledged it in time, so it was
-	// given back (wire-protocol.md §12).
+	// ErrNotReplicated: too few replicas acknowledged the lock in time, or a missing one may have
+	// become the master, and trying again did not help. What was taken is given back.
 	ErrNotReplicated = fault.ErrNotReplicated
 	// ErrReentry: the owner in ctx already holds the lock, and can't enter it in this way.
 	ErrReentry = fault.ErrReentry

@@ -155,14 +155,15 @@ type Config struct {
 	FairLockWaitTimeout time.Duration
 
 	// CheckLockSyncedSlaves says how many replicas must acknowledge an operation. 0 means the
-	// default, SyncedSlavesAny: the operation fails if there are replicas and none acknowledges it.
+	// default, SyncedSlavesAny: one must, unless all are known to be stopped or down. With any
+	// value but SyncedSlavesOff, no operation counts on a master whose replica was just promoted.
 	// A single server is never asked, so it is an error to demand a number of replicas there.
 	// Range: SyncedSlavesAny, SyncedSlavesOff, or SyncedSlavesAtLeast with 1 to 1000.
 	// YAML: checkLockSyncedSlaves; SyncedSlavesOff is the closest to its value false.
 	CheckLockSyncedSlaves SyncedSlaves
 
-	// SlavesSyncTimeout is the time that WAIT gives the replicas to acknowledge. The wait uses up
-	// part of the new lease, so choose a time well below LockWatchdogTimeout.
+	// SlavesSyncTimeout is the time that WAIT gives the replicas to acknowledge one try. The wait
+	// uses up part of the new lease, so choose a time well below LockWatchdogTimeout.
 	// Range: 1 ms to 1 h, in whole milliseconds; the rest is cut off. 0 means the default, 1 s.
 	// (For WAIT itself, 0 would mean for ever.)
 	// YAML: slavesSyncTimeout.
