@@ -16,7 +16,12 @@ func (s *Session) connect(ctx context.Context, o topology.Options) (*topology.To
 	if err != nil {
 		return nil, topology.Explain(err)
 	}
-	if err := s.check(ctx, servers); err != nil {
+	masters := servers.Masters()
+	err = s.check(ctx, servers)
+	if err != nil && servers.AwaitOtherMasters(ctx, masters) { // a failover has come between
+		err = s.check(ctx, servers)
+	}
+	if err != nil {
 		servers.Close()
 		return nil, err
 	}

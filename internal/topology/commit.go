@@ -305,7 +305,7 @@ func (c *committer) pipeline(batch []*commit, command scriptCommand) (state ackS
 		}
 	} else {
 		var missing error
-		state, missing = c.readAcks(replies[first:last], replies[last:])
+		state, missing = c.readAcks(replies[first:last], replies[last:], within)
 		for _, job := range written {
 			job.err = missing
 		}

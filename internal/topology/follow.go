@@ -54,6 +54,17 @@ func (t *Topology) awaitRefresh(ctx context.Context) bool {
 	return false
 }
 
+// AwaitOtherMasters says whether the masters are others than before, now or after the follower has
+// asked once more. It waits for half a Timeout at most.
+func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
+	if t.discover != nil && slices.Equal(before, t.Masters()) {
+		ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
+		defer cancel()
+		t.awaitRefresh(ctx)
+	}
+	return !slices.Equal(before, t.Masters())
+}
+
 // follow is the follower's goroutine. After a request met trouble it asks soon, and then again and
 // again for a while. The intervals grow, so that an outage does not flood the healthy servers with
 // questions.

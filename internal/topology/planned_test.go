@@ -112,6 +112,22 @@ func TestReplicatedMasterThatANewClientWouldNotTakeIsLeft(t *testing.T) {
 	}
 }
 
+// The master had called the replica unproven. It acknowledges its first bytes during the short WAIT
+// for such a one, and the lock a moment later.
+func TestReplicaThatBeginsToFollowHasItsWholeTime(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		master, replica := two(t)
+		top, _, _ := committing(t, master, asIs)
+		require.NoError(t, top.grant(t.Context(), "one"))
+		commits := top.Masters()[0].commits
+		commits.idle.Wait()
+		commits.replicas.census, commits.replicas.awaited = census{listed: 1, unproven: 1}, 0
+		replica.Stop(t)
+		time.AfterFunc(3*stragglers, func() { replica.Cont(t) })
+		require.NoError(t, top.grant(t.Context(), "two"))
+	})
+}
+
 // WAIT needs a write before it, and neither node takes a new key in a slot that is on its way.
 func TestReplicasAreAwaitedWhileTheSlotMoves(t *testing.T) {
 	t.Parallel()

@@ -74,8 +74,8 @@ func acknowledged(replies []rueidis.RedisResult) (have int, err error) {
 
 // readAcks reads the answers to the WAITs behind a pipeline that has written something, and to the
 // INFO behind them, if one was sent. missing is why its grants do not count.
-func (c *committer) readAcks(waits, info []rueidis.RedisResult) (state ackState, missing error) {
-	r := &c.replicas
+func (c *committer) readAcks(waits, info []rueidis.RedisResult, within time.Duration) (state ackState, missing error) {
+	r, awaited := &c.replicas, c.replicas.awaited
 	have, err := acknowledged(waits)
 	if err != nil {
 		return c.waitFailed(err)
@@ -90,6 +90,11 @@ func (c *committer) readAcks(waits, info []rueidis.RedisResult) (state ackState,
 	if len(info) > 0 {
 		if err := c.readInfo(info[0]); err != nil {
 			return masterGone, &unreplicatedError{why: "INFO failed: " + err.Error()}
+		}
+	}
+	if r.awaited > max(awaited, have) { // one has just begun to follow, and has not had its time
+		if have, err = acknowledged(c.exchange(r.waits(c.conn.B(), within))); err != nil {
+			return c.waitFailed(err)
 		}
 	}
 	r.awaited = max(r.awaited, have) // one that was late, or new, has caught up

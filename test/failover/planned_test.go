@@ -3,6 +3,7 @@ package failover_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/countdown"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/semaphore"
 )
@@ -193,13 +195,13 @@ func TestReplicaThatWasExcusedIsAskedAboutAgain(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
 		w := newWatched(t, 1)
 		w.next.Kill(t)
-		w.Release(w.Take(w.Lock()))
+		w.Take(rlock.New(w.Client, "held")) // the check of a release would see the replica again
 		w.next.Restart(t)
 		w.servers.Promote(t, w.old)
 		time.Sleep(2 * time.Second)
 		w.promote()
 		w.nameAfter(time.Second)
-		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+		require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
 	})
 }
 
@@ -251,6 +253,23 @@ func TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 			w.RequireSoleHolder(hold, 1)
 		})
 	}
+}
+
+// The old master is paused, and is stopped when the sentinels name the new one.
+func TestClientOpensWhileItsMasterIsReplaced(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		paused := redistest.NewRelay(t, w.old)
+		paused.Next(redistest.SendsScript(), redistest.SwallowRequest())
+		w.promote()
+		w.nameAfter(500 * time.Millisecond)
+		time.AfterFunc(700*time.Millisecond, paused.Down)
+		w.Client = w.open(func(c *config.Config) {
+			c.NATMapper = func(address string) string { return strings.Replace(address, w.old.Addr(), paused.Addr(), 1) }
+		})
+		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+	})
 }
 
 // The first request hangs with the old master, and the second one is queued behind it.
