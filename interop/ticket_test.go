@@ -1,13 +1,14 @@
 package interop
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/leader"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 func ticketTopics() (topics []topic) {
@@ -21,18 +22,12 @@ func ticketTopics() (topics []topic) {
 	return topics
 }
 
-// ticketed is a lock or a semaphore in Go.
-type ticketed interface {
-	Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error)
-	Release(ctx context.Context, ticket string) error
-}
-
 // journey is a hold that one client in Go has detached for an hour, beside a waiter in Java.
 type journey struct {
 	ticket    string
-	elsewhere ticketed     // of another client
-	acquired  <-chan error // of the waiter
-	keptOut   func()       // checks that Java sees a held lock
+	elsewhere redlatch.TicketLocker // of another client
+	acquired  <-chan error          // of the waiter
+	keptOut   func()                // checks that Java sees a held lock
 }
 
 func detach(t *testing.T, p pair) (j journey) {
@@ -59,9 +54,10 @@ func detach(t *testing.T, p pair) (j journey) {
 	other, err := redlatch.Open(t.Context(), p.cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, other.Close()) })
-	j.elsewhere = p.kind.inGo(other, lockName).(ticketed)
+	j.elsewhere = p.kind.inGo(other, lockName).(redlatch.TicketLocker)
 
-	hold, err := p.kind.inGo(p.inGo, lockName).Lock(bounded(t))
+	// Java must see the same lock with a note.
+	hold, err := p.kind.inGo(p.inGo, lockName).Lock(bounded(t), redlatch.WithNote("10.0.0.7:8080"))
 	require.NoError(t, err)
 	j.ticket, err = hold.Detach(bounded(t), time.Hour)
 	require.NoError(t, err)
@@ -73,12 +69,16 @@ func detach(t *testing.T, p pair) (j journey) {
 
 func travels(t *testing.T, p pair) {
 	j := detach(t, p)
+	require.NoError(t, j.elsewhere.ExtendTicket(bounded(t), j.ticket, 2*time.Hour))
+	j.keptOut()
 	hold, err := j.elsewhere.Resume(bounded(t), j.ticket)
 	require.NoError(t, err)
 	j.keptOut()
 	require.Empty(t, j.acquired, "the lock was free in between")
+	require.Equal(t, "10.0.0.7:8080", noteOfHolder(t, j.elsewhere))
 	require.NoError(t, hold.Unlock(bounded(t)))
 	requireWoken(t, j.acquired)
+	require.Empty(t, noteOfHolder(t, j.elsewhere), "Java has none")
 }
 
 func releasesTicket(t *testing.T, p pair) {
@@ -97,5 +97,20 @@ func resumesShorter(t *testing.T, p pair) {
 	_, err := j.elsewhere.Resume(bounded(t), j.ticket, redlatch.WithLease(lease))
 	require.NoError(t, err)
 	requireWoken(t, j.acquired)
+	require.Empty(t, noteOfHolder(t, j.elsewhere), "Java has none")
 	require.GreaterOrEqual(t, time.Since(before), lease, "the waiter was let in before the lease was over")
+}
+
+func noteOfHolder(t *testing.T, l redlatch.Locker) string {
+	t.Helper()
+	if s, is := l.(*semaphore.Expirable); is {
+		held, err := s.Held(bounded(t))
+		require.NoError(t, err)
+		require.Len(t, held, 1)
+		return held[0].Note
+	}
+	who, err := leader.Who(bounded(t), l)
+	require.NoError(t, err)
+	require.True(t, who.Exists())
+	return who.Note
 }

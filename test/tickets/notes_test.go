@@ -3,6 +3,9 @@ package tickets_test
 import (
 	"context"
 	"errors"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +18,7 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/locktest"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/interop/redisproc"
 	"github.com/redlatch/redlatch/lua"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
@@ -200,21 +204,25 @@ func TestNotesOnEveryTopology(t *testing.T) {
 		t.Run(topology.Name, func(t *testing.T) {
 			t.Parallel()
 			cfg := config.Config{Servers: topology.Start(t).Servers[0], NameMapper: config.PrefixMapper("shop:")}
-			client := fixture.Client(t, cfg, []func(*config.Config){fixture.Patient})
-			r := &fixture.Fixture{T: t, Client: client, Other: client}
-			for kind := range kinds {
-				l := kinds[kind](client, kind)
-				if s, is := l.(*semaphore.Expirable); is {
-					require.NoError(t, s.SetPermits(t.Context(), 1))
-				}
-				ticket, err := r.Take(l, redlatch.WithNote(kind)).Detach(t.Context(), lease)
-				require.NoError(t, err)
-				require.NoError(t, l.ExtendTicket(t.Context(), ticket, time.Hour))
-				hold := resume(r, l, ticket)
-				requireNotes(r, l, kind)
-				r.Release(hold)
-			}
+			passNotesOn(t, fixture.Client(t, cfg, []func(*config.Config){fixture.Patient}))
 		})
+	}
+}
+
+// passNotesOn takes each kind through a ticket, with a note.
+func passNotesOn(t *testing.T, client *redlatch.Client) {
+	r := &fixture.Fixture{T: t, Client: client, Other: client}
+	for kind := range kinds {
+		l := kinds[kind](client, kind)
+		if s, is := l.(*semaphore.Expirable); is {
+			require.NoError(t, s.SetPermits(t.Context(), 1))
+		}
+		ticket, err := r.Take(l, redlatch.WithNote(kind)).Detach(t.Context(), lease)
+		require.NoError(t, err)
+		require.NoError(t, l.ExtendTicket(t.Context(), ticket, time.Hour))
+		hold := resume(r, l, ticket)
+		requireNotes(r, l, kind)
+		r.Release(hold)
 	}
 }
 
@@ -273,4 +281,27 @@ func TestNoteSurvivesAFailover(t *testing.T) {
 	d.AwaitNewMaster(t, master)
 	fixture.Until(t, func() bool { _, err := l.Inspect(t.Context()); return err == nil }, "the new master")
 	requireNotes(r, l, "here")
+}
+
+func TestNotesWorkWithTheDocumentedACLRules(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/operations.md")
+	require.NoError(t, err)
+	rule := strings.Fields(string(regexp.MustCompile(`(?m)^ACL SETUSER locks on .*$`).Find(page)))
+	for _, version := range []redisproc.Version{redisproc.Redis6, redisproc.Redis8} {
+		server := redistest.Start(t, redistest.WithVersion(version))
+		server.Do(t, slices.DeleteFunc(append(slices.Clone(rule), "+incrby", "+persist", "+zcard", "+zcount"), func(word string) bool {
+			return version == redisproc.Redis6 && slices.Contains([]string{"+spublish", "+ssubscribe", "+sunsubscribe"}, word)
+		})...)
+		cfg := config.Config{Servers: config.Single(server.URL()), Username: "locks", Password: "password", NameMapper: config.PrefixMapper("app:")}
+		client := fixture.Client(t, cfg, []func(*config.Config){fixture.Patient})
+		passNotesOn(t, client)
+
+		// Permits count on a refusal to have changed nothing. So a note that is refused is left out.
+		server.Do(t, "ACL", "SETUSER", "locks", "-hset")
+		r, seats := &fixture.Fixture{T: t}, semaphore.NewExpirable(client, "permits")
+		hold := r.Take(seats, redlatch.WithNote("refused"))
+		requireNotes(r, seats, "")
+		r.Release(hold)
+	}
 }
