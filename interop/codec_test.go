@@ -27,6 +27,9 @@ var javaCodecs = []string{
 	"org.redisson.codec.JsonJacksonCodec", "org.redisson.codec.JsonJackson3Codec",
 }
 
+// redissonRelease compares as a text, since all minor numbers of Redisson 3 have two digits here.
+var redissonRelease = cmp.Or(os.Getenv("REDLATCH_REDISSON_VERSION"), javaagent.DefaultRedisson)
+
 // codecTopics are about the locks whose place in Redis depends on a codec.
 func codecTopics(t *testing.T, on *topology) {
 	if on == single { // no server has a part in a name
@@ -40,6 +43,9 @@ func codecTopics(t *testing.T, on *topology) {
 func withEachCodec(t *testing.T, on *topology, test func(*testing.T, clients, codec.Codec)) {
 	f := newFixture(t, on, 30*time.Second)
 	for _, class := range javaCodecs {
+		if strings.Contains(class, "Jackson3") && redissonRelease < "4" {
+			continue // that class came with Redisson 4
+		}
 		c := codec.Kryo5
 		if f.settings = nil; class != "" {
 			var err error
@@ -122,11 +128,11 @@ func sameNames(t *testing.T, c clients, with codec.Codec) {
 	n := requireSameNames(t, c, with, randomTexts(rnd, 2*count)) +
 		requireSameNames(t, c, with, randomNumbers[int64](rnd, math.MaxInt64, count)) +
 		requireSameNames(t, c, with, randomNumbers[int32](rnd, math.MaxInt32, count))
-	switch release := cmp.Or(os.Getenv("REDLATCH_REDISSON_VERSION"), javaagent.DefaultRedisson); {
-	case release < "3.27": // what the manual promises; all minor numbers have two digits
+	switch {
+	case redissonRelease < "3.27": // the manual promises no older one
 	case with != codec.Jackson:
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUID](rnd, count))
-	case release < "4":
+	case redissonRelease < "4":
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDRedisson3](rnd, count))
 	default:
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDRedisson4](rnd, count))
