@@ -68,11 +68,11 @@ func Encode[V Value](c Codec, value V) ([]byte, error) {
 	}
 	switch id := any(value).(type) {
 	case UUID:
-		return c.uuid(string(id), 0)
-	case UUIDRedisson3:
-		return c.uuid(string(id), 3)
-	case UUIDRedisson4:
-		return c.uuid(string(id), 4)
+		return c.uuid(string(id), formUnknown)
+	case UUIDBefore42:
+		return c.uuid(string(id), formPlain)
+	case UUIDSince42:
+		return c.uuid(string(id), formTyped)
 	}
 	v := reflect.ValueOf(value) // a type switch would miss named types
 	if v.Kind() != reflect.String {

@@ -47,11 +47,12 @@ func TestAUUIDIsNoString(t *testing.T) {
 	require.Equal(t, "01006a6176612e7574696c2e555549c47766554433221100ffeeddccbbaa9988",
 		fmt.Sprintf("%x", encode(t, codec.Kryo5, codec.UUID(id))))
 	require.Equal(t, id, encode(t, codec.String, codec.UUID(strings.ToUpper(id))))
-	require.Equal(t, `"`+id+`"`, encode(t, codec.Jackson, codec.UUIDRedisson3(id)))
-	require.Equal(t, typed, encode(t, codec.Jackson, codec.UUIDRedisson4(id))) //nolint:testifylint // the bytes count
-	require.Equal(t, typed, encode(t, codec.Jackson3, codec.UUID(id)))         //nolint:testifylint // the bytes count
-	_, err := codec.Encode(codec.Jackson, codec.UUID(id))
-	require.ErrorContains(t, err, "use codec.UUIDRedisson3 or UUIDRedisson4")
+	for _, c := range []codec.Codec{codec.Jackson, codec.Jackson3} {
+		require.Equal(t, `"`+id+`"`, encode(t, c, codec.UUIDBefore42(id)))
+		require.Equal(t, typed, encode(t, c, codec.UUIDSince42(id)))
+		_, err := codec.Encode(c, codec.UUID(id))
+		require.ErrorContains(t, err, "use codec.UUIDBefore42 or UUIDSince42")
+	}
 	for _, text := range []string{"", "1001", "{" + id + "}", strings.ReplaceAll(id, "-", ""), id[:35] + "g"} {
 		_, err := codec.Encode(codec.Kryo5, codec.UUID(text))
 		require.ErrorContains(t, err, "is no UUID")

@@ -27,7 +27,7 @@ var javaCodecs = []string{
 	"org.redisson.codec.JsonJacksonCodec", "org.redisson.codec.JsonJackson3Codec",
 }
 
-// redissonRelease compares as a text, since all minor numbers of Redisson 3 have two digits here.
+// redissonRelease compares as a text: minor numbers have two digits in 3, and one in 4.
 var redissonRelease = cmp.Or(os.Getenv("REDLATCH_REDISSON_VERSION"), javaagent.DefaultRedisson)
 
 // codecTopics are about the locks whose place in Redis depends on a codec.
@@ -43,8 +43,8 @@ func codecTopics(t *testing.T, on *topology) {
 func withEachCodec(t *testing.T, on *topology, test func(*testing.T, clients, codec.Codec)) {
 	f := newFixture(t, on, 30*time.Second)
 	for _, class := range javaCodecs {
-		if strings.Contains(class, "Jackson3") && redissonRelease < "4" {
-			continue // that class came with Redisson 4
+		if strings.Contains(class, "Jackson3") && redissonRelease < "4.1" {
+			continue // that class came with Redisson 4.1
 		}
 		c := codec.Kryo5
 		if f.settings = nil; class != "" {
@@ -130,12 +130,12 @@ func sameNames(t *testing.T, c clients, with codec.Codec) {
 		requireSameNames(t, c, with, randomNumbers[int32](rnd, math.MaxInt32, count))
 	switch {
 	case redissonRelease < "3.27": // the manual promises no older one
-	case with != codec.Jackson:
+	case with == codec.Kryo5, with == codec.String:
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUID](rnd, count))
-	case redissonRelease < "4":
-		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDRedisson3](rnd, count))
+	case redissonRelease < "4.2":
+		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDBefore42](rnd, count))
 	default:
-		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDRedisson4](rnd, count))
+		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDSince42](rnd, count))
 	}
 	t.Logf("interop-note: %d keys compared for each codec", n)
 }
