@@ -6,7 +6,7 @@
 version: "2"
 
 run:
-  build-tags: [interop, contract, downloads, simulation, upgrade, maintenance]
+  build-tags: [interop, contract, downloads, simulation, spring, upgrade, maintenance]
   # Continuous integration gives the linter only the time that the tests leave.
   timeout: 20m
   # A second run waits for the first one instead of failing.

@@ -113,9 +113,9 @@ func (g *generator) setJVMOptions() {
 	variable := g.oneOf("JAVA_TOOL_OPTIONS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", "JAVA_OPTS")
 	// A service that is not told the name of its files would read none.
 	passedOn := variable != "JAVA_OPTS" || g.chance(50) || !strings.HasPrefix(g.Load, "application")
-	text := "-Xmx1g"
+	words := []string{"-Xmx1g"}
 	for _, s := range g.options {
-		text += " -D" + s.key + `="` + s.values[0] + `"`
+		words = append(words, "-D"+s.key+`="`+s.values[0]+`"`)
 		if passedOn {
 			g.System[s.key] = s.values[0]
 		}
@@ -123,7 +123,7 @@ func (g *generator) setJVMOptions() {
 			g.Refused = "only a script reads the variable"
 		}
 	}
-	g.Env = append(g.Env, variable+"="+text)
+	g.Env = append(g.Env, variable+"="+strings.Join(words, " "))
 }
 
 // chooseProfiles names profiles in any of the ways, and returns the keys for the first file.

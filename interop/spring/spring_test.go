@@ -44,7 +44,7 @@ type service struct {
 	written  bool // it is from services.txt
 }
 
-var generated = flag.Int("services", 200, "how many services are generated for each release")
+var generated = flag.Uint64("services", 200, "how many services are generated for each release")
 
 // Both sides read all services. REDLATCH_SEED gives other generated ones.
 func TestSpringBootMeansTheSameLockOrTheFilesAreRefused(t *testing.T) {
@@ -57,7 +57,7 @@ func TestSpringBootMeansTheSameLockOrTheFilesAreRefused(t *testing.T) {
 					services = append(services, service{Service: s, written: true})
 				}
 			}
-			for i := range uint64(*generated) {
+			for i := range *generated {
 				services = append(services, generate(r, seed, i))
 			}
 			compare(t, r, services)
@@ -80,7 +80,8 @@ func compare(t *testing.T, r release, services []service) {
 		s := services[i]
 		if inJava.Fails != "" {
 			// Those of services.txt use what only the newest Redisson has.
-			if noStart++; s.Refused == "" && (!s.written || s.Boot2 || r.prefixMapper) {
+			noStart++
+			if s.Refused == "" && (!s.written || s.Boot2 || r.prefixMapper) {
 				t.Errorf("Spring does not start: %s\n%s", inJava.Fails, show(s.Service))
 			}
 			continue

@@ -48,7 +48,8 @@ func parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report)
 	text, fault := javafile.Decode(text)
 	read := func(format func(string, *redissonyaml.Reader)) (redissonyaml.File, javafile.Report) {
 		r := redissonyaml.NewReader(o, &javafile.Report{})
-		if r.FailIn("", fault); fault == nil {
+		r.FailIn("", fault)
+		if fault == nil {
 			format(text, r)
 		}
 		if r.Failed() {
@@ -60,13 +61,13 @@ func parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report)
 	first := func(text string, r *redissonyaml.Reader) { r.Read(text, "") }
 	if o.PropertyPrefix != "" || o.Fetched != "" {
 		return read(spring.Read)
-	} else if spring.Recognizes(text, o.Path) {
+	} else if spring.Recognises(text, o.Path) {
 		first = spring.Read
 	}
 	switch file, report := read(first); {
-	case file.Kind == "" && quarkus.Recognizes(text):
+	case file.Kind == "" && quarkus.Recognises(text):
 		return read(quarkus.Read)
-	case file.Kind == "" && !spring.HasKeys(text) && micronaut.Recognizes(text):
+	case file.Kind == "" && !spring.HasKeys(text) && micronaut.Recognises(text):
 		return read(micronaut.Read)
 	default:
 		return file, report

@@ -25,8 +25,8 @@ var (
 // deduced are the environments that Micronaut turns on by itself, by where it runs.
 var deduced = []string{"cloud", "k8s", "ec2", "gcp", "gae", "azure", "oraclecloud", "digitalocean", "heroku", "pcf", "ibm", "baremetal"}
 
-// Recognizes reports whether a file has keys of Micronaut.
-func Recognizes(text string) bool {
+// Recognises reports whether a file has keys of Micronaut.
+func Recognises(text string) bool {
 	return anyKey.MatchString(strings.TrimPrefix(text, javafile.ByteOrderMark))
 }
 

@@ -18,8 +18,8 @@ const prefix = "quarkus.redisson."
 
 var anyKey = regexp.MustCompile(`(?m)^(%[\w,-]+\.)?quarkus[.:]`)
 
-// Recognizes reports whether a file has keys of Quarkus.
-func Recognizes(text string) bool {
+// Recognises reports whether a file has keys of Quarkus.
+func Recognises(text string) bool {
 	return anyKey.MatchString(strings.TrimPrefix(text, javafile.ByteOrderMark))
 }
 

@@ -26,13 +26,15 @@ func (r *Reader) ReadFlat(prefix string, in *properties.Sources) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(inSection)) {
-		if entries := inSection[name]; len(entries) > 0 {
-			at := entries[0].Position
-			at.Key = prefix + properties.Hyphenated(name)
-			section := yamltree.Mapping(at, entries)
-			section.Name = name
-			top = append(top, section)
+		entries := inSection[name]
+		if len(entries) == 0 {
+			continue
 		}
+		at := entries[0].Position
+		at.Key = prefix + properties.Hyphenated(name)
+		section := yamltree.Mapping(at, entries)
+		section.Name = name
+		top = append(top, section)
 	}
 	r.checkVariables(prefix, names, in)
 	r.readConfig(yamltree.Mapping(javafile.Position{}, top))

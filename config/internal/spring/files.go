@@ -24,8 +24,8 @@ func HasKeys(text string) bool {
 	return springYAML.MatchString(text) || springProperties.MatchString(text) || javafile.IsJSON(text) && springJSON.MatchString(text)
 }
 
-// Recognizes reports whether a file is one of Spring Boot.
-func Recognizes(text, path string) bool {
+// Recognises reports whether a file is one of Spring Boot.
+func Recognises(text, path string) bool {
 	_, usual := properties.Application(path)
 	return HasKeys(text) || filepath.Ext(path) == ".properties" || usual && !anySection.MatchString(text)
 }

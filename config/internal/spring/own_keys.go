@@ -139,38 +139,56 @@ func (r *starter) doubtOwnKeys() {
 
 // differenceAt returns a key after the stem that does not agree with what was read, and how.
 func (r *starter) differenceAt(stem string) (properties.Property, string) {
-	const servers, database = "may name other servers", "may mean another database"
+	k := r.ownKeysAt(stem)
+	if p := r.otherServers(stem, k); p.Key != "" {
+		return p, "may name other servers"
+	}
+	if p := r.otherDatabase(stem, k); p.Key != "" {
+		return p, "may mean another database"
+	}
+	return properties.Property{}, ""
+}
+
+// otherServers returns the key that names them, or zero.
+func (r *starter) otherServers(stem string, k ownKeys) properties.Property {
 	isRead := func(fits func(server string) bool) bool {
 		return slices.ContainsFunc(r.file.Addresses, func(a redissonyaml.Setting[string]) bool { return fits(serverOf(a.Value)) })
 	}
-	isDatabase := func(text string) bool {
-		n, ok := springNumber(text)
-		return ok && n == r.file.Database.Value
-	}
-	k := r.ownKeysAt(stem)
 	for _, p := range k.addresses {
 		if !isRead(func(server string) bool { return server == serverOf(p.Text) }) {
-			return p, servers
+			return p
 		}
+	}
+	switch {
+	case k.rival.Key != "":
+		return k.rival
+	case k.port.Key != "" && !isRead(func(server string) bool { return strings.HasSuffix(server, ":"+strings.TrimSpace(k.port.Text)) }):
+		return k.port
+	case k.master.Key != "" && k.master.Text != r.file.MasterName.Value:
+		return k.master
+	case strings.Contains(stem, "redisson") && !slices.Contains(r.read, stem+"config"):
+		return r.firstOf(stem, textNames...)
+	}
+	return properties.Property{}
+}
+
+// otherDatabase returns the key that means one, or zero.
+func (r *starter) otherDatabase(stem string, k ownKeys) properties.Property {
+	differs := func(text string) bool {
+		n, ok := springNumber(text)
+		return !ok || n != r.file.Database.Value
+	}
+	if k.database.Key != "" && differs(k.database.Text) {
+		return k.database
+	}
+	for _, p := range k.addresses {
 		// Without a key for it, the database is mostly 0. But keys that only fill placeholders say
 		// nothing.
-		if n := databaseOf(p.Text); n != "" && !isDatabase(n) || n == "" && k.database.Key == "" && !isDatabase("0") && !r.fillsPlaceholder(stem) {
-			return p, database
+		if n := databaseOf(p.Text); n != "" && differs(n) || n == "" && k.database.Key == "" && differs("0") && !r.fillsPlaceholder(stem) {
+			return p
 		}
 	}
-	switch text := r.firstOf(stem, textNames...); {
-	case k.rival.Key != "":
-		return k.rival, servers
-	case k.port.Key != "" && !isRead(func(server string) bool { return strings.HasSuffix(server, ":"+strings.TrimSpace(k.port.Text)) }):
-		return k.port, servers
-	case k.master.Key != "" && k.master.Text != r.file.MasterName.Value:
-		return k.master, servers
-	case k.database.Key != "" && !isDatabase(k.database.Text):
-		return k.database, database
-	case text.Key != "" && strings.Contains(stem, "redisson") && stem != beforeBoot3+"redisson." && !slices.Contains(r.read, stem+"config"):
-		return text, servers
-	}
-	return properties.Property{}, ""
+	return properties.Property{}
 }
 
 // fillsPlaceholder reports whether a key that was read takes its value from one after the stem.
@@ -197,7 +215,7 @@ func (r *starter) checkOwnKeys() {
 			seen[name] = true
 			if r.namesOtherServers(name, r.spring.Resolved(p).Text) {
 				r.Refuse(p.Position, "is ignored by Redisson's starter, and may name other servers or another database than "+
-					r.file.Section.String(), r.adviseOwn(name[:strings.Index(name, "redisson.")]+"redisson.")+", or "+r.adviseStarter())
+					r.file.Section.String(), r.adviseOwn(strings.SplitAfter(name, "redisson.")[0])+", or "+r.adviseStarter())
 				return
 			}
 		}

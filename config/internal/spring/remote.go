@@ -112,7 +112,7 @@ var firstKey = regexp.MustCompile(`(?m)^[ \t]*[^\s#!:=-][^\n:=]*([:=])`)
 // isFlatText reports whether the first key of a text has "=" after it.
 func isFlatText(text string) bool {
 	m := firstKey.FindStringSubmatch(text)
-	return m != nil && m[1] == "="
+	return len(m) > 1 && m[1] == "="
 }
 
 // decidesPlace reports whether a key may say where a lock is.
