@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"io"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/leader"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -77,10 +79,36 @@ func TestTheLockIsFreeAfterSIGTERM(t *testing.T) {
 	server := redistest.Start(t)
 	t.Setenv("REDIS_URL", server.URL())
 	ended := make(chan error)
-	go func() { ended <- run(context.Background()) }()
+	go func() { ended <- run(context.Background(), "10.0.0.7:8080", io.Discard) }()
 	require.Eventually(t, func() bool { return len(server.Do(t, "KEYS", "billing:leader").Texts()) == 1 },
 		time.Minute, 10*time.Millisecond)
 	require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGTERM))
 	require.NoError(t, <-ended)
 	require.Empty(t, server.Do(t, "KEYS", "billing:leader").Texts())
+}
+
+func TestFollowerPrintsTheAddressOfItsLeaderThroughAChange(t *testing.T) {
+	server, client := fixture.StartServer(t)
+	t.Setenv("REDIS_URL", server.URL())
+	start := func(address string) (end func()) {
+		ctx, cancel := context.WithCancel(t.Context())
+		process := fixture.Go(t, func() error { return run(ctx, address, io.Discard) })
+		return func() { cancel(); require.NoError(t, process.Ends()) }
+	}
+	var printed fixture.LogBuffer
+	prints := func(line string) {
+		fixture.Until(t, func() bool { return printed.Count(line) > 0 }, line)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	follower := fixture.Go(t, func() error { follow(ctx, rlock.New(client, "billing:leader"), &printed); return nil })
+	prints("nobody leads")
+	endFirst := start("10.0.0.7:8080")
+	prints("the leader is at 10.0.0.7:8080")
+	endSecond := start("10.0.0.8:8080")
+	endFirst()
+	prints("the leader is at 10.0.0.8:8080")
+	endSecond()
+	cancel()
+	require.NoError(t, follower.Ends())
+	require.Regexp(t, "^nobody leads\n.*7:8080\n(nobody leads\n)?.*8:8080\n(nobody leads\n)?$", printed.String())
 }

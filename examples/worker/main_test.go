@@ -1,0 +1,60 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/fencedlock"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+)
+
+func TestWorkersStopWaitingAtSIGTERMButFinishTheirWork(t *testing.T) {
+	server, client := fixture.StartServer(t)
+	t.Setenv("REDIS_URL", server.URL())
+	jobs, err := openQueue(server.URL())
+	require.NoError(t, err)
+	defer jobs.redis.Close()
+	queued := func() int64 { return server.Do(t, "LLEN", queueKey).Int() }
+	orders := []string{"1", "2", "3"}
+	batch := fixture.Go(t, func() error { return front(t.Context(), client, jobs, orders) })
+	fixture.Until(t, func() bool { return queued() == 3 })
+
+	begun, shipped, proceed := make(chan int64, 9), make(chan string, 9), make(chan struct{})
+	ship := func(ctx context.Context, order string, token int64) error {
+		begun <- token
+		<-proceed
+		if ctx.Err() == nil {
+			shipped <- order
+		}
+		return ctx.Err()
+	}
+	first := fixture.Go(t, func() error { return run(t.Context(), nil, ship) })
+	require.Equal(t, []int64{2, 2}, []int64{<-begun, <-begun}, "the front had the token 1")
+	fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{shipping}") > 0 }, "the third waits for a permit")
+
+	require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGTERM))
+	fixture.Until(t, func() bool { return queued() == 1 }, "the third is put back")
+	for _, order := range orders {
+		fixture.IsHeld(t, fencedlock.New(client, "order:"+order))
+	}
+	close(proceed)
+	require.NoError(t, first.Ends())
+	require.Len(t, shipped, 2)
+	require.Equal(t, "1", server.Do(t, "GET", server.Do(t, "KEYS", "batch:*").Texts()[0]).Text())
+
+	stop, cancel := context.WithCancel(t.Context())
+	second := fixture.Go(t, func() error { return run(stop, nil, ship) })
+	require.NoError(t, batch.Ends())
+	cancel()
+	require.NoError(t, second.Ends())
+	require.ElementsMatch(t, orders, []string{<-shipped, <-shipped, <-shipped})
+	for _, order := range orders {
+		fixture.IsFree(t, fencedlock.New(client, "order:"+order))
+	}
+	require.Equal(t, "2", server.Do(t, "GET", "shipping").Text())
+}
