@@ -41,14 +41,15 @@ func newAcquire(std stdio) *cobra.Command {
 		Short: "Take a lock, and print a ticket that frees it",
 		Long: `acquire takes the lock NAME as run does, prints a ticket, and ends. The lock
 stays until "redlatch release TICKET", or until --lease is over. Nobody renews
-it, and nothing stops your work at its end: if one command can do the work, use
-run. With --kind fenced, the token is on stderr, or in the output of --json.
+it, unless by "redlatch extend", and nothing stops your work at its end: if one
+command can do the work, use run. With --kind fenced, the token is on stderr, or
+in the output of --json.
 
 If the ticket can't be printed, or a signal comes before, the lock is released.
 
 The exit code is 0 with a ticket, 75 if the lock was not acquired in time, 69 if
 the server or the output fails, 64 for wrong arguments, and 128+n after signal n.`,
-		Example: "  ticket=$(redlatch acquire deploy --lease 10m)\n  redlatch release \"$ticket\"\n" +
+		Example: "  ticket=$(redlatch acquire deploy --lease 10m) || exit\n  redlatch release \"$ticket\"\n" +
 			"  redlatch acquire --kind fenced --json --wait 1m --lease 10m deploy | jq -r '.ticket, .token'",
 		Args: oneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -166,7 +167,7 @@ func (r *taker) pendingSignal() *ending {
 func (r *taker) takeBack(client *redlatch.Client, out issued, why error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)
 	defer cancel()
-	err := releaseTicket(ctx, client, out.Kind, r.name, out.Ticket)
+	err := lockerOf(client, out.Kind, r.name).Release(ctx, out.Ticket)
 	if err == nil || errors.Is(err, redlatch.ErrTicketSpent) {
 		return fmt.Errorf("%w; the %s was released", why, r.wanted())
 	}

@@ -34,7 +34,7 @@ const exitCodesHelp = `Exit codes:
   75     run, acquire: the lock was not acquired; ls: there was not enough time
   76     run: the lock ended before the command; the command was stopped, or ran
          on without the lock
-         release: the ticket holds nothing any more
+         release, extend, run --ticket: the ticket holds nothing any more
   126    run: the command can't be executed
   127    run: the command was not found
   128+n  signal n ended the command under "run", or redlatch itself

@@ -174,6 +174,9 @@ func (t *details) addOwners(d *locks.Details) {
 			what += ", not connected"
 		}
 		t.addOwner("holder", h.Owner, h.Client, what)
+		if h.Note != "" {
+			t.add("holder", noteText("  ", h.Note))
+		}
 	}
 	t.addMore("holder", d.Owners-len(d.Holders))
 	if d.TTL != 0 {

@@ -33,7 +33,7 @@ func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
 			}
 		}
 	}
-	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, locks.Verdict{}, unlocked{}, issued{}, note{}} {
+	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, locks.Verdict{}, unlocked{}, issued{}, extended{}, note{}} {
 		check(reflect.TypeOf(v))
 	}
 }

@@ -13,9 +13,8 @@ import (
 
 // handle is a lock of any kind.
 type handle interface {
-	redlatch.Locker
+	redlatch.TicketLocker
 	Inspect(ctx context.Context) (redlatch.Inspection, error)
-	Release(ctx context.Context, ticket string) error
 }
 
 // kind is a kind of lock that the tool can acquire.

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -128,6 +130,9 @@ func (f *lsFlags) run(ctx context.Context, std stdio, pattern string) error {
 	show, clearLine := progress(std.err)
 	found, err := servers.Find(ctx, locks.Search{Pattern: pattern, Limit: f.limit, Progress: show, Counters: true})
 	clearLine()
+	if err == nil {
+		err = servers.AddNotes(ctx, found.Locks)
+	}
 	if failed := f.print(std.out, found.Locks, servers.Masters() > 1); failed != nil {
 		return failed
 	}
@@ -180,10 +185,23 @@ func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) e
 	if severalServers {
 		rows[0] = append(rows[0], "SERVER")
 	}
+	noteOf := func(l locks.Lock) string {
+		if len(l.Holders) == 0 {
+			return ""
+		}
+		return l.Holders[0].Note
+	}
+	noted := slices.ContainsFunc(list, func(l locks.Lock) bool { return noteOf(l) != "" })
+	if noted {
+		rows[0] = append(rows[0], "NOTE")
+	}
 	for _, l := range list {
 		row := append([]string{printable.Text(l.Name)}, stateOf(l)...)
 		if severalServers {
 			row = append(row, l.Server)
+		}
+		if noted {
+			row = append(row, cmp.Or(noteOf(l), "-"))
 		}
 		rows = append(rows, row)
 	}

@@ -28,3 +28,12 @@ func plural(n int, noun string) string {
 	}
 	return fmt.Sprintf("%d %s", n, noun)
 }
+
+// noteText shows the note of a holder on one line, after a separator. It is empty without a note.
+// Anybody who can take a lock can write one, so nothing in it may reach a terminal as it is.
+func noteText(separator, note string) string {
+	if note == "" {
+		return ""
+	}
+	return separator + "note: " + printable.Line(note)
+}

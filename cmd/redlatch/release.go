@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -21,10 +20,44 @@ import (
 // longestTicket is more than a ticket with the longest name has.
 const longestTicket = 2 * config.MaxNameLength
 
-type releaseFlags struct {
+// ticketFlags are those of the commands whose argument is a ticket.
+type ticketFlags struct {
 	connection
 	asJSON bool
 }
+
+func (f *ticketFlags) register(cmd *cobra.Command) {
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return usagef(`%s needs one ticket or "-", not %s; see %s --help`, cmd.Name(), plural(len(args), "argument"), cmd.CommandPath())
+		}
+		return nil
+	}
+	f.connection.register(cmd, serverUsage)
+	f.registerNames(cmd)
+	for _, name := range []string{"name-prefix", "unmapped-names"} {
+		cmd.Flags().Lookup(name).Usage = "has no effect; it lets acquire and " + cmd.Name() + " have the same flags"
+	}
+	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print a JSON object")
+}
+
+// open reads the ticket, and connects.
+func (f *ticketFlags) open(ctx context.Context, std stdio, text string) (*ticket.Ticket, *redlatch.Client, error) {
+	t, err := readTicket(std.in, text)
+	if err != nil {
+		return nil, nil, err
+	}
+	f.locate(os.Getenv)
+	cfg, err := f.config(std.say) // without a name mapper: the ticket has its result
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err := redlatch.Open(ctx, cfg)
+	return t, client, exit(exitUnavailable, err)
+}
+
+type releaseFlags struct{ ticketFlags }
 
 func newRelease(std stdio) *cobra.Command {
 	var f releaseFlags
@@ -40,29 +73,30 @@ The ticket has the name in Redis, but not the servers: name them as for acquire.
 The exit code is 0 if the lock was freed, 64 for a damaged ticket, and 76 if the
 ticket holds nothing any more. After 69, release can be repeated.`,
 		Example: "  redlatch release \"$ticket\"\n  redlatch release - < ticket.txt",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return usagef(`release needs one ticket or "-", not %s; see %s --help`, plural(len(args), "argument"), cmd.CommandPath())
-			}
-			return nil
-		},
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
-	f.register(cmd, serverUsage)
-	f.registerNames(cmd)
-	for _, name := range []string{"name-prefix", "unmapped-names"} {
-		cmd.Flags().Lookup(name).Usage = "has no effect; it lets acquire and release have the same flags"
-	}
-	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print a JSON object")
+	f.register(cmd)
 	return cmd
+}
+
+// firstLine reads byte by byte, because the rest of the input can be for a command.
+func firstLine(in io.Reader) (string, error) {
+	var line []byte
+	for b := make([]byte, 1); len(line) < longestTicket; line = append(line, b[0]) {
+		if _, err := io.ReadFull(in, b); errors.Is(err, io.EOF) || b[0] == '\n' {
+			break
+		} else if err != nil {
+			return "", err
+		}
+	}
+	return string(line), nil
 }
 
 // readTicket parses the argument, or the first line of the input.
 func readTicket(in io.Reader, text string) (*ticket.Ticket, error) {
 	if text == "-" {
 		var err error
-		if text, err = bufio.NewReader(io.LimitReader(in, longestTicket)).ReadString('\n'); err != nil && !errors.Is(err, io.EOF) {
+		if text, err = firstLine(in); err != nil {
 			return nil, usagef("the ticket can't be read: %w", err)
 		}
 	}
@@ -78,21 +112,12 @@ func readTicket(in io.Reader, text string) (*ticket.Ticket, error) {
 }
 
 func (f *releaseFlags) run(ctx context.Context, std stdio, text string) error {
-	t, err := readTicket(std.in, text)
+	t, client, err := f.open(ctx, std, text)
 	if err != nil {
 		return err
-	}
-	f.locate(os.Getenv)
-	cfg, err := f.config(std.say) // without a name mapper: the ticket has its result
-	if err != nil {
-		return err
-	}
-	client, err := redlatch.Open(ctx, cfg)
-	if err != nil {
-		return exit(exitUnavailable, err)
 	}
 	defer client.Close()
-	err = releaseTicket(ctx, client, t.Kind, t.Key, t.String())
+	err = lockerOf(client, t.Kind, t.Key).Release(ctx, t.String())
 	spent := errors.Is(err, redlatch.ErrTicketSpent)
 	if err != nil && !spent {
 		return failure(err)
@@ -105,27 +130,27 @@ func (f *releaseFlags) run(ctx context.Context, std stdio, text string) error {
 		}{t.Key, t.Kind, !spent})
 	}
 	if spent {
-		return exit(exitLost, fmt.Errorf("the ticket for %q holds nothing any more: %s; nothing was changed", t.Key, whySpent(t)))
+		return spentTicket(t)
 	}
 	return err
 }
 
-// whySpent names the reasons that are possible. Redis keeps none.
-func whySpent(t *ticket.Ticket) string {
+// spentTicket is the error for a ticket that holds nothing. It names the reasons that are possible,
+// since Redis keeps none.
+func spentTicket(t *ticket.Ticket) error {
+	why := "it was used before, somebody has ended its hold by force, or it is from other servers"
 	if over := time.Since(t.Ends); over > 0 {
-		return fmt.Sprintf("its lease ended %v ago, so others may have got in, unless it was used before", over.Round(time.Second/10))
+		why = fmt.Sprintf("its lease ended %v ago, or later if it was extended, so others may have got in, unless it was used before",
+			over.Round(time.Second/10))
 	}
-	return "it was used before, somebody has ended its hold by force, or it is from other servers"
+	return exit(exitLost, fmt.Errorf("the ticket for %q holds nothing any more: %s; nothing was changed", t.Key, why))
 }
 
-// releaseTicket frees what a ticket of that kind holds. The client's name mapper applies to name.
-func releaseTicket(ctx context.Context, client *redlatch.Client, kindName, name, text string) error {
-	if kindName == ticket.Permits {
-		return semaphore.NewExpirable(client, name).Release(ctx, text)
+// lockerOf returns the lock or the semaphore for the kind of a ticket. The client's name mapper
+// applies to name.
+func lockerOf(client *redlatch.Client, kindName, name string) redlatch.TicketLocker {
+	if k, err := kindNamed(kindName); err == nil {
+		return k.lock(client, name)
 	}
-	k, err := kindNamed(kindName)
-	if err != nil {
-		return err
-	}
-	return k.lock(client, name).Release(ctx, text)
+	return semaphore.NewExpirable(client, name)
 }

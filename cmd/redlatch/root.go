@@ -98,7 +98,7 @@ $` + envPassword + `.
 		return usagef("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newLs(std), newInspect(std), newTop(std), newWatch(std), newUnlock(std), newFair(std), newDoctor(std), newRun(std),
-		newAcquire(std), newRelease(std), newDemo(std), newScripts(std), newVersion(std))
+		newAcquire(std), newExtend(std), newRelease(std), newDemo(std), newScripts(std), newVersion(std))
 	return root
 }
 

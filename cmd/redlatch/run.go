@@ -33,6 +33,7 @@ type runFlags struct {
 	takeFlags
 	lease, maxHold, grace, holdAtLeast time.Duration
 	asJSON                             bool
+	ticketText                         string
 }
 
 func newRun(std stdio) *cobra.Command {
@@ -62,6 +63,9 @@ a signal, run does not wait for what it leaves in the background.
 With --permits N, up to N commands run at a time: run takes one permit of
 Redisson's getPermitExpirableSemaphore(NAME), and gives a new one N permits.
 
+With --ticket in place of NAME, run takes the lock over from a ticket of
+"redlatch acquire". That spends the ticket: the lock is free after the command.
+
 On a terminal, run says for whom it waits. For a NAME that begins with a dash,
 write: redlatch run [flags] -- NAME -- CMD
 
@@ -80,13 +84,12 @@ write: redlatch run [flags] -- NAME -- CMD
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.typedFlags = f.typed()
 			f.locate(os.Getenv)
-			command := args[1:]
-			if cmd.ArgsLenAtDash() == 0 { // -- NAME -- CMD
-				command = args[2:]
+			name, command, err := f.split(std, args, cmd.ArgsLenAtDash())
+			if err == nil {
+				err = f.run(cmd.Context(), std, name, command)
 			}
-			err := f.run(cmd.Context(), std, args[0], command)
 			if f.asJSON {
-				err = asNote(std, args[0], err)
+				err = asNote(std, name, err)
 			}
 			return err
 		},
@@ -99,6 +102,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	f.takeFlags.register(cmd, kindNames())
 	flags := cmd.Flags()
 	flags.StringVar(&f.label, "label", "", "`text` that says who holds the lock, for inspect and top (default: host and process)")
+	flags.StringVar(&f.ticketText, "ticket", "", "take the lock over from this `ticket`, in place of NAME; \"-\" is the first line of the input")
 	flags.DurationVar(&f.lease, "lease", 0, "a fixed lease: the lock is not renewed, and the command is stopped before the lease ends")
 	flags.DurationVar(&f.maxHold, "max-hold", 0, "stop the renewals after this time; the lock then ends within one --watchdog-timeout")
 	flags.DurationVar(&f.holdAtLeast, "hold-at-least", 0,
@@ -110,8 +114,25 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&f.asJSON, "json", false, "write what run says to stderr as JSON objects, one per line")
 }
 
+// split returns the name of the lock and the command. dash is how many arguments are before "--".
+func (f *runFlags) split(std stdio, args []string, dash int) (name string, command []string, err error) {
+	switch {
+	case f.flags.Changed("ticket"):
+		name, err = f.useTicket(std)
+		return name, args, err
+	case dash == 0: // -- NAME -- CMD
+		return args[0], args[2:], nil
+	default:
+		return args[0], args[1:], nil
+	}
+}
+
 func runArgs(cmd *cobra.Command, args []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
+	case cmd.Flags().Changed("ticket"):
+		if dash != 0 || len(args) == 0 {
+			return usagef("with a ticket, run needs a command and no NAME: redlatch run --ticket TICKET -- CMD")
+		}
 	case len(args) == 0:
 		return usagef("run needs the name of a lock and a command: redlatch run NAME -- CMD")
 	case dash == 0 && len(args) > 2 && args[1] == "--": // for a name that begins with a dash

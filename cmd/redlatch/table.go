@@ -58,7 +58,7 @@ func lockTable(out io.Writer, rows [][]string) error {
 var cuts = []struct {
 	head  string
 	width int
-}{{"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
+}{{"NOTE", 16}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"NOTE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
 
 // aligned returns the lines of a table with a head, for a width.
 func aligned(cells [][]string, width int) []string {

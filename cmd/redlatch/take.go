@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -30,12 +31,13 @@ type takeFlags struct {
 	connection
 	mapFlags
 	wait, outage, watchdog  time.Duration
-	kindName, label         string
+	kindName, label, note   string
 	noWait, verbose, resize bool
 	permits                 int // of the semaphore in all; 0: it is a lock
 	conflict                int // the exit code if the lock is not acquired
 	kind                    kind
-	typedFlags              string // for proposed commands
+	ticket                  *ticket.Ticket // that has the lock already; nil: it must be acquired
+	typedFlags              string         // for proposed commands
 }
 
 func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
@@ -50,6 +52,7 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	flags.StringVar(&f.kindName, "kind", "plain", "`kind` of lock: "+kinds)
 	flags.IntVar(&f.permits, "permits", 0, "take one permit of a semaphore that has `N` in all, instead of a lock")
 	flags.BoolVar(&f.resize, "resize", false, "if the semaphore has another total than --permits, change it for all its users")
+	flags.StringVar(&f.note, "note", "", "a `text` of up to 1 KiB that is stored with the hold, for inspect and for programs")
 	flags.Lookup("wait").DefValue = "0s" // the help does not show a default of zero
 	cmd.MarkFlagsMutuallyExclusive("wait", "no-wait")
 	completes(cmd, "kind", strings.Split(kinds, ", ")...)
@@ -68,6 +71,8 @@ func (f *takeFlags) complete() (err error) {
 		return usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.conflict)
 	case f.wait < 0 && f.wait != noWaitLimit:
 		return usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.wait)
+	case len(f.note) > redlatch.MaxNoteLength:
+		return usagef("--note has %d bytes; allowed are %d", len(f.note), redlatch.MaxNoteLength)
 	case f.outage < 0:
 		return usagef("--outage is %v; give a time such as 5m, or leave it out", f.outage)
 	case f.outage > 0 && f.wait == 0:
@@ -143,6 +148,7 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 		return nil, nil, exit(exitUnavailable, err)
 	}
 	lock := r.locker(client)
+	opts = append(opts, redlatch.WithNote(r.note))
 	r.verbosef("waiting for the %s", r.wanted())
 	began := time.Now()
 	stopAnnouncing := r.announce(ctx, cfg, lock)
@@ -163,12 +169,16 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 	return client, hold, nil
 }
 
-// locker returns the lock or the semaphore.
+// locker returns the lock, the semaphore or the ticket.
 func (r *taker) locker(client *redlatch.Client) redlatch.Locker {
-	if r.permits > 0 {
-		return semaphore.NewExpirable(client, r.name)
+	switch {
+	case r.ticket != nil:
+		return lockerOf(client, r.ticket.Kind, r.name).Ticket(r.ticket.String())
+	case r.permits > 0: // with its total, in case Redis loses that during the wait
+		return semaphore.NewExpirable(client, r.name, semaphore.Total(r.permits))
+	default:
+		return r.kind.lock(client, r.name)
 	}
-	return r.kind.lock(client, r.name)
 }
 
 // attempt is a call of Lock. Before it, a semaphore must have the total of --permits.

@@ -129,7 +129,7 @@ func holdersOf(d *locks.Details) string {
 		if h.Ticket {
 			text += " (a ticket)"
 		}
-		list = append(list, text)
+		list = append(list, text+noteText(", ", h.Note))
 	}
 	const few = 3
 	if more := d.Owners - few; len(list) > few {

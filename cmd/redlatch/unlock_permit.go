@@ -23,7 +23,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.
 		p, held, err = servers.Permit(ctx, d, f.permit)
 	}
 	if held && !f.force {
-		fmt.Fprintf(std.err, "The permit %s of %s is held: %s.\n", p.ID, name, printable.Line(permitText(p)))
+		fmt.Fprintf(std.err, "The permit %s of %s is held: %s.\n", p.ID, name, permitText(p))
 		if err := agrees(std); err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func noLock(servers *locks.Servers, d *locks.Details) error {
 // permitText has the facts about a permit.
 func permitText(p locks.Permit) string {
 	if p.Lease == locks.NoTTL {
-		return "no lease"
+		return "no lease" + noteText(", ", p.Note)
 	}
-	return "ends in " + locks.Short(p.Lease)
+	return "ends in " + locks.Short(p.Lease) + noteText(", ", p.Note)
 }

@@ -31,7 +31,7 @@ func (r *taker) watched() bool {
 
 // announce says for whom run waits, if that takes a while. stop returns whether it has said it.
 func (r *taker) announce(ctx context.Context, cfg config.Config, lock redlatch.Locker) (stop func() bool) {
-	if !r.watched() || r.wait == 0 {
+	if !r.watched() || r.wait == 0 || r.ticket != nil {
 		return func() bool { return false }
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -56,6 +56,9 @@ func (r *taker) announce(ctx context.Context, cfg config.Config, lock redlatch.L
 
 // explain adds the exit code to an error of Lock, and says who holds the lock.
 func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Locker, err error) error {
+	if errors.Is(err, redlatch.ErrTicketSpent) {
+		return spentTicket(r.ticket)
+	}
 	if errors.Is(err, redlatch.ErrWrongType) && r.permits == 0 && reply.Of(err).Kind == reply.WrongType {
 		err = fmt.Errorf("%w; if it is a semaphore, add --permits", err)
 	}
@@ -106,15 +109,23 @@ func (r *taker) lockHolder(ctx context.Context, cfg config.Config, lock handle) 
 	if err != nil {
 		return "", err
 	}
+	text := r.holderText(ctx, cfg, view)
+	if len(view.Holders) > 0 {
+		text += noteText("; its ", view.Holders[0].Note)
+	}
+	return text, nil
+}
+
+func (r *taker) holderText(ctx context.Context, cfg config.Config, view redlatch.Inspection) string {
 	see := "; see: " + locks.Command("inspect", r.typedFlags, view.Key)
 	switch {
 	case len(view.Holders) == 0 && len(view.Queue) > 0:
-		return fmt.Sprintf("nobody holds it now, and %s is the next in its queue%s", view.Queue[0], see), nil
+		return fmt.Sprintf("nobody holds it now, and %s is the next in its queue%s", view.Queue[0], see)
 	case len(view.Holders) == 0:
-		return "another owner held it a moment ago", nil
+		return "another owner held it a moment ago"
 	case ownership.IsTicket(view.Holders[0].Owner.ThreadID()) && view.TTL >= 0:
 		return fmt.Sprintf("a ticket holds it until its lease ends in %s, unless it is released or resumed before",
-			locks.Short(locks.Millis(view.TTL))), nil
+			locks.Short(locks.Millis(view.TTL)))
 	}
 	who := view.Holders[0].Owner.String()
 	if _, interactive := terminal(r.std.err); interactive {
@@ -124,9 +135,9 @@ func (r *taker) lockHolder(ctx context.Context, cfg config.Config, lock handle) 
 		who += ", with " + plural(others, "other reader") + ","
 	}
 	if view.TTL < 0 {
-		return fmt.Sprintf("%s holds it, and it never ends by itself%s", who, see), nil
+		return fmt.Sprintf("%s holds it, and it never ends by itself%s", who, see)
 	}
-	return fmt.Sprintf("%s holds it, for %s more unless it is renewed", who, locks.Short(locks.Millis(view.TTL))), nil
+	return fmt.Sprintf("%s holds it, for %s more unless it is renewed", who, locks.Short(locks.Millis(view.TTL)))
 }
 
 // clientOf names the process of an owner, in parentheses. It is empty if that is not known.

@@ -89,5 +89,5 @@ func eventText(e locks.Event) string {
 	case locks.Entered:
 		text += ", " + plural(e.Count, "hold")
 	}
-	return text
+	return text + noteText(", ", e.Note)
 }

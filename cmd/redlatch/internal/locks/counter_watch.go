@@ -64,14 +64,14 @@ func permitChanges(before, now *Details) (events []Event) {
 		return slices.ContainsFunc(now.Permits, func(p Permit) bool { return p.ID == old.ID })
 	})
 	for _, p := range now.Permits {
-		e := Event{What: Acquired, Permit: p.ID, TTL: p.Lease}
+		e := Event{What: Acquired, Permit: p.ID, TTL: p.Lease, Note: p.Note}
 		same := slices.IndexFunc(before.Permits, func(old Permit) bool { return old.ID == p.ID })
 		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.ResumesID(p.member, old.member) })
 		switch {
 		case same >= 0 && before.Permits[same].ends == p.ends:
 			continue
 		case same >= 0:
-			e.What = Renewed
+			e.What, e.Note = Renewed, ""
 		case from >= 0:
 			e.What, gone = Resumed, slices.Delete(gone, from, from+1)
 		}

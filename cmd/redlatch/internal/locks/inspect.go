@@ -96,7 +96,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 		slot := int(config.Slot(name))
 		d.Slot = &slot
 	}
-	for _, step := range []func(context.Context, *topology.Node, *Details) error{s.readQueue, s.readKeys, s.readValue, s.readChannels, s.readCounter} {
+	for _, step := range []func(context.Context, *topology.Node, *Details) error{s.readQueue, s.readKeys, s.readValue, s.readChannels, s.readCounter, s.readNotes} {
 		if err := step(ctx, n, &d); err != nil {
 			return Details{}, err
 		}

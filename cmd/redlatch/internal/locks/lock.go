@@ -70,6 +70,7 @@ type Holder struct {
 	Count  int     `json:"count"`
 	Writer bool    `json:"writer,omitempty"`
 	Ticket bool    `json:"ticket,omitempty"` // no process has the lock, but a ticket
+	Note   string  `json:"note,omitempty"`
 	Client *Client `json:"client,omitempty"` // nil: not known
 	// Gone says that the server has no connection that is known to be its client's. Only Inspect
 	// sets it.

@@ -18,6 +18,7 @@ import (
 type Permit struct {
 	ID    string `json:"id"`      // 32 hexadecimal digits, as in Java
 	Lease Millis `json:"leaseMs"` // what is left of it; -1 if it never ends
+	Note  string `json:"note,omitempty"`
 
 	member string  // of the sorted set
 	ends   float64 // its score
@@ -84,7 +85,9 @@ func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit,
 	if err != nil || len(found) == 0 {
 		return p, false, err
 	}
-	return found[0], true, nil
+	one := Lock{Name: of.Name, permits: found}
+	err = s.ask(ctx, n, noteQueries(&one)...)
+	return found[0], err == nil, err
 }
 
 // FreePermit frees a permit, and wakes the waiters. Nobody else ever has its id, so a request that

@@ -22,6 +22,7 @@ type Event struct {
 	Count  int       `json:"count,omitempty"`  // holds of the owner
 	TTL    Millis    `json:"ttlMs,omitempty"`
 	Client *Client   `json:"client,omitempty"`
+	Note   string    `json:"note,omitempty"` // of the owner or the permit
 	Text   string    `json:"text,omitempty"` // of a message or a failure
 }
 
@@ -191,6 +192,7 @@ func changes(before, now *Details) (events []Event) {
 		switch {
 		case i < 0:
 			add(handed, h.Owner, h.Count, h.Client)
+			events[len(events)-1].Note = h.Note
 		case before.Holders[i].Count != h.Count:
 			add(Entered, h.Owner, h.Count, h.Client)
 		case now.TTL > before.TTL && before.TTL != NoTTL:

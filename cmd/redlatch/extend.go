@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/config"
+)
+
+type extendFlags struct {
+	ticketFlags
+	lease time.Duration
+}
+
+func newExtend(std stdio) *cobra.Command {
+	var f extendFlags
+	cmd := &cobra.Command{
+		Use:        "extend TICKET --lease TIME",
+		SuggestFor: []string{"renew"},
+		Short:      "Keep the lock of a ticket for longer",
+		Long: `extend makes the lock or the permits of a ticket last for --lease at least,
+counted from now. The ticket stays valid. With "-", the ticket is the first line
+of the input. Name the servers as for acquire.
+
+The exit code is 0 if the ticket holds for that long, 64 for a damaged ticket,
+and 76 if it holds nothing any more. After 69, extend can be repeated.`,
+		Example: `  redlatch extend "$ticket" --lease 10m && ./next-step.sh`,
+		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
+	}
+	f.register(cmd)
+	cmd.Flags().DurationVar(&f.lease, "lease", 0, "how long the lock stays from now on, at least (required)")
+	return cmd
+}
+
+// extended is what extend prints with --json.
+type extended struct {
+	Name     string       `json:"name"`
+	Kind     string       `json:"kind"`
+	Extended bool         `json:"extended"`
+	Lease    locks.Millis `json:"leaseMs"`
+}
+
+func (f *extendFlags) run(ctx context.Context, std stdio, text string) error {
+	switch {
+	case !f.flags.Changed("lease"):
+		return usagef("extend needs --lease, such as --lease 10m: the lock stays for that long from now on")
+	case f.lease == 0 || !leaseFits(f.lease):
+		return usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
+	}
+	t, client, err := f.open(ctx, std, text)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	err = lockerOf(client, t.Kind, t.Key).ExtendTicket(ctx, t.String(), f.lease)
+	spent := errors.Is(err, redlatch.ErrTicketSpent)
+	if err != nil && !spent {
+		return failure(err)
+	}
+	if f.asJSON {
+		err = printLine(std.out, extended{t.Key, t.Kind, !spent, locks.Millis(f.lease)})
+	}
+	if spent {
+		return spentTicket(t)
+	}
+	return err
+}

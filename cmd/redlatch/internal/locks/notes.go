@@ -1,0 +1,63 @@
+package locks
+
+import (
+	"context"
+	"slices"
+
+	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// sharedBytes is how much the ids of the permits of one hold have in common. That is the field of
+// their note, and the rest of the first id stands before its text.
+const sharedBytes = 12
+
+// noteQueries read the notes of the holders or permits of a lock. Notes are an extra, so a user who
+// may not read them sees none.
+func noteQueries(l *Lock) (queries []query) {
+	ask := func(to *string, field string, skip int) {
+		read := func(m *rueidis.RedisMessage) (string, error) {
+			value, err := m.ToString()
+			return value[min(skip, len(value)):], err
+		}
+		queries = append(queries, ifAny(to, read, "HGET", lua.NotesKey(l.Name), field).ifAllowed(new(bool)))
+	}
+	for i, h := range l.Holders {
+		if h.Writer {
+			h.Owner += ":write"
+		}
+		ask(&l.Holders[i].Note, h.Owner, 0)
+	}
+	for i, p := range l.permits[:min(len(l.permits), holdersShown)] {
+		if mayBeOfRedlatch(p.member) {
+			ask(&l.permits[i].Note, p.member[:sharedBytes], lua.PermitIDLength-sharedBytes)
+		}
+	}
+	return queries
+}
+
+// readNotes adds the notes to a lock that is inspected.
+func (s *Servers) readNotes(ctx context.Context, n *topology.Node, d *Details) error {
+	return s.ask(ctx, n, noteQueries(&d.Lock)...)
+}
+
+// AddNotes adds the notes of their holders to locks that were found.
+func (s *Servers) AddNotes(ctx context.Context, locks []Lock) error {
+	_, err := s.eachMaster(func(n *topology.Node) error {
+		var queries []query
+		for i, l := range locks {
+			if l.Server == n.Address() && l.Counter == nil {
+				queries = append(queries, noteQueries(&locks[i])...)
+			}
+		}
+		for some := range slices.Chunk(queries, pageSize) {
+			if err := s.ask(ctx, n, some...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return err
+}
