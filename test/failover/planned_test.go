@@ -303,11 +303,11 @@ func TestSingleAttemptWaitsForAShortMove(t *testing.T) {
 	})
 }
 
-// The server refuses each try, for longer than the lease.
+// The server refuses each try, and a single one lasts longer than the lease.
 func TestHoldIsRenewedWhileItsDetachWaitsForAMove(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		d := newCluster(t, fixture.Watchdog(6*time.Second))
+		d := newCluster(t, fixture.Watchdog(2*time.Second))
 		hold := d.Take(d.Lock())
 		slot, to := d.cluster.Slot(fixture.LockName), d.elsewhere()
 		d.cluster.BeginMove(t, slot, to)
