@@ -58,7 +58,7 @@ func counterCallsOn(k lua.CounterKeys, now time.Time, publish string) []request 
 
 func TestCounterCallsSendWhatTheHeadersName(t *testing.T) {
 	want := map[string]string{
-		"number": "7", "clock": "99", "limit": strconv.Itoa(math.MaxInt32), "ttl": "3600000", "count": "5", "total": "5|0", "idle": "0", "most": "9", "wanted": "2",
+		"number": "7", "clock": "99", "limit": strconv.Itoa(math.MaxInt32), "ttl": "3600000", "count": "5", "total": "5|0", "idle": "0", "lag": "-1", "most": "9", "wanted": "2",
 		"age": "1000", "reserve": "2000", "way": "release", "always": "1", "lease": "60000", "block": "1000", "undo": "0", "pause": "0",
 		"from": permitOut, "to": permitNew, "ids": "(a|b){16}", "id": "id|a{16}", "permits": "permits|5",
 		"receipt": `redisson_unlock_latch:\{counter\}:receipt`, "note": `redisson_unlock_latch:\{counter\}:reserved`,

@@ -93,7 +93,17 @@ func PermitsLease(k CounterKeys, id string, now time.Time) Call[Grant] {
 
 // PermitsRenew renews the ids of each hold that has all its permits. A lease of 0 only looks.
 func PermitsRenew(k CounterKeys, holds []string, lease time.Duration, now time.Time) Call[[]bool] {
-	args := append([]string{millisOrZero(lease), epochMillis(now), k.idle()}, holds...)
+	return PermitsRenewWithin(k, holds, lease, now, -1)
+}
+
+// PermitsRenewWithin is PermitsRenew, but fails if the server's clock is more than lag behind now.
+// A negative lag is no limit.
+func PermitsRenewWithin(k CounterKeys, holds []string, lease time.Duration, now time.Time, lag time.Duration) Call[[]bool] {
+	most := "-1"
+	if lag >= 0 {
+		most = strconv.FormatInt(lag.Milliseconds(), 10)
+	}
+	args := append([]string{millisOrZero(lease), epochMillis(now), k.idle(), most}, holds...)
 	return Call[[]bool]{permitsRenew, []string{k.Counter, k.Permits}, args, readRenewed(len(holds))}
 }
 

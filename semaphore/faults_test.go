@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/semaphore"
@@ -220,20 +221,40 @@ func TestLateAcquisitionDoesNotReviveATicket(t *testing.T) {
 	}, func(c *config.Config) { c.RetryAttempts = 30 })
 }
 
+// keepExtendsInDoubt loses their replies, and refuses to settle them.
+func keepExtendsInDoubt(r *fixture.Fixture) {
+	r.Relay.OnRequest(func(cmd []string) redistest.Action {
+		switch {
+		case fixture.RunsScript("permits_move")(cmd):
+			return redistest.LoseReply()
+		case fixture.RunsScript("counter_settle")(cmd):
+			return redistest.AnswerError("LOADING Redis is loading the dataset in memory")
+		}
+		return redistest.Pass()
+	})
+}
+
+// A late Extend would end the permit 9 s after the server's time: that is 4 s after the client's.
+func TestRenewalBesideAnExtendInDoubtFailsIfTheServerLags(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		own, _ := expirable(r, 1)
+		ref.SessionOf(r.Client).Wall = func() time.Time { return time.Now().Add(5 * time.Second) }
+		hold := r.Take(own)
+		keepExtendsInDoubt(r)
+		extend := fixture.Go(r, func() error { return hold.Extend(r.Context(), 9*time.Second) })
+		time.Sleep(9 * time.Second)
+		require.ErrorContains(r, hold.Err(), "behind that of the client")
+		r.Relay.OnRequest(nil)
+		require.Error(r, extend.Ends())
+	})
+}
+
 // As long as the request is not blocked, it can end the permit 9 s after any renewal.
 func TestPermitIsRenewedWhileAnExtendIsInDoubt(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, _ := expirable(r, 1)
 		hold := r.Take(own)
-		r.Relay.OnRequest(func(cmd []string) redistest.Action {
-			switch {
-			case fixture.RunsScript("permits_move")(cmd):
-				return redistest.LoseReply()
-			case fixture.RunsScript("counter_settle")(cmd):
-				return redistest.AnswerError("LOADING Redis is loading the dataset in memory")
-			}
-			return redistest.Pass()
-		})
+		keepExtendsInDoubt(r)
 		extend := fixture.Go(r, func() error { return hold.Extend(r.Context(), 9*time.Second) })
 		for range 120 {
 			time.Sleep(time.Second)

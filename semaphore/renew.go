@@ -27,8 +27,31 @@ type batch struct {
 
 // target is what the holds of a batch have in common.
 type target struct {
-	keys  lua.CounterKeys
-	lease time.Duration // 0: they are only looked for
+	keys   lua.CounterKeys
+	lease  time.Duration // 0: they are only looked for
+	beside time.Duration // see renewal
+}
+
+// lag is by how much the server's clock may be behind; negative: by any time.
+//
+// A change under way can run after the renewal, and set its lease anew. The caller's time in it is
+// old by then, so that lease begins by the server's clock alone. A JVM with the caller's clock
+// would end it early by as much as the server is behind.
+func (t target) lag() time.Duration {
+	if t.beside == forEver || t.lease == 0 {
+		return -1
+	}
+	return t.beside / 10
+}
+
+// trustLocked is for how long a hold can trust the renewal. Nobody knows whether that or a change
+// comes last.
+func (t target) trustLocked(h *hold) time.Duration {
+	trust := h.semaphore.trust(t.lease)
+	if most := h.renewal.most; most != forEver {
+		trust = min(trust, h.semaphore.trust(most)-max(t.lag(), 0))
+	}
+	return trust
 }
 
 // renewAll renews holds in the background. Each master has a goroutine of its own, so that a slow
@@ -37,7 +60,7 @@ func (w *watchdog) renewAll(due []*hold) {
 	s := w.session
 	filling, masters := make(map[target]*batch), make(map[*topology.Node][]*batch)
 	for _, h := range due {
-		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease}
+		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease, beside: h.renewal.beside}
 		b := filling[to]
 		if b == nil || b.permits+h.permits() > permitsAtOnce {
 			n := s.Servers.Master(to.keys.Counter)
@@ -97,7 +120,7 @@ func (w *watchdog) renewApart(b *batch) lua.Result[[]bool] {
 	if err != nil || !there[0] {
 		return lua.Result[[]bool]{Value: make([]bool, len(b.holds)), Err: err}
 	}
-	held, err := s.RenewOne(lua.PermitsRenew(permits, b.ids(), b.lease, s.Wall()))
+	held, err := s.RenewOne(lua.PermitsRenewWithin(permits, b.ids(), b.lease, s.Wall(), b.lag()))
 	return lua.Result[[]bool]{Value: held, Err: err}
 }
 
@@ -117,21 +140,21 @@ func (w *watchdog) sendUnless(broken error, calls []lua.Call[[]bool]) []lua.Resu
 }
 
 // calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now. One
-// that is being given a shorter lease since is renewed for that one instead.
+// whose lease is being changed since begins its renewal anew.
 func (w *watchdog) calls(batches []*batch) (now time.Duration, calls []lua.Call[[]bool]) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now, wall := w.session.Now(), w.session.Wall()
 	for _, b := range batches {
 		b.holds = slices.DeleteFunc(b.holds, func(h *hold) bool {
-			if h.Why == nil && h.renewal.most < b.lease {
+			if h.Why == nil && h.renewal.most < b.beside {
 				h.renewal.sending = false
 				w.renewByLocked(h, now)
 				return true
 			}
 			return h.Why != nil
 		})
-		calls = append(calls, lua.PermitsRenew(b.keys, b.ids(), b.lease, wall))
+		calls = append(calls, lua.PermitsRenewWithin(b.keys, b.ids(), b.lease, wall, b.lag()))
 	}
 	return now, calls
 }
@@ -157,8 +180,7 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 			h.renewal.check = h.renewal.due != forEver // another master again
 			w.scheduleLocked(h)
 		default:
-			trust := h.semaphore.trust(min(b.lease, h.renewal.most)) // nobody knows which request comes last
-			w.leaseSetLocked(h, sent, max(b.lease, h.leaseSet+h.lease-sent), max(h.trustEnd, sent+trust))
+			w.leaseSetLocked(h, sent, max(b.lease, h.leaseSet+h.lease-sent), max(h.trustEnd, sent+b.trustLocked(h)))
 			w.reportLocked(h, event.Renewed, now-sent)
 		}
 	}

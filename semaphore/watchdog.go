@@ -26,7 +26,8 @@ type watchdog struct {
 type renewal struct {
 	due      time.Duration // forEver: none is planned
 	lease    time.Duration // of the one under way; 0: the permits are only looked for
-	most     time.Duration // the shortest lease that another request can set after that one
+	beside   time.Duration // the lease of the change that was under way when it began, or forEver
+	most     time.Duration // the shortest lease that a change can set after it
 	failures int           // since the last success
 	sending  bool          // one is under way
 	check    bool          // a hold that is not renewed is looked for instead: a new master may lack it
@@ -161,7 +162,7 @@ func (h *hold) beginRenewalLocked(now time.Duration) {
 	if h.changing != nil {
 		r.most = h.changeTo
 	}
-	if h.watchedAt(now) {
+	if r.beside = r.most; h.watchedAt(now) {
 		r.lease = min(h.session().Config.LockWatchdogTimeout, r.most)
 	}
 }

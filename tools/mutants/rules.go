@@ -51,6 +51,7 @@ var guards = map[string]struct{ folder, test string }{
 	"permits: an Extend under way may have shortened the lease":                 {"semaphore", "TestLateExtendDoesNotEndAPermitThatIsTrusted"},
 	"permits: a renewal counts only for the lease of an Extend in doubt":        {"semaphore", "TestPermitIsRenewedWhileAnExtendIsInDoubt"},
 	"permits: a renewal counts only for the lease of an Extend that follows it": {"semaphore", "TestLateAnswerOfARenewalDoesNotUndoAShorterLease"},
+	"permits: a renewal beside an Extend in doubt needs the server's clock":     {"semaphore", "TestRenewalBesideAnExtendInDoubtFailsIfTheServerLags"},
 	"permits: a renewal lengthens a lease only":                                 {"lua", "TestRenewalOfPermitsLengthensALeaseOnly"},
 	"permits: a semaphore with a TTL outlives a grant":                          {"semaphore", "TestSemaphoreWithATTLOutlivesItsHolds"},
 	"permits: a semaphore with a TTL outlives a renewal":                        {"semaphore", "TestSemaphoreWithATTLOutlivesItsHolds"},
@@ -356,7 +357,11 @@ var rules = []rule{
 	},
 	{
 		"permits: a renewal counts only for the lease of an Extend that follows it", "semaphore/renew.go",
-		"min(b.lease, h.renewal.most)", "map[bool]time.Duration{false: min(b.lease, h.renewal.most), true: b.lease}[OUT]",
+		"most != forEver {", "most != forEver && !OUT {",
+	},
+	{
+		"permits: a renewal beside an Extend in doubt needs the server's clock", "semaphore/renew.go",
+		"if t.beside == forEver ||", "if OUT || t.beside == forEver ||",
 	},
 	{
 		"permits: a renewal lengthens a lease only", "lua/permits_renew.lua",
