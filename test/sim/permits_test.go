@@ -10,7 +10,6 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/semaphore"
 )
 
 const permitsName = "order:permits"
@@ -23,8 +22,10 @@ var (
 
 // permits is what the driver knows of the expirable semaphore.
 type permits struct {
-	total  int
-	silent time.Time // when one was freed without a message
+	first   int // the total at the beginning
+	total   int
+	managed *management // nil: nobody changes the total
+	silent  time.Time   // when one was freed without a message
 }
 
 // heldPermits is a hold that its worker relies on.
@@ -37,27 +38,40 @@ type heldPermits struct {
 // permitsAreShared: workers take one or several permits that expire, and some pass them on.
 func (s *simulation) permitsAreShared() {
 	servers := s.open(permitsName)
-	s.permits = &permits{total: 1 + s.rnd.IntN(4)}
+	s.permits = &permits{first: 1 + s.rnd.IntN(4)}
 	s.refill()
 	take := repeats((*worker).takePermits)
-	for range 2 {
-		s.troupe(servers, take, take, (*worker).receive) //nolint:gocritic // two workers do the same
+	parts := []func(*worker){take, take, (*worker).receive}
+	s.troupe(servers, parts...)
+	if s.rnd.IntN(2) == 0 {
+		s.manage()
+		parts = append(parts, repeats((*worker).operate))
 	}
+	s.troupe(servers, parts...)
 }
 
 // refill makes the semaphore whole where a server has lost a key, as an operator would.
 func (s *simulation) refill() {
-	if s.permits != nil {
-		s.setNumber(permitsName, s.permits.total-len(leases(s.homes(permitsKey)[0])))
+	p := s.permits
+	if p == nil {
+		return
 	}
+	if p.managed != nil {
+		p.managed.homes = [2]*host{}
+		if there, _ := s.homes(permitsName)[0].server.Do("EXISTS", permitsName); there == int64(0) {
+			return // the next acquisition does it
+		}
+	}
+	p.total = p.first
+	s.setNumber(permitsName, p.total-len(leases(s.homes(permitsKey)[0])))
 }
 
 func (w *worker) takePermits(ctx context.Context) {
 	wanted := wish{permitsName, 1}
 	if w.one(3) {
-		wanted.permits += w.rnd.IntN(w.p.s.permits.total)
+		wanted.permits += w.rnd.IntN(w.p.s.permits.first)
 	}
-	l, t, limit := semaphore.NewExpirable(w.p.clients[0], permitsName).Permits(wanted.permits), w.terms(), ctx
+	l, t, limit := w.expirable().Permits(wanted.permits), w.terms(), ctx
 	if w.one(3) {
 		wait := time.Duration(w.rnd.Int64N(int64(watchdogTimeout)) + 1)
 		var cancel func()
@@ -70,7 +84,7 @@ func (w *worker) takePermits(ctx context.Context) {
 		acquire = l.TryLock
 	}
 	var hold *redlatch.Hold
-	if w.await(limit, "permits", wanted, func() (err error) { hold, err = acquire(ctx, t.opts...); return err }) == nil {
+	if w.await(limit, "permits", wanted, func() (err error) { hold, err = acquire(ctx, t.opts...); return w.tooManyAsRefusal(err) }) == nil {
 		w.use(hold, t)
 	}
 }
@@ -113,9 +127,12 @@ func (s *simulation) checkPermits(promised int) {
 	}
 	home := s.homes(permitsKey)[0]
 	free, out := s.number(permitsName), leases(home)
-	if free < 0 || free+len(out) != s.permits.total {
+	if s.permits.managed != nil {
+		s.checkTotal(free, len(out))
+	} else if free < 0 || free+len(out) != s.permits.total {
 		s.failOnce("%d permits are free and %d are out, of %d", free, len(out), s.permits.total)
 	}
+	s.excuseRenewals(home, out)
 	trusted := 0
 	for _, p := range s.processes {
 		for _, w := range p.workers {
@@ -186,6 +203,21 @@ func (s *simulation) excusePermits(old, next *host) {
 	}
 	if !maps.Equal(before, after) {
 		s.shaken[permitsName] = time.Now()
+	}
+}
+
+// excuseRenewals is for a planned failover. Nobody waits for the replicas to have a renewal, so the
+// new master can have a shorter lease than the old one. It must have the permit, though.
+func (s *simulation) excuseRenewals(home *host, out map[string]int64) {
+	for _, h := range home.group.hosts {
+		if !s.planned || h == home || h.source != nil {
+			continue
+		}
+		for id, end := range leases(h) {
+			if out[id] != 0 && out[id] < end {
+				s.excusePermit(id, end)
+			}
+		}
 	}
 }
 

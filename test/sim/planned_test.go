@@ -18,6 +18,9 @@ var procedures = []func(s *simulation, length time.Duration){
 // isAvoidable says whether an error is one that planned work must never cause: the client has lost
 // sight of its master, or could not renew a hold.
 func isAvoidable(err error) bool {
+	if strings.Contains(err.Error(), "behind that of the client") { // an Extend took longer than its own lease
+		return false
+	}
 	return errors.Is(err, topology.ErrNoMaster) || strings.Contains(err.Error(), "could not be renewed")
 }
 
