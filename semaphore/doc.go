@@ -4,8 +4,7 @@
 // Use [NewExpirable] unless Java already uses the other one. Its permits are holds, as those of a
 // lock are: they are renewed while the work runs, and come back by themselves after a crash.
 //
-//	exports := semaphore.NewExpirable(client, "exports")
-//	exports.TrySetPermits(ctx, 5)
+//	exports := semaphore.NewExpirable(client, "exports", semaphore.Total(5))
 //	err := redlatch.Do(ctx, exports, export)
 //
 // [New] is a bare counter. Nobody owns its permits, so those of a process that crashes are gone for

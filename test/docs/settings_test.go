@@ -140,14 +140,15 @@ func TestSettingsPageHasTheLimitsOfTheCode(t *testing.T) {
 		stated[row[0]] = row[1]
 	}
 	require.Equal(t, map[string]string{
-		"bytes in a name":          strconv.Itoa(config.MaxNameLength),
-		"bytes in a note":          constant("locker.go", "MaxNoteLength"),
-		"years in a lease":         strconv.Itoa(int(config.MaxLease / year)),
-		"locks in a multi-lock":    constant("multilock/multilock.go", "maxLocks"),
-		"values in a grouped lock": constant("multilock/grouped/values.go", "MaxValues"),
-		"permits in a hold":        constant("lua/permits.go", "MaxPermits"),
-		"replicas demanded":        constant("config/types.go", "maxSyncedSlaves"),
-		"bytes in a YAML file":     constant("config/internal/javafile/text.go", "MaxSize"),
+		"bytes in a name":           strconv.Itoa(config.MaxNameLength),
+		"bytes in a note":           constant("locker.go", "MaxNoteLength"),
+		"years in a lease":          strconv.Itoa(int(config.MaxLease / year)),
+		"locks in a multi-lock":     constant("multilock/multilock.go", "maxLocks"),
+		"values in a grouped lock":  constant("multilock/grouped/values.go", "MaxValues"),
+		"permits in a hold":         constant("lua/permits.go", "MaxPermits"),
+		"permits that `Held` lists": constant("semaphore/held.go", "MaxHeld"),
+		"replicas demanded":         constant("config/types.go", "maxSyncedSlaves"),
+		"bytes in a YAML file":      constant("config/internal/javafile/text.go", "MaxSize"),
 
 		"events queued for a slow observer":                     constant("internal/event/event.go", "maxWaitingEvents"),
 		"lost locks logged per 10 s":                            constant("internal/engine/overdue.go", "maxLogged"),
