@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-//go:embed *.lua fragments/*.lua
+//go:embed *.lua fragments/*.lua notes/*.lua
 var files embed.FS
 
 // Script is one entry of the catalog: what runs on the server, and what its header says of it.

@@ -2,7 +2,6 @@ package lua
 
 import (
 	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1
-	"embed"
 	"encoding/hex"
 	"fmt"
 	"regexp"
@@ -12,9 +11,6 @@ import (
 
 	"github.com/redis/rueidis"
 )
-
-//go:embed notes/*.lua
-var noteFiles embed.FS
 
 // changesHolder fits the scripts that begin or end a hold, or set its lease. The catalog has each
 // of them once more, with the suffix "_noted": that one also keeps the note of the holder.
@@ -55,10 +51,6 @@ func notedScript(s *Script) *Script {
 	if strings.HasPrefix(s.Name, "permits_") {
 		file = "notes/permits.lua"
 	}
-	keep, err := noteFiles.ReadFile(file)
-	if err != nil {
-		panic(fmt.Sprintf("lua: the embedded file %s can't be read: %v", file, err))
-	}
 	noted := &Script{
 		Name:    s.Name + notedSuffix,
 		Purpose: "Runs " + s.Name + ", and keeps the note of the holder.",
@@ -85,7 +77,7 @@ local reply = change()
 if type(reply) == 'table' and reply.err then
     return reply
 end
-` + strings.NewReplacer(numbers...).Replace(toSend(string(keep))) + `keepNotes()
+` + strings.NewReplacer(numbers...).Replace(toSend(read(file))) + `keepNotes()
 return ticket ~= '' and {reply or false, text} or reply
 `
 	sum := sha1.Sum([]byte(noted.Source)) //nolint:gosec // see the import

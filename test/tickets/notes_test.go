@@ -115,19 +115,21 @@ func TestNoteGoesAlongWithATicket(t *testing.T) {
 	})
 }
 
-// The waiters get the lock by a hand-off, by a pass without a request, or from the server.
+// The waiter gets the lock by a hand-off. Without notes, a plain lock would pass without a request.
 func TestNoteIsNeverShownForTheNextHolder(t *testing.T) {
 	eachKind(t, func(r *fixture.Fixture, own, other lock) {
-		hold := r.Take(own, redlatch.WithNote("first"))
-		for _, note := range []string{"", "", "second", "third", ""} {
-			waiter := r.Start(own, redlatch.WithNote(note))
-			time.Sleep(100 * time.Microsecond)
+		for _, notes := range [][2]string{{"first", ""}, {"", "second"}, {"first", "second"}} {
+			hold := r.Take(own, redlatch.WithNote(notes[0]))
+			waiter := r.Start(own, redlatch.WithNote(notes[1]))
+			r.Until(func() bool { return r.Client.Stats().Waiters == 1 }, "the waiter")
+			time.Sleep(time.Millisecond)
 			r.Release(hold)
 			hold = waiter.Succeeds()
-			requireNotes(r, other, note)
+			requireNotes(r, other, notes[1])
+			r.Release(hold)
+			requireNoNotesKey(r)
+			time.Sleep(time.Second)
 		}
-		r.Release(hold)
-		requireNoNotesKey(r)
 	})
 }
 
@@ -135,9 +137,10 @@ func TestNoteOfALockThatWasForcedOpenIsNotShownAgain(t *testing.T) {
 	eachLock(t, func(r *fixture.Fixture, own, other lock) {
 		ctx := redlatch.WithThreadID(r.Context(), 7)
 		for _, next := range []lock{other, own} {
-			hold := r.TakeAs(ctx, own, redlatch.WithNote("before"), redlatch.WithLease(time.Hour))
+			hold := r.TakeAs(ctx, own, redlatch.WithNote("before"))
 			r.Server.Do(r, "DEL", name)
-			require.ErrorIs(r, hold.Extend(ctx, time.Hour), redlatch.ErrLost)
+			<-hold.Lost()
+			require.Positive(r, r.Server.Do(r, "EXISTS", lua.NotesKey(name)).Int(), "nobody has removed it")
 			hold = r.TakeAs(ctx, next)
 			requireNotes(r, other, "")
 			r.Release(hold)

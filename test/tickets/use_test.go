@@ -45,7 +45,8 @@ func TestCallAfterAFailedResumeOfTheSameClientFindsTheTicketValid(t *testing.T) 
 			eachKind(t, func(r *fixture.Fixture, own, other lock) {
 				r.Release(resume(r, own, detach(r, own))) // so that it has its connections
 				ticket, thaw := detach(r, other), make(chan struct{})
-				r.Relay.Next(redistest.SendsScript(), redistest.HoldReply(thaw))
+				r.Relay.Next(redistest.SendsScript(), redistest.HoldReply(thaw))   // the Resume runs,
+				r.Relay.Next(redistest.SendsScript(), redistest.HoldRequest(thaw)) // and its undo is late
 				time.AfterFunc(150*time.Millisecond, func() { close(thaw) })
 				failResume(r, own, ticket)
 				call(r, own, ticket)
