@@ -257,6 +257,11 @@ func (c *committer) send(batch []*commit) (state ackState) {
 	for _, command := range []scriptCommand{lua.Call[lua.Grant].BySHA1, lua.Call[lua.Grant].InFull} {
 		state = max(state, c.pipeline(batch, command))
 		if state == masterGone {
+			for _, job := range batch {
+				if lua.IsNoScript(job.err) { // no caller would try again after that
+					job.err = c.node.notSent(errReplaced)
+				}
+			}
 			break
 		}
 		batch = slices.DeleteFunc(slices.Clone(batch), func(job *commit) bool { return !lua.IsNoScript(job.err) && !c.moveMark(job) })

@@ -255,6 +255,17 @@ func TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 	}
 }
 
+// A master that has become a replica can have forgotten its scripts, too.
+func TestCallGoesOnWhenADemotedMasterDoesNotKnowItsScript(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.NewReplicated(t)
+		r.Relay.Next(redistest.SendsScript(), redistest.AnswerError("NOSCRIPT No matching script. Please use EVAL."))
+		r.Relay.Next(redistest.Sends("WAIT"), redistest.AnswerError("ERR WAIT cannot be used with replica instances."))
+		r.RequireSoleHolder(r.Take(r.Lock()), 1)
+	})
+}
+
 // The old master is paused, and is stopped when the sentinels name the new one.
 func TestClientOpensWhileItsMasterIsReplaced(t *testing.T) {
 	t.Parallel()
