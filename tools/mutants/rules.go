@@ -28,6 +28,20 @@ var guards = map[string]struct{ folder, test string }{
 	"new readers stand back for a writer":                         {"test/turns", "TestBusyReadersLetAWriterIn"},
 	"a release is repeated on a new master that does not have it": {"test/failover", "TestReleaseMissingOnNewMasterIsRepeated"},
 
+	"planned work: all replicas are expected, also those that only the sentinels know": {"test/failover", "TestLockDuringAPlannedFailoverIsTakenAtTheNewMaster"},
+	"planned work: one sentinel that fails over stops a write":                         {"test/failover", "TestEitherWitnessOfAFailoverKeepsALockFromTheOldMaster"},
+	"planned work: a promoted replica stops a write":                                   {"test/failover", "TestEitherWitnessOfAFailoverKeepsALockFromTheOldMaster"},
+	"planned work: only a majority excuses a silent replica":                           {"test/failover", "TestMinorityOfTheSentinelsExcusesNoReplica"},
+	"planned work: an excuse ends":                                                     {"test/failover", "TestReplicaThatWasExcusedIsAskedAboutAgain"},
+	"planned work: a release stays guarded while a replica may be the master":          {"test/failover", "TestNothingIsLostInAPlannedFailover"},
+	"planned work: a fixed lease is cut to that of the new master":                     {"test/failover", "TestFixedLeaseIsTrustedNoLongerThanTheNewMasterHasIt"},
+	"planned work: an epoch that nobody repeats is forgotten":                          {"internal/topology", "TestEpochThatNobodyRepeatsIsForgotten"},
+	"planned work: a queued request leaves a master that was replaced":                 {"test/failover", "TestQueuedAcquisitionGoesToTheNewMasterAtOnce"},
+	"planned work: a single attempt asks for the layout before it fails":               {"test/failover", "TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet"},
+	"planned work: a call waits until a replica is accounted for":                      {"test/failover", "TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone"},
+	"planned work: a renewal counts beside a request that waits":                       {"test/failover", "TestHoldIsRenewedWhileItsDetachWaitsForAMove"},
+	"planned work: replicas are awaited while a slot moves":                            {"internal/topology", "TestReplicasAreAwaitedWhileTheSlotMoves"},
+
 	"counter: a request with a receipt runs once":                               {"lua", "TestSettledCounterRequestHasNoEffect"},
 	"counter: a receipt blocks a settled request":                               {"lua", "TestSettledCounterRequestHasNoEffect"},
 	"counter: a settled acquisition takes nothing":                              {"semaphore", "TestAcquireCountsOnceOrNotAtAll"},
@@ -250,6 +264,69 @@ var rules = []rule{
 	{
 		"the newest word about a master counts (evidence)", "internal/topology/claim.go",
 		"return cmp.Or(cmp.Compare(c.epoch, other.epoch),", "return cmp.Or(cmp.Compare(c.epoch, other.epoch)*map[bool]int{false: 1, true: -1}[OUT],",
+	},
+	{
+		"planned work: a missing replica is asked about", "internal/topology/question.go",
+		"case !c.missing(acked):", "case OUT || !c.missing(acked):",
+	},
+	{
+		"planned work: all replicas are expected, also those that only the sentinels know", "internal/topology/question.go",
+		"return max(c.replicas.most, c.node.roster.Load().expected())",
+		"if OUT {\nreturn c.replicas.most\n}\nreturn max(c.replicas.most, c.node.roster.Load().expected())",
+	},
+	{
+		"planned work: one sentinel that fails over stops a write", "internal/topology/roster.go",
+		"next.failover = next.failover || v.failingOver", "next.failover = next.failover || v.failingOver && !OUT",
+	},
+	{
+		"planned work: a promoted replica stops a write", "internal/topology/verdict.go",
+		"case a.has(promoted) && (", "case !OUT && a.has(promoted) && (",
+	},
+	{
+		"planned work: only a majority excuses a silent replica", "internal/topology/roster.go",
+		"r.sentinels == nil || quorum(", "OUT || r.sentinels == nil || quorum(",
+	},
+	{
+		"planned work: an excuse ends", "internal/topology/question.go",
+		"q.verdict == nil && time.Now().Before(q.until) &&",
+		"q.verdict == nil && (OUT && !q.until.IsZero() || time.Now().Before(q.until)) &&",
+	},
+	{
+		"planned work: a release stays guarded while a replica may be the master", "internal/topology/replicas.go",
+		"case missing != nil:", "case missing != nil && OUT:\nreturn acked, missing\ncase missing != nil:",
+	},
+	{
+		"planned work: a fixed lease is cut to that of the new master", "internal/engine/check.go",
+		"case answer.Value.TTL >= 0:", "case !OUT && answer.Value.TTL >= 0:",
+	},
+	{
+		"planned work: a master stays known when the other nodes are exchanged", "internal/topology/evidence.go",
+		"return 2*named > masters", "return !OUT && 2*named > masters",
+	},
+	{
+		"planned work: an epoch that nobody repeats is forgotten", "internal/topology/evidence.go",
+		"case over && len(anew.homes) > 0 &&", "case !OUT && over && len(anew.homes) > 0 &&",
+	},
+	{
+		"planned work: a queued request leaves a master that was replaced", "internal/topology/run.go",
+		"return now != named && now != n", "return !OUT && now != named && now != n",
+	},
+	{
+		"planned work: a single attempt asks for the layout before it fails", "internal/topology/run.go",
+		"if t.discover == nil || AwaitsReplicas(err)", "if OUT || t.discover == nil || AwaitsReplicas(err)",
+	},
+	{
+		"planned work: a call waits until a replica is accounted for", "internal/session/failures.go",
+		"return f.patient() && (!cutShort", "return !OUT && f.patient() && (!cutShort",
+	},
+	{
+		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
+		"return epoch == r.epoch && len(r.states) == 1 }",
+		"return epoch == r.epoch && len(r.states) == 1 && !(OUT && r.asking) }",
+	},
+	{
+		"planned work: replicas are awaited while a slot moves", "internal/topology/replication.go",
+		"if job.mark == \"\" || reply.Of(", "if OUT || job.mark == \"\" || reply.Of(",
 	},
 	{
 		"counter: a request with a receipt runs once", "lua/semaphore_add.lua",
