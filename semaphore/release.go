@@ -137,7 +137,7 @@ func (u *unlocking) run(limit context.Context) error {
 		u.errand = u.release.later()
 	}
 	if err := u.errand.Await(limit); err != nil {
-		return errors.Join(u.loss, fmt.Errorf("released, but the server has not confirmed; it is tried again in the background, unless the server refuses it: %w", fault.Describe(err)))
+		return errors.Join(u.loss, fmt.Errorf("released, but the server has not confirmed; it is tried again in the background: %w", fault.Describe(err)))
 	}
 	u.errand = nil
 	return u.loss
