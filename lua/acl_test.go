@@ -1,10 +1,10 @@
 package lua_test
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -57,7 +57,7 @@ func TestEveryScriptThatWritesHasATrial(t *testing.T) {
 
 // Redis checks the ACL at each command of a script, and takes nothing back. So after an error each
 // part must be as before, or as after the whole script. Without an error, all must be done.
-func TestScriptThatIsRefusedAnyCommandChangesNothingByHalf(t *testing.T) {
+func TestScriptThatIsRefusedAnyCommandChangesNothingByHalf(t *testing.T) { //nolint:tparallel // the subtests share a server
 	t.Parallel()
 	server := redistest.Start(t)
 	all, some := server.Client(t), user(t, server, "~*", "&*")
@@ -160,6 +160,6 @@ func (s *fixture) parts(t *testing.T, server *redistest.Server) map[string]strin
 	}
 	// A queue may lose its waiters one by one. But each one has a place and a time, or neither.
 	slices.Sort(timed)
-	parts["queue"] = fmt.Sprint(slices.Equal(slices.Sorted(slices.Values(queued)), timed))
+	parts["queue"] = strconv.FormatBool(slices.Equal(slices.Sorted(slices.Values(queued)), timed))
 	return parts
 }

@@ -33,7 +33,7 @@ func untyped[T any](call lua.Call[T]) request {
 // typedCalls has a call of each script. Each key and argument is the name that the header gives it,
 // where it is text. A flag is 1, a number 7, and each time is d.
 func typedCalls(d time.Duration) []request {
-	one, many, values := []string{"lock"}, []string{"lock", "lock2"}, []string{"value", "value2"}
+	one, many := []string{"lock"}, []string{"lock", "lock2"}
 	fair := lua.FairKeys{Lock: "lock", Queue: "queue", Timeouts: "timeouts", Channel: "channel"}
 	left := lua.Remaining{Owner: "owner", Count: 7, Lease: d, Publish: "publish", Strict: true}
 	literal, written, kept := left, left, left
@@ -42,7 +42,7 @@ func typedCalls(d time.Duration) []request {
 	rw := lua.RWKeys{Lock: "lock", Channel: "channel", Marker: "marker", Latch: "latch"}
 	markers := slices.Repeat([]string{"marker"}, lua.MaxTrimMarkers)
 	holds := lua.RWRenewal{Lock: "lock", Marker: "marker", Reader: "owner", Writer: "writer"}
-	return []request{
+	return append(groupedCalls(d, left), []request{
 		untyped(lua.Acquire(nil, "lock", "latch", "owner", d, true)),
 		untyped(lua.Reenter("lock", "latch", "owner", d, 7, true)),
 		untyped(lua.ReleaseTo(nil, "lock", "channel", "latch", left)),
@@ -85,6 +85,13 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.WriteSet(rw, "writer", d, 7)),
 		untyped(lua.WriteRelease(rw, written)),
 		untyped(lua.RWForceRelease("lock", "channel", 7, "publish", "mode", "message", true)),
+		untyped(lua.FenceSet("data", "newest", 7, d, lua.WriteString("part", d))),
+	}...)
+}
+
+func groupedCalls(d time.Duration, left lua.Remaining) []request {
+	one, many, values := []string{"lock"}, []string{"lock", "lock2"}, []string{"value", "value2"}
+	return []request{
 		untyped(lua.GroupedAcquire("lock", "latch", "owner", "prefix", d, values)),
 		untyped(lua.GroupedReenter("lock", "latch", "owner", d, 7, true, values)),
 		untyped(lua.GroupedRelease("lock", "channel", "latch", left, values)),
@@ -93,7 +100,6 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.GroupedRenew(one, []string{"owner"}, d, values)),
 		untyped(lua.GroupedRenew(many, []string{"part", "part2"}, d, values)),
 		untyped(lua.GroupedInspect("lock", "mark", values)),
-		untyped(lua.FenceSet("data", "newest", 7, d, lua.WriteString("part", d))),
 	}
 }
 

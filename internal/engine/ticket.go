@@ -90,7 +90,8 @@ func (c *change) suspend(pause func() bool) (again bool) {
 	defer e.mu.Unlock()
 	h.record.HadNoEffect()
 	e.scheduleLocked(h)
-	if e.mu.Without(func() { again = pause() }); again {
+	e.mu.Without(func() { again = pause() })
+	if again {
 		latch, note := c.latch, c.note // it is the same request
 		*c = e.beginChangeLocked(e.now(), h, c.lock, c.count, c.lease)
 		c.latch, c.note = latch, note
