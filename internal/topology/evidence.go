@@ -61,9 +61,14 @@ func (e *evidence) next(r inquiry[view], forget time.Duration) (*evidence, error
 		}
 		return first, nil
 	}
+	return e.update(r, forget)
+}
+
+// update is next when there is a layout. It compares that with anew, which the answers alone give.
+func (e *evidence) update(r inquiry[view], forget time.Duration) (*evidence, error) {
 	next, ours := e.merge(r.answers)
 	anew := (&evidence{servers: e.servers, foreign: next.foreign, homes: next.homes, draft: next.draft}).add(nil, ours)
-	if len(anew.homes) > 0 && anew.draft.same(next.draft) && !slices.ContainsFunc(next.claims, claim.remembered) {
+	if next.repeatedBy(anew) {
 		return next, nil
 	}
 	if next.doubted = e.doubted; next.doubted.IsZero() {
@@ -82,6 +87,11 @@ func (e *evidence) next(r inquiry[view], forget time.Duration) (*evidence, error
 		return first, nil
 	}
 	return next, errForeign
+}
+
+// repeatedBy says whether the answers alone give the same layout, in the same epochs.
+func (e *evidence) repeatedBy(anew *evidence) bool {
+	return len(anew.homes) > 0 && anew.draft.same(e.draft) && !slices.ContainsFunc(e.claims, claim.remembered)
 }
 
 // quorum says whether so many of the known servers can speak for all: a majority, or three. Large

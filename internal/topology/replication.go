@@ -85,7 +85,7 @@ func (c *committer) moveMark(job *commit) bool {
 	if job.asking = reply.Of(job.err).Kind == reply.Moved; job.asking {
 		return true
 	}
-	first := rand.N(config.Slots)     //nolint:gosec // any will do; the next try may need another one
+	first := rand.N(config.Slots)     // any will do; the next try may need another one
 	for i := range config.Slots * 8 { // enough to find a master of a single slot
 		name := probeName(first + i)
 		if slot := config.Slot(name); slot != moving && l.master(slot) == c.node {

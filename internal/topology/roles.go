@@ -65,6 +65,13 @@ func (now *mastership) next(r inquiry[serverRole], timeout, forget time.Duration
 	case majority:
 		return &mastership{master: best}, nil
 	}
+	return now.doubt(known, r, timeout, forget)
+}
+
+// doubt is next when the answers speak neither for the known master, which now says known, nor by a
+// majority for another one.
+func (now *mastership) doubt(known serverRole, r inquiry[serverRole], timeout, forget time.Duration) (*mastership, error) {
+	best, followers := mostFollowed(r.answers)
 	next := &mastership{now.master, now.doubted}
 	if next.doubted.IsZero() {
 		next.doubted = r.began

@@ -171,7 +171,7 @@ func TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone(t *testing.T) {
 func TestMinorityOfTheSentinelsExcusesNoReplica(t *testing.T) {
 	t.Parallel()
 	for replicas := 1; replicas <= 2; replicas++ {
-		virtually(t, fmt.Sprint(replicas), func(t *testing.T) {
+		virtually(t, fmt.Sprint("Replicas", replicas), func(t *testing.T) {
 			w := newWatched(t, replicas)
 			w.Release(w.Take(w.Lock()))
 			w.next.Freeze(t)
