@@ -40,6 +40,18 @@ func (ch *channel) notifyLocked() {
 	}
 }
 
+// deliverLocked is notifyLocked for a message.
+func (ch *channel) deliverLocked(text string) {
+	ch.heard = time.Now()
+	for _, s := range ch.members {
+		if s.read != nil {
+			s.read(text)
+		} else {
+			s.notify()
+		}
+	}
+}
+
 // removeLocked removes a member. The last one moves to its index, because the order has no meaning.
 func (ch *channel) removeLocked(s *Subscription) {
 	last := len(ch.members) - 1

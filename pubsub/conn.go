@@ -32,7 +32,7 @@ func dial(ctx context.Context, l *link) (*conn, error) {
 	// The hooks are set before the first command, so no push is missed. With RESP2, rueidis now
 	// opens the second connection that it needs for subscriptions.
 	c.closed = client.SetPubSubHooks(rueidis.PubSubHooks{
-		OnMessage: func(m rueidis.PubSubMessage) { l.onMessage(m.Channel) },
+		OnMessage: func(m rueidis.PubSubMessage) { l.onMessage(m.Channel, m.Message) },
 		OnSubscription: func(s rueidis.PubSubSubscription) {
 			switch s.Kind {
 			case "subscribe", "ssubscribe":

@@ -30,7 +30,8 @@
 //     is lost together with the connection, the loss of the connection wakes it.
 //   - Nobody relies on a subscription that is being ended. A Join before the UNSUBSCRIBE keeps the
 //     old subscription, and a Join after it waits for a new one.
-//   - Each message wakes every Subscription of its channel.
+//   - Each message wakes every Subscription of its channel, or goes to its function: see
+//     Hub.JoinReading.
 //   - Join, Leave, Confirmed, HeardSince and Err never wait for the network.
 //   - After the last member has left and the linger time is over, neither the server nor the table
 //     has the channel. This is also true if the server refused or never confirmed it.

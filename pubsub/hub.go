@@ -30,10 +30,10 @@ type Options struct {
 	// Logger gets lost connections, refusals and recoveries. Nil discards them.
 	Logger *slog.Logger
 
-	// Changed is called when the connection is lost although a channel has members, with the reason,
-	// and when there is one again, with nil and the time that it took. If all members leave before
-	// that, the second call does not come. Changed must not block. Nil means that nobody wants to
-	// know.
+	// Changed is called when the connection is lost although a channel has members, with the
+	// reason, and when there is one again, with nil and the time that it took. If all members leave
+	// before that, the second call does not come. Changed must not block. Nil means that nobody
+	// wants to know.
 	Changed func(lost error, after time.Duration)
 
 	// Retry gives the pauses between attempts to connect, and, from a second call, those between
@@ -89,7 +89,15 @@ func (h *Hub) Join(name string) *Subscription { return h.JoinWith(name, make(cha
 // JoinWith is Join with the caller's own wake-up channel, so that several Subscriptions can share
 // it. It must have room for one.
 func (h *Hub) JoinWith(name string, wake chan struct{}) *Subscription {
-	s := &Subscription{hub: h, wake: wake, index: notMember}
+	return h.JoinReading(name, wake, nil)
+}
+
+// JoinReading is JoinWith for a member that needs the text of the messages. Each one goes to read
+// instead of waking the member; all other events still wake it. read is called in the order of the
+// messages, with the Hub's mutex held: it must neither block nor call the Hub. With nil, this is
+// JoinWith.
+func (h *Hub) JoinReading(name string, wake chan struct{}, read func(message string)) *Subscription {
+	s := &Subscription{hub: h, wake: wake, read: read, index: notMember}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {

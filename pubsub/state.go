@@ -113,13 +113,13 @@ func (l *link) onUnsubscribe(c *conn, name string) {
 	l.deferLocked(ch)
 }
 
-// onMessage wakes all members. It ignores the text of the message. It also accepts messages of an
+// onMessage wakes all members, or gives them the text. It also accepts messages of an
 // old connection, because a needless wake-up costs only one more request.
-func (l *link) onMessage(name string) {
+func (l *link) onMessage(name, text string) {
 	l.hub.mu.Lock()
 	defer l.hub.mu.Unlock()
 	if ch := l.hub.channels[name]; ch != nil {
-		ch.notifyLocked()
+		ch.deliverLocked(text)
 	}
 }
 

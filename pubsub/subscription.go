@@ -7,7 +7,8 @@ type Subscription struct {
 	hub     *Hub
 	channel *channel
 	wake    chan struct{}
-	index   int // in channel.members, notMember after Leave; guarded by hub.mu
+	read    func(message string) // nil: a message wakes
+	index   int                  // in channel.members, notMember after Leave; guarded by hub.mu
 }
 
 // notMember is the index of a Subscription that has left.

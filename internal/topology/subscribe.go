@@ -28,7 +28,11 @@ type Subscription struct {
 
 // Join makes the caller a member of the channel's subscription. It does not block on the network.
 // The caller must Leave.
-func (t *Topology) Join(channel string) *Subscription {
+func (t *Topology) Join(channel string) *Subscription { return t.JoinReading(channel, nil) }
+
+// JoinReading is Join for a member that needs the text of the messages, see pubsub.Hub.JoinReading.
+// Where they come both ways, read gets some of them twice.
+func (t *Topology) JoinReading(channel string, read func(message string)) *Subscription {
 	s := &Subscription{topology: t, channel: channel, wake: make(chan struct{}, 1)}
 	if s.node, s.ways = t.serving(channel); s.node == nil {
 		t.RequestRefresh()
@@ -36,7 +40,7 @@ func (t *Topology) Join(channel string) *Subscription {
 	}
 	for _, sharded := range s.ways.each() {
 		if hub := s.node.hub(sharded); hub != nil {
-			s.parts = append(s.parts, hub.JoinWith(channel, s.wake))
+			s.parts = append(s.parts, hub.JoinReading(channel, s.wake, read))
 		}
 	}
 	return s
