@@ -126,7 +126,8 @@ check-vet:
 	@go -C tools vet -race ./...
 	@for module in $(MODULES); do go -C $$module vet -race ./...; done
 
-# luacheck gets the scripts as they are sent, with their fragments. The test is the rule for managed
+# luacheck gets the scripts as they are sent, with their fragments; then those that the catalog makes
+# of others. The test is the rule for managed
 # clusters, which want each key and command as a literal.
 check-lua:
 	@scripts/setup.sh luacheck
@@ -134,6 +135,9 @@ check-lua:
 	@go build -o $(BUILD)/redlatch ./cmd/redlatch
 	@for file in lua/*.lua; do $(BUILD)/redlatch scripts --source "$$(basename $$file .lua)" > $(BUILD)/$$file; done
 	@luacheck --quiet --no-color $(BUILD)/lua
+	@for name in $$($(BUILD)/redlatch scripts | awk 'NR > 1 { print $$1 }'); do \
+		[ -f lua/$$name.lua ] || $(BUILD)/redlatch scripts --source $$name > $(BUILD)/lua/made_$$name.lua; done
+	@luacheck --quiet --no-color --no-max-line-length --no-redefined $(BUILD)/lua/made_*.lua
 	@go test -race -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:

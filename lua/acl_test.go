@@ -21,8 +21,8 @@ type trial struct {
 	name string
 	// prepare writes the state into an empty server, and returns the request.
 	prepare func(*testing.T, *redistest.Server) request
-	// parts reads what must not be changed by half, each part under a name of its own. It leaves out
-	// what differs from run to run, such as times.
+	// parts reads what must not be changed by half, each part under a name of its own. It leaves
+	// out what differs from run to run, such as times.
 	parts func(*testing.T, *redistest.Server) map[string]string
 }
 
@@ -50,7 +50,7 @@ func TestEveryScriptThatWritesHasATrial(t *testing.T) {
 		server.Do(t, "FLUSHALL")
 		has[c.prepare(t, server).script.Name] = true
 	}
-	for _, s := range plainScripts() {
+	for _, s := range ownScripts() {
 		assert.True(t, has[s.Name] || ofCounters(s) || !writingCommand.MatchString(s.Source), s.Name)
 	}
 }

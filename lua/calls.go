@@ -21,6 +21,7 @@ type Grant struct {
 	Token     int64         // fencing token of this acquisition, 0 where the kind has none
 	Next      string        // the next waiter of a fair lock that was acquired, or see FairAcquire; empty: none
 	Count     Count         // of a semaphore or a countdown latch
+	Place     LinePlace     // when not acquired by a call of InLine
 }
 
 // Release is the reply to an attempt to release.

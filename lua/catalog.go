@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-//go:embed *.lua fragments/*.lua notes/*.lua
+//go:embed *.lua fragments/*.lua notes/*.lua line/*.lua
 var files embed.FS
 
 // Script is one entry of the catalog: what runs on the server, and what its header says of it.
@@ -55,6 +55,17 @@ func load() []*Script {
 			scripts = append(scripts, parse(strings.TrimSuffix(entry.Name(), ".lua"), read(entry.Name())))
 		}
 	}
+	for _, s := range scripts {
+		if w, found := waits[s.Name]; found {
+			scripts = append(scripts, withLine(s, w.probe))
+		}
+	}
+	for _, s := range scripts {
+		s.Source = nameLineKeys(s)
+		sum := sha1.Sum([]byte(s.Source)) //nolint:gosec // see the import
+		s.SHA1 = hex.EncodeToString(sum[:])
+	}
+	slices.SortFunc(scripts, func(a, b *Script) int { return strings.Compare(a.Name+".", b.Name+".") })
 	return scripts
 }
 
@@ -98,9 +109,7 @@ var headerLine = regexp.MustCompile(`^-- (KEYS\[(\d+)(\.\.)?\]|ARGV\[(\d+)(\.\.)
 
 // parse reads the header, which is a contract: the typed calls are tested against it.
 func parse(name, file string) *Script {
-	source := toSend(file)
-	sum := sha1.Sum([]byte(source)) //nolint:gosec // see the import
-	s := &Script{Name: name, SHA1: hex.EncodeToString(sum[:]), Source: source}
+	s := &Script{Name: name, Source: toSend(file)}
 	purpose := true
 	for line := range strings.Lines(file) {
 		line = strings.TrimRight(line, "\n")

@@ -22,7 +22,7 @@ func TestCatalogListsEveryScriptAsTheServerKnowsIt(t *testing.T) {
 	server := redistest.Start(t)
 	var listed []string
 	for _, script := range lua.Catalog() {
-		if !keepsNotes(script) {
+		if !keepsNotes(script) && !strings.HasSuffix(script.Name, "_in_line") { // those are made of others
 			listed = append(listed, script.Name+".lua")
 		}
 		require.Equal(t, server.Do(t, "SCRIPT", "LOAD", script.Source).Text(), script.SHA1, script.Name)
@@ -39,6 +39,9 @@ func TestHeaderNamesWhatTheScriptReads(t *testing.T) {
 	heading := regexp.MustCompile(`(?m)^--\s*(KEYS|ARGV|reply)\b(?:\[(\d+))?.*`)
 	mention := regexp.MustCompile(`\b(KEYS|ARGV)\b(?:\[(\d+)\])?`)
 	for _, script := range plainScripts() {
+		if strings.HasSuffix(script.Name, "_in_line") { // it has the header of the script that it runs
+			continue
+		}
 		t.Run(script.Name, func(t *testing.T) {
 			require.Regexp(t, `^[A-Z].*\.$`, script.Purpose, "the purpose is a sentence")
 			require.NotEmpty(t, script.Replies)

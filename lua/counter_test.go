@@ -16,7 +16,7 @@ import (
 
 func ofCounters(s lua.Script) bool { return s.Keys[0].Name == "counter" }
 
-func lockScripts() []lua.Script { return slices.DeleteFunc(plainScripts(), ofCounters) }
+func lockScripts() []lua.Script { return slices.DeleteFunc(ownScripts(), ofCounters) }
 
 var (
 	counterKeys = lua.CounterKeys{Counter: "counter", Channel: "channel", Permits: "permits"}
@@ -79,7 +79,7 @@ func TestCounterCallsSendWhatTheHeadersName(t *testing.T) {
 			require.Regexp(t, "^("+pattern+")$", values[i], "%s: %s", r.script.Name, p.Name)
 		}
 	}
-	require.Len(t, called, len(plainScripts())-len(lockScripts()), "each script has a call")
+	require.Len(t, called, len(ownScripts())-len(lockScripts()), "each script has a call")
 }
 
 func setCounter(t *testing.T, server *redistest.Server) {

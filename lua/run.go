@@ -16,21 +16,24 @@ type Call[T any] struct {
 	decode func(rueidis.RedisMessage) (T, error)
 }
 
-// Buffer is memory for the keys and arguments of one Call, which saves an allocation. A Call can
-// still be in a queue when its caller has gone on. So a Buffer serves the first Call only, and
-// further ones allocate, as they do with a nil Buffer.
+// Buffer is memory for the keys and arguments of one Call and its place in the line, which saves
+// allocations. A Call can still be in a queue when its caller has gone on. So no memory is used
+// twice, and further Calls allocate, as they do with a nil Buffer.
 type Buffer struct {
-	words [8]string
-	used  bool
+	words [13]string
+	used  int
 }
 
-func (b *Buffer) store(words ...string) []string {
-	var memory []string
-	if b != nil && !b.used {
-		memory, b.used = b.words[:0], true
+// reserve returns an empty slice with room for so many words.
+func (b *Buffer) reserve(words int) []string {
+	if b == nil || b.used+words > len(b.words) {
+		return make([]string, 0, words)
 	}
-	return append(memory, words...)
+	b.used += words
+	return b.words[b.used-words : b.used-words : b.used]
 }
+
+func (b *Buffer) store(words ...string) []string { return append(b.reserve(len(words)), words...) }
 
 // Result is the outcome of one Call.
 type Result[T any] struct {

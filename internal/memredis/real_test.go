@@ -199,7 +199,9 @@ func randomCommand(rnd *rand.Rand, prefix string) []string {
 // randomScript calls a script of the catalog with keys and arguments that fit their names.
 func randomScript(rnd *rand.Rand) (keys, command []string) {
 	// The scripts of counters are compared in package semaphore, by random programs.
-	scripts := slices.DeleteFunc(lua.Catalog(), func(s lua.Script) bool { return s.Name == "read_trim" || s.Keys[0].Name == "counter" })
+	scripts := slices.DeleteFunc(lua.Catalog(), func(s lua.Script) bool {
+		return s.Name == "read_trim" || s.Keys[0].Name == "counter" || strings.Contains(s.Name, "line") // the line depends on the clock
+	})
 	s := scripts[rnd.IntN(len(scripts))]
 	for _, key := range s.Keys {
 		keys = append(keys, "{x}"+key.Name)

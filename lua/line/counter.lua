@@ -1,0 +1,11 @@
+-- The line of a semaphore whose permits do not expire.
+--- @include line_entries
+--- @include line_terms
+--- @include line_others
+--- @include line_order
+--- @include line_attempt
+return inLine(function()
+    return math.max(tonumber(redis.pcall('get', KEYS[1])) or 0, 0), -1
+end, function(reply)
+    return reply[1] == 1
+end)

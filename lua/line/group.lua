@@ -1,0 +1,23 @@
+-- The line of a group, which is free while none of its values is held.
+--- @include line_entries
+--- @include line_terms
+--- @include line_others
+--- @include line_order
+--- @include line_attempt
+return inLine(function()
+    local last, one = 0, nil
+    for i = 4, #ARGV do
+        local holder = redis.pcall('hget', KEYS[1], ARGV[i])
+        one = type(holder) == 'string' and (i == 4 or one == holder) and holder
+        if type(holder) == 'string' then
+            local ends = redis.call('hget', KEYS[1], ARGV[i] .. ':' .. holder .. ':expire_time')
+            last = math.max(last, ends and tonumber(ends) or 0)
+        end
+    end
+    if last > now then
+        return 0, last - now, one
+    end
+    return whole, -1
+end, function(reply)
+    return not reply
+end)

@@ -1,0 +1,29 @@
+-- Takes a waiter that gives up out of the line, and calls those who are first then.
+--
+-- KEYS[1]  line     sorted set of the waiters, and their channel
+-- ARGV[1]  id       of the entry
+-- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
+-- reply    0        done
+--
+-- It also calls the id itself: the same client can have entered again meanwhile.
+
+--- @include line_entries
+local place = readLine() and placeOf(ARGV[1])
+if not place then
+    return 0
+end
+remove(place)
+local calls, sum = {'!' .. ARGV[1]}, 0
+for i = 1, #members do
+    local e = entry(i)
+    if e.id ~= 'others' then
+        sum = sum + (e.want == 'r' and oneRead or whole)
+        if sum > whole then
+            break
+        end
+        calls[#calls + 1] = i >= place and '!' .. e.id or nil
+    end
+end
+writeLine(sum > 0 and math.max(redis.call('pttl', KEYS[1]), 1) or 0)
+tell(ARGV[2], '- 0 0 0 ' .. table.concat(calls, ' '))
+return 0

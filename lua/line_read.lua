@@ -1,0 +1,8 @@
+-- Reads the line of a lock or a semaphore.
+--
+-- KEYS[1]  line     sorted set of the waiters
+-- reply    list     the server's time in milliseconds, and then the members in their order
+
+--- @include now
+local members = redis.pcall('zrange', KEYS[1], '0', '1001')
+return {string.format('%.0f', now), unpack(members)}
