@@ -45,10 +45,9 @@ type Config struct {
 
 	// SentinelUsername and SentinelPassword log in to the sentinels, which have their own users. If
 	// the sentinels demand a log-in and SentinelPassword is empty, the client sends them
-	// SentinelUsername and Password, as Redisson does, but never Username. Sentinels that refuse the
-	// log-in are asked without one. Both may be in the addresses of the sentinels instead. They are
-	// errors with other topologies than Sentinel.
-	// YAML: sentinelUsername, sentinelPassword.
+	// SentinelUsername and Password, as Redisson does, but never Username. Sentinels that refuse
+	// the log-in are asked without one. Both may be in the addresses of the sentinels instead. They
+	// are errors with other topologies than Sentinel. YAML: sentinelUsername, sentinelPassword.
 	SentinelUsername string
 	SentinelPassword string
 
@@ -123,8 +122,8 @@ type Config struct {
 	NameMapper func(name string) string
 
 	// MapReadWriteTwice applies NameMapper twice to the name of a read/write lock, as Redisson
-	// 3.15.4 to 3.20.0 does: with a mapper that always adds "app:", the lock "doc" is "app:app:doc".
-	// Set it only if the Java services have such a release. Default: false.
+	// 3.15.4 to 3.20.0 does: with a mapper that always adds "app:", the lock "doc" is
+	// "app:app:doc". Set it only if the Java services have such a release. Default: false.
 	MapReadWriteTwice bool
 
 	// LockWatchdogTimeout is the lease of a lock that is acquired without a lease of its own. The
@@ -171,9 +170,8 @@ type Config struct {
 
 	// ShardedSubscriptionMode says whether the messages of locks use SPUBLISH and SSUBSCRIBE. It
 	// applies only to a cluster, as in Redisson; elsewhere messages use PUBLISH and SUBSCRIBE.
-	// On a cluster of one shard, however Servers describes it, both kinds are used unless it is Off.
-	// 0 means the default, ShardedSubscriptionAuto.
-	// YAML: shardedSubscriptionMode.
+	// On a cluster of one shard, however Servers describes it, both kinds are used unless it is
+	// Off. 0 means the default, ShardedSubscriptionAuto. YAML: shardedSubscriptionMode.
 	ShardedSubscriptionMode ShardedSubscriptionMode
 
 	// LazyOpen makes redlatch.Open return at once and connect in the background, for a program that
@@ -227,7 +225,8 @@ type Config struct {
 
 	// SubscriptionLinger is the time that a channel stays subscribed after its last waiter left. It
 	// keeps a busy lock from subscribing and unsubscribing all the time.
-	// Read/write locks have none: there, a subscription tells the readers that a writer waits.
+	// Read/write locks, grouped locks, semaphores and latches have none: there, other clients take
+	// a subscriber for a waiter.
 	// Range: 1 ms to 24 h, or NoLinger. 0 means the default, 10 s.
 	SubscriptionLinger time.Duration
 
@@ -237,13 +236,13 @@ type Config struct {
 	// Range: 10 ms to 1 h. 0 means the default, 10 s.
 	FallbackPoll time.Duration
 
-	// HandOffLimit is how many hand-offs there may be in a row; in the first 2 ms there may be more.
-	// A hand-off gives a lock directly to the next waiter of the same client, before the waiters of
-	// other processes. Mostly it needs no request. Then Redis still shows the owner that acquired
-	// the lock. The hand-offs in a row are one turn of the client. After it, the client stands back
-	// until each other process that waits could have had the lock for as long. A fair lock keeps its
-	// order, so it has neither this limit nor HandOffWindow.
-	// Range: 1 to 10000, or NoHandOff. 0 means the default, 128.
+	// HandOffLimit is how many hand-offs there may be in a row; in the first 2 ms there may be
+	// more. A hand-off gives a lock directly to the next waiter of the same client, before the
+	// waiters of other processes. Mostly it needs no request. Then Redis still shows the owner that
+	// acquired the lock. The hand-offs in a row are one turn of the client. After it, the client
+	// stands back until each other process that waits could have had the lock for as long. A fair
+	// lock keeps its order, so it has neither this limit nor HandOffWindow. Range: 1 to 10000, or
+	// NoHandOff. 0 means the default, 128.
 	HandOffLimit int
 
 	// HandOffWindow is the time in which hand-offs in a row are allowed, counted from the first
@@ -264,9 +263,9 @@ type Config struct {
 	// latches. Range: 1 ms to MaxLease. 0, the default: Lock waits until its context ends.
 	MaxWait time.Duration
 
-	// MaxHold is redlatch.WithMaxHold for each acquisition that sets neither that nor a lease of its
-	// own, so that no stuck holder of this client holds a lock for ever.
-	// Range: 1 ms to MaxLease, in whole milliseconds; the rest is cut off. 0, the default: no limit.
+	// MaxHold is redlatch.WithMaxHold for each acquisition that sets neither that nor a lease of
+	// its own, so that no stuck holder of this client holds a lock for ever. Range: 1 ms to
+	// MaxLease, in whole milliseconds; the rest is cut off. 0, the default: no limit.
 	MaxHold time.Duration
 
 	// LongHold is the age from which a hold is reported once, as a warning in the log and as
@@ -290,9 +289,9 @@ type Config struct {
 
 	// OwnerLabel says in words who this client is, such as the name of a pod or of a task. The tool
 	// redlatch shows it for the locks that the client holds. It is in the name of each connection,
-	// not in the locks. Allowed is printable ASCII without spaces. With ClientName it has no effect.
-	// Empty, the default: the name of the host and the number of the process.
-	// YAML: clientName.
+	// not in the locks. Allowed is printable ASCII without spaces. With ClientName it has no
+	// effect. Empty, the default: the name of the host and the number of the process. YAML:
+	// clientName.
 	OwnerLabel string
 
 	file fileNotes

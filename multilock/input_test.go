@@ -45,7 +45,9 @@ func refuses(t *testing.T, server *redistest.Server, l *multilock.Lock, words []
 			require.ErrorContains(t, err, word)
 		}
 	}
-	require.Empty(t, server.CommandStats(t))
+	stats := server.CommandStats(t)
+	delete(stats, "ping") // an idle connection can be tried at any time
+	require.Empty(t, stats)
 }
 
 func TestWrongMembersAreErrorsOfEachCall(t *testing.T) {

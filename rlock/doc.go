@@ -5,11 +5,10 @@
 // # What is guaranteed
 //
 // At most one owner holds the lock. That owner may enter it several times, and leaves it with as
-// many releases. In one process, waiters get the lock in the order of their calls. Between
-// processes there is no order: the waiter that is woken first asks first. In one process the lock
-// may pass directly from a holder to a waiter, within the bounds of config.Config.HandOffLimit and
-// HandOffWindow. After that, the client yields until the other waiting processes have had their
-// share of the time. A single attempt never yields.
+// many releases. In one process, waiters get the lock in the order of their calls. The lock may
+// pass directly from a holder to a waiter, within the bounds of config.Config.HandOffLimit and
+// HandOffWindow. After that, the client goes to the end of a line in Redis, behind the other
+// waiting processes. Their order is not guaranteed: Java and single attempts ignore the line.
 //
 // # Data in Redis
 //

@@ -11,14 +11,14 @@
 //
 // A reader can't become a writer. Asking for the write side while holding only the read side is
 // redlatch.ErrReentry at once, since the wait would never end. In one process, waiting writers get
-// the lock in the order of their calls. Between processes there is no order.
+// the lock in the order of their calls. Between processes, the order is not guaranteed.
 //
 // # Readers and writers take turns
 //
-// New readers yield to a waiting writer, whether it is in Go or Java, as with sync.RWMutex. They
-// wait for 0.2 s or twice their longest read, and at most 2 s, so that a read nested in another
-// owner's read can't deadlock. A re-entry and a single attempt never yield. Writers leave waiting
-// readers their share of the time. Java readers never yield, and can starve writers.
+// A new reader lets an earlier writer in, whether that is in Go or Java, as with sync.RWMutex. So
+// that a read nested in another owner's read can't deadlock, those who wait pass the writer after
+// 2 s, then after 4 s more, and so on. A re-entry and a single attempt never yield. Writers leave
+// waiting readers their turn. Java readers never yield, and can starve writers.
 //
 // # Data in Redis
 //

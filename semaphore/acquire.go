@@ -60,10 +60,13 @@ func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms ref.Te
 	return h, s.checkLease(h.lease)
 }
 
-func (a *acquisition) Ask(limit context.Context, r lua.Reservation) (lua.Grant, error) {
+func (a *acquisition) Ask(limit context.Context, attempt *counter.Attempt) (lua.Grant, error) {
 	h, c := a.hold, a.hold.semaphore.counter()
 	a.sent = c.Session.Now()
-	call := lua.PermitsAcquire(c.Keys, h.ids, h.lease, c.Session.Wall(), r, c.Publish())
+	call := lua.PermitsAcquire(c.Keys, h.ids, h.lease, c.Session.Wall(), attempt.Reservation, c.Publish())
+	if !h.unanswered { // otherwise it may have the permits that those before it wait for
+		call = lua.InLine(nil, call, &attempt.Line)
+	}
 	answer, err := c.Session.Commit(limit, c.Session.Timeouts.Grant, withNote(call, h.ids, a.note))
 	h.unanswered = h.unanswered || counter.MayHaveRun(err)
 	a.granted = a.granted || h.unanswered || answer.Acquired

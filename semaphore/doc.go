@@ -15,10 +15,11 @@
 //
 // # Waiting
 //
-// Waiters of one client for the same number of permits are served in order. A waiter for several
-// reserves the permits that become free, so that younger waiters of all Go processes leave them.
-// Java and single attempts take them anyway, and so the reservation pauses now and then. A client
-// that has released permits stands back for the waiters of other processes, as it does with a lock.
+// Waiters of all Go processes are served in the order of their calls, so one for several permits
+// holds back those behind it. These may hold what it waits for, so they pass it after 2 s or more,
+// and then at doubling intervals. On a [Semaphore] it holds nobody back for more than 2 s, and
+// makes no call fail. Java's waiters get turns of their own. Java and single attempts ignore the
+// order.
 //
 // # Errors
 //

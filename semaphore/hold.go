@@ -20,8 +20,8 @@ import (
 // forEver is a time that never comes.
 const forEver = time.Duration(math.MaxInt64)
 
-// hold is the inside of a redlatch.Hold of permits. Its ids are its own, and are never used again.
-// So its release can be repeated, and a late request can't touch another hold.
+// hold is the inside of a redlatch.Hold of permits. Its ids are never used again after their
+// release. So that can be repeated, and a late request can't touch another hold.
 type hold struct {
 	lifetime.End
 
@@ -34,6 +34,8 @@ type hold struct {
 
 	// Guarded by the session's mutex, once the hold is live. Times are those of the session.
 
+	turn       turn
+	shownIDs   string // what IDs returns, once it was asked; after a hand-off, ids that nobody has
 	since      time.Duration
 	lease      time.Duration // the last one that was set,
 	leaseSet   time.Duration // and when that was asked for

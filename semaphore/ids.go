@@ -1,6 +1,7 @@
 package semaphore
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -40,8 +41,11 @@ func IDs(h *redlatch.Hold) []string {
 	if !ok {
 		return nil
 	}
+	held.session().Mu.Lock()
+	defer held.session().Mu.Unlock()
+	held.shownIDs = cmp.Or(held.shownIDs, held.ids)
 	var ids []string
-	for id := range slices.Chunk([]byte(held.ids), lua.PermitIDLength) {
+	for id := range slices.Chunk([]byte(held.shownIDs), lua.PermitIDLength) {
 		ids = append(ids, hex.EncodeToString(id))
 	}
 	return ids

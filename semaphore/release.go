@@ -63,12 +63,12 @@ func (r *release) later() *counter.Errand {
 
 // unlocking is one call of Unlock.
 type unlocking struct {
-	hold    *hold
-	began   time.Duration
-	held    int             // how many permits of the semaphore the client had, with these
-	loss    error           // of a hold that had ended before
-	release *release        // nil if the call only waits for the errand of an earlier one
-	errand  *counter.Errand // repeats a release without an answer
+	hold      *hold
+	began     time.Duration
+	handedOff bool            // so no release is due
+	loss      error           // of a hold that had ended before
+	release   *release        // nil if the call only waits for the errand of an earlier one
+	errand    *counter.Errand // repeats a release without an answer
 }
 
 func (h *hold) Unlock(ctx context.Context) error {
@@ -83,7 +83,7 @@ func (h *hold) Unlock(ctx context.Context) error {
 	limit := s.ForRelease(ctx)
 	defer limit.End()
 	err := u.run(&limit)
-	if u.release != nil && u.loss == nil && s.Events.Wants(event.Released) {
+	if (u.release != nil || u.handedOff) && u.loss == nil && s.Events.Wants(event.Released) {
 		released := h.event(event.Released, u.began-h.since, err)
 		released.RoundTrip = s.Now() - u.began
 		s.Events.Report(released)
@@ -105,10 +105,9 @@ func (u *unlocking) begin() error {
 	if err := h.errLocked(u.began); !errors.Is(err, fault.ErrReleased) {
 		u.loss = err
 	}
-	if !h.unlocked {
+	if u.handedOff = u.loss == nil && !h.unlocked && h.handOffLocked(u.began); !h.unlocked && !u.handedOff {
 		u.release = h.giveBack(max(h.leaseSet+h.lease, h.askedUntil) - u.began)
 	}
-	u.held = max(h.semaphore.holds.permits[h.key()], h.permits())
 	h.endLocked(fault.ErrReleased)
 	h.unlocked, u.errand, h.release = true, h.release, nil
 	return nil
@@ -124,10 +123,12 @@ func (u *unlocking) end() {
 
 func (u *unlocking) run(limit context.Context) error {
 	h := u.hold
+	if u.handedOff {
+		return nil
+	}
 	if u.release != nil {
-		turn := u.release.counter.BeginRelease(h.permits(), h.since, u.held)
 		answer, err := u.release.send(limit, h.session().Timeouts.Release)
-		turn.End(answer)
+		u.release.counter.EndTurn(answer, u.began, h.share(answer, u.began))
 		if err == nil && answer.Count.Freed < int64(h.permits()) {
 			return cmp.Or(u.loss, errGone)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/lua"
@@ -63,7 +64,7 @@ func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration
 	}
 	t := &counted{}
 	t.Request = c.Begin(counter.Change{Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
-		return lua.SemaphoreAcquire(c.Keys, r, permits, t.reservation)
+		return lua.InLine(nil, lua.SemaphoreAcquire(c.Keys, r, permits, t.attempt.Reservation), &t.attempt.Line)
 	}})
 	wish := s.wish(permits, terms)
 	wish.Taker, wish.Unbounded = t, true
@@ -80,12 +81,12 @@ func (s *Semaphore) undo(r lua.Receipt) lua.Call[lua.Grant] {
 // counted is the counter.Taker of Acquire.
 type counted struct {
 	*counter.Request
-	reservation lua.Reservation // of the attempt under way
-	left        int64           // the free permits after the last one
+	attempt *counter.Attempt // the one under way
+	left    int64            // the free permits after the last one
 }
 
-func (t *counted) Ask(limit context.Context, r lua.Reservation) (lua.Grant, error) {
-	t.reservation = r
+func (t *counted) Ask(limit context.Context, attempt *counter.Attempt) (lua.Grant, error) {
+	t.attempt = attempt
 	answer, err := t.Step(limit)
 	t.left = answer.Count.Value
 	return answer, err
@@ -116,11 +117,11 @@ func (s *Semaphore) release(ctx context.Context, permits int, existing bool) (bo
 	}
 	keys := c.Keys
 	keys.Long = s.beyondInt.Load()
-	turn := c.BeginRelease(permits, 0, 0)
+	sent := c.Session.Now()
 	answer, err := c.Do(ctx, counter.Change{Completes: true, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
 		return lua.SemaphoreRelease(keys, r, permits, existing, c.Publish())
 	}})
-	turn.End(answer)
+	c.EndTurn(answer, sent, config.DefaultHandOffWindow) // nobody knows how long these were held
 	return answer.Acquired, s.wrap("release", overflowOr(answer, err))
 }
 

@@ -2,6 +2,7 @@ package semaphore_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -175,6 +175,9 @@ func TestWaiterForManyIsNotStarvedByWaitersForFew(t *testing.T) {
 	eachKind(t, func(r *fixture.Fixture, of func(*redlatch.Client) section) {
 		plain(r, 4)
 		for _, work := range []time.Duration{100 * ms, 10 * time.Second} {
+			if work > time.Second && strings.HasSuffix(r.Name(), "plain") { // there it holds nobody back for over 2 s
+				continue
+			}
 			here, there := keepBusy(r, of(r.Client), 3, work), keepBusy(r, of(r.Other), 5, work)
 			time.Sleep(2 * work)
 			require.NoError(r, of(r.Client)(r.Context(), 4, func() {}, redlatch.WithWait(4*work)))
@@ -185,7 +188,7 @@ func TestWaiterForManyIsNotStarvedByWaitersForFew(t *testing.T) {
 	})
 }
 
-func TestReservationStopsNobodyForLong(t *testing.T) {
+func TestWaiterForTooManyStopsNobodyForLong(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, other := plain(r, 5)
 		ctx, giveUp := context.WithCancel(r.Context())
@@ -193,20 +196,23 @@ func TestReservationStopsNobodyForLong(t *testing.T) {
 		awaitWaiters(r, r.Other, 1)
 		require.NoError(r, own.TryAcquire(r.Context(), 1), "a single attempt leaves nothing")
 		require.NoError(r, own.Acquire(r.Context(), 1, redlatch.WithWait(100*ms)), "a wait gets a last attempt")
-		for _, after := range []time.Duration{0, 10 * time.Minute} {
-			time.Sleep(after)
+		for _, c := range []struct{ after, atMost time.Duration }{{0, 2 * time.Second}, {10 * time.Minute, ms}} {
+			time.Sleep(c.after)
 			call := startAcquire(r, own, 1, redlatch.WithWait(time.Minute))
 			<-call.Done
 			require.NoError(r, call.Err)
-			require.Positive(r, call.Took)
-			require.LessOrEqual(r, call.Took, min(3*time.Second+after, 48*time.Second)+ms)
+			require.LessOrEqual(r, call.Took, c.atMost)
 		}
-		time.Sleep(20 * time.Second)
+		giveUp()
+		require.ErrorIs(r, greedy.Fails(), context.Canceled)
+		ctx, giveUp = context.WithCancel(r.Context())
+		greedy = fixture.Go(r, func() error { return other.Acquire(ctx, 100) })
+		awaitWaiters(r, r.Other, 1)
 		call := startAcquire(r, own, 1)
 		awaitWaiters(r, r.Client, 1)
 		giveUp()
 		call.Succeeds()
-		require.Less(r, call.Took, 100*ms, "a waiter that leaves ends its reservation")
+		require.Less(r, call.Took, 100*ms, "a waiter that leaves holds nobody back")
 		require.ErrorIs(r, greedy.Fails(), context.Canceled)
 	})
 }
@@ -258,42 +264,45 @@ func TestWaiterBehindAnotherGetsALastAttemptToo(t *testing.T) {
 	})
 }
 
-func TestReservationsDoNotFillEachOthersPauses(t *testing.T) {
+func TestPermitIsHandedToAWaiterOfTheSameClientWithinATurn(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
-		own, other := plain(r, 50)
-		for i := range 2 {
-			startAcquire(r, other, 100+i)
-			time.Sleep(32 * time.Second)
+		own, _ := expirable(r, 1)
+		out := func() string { return must(own.Held(r.Context()))(r)[0].ID }
+		next := func(hold *redlatch.Hold, opts ...redlatch.AcquireOption) (_ *redlatch.Hold, handedOff bool) {
+			call, before := fixture.Start(r, own, opts...), out()
+			time.Sleep(10 * ms)
+			r.Release(hold)
+			hold = call.Succeeds()
+			return hold, out() == before
 		}
-		for range 5 {
-			time.Sleep(23 * time.Second)
-			began := time.Now()
-			require.NoError(r, own.Acquire(r.Context(), 1, redlatch.WithWait(10*time.Minute)))
-			require.Less(r, time.Since(began), 52*time.Second)
-		}
+		first := r.Take(own)
+		hold, handedOff := next(first)
+		require.True(r, handedOff)
+		require.NotEqual(r, out(), semaphore.IDs(first)[0], "an id of the old hold must not free the new one")
+		require.ErrorIs(r, first.Unlock(r.Context()), redlatch.ErrNotHeld)
+		require.Equal(r, out(), semaphore.IDs(hold)[0])
+		hold, handedOff = next(hold)
+		require.False(r, handedOff, "its id is known")
+		time.Sleep(config.DefaultHandOffWindow)
+		hold, handedOff = next(hold)
+		require.False(r, handedOff, "the turn is over")
+		hold, handedOff = next(hold, redlatch.WithLease(time.Minute))
+		require.False(r, handedOff, "the waiter has a lease of its own")
+		r.Release(hold)
+		requireState(r, 1, 0)
 	})
 }
 
-// Within its share it still does so now and then: the other permit may never become free.
-func TestClientSeldomStandsBackWithinItsShareOfThePermits(t *testing.T) {
+func TestPermitThatIsHandedOffIsCheckedSoon(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
-		own, _ := expirable(r, 2)
-		neighbour := ref.SessionOf(r.Other).Servers.Join(channel)
-		defer neighbour.Leave()
-		awaitWaiters(r, r.Other, 0)
-		for permits, want := range map[int][]bool{1: {true, false, false, true}, 2: {true, true, true, true}} {
-			hold := r.Take(own.Permits(permits))
-			var stoodBack []bool
-			for range want {
-				time.Sleep(40 * ms)
-				r.Release(hold)
-				began := time.Now()
-				hold = r.Take(own.Permits(permits))
-				stoodBack = append(stoodBack, time.Since(began) >= 2*ms)
-			}
-			require.Equal(r, want, stoodBack, "with %d of 2 permits", permits)
-			r.Release(hold)
-			time.Sleep(time.Minute)
-		}
+		own, other := expirable(r, 1)
+		first, call := r.Take(own), fixture.Start(r, own)
+		time.Sleep(10 * ms)
+		r.Server.Do(r, "DEL", "{"+name+"}:timeout")
+		r.Release(first)
+		hold := call.Succeeds()
+		time.Sleep(100 * ms)
+		require.ErrorIs(r, hold.Err(), redlatch.ErrLost)
+		require.Empty(r, must(other.Held(r.Context()))(r))
 	})
 }

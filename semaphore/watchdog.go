@@ -15,7 +15,6 @@ import (
 type watchdog struct {
 	session  *session.Session
 	holds    map[*hold]struct{}
-	permits  map[string]int        // how many they have, by the semaphore's key
 	schedule schedule.Queue[*hold] // by the next event: a renewal, or the end of the trust
 	earlier  chan struct{}         // capacity one: its goroutine must wake before wakeAt; nil before the first hold
 	wakeAt   time.Duration
@@ -39,7 +38,7 @@ type renewal struct {
 const holdsAtOnce = 500
 
 func newWatchdog(s *session.Session) *watchdog {
-	return &watchdog{session: s, holds: make(map[*hold]struct{}), permits: make(map[string]int)}
+	return &watchdog{session: s, holds: make(map[*hold]struct{})}
 }
 
 // add makes a hold live, if it can be trusted now. sent is when its grant was asked for.
@@ -57,17 +56,18 @@ func (w *watchdog) add(h *hold, sent time.Duration) error {
 		s.GoLocked(w.watch)
 	}
 	w.holds[h], h.since = struct{}{}, sent
-	w.permits[h.key()] += h.permits()
 	w.leaseSetLocked(h, sent, h.lease, trustEnd)
+	if h.turn.handOffs == 0 {
+		h.turn.began = sent
+	} else { // no release has shown that the server still has the permits
+		h.since = s.Now()
+		w.checkSoonLocked(h)
+	}
 	return nil
 }
 
 func (w *watchdog) removeLocked(h *hold) {
 	delete(w.holds, h)
-	w.permits[h.key()] -= h.permits()
-	if w.permits[h.key()] == 0 {
-		delete(w.permits, h.key())
-	}
 	w.schedule.Remove(h)
 	w.session.FewerLocked()
 }

@@ -22,6 +22,6 @@
 //
 // # Waiting
 //
-// [Counter.Await] waits with package wait. Waiters for the same number of permits have one queue. A
-// waiter for several reserves them in Redis, so that those for fewer leave them: see wish.go.
+// [Counter.Await] waits with package wait. Waiters for the same number of permits have one queue,
+// and one entry in the line in Redis: see package line.
 package counter

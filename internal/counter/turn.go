@@ -7,48 +7,42 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Releasing is a release of permits on its way. After it, the client may have to stand back for the
-// waiters of others, see package wait.
-type Releasing struct {
-	counter *Counter
-	permits int
-	held    int
-	release wait.Release
-	owner   wait.Owner[*waiter] // only its address counts
+// EndTurn follows the answer to a release of permits that was sent at that time. If the client asks
+// again at once, it goes behind those who wait, and they get as long a turn: see package line.
+func (c *Counter) EndTurn(answer lua.Grant, sent, length time.Duration) {
+	if !answer.Acquired {
+		return
+	}
+	s := c.Session
+	r := wait.Release{Length: length, Sent: sent}
+	if answer.Count.Receivers > 0 {
+		r.Listeners = answer.Count.Receivers - s.Servers.Subscribed(c.Keys.Channel)
+	}
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	c.part.waiters.EndTurnLocked(c.Keys.Counter, s.Now(), r)
 }
 
-// BeginRelease must be called right before the request is sent, and End after it. taken is when the
-// permits were asked for, and held is how many the client has, with these. Both are 0 for permits
-// without holds.
-func (c *Counter) BeginRelease(permits int, taken time.Duration, held int) *Releasing {
-	r := &Releasing{counter: c, permits: permits, held: held, release: wait.Release{Began: taken}}
-	c.Session.Mu.Lock()
-	defer c.Session.Mu.Unlock()
-	r.release.Sent = c.Session.Now()
-	c.part.waiters.ReleasingSharedLocked(c.waitKey(permits), &r.owner, r.release.Sent)
-	return r
-}
-
-// End is given the answer, or the zero value.
-func (r *Releasing) End(answer lua.Grant) {
-	c, count := r.counter, answer.Count
-	if count.Receivers > 0 {
-		r.release.Receivers, r.release.Own = count.Receivers, c.Session.Servers.Subscribed(c.Keys.Channel)
+// OfferLocked gives permits to the first waiter for so many that is not asking the server. give is
+// called at most once, and says whether that one has taken them. Its Taker then gets Accept or
+// Abandon, as after a grant.
+func (c *Counter) OfferLocked(permits int, give func(Taker) bool) bool {
+	first, _ := c.part.waiters.EndsLocked(c.waitKey(permits))
+	if first == nil {
+		return false
 	}
-	others := max(r.release.Receivers-r.release.Own, 0)
-	scarce, modest := count.Value <= int64(r.permits) || others > 0, false
-	if total := count.Value + count.Permits; r.held > 0 && total > int64(r.held) {
-		// The client has had only a part of the semaphore, so it stands back for that part of the
-		// time.
-		part := float64(r.held) / float64(total)
-		modest = part*float64(max(others, 1)+1) <= 1
-		r.release.Began = r.release.Sent - time.Duration(part*float64(r.release.Sent-r.release.Began))
+	idle := func(w *wait.Waiter[*waiter]) bool { return !w.Call.asking && w.StateLocked() == wait.Waiting }
+	next := first
+	for other := range first.OthersLocked() {
+		if idle(next) {
+			break
+		}
+		next = other
 	}
-	c.Session.Mu.Lock()
-	defer c.Session.Mu.Unlock()
-	if answer.Acquired && count.Value > 0 && scarce {
-		r.release.Answered = c.Session.Now()
-		c.part.waiters.EndSharedTurnLocked(c.waitKey(r.permits), r.release, modest)
+	if !idle(next) || !give(next.Call.Taker) {
+		return false
 	}
-	c.part.waiters.ReleasedLocked(c.waitKey(r.permits), &r.owner)
+	next.OfferLocked()
+	next.EndOfferLocked(true)
+	return true
 }

@@ -21,19 +21,18 @@ const invitedAtOnce = 256
 // waiter is one call of Await. It is a wait.Call.
 type waiter struct {
 	Wish
-	counter  *Counter
-	caller   context.Context
-	began    time.Duration
-	waiting  wait.Waiter[*waiter]
-	owner    wait.Owner[*waiter]
-	unset    bool          // at its last refusal the semaphore had no counter
-	reserves bool          // it may have a reservation in Redis
-	trip     time.Duration // of its grant
+	counter *Counter
+	caller  context.Context
+	began   time.Duration
+	waiting wait.Waiter[*waiter]
+	owner   wait.Owner[*waiter]
+	unset   bool          // at its last refusal the semaphore had no counter
+	trip    time.Duration // of its grant
 
 	// Guarded by the session's mutex.
 
-	turn       invitation
-	passedOver bool // at its last refusal the permits were free, but reserved
+	invitation invitation
+	asking     bool // from the admission of an attempt until it is known to have brought nothing
 }
 
 // invitation says why a waiter need not be the first of its queue.
@@ -80,7 +79,7 @@ func (w *waiter) admitAndRun() (err error) {
 	}
 	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Terms[*waiter]{
 		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait,
-		Turns: w.Permits > 0, NoLinger: true, // so that a release counts waiters only
+		Line: wait.Line{Want: lua.LineWant(w.Permits), Kind: c.Kind, Bare: w.Unbounded}, NoLinger: true,
 	})
 	defer w.waiting.End()
 	err = errPanicked // stays so when a caller's code panics
@@ -88,29 +87,10 @@ func (w *waiter) admitAndRun() (err error) {
 	if w.Wait == 0 {
 		return w.waiting.TryOnce()
 	}
-	return w.lastAttempt(w.waiting.Wait())
+	return w.waiting.Wait()
 }
 
 var errPanicked = errors.New("the call has panicked")
-
-// lastAttempt is for a wait limit that has ended while the permits were free, but reserved.
-func (w *waiter) lastAttempt(end error) error {
-	if !errors.Is(end, fault.ErrNotAcquired) || w.waiting.Unwanted() != nil || !w.waitsForAReservation() {
-		return end
-	}
-	if w.ask(lua.Reservation{ID: w.Owner.String(), Age: -1}).Result == wait.Done {
-		return nil
-	}
-	return end
-}
-
-// waitsForAReservation also looks at the first waiter, since those behind it do not ask.
-func (w *waiter) waitsForAReservation() bool {
-	w.counter.Session.Mu.Lock()
-	defer w.counter.Session.Mu.Unlock()
-	first, _ := w.counter.part.waiters.EndsLocked(w.counter.waitKey(w.Permits))
-	return w.passedOver || first != nil && first.Call.passedOver
-}
 
 // finish leaves the queue, gives back what a failed call may have, and completes its error.
 func (w *waiter) finish(err error) error {
@@ -121,13 +101,6 @@ func (w *waiter) finish(err error) error {
 		return nil
 	}
 	c := w.counter
-	if w.reserves {
-		id := w.Owner.String()
-		c.Later("ending a reservation", reservedFor, func(limit context.Context) error {
-			_, err := session.Call(limit, c.Session, lua.SemaphoreWithdraw(c.Keys, id, c.Publish()))
-			return err
-		}, nil)
-	}
 	c.awaitBriefly(w.waiting.Context(), w.Taker.Abandon())
 	switch end := w.waiting.Ended(); {
 	case end != nil && fault.FromServer(err):
@@ -143,36 +116,43 @@ const neverSet = "the semaphore has no permits yet; somebody must call TrySetPer
 
 // Attempt is part of wait.Call.
 func (w *waiter) Attempt() wait.Outcome {
-	if o, admitted := w.admit(); !admitted {
+	var a Attempt
+	if o, admitted := w.admit(&a.Line); o.Result == wait.Done && !admitted && w.Permits > 0 {
+		return w.collect()
+	} else if !admitted {
 		return o
 	}
-	r := lua.Reservation{Age: -1} // a single attempt leaves nothing to others
-	if w.Wait != 0 {
-		r = w.reservation(w.counter.Session.Now() - w.began)
+	a.Line.Channel = w.Channel()
+	a.Reservation = lua.Reservation{ID: w.Owner.String(), Age: a.Line.Age}
+	if w.Wait == 0 || a.Line.Last {
+		a.Reservation.Age = -1
 	}
-	w.reserves = w.reserves || r.For > 0
-	return w.ask(r)
+	return w.ask(&a)
 }
 
-func (w *waiter) admit() (o wait.Outcome, admitted bool) {
+func (w *waiter) admit(terms *lua.LineTerms) (o wait.Outcome, admitted bool) {
 	w.counter.Session.Mu.Lock()
 	defer w.counter.Session.Mu.Unlock()
-	if w.turn == unneeded {
+	if w.asking = w.invitation == unneeded || w.waiting.CollectLocked(); w.asking {
 		return wait.Outcome{Result: wait.Done}, false
 	}
 	if !w.waiting.Queued() {
 		first, last := w.counter.part.waiters.EndsLocked(w.counter.waitKey(w.Permits))
-		if first == nil || w.Permits == 0 || first.Call.turn != inOrder && last.Call.turn != inOrder {
-			w.turn = atOnce
+		if first == nil || w.Permits == 0 || first.Call.invitation != inOrder && last.Call.invitation != inOrder {
+			w.invitation = atOnce
 		}
 	}
-	return w.waiting.AdmitLocked()
+	if o, admitted = w.waiting.AdmitLocked(); admitted {
+		w.asking = true
+		*terms = w.waiting.InLineLocked(w.counter.Session.Now())
+	}
+	return o, admitted
 }
 
-func (w *waiter) ask(r lua.Reservation) wait.Outcome {
+func (w *waiter) ask(a *Attempt) wait.Outcome {
 	s := w.counter.Session
 	sent := s.Now()
-	answer, err := w.Taker.Ask(&w.waiting.Limit, r)
+	answer, err := w.Taker.Ask(&w.waiting.Limit, a)
 	if err == nil && !answer.Acquired {
 		return w.refused(answer, sent)
 	}
@@ -189,13 +169,22 @@ func (w *waiter) ask(r lua.Reservation) wait.Outcome {
 	return wait.Outcome{Result: wait.Done}
 }
 
+// collect takes the permits that a hand-off has brought.
+func (w *waiter) collect() wait.Outcome {
+	if err := w.Taker.Accept(); err != nil {
+		return wait.Failure(err)
+	}
+	w.report(event.HandedOff, nil)
+	return wait.Outcome{Result: wait.Done}
+}
+
 func (w *waiter) refused(answer lua.Grant, sent time.Duration) wait.Outcome {
 	s := w.counter.Session
 	s.Mu.Lock()
-	if w.turn != unneeded {
-		w.turn = inOrder
+	w.asking = false
+	if w.invitation != unneeded {
+		w.invitation = inOrder
 	}
-	w.passedOver = w.Permits > 0 && answer.Count.Value >= int64(w.Permits)
 	s.Mu.Unlock()
 	w.unset = answer.Count.Missing
 	ttl := answer.TTL
@@ -206,10 +195,8 @@ func (w *waiter) refused(answer lua.Grant, sent time.Duration) wait.Outcome {
 				s.Log.Warn("a call waits, and "+neverSet+"; other such cases are not logged", "name", w.counter.Name)
 			})
 		}
-	} else if w.Permits > 1 && (ttl < 0 || ttl > reservedFor/3) {
-		ttl = reservedFor / 3
 	}
-	return wait.Outcome{Result: wait.Busy, TTL: ttl, Sent: sent}
+	return wait.Outcome{Result: wait.Busy, TTL: ttl, Sent: sent, Place: answer.Place}
 }
 
 // granted leaves the queue, and lets those go on for whom the answer is good news too.
@@ -219,13 +206,13 @@ func (w *waiter) granted(answer lua.Grant, sent time.Duration) {
 	defer s.Mu.Unlock()
 	now := s.Now()
 	w.trip = now - sent
-	w.waiting.GrantedLocked(now)
+	w.waiting.GrantedLocked()
 	switch {
-	case w.turn == atOnce: // if each of these looked at all others, a crowd would take quadratic time
+	case w.invitation == atOnce: // if each of these looked at all others, a crowd would take quadratic time
 	case w.Permits == 0:
 		for other := range w.waiting.OthersLocked() {
-			if other.Call.turn == inOrder && other.Call.began <= sent { // it was open while that one waited
-				other.Call.turn = unneeded
+			if other.Call.invitation == inOrder && other.Call.began <= sent { // it was open while that one waited
+				other.Call.invitation = unneeded
 				other.WakeLocked()
 			}
 		}
@@ -241,8 +228,8 @@ func (w *waiter) inviteLocked(room int64) {
 			return
 		}
 		room--
-		if other.Call.turn == inOrder {
-			other.Call.turn = invited
+		if other.Call.invitation == inOrder {
+			other.Call.invitation = invited
 			other.WakeLocked()
 		}
 	}
@@ -250,7 +237,7 @@ func (w *waiter) inviteLocked(room int64) {
 
 // RightLocked is part of wait.Call.
 func (w *waiter) RightLocked() wait.Right {
-	if w.turn == inOrder {
+	if w.invitation == inOrder && w.waiting.StateLocked() != wait.Served {
 		return wait.InOrder
 	}
 	return wait.Invited

@@ -68,8 +68,8 @@ func (a *acquisition) begin() {
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Terms[*acquisition]{
 		Key: a.lock.waitKey(a.holding.thread), Owner: &a.holding.waiters,
 		Wait: a.terms.Wait, AskEvery: a.lock.order().askEvery(a), Spin: a.lock.Spin,
-		Turns: a.lock.order().takesTurns(), Within: a.terms.Within,
-		NoLinger: a.lock.Kind.HasReaders,
+		Line: a.lock.line(), Within: a.terms.Within,
+		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
 	})
 }
 

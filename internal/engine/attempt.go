@@ -150,8 +150,12 @@ func (a *acquisition) requestLocked(c *change, held int) wait.Outcome {
 	e, nested := a.engine, len(a.holding.holds) > 0
 	var answer lua.Grant
 	var err, unwanted error
+	var terms lua.LineTerms
+	if !nested {
+		terms = a.waiter.InLineLocked(c.sent)
+	}
 	e.mu.Without(func() {
-		answer, err = a.sendAcquire(c, held, nested)
+		answer, err = a.sendAcquire(c, held, nested, &terms)
 		if err == nil && answer.Acquired {
 			unwanted = a.waiter.Unwanted()
 		}
@@ -168,18 +172,22 @@ func (a *acquisition) requestLocked(c *change, held int) wait.Outcome {
 		return wait.Outcome{Result: wait.Again}
 	default:
 		a.head, a.crowded = answer.Next, answer.Crowded
-		return wait.Outcome{Result: wait.Busy, TTL: answer.TTL, Sent: c.sent}
+		return wait.Outcome{Result: wait.Busy, TTL: answer.TTL, Sent: c.sent, Place: answer.Place}
 	}
 }
 
 // sendAcquire takes a lock that the owner does not hold, or enters it once more.
-func (a *acquisition) sendAcquire(c *change, held int, nested bool) (lua.Grant, error) {
+func (a *acquisition) sendAcquire(c *change, held int, nested bool, terms *lua.LineTerms) (lua.Grant, error) {
 	s, target := a.engine.session, c.target()
 	target.Enqueue, target.Nested, target.Buffer = a.waiter.Queued(), nested, &a.buffer
+	if terms.Channel = target.Channel; a.lock.Kind.HasReaders {
+		terms.Channel = a.Channel()
+	}
 	if held > 0 {
 		return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, a.lock.Kind.Reenter(target, held+1, true)))
 	}
-	return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, a.lock.Kind.Acquire(target)))
+	call := lua.InLine(&a.buffer, a.lock.Kind.Acquire(target), terms)
+	return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, call))
 }
 
 // grantLocked makes the hold of a grant, or gives the grant back if it is not wanted.
@@ -188,10 +196,10 @@ func (a *acquisition) grantLocked(c *change, answer lua.Grant, unwanted error) w
 	hold := a.newHold(c.sent, answer)
 	now := e.now() // last, since the caller's context and the mutex can take long
 	a.answer, h.aliveFor = now-c.sent, 0
+	a.waiter.GrantedLocked()
 	if unwanted == nil {
 		if len(h.holds) == 0 {
 			h.seriesBegan, h.handOffs = now, 0
-			a.waiter.GrantedLocked(now)
 		}
 		unwanted = a.addHoldLocked(hold, now)
 	}

@@ -36,8 +36,8 @@ const shortSeries = 2 * time.Millisecond
 
 // mayHandOffLocked says whether one more hand-off is within its bounds.
 func (e *Engine) mayHandOffLocked(l *Lock, h *holding) bool {
-	if l.Spin != nil && e.waiters.OthersPollLocked(l.waitKey(h.thread)) {
-		return false
+	if l.Spin != nil && e.waiters.OthersWaitLocked(l.Key) {
+		return false // those who poll find the lock only while it is free
 	}
 	return e.cfg.HandOffLimit > 0 && l.order().seriesGoesOnLocked(e, h)
 }

@@ -18,10 +18,10 @@ type order interface {
 	nextLocked(r *release) (thread int64, may bool)
 	// seriesGoesOnLocked says whether the hand-offs in a row are still within their bounds.
 	seriesGoesOnLocked(e *Engine, h *holding) bool
-	// takesTurns says whether this client stands back for others, see package wait.
+	// takesTurns says whether the waiters stand in a line, see package line.
 	takesTurns() bool
-	// repeatsReleases says that the answer to a release can name a waiter whom the client must wake.
-	// So a release whose answer was lost is repeated, even if it has freed the lock.
+	// repeatsReleases says that the answer to a release can name a waiter whom the client must
+	// wake. So a release whose answer was lost is repeated, even if it has freed the lock.
 	repeatsReleases() bool
 }
 

@@ -1,33 +1,35 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/redlatch/redlatch/internal/belief"
-	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
-// endTurnLocked tells package wait that an owner has released its last hold. The turn began with a
-// request, about one round trip before its grant.
+// line says how the lock's waiters stand in the line in Redis.
+func (l *Lock) line() wait.Line {
+	if !l.order().takesTurns() {
+		return wait.Line{}
+	}
+	want := lua.WantAll
+	if l.Kind.Mode == belief.Shared {
+		want = lua.WantToRead
+	}
+	return wait.Line{Want: want, Kind: l.Kind.Name, Variant: l.Kind.Variant}
+}
+
+// endTurnLocked tells package wait that an owner has released its last hold.
 func (e *Engine) endTurnLocked(answer *releaseReply) {
 	c := &answer.change
-	l, key := c.lock, c.lock.waitKey(c.holding.thread)
-	if !l.order().takesTurns() || c.keep {
+	if !answer.Freed || c.keep || !c.lock.order().takesTurns() {
 		return
 	}
 	now := e.now()
-	r := wait.Release{Began: c.holding.seriesBegan - (now - c.sent), Sent: c.sent, Answered: now, Receivers: answer.Receivers, Own: answer.own}
-	switch {
-	case answer.Freed:
-		e.waiters.EndTurnLocked(key, r)
-	case l.Kind.Mode == belief.Shared && e.waiters.LeftToReadersLocked(key, r):
-		e.session.GoLocked(func() { e.waiters.YieldToWriters(key, l.countWriters) })
-	}
-}
-
-// countWriters is a wait.CountListeners. It counts this client too: its writers wait like others.
-func (l *Lock) countWriters() (listeners int, held bool) {
-	s := l.Engine.session
-	listeners, err := session.Call(s.Life, s, lua.ReadListeners(l.Key, l.Kind.Channel(l.Key, ""), l.publish()))
-	return max(listeners, 0), err == nil && listeners >= 0
+	// The others' time ends only with a release, so they get a quarter of a section less.
+	length := now - c.holding.seriesBegan
+	length -= length / 4 / time.Duration(c.holding.handOffs+1)
+	r := wait.Release{Length: length, Sent: c.sent, Listeners: answer.Receivers - answer.own}
+	e.waiters.EndTurnLocked(c.lock.Key, now, r)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // Call is what a waiter does its work for.
@@ -57,6 +58,7 @@ type Outcome struct {
 	Err    error         // with Failed
 	TTL    time.Duration // with Busy: from Sent until it may be free; -1 ms: there is no such time
 	Sent   time.Duration // with Busy: when the server was asked
+	Place  lua.LinePlace // with Busy, after an attempt that has respected the line
 }
 
 // Failure is the outcome of an attempt that has ended with an error.

@@ -35,27 +35,11 @@
 //
 // So exactly one of the two calls is responsible for it.
 //
-// # Turns
+// # The line
 //
-// A lock goes to whoever asks first after its release, and that would nearly always be this client:
-// it is faster than a JVM, and knows first. So it stands back. That only delays attempts of
-// waiters, and never decides who holds a lock.
-//
-//   - A turn lasts from a grant to the release in Redis, with the offers in between. The release
-//     says how many other clients listen: n. For n times the length of its turn, the client is
-//     late.
-//   - After its own release, and after each message while it is late, it waits for a moment before
-//     it asks. If nobody takes the lock in that moment, it gets it.
-//   - The moment starts at a round trip and 2 ms. It doubles when nobody has come, and shrinks
-//     slowly when somebody has. Unused moments have a budget. Beyond it, listeners count as idle
-//     for a while.
-//   - Now and then a busy client stands back for one more than it has counted. So it finds those
-//     that listen elsewhere, or poll.
-//   - Readers that keep a lock among them ask now and then whether somebody listens. That is a
-//     writer, so new readers stand back, for a bounded time: see readers.go.
-//
-// Permits can have several holders at a time: see shared.go.
-//
-// turn.go has the rules and their numbers. This state belongs to the key and outlives the calls,
-// since one caller in a loop has no queue between its sections. It ends after some seconds.
+// A lock goes to whoever asks first after its release, which starves the slow and the distant. So
+// the first waiter of a queue also stands in a line in Redis, and asks when that calls it. Package
+// line has the rules. line.go connects them: it gives each attempt its terms, passes the messages
+// on, and leaves the line when the queue ends. A fair lock has its own order in Redis, and a latch
+// needs none. Their waiters ask after each message.
 package wait

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -22,14 +23,16 @@ type Queues[C Call] struct {
 	session *session.Session
 	byKey   map[Key]*queue[C]
 	waiters int
-	turns   turns
-	unused  sync.Pool // of empty queues: each call that may wait needs one
+	turns   line.Turns
+	entries map[entryKey]int // how many queues may have each entry in a line
+	trip    time.Duration    // of the last requests
+	unused  sync.Pool        // of empty queues: each call that may wait needs one
 }
 
 // NewQueues makes the queues of a client.
 func NewQueues[C Call](s *session.Session) *Queues[C] {
 	return &Queues[C]{
-		session: s, byKey: make(map[Key]*queue[C]), turns: turns{listening: make(map[Key]int)},
+		session: s, byKey: make(map[Key]*queue[C]), entries: make(map[entryKey]int),
 		unused: sync.Pool{New: func() any { return new(queue[C]) }},
 	}
 }
@@ -42,7 +45,8 @@ type queue[C Call] struct {
 	askAt       time.Duration          // until then, the first waiter does not ask the server
 	outage      error                  // why the first waiter's last request failed; nil: it was answered
 	sub         *topology.Subscription // joined by the first waiter that had to listen; kept for those behind it
-	turn        *turn                  // the one that its waiters follow, so that it is not forgotten; nil: none
+	place       *place                 // nil until it has to wait in a line
+	heldBack    bool                   // the line keeps the first waiter from what is free
 }
 
 // Owner is for whom calls wait. Its zero value has no waiters, and it must not be copied.
@@ -149,12 +153,10 @@ func (w *Waiter[C]) unlinkLocked() {
 func (qs *Queues[C]) removeLocked(terms *Terms[C], q *queue[C]) {
 	delete(qs.byKey, terms.Key)
 	if q.sub != nil {
-		qs.turns.countListeningLocked(terms.Key, -1)
-		if terms.NoLinger {
-			qs.session.Mu.AfterUnlock(q.sub.LeaveNow)
-		} else {
-			qs.session.Mu.AfterUnlock(q.sub.Leave)
-		}
+		qs.leaveChannelsLocked(q, terms.NoLinger)
+	}
+	if q.place != nil {
+		qs.leaveLineLocked(q.place)
 	}
 	*q = queue[C]{}
 	qs.unused.Put(q)
@@ -163,18 +165,17 @@ func (qs *Queues[C]) removeLocked(terms *Terms[C], q *queue[C]) {
 // AdmitLocked says whether the call may send an attempt now. If not, it returns the outcome. A call
 // that may wait joins its queue here, and does not overtake those that wait already.
 func (w *Waiter[C]) AdmitLocked() (refusal Outcome, admitted bool) {
-	if w.terms.Wait != 0 {
-		w.JoinLocked()
-	} else if w.terms.Within == 0 {
+	w.inLine = false
+	if w.terms.Wait == 0 {
 		return refusal, true
 	}
+	w.JoinLocked()
 	switch right := w.Call.RightLocked(); {
-	case right == Reenters, w.lastAt == passesAll:
+	case right == Reenters:
 		return refusal, true
-	case w.queue != nil && !w.mayAskLocked(right):
+	case !w.mayAskLocked(right):
 		return Outcome{Result: Behind}, false
-	case w.queue != nil && w.queue.askAt > 0 && w.session.Now() < w.queue.askAt, // seldom, and the clock takes time
-		!w.inTurnLocked():
+	case w.queue.askAt > 0 && w.session.Now() < w.queue.askAt: // seldom, and the clock takes time
 		return Outcome{Result: Early}, false
 	default:
 		return refusal, true
@@ -182,7 +183,7 @@ func (w *Waiter[C]) AdmitLocked() (refusal Outcome, admitted bool) {
 }
 
 func (w *Waiter[C]) mayAskLocked(right Right) bool {
-	return w.queue.first == w || right == Invited || right == AskOnce && !w.refused
+	return w.queue.first == w || right == Invited || right == AskOnce && !w.refused || w.hurriesLocked()
 }
 
 // ShortHold is for how long waiters expect an offer from a holder of their own client. Until then
@@ -194,7 +195,7 @@ const ShortHold = 20 * time.Millisecond
 // holder has it now. Its other waiters are woken, since they can enter.
 func (w *Waiter[C]) GotLocked(holder *Owner[C], now time.Duration) {
 	if q := w.queue; q != nil {
-		q.holder, q.askAt, q.outage = holder, now, nil
+		q.holder, q.askAt, q.outage, q.heldBack = holder, now, nil, false
 		if w.session.Config.HandOffLimit > 0 {
 			q.askAt += ShortHold
 		}
@@ -207,12 +208,9 @@ func (w *Waiter[C]) GotLocked(holder *Owner[C], now time.Duration) {
 }
 
 // ReleasingLocked is called when holder sends its release. The message can come before the answer,
-// and the first waiter would ask before the client knows whether to stand back.
-//
-// Without hand-offs, that would cost each section a timer and a round trip of waiting. There the
-// waiter is kept only if a turn is likely to end. Otherwise a new neighbour waits one section more.
+// and the first waiter would ask before the client knows that its turn has ended.
 func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now time.Duration) {
-	if q := qs.byKey[key]; q != nil && (qs.session.Config.HandOffLimit > 0 || qs.turnLocked(key).expectsOthers(now)) {
+	if q := qs.byKey[key]; q != nil {
 		q.holder, q.askAt = holder, now+session.Grace
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // sentElsewherePause prevents joining in a loop on a server that redirects.
@@ -18,12 +19,12 @@ const sentElsewherePause = 50 * time.Millisecond
 // sleep returns when another attempt may succeed: after the last one a message came, or may have
 // been lost, or the TTL is over.
 func (w *Waiter[C]) sleep(last Outcome) error {
-	if mayAsk, _, _ := w.position(); !mayAsk {
-		_, err := w.await(nil, nil, w.awake) // messages are for the first waiter
-		return err
+	lines := w.terms.Line.Want != 0
+	if mayAsk, _, _ := w.position(); !mayAsk || lines && !w.inLine && w.terms.Spin == nil {
+		return nil // messages are for the first waiter
 	}
 	if w.terms.Spin != nil {
-		return w.backOff()
+		return w.backOff(last.Place.HeldBack)
 	}
 	if sub := w.subscription(); sub != nil && sub.SentElsewhere() {
 		// A wake-up does not end this pause, but the one below.
@@ -33,6 +34,9 @@ func (w *Waiter[C]) sleep(last Outcome) error {
 	}
 	now := w.session.Now()
 	until := now + w.session.PollDelay(last.ttlLeft(now))
+	if lines { // its place knows the TTL
+		until = now + w.session.PollDelay(-time.Millisecond)
+	}
 	if w.terms.AskEvery > 0 {
 		until = min(until, now+w.terms.AskEvery)
 	}
@@ -43,11 +47,31 @@ func (w *Waiter[C]) sleep(last Outcome) error {
 	if err := sub.Err(); err != nil {
 		return err
 	}
-	if joined && sub.Confirmed() && sub.HeardSince(w.session.ClockTime(last.Sent)) {
-		w.heardRelease() // a message came before the joining, or the subscription began after the attempt
+	if joined && sub.Confirmed() && w.missed(sub, last) {
 		return nil
 	}
-	return w.awaitRelease(until-w.session.Now(), sub)
+	if lines {
+		return w.awaitCall(until, sub)
+	}
+	return w.pause(until-w.session.Now(), sub.Wake())
+}
+
+// missed says whether a message came before the joining, or the subscription began after the
+// attempt.
+func (w *Waiter[C]) missed(sub *topology.Subscription, last Outcome) bool {
+	sent := w.session.ClockTime(last.Sent)
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	p := w.queue.place
+	return sub.HeardSince(sent) || p != nil && p.news.HeardSince(sent)
+}
+
+// awaitOwnRelease sleeps after an attempt that was Early.
+func (w *Waiter[C]) awaitOwnRelease() error {
+	w.session.Mu.Lock()
+	left := w.queue.askAt - w.session.Now()
+	w.session.Mu.Unlock()
+	return w.Pause(left)
 }
 
 // awaitOffer sleeps without listening for as long as the call expects an offer. If it returns
@@ -75,8 +99,17 @@ func (w *Waiter[C]) awaitOffer(until time.Duration) (served bool, err error) {
 	}
 }
 
-// backOff is sleep for a waiter that polls.
-func (w *Waiter[C]) backOff() error {
+// backOff is sleep for a waiter that polls. If the line holds it back, the lock is free: that does
+// not make its pauses longer, nor bring them to their end.
+func (w *Waiter[C]) backOff(heldBack time.Duration) error {
+	if heldBack > 0 {
+		w.session.Mu.Lock()
+		if !w.askedLast {
+			heldBack = min(heldBack, w.lastAtLocked()-w.session.Now())
+		}
+		w.session.Mu.Unlock()
+		return w.Pause(heldBack)
+	}
 	if w.spin == nil {
 		w.spin = w.terms.Spin()
 	}
@@ -84,7 +117,24 @@ func (w *Waiter[C]) backOff() error {
 	if pause == backoff.Stop {
 		return fmt.Errorf("%w: the spin lock's back-off has come to its end", fault.ErrNotAcquired)
 	}
-	return w.Pause(pause)
+	return w.Pause(pause / time.Duration(w.pollsFor()))
+}
+
+// mostPollers bounds for how many waiters the first one polls.
+const mostPollers = 8
+
+// pollsFor is how many times as often the first waiter polls. Each thread of a JVM polls by itself,
+// and a lock that is free only for moments goes to those who ask most often.
+func (w *Waiter[C]) pollsFor() (waiters int) {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	if !w.queues.OthersWaitLocked(w.terms.Key.Name) {
+		return 1
+	}
+	for other := w; other != nil && waiters < mostPollers; other = other.behind {
+		waiters++
+	}
+	return waiters
 }
 
 // Pause waits for a time, or until the waiter is woken. It returns the error if the call must end.
@@ -100,10 +150,6 @@ func (w *Waiter[C]) pause(d time.Duration, message <-chan struct{}) error {
 
 // await waits for one of the channels, and returns the error if the call must end.
 func (w *Waiter[C]) await(timer <-chan time.Time, message, awake <-chan struct{}) (heard bool, err error) {
-	shut := w.session.Shut(session.NewCall) // its standing counts when the session begins to drain
-	if w.session.Refuses(session.NewCall) {
-		shut = w.shut()
-	}
 	select {
 	case <-timer:
 	case <-message:
@@ -111,9 +157,18 @@ func (w *Waiter[C]) await(timer <-chan time.Time, message, awake <-chan struct{}
 		w.Call.Report(event.Woken)
 	case <-awake:
 	case <-w.ctx.Done():
-	case <-shut:
+	case <-w.shutNow():
 	}
 	return heard, w.Ended()
+}
+
+// shutNow is closed when the waiter must look whether the end of the client ends it. Its standing
+// counts when the session begins to drain.
+func (w *Waiter[C]) shutNow() <-chan struct{} {
+	if w.session.Refuses(session.NewCall) {
+		return w.shut()
+	}
+	return w.session.Shut(session.NewCall)
 }
 
 // listen returns the queue's subscription, and whether it was joined by this call. Only the first
@@ -125,15 +180,37 @@ func (w *Waiter[C]) listen() (current *topology.Subscription, joined bool) {
 		w.heard = sub
 		return sub, false
 	}
-	sub.Leave()
-	w.heard = w.session.Servers.Join(w.Call.Channel())
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	if w.queue.sub == nil {
-		w.queues.turns.countListeningLocked(w.terms.Key, 1)
+	if sub != nil {
+		w.queues.leaveChannelsLocked(w.queue, false)
 	}
-	w.queue.sub = w.heard
+	w.joinChannelsLocked()
 	return w.heard, true
+}
+
+// joinChannelsLocked does not wait for the network. The channel of the line is joined first and
+// left last: who listens for releases only is taken for one of the others. Nothing depends on its
+// being confirmed. A waiter that misses its messages asks after a silence.
+func (w *Waiter[C]) joinChannelsLocked() {
+	var releases, news func(string)
+	if l := &w.terms.Line; l.Want != 0 {
+		p := w.placeLocked()
+		releases, news = w.readers(p)
+		p.news = w.session.Servers.JoinReading(lua.LineKey(w.terms.Key.Name, l.Variant), news)
+	}
+	w.heard = w.session.Servers.JoinReading(w.Call.Channel(), releases)
+	w.queue.sub = w.heard
+}
+
+func (qs *Queues[C]) leaveChannelsLocked(q *queue[C], atOnce bool) {
+	leave := (*topology.Subscription).Leave
+	if atOnce {
+		leave = (*topology.Subscription).LeaveNow
+	}
+	if leave(q.sub); q.place != nil {
+		leave(q.place.news)
+	}
 }
 
 func (w *Waiter[C]) subscription() *topology.Subscription {

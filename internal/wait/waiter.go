@@ -2,7 +2,6 @@ package wait
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
@@ -21,11 +20,11 @@ type Terms[C Call] struct {
 	AskEvery time.Duration          // the longest sleep, if the fallback poll is too slow; else 0
 	Spin     func() backoff.BackOff // set: the waiter polls instead of listening
 	// Within is for a single attempt that is one of several of a waiting call: what is left of that
-	// call's limit, or negative for none. Such an attempt stands back too.
+	// call's limit, or negative for none. Such an attempt respects the line too.
 	Within time.Duration
 
-	Turns    bool // it stands back for other clients; false where Redis keeps the order
-	NoLinger bool // its subscription ends with the waiting, so that a listener is a waiter
+	Line     Line
+	NoLinger bool // its subscription ends with the waiting, because others take a listener for a waiter
 }
 
 // Waiter is one call that may wait. It must not be copied after Begin. Methods without the suffix
@@ -34,16 +33,17 @@ type Waiter[C Call] struct {
 	Call  C
 	Limit session.CallLimit // ends a moment after Context; no request is waited for longer
 
-	session *session.Session
-	queues  *Queues[C]
-	terms   Terms[C]
-	caller  context.Context
-	ctx     context.Context    // caller, or a child that the wait limit ends
-	cancel  context.CancelFunc // of that child
-	spin    backoff.BackOff
-	refused bool                   // the server has said that it is busy
-	lastAt  time.Duration          // from then on it has no time to stand back; or passesAll
-	heard   *topology.Subscription // the last one that it listened to
+	session    *session.Session
+	queues     *Queues[C]
+	terms      Terms[C]
+	caller     context.Context
+	ctx        context.Context    // caller, or a child that the wait limit ends
+	cancel     context.CancelFunc // of that child
+	spin       backoff.BackOff
+	refused    bool                   // the server has said that it is busy
+	began, end time.Duration          // see setTimes
+	inLine     bool                   // its last attempt was that of its queue in the line
+	heard      *topology.Subscription // the last one that it listened to
 
 	// Guarded by the session's mutex.
 
@@ -53,20 +53,18 @@ type Waiter[C Call] struct {
 	sibling        *Waiter[C]    // another waiter of the same owner
 	awake          chan struct{} // capacity one: the call must look again whether it can go on; nil before it waits
 	woken          bool          // wakeLocked was called; awaitOffer resets it
+	askedLast      bool          // it has made its last attempt, see hurriesLocked
 	queueErr       error         // the server's error that has ended the first waiter
 }
-
-// passesAll as Waiter.lastAt is the last attempt, which also passes the waiters before it.
-const passesAll = -1
 
 // Begin starts the wait limit. End must follow.
 func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, terms Terms[C]) {
 	w.Call, w.session, w.queues, w.terms, w.caller, w.ctx = call, qs.session, qs, terms, caller, caller
-	w.lastAt = math.MaxInt64
 	if terms.Wait > 0 {
 		w.ctx, w.cancel = context.WithTimeout(caller, terms.Wait) //nolint:gosec // End cancels it
 	}
 	w.Limit = w.session.GraceAfter(w.ctx)
+	w.setTimes()
 }
 
 // End releases what the wait limit needs.
@@ -118,23 +116,11 @@ func (w *Waiter[C]) attempt() Outcome {
 // TryOnce makes a single attempt, and returns fault.ErrNotAcquired if it is Busy.
 func (w *Waiter[C]) TryOnce() error {
 	o := w.attempt()
-	if o.Result == Early {
-		if err := w.standBack(); err != nil {
-			return err
-		}
-	}
-	w.lastAt = passesAll // it stands back once at most
-	if o.Result == Early {
-		o = w.attempt()
-	}
 	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) { // that says nothing about the lock
 		o = w.attempt()
 	}
-	switch {
-	case o.Result == Done || o.Result == Failed:
+	if o.Result == Done || o.Result == Failed {
 		return o.Err
-	case w.terms.Within != 0:
-		w.noteRefusal(o)
 	}
 	return fault.ErrNotAcquired
 }
@@ -156,7 +142,7 @@ func (w *Waiter[C]) Wait() error {
 			err = w.awaitFirst()
 		}
 		if err != nil {
-			return w.lastAttempt(err)
+			return err
 		}
 	}
 }
@@ -175,17 +161,19 @@ func (w *Waiter[C]) beginToWait() {
 
 // after does what must follow an attempt that was not Done. An error ends the call.
 func (w *Waiter[C]) after(o Outcome, failed *session.Failures) error {
+	if o.Result == Busy || o.Result == Failed {
+		w.noteAnswer(o)
+	}
 	if w.refused && w.Limit.Err() != nil {
 		return w.Ended() // the call ended just before an answer came: that is no outage
 	}
 	switch o.Result {
 	case Early:
-		return w.standBack()
+		return w.awaitOwnRelease()
 	case Busy:
 		w.refused = true
 		w.Limit.GiveWay()
 		w.setOutage(nil)
-		w.noteRefusal(o)
 		*failed = w.session.NewFailures()
 		if !w.Call.AfterRefusal() {
 			return w.sleep(o)
@@ -208,7 +196,7 @@ func (w *Waiter[C]) awaitFirst() error {
 		if mayAsk || right == Reenters || queueErr != nil {
 			return queueErr
 		}
-		if _, err := w.await(nil, nil, w.awake); err != nil {
+		if err := w.awaitWake(); err != nil {
 			return w.withOutage(err)
 		}
 	}

@@ -57,7 +57,7 @@ func TestHoldsAndStatsSayWhatAClientHas(t *testing.T) {
 		plain := r.Take(rlock.New(r.Client, "plain"))
 		waiter := r.Queue(r.Lock())
 		r.AwaitListener()
-		require.Equal(t, redlatch.Stats{Holds: 2, Waiters: 1, Channels: 1}, r.Client.Stats())
+		require.Equal(t, redlatch.Stats{Holds: 2, Waiters: 1, Channels: 2}, r.Client.Stats())
 
 		holds := r.Client.Holds()
 		require.Len(t, holds, 2)

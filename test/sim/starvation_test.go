@@ -11,11 +11,10 @@ const (
 	// oneTurn is how far apart two sections must begin to count as two turns. A series of hand-offs
 	// is no longer.
 	oneTurn = config.DefaultHandOffWindow
-	// mostTurns is how many turns of others can pass over one of four processes that waits. It can be
-	// late for a second after a turn of its own: 20 turns. The others can take it for an idle listener
-	// for a second and a half: 30. They need 5 to double their moment until it is long enough, and
-	// the rest is for those who are served before it.
-	mostTurns = 60
+	// mostTurns is how many turns of others can pass over one of four processes that waits: those
+	// of the three before it, the one under way, and the same again, since a call here needs the
+	// lock some requests before it is in the line.
+	mostTurns = 8
 )
 
 // tally counts turns.
@@ -96,7 +95,7 @@ func (s *simulation) lockIsBusy() {
 // starve somebody.
 func (w *worker) goesOn(lock string) (more bool) {
 	w.set(func() {
-		if more = w.p.s.turns.turns < mostTurns*3/2; more {
+		if more = w.p.s.turns.turns < 5*mostTurns; more {
 			w.needs = lock
 		}
 	})

@@ -4,6 +4,7 @@
 package turns_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -23,6 +24,7 @@ import (
 	"github.com/redlatch/redlatch/internal/memredis"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -38,6 +40,7 @@ const (
 type service struct {
 	java    *java
 	lock    func(*redlatch.Client) redlatch.Locker
+	bare    bool // it takes permits of a bare counter
 	cfg     config.Config
 	callers int
 	work    time.Duration
@@ -57,7 +60,8 @@ type network struct {
 	t       *testing.T
 	redis   *memredis.Server
 	running sync.WaitGroup
-	ends    sync.Map // of the connections
+	ends    sync.Map     // of the connections
+	scripts atomic.Int64 // that the clients in Go have sent
 }
 
 type clock struct{}
@@ -117,6 +121,7 @@ func (n *network) carry(from, to net.Conn, delay time.Duration) {
 			if err != nil {
 				return
 			}
+			n.scripts.Add(int64(bytes.Count(buffer[:size], []byte("\r\nEVALSHA\r\n"))))
 			packets <- packet{time.Now().Add(delay), append([]byte(nil), buffer[:size]...)}
 		}
 	})
@@ -137,6 +142,13 @@ func (n *network) start(s service) acquire {
 		return s.java.start(n, s.trip)
 	}
 	client := n.open(s.cfg, s.trip)
+	if s.bare {
+		permits := semaphore.New(client, name)
+		return func() func() {
+			assert.NoError(n.t, permits.Acquire(context.Background(), 1))
+			return func() { assert.NoError(n.t, permits.Release(context.Background(), 1)) }
+		}
+	}
 	var lock redlatch.Locker = rlock.New(client, name)
 	if s.lock != nil {
 		lock = s.lock(client)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,9 @@ import (
 type java struct {
 	uncounted bool // it listens at a replica
 	writes    bool // it takes the write side of a read/write lock
+	spins     bool // it polls, and publishes nothing
+	permits   bool // it takes a permit of a semaphore
+	expiring  bool // and notes that in the sorted set
 }
 
 // jvm is a java at work.
@@ -38,6 +42,10 @@ const (
 redis.call('hset', KEYS[1], ARGV[1], 1)
 if ARGV[2] == 'true' then redis.call('hset', KEYS[1], 'mode', 'write') end
 return redis.call('pexpire', KEYS[1], 30000)`
+	javaTake = `if tonumber(redis.call('get', KEYS[1])) < 1 then return 0 end
+if ARGV[2] == 'true' then redis.call('zadd', KEYS[2], '9999999999999', ARGV[1]) end
+redis.call('incrby', KEYS[1], '-1') return 1`
+	javaGive    = `redis.call('zrem', KEYS[2], ARGV[1]) redis.call('incrby', KEYS[1], '1') return redis.call('publish', KEYS[3], 1)`
 	javaRelease = `redis.call('del', KEYS[1]) return redis.call('publish', KEYS[2], 0)`
 )
 
@@ -47,6 +55,9 @@ func (j java) start(n *network, trip time.Duration) acquire {
 	p := &jvm{java: j, network: n, trip: trip, channel: "redisson_lock__channel:{" + name + "}", woken: make(chan struct{}, 1)}
 	if j.writes {
 		p.channel = "redisson_rwlock:{" + name + "}"
+	}
+	if j.permits {
+		p.channel, p.woken = "redisson_sc:{"+name+"}", make(chan struct{}, 1024)
 	}
 	if j.uncounted {
 		p.watchKey()
@@ -71,18 +82,36 @@ func (p *jvm) acquire() func() {
 	try := func() bool {
 		return p.request("EVAL", javaAcquire, "1", name, field, strconv.FormatBool(p.writes)) == int64(1)
 	}
-	if !try() {
+	release := []string{"EVAL", javaRelease, "2", name, p.channel}
+	if set := "{" + name + "}:timeout"; p.permits {
+		try = func() bool {
+			return p.request("EVAL", javaTake, "2", name, set, field, strconv.FormatBool(p.expiring)) == int64(1)
+		}
+		release = []string{"EVAL", javaGive, "3", name, set, p.channel, field}
+	}
+	switch {
+	case p.spins:
+		for pause := ms; !try(); pause = min(2*pause+time.Duration(p.requests.Load()%3)*ms, 128*ms) {
+			time.Sleep(pause)
+		}
+		release = []string{"DEL", name}
+	case !try():
 		p.listen(1)
 		for !try() {
 			<-p.woken
 		}
 		p.listen(-1)
 	}
-	return func() { p.request("EVAL", javaRelease, "2", name, p.channel) }
+	return func() { p.request(release...) }
 }
 
 func (p *jvm) wake() {
 	time.AfterFunc(p.trip/2, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if len(p.woken) >= max(p.waiters, 1) {
+			return
+		}
 		select {
 		case p.woken <- struct{}{}:
 		default:
@@ -125,6 +154,10 @@ func (p *jvm) watchKey() {
 
 // subscribe calls released for each message that says that a lock is free, until leave.
 func (n *network) subscribe(channel string, released func()) (leave func()) {
+	ignored := "2"
+	if strings.HasPrefix(channel, "redisson_sc") {
+		ignored = "0"
+	}
 	client, server := net.Pipe()
 	n.running.Go(func() { n.redis.Serve(server) })
 	_, err := fmt.Fprintf(client, "*2\r\n$9\r\nSUBSCRIBE\r\n$%d\r\n%s\r\n", len(channel), channel)
@@ -135,7 +168,7 @@ func (n *network) subscribe(channel string, released func()) (leave func()) {
 			if err != nil {
 				return
 			}
-			if bytes.Contains(buffer[:size], []byte("$1\r\n0\r\n")) {
+			for range bytes.Count(buffer[:size], []byte("}\r\n$")) - bytes.Count(buffer[:size], []byte("}\r\n$1\r\n"+ignored)) {
 				released()
 			}
 		}

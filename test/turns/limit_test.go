@@ -15,7 +15,9 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-const far = 10 * ms // a round trip; the first moment is 12 ms then
+const far = 10 * ms // a round trip
+
+func nothing(context.Context) error { return nil }
 
 // standingBack runs a test right after a release that somebody else has heard. That one does not
 // come.
@@ -23,7 +25,7 @@ func standingBack(t *testing.T, test func(t *testing.T, lock *rlock.Lock)) {
 	t.Helper()
 	virtual(t, func(t *testing.T, n *network) {
 		lock := rlock.New(n.open(config.Config{}, far), name)
-		require.NoError(t, redlatchtest.Hold(t, lock).Unlock(t.Context())) // loads the scripts
+		require.NoError(t, redlatch.Do(t.Context(), lock, nothing)) // loads the scripts
 		defer n.subscribe("redisson_lock__channel:{"+name+"}", func() {})()
 		require.NoError(t, redlatchtest.Hold(t, lock).Unlock(t.Context()))
 		test(t, lock)
@@ -57,9 +59,10 @@ func TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt(t *testing.T) {
 	standingBack(t, func(t *testing.T, lock *rlock.Lock) {
 		first := make(chan error)
 		go func() { first <- redlatch.Do(t.Context(), lock, func(context.Context) error { return nil }) }()
-		time.Sleep(ms)
-		took(t, func() (*redlatch.Hold, error) { return lock.Lock(t.Context(), redlatch.WithWait(ms)) })
+		time.Sleep(far + ms)
+		_, err := lock.Lock(t.Context(), redlatch.WithWait(ms))
 		require.NoError(t, <-first)
+		require.ErrorIs(t, err, redlatch.ErrNotAcquired, "it passes no earlier waiter in Go")
 	})
 	standingBack(t, func(t *testing.T, lock *rlock.Lock) {
 		ctx, cancel := context.WithTimeout(t.Context(), far+ms)
@@ -73,7 +76,7 @@ func TestLastAttemptOfAFarClient(t *testing.T) {
 		t.Run(strconv.FormatBool(listener), func(t *testing.T) {
 			virtual(t, func(t *testing.T, n *network) {
 				lock := rlock.New(n.open(config.Config{}, 60*ms), name)
-				require.NoError(t, redlatchtest.Hold(t, lock).Unlock(t.Context()))
+				require.NoError(t, redlatch.Do(t.Context(), lock, nothing)) // loads the scripts
 				if listener {
 					defer n.subscribe("redisson_lock__channel:{"+name+"}", func() {})()
 				}

@@ -66,7 +66,7 @@ func TestMultiLockWhoseLimitEndsWhileAMemberStandsBack(t *testing.T) {
 			client := n.open(config.Config{}, ms/2)
 			lock, a := rlock.New(client, name), rlock.New(client, "a")
 			defer n.subscribe("redisson_lock__channel:{"+name+"}", func() {})()
-			for i := range 8 { // the moment doubles
+			for i := range 8 {
 				hold, err := multilock.New(a, lock).Lock(t.Context(), redlatch.WithWait(15*ms))
 				require.NoError(t, err, "call %d: nobody else takes either lock", i)
 				require.NoError(t, hold.Unlock(t.Context()))

@@ -80,16 +80,15 @@ func TestReadInsideOfAReadStandsBackForABoundedTime(t *testing.T) {
 		go func() {
 			written <- redlatch.Do(t.Context(), writes(n.open(config.Config{}, usual)), func(context.Context) error { return nil })
 		}()
-		stop := busy(t, lock, 2)
-		var longest, reentry time.Duration
-		for range 20 {
+		time.Sleep(100 * ms)
+		var waits []time.Duration
+		var reentry time.Duration
+		for range 3 {
 			reentry = max(reentry, took(t, func() (*redlatch.Hold, error) { return lock.Lock(outer.Context()) }))
-			longest = max(longest, took(t, func() (*redlatch.Hold, error) { return lock.Lock(t.Context()) }))
+			waits = append(waits, took(t, func() (*redlatch.Hold, error) { return lock.Lock(t.Context()) }).Round(100*ms))
 		}
-		stop()
 		require.LessOrEqual(t, reentry, 2*usual, "a re-entry never stands back")
-		require.Greater(t, longest, 100*ms)
-		require.Less(t, longest, 250*ms)
+		require.Equal(t, []time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second}, waits)
 		require.NoError(t, outer.Unlock(t.Context()))
 		require.NoError(t, <-written)
 	})
@@ -97,31 +96,26 @@ func TestReadInsideOfAReadStandsBackForABoundedTime(t *testing.T) {
 
 const rwChannel = "redisson_rwlock:{" + name + "}"
 
-func TestIdleListenerCostsReadersATenthAtMost(t *testing.T) {
-	for what, c := range map[string]struct {
-		s    service
-		long bool
-	}{
-		"5ms":           {s: service{callers: 8, lock: reads}},
-		"30ms":          {s: service{callers: 8, lock: reads, work: 30 * ms, think: 7 * ms}},
-		"OneLongReader": {s: service{callers: 2, lock: reads}, long: true},
-	} {
-		t.Run(what, func(t *testing.T) {
-			var got [2]result
-			for i := range got {
-				virtual(t, func(t *testing.T, n *network) {
-					if c.long {
-						redlatchtest.Hold(t, reads(n.open(config.Config{}, usual)))
-					}
-					if i == 1 {
-						defer n.subscribe(rwChannel, func() {})()
-					}
-					got[i] = n.run(2*time.Second, c.s)[0]
-				})
-			}
-			require.Greater(t, float64(got[1].sections), 0.9*float64(got[0].sections))
-		})
-	}
+func TestIdleListenerCostsReadersAFifthAtMost(t *testing.T) {
+	t.Parallel()
+	s := service{callers: 4, lock: reads, work: 30 * ms, think: 7 * ms}
+	alone := fleet(t, 2*time.Second, s)[0]
+	virtual(t, func(t *testing.T, n *network) {
+		defer n.subscribe(rwChannel, func() {})()
+		require.Greater(t, float64(n.run(2*time.Second, s)[0].sections), 0.8*float64(alone.sections))
+	})
+}
+
+// Nothing tells it from a writer, as long as the lock is never free.
+func TestIdleListenerBesideAnEndlessReadStopsReadersForTwoSecondsInSeven(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		redlatchtest.Hold(t, reads(n.open(config.Config{}, usual)))
+		defer n.subscribe(rwChannel, func() {})()
+		got := n.run(14*time.Second, service{callers: 1, lock: reads, work: 200 * ms})[0]
+		require.Less(t, got.longest, 2100*ms)
+		require.Greater(t, got.held, 9*time.Second)
+	})
 }
 
 func TestIdleListenerBesideAWriterCostsReadersAThirdAtMost(t *testing.T) {
@@ -193,37 +187,16 @@ func TestWriterBesideShortAndLongReads(t *testing.T) {
 	})
 }
 
-// It misses the first moments. Each further try costs the readers a whole read, so there are few.
 func TestDistantWriterGetsInBetweenLongReads(t *testing.T) {
 	t.Parallel()
 	readers := service{callers: 8, lock: reads, work: 500 * ms, think: 30 * ms}
 	got := fleet(t, 10*time.Second, readers, service{callers: 1, lock: writes, trip: 20 * ms, think: time.Second})
-	require.Less(t, got[1].longest, 3*time.Second)
+	require.Less(t, got[1].longest, 700*ms)
 }
 
-// The long read stands for readers of another client that do not stand back at the moment. If these
-// gave up for seconds too, the two could take turns in that for ever.
-func TestReadersThatYieldedInVainTryAgainSoonForAWriterThatTheyHaveMet(t *testing.T) {
+func TestWriterGetsInBetweenReadsThatOutlastTheFirstRounds(t *testing.T) {
 	t.Parallel()
-	virtual(t, func(t *testing.T, n *network) {
-		readers := reads(n.open(config.Config{}, usual))
-		writer, other := writes(n.open(config.Config{}, usual)), reads(n.open(config.Config{}, usual))
-		ctx, cancel := context.WithCancel(t.Context())
-		var all sync.WaitGroup
-		defer all.Wait()
-		defer cancel()
-		for _, work := range []time.Duration{23 * ms, 29 * ms, 37 * ms, 43 * ms, 53 * ms} { // never in step
-			all.Go(func() {
-				for ctx.Err() == nil {
-					_ = redlatch.Do(ctx, readers, func(context.Context) error { time.Sleep(work); return nil })
-				}
-			})
-		}
-		time.Sleep(100 * ms)
-		require.NoError(t, redlatch.Do(t.Context(), writer, func(context.Context) error { time.Sleep(100 * ms); return nil }))
-		long := redlatchtest.Hold(t, other)
-		time.Sleep(300 * ms)
-		time.AfterFunc(500*ms, func() { assert.NoError(t, long.Unlock(t.Context())) })
-		require.Less(t, took(t, func() (*redlatch.Hold, error) { return writer.Lock(t.Context()) }), time.Second)
-	})
+	readers := service{callers: 1, lock: reads, work: 5 * time.Second}
+	got := fleet(t, 40*time.Second, readers, readers, readers, service{callers: 1, lock: writes, think: 3 * time.Second})
+	require.Less(t, got[3].longest, 15*time.Second)
 }

@@ -23,9 +23,6 @@ var guards = map[string]struct{ folder, test string }{
 	"a waiter is handed one hold only":                            {"internal/engine", "TestWaiterIsPassedOneHoldOnly"},
 	"trust also ends while the machine is suspended":              {"internal/clock", "TestSuspendedMachineHasMissedNoTime"},
 	"hand-offs in a row are limited":                              {"internal/engine", "TestHandOffsInARowAreLimited"},
-	"a client stands back after its turn":                         {"test/turns", "TestJavaServiceKeepsItsShareWhenItsNeighboursMoveToGo"},
-	"a wait that ends during a turn gets a last attempt":          {"test/turns", "TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt"},
-	"new readers stand back for a writer":                         {"test/turns", "TestBusyReadersLetAWriterIn"},
 	"a release is repeated on a new master that does not have it": {"test/failover", "TestReleaseMissingOnNewMasterIsRepeated"},
 
 	"planned work: all replicas are expected, also those that only the sentinels know": {"test/failover", "TestLockDuringAPlannedFailoverIsTakenAtTheNewMaster"},
@@ -54,9 +51,6 @@ var guards = map[string]struct{ folder, test string }{
 	"counter: nothing is repeated after the life of its receipt":                {"semaphore", "TestRequestInDoubtIsNotRepeatedAfterItsReceiptHasEnded"},
 	"counter: a release wakes the waiters":                                      {"semaphore", "TestOneReleaseServesAllWaitersThatItCan"},
 	"counter: a latch that opens wakes the waiters":                             {"countdown", "TestAllWaitersGoOnWhenTheLatchOpens"},
-	"counter: younger waiters leave reserved permits":                           {"semaphore", "TestWaiterForManyIsNotStarvedByWaitersForFew"},
-	"counter: a reservation pauses":                                             {"semaphore", "TestReservationsDoNotFillEachOthersPauses"},
-	"counter: a waiter that leaves ends its reservation":                        {"semaphore", "TestReservationStopsNobodyForLong"},
 	"permits: a release blocks a late acquisition":                              {"semaphore", "TestPermitWhoseAnswerIsLostIsTakenOnce"},
 	"permits: a call that fails gives back what it has got":                     {"semaphore", "TestCallThatGivesUpHasTakenNothing"},
 	"permits: trust ends a margin before the lease, for the clock of a JVM":     {"semaphore", "TestContextEndsAMarginBeforeTheLease"},
@@ -242,18 +236,6 @@ var rules = []rule{
 		"int(h.handOffs) < e.cfg.HandOffLimit", "(OUT || int(h.handOffs) < e.cfg.HandOffLimit)",
 	},
 	{
-		"a client stands back after its turn", "internal/wait/turn.go",
-		"if t.others == 0 ||", "if OUT || t.others == 0 ||",
-	},
-	{
-		"a wait that ends during a turn gets a last attempt", "internal/wait/turns.go",
-		"|| !w.skipsTurn() {", "|| OUT || !w.skipsTurn() {",
-	},
-	{
-		"new readers stand back for a writer", "internal/wait/readers.go",
-		"case awaited && now < until:", "case !OUT && awaited && now < until:",
-	},
-	{
 		"a grant counts when replicas have it (WAIT)", "internal/topology/commit.go",
 		"if !t.Replicates() {\n\t\treturn Run(", "if OUT || !t.Replicates() {\n\t\treturn Run(",
 	},
@@ -379,18 +361,6 @@ var rules = []rule{
 	{
 		"counter: a latch that opens wakes the waiters", "lua/countdown_lower.lua",
 		"    refusal, receivers = publish(ARGV[2], '0')\n", "",
-	},
-	{
-		"counter: younger waiters leave reserved permits", "lua/fragments/reservation.lua",
-		"return tonumber(permits), false", "return 0, false",
-	},
-	{
-		"counter: a reservation pauses", "internal/counter/wish.go",
-		"\t\tr.For = reservedFor\n", "r.For, r.Pause = reservedFor, !OUT\n",
-	},
-	{
-		"counter: a waiter that leaves ends its reservation", "internal/counter/waiter.go",
-		"\tif w.reserves {", "\tif w.reserves && !OUT {",
 	},
 	{
 		"permits: a repeated acquisition counts once", "lua/permits_acquire.lua",

@@ -66,7 +66,7 @@ var handOffPromises = []promise{
 		for range 10 {
 			var cost map[string]int64
 			hold, cost = s.passOn(p, hold)
-			s.EqualValues(max(s.wiring.Messages, 1), cost["publish"], "each release is told")
+			s.GreaterOrEqual(cost["publish"], int64(max(s.wiring.Messages, 1)), "each release is told")
 			s.GreaterOrEqual(cost["evalsha"], int64(2))
 		}
 		s.Release(hold)

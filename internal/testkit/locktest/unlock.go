@@ -76,7 +76,7 @@ var unlockPromises = []promise{
 
 var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, func(w Wiring) bool { return !w.Composed }), func(s *suite) {
 	p := s.process()
-	s.IsFree(s.lock(p)) // the server has both scripts now
+	s.Release(s.Take(s.lock(p))) // the server has both scripts now
 	stats := s.sends(func() {
 		hold, err := s.lock(p).Lock(context.Background())
 		s.NoError(err)

@@ -39,7 +39,7 @@ type Traits struct {
 	// Listens: waiters are woken by messages. Otherwise they ask again by themselves, within
 	// milliseconds.
 	Listens bool
-	// NoLinger: a subscription ends with the waiting, because it tells readers that a writer waits.
+	// NoLinger: a subscription ends with the waiting, because others take a listener for a waiter.
 	NoLinger bool
 	// Together: all waiters of a process ask Redis, because many can enter or because Redis keeps
 	// their order. Otherwise only the first does, and the others cost nothing.

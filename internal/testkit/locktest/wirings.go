@@ -60,7 +60,7 @@ var (
 		New: func(p *Process, name string) redlatch.Locker {
 			return grouped.New(p.Client(), name, "account:1", "account:2")
 		},
-		Traits: Traits{Listens: true, HandsOff: true, Messages: 2},
+		Traits: Traits{Listens: true, HandsOff: true, Messages: 2, NoLinger: true},
 	}
 
 	// Permit is a semaphore that has one. Its counter stays.

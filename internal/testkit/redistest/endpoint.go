@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,6 +127,7 @@ func (e *Endpoint) FlushAll(t testing.TB) {
 }
 
 // Channels are all channels and shard channels that somebody is subscribed to by name, sorted.
+// Those of lines are left out: a waiter has one beside that of its lock.
 func (e *Endpoint) Channels(t testing.TB) []string {
 	t.Helper()
 	channels := e.Do(t, "PUBSUB", "CHANNELS").Texts()
@@ -134,7 +136,9 @@ func (e *Endpoint) Channels(t testing.TB) []string {
 		channels = append(channels, sharded.Texts()...)
 	}
 	slices.Sort(channels)
-	return slices.Compact(channels)
+	return slices.DeleteFunc(slices.Compact(channels), func(name string) bool {
+		return strings.HasPrefix(name, "redisson_unlock_latch:")
+	})
 }
 
 // Listeners is how many connections are subscribed to a channel, or to the shard channel of that

@@ -1,0 +1,117 @@
+package line_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/line"
+	"github.com/redlatch/redlatch/lua"
+)
+
+const (
+	ms   = time.Millisecond
+	now  = time.Minute
+	trip = 2 * ms
+	ttl  = 30 * time.Second
+)
+
+// refused is the place of a waiter that has found the lock taken.
+func refused(role lua.LineRole) *line.Place {
+	p := line.NewPlace(lua.WantAll)
+	p.Ask(now, new(lua.LineTerms))
+	p.Refused(now, trip, ttl, lua.LinePlace{Number: 7, Role: role})
+	return &p
+}
+
+func TestOnlyTheFirstAsksAtOnceAfterARelease(t *testing.T) {
+	for role, want := range map[lua.LineRole]time.Duration{
+		lua.AsksFirst: 0, lua.AsksSecond: now + trip + line.Grace/2, lua.AsksLater: now + trip + line.Grace,
+	} {
+		p := refused(role)
+		p.Released(now)
+		require.Equal(t, want, p.AskAt())
+	}
+}
+
+func TestMessageOfTheLineEndsTheSilenceAndBringsTheNewTTL(t *testing.T) {
+	p := refused(lua.AsksSecond)
+	p.Released(now)
+	p.Told(now, lua.LineNews{State: true, Role: lua.AsksFirst, TTL: time.Second})
+	require.Equal(t, now+time.Second+ms, p.AskAt())
+	p.Released(now)
+	require.Zero(t, p.AskAt(), "it is the first now")
+}
+
+func TestWaiterThatIsCalledAsksWhateverFollows(t *testing.T) {
+	p := refused(lua.AsksLater)
+	p.Told(now, lua.LineNews{Called: true, Role: lua.AsksLater})
+	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, TTL: ttl})
+	require.Zero(t, p.AskAt())
+}
+
+func TestReleaseThatOvertakesTheAnswerIsNotLost(t *testing.T) {
+	p := refused(lua.AsksLater)
+	p.Ask(now, new(lua.LineTerms))
+	p.Released(now)
+	p.Refused(now, trip, ttl, lua.LinePlace{Role: lua.AsksFirst})
+	require.Zero(t, p.AskAt())
+}
+
+func TestWaiterThatIsHeldBackAsksWhenItWasTold(t *testing.T) {
+	p := refused(lua.AsksLater)
+	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
+	require.True(t, p.HeldBack())
+	require.Equal(t, now+trip+line.Grace, p.AskAt(), "it must find out for how long")
+	p.Ask(now, new(lua.LineTerms))
+	p.Refused(now, trip, 0, lua.LinePlace{Role: lua.AsksLater, HeldBack: time.Second})
+	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
+	require.Equal(t, now+time.Second, p.AskAt())
+}
+
+func TestWaiterWhoseEntryIsLostAsksAgain(t *testing.T) {
+	for first, asks := range map[int64]bool{6: false, 7: false, 8: true} {
+		p := refused(lua.AsksLater)
+		p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, TTL: ttl, First: first})
+		require.Equal(t, asks, p.AskAt() == 0)
+	}
+}
+
+func TestNumberLastsUntilAGrant(t *testing.T) {
+	p, terms := refused(lua.AsksLater), new(lua.LineTerms)
+	p.Ask(now, terms)
+	require.EqualValues(t, 7, terms.Number)
+	p.Granted()
+	p.Ask(now, terms)
+	require.Zero(t, terms.Number)
+}
+
+func TestOnlyTheAttemptRightAfterATurnEndsIt(t *testing.T) {
+	var turns line.Turns
+	ask := func(name string, at time.Duration) (terms lua.LineTerms) {
+		turns.Ask(name, at, &terms)
+		return terms
+	}
+	turns.End("a", now, 50*ms, 1)
+	require.Zero(t, ask("b", now))
+	require.Equal(t, lua.LineTerms{Turn: 50 * ms, AfterTurn: true, Counts: true}, ask("a", now))
+	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now))
+	turns.End("a", now, 50*ms, 1)
+	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now+time.Second))
+}
+
+func TestOnlyABusyClientPausesForUncountedWaiters(t *testing.T) {
+	for pause, want := range map[time.Duration]int{0: 3, 2 * line.Grace: 0} {
+		var turns line.Turns
+		blind := 0
+		for at := now; at < now+3500*ms; at += 5*ms + pause {
+			var terms lua.LineTerms
+			turns.End("a", at, 5*ms, 0)
+			if turns.Ask("a", at+pause, &terms); terms.Blind {
+				blind++
+			}
+		}
+		require.Equal(t, want, blind)
+	}
+}

@@ -1,0 +1,82 @@
+package line
+
+import (
+	"hash/maphash"
+	"time"
+
+	"github.com/redlatch/redlatch/lua"
+)
+
+// blindAfter is how long a client keeps a lock busy before it looks for waiters that no release
+// counts. They listen at a replica or another node, or they poll.
+const blindAfter = time.Second
+
+// sharedFor is how long a client remembers that somebody else has wanted a lock.
+const sharedFor = 2 * time.Second
+
+// Turns are the last turns of a client. The table has a fixed size, so that a million names need
+// neither memory nor a timer. A name that pushes another one out costs that one its order once.
+type Turns struct {
+	slots [256]turn
+}
+
+type turn struct {
+	name      uint64
+	ended     time.Duration
+	length    time.Duration
+	busySince time.Duration
+	fresh     bool // no attempt has followed yet
+	heard     bool // another client has got the message of its release
+	sharedTo  time.Duration
+}
+
+var seed = maphash.MakeSeed()
+
+// of returns the turn of a name, or with add a new one; else nil.
+func (ts *Turns) of(name string, now time.Duration, add bool) *turn {
+	hash := maphash.String(seed, name)
+	t := &ts.slots[hash%uint64(len(ts.slots))]
+	switch {
+	case t.name == hash:
+	case add:
+		*t = turn{name: hash, busySince: now}
+	default:
+		return nil
+	}
+	return t
+}
+
+// End is called when the server has confirmed the release that ends a turn. listeners is how many
+// other clients got its message.
+func (ts *Turns) End(name string, now, length time.Duration, listeners int) {
+	t := ts.of(name, now, true)
+	t.ended, t.length, t.fresh, t.heard = now, length, true, listeners > 0
+}
+
+// Refused is called when somebody else was in the way of an attempt.
+func (ts *Turns) Refused(name string, now time.Duration) {
+	ts.of(name, now, true).sharedTo = now + sharedFor
+}
+
+// Shared says whether that has happened lately.
+func (ts *Turns) Shared(name string, now time.Duration) bool {
+	t := ts.of(name, now, false)
+	return t != nil && now < t.sharedTo
+}
+
+// Ask is called when an attempt is sent. It completes the terms, and returns what Shared would.
+func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shared bool) {
+	t := ts.of(name, now, false)
+	if t == nil {
+		return false
+	}
+	if terms.Turn = t.length; t.fresh {
+		terms.AfterTurn, t.fresh = now-t.ended <= Grace, false
+		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now-t.busySince >= blindAfter
+		polls := terms.Publish == ""
+		if terms.Blind || !terms.AfterTurn || polls && now < t.sharedTo { // there each release is a pause
+			t.busySince = now
+		}
+	}
+	return now < t.sharedTo
+}

@@ -1,0 +1,305 @@
+package wait
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/line"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// longestTrip bounds how long the line waits for a client that was called. A stall makes a round
+// trip very long, and says nothing about the distance.
+const longestTrip = 10 * line.Grace
+
+// Line says how a waiter stands in the line in Redis. With the zero value it does not.
+type Line struct {
+	Want    lua.LineWant
+	Kind    string // names the entry, together with the client and the number of permits
+	Variant string // see lua.LineKey
+	Bare    bool   // see lua.LineTerms
+}
+
+// place is that of a queue in the line. Messages change it on the goroutine that reads them, which
+// must not wait for the session's mutex. So it has one of its own.
+type place struct {
+	id      string
+	changed chan struct{}          // capacity one: the first waiter must look at AskAt again
+	news    *topology.Subscription // of the line's channel; guarded by the session's mutex, as the next
+	leave   *lua.LineTerms         // nil unless it may have an entry
+
+	mu sync.Mutex
+	line.Place
+}
+
+// change applies an event. The first waiter is woken only if it must ask earlier, or is held back.
+func (p *place) change(event func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before, held := p.AskAt(), p.HeldBack()
+	if event(); p.AskAt() < before || p.HeldBack() != held {
+		session.Notify(p.changed)
+	}
+}
+
+func (p *place) plan() (askAt time.Duration, heldBack bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.AskAt(), p.HeldBack()
+}
+
+// entryKey names an entry in a line. The readers of a client share one, and have a queue each.
+type entryKey struct{ key, variant, id string }
+
+// lineTerms are those that do not change while a call waits.
+func (w *Waiter[C]) lineTerms() lua.LineTerms {
+	s, l := w.session, &w.terms.Line
+	t := lua.LineTerms{
+		Key: w.terms.Key.Name, Variant: l.Variant, Client: s.ID,
+		Kind: l.Kind, Want: l.Want, Bare: l.Bare, Life: 2 * s.Config.FallbackPoll,
+	}
+	if w.terms.Spin == nil {
+		t.Publish = s.Servers.PublishCommands(w.terms.Key.Name)
+	}
+	return t
+}
+
+// InLineLocked is called for an attempt that is about to be sent, and is no re-entry. It returns
+// the terms for lua.InLine, all but the channel. A single attempt ignores the line, and gets the
+// zero value.
+func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
+	if w.terms.Line.Want == 0 || w.terms.Wait == 0 && w.terms.Within == 0 {
+		return t
+	}
+	t = w.lineTerms()
+	// A waiter that polls can't be called, so a place would keep the lock free until its next poll.
+	t.Guest, t.Last = w.queue == nil || w.queue.first != w || w.terms.Spin != nil, now >= w.lastAtLocked()
+	t.Age, t.Trip = now-w.began, w.queues.trip
+	w.inLine, w.askedLast = !t.Guest, t.Last
+	shared := w.queues.turns.Ask(w.terms.Key.Name, now, &t)
+	if t.Guest {
+		return t
+	}
+	// If it will probably wait, a lingering subscription is joined first. Otherwise the waiter
+	// could not tell whether it has missed a message, and would have to ask twice.
+	if shared && w.queue.sub == nil && w.session.Servers.Subscribed(w.Call.Channel()) > 0 {
+		w.joinChannelsLocked()
+	}
+	if p := w.queue.place; p != nil {
+		p.change(func() { p.Ask(now, &t) })
+	}
+	return t
+}
+
+// placeLocked returns the place of the waiter's queue, which it makes at the first call.
+func (w *Waiter[C]) placeLocked() *place {
+	if w.queue.place == nil {
+		t := w.lineTerms()
+		w.queue.place = &place{id: t.ID(), changed: make(chan struct{}, 1), Place: line.NewPlace(t.Want)}
+	}
+	return w.queue.place
+}
+
+// noteAnswer follows an attempt that was Busy or Failed. A failed one can have entered the line
+// too.
+func (w *Waiter[C]) noteAnswer(o Outcome) {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	now, qs, inTheWay := w.session.Now(), w.queues, o.Place.Number != 0 // without a number, its own client holds
+	if inTheWay && o.Place.HeldBack == 0 {
+		qs.turns.Refused(w.terms.Key.Name, now)
+	}
+	if !w.inLine {
+		return
+	}
+	p := w.placeLocked()
+	if (inTheWay || o.Result != Busy) && p.leave == nil {
+		t := w.lineTerms()
+		p.leave = &t
+		qs.entries[entryKey{t.Key, t.Variant, p.id}]++
+	}
+	if o.Result != Busy {
+		return
+	}
+	qs.noteTripLocked(now - o.Sent)
+	p.change(func() { p.Refused(now, qs.trip, o.ttlLeft(now), o.Place) })
+	w.setHeldBackLocked(o.Place.HeldBack > 0)
+}
+
+// noteTripLocked lets the round trip grow slowly: one slow answer says little about the distance.
+func (qs *Queues[C]) noteTripLocked(trip time.Duration) {
+	if qs.trip > 0 {
+		trip = min(trip, 2*qs.trip)
+	}
+	qs.trip = min(trip, longestTrip)
+}
+
+// GrantedLocked is called when the server has granted an attempt, which also ends the entry.
+func (w *Waiter[C]) GrantedLocked() {
+	if q := w.queue; w.inLine && q != nil && q.place != nil {
+		q.place.change(q.place.Granted)
+		q.heldBack = false
+		w.queues.forgetEntryLocked(q.place)
+	}
+}
+
+// forgetEntryLocked returns how to leave the line, if this was the last queue with that entry.
+func (qs *Queues[C]) forgetEntryLocked(p *place) (leave *lua.LineTerms) {
+	if leave, p.leave = p.leave, nil; leave == nil {
+		return nil
+	}
+	key := entryKey{leave.Key, leave.Variant, p.id}
+	if qs.entries[key]--; qs.entries[key] > 0 {
+		return nil
+	}
+	delete(qs.entries, key)
+	return leave
+}
+
+// leaveLineLocked is for a queue whose last waiter has left. It tries once: an entry that stays
+// costs the others a grace period.
+func (qs *Queues[C]) leaveLineLocked(p *place) {
+	if leave := qs.forgetEntryLocked(p); leave != nil {
+		qs.session.AfterCallLocked(session.Grace+4*qs.trip, func(limit context.Context) {
+			_, _ = session.Call(limit, qs.session, lua.LineLeave(leave))
+		})
+	}
+}
+
+// Release is the end of a client's turn, which Redis has confirmed.
+type Release struct {
+	Length    time.Duration // of the turn
+	Sent      time.Duration // when the release was sent
+	Listeners int           // how many other clients got its message
+}
+
+// EndTurnLocked makes the next attempt for a name go to the end of the line.
+func (qs *Queues[C]) EndTurnLocked(name string, now time.Duration, r Release) {
+	qs.noteTripLocked(now - r.Sent)
+	qs.turns.End(name, now, r.Length, r.Listeners)
+}
+
+// OthersWaitLocked says whether another process has wanted a lock lately.
+func (qs *Queues[C]) OthersWaitLocked(name string) bool {
+	return qs.turns.Shared(name, qs.session.Now())
+}
+
+// readers returns what takes the messages of the two channels.
+func (w *Waiter[C]) readers(p *place) (releases, news func(string)) {
+	now, counting := w.session.Now, "2" // see countOthers in the script
+	if w.terms.Line.Want < lua.WantToRead {
+		counting = "0"
+	}
+	return func(message string) {
+			if message != counting {
+				p.change(func() { p.Released(now()) })
+			}
+		}, func(message string) {
+			if told, ok := lua.ReadLineNews(message, p.id); ok {
+				p.change(func() { p.Told(now(), told) })
+			}
+		}
+}
+
+// awaitCall sleeps until the line or the time says that the first waiter must ask.
+func (w *Waiter[C]) awaitCall(until time.Duration, sub *topology.Subscription) error {
+	timer := time.NewTimer(until - w.session.Now())
+	defer timer.Stop()
+	for {
+		p, askAt := w.plan()
+		left := min(askAt, until) - w.session.Now()
+		if left <= 0 {
+			if askAt == 0 {
+				w.Call.Report(event.Woken)
+			}
+			return w.Ended()
+		}
+		timer.Reset(left)
+		select {
+		case <-timer.C:
+			continue
+		case <-p.changed:
+			continue
+		case <-sub.Wake():
+			w.Call.Report(event.Woken)
+		case <-w.awake:
+		case <-w.ctx.Done():
+		case <-w.shutNow():
+		}
+		return w.Ended()
+	}
+}
+
+// plan says when the first waiter must ask.
+func (w *Waiter[C]) plan() (p *place, askAt time.Duration) {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	p = w.placeLocked()
+	askAt, heldBack := p.plan()
+	if w.setHeldBackLocked(heldBack); heldBack && !w.askedLast {
+		askAt = min(askAt, w.lastAtLocked())
+	}
+	return p, askAt
+}
+
+// A call must not fail only because its client leaves a free lock to those outside the line. So
+// shortly before its end it makes a last attempt, which passes them. On a bare counter it
+// passes everybody, so there those behind the first waiter make one too.
+
+// setTimes notes when the call has begun, and when it must have ended, less a margin for a slow
+// answer.
+func (w *Waiter[C]) setTimes() {
+	w.end = line.Never
+	if w.terms.Line.Want == 0 {
+		return
+	}
+	w.began = w.session.Now()
+	left := line.Never
+	if deadline, limited := w.ctx.Deadline(); limited {
+		left = time.Until(deadline)
+	}
+	if w.terms.Within > 0 {
+		left = min(left, w.terms.Within)
+	}
+	if left < line.Never/2 {
+		w.end = w.began + left - min(left/4, session.Grace)
+	}
+}
+
+func (w *Waiter[C]) lastAtLocked() time.Duration { return w.end - 2*w.queues.trip }
+
+func (w *Waiter[C]) hurriesLocked() bool {
+	return w.terms.Line.Bare && w.queue.heldBack && !w.askedLast && w.session.Now() >= w.lastAtLocked()
+}
+
+func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
+	q := w.queue
+	begins := w.terms.Line.Bare && heldBack && !q.heldBack
+	if q.heldBack = heldBack; !begins {
+		return
+	}
+	now := w.session.Now()
+	for other := w.behind; other != nil; other = other.behind {
+		if !other.askedLast && now >= other.lastAtLocked() {
+			other.wakeLocked()
+		}
+	}
+}
+
+// awaitWake sleeps behind the first waiter, until it is woken or it is time for a last attempt.
+func (w *Waiter[C]) awaitWake() error {
+	if w.terms.Line.Bare && w.end != line.Never {
+		w.session.Mu.Lock()
+		left := w.lastAtLocked() - w.session.Now()
+		w.session.Mu.Unlock()
+		if left > 0 {
+			return w.Pause(left)
+		}
+	}
+	_, err := w.await(nil, nil, w.awake)
+	return err
+}

@@ -1,0 +1,48 @@
+package semaphore
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/counter"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// turn is the time from a grant of the server to the release there, with the hand-offs in between.
+type turn struct {
+	began    time.Duration
+	handOffs int
+}
+
+// handOffLocked gives the permits of a live hold to a waiter of this client, without a request: for
+// the server, nothing changes. So both must have the watchdog's lease, and nobody else may know the
+// ids, or a release by id would hit the next holder. The hold must end if it returns true.
+func (h *hold) handOffLocked(now time.Duration) bool {
+	cfg := &h.session().Config
+	switch {
+	case h.turn.handOffs >= cfg.HandOffLimit, now-h.turn.began >= cfg.HandOffWindow:
+		return false
+	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", h.trustEnd-now < cfg.LockWatchdogTimeout/2:
+		return false
+	}
+	return h.semaphore.counter().OfferLocked(h.permits(), func(waiter counter.Taker) bool {
+		next, takes := waiter.(*acquisition)
+		if !takes || next.granted || !next.hold.usual() || next.hold.semaphore.counter().Keys != h.semaphore.counter().Keys {
+			return false
+		}
+		h.shownIDs, next.hold.ids = next.hold.ids, h.ids
+		next.hold.turn = turn{h.turn.began, h.turn.handOffs + 1}
+		next.sent, next.granted = h.leaseSet, true
+		return true
+	})
+}
+
+// usual says whether the hold is renewed without an end, has no note, and no request can still take
+// it.
+func (h *hold) usual() bool { return h.renewFor == forEver && !h.noted && !h.unanswered }
+
+// share is the length of the hold's turn, as if it had been spread over all permits. answer is that
+// to its release.
+func (h *hold) share(answer lua.Grant, ended time.Duration) time.Duration {
+	total := max(answer.Count.Value+answer.Count.Permits, int64(h.permits()))
+	return (ended - h.turn.began) / time.Duration(total) * time.Duration(h.permits())
+}
