@@ -97,7 +97,10 @@ func (h *Hub) JoinWith(name string, wake chan struct{}) *Subscription {
 // messages, with the Hub's mutex held: it must neither block nor call the Hub. With nil, this is
 // JoinWith.
 func (h *Hub) JoinReading(name string, wake chan struct{}, read func(message string)) *Subscription {
-	s := &Subscription{hub: h, wake: wake, read: read, index: notMember}
+	s := &Subscription{hub: h, wake: wake, index: notMember}
+	if read != nil {
+		s.read = &read
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
