@@ -30,6 +30,7 @@ nav:
       - migration-go.md
   - Operate:
       - operations.md
+      - maintenance.md
       - monitoring.md
       - managed-services.md
       - upgrading.md
