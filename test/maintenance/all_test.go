@@ -83,7 +83,7 @@ func (r *row) end(t *testing.T) {
 	if t.Failed() {
 		r.verdict = "FAIL"
 	}
-	fmt.Printf("%-4s %s on %s\n", r.verdict, r.procedure, r.server)
+	fmt.Printf("%-4s %s on %s: %d calls failed, stall %.1f s\n", r.verdict, r.procedure, r.server, r.failed, r.stall.Seconds())
 }
 
 func (t *table) add(procedure, server string) *row {
