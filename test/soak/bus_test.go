@@ -19,9 +19,10 @@ type bus struct {
 	mu    sync.Mutex      // guards the rest
 	apart map[string]bool // the ids of the nodes on one side; empty when all are connected
 	links map[*busLink]bool
+	ids   map[string]string // of the nodes, by their addresses
 }
 
-// busLink is a connection from one node to another, by their ids.
+// busLink is a connection from the node with an id to the node at an address.
 type busLink struct {
 	from, to       string
 	client, server net.Conn
@@ -30,7 +31,7 @@ type busLink struct {
 // connectBus puts a bus between the nodes, and ends it with the test.
 func connectBus(t *testing.T, nodes []*redistest.Node) *bus {
 	t.Helper()
-	b := &bus{links: make(map[*busLink]bool)}
+	b := &bus{links: make(map[*busLink]bool), ids: make(map[string]string)}
 	for _, n := range nodes {
 		_, text, err := net.SplitHostPort(n.Addr())
 		require.NoError(t, err)
@@ -38,8 +39,8 @@ func connectBus(t *testing.T, nodes []*redistest.Node) *bus {
 		require.NoError(t, err)
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		id := n.Do(t, "CLUSTER", "MYID").Text()
-		go b.accept(listener, id, "127.0.0.1:"+strconv.Itoa(port+10_000))
+		b.identify(t, n)
+		go b.accept(listener, n.Addr(), "127.0.0.1:"+strconv.Itoa(port+10_000))
 		t.Cleanup(func() { assert.NoError(t, listener.Close()) })
 		_, announced, err := net.SplitHostPort(listener.Addr().String())
 		require.NoError(t, err)
@@ -47,6 +48,15 @@ func connectBus(t *testing.T, nodes []*redistest.Node) *bus {
 		n.Do(t, "CONFIG", "REWRITE") // for its next start
 	}
 	return b
+}
+
+// identify notes the id that the node has now.
+func (b *bus) identify(t *testing.T, n *redistest.Node) {
+	t.Helper()
+	id := n.Do(t, "CLUSTER", "MYID").Text()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ids[n.Addr()] = id
 }
 
 // accept ends when the listener is closed, and the connections end with the nodes.
@@ -92,7 +102,7 @@ func (b *bus) serve(client net.Conn, to, target string) {
 func (b *bus) add(l *busLink) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.apart[l.from] != b.apart[l.to] {
+	if b.apart[l.from] != b.apart[b.ids[l.to]] {
 		return false
 	}
 	b.links[l] = true
@@ -114,7 +124,7 @@ func (b *bus) divide(ids ...string) {
 		b.apart[id] = true
 	}
 	for l := range b.links {
-		if b.apart[l.from] != b.apart[l.to] {
+		if b.apart[l.from] != b.apart[b.ids[l.to]] {
 			_ = l.client.Close()
 			_ = l.server.Close()
 		}

@@ -31,7 +31,7 @@ type record struct {
 	Wrote  int64  `json:"wrote,omitempty"` // after the write
 	Write  write  `json:"write,omitempty"`
 	Text   string `json:"text,omitempty"`  // an error, or what a fault does
-	Loses  bool   `json:"loses,omitempty"` // the fault can lose acknowledged data
+	Loses  string `json:"loses,omitempty"` // the kind of the fault, if it can lose acknowledged data
 	Usage  *usage `json:"usage,omitempty"`
 }
 

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -67,10 +68,8 @@ func (v *verdict) judgePlaces(b *book) {
 			if len(open) <= room[name] {
 				continue
 			}
-			v.overlaps++
-			if slices.ContainsFunc(open, func(o *section) bool { return v.lost(o.called, s.entered) }) {
-				v.excused++
-			} else {
+			first := slices.MinFunc(open, func(a, b *section) int { return cmp.Compare(a.called, b.called) })
+			if !v.excuseOverlap(first.called, s.entered, open...) {
 				v.fail("%s has room for %d, and %d were certain of it at a time: %v", name, room[name], len(open), open)
 			}
 		}
@@ -127,7 +126,7 @@ func TestJudgeCountsPermitsAndTickets(t *testing.T) {
 	ticket := func(what what, at int64) record {
 		return record{What: what, Worker: "a", Lock: "travel:plain", Text: "ticket", Call: at * ms, At: at * ms, Until: 90 * ms}
 	}
-	two, loss := slices.Concat(holder("a", goPermits, 10), holder("b", goPermits, 20)), record{What: mended, Call: 25 * ms, At: 26 * ms, Loses: true}
+	two, loss := slices.Concat(holder("a", goPermits, 10), holder("b", goPermits, 20)), record{What: mended, Call: 25 * ms, At: 26 * ms, Loses: "a crash"}
 	for name, test := range map[string]struct {
 		records []record
 		wrong   string

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ func TestJudgeFindsWhatIsWrongAndExcusesWhatIsKnown(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
 	waiter := record{What: entered, Worker: "b", Lock: "plain", At: second, Until: 2 * second}
-	loss := record{What: mended, Call: int64(15 * time.Millisecond), At: int64(16 * time.Millisecond), Loses: true}
+	loss := record{What: mended, Call: int64(15 * time.Millisecond), At: int64(16 * time.Millisecond), Loses: "a crash"}
 	for name, test := range map[string]struct {
 		records []record
 		more    []record
@@ -42,6 +43,10 @@ func TestJudgeFindsWhatIsWrongAndExcusesWhatIsKnown(t *testing.T) {
 		"both inside":         {inside("a", "plain", 10, 30, 90, 0, written), inside("b", "plain", 20, 40, 90, 0, written), "two owners"},
 		"both inside after a loss of data": {
 			append(inside("a", "plain", 10, 30, 90, 0, written), loss), inside("b", "plain", 20, 40, 90, 0, written), "",
+		},
+		"both inside after planned work": {
+			append(inside("a", "plain", 10, 30, 90, 0, written), record{What: mended, Call: loss.Call, At: loss.At}),
+			inside("java", "plain", 20, 40, 90, 0, written), "two owners",
 		},
 		"an update lost to a late writer": {
 			inside("a", "plain", 10, 40, 15, 0, written), inside("b", "plain", 20, 50, 90, 0, overwrote), "",
@@ -71,6 +76,17 @@ func TestJudgeFindsWhatIsWrongAndExcusesWhatIsKnown(t *testing.T) {
 		require.NotEmpty(t, v.wrong, name)
 		require.Contains(t, v.wrong[0], test.wrong, name)
 	}
+}
+
+func TestVerdictNamesTheCausesOfExcusedOverlaps(t *testing.T) {
+	t.Parallel()
+	const ms = int64(time.Millisecond)
+	v := judge(pointers(slices.Concat(
+		[]record{{What: mended, Call: 15 * ms, At: 16 * ms, Loses: "a crash"}, {What: mended, Call: 115 * ms, At: 116 * ms, Loses: "a takeover"}},
+		inside("a", "plain", 10, 30, 90, 0, written), inside("b", "plain", 20, 40, 90, 0, written),
+		inside("a", "plain", 110, 130, 190, 0, written), inside("java", "plain", 120, 140, 190, 0, written),
+	)), 100*time.Millisecond)
+	require.Contains(t, v.String(), "loss of data: 2\n  1 after a crash, in Go alone\n  1 after a takeover, with Java\n")
 }
 
 // Readers may always be inside, and then there are more of them than package linear has numbers.

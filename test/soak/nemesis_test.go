@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +28,7 @@ type nemesis struct {
 type fault struct {
 	// begin returns what is broken, and what mends it; nil if nothing has to.
 	begin func(n *nemesis) (what string, mend func())
-	loses bool // a server can lose writes that it has acknowledged
+	loses string // what the fault is, if a server can lose writes that it has acknowledged
 }
 
 // run breaks things and mends them, until the time is over. Between two rounds nothing is broken,
@@ -60,11 +61,11 @@ func (n *nemesis) breakSome(topology string) {
 	for i := range 1 + n.random.IntN(3) {
 		kinds := onProcesses
 		if i == 0 {
-			kinds = slices.Concat(onProcesses, onServers[topology])
+			kinds = firstFaults(topology)
 		}
 		chosen := kinds[n.random.IntN(len(kinds))]
 		records = append(records, record{What: broke, Call: now(), Loses: chosen.loses})
-		n.hasLost = n.hasLost || chosen.loses
+		n.hasLost = n.hasLost || chosen.loses != ""
 		text, mend := chosen.begin(n)
 		records[i].Text = text
 		n.add(records[i])
@@ -83,6 +84,14 @@ func (n *nemesis) breakSome(topology string) {
 		mend()
 	}
 	n.waitOK(n.T) // until then there can be two masters
+}
+
+// firstFaults are those that a round can begin with.
+func firstFaults(topology string) []fault {
+	if os.Getenv("REDLATCH_SOAK_PLANNED") != "" {
+		return planned[topology]
+	}
+	return slices.Concat(onProcesses, onServers[topology], planned[topology])
 }
 
 // look writes down who has which lock. It shows why nobody got a lock that seemed to be free.

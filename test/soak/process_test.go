@@ -104,5 +104,6 @@ func (p *process) awaitIdle(t *testing.T) {
 func (p *process) end(t *testing.T) {
 	t.Helper()
 	_ = p.stdin.Close()
+	defer time.AfterFunc(2*endTimeout, func() { _ = p.cmd.Process.Signal(syscall.SIGQUIT) }).Stop()
 	assert.NoError(t, p.cmd.Wait(), "%s:\n%s", p.Name, p.output)
 }

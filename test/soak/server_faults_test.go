@@ -16,33 +16,29 @@ import (
 // onServers are the faults of servers on each topology.
 var onServers = map[string][]fault{
 	"single": append([]fault{
-		{begin: (*nemesis).restart},
 		{begin: (*nemesis).failToSave},
-		{begin: (*nemesis).forget, loses: true},
+		{begin: (*nemesis).forget, loses: "a restart without data"},
 		{begin: (*nemesis).freeze},
 		{begin: (*nemesis).changePassword},
 	}, onAny...),
 	"sentinel": append([]fault{
-		{begin: (*nemesis).forget, loses: true},
-		{begin: (*nemesis).freeze, loses: true},
+		{begin: (*nemesis).forget, loses: "a restart without data"},
+		{begin: (*nemesis).freeze, loses: "a frozen master"},
 		{begin: (*nemesis).freezeReplica},
 		{begin: (*nemesis).freezeSentinel},
-		{begin: (*nemesis).outdateSentinel, loses: true},
-		{begin: (*nemesis).crash, loses: true},
-		{begin: (*nemesis).handOff, loses: true},
-		{begin: (*nemesis).isolate, loses: true},
-		{begin: (*nemesis).changePassword, loses: true}, // the sentinels don't have the new one either
-		{begin: (*nemesis).failToSave, loses: true},     // such a master refuses PING, so it is replaced
+		{begin: (*nemesis).outdateSentinel, loses: "a failover beside a frozen sentinel"},
+		{begin: (*nemesis).crash, loses: "a crash of the master"},
+		{begin: (*nemesis).isolate, loses: "a master that only clients reach"},
+		{begin: (*nemesis).changePassword, loses: "a password that the sentinels lack"},
+		{begin: (*nemesis).failToSave, loses: "a master that can't save"}, // such a master refuses PING, so it is replaced
 	}, onAny...),
 	"cluster": append([]fault{
-		{begin: (*nemesis).forget, loses: true},
-		{begin: (*nemesis).freeze, loses: true},
+		{begin: (*nemesis).forget, loses: "a restart without data"},
+		{begin: (*nemesis).freeze, loses: "a frozen master"},
 		{begin: (*nemesis).freezeReplica},
-		{begin: (*nemesis).crash, loses: true},
-		{begin: (*nemesis).handOff},
-		{begin: (*nemesis).takeOver, loses: true},
-		{begin: (*nemesis).divide, loses: true},
-		{begin: (*nemesis).moveSlot},
+		{begin: (*nemesis).crash, loses: "a crash of the master"},
+		{begin: (*nemesis).takeOver, loses: "a takeover"},
+		{begin: (*nemesis).divide, loses: "a divided cluster"},
 		{begin: (*nemesis).failToSave},
 		{begin: (*nemesis).changePassword},
 	}, onAny...),
@@ -118,17 +114,6 @@ func (n *nemesis) crash() (string, func()) {
 		n.awaitNewMaster(n.T, dead)
 		dead.Restart(n.T)
 	}
-}
-
-// handOff has a replica take the place of its master, while both live.
-func (n *nemesis) handOff() (string, func()) {
-	if n.cluster != nil {
-		replica := n.replica()
-		replica.Do(n.T, "CLUSTER", "FAILOVER")
-		return "make the replica " + replica.Addr() + " a master", nil
-	}
-	n.replaceMaster(n.sentinels[0])
-	return "have the sentinels replace the master", nil
 }
 
 // replaceMaster asks a sentinel, which refuses while it still ends the failover before.

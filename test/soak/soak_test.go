@@ -11,6 +11,7 @@
 //     with an old fencing token is refused.
 //   - The nemesis breaks up to three things at a time, and mends them (nemesis_test.go). The faults
 //     are in client_faults_test.go and server_faults_test.go. A cluster is divided by bus_test.go.
+//     Planned work, such as a failover or an exchange of nodes, is in planned_test.go.
 //   - Each process writes a history: JSON lines with the times of one clock (history_test.go). That
 //     of the last make soak is in .build/_artifacts.
 //   - The verdict comes from the history alone (verdict_test.go). No two owners may be certain of
@@ -18,14 +19,13 @@
 //     beside a free lock. Package linear checks that one lock can have given these answers.
 //   - No process that waits may be passed over in too many turns (starvation_test.go).
 //   - Further workers use semaphores, and pass holds from process to process (places_test.go).
-//     There
-//     may be no more holders than permits, a ticket counts as a holder and is resumed once at most,
-//     and the permits must be whole at the end (judge_places_test.go).
+//     There may be no more holders than permits, a ticket counts as a holder and is resumed once at
+//     most, and the permits must be whole at the end (judge_places_test.go).
 //
 // docs/guarantees.md allows some of this after certain faults. An overlap is excused only if the
 // history has a fault that can lose data, between the two acquisitions. A lost update is excused
 // only after such a fault, or if one of the writers wrote after the end of its trust. Then the
-// resource must have refused the write if the lock is fenced.
+// resource must have refused the write if the lock is fenced. Planned work excuses nothing.
 package soak
 
 import (
@@ -92,7 +92,7 @@ func soak(t *testing.T, seed uint64, topology string, length time.Duration) {
 		}
 	}()
 	for _, p := range n.processes {
-		<-p.begun
+		fixture.WithinLimit(t, 2*endTimeout, p.begun, "the start of "+p.Name)
 	}
 	n.run(topology, length)
 	for _, p := range n.processes {

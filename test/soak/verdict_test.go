@@ -18,8 +18,9 @@ import (
 type verdict struct {
 	lease                     int64
 	sections, inJava, refused int
-	overlaps, excused         int // after a loss of data
-	lateWrites, outdated      int // outdated is what the gate has refused of them
+	overlaps                  int
+	excused                   map[string]int // the overlaps after a loss of data, by their causes
+	lateWrites, outdated      int            // outdated is what the gate has refused of them
 	lostUpdates               int
 	windows, skipped          int                       // of linearizability; skipped because data was lost in them
 	longest                   [len(kinds)]time.Duration // that anybody slept beside a free lock without a fault, by kind
@@ -28,7 +29,7 @@ type verdict struct {
 	at                        span                      // of all records
 	faults                    []span                    // from the beginning of each to when its effects have ended
 	calm                      int64                     // the time without them, in which waits are judged
-	losses                    []span                    // in which a server may have lost acknowledged data
+	losses                    []loss
 	wrong                     []string
 	tooLong                   []string // those of wrong that a busy machine can cause
 
@@ -38,6 +39,12 @@ type verdict struct {
 
 	tickets                       map[string]*journey
 	permits, javaPermits, resumed int // sections under a permit, and holds that Resume has made
+}
+
+// loss is a time in which a server may have lost acknowledged data.
+type loss struct {
+	span
+	cause string
 }
 
 // span is a time from one moment to another.
@@ -78,7 +85,7 @@ const aftermath = 3
 func judge(history iter.Seq[*record], lease time.Duration) *verdict {
 	v := &verdict{lease: int64(lease), at: span{math.MaxInt64, 0}, begins: make(map[string]usage), ends: make(map[string]usage)}
 	v.waiting, v.stalls = make(map[string]map[string][]span), make(map[string][]span)
-	v.tickets = make(map[string]*journey)
+	v.tickets, v.excused = make(map[string]*journey), make(map[string]int)
 	b := newBook()
 	var exclusions []*record
 	for r := range history {
@@ -175,24 +182,47 @@ func (v *verdict) collect(r *record) {
 		}
 	case mended:
 		v.faults = append(v.faults, span{r.Call, r.At + aftermath*v.lease})
-		if r.Loses {
-			v.losses = append(v.losses, span{r.Call, r.At})
+		if r.Loses != "" {
+			v.losses = append(v.losses, loss{span{r.Call, r.At}, r.Loses})
 		}
 	}
 }
 
 // lost says whether a server may have lost data in this time.
 func (v *verdict) lost(from, to int64) bool {
-	return slices.ContainsFunc(v.losses, func(s span) bool { return s.meets(from, to) })
+	return slices.ContainsFunc(v.losses, func(l loss) bool { return l.meets(from, to) })
+}
+
+// excuseOverlap counts an overlap, and says whether data may have been lost between the two times.
+func (v *verdict) excuseOverlap(from, to int64, owners ...*section) bool {
+	v.overlaps++
+	i := slices.IndexFunc(v.losses, func(l loss) bool { return l.meets(from, to) })
+	if i < 0 {
+		return false
+	}
+	who := ", in Go alone"
+	if slices.ContainsFunc(owners, func(s *section) bool { return inJava(s.owner) }) {
+		who = ", with Java"
+	}
+	v.excused[v.losses[i].cause+who]++
+	return true
+}
+
+// excuses has a line for each cause.
+func (v *verdict) excuses() string {
+	var lines []byte
+	total := 0
+	for _, cause := range slices.Sorted(maps.Keys(v.excused)) {
+		lines = fmt.Appendf(lines, "\n  %d after %s", v.excused[cause], cause)
+		total += v.excused[cause]
+	}
+	return fmt.Sprintf("%d%s", total, lines)
 }
 
 // judgeOverlaps excuses an overlap if data was lost between the two acquisitions.
 func (v *verdict) judgeOverlaps(name string, list []*section) {
 	for _, o := range overlaps(list) {
-		v.overlaps++
-		if v.lost(o.first.called, o.second.entered) {
-			v.excused++
-		} else {
+		if !v.excuseOverlap(o.first.called, o.second.entered, o.first, o.second) {
 			v.fail("%s: two owners were certain of it at a time:\n  %s\n  %s", name, o.first, o.second)
 		}
 	}
@@ -283,13 +313,13 @@ func (v *verdict) String() string {
 		longest = append(longest, kinds[kind]+" "+d.Round(time.Millisecond).String())
 	}
 	return fmt.Sprintf("%d sections, %d of them in Java; %d attempts refused\n"+
-		"overlaps: %d, of them after a loss of data: %d\n"+
+		"overlaps: %d, of them after a loss of data: %s\n"+
 		"late writes: %d, refused by the gate: %d; lost updates: %d\n"+
 		"sections under a permit: %d, %d of them in Java; tickets: %d, %d of them resumed\n"+
 		"order: %d windows, %d of them not judged\n"+
 		"a process was passed over in %d turns at most, of %d that are allowed\n"+
 		"longest waits beside a free lock: %s; judged in the %v of %v that were without faults%s",
-		v.sections, v.inJava, v.refused, v.overlaps, v.excused, v.lateWrites, v.outdated, v.lostUpdates,
+		v.sections, v.inJava, v.refused, v.overlaps, v.excuses(), v.lateWrites, v.outdated, v.lostUpdates,
 		v.permits, v.javaPermits, len(v.tickets), v.resumed, v.windows, v.skipped,
 		v.passed, mostTurns, strings.Join(longest, ", "),
 		time.Duration(v.calm).Round(time.Second), time.Duration(v.at.to-v.at.from).Round(time.Second), uses)
