@@ -15,6 +15,7 @@ func (c *Counter) EndTurn(answer lua.Grant, sent, length time.Duration) {
 	}
 	s := c.Session
 	r := wait.Release{Length: length, Sent: sent}
+	r.Side.Kind = c.Kind
 	if answer.Count.Receivers > 0 {
 		r.Listeners = answer.Count.Receivers - s.Servers.Subscribed(c.Keys.Channel)
 	}

@@ -31,5 +31,6 @@ func (e *Engine) endTurnLocked(answer *releaseReply) {
 	length := now - c.holding.seriesBegan
 	length -= length / 4 / time.Duration(c.holding.handOffs+1)
 	r := wait.Release{Length: length, Sent: c.sent, Listeners: answer.Receivers - answer.own}
+	r.Side.Kind, r.Side.Variant = c.lock.Kind.Name, c.lock.Kind.Variant
 	e.waiters.EndTurnLocked(c.lock.Key, now, r)
 }

@@ -30,7 +30,7 @@
 // wait between its sections:
 //
 //  5. An attempt right after a turn goes to the end of the line. If somebody has heard the release,
-//     the server counts who that is.
+//     the server counts who that is. A waiter for another [Side] of the lock keeps its place.
 //  6. After a second of such attempts, it leaves a pause to waiters that can't be counted.
 //  7. A lock counts as shared for two seconds after a refusal. If its waiters poll, each release
 //     then goes through Redis, as in Java.

@@ -59,6 +59,15 @@ func TestReleaseThatOvertakesTheAnswerIsNotLost(t *testing.T) {
 	require.Zero(t, p.AskAt())
 }
 
+func TestSparePermitsThatOvertakeTheAnswerAreNotLost(t *testing.T) {
+	p := refused(lua.AsksLater)
+	p.Ask(now, new(lua.LineTerms))
+	p.Released(now)
+	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: -ms})
+	p.Refused(now, trip, -ms, lua.LinePlace{Number: 7, Role: lua.AsksLater})
+	require.Equal(t, now+trip+line.Grace, p.AskAt())
+}
+
 func TestWaiterThatIsHeldBackAsksWhenItWasTold(t *testing.T) {
 	p := refused(lua.AsksLater)
 	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
@@ -93,11 +102,11 @@ func TestOnlyTheAttemptRightAfterATurnEndsIt(t *testing.T) {
 		turns.Ask(name, at, &terms)
 		return terms
 	}
-	turns.End("a", now, 50*ms, 1)
+	turns.End("a", line.Side{}, now, 50*ms, 1)
 	require.Zero(t, ask("b", now))
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms, AfterTurn: true, Counts: true}, ask("a", now))
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now))
-	turns.End("a", now, 50*ms, 1)
+	turns.End("a", line.Side{}, now, 50*ms, 1)
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now+time.Second))
 }
 
@@ -107,7 +116,7 @@ func TestOnlyABusyClientPausesForUncountedWaiters(t *testing.T) {
 		blind := 0
 		for at := now; at < now+3500*ms; at += 5*ms + pause {
 			var terms lua.LineTerms
-			turns.End("a", at, 5*ms, 0)
+			turns.End("a", line.Side{}, at, 5*ms, 0)
 			if turns.Ask("a", at+pause, &terms); terms.Blind {
 				blind++
 			}

@@ -88,6 +88,8 @@ func (p *Place) Told(now time.Duration, news lua.LineNews) {
 	}
 	p.silenceAt = Never
 	switch {
+	case p.state == asking && news.Spare >= p.want: // the answer can be older, and say that nothing is free
+		p.askAt = now + p.delay()
 	case p.state == asking:
 		p.askAt = p.after(now, news.TTL)
 	case p.state == heldBack && (news.Spare >= p.want || p.role == lua.AsksFirst):

@@ -22,6 +22,7 @@ type Turns struct {
 
 type turn struct {
 	name      uint64
+	side      Side
 	ended     time.Duration
 	length    time.Duration
 	busySince time.Duration
@@ -29,6 +30,9 @@ type turn struct {
 	heard     bool // another client has got the message of its release
 	sharedTo  time.Duration
 }
+
+// Side tells apart the locks under one name: read and write locks, and groups.
+type Side struct{ Kind, Variant string }
 
 var seed = maphash.MakeSeed()
 
@@ -48,9 +52,9 @@ func (ts *Turns) of(name string, now time.Duration, add bool) *turn {
 
 // End is called when the server has confirmed the release that ends a turn. listeners is how many
 // other clients got its message.
-func (ts *Turns) End(name string, now, length time.Duration, listeners int) {
+func (ts *Turns) End(name string, side Side, now, length time.Duration, listeners int) {
 	t := ts.of(name, now, true)
-	t.ended, t.length, t.fresh, t.heard = now, length, true, listeners > 0
+	t.side, t.ended, t.length, t.fresh, t.heard = side, now, length, true, listeners > 0
 }
 
 // Refused is called when somebody else was in the way of an attempt.
@@ -65,12 +69,14 @@ func (ts *Turns) Shared(name string, now time.Duration) bool {
 }
 
 // Ask is called when an attempt is sent. It completes the terms, and returns what Shared would.
+// The terms must have their Number.
 func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shared bool) {
 	t := ts.of(name, now, false)
 	if t == nil {
 		return false
 	}
-	if terms.Turn = t.length; t.fresh {
+	keepsPlace := terms.Number != 0 && t.side != Side{terms.Kind, terms.Variant} // the turn was not its own
+	if terms.Turn = t.length; t.fresh && !keepsPlace {
 		terms.AfterTurn, t.fresh = now-t.ended <= Grace, false
 		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now-t.busySince >= blindAfter
 		polls := terms.Publish == ""

@@ -80,6 +80,10 @@ func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
 	t.Guest, t.Last = w.queue == nil || w.queue.first != w || w.terms.Spin != nil, now >= w.lastAtLocked()
 	t.Age, t.Trip = now-w.began, w.queues.trip
 	w.inLine, w.askedLast = !t.Guest, t.Last
+	if w.inLine && w.queue.place != nil {
+		p := w.queue.place
+		p.change(func() { p.Ask(now, &t) })
+	}
 	shared := w.queues.turns.Ask(w.terms.Key.Name, now, &t)
 	if t.Guest {
 		return t
@@ -88,9 +92,6 @@ func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
 	// could not tell whether it has missed a message, and would have to ask twice.
 	if shared && w.queue.sub == nil && w.session.Servers.Subscribed(w.Call.Channel()) > 0 {
 		w.joinChannelsLocked()
-	}
-	if p := w.queue.place; p != nil {
-		p.change(func() { p.Ask(now, &t) })
 	}
 	return t
 }
@@ -172,6 +173,7 @@ func (qs *Queues[C]) leaveLineLocked(p *place) {
 
 // Release is the end of a client's turn, which Redis has confirmed.
 type Release struct {
+	Side      line.Side     // that had the turn
 	Length    time.Duration // of the turn
 	Sent      time.Duration // when the release was sent
 	Listeners int           // how many other clients got its message
@@ -180,7 +182,7 @@ type Release struct {
 // EndTurnLocked makes the next attempt for a name go to the end of the line.
 func (qs *Queues[C]) EndTurnLocked(name string, now time.Duration, r Release) {
 	qs.noteTripLocked(now - r.Sent)
-	qs.turns.End(name, now, r.Length, r.Listeners)
+	qs.turns.End(name, r.Side, now, r.Length, r.Listeners)
 }
 
 // OthersWaitLocked says whether another process has wanted a lock lately.

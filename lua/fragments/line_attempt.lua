@@ -121,6 +121,11 @@ local function inLine(probe, granted)
             end
             return reply
         end
+        -- Permits can look free and be refused: an older release has reserved them, or their lease
+        -- has ended by one clock only. Those who wait would call each other without a pause.
+        if not ofLock and me.size <= free then
+            free, ttl = 0, reply[3] or -1
+        end
     end
     if not own and not me.guest and #members < longestLine then
         own = insert(placeFor(number), number, me.id, me.want)

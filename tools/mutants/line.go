@@ -83,6 +83,14 @@ func init() {
 			"now-t.busySince >= blindAfter", "!OUT && now-t.busySince >= blindAfter",
 		},
 		{
+			"line: the turn of another side costs no place", "internal/line/turns.go",
+			"t.fresh && !keepsPlace", "t.fresh && (OUT || !keepsPlace)",
+		},
+		{
+			"line: nobody is called to permits that are refused", "lua/fragments/line_attempt.lua",
+			"if not ofLock and me.size <= free then", "if false then",
+		},
+		{
 			"line: a shared spin lock is not handed off", "internal/engine/handoff.go",
 			"if l.Spin != nil &&", "if !OUT && l.Spin != nil &&",
 		},
@@ -111,6 +119,8 @@ func init() {
 		"line: a release that overtakes the answer counts":     {"internal/line", "TestReleaseThatOvertakesTheAnswerIsNotLost"},
 		"line: a message brings the TTL of the new holder":     {"test/turns", "TestWaiterLearnsTheLeaseOfEachNewHolder"},
 		"line: a busy client pauses for uncounted waiters":     {"test/turns", "TestServiceThatNoReleaseCountsGetsTurns"},
+		"line: the turn of another side costs no place":        {"test/turns", "TestWriterKeepsItsPlaceWhenAReadOfItsOwnClientEnds"},
+		"line: nobody is called to permits that are refused":   {"test/turns", "TestWaitersDoNotCallEachOtherToReservedPermits"},
 		"line: a shared spin lock is not handed off":           {"test/turns", "TestSpinLockIsFreeBetweenSectionsWhileOthersPoll"},
 		"line: a permit whose id is known is not handed off":   {"semaphore", "TestPermitIsHandedToAWaiterOfTheSameClientWithinATurn"},
 	})
