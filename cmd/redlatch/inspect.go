@@ -140,6 +140,9 @@ func detailRows(d *locks.Details) [][]string {
 		t.addMore("permit", int(d.Counter.Held)-len(d.Permits))
 	}
 	t.addOwners(d)
+	for i, p := range d.Line {
+		t.add("in line "+strconv.Itoa(i+1), placeText(p))
+	}
 	if d.Token != 0 {
 		t.add("token", strconv.FormatInt(d.Token, 10))
 	}
@@ -193,6 +196,37 @@ func (t *details) addOwners(d *locks.Details) {
 		t.addOwner("waiter "+strconv.Itoa(i+1), w.Owner, w.Client, state+", "+locks.Short(w.Left)+" left")
 	}
 	t.addMore("waiter", d.Queued-len(d.Queue))
+}
+
+// placeText says who waits, for what, and for how long so far.
+func placeText(p locks.Place) string {
+	who, what := waiterName(p), "the lock"
+	if p.Client != nil {
+		who = clientText(p.Client)
+	}
+	switch {
+	case p.ClientID == "" && p.Others > 0:
+		return fmt.Sprintf("%s (%s), for %s", who, plural(p.Others, "client"), locks.Short(p.Waited))
+	case p.ClientID == "":
+		return who + ", for " + locks.Short(p.Waited)
+	case p.Permits > 0:
+		what = plural(int(p.Permits), "permit")
+	case p.Kind == "read", p.Kind == "write":
+		what = "to " + p.Kind
+	}
+	return fmt.Sprintf("%s wants %s, for %s", who, what, locks.Short(p.Waited))
+}
+
+// waiterName is the shortest text that says who has a place.
+func waiterName(p locks.Place) string {
+	switch {
+	case p.Client != nil:
+		return printable.Text(p.Client.Label)
+	case p.ClientID == "":
+		return "Java or older clients"
+	default:
+		return printable.Text(p.ClientID)
+	}
 }
 
 func clientText(c *locks.Client) string {

@@ -96,8 +96,9 @@ Redis command KEYS: * stands for any text, ? for one character.
 ls looks at all keys of all masters, in small steps (SCAN), so it does not block
 the servers. On a very large server, that takes some seconds.
 
-A fair or fenced lock can look plain, and WAITING counts clients that have
-waited in the last seconds. "redlatch inspect NAME" says more.
+A fair or fenced lock can look plain. WAITING has the queue of a fair lock, the
+line of Go's waiters with the first of them, or else the clients that listen.
+"redlatch inspect NAME" says more.
 
 ls also lists a semaphore while permits that expire are out (KIND permits), and
 a semaphore or a latch while somebody waits for it. At other times, Redis has
@@ -261,6 +262,8 @@ func waitingOf(l locks.Lock) string {
 	switch {
 	case l.Queued > 0:
 		return strconv.Itoa(l.Queued) + " queued"
+	case len(l.Line) > 0:
+		return fmt.Sprintf("%d in line, %s: %s", len(l.Line), locks.Short(l.Line[0].Waited), waiterName(l.Line[0]))
 	case l.Waiting > 0:
 		return plural(l.Waiting, "client")
 	default:

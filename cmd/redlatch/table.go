@@ -58,7 +58,7 @@ func lockTable(out io.Writer, rows [][]string) error {
 var cuts = []struct {
 	head  string
 	width int
-}{{"NOTE", 16}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"NOTE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
+}{{"NOTE", 16}, {"WAITING", 10}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"NOTE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
 
 // aligned returns the lines of a table with a head, for a width.
 func aligned(cells [][]string, width int) []string {
@@ -81,7 +81,10 @@ func aligned(cells [][]string, width int) []string {
 	for i, row := range cells {
 		var line strings.Builder
 		for column, text := range row {
-			line.WriteString(padded(shortened(printable.Line(text), widths[column]), widths[column]))
+			if text = printable.Line(text); cells[0][column] == "WAITING" { // it begins with what matters most
+				text = ansi.Truncate(text, widths[column], "…")
+			}
+			line.WriteString(padded(shortened(text, widths[column]), widths[column]))
 		}
 		lines[i] = ansi.Truncate(strings.TrimRight(line.String(), " "), width, "…")
 	}

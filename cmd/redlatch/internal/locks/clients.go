@@ -142,9 +142,14 @@ func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 	}
 }
 
-// name adds to the holders which clients they are. A ticket has the id of the client that made it,
-// but that one has the lock no more.
+// name adds to the holders and the line which clients they are. A ticket has the id of the client
+// that made it, but that one has the lock no more.
 func (c Clients) name(l *Lock) {
+	for i := range l.Line {
+		if client, known := c.Named[l.Line[i].ClientID]; known {
+			l.Line[i].Client = &client
+		}
+	}
 	for i := range l.Holders {
 		if client, known := c.Named[ClientID(l.Holders[i].Owner)]; known && !l.Holders[i].Ticket {
 			l.Holders[i].Client = &client

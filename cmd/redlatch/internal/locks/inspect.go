@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // queueShown is how many waiters and read holds are looked at.
@@ -96,7 +97,9 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 		slot := int(config.Slot(name))
 		d.Slot = &slot
 	}
-	for _, step := range []func(context.Context, *topology.Node, *Details) error{s.readQueue, s.readKeys, s.readValue, s.readChannels, s.readCounter, s.readNotes} {
+	for _, step := range []func(context.Context, *topology.Node, *Details) error{
+		s.readQueue, s.readKeys, s.readValue, s.readChannels, s.readCounter, s.readNotes, s.readParts,
+	} {
 		if err := step(ctx, n, &d); err != nil {
 			return Details{}, err
 		}
@@ -177,6 +180,19 @@ func (s *Servers) readKeys(ctx context.Context, n *topology.Node, d *Details) er
 		}
 	}
 	return nil
+}
+
+// readParts reads the line, and which of the keys are there that only Redlatch has.
+func (s *Servers) readParts(ctx context.Context, n *topology.Node, d *Details) error {
+	keys := []Key{{Name: lineOf(d.Name), Type: "zset"}, {Name: lua.NotesKey(d.Name), Type: "hash"}}
+	var refused bool // then they seem to be missing
+	err := s.ask(ctx, n,
+		into(&keys[0].TTL, ttl, "PTTL", keys[0].Name).ifAllowed(&refused), into(&keys[1].TTL, ttl, "PTTL", keys[1].Name).ifAllowed(&refused))
+	if err == nil && keys[0].TTL != 0 {
+		err = s.readLine(ctx, &d.Lock)
+	}
+	d.Keys = append(d.Keys, slices.DeleteFunc(keys, func(k Key) bool { return k.TTL == 0 })...)
+	return err
 }
 
 // readValue reads how a string begins. It can be a lock of another protocol.

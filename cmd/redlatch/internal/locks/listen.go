@@ -23,7 +23,10 @@ func (s *Servers) subscription(name string) subscription {
 		return allChannels
 	}
 	return func(b rueidis.Builder) []rueidis.Completed { // the topology expects one confirmation for each command
-		return []rueidis.Completed{b.Ssubscribe().Channel(channelOf(name)).Build(), b.Ssubscribe().Channel(rwChannelOf(name)).Build()}
+		return []rueidis.Completed{
+			b.Ssubscribe().Channel(lineOf(name)).Build(), // or the line would keep a place for this listener
+			b.Ssubscribe().Channel(channelOf(name)).Build(), b.Ssubscribe().Channel(rwChannelOf(name)).Build(),
+		}
 	}
 }
 
@@ -117,7 +120,11 @@ func (l *listener) listen(ctx context.Context) error {
 	}
 	defer release()
 	defer client.Close()
-	closed := client.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: l.onMessage})
+	closed := client.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: func(m rueidis.PubSubMessage) {
+		if !ofLine(m) {
+			l.onMessage(m)
+		}
+	}})
 	if err = l.subscribe(ctx, client); err == nil && l.down.Swap(false) {
 		l.onChange(nil)
 	}

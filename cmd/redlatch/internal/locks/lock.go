@@ -51,11 +51,12 @@ type Lock struct {
 	Name    string   `json:"name"`
 	Bytes   []byte   `json:"nameBase64,omitempty"` // the name, if it is no UTF-8
 	Kind    Kind     `json:"kind"`
-	Owners  int      `json:"owners"`    // how many hold it
-	Holders []Holder `json:"holders"`   // the owners, but not many more than 100
-	TTL     Millis   `json:"ttlMs"`     // 0 if nobody holds it, -1 if it never ends
-	Queued  int      `json:"queued"`    // waiters in the queue of a fair lock
-	Waiting int      `json:"listening"` // other clients that wait, or have waited a moment ago
+	Owners  int      `json:"owners"`         // how many hold it
+	Holders []Holder `json:"holders"`        // the owners, but not many more than 100
+	TTL     Millis   `json:"ttlMs"`          // 0 if nobody holds it, -1 if it never ends
+	Queued  int      `json:"queued"`         // waiters in the queue of a fair lock
+	Waiting int      `json:"listening"`      // other clients that wait, or have waited a moment ago
+	Line    []Place  `json:"line,omitempty"` // of those, who comes next; at most 100
 	Token   int64    `json:"token,omitempty"`
 	Counter *Counter `json:"counter,omitempty"` // of a semaphore or a latch, which have no owners
 	Server  string   `json:"server"`
@@ -189,9 +190,9 @@ func lockOf(prefix, companion string) string {
 // readMarker matches the key of a read hold.
 var readMarker = regexp.MustCompile(`^(.+):` + anOwner + `:` + config.ReadTimeoutSuffix + `:[0-9]+$`)
 
-// noteEnd matches what follows the lock's name in a latch or a note: a number or a word, and in the
-// receipt of a semaphore a client id before that.
-var noteEnd = regexp.MustCompile(`:(` + anOwner + `|[^:]*)$`)
+// noteEnd matches what follows the lock's name in a latch or a note: a number or a word, and
+// before that a client id in the receipt of a semaphore, or "line" for a grouped lock.
+var noteEnd = regexp.MustCompile(`:(` + anOwner + `|(line:)?[^:]*)$`)
 
 // partOf returns the name of the lock that a key is a part of, if it is one.
 func partOf(key string) (lock string, is bool) {
