@@ -1,6 +1,9 @@
 package topology
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // excuseLasts is for how long writes count without a missing replica, until it is asked about
 // again. A replica needs longer than that to come back, catch up, and be promoted.
@@ -15,9 +18,9 @@ type question struct {
 	until         time.Time
 	listed, acked int
 
-	since     time.Time // when a replica was first missed; zero: none is
-	successor string    // the history of the replica that has become a master,
-	promoted  time.Time // and when that was first seen; zero: none has
+	since      time.Time   // since when no replica has acknowledged; zero: one has
+	successors []successor // all that were seen,
+	promoted   time.Time   // and when the last of them was first seen
 }
 
 // expected is how many replicas the master should have: those that it has had lately, and those
@@ -61,6 +64,9 @@ func (c *committer) mayWrite() error {
 // judge returns why a write does not count that so many replicas have acknowledged.
 func (c *committer) judge(acked int) error {
 	r := &c.replicas
+	if acked > 0 { // if this one goes silent later, it has its own time
+		c.question.since = time.Time{}
+	}
 	switch {
 	case acked < r.demanded:
 		return tooFew(acked, max(r.linked, r.demanded), r.demanded, c.cfg.SlavesSyncTimeout)
@@ -81,16 +87,18 @@ func (q *question) excuses(listed, acked int) bool {
 // ask asks what has become of the missing replicas, and returns the verdict.
 func (c *committer) ask(acked int) error {
 	r, q, began := &c.replicas, &c.question, time.Now()
-	a, successor := c.topology.inquire(c.node, r.history)
-	if q.since.IsZero() {
+	a, successors := c.topology.inquire(c.node, r.history)
+	if acked == 0 && q.since.IsZero() {
 		q.since = began
 	}
-	if a.has(promoted) && (q.promoted.IsZero() || successor != q.successor) {
-		q.successor, q.promoted = successor, began
+	for _, s := range successors {
+		if !slices.Contains(q.successors, s) { // one that was taken out earlier does not excuse it
+			q.successors, q.promoted = append(q.successors, s), began
+		}
 	}
 	a.acked, a.linked, a.demanded = acked, r.linked, r.demanded > 0
 	a.takenOut = began.Sub(q.promoted) >= patience(c.cfg)
-	a.givenUp = began.Sub(q.since) >= patience(c.cfg) || r.most == 0
+	a.givenUp = acked == 0 && began.Sub(q.since) >= patience(c.cfg) || r.most == 0
 	q.verdict, q.listed, q.acked = a.verdict(c.cfg.SlavesSyncTimeout), r.listed, acked
 	if q.verdict != nil {
 		q.until = time.Now().Add(minGap)

@@ -99,14 +99,17 @@ func (t *Topology) enrolSeeds(master serverRole, roles []serverRole) {
 	t.node(master.address, asDataServer).roster.Store(r)
 }
 
+// successor is a replica that has been promoted, with the history that it has since.
+type successor struct{ address, history string }
+
 // inquire finds out what has become of the replicas of a master whose data has a history. It asks
-// those who would promote one, and then the replicas. successor is the history of a promoted one.
-func (t *Topology) inquire(n *Node, history string) (a absence, successor string) {
+// those who would promote one, and then the replicas. successors are the promoted ones.
+func (t *Topology) inquire(n *Node, history string) (a absence, successors []successor) {
 	r := t.askArbiters(n)
 	a = absence{backed: r.backed, failover: r.failover}
 	a.arbitrated = t.cfg.Servers.Mode() == config.ModeCluster || t.cfg.Servers.Mode() == config.ModeSentinel
 	if a.failover {
-		return a, ""
+		return a, nil
 	}
 	var asked []*Node
 	for _, p := range r.peers {
@@ -128,11 +131,11 @@ func (t *Topology) inquire(n *Node, history string) (a absence, successor string
 			s = standingOf(*role, history)
 		}
 		if a.peers = append(a.peers, s); s == promoted {
-			successor = max(successor, role.history)
+			successors = append(successors, successor{role.address, role.history})
 		}
 	}
 	a.peers = append(a.peers, slices.Repeat([]standing{silent}, len(asked)-len(answers))...)
-	return a, successor
+	return a, successors
 }
 
 // askPeer asks a server for its role; nil: it is stopped.
