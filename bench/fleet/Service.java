@@ -5,7 +5,6 @@ import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -20,11 +19,13 @@ import org.redisson.api.RLock;
 import org.redisson.api.RPermitExpirableSemaphore;
 import org.redisson.api.RSemaphore;
 import org.redisson.api.RedissonClient;
+import org.redisson.config.ClusterServersConfig;
 import org.redisson.config.Config;
 import org.redisson.config.ShardedSubscriptionMode;
+import org.redisson.config.SingleServerConfig;
 import org.redisson.misc.RedisURI;
 
-/** A service of the fleet, on Redisson with its default settings. service.go describes its lines. */
+/** A service of the fleet, on Redisson. service.go describes its lines. */
 public final class Service {
     static final class Network {
         String address, cluster;
@@ -33,8 +34,15 @@ public final class Service {
 
     static final class Job {
         String kind, name;
-        int permits, callers;
+        int permits, clients, callers;
+        boolean fresh;
+        List<Arrival> arrivals = List.of();
         long work, pause, start, end;
+    }
+
+    static final class Arrival {
+        long after;
+        int client;
     }
 
     static final class Section {
@@ -60,29 +68,69 @@ public final class Service {
     private static void serve() throws Exception {
         Gson json = new Gson();
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        RedissonClient client = Redisson.create(config(json.fromJson(in.readLine(), Network.class)));
+        Network network = json.fromJson(in.readLine(), Network.class);
+        RedissonClient own = Redisson.create(config(network, false));
         System.out.println(json.toJson("Java " + System.getProperty("java.version")));
         ExecutorService threads = Executors.newCachedThreadPool();
+        List<RedissonClient> small = new ArrayList<>();
         for (String line; (line = in.readLine()) != null; ) {
             Job job = json.fromJson(line, Job.class);
-            Entrance lock = entrance(client, job);
-            Callable<List<Section>> caller = () -> call(job, lock);
-            List<Section> all = new ArrayList<>();
-            for (Future<List<Section>> done : threads.invokeAll(Collections.nCopies(job.callers, caller))) {
-                all.addAll(done.get());
+            List<RedissonClient> surplus = small.subList(Math.min(job.clients, small.size()), small.size());
+            for (Future<Object> done : threads.invokeAll(surplus.stream().map(Service::shutdown).toList())) {
+                done.get();
             }
-            System.out.println(json.toJson(all));
+            surplus.clear();
+            while (small.size() < job.clients) {
+                small.add(Redisson.create(config(network, true)));
+            }
+            List<RedissonClient> clients = small.isEmpty() ? List.of(own) : small;
+            System.out.println(json.toJson(job.kind.isEmpty() ? List.of() : run(job, network, clients, threads)));
         }
     }
 
-    private static Config config(Network network) {
+    private static Callable<Object> shutdown(RedissonClient client) {
+        return Executors.callable(() -> client.shutdown());
+    }
+
+    private static List<Section> run(Job job, Network network, List<RedissonClient> clients, ExecutorService threads)
+            throws Exception {
+        List<Entrance> locks = clients.stream().map(client -> entrance(client, job)).toList();
+        List<Future<List<Section>>> callers = new ArrayList<>();
+        for (Entrance lock : locks) {
+            Callable<Section> once = () -> job.fresh ? visit(job, network) : section(job, lock);
+            for (int i = 0; i < job.callers; i++) {
+                callers.add(threads.submit(() -> call(job, once)));
+            }
+        }
+        for (Arrival arrival : job.arrivals) {
+            sleepUntil(job.start + arrival.after);
+            callers.add(threads.submit(() -> List.of(section(job, locks.get(arrival.client)))));
+        }
+        List<Section> all = new ArrayList<>();
+        for (Future<List<Section>> done : callers) {
+            all.addAll(done.get());
+        }
+        return all;
+    }
+
+    /** The default settings, but a small service has fewer threads and idle connections: many share a JVM. */
+    private static Config config(Network network, boolean small) {
         Config config = new Config();
+        if (small) {
+            config.setNettyThreads(2).setThreads(2);
+        }
         if (network.cluster.isEmpty()) {
-            config.useSingleServer().setAddress("redis://" + network.address);
+            SingleServerConfig server = config.useSingleServer().setAddress("redis://" + network.address);
+            if (small) {
+                server.setConnectionMinimumIdleSize(2);
+            }
             return config;
         }
-        config.useClusterServers()
-                .addNodeAddress("redis://" + network.address)
+        ClusterServersConfig cluster = config.useClusterServers();
+        if (small) {
+            cluster.setMasterConnectionMinimumIdleSize(2).setSlaveConnectionMinimumIdleSize(2);
+        }
+        cluster.addNodeAddress("redis://" + network.address)
                 .setShardedSubscriptionMode(
                         network.cluster.equals("sharded") ? ShardedSubscriptionMode.ON : ShardedSubscriptionMode.OFF)
                 .setNatMapper(uri -> {
@@ -128,22 +176,35 @@ public final class Service {
         };
     }
 
-    private static List<Section> call(Job job, Entrance lock) throws InterruptedException {
+    private static List<Section> call(Job job, Callable<Section> once) throws Exception {
         ThreadLocalRandom random = ThreadLocalRandom.current();
         List<Section> sections = new ArrayList<>();
         sleepUntil(job.start + random.nextLong(job.pause + 1));
         while (now() < job.end) {
-            Section s = new Section();
-            s.asked = now();
-            Runnable leave = lock.enter();
-            s.began = now();
-            sleepUntil(s.began + job.work);
-            s.ended = now();
-            leave.run();
-            sections.add(s);
+            sections.add(once.call());
             sleepUntil(Math.min(now() + job.pause / 2 + random.nextLong(job.pause + 1), job.end));
         }
         return sections;
+    }
+
+    private static Section section(Job job, Entrance lock) throws InterruptedException {
+        Section s = new Section();
+        s.asked = now();
+        Runnable leave = lock.enter();
+        s.began = now();
+        sleepUntil(s.began + job.work);
+        s.ended = now();
+        leave.run();
+        return s;
+    }
+
+    private static Section visit(Job job, Network network) throws InterruptedException {
+        RedissonClient client = Redisson.create(config(network, true));
+        try {
+            return section(job, entrance(client, job));
+        } finally {
+            client.shutdown();
+        }
     }
 
     private static long now() {

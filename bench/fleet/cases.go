@@ -12,34 +12,41 @@ const (
 	usualRoundTrip = 2500 * time.Microsecond
 )
 
-// The groups of cases, in the order in which they run. The first two are the headline.
-var groups = []string{"migration", "reach", "others", "kinds", permitsGroup, "grid"}
+const (
+	migrationGroup = "migration"
+	randomGroup    = "random"
+	manyGroup      = "many"
+	readersGroup   = "readers"
+	workloadGroup  = "workload"
+	kindsGroup     = "kinds"
+	permitsGroup   = "permits"
+	timingGroup    = "timing"
+	argumentsGroup = "fleet" // has the fleet of the command line
+)
 
-const permitsGroup = "permits"
+// The groups of cases, in the order in which they run.
+var groups = []string{migrationGroup, randomGroup, manyGroup, readersGroup, workloadGroup, kindsGroup, permitsGroup, timingGroup}
 
-// benchCase is a fleet, and what it is measured for.
+// lengthOf is how long the fleets of a group run.
+func lengthOf(group string, length time.Duration) time.Duration {
+	switch group {
+	case migrationGroup, manyGroup, argumentsGroup:
+		return length
+	case randomGroup: // few requests come, and a p99 needs hundreds
+		return length * 3 / 2
+	default:
+		return length / 2
+	}
+}
+
+// benchCase is a fleet with a name.
 type benchCase struct {
 	group, name string
 	fleet       fleet
-	saturated   bool // the lock is always wanted, by services that exclude each other
 	alone       bool // it is not compared with Java
 }
 
 func (c benchCase) title() string { return c.group + "/" + c.name }
-
-// headline is also true for a fleet of the command line, which is in none of the groups.
-func (c benchCase) headline() bool { return !slices.Contains(groups[2:], c.group) }
-
-// The cases that a target is about.
-const (
-	threeInGo    = "3 of 3 in Go"
-	oneProcess   = "one process"
-	oneCaller    = "one caller"
-	withListener = " and a listener"
-	apart        = "up to 12 ms apart"
-	goWriter     = "a Go writer beside readers"
-	javaWriter   = "a Java writer beside readers"
-)
 
 func fleetOf(work, roundTrip time.Duration, services string) fleet {
 	f, err := parseFleet(work, roundTrip, strings.Fields(services))
@@ -55,43 +62,49 @@ func usual(services string) fleet { return fleetOf(usualWork, usualRoundTrip, se
 func mixed(rest string) string { return fmt.Sprintf("go:%[1]s go:%[1]s java:%[1]s", rest) }
 
 func allCases() (cases []benchCase) {
-	add := func(group, name string, f fleet, saturated, alone bool) {
-		cases = append(cases, benchCase{group, name, f, saturated, alone})
-	}
+	compared := func(group, name string, f fleet) { cases = append(cases, benchCase{group, name, f, false}) }
+	alone := func(group, name string, f fleet) { cases = append(cases, benchCase{group, name, f, true}) }
 	for moved := range 4 {
 		services := strings.Repeat("go:plain:4 ", moved) + strings.Repeat("java:plain:4 ", 3-moved)
-		add("migration", fmt.Sprintf("%d of 3 in Go", moved), usual(services), true, false)
+		compared(migrationGroup, fmt.Sprintf("%d of 3 in Go", moved), usual(services))
+	}
+	for _, percent := range []int{20, 35} {
+		gap := (usualWork * 100 / time.Duration(percent)).Round(time.Microsecond)
+		name := fmt.Sprintf("10 services ask for %d %% of the time", percent)
+		compared(randomGroup, name, usual("10xgo:plain:random:"+gap.String()))
+	}
+	compared(manyGroup, "30 services in a loop", usual("30xgo:plain:1"))
+	alone(manyGroup, "100 services in a loop", usual("100xgo:plain:1"))
+	// Long reads overlap, so that the lock is hardly ever free by chance.
+	const longRead = 100 * time.Millisecond
+	for _, language := range []string{golang, java} {
+		writer, by := " "+language+":write:1:50ms", ", writer in "+languageNames[language]
+		compared(readersGroup, "one service with 8 callers"+by, usual("go:read:8"+writer))
+		compared(readersGroup, "10 services read now and then"+by, fleetOf(longRead, usualRoundTrip, "10xgo:read:1:100ms"+writer))
+		alone(readersGroup, "a new client for each read"+by, fleetOf(longRead, usualRoundTrip, "go:read:6new:40ms"+writer))
 	}
 	const long = 30 * time.Millisecond
-	add("reach", "callers that pause", usual(mixed("plain:4:40ms")), true, false)
-	add("reach", "no added delay", fleetOf(usualWork, 0, mixed("plain:4")), true, false)
-	add("reach", "a worker in a loop", fleetOf(long, usualRoundTrip, "go:plain:1 java:plain:1:100ms"), true, false)
-	add("reach", "Java is further away", fleetOf(long, usualRoundTrip, "go:plain:2:10ms java:plain:1:100ms:5ms"), true, false)
-	add("reach", oneProcess, usual("go:plain:4"), true, false)
-	add("reach", oneProcess+withListener, usual("go:plain:4 listener"), true, true)
-	add("reach", oneCaller, usual("go:plain:1"), true, true)
-	add("reach", oneCaller+withListener, usual("go:plain:1 listener"), true, true)
-	add("reach", apart, usual("go:plain:4:0:0.5ms go:plain:4:0:2.5ms go:plain:4:0:12.5ms"), true, true)
-	add("reach", goWriter, usual("go:read:8 go:write:1:50ms"), false, false)
-	add("reach", javaWriter, usual("go:read:8 java:write:1:50ms"), false, false)
-	add("others", "one caller each", usual("go:plain:1 go:plain:1 go:plain:1"), true, false)
-	add("others", "fair", usual("go:fair:4 go:fair:4 go:fair:4"), true, false)
-	add("others", "two writers", usual("go:write:4 java:write:4"), true, false)
+	compared(workloadGroup, "callers that pause", usual(mixed("plain:4:40ms")))
+	compared(workloadGroup, "no added delay", fleetOf(usualWork, 0, mixed("plain:4")))
+	compared(workloadGroup, "a Go worker in a loop, 30 ms sections", fleetOf(long, usualRoundTrip, "go:plain:1 java:plain:1:100ms"))
+	compared(workloadGroup, "Java is further away, 30 ms sections", fleetOf(long, usualRoundTrip, "go:plain:2:10ms java:plain:1:100ms:5ms"))
+	compared(workloadGroup, "one service", usual("go:plain:4"))
+	alone(workloadGroup, "one service and an idle subscriber", usual("go:plain:4 listener"))
+	alone(workloadGroup, "one caller", usual("go:plain:1"))
+	alone(workloadGroup, "one caller and an idle subscriber", usual("go:plain:1 listener"))
+	alone(workloadGroup, "round trips of 0.5, 2.5 and 12.5 ms", usual("go:plain:4:0:0.5ms go:plain:4:0:2.5ms go:plain:4:0:12.5ms"))
+	compared(workloadGroup, "three services with one caller each", usual("go:plain:1 go:plain:1 go:plain:1"))
+	compared(kindsGroup, "fair", usual("go:fair:4 go:fair:4 go:fair:4"))
 	for _, kind := range []string{"fenced", "spin", "write", "multi"} {
-		add("kinds", kind, usual(mixed(kind+":4")), true, false)
+		compared(kindsGroup, kind, usual(mixed(kind+":4")))
 	}
 	for _, kind := range []string{"expirable1", "expirable4", "semaphore1", "semaphore4"} {
-		add(permitsGroup, kind, usual(mixed(kind+":4")), true, false)
+		compared(permitsGroup, kind, usual(mixed(kind+":4")))
 	}
-	for _, roundTrip := range []time.Duration{500 * time.Microsecond, usualRoundTrip, 10 * time.Millisecond} {
-		for _, work := range []time.Duration{time.Millisecond, usualWork, long} {
-			name := fmt.Sprintf("round trip %v section %v ", roundTrip, work)
-			add("grid", name+"saturated", fleetOf(work, roundTrip, mixed("plain:4")), true, false)
-			// A section keeps the lock for its work and a round trip. Twelve callers that each come
-			// once in 24 such times ask for half of the lock's time.
-			pause := 23 * (work + roundTrip)
-			add("grid", name+"half loaded", fleetOf(work, roundTrip, mixed("plain:4:"+pause.String())), false, false)
-		}
+	const short, near, far = time.Millisecond, 500 * time.Microsecond, 10 * time.Millisecond
+	for _, times := range [][2]time.Duration{{near, long}, {usualRoundTrip, short}, {far, short}, {far, long}} {
+		name := fmt.Sprintf("round trip %v, section %v", times[0], times[1])
+		compared(timingGroup, name, fleetOf(times[1], times[0], mixed("plain:4")))
 	}
 	return cases
 }

@@ -3,7 +3,7 @@
 // Java, in the same run. It fails if two processes were inside at once.
 //
 //	make bench-fleet                                # all cases; writes docs/bench-fleet.md
-//	go -C bench run ./fleet -cases migration,reach  # the headline
+//	go -C bench run ./fleet -cases migration,many   # those with one of the words in their titles
 //	go -C bench run ./fleet -cluster sharded        # on three masters; or: -cluster plain
 //	go -C bench run ./fleet -work 30ms go:plain:1 java:plain:1:100ms:10ms
 //
@@ -12,7 +12,11 @@
 // locks). The kinds expirable1, expirable4, semaphore1 and semaphore4 are the two semaphores, with
 // so many permits. The word listener adds a subscriber that never takes the lock.
 //
-// Each service is a process with one client and a proxy of its own. The processes stay for the
-// whole run, so a JVM is warmed up once. They report when each section was asked for, began and
-// ended, by the clock of this machine. All figures come from these times.
+//	30xgo:plain:1            30 small services: one process with 30 clients, each with one caller
+//	10xgo:plain:random:25ms  requests to 10 clients come at random, 25 ms apart on average
+//	go:read:6new             6 callers that open a new client for each section
+//
+// Each service is a process with a proxy of its own. The processes stay for the whole run, so a JVM
+// is warmed up once. They report when each section was asked for, began and ended, by the clock of
+// this machine. All figures come from these times, but the servers count the scripts.
 package main

@@ -80,7 +80,7 @@ func invented(f fleet) *result {
 	return r
 }
 
-func TestPageHasEachTargetWithItsVerdict(t *testing.T) {
+func TestPageHasEachCase(t *testing.T) {
 	var all comparisons
 	for _, bc := range allCases() {
 		c := comparison{benchCase: bc, result: invented(bc.fleet)}
@@ -89,15 +89,9 @@ func TestPageHasEachTargetWithItsVerdict(t *testing.T) {
 		}
 		all = append(all, c)
 	}
-	var verdicts []string
-	for _, target := range all.targets() {
-		verdicts = append(verdicts, target.row()[1]+" "+target.row()[3])
+	for _, c := range all {
+		require.Equal(t, 1, strings.Count(all.summary(), "| "+c.title()+"  ")+strings.Count(all.summary(), "| "+c.title()+" |"), c.title())
 	}
-	require.Equal(t, []string{
-		"0.10 × MISSED", "5.00 × MISSED", "2.00 × MISSED", "90.0 % met", "90.0 % met", "1.00 × met",
-		"0.10 s met", "5.00 s MISSED", "1.00 × met", "1.00 × met", "0.10 × MISSED", "5.00 × MISSED",
-		"0.10 × MISSED", "5.00 × MISSED",
-	}, verdicts)
 
 	require.Empty(t, all.warning())
 	all[0].services[0].measured = 2 * usualRoundTrip
@@ -109,13 +103,32 @@ func TestPageHasEachTargetWithItsVerdict(t *testing.T) {
 	}
 	for file, once := range map[string]string{
 		"bench-fleet.md":       "(benchmarks/fleet.csv)",
-		"benchmarks/fleet.csv": "kinds/spin,as given,java:spin:4,0.00,3.00,0.10,0.00,0.00,5000,5.00,,-work 5ms go:spin:4",
+		"benchmarks/fleet.csv": "kinds/spin,as given,java:spin:4,0.00,3.00,0.10,0.00,0.00,5000,5.00,,,-work 5ms go:spin:4",
 		"benchmarks/fleet.svg": "Go with Redlatch",
 	} {
 		text, err := os.ReadFile(filepath.Join(docs, file))
 		require.NoError(t, err)
 		require.Equal(t, 1, strings.Count(string(text), once), file)
 	}
+}
+
+func TestSummaryHasTheWorstServiceOfEitherLanguage(t *testing.T) {
+	f := usual(mixed("spin:4"))
+	c := comparison{benchCase{group: kindsGroup, name: "spin", fleet: f}, invented(f), invented(f.inJava())}
+	c.services[1].rate, c.services[1].longest = 6, 2*time.Second
+	require.Equal(t, []string{"kinds/spin", "0.20", "0.10", "2000", "5000", "1000"}, c.mixedRow())
+}
+
+func TestRandomRequestsAreTheSameInBothLanguages(t *testing.T) {
+	s := usual("10xgo:plain:random:25ms").services[0]
+	arrivals := s.arrivals(0, 100*time.Second)
+	require.InEpsilon(t, 4000, len(arrivals), 0.05)
+	require.Equal(t, arrivals, s.in(java).arrivals(0, 100*time.Second))
+	clients := make(map[int]bool)
+	for _, a := range arrivals {
+		clients[a.Client] = true
+	}
+	require.Len(t, clients, 10)
 }
 
 func TestPrintedFleetIsItsCommandLine(t *testing.T) {
@@ -128,9 +141,10 @@ func TestPrintedFleetIsItsCommandLine(t *testing.T) {
 
 func TestWrongCommandLinesAreRefused(t *testing.T) {
 	for _, line := range []string{
-		"-cases nothing", "-cases grid,", "-cluster yes", "-length 0", "-work 1ms", "-cases grid go:plain:1", "-cases grid -write x",
+		"-cases nothing", "-cases many,", "-cluster yes", "-length 0", "-work 1ms", "-cases many go:plain:1", "-cases many -write x",
 		"listener", "go:plain", "rust:plain:1", "go:red:1", "go:plain:0", "go:plain:1:40", "go:plain:1:0:-1ms", "go:plain:1 -alone",
 		"go:expirable1:1 java:expirable4:1", "go:plain:1 java:semaphore1:1",
+		"0xgo:plain:1", "xgo:plain:1", "go:plain:random", "go:plain:new", "2xgo:plain:1new",
 	} {
 		_, err := parse(strings.Fields(line), io.Discard)
 		require.Error(t, err, line)
@@ -150,9 +164,20 @@ func TestProxyAddsItsDelay(t *testing.T) {
 }
 
 func TestFleetInGoRuns(t *testing.T) {
-	p, err := parse(strings.Fields("-length 200ms -warm-up 0 -alone go:plain:2 go:multi:1 listener"), io.Discard)
+	p, err := parse(strings.Fields("-length 200ms -warm-up 0 -alone go:plain:2 go:multi:1 3xgo:plain:random:50ms go:plain:1new listener"), io.Discard)
 	require.NoError(t, err)
 	var out strings.Builder
 	require.NoError(t, p.run(t.Context(), &out))
 	require.Contains(t, out.String(), "| go:multi:1")
+	require.Contains(t, out.String(), "| 3xgo:plain:random")
+}
+
+func TestScriptsAreCountedForEachSection(t *testing.T) {
+	l := new(lab)
+	defer func() { require.NoError(t, l.close()) }()
+	require.NoError(t, l.open(t.Context()))
+	f := usual("2xgo:plain:random:1h") // one request, at the start
+	r, err := l.measure(t.Context(), f, 10*time.Millisecond)
+	require.NoError(t, err)
+	require.InDelta(t, 2, r.scripts, 1e-9, "one takes the lock, and one releases it")
 }

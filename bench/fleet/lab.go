@@ -8,12 +8,14 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/bench/internal/page"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
@@ -33,6 +35,7 @@ type lab struct {
 	warmUp    time.Duration // of a new JVM
 	servers   []string
 	redis     string        // its version
+	commit    string        // of the checkout
 	overhead  time.Duration // by how much a round trip is longer than what a proxy adds
 	classpath func() (string, error)
 	processes map[string][]*process // by language
@@ -71,6 +74,7 @@ func (l *lab) open(ctx context.Context) error {
 	}
 	_, l.redis, _ = strings.Cut(info.Text(), "redis_version:")
 	l.redis, _, _ = strings.Cut(l.redis, "\r\n")
+	l.commit = page.Commit(ctx)
 	return l.calibrate(ctx)
 }
 
@@ -111,12 +115,46 @@ func (l *lab) measure(ctx context.Context, f fleet, length time.Duration) (*resu
 	if err != nil {
 		return nil, err
 	}
+	before, err := l.scripts()
+	if err != nil {
+		return nil, err
+	}
 	r, err := l.run(ctx, f, processes, length)
 	if err != nil {
 		return nil, err
 	}
+	after, err := l.scripts()
+	if err != nil {
+		return nil, err
+	}
+	r.scripts = after - before
+	for _, p := range processes { // idle clients would disturb the next fleet
+		if err := p.resize(ctx, 0); err != nil {
+			return nil, err
+		}
+	}
 	return r.evaluate()
 }
+
+// scripts is how many scripts the servers have run so far.
+func (l *lab) scripts() (sum int, err error) {
+	for _, server := range l.servers {
+		info, err := redistest.At(server).TryDo("INFO", "commandstats")
+		if err != nil {
+			return 0, err
+		}
+		for _, match := range scriptCalls.FindAllStringSubmatch(info.Text(), -1) {
+			calls, err := strconv.Atoi(match[1])
+			if err != nil {
+				return 0, err
+			}
+			sum += calls
+		}
+	}
+	return sum, nil
+}
+
+var scriptCalls = regexp.MustCompile(`cmdstat_eval\w*:calls=(\d+)`)
 
 // staff returns a warm process for each service. It starts those that are missing.
 func (l *lab) staff(ctx context.Context, f fleet) (processes []*process, err error) {
@@ -135,12 +173,17 @@ func (l *lab) staff(ctx context.Context, f fleet) (processes []*process, err err
 		}
 		p := l.processes[s.language][used[s.language]]
 		used[s.language]++
-		if !p.warm[s.kind] { // its classes and scripts are not loaded yet
+		if err := p.resize(ctx, s.clients); err != nil {
+			return nil, err
+		}
+		if !p.warm[s.kind] || s.clients > 0 { // classes, scripts or connections are still missing
 			p.warm[s.kind], warmUp = true, max(warmUp, l.warmUp/10, lead)
 		}
 		processes = append(processes, p)
 		// The pause lets each process have the lock, and wait for it.
-		warm.services = append(warm.services, service{language: s.language, kind: s.kind, callers: 2, pause: time.Millisecond})
+		warm.services = append(warm.services, service{
+			language: s.language, kind: s.kind, clients: s.clients, callers: 2, pause: time.Millisecond,
+		})
 	}
 	if warmUp > 0 {
 		_, err = l.run(ctx, warm, processes, warmUp)
@@ -164,7 +207,10 @@ func (l *lab) run(ctx context.Context, f fleet, processes []*process, length tim
 	running, stop := context.WithDeadline(ctx, start.Add(length))
 	defer stop()
 	n := len(processes)
-	r := &record{f, start.UnixMicro(), start.Add(length).UnixMicro(), make([][]section, n), make([][]time.Duration, n)}
+	r := &record{
+		fleet: f, start: start.UnixMicro(), end: start.Add(length).UnixMicro(),
+		sections: make([][]section, n), roundTrips: make([][]time.Duration, n),
+	}
 	errs := make([]error, 2*n)
 	var all sync.WaitGroup
 	for i, p := range processes {
@@ -172,7 +218,11 @@ func (l *lab) run(ctx context.Context, f fleet, processes []*process, length tim
 		for _, proxy := range p.proxies {
 			proxy.add(s.roundTrip - l.overhead)
 		}
-		j := job{s.kind, name, permitsOf(s.kind), s.callers, f.work.Microseconds(), s.pause.Microseconds(), r.start, r.end}
+		j := job{
+			Kind: s.kind, Name: name, Permits: permitsOf(s.kind),
+			Clients: s.clients, Callers: s.callers, Fresh: s.pattern == fresh, Arrivals: s.arrivals(uint64(i), length),
+			Work: f.work.Microseconds(), Pause: s.pause.Microseconds(), Start: r.start, End: r.end,
+		}
 		all.Go(func() { errs[i] = p.ask(ctx, j, &r.sections[i]) })
 		all.Go(func() { r.roundTrips[i], errs[n+i] = p.proxies[0].roundTrips(running, lead) })
 	}

@@ -61,7 +61,8 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 	flags.SetOutput(stderr)
 	words := flags.String("cases", "", "only cases with one of these words in their titles, such as migration,spin; "+
 		"the groups are "+strings.Join(groups, ", "))
-	flags.DurationVar(&p.length, "length", 8*time.Second, "how long a fleet runs; those of the groups after reach run half as long")
+	flags.DurationVar(&p.length, "length", 8*time.Second,
+		"how long a fleet of the groups migration and many runs; random runs 1.5 times as long, the others half as long")
 	flags.DurationVar(&p.warmUp, "warm-up", 10*time.Second, "how long a new JVM works before it is measured")
 	flags.StringVar(&p.cluster, "cluster", "", "use three masters, whose messages are `sharded` (SPUBLISH) or plain (PUBLISH)")
 	flags.StringVar(&p.write, "write", "", "write the page, its plot and its data into the `folder`")
@@ -87,7 +88,7 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 	case *words != "":
 		err = errors.New("give either -cases or a fleet")
 	default:
-		p.cases = []benchCase{{group: "fleet", name: "of the arguments", alone: *alone}}
+		p.cases = []benchCase{{group: argumentsGroup, name: "of the arguments", alone: *alone}}
 		p.cases[0].fleet, err = parseFleet(*work, *roundTrip, flags.Args())
 	}
 	if err == nil && p.write != "" && !slices.ContainsFunc(p.cases, func(c benchCase) bool { return c.group == groups[0] }) {
@@ -116,10 +117,7 @@ func (p plan) run(ctx context.Context, out io.Writer) (err error) {
 	}
 	var all comparisons
 	for _, bc := range p.cases {
-		c, length := comparison{benchCase: bc}, p.length
-		if !c.headline() {
-			length /= 2
-		}
+		c, length := comparison{benchCase: bc}, lengthOf(bc.group, p.length)
 		if !c.alone && c.fleet.has(golang) {
 			if c.inJava, err = measure(c.fleet.inJava(), length); err != nil {
 				return err
@@ -131,7 +129,7 @@ func (p plan) run(ctx context.Context, out io.Writer) (err error) {
 		all = append(all, c)
 		fmt.Fprintln(out, c.text())
 	}
-	fmt.Fprintf(out, "%s%s. Times are in ms. No sections overlapped.\n", all.targetTable(), l.setting())
+	fmt.Fprintf(out, "%s%s. Waits are in ms. No sections overlapped.\n", all.summary(), l.setting())
 	if warning := all.warning(); warning != "" {
 		fmt.Fprintln(out, warning)
 	}

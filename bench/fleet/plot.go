@@ -37,7 +37,7 @@ func (all comparisons) plotMigration(file string) error {
 		return err
 	}
 	rates.Title.Text, rates.Title.Padding = "Three services share one busy lock, and move to Go one by one", vg.Points(8)
-	waits.X.Label.Text = "a bar for each service: 4 callers, sections of 5 ms, round trips of 2.5 ms"
+	waits.X.Label.Text = "a bar for each service: 4 callers, 5 ms sections, 2.5 ms round trips"
 	waits.X.Label.Padding = vg.Points(6)
 	rates.Legend.Top, rates.Legend.Left, rates.Legend.XOffs = true, true, vg.Points(6)
 	rates.Legend.Padding = vg.Points(3)

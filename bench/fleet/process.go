@@ -108,6 +108,13 @@ func (p *process) ask(ctx context.Context, line, answer any) error {
 	return nil
 }
 
+// resize returns when the process has so many clients of small services.
+func (p *process) resize(ctx context.Context, clients int) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	defer cancel()
+	return p.ask(ctx, job{Clients: clients}, new([]section))
+}
+
 // close kills the process: between jobs it holds nothing, and its servers end, too.
 func (p *process) close() {
 	if p.command != nil && p.command.Process != nil {

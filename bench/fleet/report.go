@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"text/template"
 	"time"
@@ -70,16 +69,15 @@ func (c comparison) rows(r *result, whole string) (rows [][]string) {
 		if compared {
 			rate, longest = c.beside(f)
 		}
-		name := f.language + ":" + f.kind + ":" + strconv.Itoa(f.callers)
 		rows = append(rows, []string{
-			name, ms(f.measured), number(f.rate), number(rate), ms(f.p50), ms(f.p99), ms(f.longest), number(longest), "",
+			f.name(), ms(f.measured), number(f.rate), number(rate), ms(f.p50), ms(f.p99), ms(f.longest), number(longest), "", "",
 		})
 	}
 	rate := math.NaN()
 	if compared {
 		rate = r.rate / c.inJava.rate
 	}
-	return append(rows, []string{whole, "", number(r.rate), number(rate), "", "", "", "", number(100 * r.inUse)})
+	return append(rows, []string{whole, "", number(r.rate), number(rate), "", "", "", "", number(100 * r.inUse), number(r.scripts)})
 }
 
 // text is the figures of a case, for the terminal.
@@ -88,7 +86,7 @@ func (c comparison) text() string {
 	if c.inJava != nil {
 		rows = append(rows, c.rows(c.inJava, "**all in Java**")...)
 	}
-	head := []string{"service", "round trip", "sections/s", "× Java", "p50", "p99", "longest", "× Java", "in use, %"}
+	head := []string{"service", "round trip", "sections/s", "× Java", "p50", "p99", "longest", "× Java", "held, %", "scripts"}
 	return fmt.Sprintf("### %s\n\n`%v`\n\n%s", c.title(), c.fleet, table(head, rows))
 }
 
@@ -96,7 +94,7 @@ func (c comparison) text() string {
 func (all comparisons) writeData(file string) error {
 	records := [][]string{{
 		"case", "run", "service", "round_trip_ms", "sections_per_s", "sections_vs_java",
-		"p50_ms", "p99_ms", "longest_ms", "longest_vs_java", "in_use_percent", "arguments",
+		"p50_ms", "p99_ms", "longest_ms", "longest_vs_java", "in_use_percent", "scripts_per_section", "arguments",
 	}}
 	for _, c := range all {
 		add := func(r *result, run string) {
@@ -114,17 +112,6 @@ func (all comparisons) writeData(file string) error {
 		return err
 	}
 	return os.WriteFile(file, text.Bytes(), 0o600)
-}
-
-func (all comparisons) targetTable() string {
-	var rows [][]string
-	for _, t := range all.targets() {
-		rows = append(rows, t.row())
-	}
-	if rows == nil {
-		return ""
-	}
-	return table([]string{"figure", "measured", "target", "verdict", "case"}, rows)
 }
 
 // warning is empty unless round trips were much longer than a case wanted them.
@@ -147,7 +134,7 @@ func (all comparisons) warning() string {
 // setting is where and with what the lab has measured.
 func (l *lab) setting() string {
 	parts := []string{
-		time.Now().UTC().Format(time.DateOnly), page.Processor(), fmt.Sprintf("%d cores", runtime.NumCPU()),
+		time.Now().UTC().Format(time.DateOnly), l.commit, page.Processor(), fmt.Sprintf("%d cores", runtime.NumCPU()),
 		runtime.GOOS + "/" + runtime.GOARCH, runtime.Version(), "Redis " + l.redis,
 	}
 	if jvms := l.processes[java]; len(jvms) > 0 {
@@ -175,8 +162,9 @@ func (all comparisons) write(p plan, setting string) error {
 	}
 	var text strings.Builder
 	err := template.Must(template.New("page").Parse(pageTemplate)).Execute(&text, map[string]any{
-		"Setting": setting, "Warning": all.warning(), "Cluster": p.cluster, "Plot": plot, "Length": p.length, "Half": p.length / 2,
-		"Targets": all.targetTable(), "Data": data,
+		"Setting": setting, "Warning": all.warning(), "Cluster": p.cluster, "Plot": plot,
+		"Length": p.length, "Short": lengthOf(kindsGroup, p.length), "Long": lengthOf(randomGroup, p.length),
+		"Tables": all.summary(), "Data": data,
 	})
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ type record struct {
 	start, end int64 // as in job
 	sections   [][]section
 	roundTrips [][]time.Duration
+	scripts    int // that the servers ran
 }
 
 // result is the figures of one run.
@@ -21,6 +22,7 @@ type result struct {
 	services []figures
 	rate     float64 // sections a second
 	inUse    float64 // the share of the time in which somebody works under the lock
+	scripts  float64 // for each section, also those that began after the end
 }
 
 // figures are those of one service. A wait that is open at the end of the run counts up to that
@@ -46,7 +48,7 @@ func percentile(times []time.Duration, percent int) time.Duration {
 
 // evaluate fails if the lock did not exclude.
 func (r *record) evaluate() (*result, error) {
-	var all result
+	all := result{scripts: float64(r.scripts) / float64(len(slices.Concat(r.sections...)))}
 	length := micros(r.end - r.start)
 	for i, s := range r.fleet.services {
 		f := figures{service: s, measured: percentile(r.roundTrips[i], 50)}

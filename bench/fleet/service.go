@@ -39,15 +39,26 @@ type network struct {
 }
 
 // job is a service's part in a run. Times are in microseconds, and moments count from 1970.
+//
+// A job without a kind only opens or closes clients, which takes too long for the start of a run.
 type job struct {
-	Kind    string `json:"kind"`
-	Name    string `json:"name"`
-	Permits int    `json:"permits"` // of a semaphore
-	Callers int    `json:"callers"`
-	Work    int64  `json:"work"`
-	Pause   int64  `json:"pause"`
-	Start   int64  `json:"start"`
-	End     int64  `json:"end"` // no caller asks for the lock after it, but those that wait go on
+	Kind     string    `json:"kind"`
+	Name     string    `json:"name"`
+	Permits  int       `json:"permits"` // of a semaphore
+	Clients  int       `json:"clients"` // of small services; 0: the process's own
+	Callers  int       `json:"callers"` // of each client
+	Fresh    bool      `json:"fresh"`   // a caller opens a client for each section
+	Arrivals []arrival `json:"arrivals,omitempty"`
+	Work     int64     `json:"work"`
+	Pause    int64     `json:"pause"`
+	Start    int64     `json:"start"`
+	End      int64     `json:"end"` // no caller asks for the lock after it, but those that wait go on
+}
+
+// arrival is a request that comes whether or not earlier ones are done.
+type arrival struct {
+	After  int64 `json:"after"` // the start
+	Client int   `json:"client"`
 }
 
 // section is when a caller asked for the lock, had got it, and was about to release it.
@@ -67,11 +78,13 @@ func serve(ctx context.Context) error {
 	if err := in.Decode(&n); err != nil {
 		return err
 	}
-	client, err := redlatch.Open(ctx, n.config())
+	own, err := redlatch.Open(ctx, n.config())
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer own.Close()
+	all := &clients{network: n, own: own}
+	defer all.shrink(0)
 	for answer := any(runtime.Version()); ; {
 		if err := out.Encode(answer); err != nil {
 			return err
@@ -82,10 +95,41 @@ func serve(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if answer, err = j.run(ctx, client); err != nil {
+		if answer, err = j.run(ctx, all); err != nil {
 			return err
 		}
 	}
+}
+
+// clients are those of a process.
+type clients struct {
+	network network
+	own     *redlatch.Client
+	small   []*redlatch.Client
+}
+
+// resize keeps n clients of small services open, and returns them, or for 0 the process's own.
+func (c *clients) resize(ctx context.Context, n int) ([]*redlatch.Client, error) {
+	c.shrink(n)
+	for len(c.small) < n {
+		client, err := redlatch.Open(ctx, c.network.config())
+		if err != nil {
+			return nil, err
+		}
+		c.small = append(c.small, client)
+	}
+	if n == 0 {
+		return []*redlatch.Client{c.own}, nil
+	}
+	return c.small, nil
+}
+
+func (c *clients) shrink(n int) {
+	n = min(n, len(c.small))
+	for _, client := range c.small[n:] {
+		_ = client.Close()
+	}
+	c.small = slices.Delete(c.small, n, len(c.small))
 }
 
 func (n network) config() config.Config {
@@ -141,40 +185,77 @@ func (j job) entrance(ctx context.Context, c *redlatch.Client) (_ enter, err err
 	}, err
 }
 
-func (j job) run(ctx context.Context, c *redlatch.Client) ([]section, error) {
-	lock, err := j.entrance(ctx, c)
-	if err != nil {
+func now() int64 { return time.Now().UnixMicro() }
+
+func sleep(n int64) { time.Sleep(micros(n)) }
+
+func (j job) run(ctx context.Context, all *clients) (sections []section, err error) {
+	open, err := all.resize(ctx, j.Clients)
+	if err != nil || j.Kind == "" {
 		return nil, err
 	}
-	sections, errs := make([][]section, j.Callers), make([]error, j.Callers)
+	locks := make([]enter, len(open))
+	for i, c := range open {
+		if locks[i], err = j.entrance(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	var mu sync.Mutex
+	note := func(s section, failure error) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		sections, err = append(sections, s), errors.Join(err, failure)
+		return err == nil
+	}
 	var callers sync.WaitGroup
-	for i := range j.Callers {
-		callers.Go(func() { sections[i], errs[i] = j.call(ctx, lock) })
+	for _, lock := range locks {
+		once := func() bool { return note(j.section(ctx, lock)) }
+		if j.Fresh {
+			once = func() bool { return note(j.visit(ctx, all.network)) }
+		}
+		for range j.Callers {
+			callers.Go(func() { j.call(once) })
+		}
+	}
+	for _, a := range j.Arrivals {
+		sleep(j.Start + a.After - now())
+		callers.Go(func() { note(j.section(ctx, locks[a.Client])) })
 	}
 	callers.Wait()
-	return slices.Concat(sections...), errors.Join(errs...)
+	return sections, err
 }
 
 // call is one caller. Its pauses are half to one and a half of the job's, and it begins within one,
 // so that callers do not fall into step.
-func (j job) call(ctx context.Context, lock enter) (sections []section, err error) {
-	now := func() int64 { return time.Now().UnixMicro() }
-	sleep := func(micros int64) { time.Sleep(time.Duration(micros) * time.Microsecond) }
+func (j job) call(once func() (ok bool)) {
 	sleep(j.Start - now() + rand.Int64N(j.Pause+1))
-	for now() < j.End {
-		s := section{Asked: now()}
-		leave, err := lock(ctx)
-		if err != nil {
-			return nil, err
-		}
-		s.Began = now()
-		sleep(j.Work)
-		s.Ended = now()
-		if err := leave(ctx); err != nil {
-			return nil, err
-		}
-		sections = append(sections, s)
+	for now() < j.End && once() {
 		sleep(min(j.Pause/2+rand.Int64N(j.Pause+1), j.End-now()))
 	}
-	return sections, nil
+}
+
+func (j job) section(ctx context.Context, lock enter) (section, error) {
+	s := section{Asked: now()}
+	leave, err := lock(ctx)
+	if err != nil {
+		return s, err
+	}
+	s.Began = now()
+	sleep(j.Work)
+	s.Ended = now()
+	return s, leave(ctx)
+}
+
+// visit is a section of a client that knows nothing of earlier ones.
+func (j job) visit(ctx context.Context, n network) (section, error) {
+	c, err := redlatch.Open(ctx, n.config())
+	if err != nil {
+		return section{}, err
+	}
+	defer c.Close()
+	lock, err := j.entrance(ctx, c)
+	if err != nil {
+		return section{}, err
+	}
+	return j.section(ctx, lock)
 }

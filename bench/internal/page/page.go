@@ -5,8 +5,10 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"image/color"
 	"os"
+	"os/exec"
 	"strings"
 
 	"gonum.org/v1/plot"
@@ -32,6 +34,15 @@ func SaveSVG(file string, height vg.Length, paint func(draw.Canvas)) error {
 	family := []byte("font-family:Liberation Sans")
 	fonts := []byte("font-family:Liberation Sans,Arial,Helvetica,sans-serif")
 	return os.WriteFile(file, bytes.ReplaceAll(text.Bytes(), family, fonts), 0o600)
+}
+
+// Commit is the one that is checked out.
+func Commit(ctx context.Context) string {
+	hash, err := exec.CommandContext(ctx, "git", "rev-parse", "--short", "HEAD").Output()
+	if err != nil {
+		return "unknown commit"
+	}
+	return "commit " + strings.TrimSpace(string(hash))
 }
 
 // Processor is what Linux calls it.
