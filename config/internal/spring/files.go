@@ -49,7 +49,7 @@ func familyOf(path string, names ...string) (f family, named bool) {
 	extension := filepath.Ext(path)
 	stem := strings.TrimSuffix(filepath.Base(path), extension)
 	for _, name := range names {
-		if profile, ok := strings.CutPrefix(stem+"-", name+"-"); ok && slices.Contains(extensions, extension) {
+		if profile, ok := strings.CutPrefix(stem+"-", name+"-"); ok && profile != "-" && slices.Contains(extensions, extension) {
 			return family{properties.Folders(path), names, extensions, strings.TrimSuffix(profile, "-")}, true
 		}
 	}
@@ -92,20 +92,25 @@ func (f family) profiles() (profiles []string) {
 // and the way in which it gets to them.
 func (r *service) findFamily() (f family, way string) {
 	f, _ = familyOf(r.Path, "application")
+	alone, _ := familyOf(r.Path)
 	for _, key := range []string{"spring.config.location", "spring.config.additional-location", "spring.config.import"} {
 		p, _ := properties.LookUp(key, r.spring.All()...)
 		place := strings.TrimPrefix(strings.TrimPrefix(p.Text, "optional:"), "file:")
-		switch alone, _ := familyOf(r.Path); {
+		switch {
 		case p.Text == "":
 		case r.Path == "" || !r.IsLoaded(place):
 			r.Refuse(p.Position, "names further files of the Java service",
 				"load the one with the settings of Redis, in an environment without this variable")
+		case way != "": // an earlier one names the loaded file, too
 		case key == "spring.config.location":
-			return alone, wayOf("file:" + place)
+			f, way = alone, wayOf("file:"+place)
 		default:
 			r.checkAlone(p, alone)
-			return f, wayOf("file:" + place)
+			way = wayOf("file:" + place)
 		}
+	}
+	if way != "" {
+		return f, way
 	}
 	names := r.spring.ValueOf("spring.config.name")
 	if len(names) == 0 || r.Path == "" {
