@@ -16,15 +16,16 @@ local function keepNotes()
     end
     local life = string.format('%.0f', ttl)
     redis.call('pexpire', KEYS[notes], life) -- if the user may not, that shows before HSET
-    if text == '' or redis.call('hexists', KEYS[1], holder) == 0 then
+    local holds = redis.call('hexists', KEYS[1], holder) == 1
+    if holds and text ~= '' then
+        redis.call('hset', KEYS[notes], holder, text)
+        redis.call('pexpire', KEYS[notes], life)
+    else
         redis.call('hdel', KEYS[notes], holder)
-        return
     end
-    redis.call('hset', KEYS[notes], holder, text)
-    redis.call('pexpire', KEYS[notes], life)
-    -- Readers that have crashed leave their notes, which the others keep alive. Those of the ticket
-    -- stay, because the lock can go back to it.
-    if redis.call('hlen', KEYS[notes]) > 2 * redis.call('hlen', KEYS[1]) + 8 then
+    -- Readers that have crashed leave their notes, and spent tickets theirs and their ends, which
+    -- the others keep alive. Those of this ticket stay, because the lock can go back to it.
+    if holds and redis.call('hlen', KEYS[notes]) > 2 * redis.call('hlen', KEYS[1]) + 8 then
         for _, field in ipairs(redis.call('hkeys', KEYS[notes])) do
             if field ~= ticket and field ~= ticket .. ':ends' and redis.call('hexists', KEYS[1], field) == 0 then
                 redis.call('hdel', KEYS[notes], field)
