@@ -34,7 +34,7 @@ type CounterKeys struct {
 
 	// These are for a semaphore whose permits expire.
 
-	Total int           // an acquisition sets it if there is no counter; 0: it does not
+	Total int           // an acquisition or addition sets it if there is no counter; 0: it does not
 	Idle  time.Duration // the keys end so long after the last lease or change; 0: their TTL stays
 }
 
@@ -166,7 +166,7 @@ func SemaphoreAdd(k CounterKeys, r Receipt, permits int, publish string) Call[Gr
 }
 
 func addPermits(k CounterKeys, r Receipt, permits int, way, publish string) Call[Grant] {
-	args := []string{r.number(), strconv.Itoa(permits), way, publish, k.limit(), k.idle()}
+	args := []string{r.number(), strconv.Itoa(permits), way, publish, k.limit(), k.idle(), strconv.Itoa(k.Total)}
 	return Call[Grant]{semaphoreAdd, k.with(r, k.permits()), args, readCount}
 }
 

@@ -50,6 +50,7 @@ if not free then
         redis.call('set', KEYS[1], exact(free), 'px', ARGV[10])
     else
         redis.call('set', KEYS[1], exact(free))
+        redis.pcall('persist', KEYS[4]) -- if the set ended alone, its permits would never come back
     end
 end
 if over > 0 then

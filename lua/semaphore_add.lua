@@ -10,6 +10,7 @@
 -- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
 -- ARGV[5]  limit    the largest sum; a counter that is beyond it already can grow further
 -- ARGV[6]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
+-- ARGV[7]  total    to which they are added if there is no counter, with those that are out; 0: none
 -- reply    1 free -1 receivers  added; so many are free; receivers is -1 if the message was refused
 -- reply    -1       there is no counter
 -- reply    -2       the sum would not fit an int of Java; nothing was changed
@@ -27,18 +28,22 @@ local before, wrong = readCounter()
 if wrong or not before and way == 'existing' or receiptNumber >= number then
     return wrong or {-1}
 end
-local free = (before or 0) + permits
 local out = KEYS[4] ~= KEYS[1] and redis.call('zcard', KEYS[4]) or 0 -- they come back
+local anew = not before and ARGV[7] ~= '0'
+local free = (anew and tonumber(ARGV[7]) - out or before or 0) + permits
 if free + out > limit and free + out - permits <= limit or permits < 0 and free < -2147483648 then
     return {-2}
 end
 writeReceipt('')
-if way == 'add' then
+if way == 'add' or anew then
     redis.call('set', KEYS[1], exact(free))
 else
     redis.call('incrby', KEYS[1], ARGV[2])
 end
+if not before and out > 0 then -- if the set ended alone, its permits would never come back
+    redis.pcall('persist', KEYS[4])
+end
 writeReceipt(exact(free))
 keepIdle(ARGV[6])
-local freed = math.min(free, permits)
+local freed = anew and free or math.min(free, permits)
 return {1, free, -1, freed > 0 and wakeTakers(ARGV[4], freed) or 0}

@@ -35,6 +35,9 @@ if before then
     redis.call('incrby', KEYS[1], exact(free - before))
 elseif ARGV[4] == '0' then
     redis.call('set', KEYS[1], exact(free))
+    if out > 0 then -- if the set ended alone, its permits would never come back
+        redis.pcall('persist', KEYS[4])
+    end
 else
     redis.call('set', KEYS[1], exact(free), 'px', ARGV[4])
 end

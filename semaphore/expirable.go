@@ -52,7 +52,7 @@ func ClockMargin(d time.Duration) Option {
 // Total gives the semaphore so many permits, 1 … 2³¹ − 1, whenever an acquisition finds that it has
 // no total: at its first use, after IdleAfter, and after Redis has lost its data. That takes no
 // further round trip, and also helps a call that already waits. A total that is there stays, as
-// with TrySetPermits; SetPermits changes it.
+// with TrySetPermits; SetPermits changes it. AddPermits adds to this total if there is none.
 func Total(permits int) Option {
 	return Option{func(s *Expirable) {
 		if err := checkRange(permits, 1, math.MaxInt32); err != nil {

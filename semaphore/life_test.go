@@ -137,7 +137,7 @@ func TestIdleSemaphoreLeavesNothingBehind(t *testing.T) {
 		endsIn(time.Minute + idle)
 		require.NoError(r, own.SetPermits(ctx, 2))
 		endsIn(idle)
-		require.NoError(r, own.AddPermits(ctx, 2))
+		require.NoError(r, own.AddPermits(ctx, 0))
 		endsIn(idle)
 
 		r.Release(r.Take(own))
