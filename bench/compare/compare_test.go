@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/redlatch/redlatch/bench/internal/jvm"
 	"github.com/redlatch/redlatch/bench/internal/libraries"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
 func TestMain(m *testing.M) {
@@ -56,16 +59,18 @@ func TestIntervalHasTheTrueMedianInMostRuns(t *testing.T) {
 	}
 }
 
-// Each library locks and unlocks on a real server, or the comparison fails. Multi-locks are left
-// out: those of Redisson can take seconds for one section.
-func TestEachLibraryTakesItsTurns(t *testing.T) {
+// Redlatch and the floors lock and unlock on a real server, or the comparison fails. The other
+// libraries are left to make bench: a fault of theirs must not fail a test.
+func TestRedlatchAndTheFloorsTakeTheirTurns(t *testing.T) {
 	t.Parallel()
 	s, stop, err := launch(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, stop()) }()
 	p := plan{rounds: 2, slice: 10 * time.Millisecond, java: &jvm.Lazy{}}
 	defer func() { require.NoError(t, p.java.Close()) }()
-	p.libraries = libraries.All(p.java)
+	p.libraries = slices.DeleteFunc(libraries.All(p.java), func(l *libraries.Library) bool {
+		return !l.Floor && l.Name != "redlatch"
+	})
 	for _, c := range chosen("8 callers,replica,16,hand,permits", true) {
 		quick := *c
 		quick.load.Time = min(c.load.Time, 50*time.Millisecond)
@@ -80,6 +85,29 @@ func TestEachLibraryTakesItsTurns(t *testing.T) {
 		c.print(&table, players)
 		require.Contains(t, table.String(), "redlatch")
 	}
+}
+
+// deafClient hangs until it is closed, whatever its context says.
+type deafClient chan struct{}
+
+func (d deafClient) Run(context.Context, libraries.Load) (libraries.Outcome, error) {
+	<-d
+	return libraries.Outcome{}, nil
+}
+
+func (d deafClient) Close(context.Context) error { close(d); return nil }
+
+func TestLibraryThatHangsFailsItsComparison(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deaf := &libraries.Library{Name: "deaf", Pairs: func(context.Context, libraries.Servers, int) (libraries.Client, error) {
+			return make(deafClient), nil
+		}}
+		p := plan{rounds: 1, slice: time.Second, libraries: []*libraries.Library{deaf}}
+		_, err := comparisons[0].measure(t.Context(), p, servers{single: new(redistest.Server)})
+		require.ErrorIs(t, err, errOverdue)
+		require.ErrorContains(t, err, "deaf")
+	})
 }
 
 // docs/benchmarks.md is never edited by hand, and the JSON beside it has the same figures.

@@ -24,6 +24,34 @@ type player struct {
 	client libraries.Client
 	load   libraries.Load
 	turns  []turn
+	// overtime is by how much a turn may be longer than its load says.
+	overtime time.Duration
+}
+
+// overtime lets the last of a thousand waiters of a fair lock finish, and a lease end.
+const overtime = 3 * time.Minute
+
+var errOverdue = errors.New("its turn did not end")
+
+// run has the library do a load. A library that hangs need not heed its context, so it is left
+// behind at the deadline. The comparison then fails, and closes its client.
+func (p *player) run(ctx context.Context, load libraries.Load) (libraries.Outcome, error) {
+	limit := load.Time + p.overtime
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w within %v", errOverdue, limit))
+	defer cancel()
+	var outcome libraries.Outcome
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		outcome, err = p.client.Run(ctx, load)
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return outcome, err
+	case <-ctx.Done():
+		return libraries.Outcome{}, context.Cause(ctx)
+	}
 }
 
 // servers are a Redis alone, and one with a replica.
@@ -41,8 +69,10 @@ func (s servers) of(c *comparison) (*redistest.Server, libraries.Servers) {
 // them alike, and each round gives ratios of its own.
 func (c *comparison) measure(ctx context.Context, p plan, s servers) (players []*player, err error) {
 	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
 		for _, l := range players {
-			err = errors.Join(err, l.client.Close(context.WithoutCancel(ctx)))
+			err = errors.Join(err, l.client.Close(ctx))
 		}
 	}()
 	server, addresses := s.of(c)
@@ -51,7 +81,7 @@ func (c *comparison) measure(ctx context.Context, p plan, s servers) (players []
 		if open == nil {
 			continue
 		}
-		opened := &player{Library: l, load: c.load}
+		opened := &player{Library: l, load: c.load, overtime: overtime}
 		opened.load.Prefix = fmt.Sprintf("%d:", len(players))
 		if opened.load.Time == 0 {
 			opened.load.Time = p.slice
@@ -102,7 +132,7 @@ func (p *player) warmUp(ctx context.Context, callers int, jvm time.Duration) err
 		load.Callers = callers
 	}
 	for _, load := range append(loads, load) {
-		if _, err := p.client.Run(ctx, load); err != nil {
+		if _, err := p.run(ctx, load); err != nil {
 			return err
 		}
 	}
@@ -118,7 +148,7 @@ func (p *player) play(ctx context.Context, s *redistest.Server) (t turn, err err
 	if err != nil {
 		return t, err
 	}
-	if t.Outcome, err = p.client.Run(ctx, p.load); err != nil {
+	if t.Outcome, err = p.run(ctx, p.load); err != nil {
 		return t, err
 	}
 	t.server, err = readWork(s)

@@ -111,6 +111,7 @@ func (t *processTaker) take(_ context.Context, names []string, hold time.Duratio
 	return v, err
 }
 
-func (t *processTaker) close(context.Context) error {
+func (t *processTaker) close(ctx context.Context) error {
+	defer context.AfterFunc(ctx, func() { _ = t.command.Process.Kill() })() // it hangs
 	return errors.Join(t.stdin.Close(), t.command.Wait())
 }
