@@ -68,7 +68,16 @@ func nameLineKeys(s *Script) string {
 func LineKey(key, variant string) string { return string(appendLineKey(nil, key, variant)) }
 
 func appendLineKey(b []byte, key, variant string) []byte {
-	return append(append(config.AppendPrefixed(b, config.UnlockLatchPrefix, key), ":line"...), variant...)
+	b = append(config.AppendPrefixed(b, config.UnlockLatchPrefix, key), ":line"...)
+	return append(append(b, variant...), tagMark(key)...)
+}
+
+// tagMark keeps apart the keys beside the different locks a and {a}, which have the same prefix.
+func tagMark(key string) string {
+	if strings.Contains(key, "{") {
+		return ":tagged"
+	}
+	return ""
 }
 
 // LineWant is what a waiter asks for: a number of permits, WantAll or WantToRead.

@@ -86,7 +86,7 @@ return ticket ~= '' and {reply or false, text} or reply
 }
 
 // NotesKey is the hash with the notes of the holders of a lock or a semaphore.
-func NotesKey(key string) string { return note(key, "notes") }
+func NotesKey(key string) string { return note(key, "notes"+tagMark(key)) }
 
 // Note is the text that a holder has after a call. A holder is a field of a lock, or the first id
 // of the permits of one hold.

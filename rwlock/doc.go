@@ -17,9 +17,8 @@
 //
 // A new reader lets an earlier writer in, whether that is in Go or Java, as with sync.RWMutex. So
 // that a read nested in another owner's read can't deadlock, those who wait pass the writer after
-// as long as it had waited before (2 s at least), then after twice that, and so on. A re-entry and
-// a single attempt never yield. Writers leave waiting readers their turn. Java readers never yield,
-// and can starve writers.
+// 2 s, then after 4 s more, and so on. A re-entry and a single attempt never yield. Writers leave
+// waiting readers their turn. Java readers never yield, and can starve writers.
 //
 // # Data in Redis
 //

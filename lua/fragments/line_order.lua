@@ -1,11 +1,12 @@
 -- Whom an attempt must let go first. Needs line_others.
 
 -- For how long an entry that can't be served still holds back one that has arrived then; 0: not at
--- all. Its first round is as long as it has waited before, and they double until one outlasts the
--- holds. Each end lets pass who waits by then.
+-- all. Its rounds double until one outlasts the holds, and each end lets pass who waits by then.
+-- How long it has waited for permits shows how long these are held, so that is its first round.
 local function heldFor(e, arrived)
     local began = e.blocks > 0 and math.min(e.blocks, now) or now
-    local first, length = began, math.max(patience, began - math.floor(e.number / 1000))
+    local waited = ofLock and 0 or math.min(began - math.floor(e.number / 1000), longestFirstRound)
+    local first, length = began, math.max(patience, waited)
     while now >= began + length do
         began, length = began + length, 2 * length
     end
@@ -58,7 +59,8 @@ local function heldBack(place, free)
         elseif heldFor(e, me.arrived) > 0 then
             if not wait then
                 update(e, 'blocks', e.blocks > 0 and e.blocks or now)
-                local due = e.seen + math.max(grace, e.seen - e.blocks) -- a live one is called less and less
+                -- One that lives is called less and less often.
+                local due = e.seen + math.min(math.max(grace, e.seen - e.blocks), patience / 2)
                 if now >= due then
                     call(e)
                 end

@@ -5,7 +5,7 @@
 -- that can't be served first holds back those behind it: they may hold what it waits for. Listeners
 -- that did not come count as idle for idlePrice times as long as was waited for them.
 local grace, patience, idlePrice = 30, 2000, 15
-local longestLine, longestIdle, blindEvery = 1000, 5000, 1000
+local longestLine, longestIdle, longestFirstRound, blindEvery = 1000, 5000, 30000, 1000
 
 -- The place behind all who arrived until then.
 local function placeFor(number)

@@ -220,3 +220,35 @@ func TestServiceThatUsesTicketsStarvesNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestWriterThatDiesAfterLongWaitingHoldsReadersBackForASecondAtMost(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		lock := reads(n.open(config.Config{}, usual))
+		redlatchtest.Hold(t, lock)
+		n.dead("writer", lua.WantAll)
+		stop := background(t, 1, func(ctx context.Context, _ int) {
+			for ctx.Err() == nil {
+				_ = redlatch.Do(ctx, lock, nothing) // it only makes the writer hold somebody back
+			}
+		})
+		for range 700 { // it still answers
+			time.Sleep(10 * ms)
+			n.dead("writer", lua.WantAll)
+		}
+		stop()
+		require.Less(t, took(t, func() (*redlatch.Hold, error) { return lock.Lock(t.Context()) }), 1100*ms)
+	})
+}
+
+func TestLocksWithAndWithoutAHashTagHaveTheirOwnLines(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		redlatchtest.Hold(t, plain(n.open(config.Config{}, usual)))
+		waits := plain(n.open(config.Config{}, usual))
+		defer background(t, 1, func(ctx context.Context, _ int) { _ = redlatch.Do(ctx, waits, nothing) })()
+		time.Sleep(time.Second)
+		tagged := rlock.New(n.open(config.Config{}, usual), "{"+name+"}")
+		require.NoError(t, redlatch.Do(t.Context(), tagged, nothing, redlatch.WithWait(time.Second)))
+	})
+}

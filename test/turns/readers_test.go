@@ -80,7 +80,7 @@ func TestReadInsideOfAReadStandsBackForABoundedTime(t *testing.T) {
 		go func() {
 			written <- redlatch.Do(t.Context(), writes(n.open(config.Config{}, usual)), func(context.Context) error { return nil })
 		}()
-		time.Sleep(100 * ms)
+		time.Sleep(time.Minute)
 		var waits []time.Duration
 		var reentry time.Duration
 		for range 3 {
