@@ -77,21 +77,47 @@ func read(file string) string {
 	return string(text)
 }
 
-var (
-	include   = regexp.MustCompile(`(?m)^( *)--- @include (\w+)\n`)
-	lineStart = regexp.MustCompile(`(?m)^.`) // of a line that is not empty
-	comment   = regexp.MustCompile(`(?m)^[ \t]*--.*\n|[ \t]+--.*$`)
-)
-
 // toSend is the text that a file stands for. A line "--- @include NAME" stands for
-// fragments/NAME.lua. Comments are left out, so that their words change no SHA-1.
+// fragments/NAME.lua. Comments are left out, so that their words change no SHA-1. Each program runs
+// this at its start, where regular expressions would take a tenth of a second.
 func toSend(file string) string {
-	text := include.ReplaceAllStringFunc(file, func(line string) string {
-		match := include.FindStringSubmatch(line)
-		indent, fragment := match[1], strings.TrimSpace(read("fragments/"+match[2]+".lua"))
-		return lineStart.ReplaceAllString(fragment, indent+"$0") + "\n\n"
-	})
-	return strings.TrimLeft(comment.ReplaceAllLiteralString(text, ""), "\n")
+	var text strings.Builder
+	for line := range strings.Lines(file) {
+		code := strings.TrimLeft(line, " \t")
+		if name, includes := strings.CutPrefix(code, "--- @include "); includes {
+			fragment := withoutComments(strings.TrimSpace(read("fragments/"+strings.TrimSpace(name)+".lua")) + "\n\n")
+			text.WriteString(indented(fragment, line[:len(line)-len(code)]))
+		} else {
+			text.WriteString(withoutComments(line))
+		}
+	}
+	return strings.TrimLeft(text.String(), "\n")
+}
+
+func withoutComments(lines string) string {
+	var text strings.Builder
+	for line := range strings.Lines(lines) {
+		code, _, found := strings.Cut(line, "--")
+		if !found {
+			text.WriteString(line)
+		} else if code = strings.TrimRight(code, " \t"); code != "" {
+			text.WriteString(code + "\n")
+		}
+	}
+	return text.String()
+}
+
+// indented puts a prefix before each line that is not empty.
+func indented(lines, prefix string) string {
+	var text strings.Builder
+	text.Grow(len(lines) + len(prefix)*strings.Count(lines, "\n"))
+	for line := range strings.Lines(lines) {
+		if line != "\n" {
+			text.WriteString(prefix)
+		}
+		text.WriteString(line)
+	}
+	return text.String()
 }
 
 // named finds a script for the typed calls; a missing one is a fault of the build and shows at

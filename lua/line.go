@@ -50,7 +50,7 @@ func withLine(s *Script, probe string) *Script {
 		Replies: append(slices.Clone(s.Replies),
 			Param{Name: "list", Meaning: `not taken: "line", the waiter's number and role, ms that it is held back, the script's reply`}),
 		Source: "local terms = table.remove(ARGV, 1)\nlocal function attempt()\n" +
-			lineStart.ReplaceAllString(s.Source, "    $0") + "end\n" + toSend(read("line/"+probe+".lua")),
+			indented(s.Source, "    ") + "end\n" + toSend(read("line/"+probe+".lua")),
 	}
 }
 
@@ -58,9 +58,8 @@ func withLine(s *Script, probe string) *Script {
 // literal ones.
 func nameLineKeys(s *Script) string {
 	line := slices.IndexFunc(s.Keys, func(p Param) bool { return p.Name == "line" }) + 1
-	return strings.NewReplacer(
-		"KEYS[line]", fmt.Sprintf("KEYS[%d]", line), "KEYS[channel]", fmt.Sprintf("KEYS[%d]", len(s.Keys)),
-	).Replace(s.Source)
+	source := strings.ReplaceAll(s.Source, "KEYS[line]", fmt.Sprintf("KEYS[%d]", line))
+	return strings.ReplaceAll(source, "KEYS[channel]", fmt.Sprintf("KEYS[%d]", len(s.Keys)))
 }
 
 // LineKey is the key of the line of a lock or a semaphore, and also the name of its channel.

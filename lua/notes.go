@@ -72,7 +72,7 @@ for _ = 1, 4 do
     table.remove(ARGV, 1)
 end
 local function change()
-` + lineStart.ReplaceAllString(s.Source, "    $0") + `end
+` + indented(s.Source, "    ") + `end
 local reply = change()
 if type(reply) == 'table' and reply.err then
     return reply
