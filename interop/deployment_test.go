@@ -19,6 +19,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/interop/javaagent"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // deployment is some servers that act as one Redis.
@@ -322,7 +323,7 @@ func (f *fixture) listen(t *testing.T, lockName string, owners ...string) *liste
 		l.channels = channels
 	}
 	if f.sharded {
-		l.sharded = server.RecordSharded(t, channels...)
+		l.sharded = server.RecordSharded(t, append(channels, lua.LineKey(lockName, ""))...) // else it counts as a waiter
 	}
 	return l
 }
@@ -333,12 +334,15 @@ func (l *listener) next(t *testing.T) (messages []string) {
 	t.Helper()
 	if l.sharded != nil {
 		for _, m := range l.sharded.Messages(t) {
-			messages = append(messages, m.Channel+" "+m.Payload)
+			if !ofTheLine(m.Channel, m.Payload) {
+				messages = append(messages, m.Channel+" "+m.Payload)
+			}
 		}
 		l.sharded.Reset(t)
 	}
 	for _, m := range l.plain.Messages(t) {
 		switch {
+		case ofTheLine(m.Channel, m.Payload):
 		case !strings.Contains(m.Channel, l.lockName), l.channels != nil && !slices.Contains(l.channels, m.Channel):
 		case l.sharded != nil:
 			messages = append(messages, "not sharded: "+m.Channel+" "+m.Payload)
@@ -348,6 +352,12 @@ func (l *listener) next(t *testing.T) (messages []string) {
 	}
 	l.plain.Reset(t)
 	return messages
+}
+
+// ofTheLine says whether a message is one that Redisson does not get, or ignores: the line counts
+// the listeners of a lock by a 2.
+func ofTheLine(channel, payload string) bool {
+	return isLatch(channel) || payload == "2" && strings.HasSuffix(channel, "}")
 }
 
 func (l *listener) stop() {

@@ -291,7 +291,7 @@ func TestDemoRemovesItsKeysAlthoughNobodyReadsItsOutput(t *testing.T) {
 	require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
 	require.Error(t, cmd.Wait())
 	require.Equal(t, exitSignalled+int(syscall.SIGINT), cmd.ProcessState.ExitCode(), "as after a good verdict, and not by SIGPIPE")
-	require.Zero(t, server.Do(t, "DBSIZE").Int())
+	fixture.RequireNothingLeft(t, server)
 }
 
 func TestACommandIsStoppedInTimeAlthoughTheReaderOfStderrHangs(t *testing.T) {
