@@ -111,7 +111,8 @@ const MaxNoteLength = 1024
 // hold, and goes along with a ticket. It can be any MaxNoteLength bytes; the empty text is no note.
 //
 // An owner with several holds of one lock shows the newest note of these. A multi-lock gives the
-// note to each member. A grouped lock returns errors.ErrUnsupported.
+// note to each member. A grouped lock returns errors.ErrUnsupported. A permit's note is not
+// prolonged by UpdateLease with its id.
 func WithNote(text string) AcquireOption {
 	return func(o *acquireOptions) {
 		if len(text) > MaxNoteLength {
