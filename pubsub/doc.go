@@ -61,6 +61,9 @@
 // CLUSTERDOWN, the Hub tries again with growing pauses. Any other refusal, such as NOPERM, MOVED or
 // an unknown command, becomes the Err of the present members. The next Join tries again.
 //
+// The server refuses an UNSUBSCRIBE, as a cluster's node without slots does: the Hub closes the
+// connection, and goes on as if it were lost. It does not for MOVED or a forbidden command.
+//
 // The server runs a long script, or can't write to its disk: the Hub postpones each UNSUBSCRIBE.
 // rueidis 1.0.79 panics when it sends that command to such a server, so the Hub first sends PING.
 // The user needs +ping, +subscribe and +unsubscribe (or +ssubscribe and +sunsubscribe), and the

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -299,8 +300,26 @@ func (l *link) unsubscribeBatch(c *conn) error {
 	if len(batch) == 0 {
 		return nil
 	}
-	return l.send(c, batch, unsubscribeTimeout, c.unsubscribe, l.unsubscribeRepliedLocked,
-		"the server keeps a channel that nobody needs")
+	var stuck error
+	apply := func(ch *channel, err error) error {
+		if err = l.unsubscribeRepliedLocked(ch, err); needsNewConnection(err) {
+			stuck = fmt.Errorf("the server refused to end the subscription of %s: %w", ch.name, err)
+			return nil
+		}
+		return err
+	}
+	if err := l.send(c, batch, unsubscribeTimeout, c.unsubscribe, apply, "the server keeps a channel that nobody needs"); err != nil {
+		return err
+	}
+	return stuck
+}
+
+// needsNewConnection says whether a refused UNSUBSCRIBE is to be made up for by closing the
+// connection: a node without slots refuses it for good. A command that is not allowed would be
+// refused on the next connection, too, and the server itself drops the channels of a moved slot.
+func needsNewConnection(refusal error) bool {
+	r := reply.Of(refusal)
+	return r.Is() && !r.CommandRefused() && r.Kind != reply.Moved
 }
 
 // send sends the command for each channel of the batch and applies the replies. It logs the

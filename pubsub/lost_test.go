@@ -153,20 +153,19 @@ func TestAChannelThatTheServerDropsIsSubscribedAgain(t *testing.T) {
 	awaitWake(t, s)
 }
 
-func TestARefusedUnsubscribeIsTriedAgain(t *testing.T) {
+// A node that has been taken out of its cluster would refuse for good.
+func TestARefusedUnsubscribeEndsTheConnection(t *testing.T) {
 	f, slot := startCluster(t, redistest.WithConfig("cluster-allow-pubsubshard-when-down", "no"))
-	var pauses pauses
-	h := f.hub(t, pubsub.Options{Retry: pauses.schedule})
-	s := joined(t, h, "{b}news")
+	h := f.hub(t, pubsub.Options{Retry: new(pauses).schedule})
+	s, staying := joined(t, h, "{b}news"), joined(t, h, "{b}staying")
 	f.Do(t, "CLUSTER", "DELSLOTS", slot)
 	eventually(t, func() bool { return !serves(f) }, "the cluster still works")
 
 	s.Leave()
-	eventually(t, func() bool { return pauses.Load() >= 3 }, "not tried again")
-	require.Equal(t, []string{"{b}news"}, f.channels())
+	eventually(t, func() bool { return len(f.channels()) == 0 }, "the server keeps the channel")
 	require.Equal(t, 1, h.Stats().Channels)
-	joined(t, h, "{b}news").Leave()
 
 	f.Do(t, "CLUSTER", "ADDSLOTS", slot)
-	awaitEmpty(t, f, h)
+	awaitConfirmed(t, staying)
+	require.Equal(t, []string{"{b}staying"}, f.channels())
 }

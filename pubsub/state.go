@@ -152,26 +152,15 @@ func (l *link) command() string {
 	return "SUBSCRIBE"
 }
 
-// unsubscribeRepliedLocked handles the reply to an UNSUBSCRIBE. After a refusal that can pass, the
-// subscription is still there: new members can rely on it, and without members the link tries again
-// later. Any other refusal stays, such as a missing permission. Then the Hub forgets the channel
-// and ignores its messages, and the refusal is returned.
+// unsubscribeRepliedLocked handles the reply to an UNSUBSCRIBE. Also after a refusal, which it
+// returns, the Hub forgets the channel and ignores its messages.
 func (l *link) unsubscribeRepliedLocked(ch *channel, err error) error {
 	if ch.err != nil || ch.state != unsubscribing {
 		return nil //nolint:nilerr // ch.err is why the channel was removed before this reply
 	}
-	switch {
-	case err != nil && retryable(err) && ch.wanted():
-		l.confirmLocked(ch)
-	case err != nil && retryable(err):
-		l.setStateLocked(ch, subscribed)
-		l.deferLocked(ch)
-	default:
-		l.setStateLocked(ch, absent)
-		l.queueLocked(ch)
-		return err
-	}
-	return nil
+	l.setStateLocked(ch, absent)
+	l.queueLocked(ch)
+	return err
 }
 
 // setCurrent makes c the connection whose pushes count. It is false after Close.
