@@ -25,6 +25,9 @@ const (
 	askMasters = 5
 	// askGrace is how long the others may still answer when the answers are sufficient.
 	askGrace = 250 * time.Millisecond
+	// heardWithin is how lately a sentinel has heard from one that it is in touch with. They ping
+	// each other every second, and say every two which master they name.
+	heardWithin = 3 * time.Second
 )
 
 // askAll asks nodes and returns what decide makes of their answers. It waits for all of them as
@@ -108,7 +111,8 @@ func (t *Topology) seeds() []string {
 }
 
 // nodesToAsk are the nodes to ask about a cluster or a master below sentinels: the configured ones,
-// some masters of a cluster, and all that are known while nobody confirms the layout.
+// some masters of a cluster, and all that are known while nobody confirms the layout. All sentinels
+// are also asked while a replica is marked: only a majority can give it up.
 func (t *Topology) nodesToAsk(as askedAs) []*Node {
 	addresses := t.seeds()
 	if t.evidence != nil {
@@ -119,7 +123,8 @@ func (t *Topology) nodesToAsk(as askedAs) []*Node {
 			}
 		}
 		rand.Shuffle(len(masters), func(i, j int) { masters[i], masters[j] = masters[j], masters[i] })
-		if !t.evidence.doubted.IsZero() {
+		lacking := slices.ContainsFunc(t.Masters(), func(n *Node) bool { return n.roster.Load().lacksReplica() })
+		if !t.evidence.doubted.IsZero() || as == asSentinel && lacking {
 			for _, address := range t.evidence.servers {
 				others = append(others, address)
 			}
@@ -212,7 +217,7 @@ func (t *Topology) readView(text, at string) (view, error) {
 		if node.master {
 			v.claims = append(v.claims, claim{master: node.id, epoch: node.epoch, slots: node.slots})
 		} else {
-			v.replicas[node.follows] = append(v.replicas[node.follows], peer{node.address, node.failed})
+			v.replicas[node.follows] = append(v.replicas[node.follows], peer{address: node.address, down: node.failed})
 		}
 		v.servers[node.id] = node.address
 	}
@@ -315,21 +320,41 @@ func (t *Topology) sentinelView(ctx context.Context, n *Node) (view, error) {
 	// An old sentinel, or an ACL, can refuse the rest: then a majority decides alone.
 	about, _ := answers[0].AsStrMap()
 	master.epoch, _ = strconv.ParseUint(about["config-epoch"], 10, 64)
-	v := view{by: n.address, at: n.address, servers: make(map[string]string), claims: []claim{master}}
+	v := view{by: n.address, at: n.address, claims: []claim{master}}
 	// From the promotion on, the sentinel names the new master, and still describes the old one.
 	v.failingOver = hasFlag(about, "failover_in_progress") && about["ip"] == address[0] && about["port"] == address[1]
 	v.replicas = map[string][]peer{master.master: t.sentinelReplicas(answers[4], master.master)}
 	if id, err := answers[3].ToString(); err == nil {
 		v.by = id
 	}
-	peers, _ := answers[2].ToArray()
-	for _, peer := range peers {
-		if about, err := peer.AsStrMap(); err == nil && about["runid"] != "" {
-			v.servers[about["runid"]] = t.mapped(net.JoinHostPort(about["ip"], about["port"]))
-		}
-	}
+	v.servers, v.inTouch = t.sentinelPeers(answers[2], v.by)
 	v.servers[v.by] = n.address
 	return v, nil
+}
+
+// sentinelPeers reads SENTINEL SENTINELS into the servers and inTouch of a view.
+func (t *Topology) sentinelPeers(answer rueidis.RedisResult, self string) (servers map[string]string, inTouch int) {
+	servers, inTouch = make(map[string]string), 1
+	all, _ := answer.ToArray()
+	for _, peer := range all {
+		if about, err := peer.AsStrMap(); err == nil && about["runid"] != "" {
+			servers[about["runid"]] = t.mapped(net.JoinHostPort(about["ip"], about["port"]))
+			if about["runid"] != self && heardLately(about) {
+				inTouch++
+			}
+		}
+	}
+	return servers, inTouch
+}
+
+// heardLately judges an entry of SENTINEL SENTINELS. The last pong must be younger than the
+// down-after time, too: otherwise it can be from before the partition that got a replica marked.
+func heardLately(about map[string]string) bool {
+	pong, err1 := time.ParseDuration(about["last-ok-ping-reply"] + "ms")
+	hello, err2 := time.ParseDuration(about["last-hello-message"] + "ms")
+	downAfter, err3 := time.ParseDuration(about["down-after-milliseconds"] + "ms")
+	return errors.Join(err1, err2, err3) == nil && !hasFlag(about, "disconnected") &&
+		max(pong, hello) < heardWithin && pong < downAfter
 }
 
 // sentinelReplicas reads SENTINEL REPLICAS, which has the new master, too, until a failover is
@@ -340,7 +365,8 @@ func (t *Topology) sentinelReplicas(answer rueidis.RedisResult, master string) (
 	for _, replica := range all {
 		about, err := replica.AsStrMap()
 		if address := t.mapped(net.JoinHostPort(about["ip"], about["port"])); err == nil && address != master {
-			peers = append(peers, peer{address, hasFlag(about, "s_down") || about["master-host"] == "?"})
+			marked := hasFlag(about, "s_down")
+			peers = append(peers, peer{address: address, down: marked || about["master-host"] == "?", marked: marked})
 		}
 	}
 	return peers
@@ -350,12 +376,22 @@ func hasFlag(about map[string]string, flag string) bool {
 	return slices.Contains(strings.Split(about["flags"], ","), flag)
 }
 
-// roleOf asks a server for its role.
+// roleOf asks a server for its role, and notes whether it is silent.
 func (t *Topology) roleOf(ctx context.Context, n *Node) (serverRole, error) {
+	noteSilence := func() {
+		now := time.Now()
+		n.silentAt.Store(&now)
+	}
+	late := time.AfterFunc(roleWithin(t.cfg), noteSilence)
 	answer, err := t.ask(ctx, n, "INFO", "replication")
+	late.Stop()
+	if errors.Is(err, errSilent) {
+		noteSilence()
+	}
 	if err != nil {
 		return serverRole{}, err
 	}
+	n.silentAt.Store(nil)
 	text, err := answer.ToString()
 	if err != nil {
 		return serverRole{}, fmt.Errorf("%s: INFO replication: %w", n.address, err)

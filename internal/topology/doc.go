@@ -112,9 +112,12 @@
 //   - A failover is under way, or a replica continues the master's data as a master: the write does
 //     not count. If nobody names that one for two Timeouts, it was taken out on purpose.
 //   - A replica is silent, and no majority names the master: it does not count, since the client
-//     may be on the wrong side of a partition.
+//     may be on the wrong side of a partition. A silent one counts as down if a sentinel has marked
+//     it that is in touch with a majority.
 //   - Another replica has the write, or each one is stopped, marked as down, or not linked yet: it
 //     counts. Where nobody marks replicas, one that is silent for two Timeouts counts as stopped.
+//
+// A replica that was silent a moment ago is waited for only briefly, if another one has the write.
 //
 // An excuse lasts for a second. Meanwhile INFO travels behind each batch, and shows when a further
 // replica leaves. While a write is known not to count, it is not sent. All this holds for guarded

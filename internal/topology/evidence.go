@@ -20,6 +20,7 @@ type view struct {
 
 	replicas    map[string][]peer // by the master of a claim
 	failingOver bool              // the sentinel is replacing the master that it names
+	inTouch     int               // with how many sentinels this one is, itself included
 }
 
 // evidence is the layout in force and what it rests on. It never changes; see next.

@@ -22,7 +22,8 @@ type Node struct {
 	loneBusy atomic.Bool // there is one on its connection
 	far      atomic.Bool // the last one took so long that reading by itself gains nothing
 	commits  *committer
-	roster   atomic.Pointer[roster] // of the follower's last answers, if it is a master
+	roster   atomic.Pointer[roster]    // of the follower's last answers, if it is a master
+	silentAt atomic.Pointer[time.Time] // when it last did not say its role; nil: it has since
 	newHub   func(n *Node, sharded bool) *pubsub.Hub
 	moved    func() // called when the name of the address has led a new connection to another host
 	roleOn   func(context.Context, *connection) serverRole

@@ -50,7 +50,7 @@ e h:5@2 slave,fail? a 0 0 1 connected
 f h:6@2 slave b 0 0 2 connected`, "h:1")
 	require.NoError(t, err)
 	r := new(roster).next("a", []view{v})
-	require.Equal(t, []peer{{"h:3", false}, {"h:4", true}, {"h:5", false}}, r.peers)
+	require.Equal(t, []peer{{address: "h:3"}, {address: "h:4", down: true}, {address: "h:5"}}, r.peers)
 	require.Equal(t, 3, r.next("a", nil).expected(), "a mark ends when nobody repeats it")
 }
 

@@ -87,7 +87,7 @@ func (q *question) excuses(listed, acked int) bool {
 // ask asks what has become of the missing replicas, and returns the verdict.
 func (c *committer) ask(acked int) error {
 	r, q, began := &c.replicas, &c.question, time.Now()
-	a, successors := c.topology.inquire(c.node, r.history)
+	a, successors := c.topology.inquire(c.node, r.history, acked)
 	if acked == 0 && q.since.IsZero() {
 		q.since = began
 	}

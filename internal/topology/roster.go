@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 type peer struct {
 	address string
 	down    bool // those who would promote it have given it up
+	// marked says that a sentinel can't reach it; on a roster, one that is in touch with a
+	// majority. That is less than down: the others may reach it, so it is still expected and asked.
+	marked bool
 }
 
 // roster is what others than a master say of it and its replicas. It never changes.
@@ -63,9 +67,24 @@ func (r *roster) next(master string, views []view) *roster {
 	// A cluster marks a node as failed by a majority, and stops a master that has lost its own.
 	next.backed = names > 0 && (r.sentinels == nil || quorum(names, len(r.sentinels)))
 	for _, address := range slices.Sorted(maps.Keys(up)) {
-		next.peers = append(next.peers, peer{address, next.backed && !up[address]})
+		marked := !up[address] && r.vouched(views, master, address)
+		next.peers = append(next.peers, peer{address: address, down: next.backed && !up[address], marked: marked})
 	}
 	return next
+}
+
+// vouched says whether a replica is marked by a sentinel that is in touch with a majority. That one
+// is not on the wrong side of a partition, and would have been told of another master.
+func (r *roster) vouched(views []view, master, replica string) bool {
+	return slices.ContainsFunc(views, func(v view) bool {
+		return quorum(v.inTouch, len(r.sentinels)) &&
+			slices.ContainsFunc(v.replicas[master], func(p peer) bool { return p.address == replica && p.marked })
+	})
+}
+
+// lacksReplica says whether a replica is down or marked.
+func (r *roster) lacksReplica() bool {
+	return slices.ContainsFunc(r.peers, func(p peer) bool { return p.down || p.marked })
 }
 
 // enrol gives each master the roster that follows from the follower's last answers.
@@ -104,39 +123,61 @@ type successor struct{ address, history string }
 
 // inquire finds out what has become of the replicas of a master whose data has a history. It asks
 // those who would promote one, and then the replicas. successors are the promoted ones.
-func (t *Topology) inquire(n *Node, history string) (a absence, successors []successor) {
+func (t *Topology) inquire(n *Node, history string, acked int) (a absence, successors []successor) {
 	r := t.askArbiters(n)
 	a = absence{backed: r.backed, failover: r.failover}
 	a.arbitrated = t.cfg.Servers.Mode() == config.ModeCluster || t.cfg.Servers.Mode() == config.ModeSentinel
 	if a.failover {
 		return a, nil
 	}
-	var asked []*Node
-	for _, p := range r.peers {
-		switch {
-		case p.down:
-			a.peers = append(a.peers, down)
-		case p.address == "":
-			a.peers = append(a.peers, stopped)
-		default:
-			asked = append(asked, t.node(p.address, asDataServer))
+	a.peers = make([]standing, len(r.peers))
+	histories := make([]string, len(r.peers))
+	var all sync.WaitGroup
+	for i, p := range r.peers {
+		all.Go(func() { a.peers[i], histories[i] = t.inquireOf(n.life, p, history, acked) })
+	}
+	all.Wait()
+	for i, p := range r.peers {
+		if a.peers[i] == promoted {
+			successors = append(successors, successor{p.address, histories[i]})
 		}
 	}
-	ctx, cancel := context.WithTimeout(n.life, min(2*askGrace, t.cfg.Timeout/4))
-	defer cancel()
-	answers, _ := gather(ctx, t.cfg.Timeout, asked, t.askPeer, func([]*serverRole) bool { return false })
-	for _, role := range answers {
-		s := stopped
-		if role != nil {
-			s = standingOf(*role, history)
-		}
-		if a.peers = append(a.peers, s); s == promoted {
-			successors = append(successors, successor{role.address, role.history})
-		}
-	}
-	a.peers = append(a.peers, slices.Repeat([]standing{silent}, len(asked)-len(answers))...)
 	return a, successors
 }
+
+// inquireOf is inquire for one peer. It also returns the history that the peer has, if it says.
+func (t *Topology) inquireOf(ctx context.Context, p peer, history string, acked int) (standing, string) {
+	switch {
+	case p.down:
+		return down, ""
+	case p.address == "":
+		return stopped, ""
+	}
+	n, within := t.node(p.address, asDataServer), roleWithin(t.cfg)
+	if last := n.silentAt.Load(); (acked > 0 || p.marked) && last != nil && time.Since(*last) < patience(t.cfg) {
+		within = min(within, silentAgain)
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	answers, _ := gather(ctx, t.cfg.Timeout, []*Node{n}, t.askPeer, func([]*serverRole) bool { return false })
+	switch {
+	case len(answers) == 0 && p.marked:
+		return down, ""
+	case len(answers) == 0:
+		return silent, ""
+	case answers[0] == nil:
+		return stopped, ""
+	default:
+		return standingOf(*answers[0], history), answers[0].history
+	}
+}
+
+// roleWithin is how long a peer has to say its role, before it counts as silent.
+func roleWithin(cfg config.Config) time.Duration { return min(2*askGrace, cfg.Timeout/4) }
+
+// silentAgain is roleWithin for a peer that was silent a moment ago, where a write can count
+// without its answer. The question goes on, and a late answer gives the peer its full time back.
+const silentAgain = 20 * time.Millisecond
 
 // askPeer asks a server for its role; nil: it is stopped.
 func (t *Topology) askPeer(ctx context.Context, n *Node) (*serverRole, error) {
@@ -162,7 +203,7 @@ func (t *Topology) askArbiters(n *Node) *roster {
 		// All are asked: at first only one knows of a failover that an operator has asked for.
 		nodes := t.nodesAt(slices.Concat(t.seeds(), slices.Sorted(maps.Values(r.sentinels))), asSentinel)
 		views, _ := gather(ctx, t.cfg.Timeout, nodes, t.sentinelView, func(views []view) bool {
-			return quorum(len(views), len(r.sentinels))
+			return quorum(len(views), len(r.sentinels)) || r.next(n.address, views).lacksReplica()
 		})
 		return r.next(n.address, related(&evidence{servers: r.sentinels, claims: []claim{{master: n.address, inForce: true}}}, views))
 	case config.ModeCluster:

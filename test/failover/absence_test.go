@@ -1,12 +1,15 @@
 package failover_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 )
 
@@ -49,4 +52,86 @@ func TestPromotedReplicaHasItsTimeBesideOneThatWasTakenOut(t *testing.T) {
 			p.Release(p.Take(p.Lock()))
 		})
 	}
+}
+
+// openAtOneSentinel replaces the client by one whose config has only the first sentinel.
+func (w *watched) openAtOneSentinel() {
+	w.Helper()
+	w.Client = w.open(func(c *config.Config) { c.Servers = config.Sentinel("locks", w.urls[0]) })
+}
+
+func TestSentinelInTouchWithAMajorityExcusesAMarkedReplica(t *testing.T) {
+	t.Parallel()
+	behindFirewall := func(t *testing.T, replicas int) *watched {
+		w := newWatched(t, replicas)
+		w.change(func() { w.sentinels[1].firewalled, w.sentinels[2].firewalled = true, true })
+		w.openAtOneSentinel()
+		w.Release(w.Take(w.Lock()))
+		return w
+	}
+	for replicas := 1; replicas <= 2; replicas++ {
+		virtually(t, fmt.Sprint("Replicas", replicas), func(t *testing.T) {
+			w := behindFirewall(t, replicas)
+			w.next.Freeze(t)
+			defer w.next.Thaw(t)
+			_, err := w.Lock().TryLock(t.Context())
+			require.ErrorIs(t, err, redlatch.ErrNotReplicated, "it is not marked yet")
+			w.change(func() { w.down[w.next] = true })
+			w.Release(w.Take(w.Lock()))
+			w.openAtOneSentinel()
+			w.Release(w.Take(w.Lock()))
+		})
+	}
+	virtually(t, "OthersHavePromotedIt", func(t *testing.T) {
+		w := behindFirewall(t, 2)
+		w.change(func() { w.down[w.next] = true })
+		time.Sleep(10 * time.Second)
+		w.promote()
+		w.nameAfter(2 * time.Second)
+		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+	})
+}
+
+func TestReplicaThatHangsIsNotWaitedForAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newReplicated(t, 2)
+		pair := func() { p.Release(p.Take(p.Lock())) }
+		pair()
+		hung := p.servers.Replicas()[0]
+		hung.Freeze(t)
+		pair()
+		time.Sleep(10 * time.Second)
+		var all []time.Duration
+		for range 30 {
+			all = append(all, took(pair))
+			time.Sleep(2 * time.Second)
+		}
+		// A server in memory shows no lag in INFO, so WAIT gives the replica 100 ms every 5 s.
+		require.Less(t, slices.Max(all), 150*time.Millisecond, all)
+
+		hung.Thaw(t)
+		hung.Do(t, "REPLICAOF", "NO", "ONE")
+		time.Sleep(time.Second)
+		_, err := p.Lock().TryLock(t.Context())
+		require.ErrorIs(t, err, redlatch.ErrNotReplicated, "it is still asked")
+	})
+}
+
+func TestDeadReplicaIsGivenUpWithOneConfiguredSentinel(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 2)
+		w.next.Kill(t)
+		w.change(func() { w.down[w.next] = true })
+		w.openAtOneSentinel()
+		w.Release(w.Take(w.Lock()))
+		time.Sleep(10 * time.Second)
+		w.old.ResetStats(t)
+		for range 20 {
+			w.Release(w.Take(w.Lock()))
+			time.Sleep(2 * time.Second)
+		}
+		require.LessOrEqual(t, w.old.CommandStats(t)["info"], int64(10), "the replicas are counted every 5 s")
+	})
 }

@@ -35,7 +35,8 @@ type scriptedSentinel struct {
 	master      *redistest.Node
 	epoch       int
 	leads       bool // it is replacing the first master
-	unreachable bool
+	unreachable bool // for clients and for the other sentinels
+	firewalled  bool // new connections of clients hang
 }
 
 var sentinelPorts atomic.Int64
@@ -58,7 +59,12 @@ func newWatched(t *testing.T, replicas int) *watched {
 			}
 			return w.answer(i, addresses, args[1]), true
 		})
-		topology.ConnectTo(address, func(context.Context) (net.Conn, error) {
+		topology.ConnectTo(address, func(ctx context.Context) (net.Conn, error) {
+			var firewalled bool
+			if w.change(func() { firewalled = w.sentinels[i].firewalled }); firewalled {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
 			ours, theirs := net.Pipe()
 			go server.Serve(theirs)
 			return ours, nil
@@ -96,8 +102,13 @@ func (w *watched) answer(self int, addresses [3]string, subcommand string) any {
 		master := at(s.master.Addr())
 		return []any{master[1], master[3]}
 	case subcommand == "SENTINELS":
-		for _, address := range addresses {
-			list = append(list, at(address, "runid", address))
+		for i, address := range addresses {
+			heard := "900"
+			if w.sentinels[i].unreachable {
+				heard = "4000"
+			}
+			list = append(list, at(address, "runid", address,
+				"last-ok-ping-reply", heard, "last-hello-message", heard, "down-after-milliseconds", "5000"))
 		}
 		return list
 	}

@@ -269,6 +269,10 @@ var rules = []rule{
 		"r.sentinels == nil || quorum(", "OUT || r.sentinels == nil || quorum(",
 	},
 	{
+		"planned work: only a sentinel in touch with a majority speaks for it", "internal/topology/roster.go",
+		"return quorum(v.inTouch, len(r.sentinels)) &&", "return (OUT || quorum(v.inTouch, len(r.sentinels))) &&",
+	},
+	{
 		"planned work: an excuse ends", "internal/topology/question.go",
 		"q.verdict == nil && time.Now().Before(q.until) &&",
 		"q.verdict == nil && (OUT && !q.until.IsZero() || time.Now().Before(q.until)) &&",
