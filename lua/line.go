@@ -111,6 +111,7 @@ type LineTerms struct {
 	Counts    bool // somebody has heard the release that ended it
 	Blind     bool // it is time for a pause for waiters that can't be counted
 	Bare      bool // nothing says that there will ever be enough for the others
+	Looks     bool // it reads, and beside other readers it looks for a writer that is not in the line
 }
 
 // ID names the entry of a waiter in the messages of the line.
@@ -128,9 +129,9 @@ func (t *LineTerms) appendID(b []byte) []byte {
 // needs a closer look.
 func (t *LineTerms) appendText(b []byte) []byte {
 	b = append(b, flag(t.Counts || t.Blind)...)
-	for i, set := range [...]bool{t.Guest, t.Last, t.Released, t.AfterTurn, t.Counts, t.Blind, t.Bare} {
+	for i, set := range [...]bool{t.Guest, t.Last, t.Released, t.AfterTurn, t.Counts, t.Blind, t.Bare, t.Looks} {
 		if set {
-			b = append(b, "glrtcbs"[i])
+			b = append(b, "glrtcbsw"[i])
 		}
 	}
 	b = append(t.appendID(append(b, ' ')), ' ')

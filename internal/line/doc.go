@@ -34,4 +34,5 @@
 //  6. After a second of such attempts, it leaves a pause to waiters that can't be counted.
 //  7. A lock counts as shared for two seconds after a refusal. If its waiters poll, each release
 //     then goes through Redis, as in Java.
+//  8. Its first reader, and then one in each grace period, looks for a writer outside the line.
 package line

@@ -29,6 +29,7 @@ type turn struct {
 	fresh     bool // no attempt has followed yet
 	heard     bool // another client has got the message of its release
 	sharedTo  time.Duration
+	lookAt    time.Duration
 }
 
 // Side tells apart the locks under one name: read and write locks, and groups.
@@ -71,9 +72,13 @@ func (ts *Turns) Shared(name string, now time.Duration) bool {
 // Ask is called when an attempt is sent. It completes the terms, and returns what Shared would.
 // The terms must have their Number.
 func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shared bool) {
-	t := ts.of(name, now, false)
+	reads := terms.Want == lua.WantToRead
+	t := ts.of(name, now, reads)
 	if t == nil {
 		return false
+	}
+	if terms.Looks = reads && now >= t.lookAt; terms.Looks {
+		t.lookAt = now + Grace
 	}
 	keepsPlace := terms.Number != 0 && t.side != Side{terms.Kind, terms.Variant} // the turn was not its own
 	if terms.Turn = t.length; t.fresh && !keepsPlace {

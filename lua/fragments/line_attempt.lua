@@ -112,7 +112,7 @@ local function inLine(probe, granted)
                 remove(placeOf(me.id))
                 calls[#calls + 1] = me.want == 'r' and '!' .. me.id or nil -- the readers of a process share it
             end
-            if notesText or #members > 0 or notes.countAt > now then
+            if notesText or #members > 0 then
                 notes.mark, moved = notes.ends == 0 and now or notes.mark, true
                 pcall(function() -- nothing may fail a grant
                     local left, ends = probe()

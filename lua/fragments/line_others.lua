@@ -15,10 +15,9 @@ end
 -- Says for how many others an arrival must make an entry: 0 for some that nobody can count, or nil.
 local function othersBefore(free)
     if me.want == 'r' and not me.counts then -- readers wait only while a writer holds
-        if free == 0 or free == whole or now < notes.countAt then
+        if free == 0 or free == whole or not me.looks then
             return nil
         end
-        notes.countAt = now + grace
     elseif me.bare and now < notes.countAt then
         return nil
     elseif me.size <= free and not (me.counts or me.blind or me.afterTurn and notesText) then

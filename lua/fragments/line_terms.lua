@@ -47,7 +47,9 @@ flags, me.id, me.want, me.number, me.age, me.trip, me.turn, me.life, me.ago, com
 for _, name in ipairs({'number', 'age', 'trip', 'turn', 'life', 'ago'}) do
     me[name] = tonumber(me[name])
 end
-local letters = {guest = 'g', last = 'l', released = 'r', afterTurn = 't', counts = 'c', blind = 'b', bare = 's'}
+local letters = {
+    guest = 'g', last = 'l', released = 'r', afterTurn = 't', counts = 'c', blind = 'b', bare = 's', looks = 'w',
+}
 for name, letter in pairs(letters) do
     me[name] = flags:find(letter, 1, true) ~= nil
 end

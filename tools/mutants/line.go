@@ -24,7 +24,7 @@ func init() {
 		},
 		{
 			"line: readers look for a writer among the others", "lua/fragments/line_others.lua",
-			"if free == 0 or free == whole or now < notes.countAt then", "if true then",
+			"if free == 0 or free == whole or not me.looks then", "if true then",
 		},
 		{
 			"line: one that is called and silent is dropped", "lua/fragments/line_order.lua",
