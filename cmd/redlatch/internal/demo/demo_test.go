@@ -171,7 +171,7 @@ func TestABrokenLockIsFound(t *testing.T) {
 		"no exclusion":                  {"plain", func(k *Kind) { k.New = none }, true},
 		"readers don't exclude writers": {"read-write", func(k *Kind) { k.Reader = none }, false},
 		"writers don't exclude":         {"read-write", func(k *Kind) { k.New = none }, true},
-		"readers exclude each other":    {"read-write", func(k *Kind) { k.New, k.Reader = k.Reader, k.New }, true},
+		"writers take the read side":    {"read-write", func(k *Kind) { k.New = k.Reader }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fixture.Virtual(t, func(t *testing.T) {
