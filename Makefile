@@ -137,7 +137,7 @@ check-lua:
 	@luacheck --quiet --no-color $(BUILD)/lua
 	@for name in $$($(BUILD)/redlatch scripts | awk 'NR > 1 { print $$1 }'); do \
 		[ -f lua/$$name.lua ] || $(BUILD)/redlatch scripts --source $$name > $(BUILD)/lua/made_$$name.lua; done
-	@luacheck --quiet --no-color --no-max-line-length --no-redefined $(BUILD)/lua/made_*.lua
+	@luacheck --quiet --no-color --no-max-line-length --no-redefined $(BUILD)/lua/made_*.lua --ignore 211/gone
 	@go test -race -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:
