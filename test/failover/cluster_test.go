@@ -87,7 +87,7 @@ func TestManyWaitersOnAClusterShareItsNodesConnections(t *testing.T) {
 		holds = append(holds, d.Take(rlock.New(d.Client, name)))
 		waiters = append(waiters, d.Start(rlock.New(d.Other, name)))
 	}
-	d.Until(func() bool { _, channels := subscribers(); return channels == locks }, "all subscriptions")
+	d.Until(func() bool { _, channels := subscribers(); return channels == 2*locks }, "all subscriptions, also of the lines")
 	connections, _ := subscribers()
 	require.LessOrEqual(t, connections, len(d.cluster.Masters(t)))
 	for _, hold := range holds {
