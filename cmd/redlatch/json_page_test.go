@@ -25,7 +25,7 @@ func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
 				name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 				if name != "" {
 					want := "`" + name + "`" + map[bool]string{true: "?"}[options != ""]
-					require.True(t, strings.Contains(table, want), "%s of %s", want, of)
+					require.Contains(t, table, want, "%s of %s", want, of)
 				}
 				if name != "" || field.Anonymous {
 					check(field.Type)

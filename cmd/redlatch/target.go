@@ -117,7 +117,7 @@ type target struct {
 func (t *target) registerTarget(cmd *cobra.Command, c *connection) {
 	t.registerMap(cmd)
 	c.registerNames(cmd)
-	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or permits for its expirable semaphore, semaphore, or latch")
+	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or semaphore, latch, or permits for its expirable semaphore")
 	completes(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 

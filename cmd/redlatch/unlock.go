@@ -75,7 +75,11 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 			return err
 		}
 	}
-	done, err := servers.Unlock(ctx, &d)
+	return f.freeLock(ctx, std, servers, name, &d)
+}
+
+func (f *unlockFlags) freeLock(ctx context.Context, std stdio, servers *locks.Servers, name string, d *locks.Details) error {
+	done, err := servers.Unlock(ctx, d)
 	if errors.Is(err, locks.ErrChanged) {
 		return exit(exitFailed, err)
 	}
@@ -85,9 +89,9 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 	sayUnnotified(std, done)
 	text := "nobody held " + printable.Text(name)
 	if done.Freed {
-		text = fmt.Sprintf("freed %s, which was held by %s", printable.Text(name), holdersOf(&d))
+		text = fmt.Sprintf("freed %s, which was held by %s", printable.Text(name), holdersOf(d))
 	}
-	return f.report(std.out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, &d)...)}, text)
+	return f.report(std.out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, d)...)}, text)
 }
 
 func sayUnnotified(std stdio, done locks.Freed) {

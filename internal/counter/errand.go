@@ -125,7 +125,8 @@ func (of *errands) next() *Errand {
 			return e
 		}
 	}
-	if of.runners--; of.runners == 0 {
+	of.runners--
+	if of.runners == 0 {
 		delete(of.part.errands, of.master)
 	}
 	return nil

@@ -117,7 +117,8 @@ func TestOnlyABusyClientPausesForUncountedWaiters(t *testing.T) {
 		for at := now; at < now+3500*ms; at += 5*ms + pause {
 			var terms lua.LineTerms
 			turns.End("a", line.Side{}, at, 5*ms, 0)
-			if turns.Ask("a", at+pause, &terms); terms.Blind {
+			turns.Ask("a", at+pause, &terms)
+			if terms.Blind {
 				blind++
 			}
 		}

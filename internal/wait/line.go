@@ -41,7 +41,8 @@ func (p *place) change(event func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before, held := p.AskAt(), p.HeldBack()
-	if event(); p.AskAt() < before || p.HeldBack() != held {
+	event()
+	if p.AskAt() < before || p.HeldBack() != held {
 		session.Notify(p.changed)
 	}
 }
@@ -154,7 +155,8 @@ func (qs *Queues[C]) forgetEntryLocked(p *place) (leave *lua.LineTerms) {
 		return nil
 	}
 	key := entryKey{leave.Key, leave.Variant, p.id}
-	if qs.entries[key]--; qs.entries[key] > 0 {
+	qs.entries[key]--
+	if qs.entries[key] > 0 {
 		return nil
 	}
 	delete(qs.entries, key)
@@ -242,7 +244,8 @@ func (w *Waiter[C]) plan() (p *place, askAt time.Duration) {
 	defer w.session.Mu.Unlock()
 	p = w.placeLocked()
 	askAt, heldBack := p.plan()
-	if w.setHeldBackLocked(heldBack); heldBack && !w.askedLast {
+	w.setHeldBackLocked(heldBack)
+	if heldBack && !w.askedLast {
 		askAt = min(askAt, w.lastAtLocked())
 	}
 	return p, askAt

@@ -20,11 +20,11 @@ const sentElsewherePause = 50 * time.Millisecond
 // been lost, or the TTL is over.
 func (w *Waiter[C]) sleep(last Outcome) error {
 	lines := w.terms.Line.Want != 0
-	if mayAsk, _, _ := w.position(); !mayAsk || lines && !w.inLine && w.terms.Spin == nil {
-		return nil // messages are for the first waiter
-	}
-	if w.terms.Spin != nil {
+	switch mayAsk, _, _ := w.position(); {
+	case mayAsk && w.terms.Spin != nil:
 		return w.backOff(last.Place.HeldBack)
+	case !mayAsk, lines && !w.inLine:
+		return nil // messages are for the first waiter
 	}
 	if sub := w.subscription(); sub != nil && sub.SentElsewhere() {
 		// A wake-up does not end this pause, but the one below.
@@ -32,14 +32,7 @@ func (w *Waiter[C]) sleep(last Outcome) error {
 			return err
 		}
 	}
-	now := w.session.Now()
-	until := now + w.session.PollDelay(last.ttlLeft(now))
-	if lines { // its place knows the TTL
-		until = now + w.session.PollDelay(-time.Millisecond)
-	}
-	if w.terms.AskEvery > 0 {
-		until = min(until, now+w.terms.AskEvery)
-	}
+	until := w.nextPoll(last)
 	if served, err := w.awaitOffer(until); served || err != nil {
 		return err
 	}
@@ -54,6 +47,19 @@ func (w *Waiter[C]) sleep(last Outcome) error {
 		return w.awaitCall(until, sub)
 	}
 	return w.pause(until-w.session.Now(), sub.Wake())
+}
+
+// nextPoll is when the waiter asks without any message.
+func (w *Waiter[C]) nextPoll(last Outcome) time.Duration {
+	now := w.session.Now()
+	if w.terms.Line.Want != 0 { // its place knows the TTL
+		return now + w.session.PollDelay(-time.Millisecond)
+	}
+	delay := w.session.PollDelay(last.ttlLeft(now))
+	if w.terms.AskEvery > 0 {
+		delay = min(delay, w.terms.AskEvery)
+	}
+	return now + delay
 }
 
 // missed says whether a message came before the joining, or the subscription began after the
@@ -208,7 +214,8 @@ func (qs *Queues[C]) leaveChannelsLocked(q *queue[C], atOnce bool) {
 	if atOnce {
 		leave = (*topology.Subscription).LeaveNow
 	}
-	if leave(q.sub); q.place != nil {
+	leave(q.sub)
+	if q.place != nil {
 		leave(q.place.news)
 	}
 }

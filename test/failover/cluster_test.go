@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -47,8 +48,9 @@ func TestMessagesOnAClusterTravelAsRedissons(t *testing.T) {
 			d.Until(func() bool { return d.master().Listeners(d, fixture.LockChannel) == 1+c.plain+c.sharded }, "the waiter's subscriptions")
 			d.Release(hold)
 			got := waiter.Succeeds()
-			require.Len(t, plain.Messages(t), c.plain)
-			require.Len(t, sharded.Messages(t), c.sharded)
+			counts := func(m redistest.Message) bool { return m.Payload == "2" } // the line counts listeners by these
+			require.Len(t, slices.DeleteFunc(plain.Messages(t), counts), c.plain)
+			require.Len(t, slices.DeleteFunc(sharded.Messages(t), counts), c.sharded)
 			d.Release(got)
 		})
 	}

@@ -61,7 +61,8 @@ func newWatched(t *testing.T, replicas int) *watched {
 		})
 		topology.ConnectTo(address, func(ctx context.Context) (net.Conn, error) {
 			var firewalled bool
-			if w.change(func() { firewalled = w.sentinels[i].firewalled }); firewalled {
+			w.change(func() { firewalled = w.sentinels[i].firewalled })
+			if firewalled {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}

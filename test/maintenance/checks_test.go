@@ -45,9 +45,9 @@ func (r *run) checkClients() {
 	replicated := len(r.replicasOf(master)) > 0
 	for _, name := range slices.Sorted(maps.Keys(r.clients)) {
 		c := r.clients[name]
-		assert.NoError(r.t, r.probe(c), "the client %q after the work", name)
+		assert.NoError(r.t, r.probe(c), "the client %q after the work", name) //nolint:testifylint // the other checks must run too
 		if replicated {
-			assert.NoError(r.t, r.waitsForReplicas(c, master), "the client %q after the work", name)
+			assert.NoError(r.t, r.waitsForReplicas(c, master), "the client %q after the work", name) //nolint:testifylint // the other checks must run too
 		}
 		if c != fresh {
 			assert.NoError(r.t, r.wakes(c, fresh, master, nameIn("wake-"+name, 0)), "the client %q after the work", name)
@@ -104,7 +104,7 @@ func (r *run) wakes(c, other *redlatch.Client, master *server, name string) erro
 func (r *run) checkCounts(l *load) {
 	c, ctx := r.clients["new"], r.t.Context()
 	latch, plain := countdown.New(c, latchName), semaphore.New(c, semaphoreName)
-	assert.NoError(r.t, eventually(r.limit(grace), func() error {
+	assert.NoError(r.t, eventually(r.limit(grace), func() error { //nolint:testifylint // the other checks must run too
 		count, err := latch.Count(ctx)
 		if calls := l.counted.Load(); err == nil && firstCount-count != calls {
 			err = fmt.Errorf("the latch has counted %d of %d calls", firstCount-count, calls)

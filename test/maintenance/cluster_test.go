@@ -54,7 +54,7 @@ func hasAtomicMoves(v redisproc.Version) bool {
 func sharded(shards int) func(*site) {
 	return func(s *site) {
 		s.mode, s.disagree = config.ModeCluster, s.nodesDisagree
-		first := append([]int{0, hotSlots, thirdFrom}[:shards], config.Slots)
+		first := slices.Concat([]int{0, hotSlots, thirdFrom}[:shards], []int{config.Slots})
 		var masters []*server
 		for i := range shards {
 			n := s.addClusterNode()
@@ -95,8 +95,8 @@ func (s *site) addReplicas(masters ...*server) (added []*server) {
 		s.meet(n)
 		added = append(added, n)
 	}
-	for i, n := range added {
-		n.follow(masters[i])
+	for i, master := range masters {
+		added[i].follow(master)
 	}
 	return added
 }

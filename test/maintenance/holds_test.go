@@ -137,7 +137,8 @@ func (h *holds) end(l *longHold, limit time.Duration) {
 
 // worstMoment has a client that was idle and one that opens now take locks, and keep them.
 func (h *holds) worstMoment() {
-	if h.moments++; h.moments > mostMoments {
+	h.moments++
+	if h.moments > mostMoments {
 		return
 	}
 	for _, l := range h.early {

@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/rwlock"
 	"github.com/redlatch/redlatch/semaphore"
@@ -72,7 +73,7 @@ func (r *run) startLoad() *load {
 	})
 	l.compete(nameIn("fair", 1), 1, func(c client, name string) redlatch.Locker { return fairlock.New(c, name) })
 	l.compete(nameIn("fenced", 0), 1, func(c client, name string) redlatch.Locker { return fencedlock.New(c, name) })
-	l.compete(nameIn("group", 3), 1, func(c client, name string) redlatch.Locker { return multilock.NewGroup(c, name, "a", "b") })
+	l.compete(nameIn("group", 3), 1, func(c client, name string) redlatch.Locker { return grouped.New(c, name, "a", "b") })
 	l.compete(nameIn("multi", 4), 1, func(c client, name string) redlatch.Locker {
 		return multilock.New(rlock.New(c, name), rlock.New(c, nameIn("multi", hotSlots)))
 	})

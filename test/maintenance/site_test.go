@@ -184,7 +184,8 @@ func (s *site) replicate() error {
 			if !strings.HasPrefix(name, "slave") || !strings.Contains(value, "state=") {
 				continue
 			}
-			if following++; !strings.Contains(value, "state=online") {
+			following++
+			if !strings.Contains(value, "state=online") {
 				return fmt.Errorf("%s has the replica %s", m.port, value)
 			}
 		}

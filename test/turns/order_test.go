@@ -42,6 +42,7 @@ func TestProcessesAreServedInTheOrderOfTheirArrival(t *testing.T) {
 	t.Parallel()
 	for kind, of := range exclusiveKinds {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			virtual(t, func(t *testing.T, n *network) {
 				first := redlatchtest.Hold(t, of(n.open(config.Config{}, usual)))
 				var served atomic.Int64
@@ -176,6 +177,7 @@ func TestWriterGetsInAmongProcessesThatReadNowAndThen(t *testing.T) {
 	const pods, read = 10, time.Second
 	for language, writer := range map[string]service{"Go": {lock: writes}, "Java": {java: &java{writes: true}}} {
 		t.Run(language, func(t *testing.T) {
+			t.Parallel()
 			virtual(t, func(t *testing.T, n *network) {
 				writer.trip = usual
 				write := n.start(writer)
@@ -209,7 +211,7 @@ func TestServiceThatUsesTicketsStarvesNobody(t *testing.T) {
 			all.Go(func() {
 				for hold, err := busy.Lock(ctx); err == nil; hold, err = busy.Lock(ctx) {
 					ticket, err := hold.Detach(t.Context(), time.Minute)
-					assert.NoError(t, err)
+					assert.NoError(t, err) //nolint:testifylint // this is not the goroutine of the test
 					time.Sleep(30 * ms)
 					assert.NoError(t, busy.Release(t.Context(), ticket))
 				}

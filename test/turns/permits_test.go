@@ -39,14 +39,12 @@ func TestConsumersShareAStockWhateverTheirDistance(t *testing.T) {
 	t.Parallel()
 	virtual(t, func(t *testing.T, n *network) {
 		var got [2]atomic.Int64
-		for i, trip := range []time.Duration{ms, 6 * ms} {
-			stock := n.counter(trip)
-			defer background(t, 2, func(ctx context.Context, _ int) {
-				for stock.Acquire(ctx, 1) == nil {
-					got[i].Add(1)
-				}
-			})()
-		}
+		stocks := []*semaphore.Semaphore{n.counter(ms), n.counter(6 * ms)}
+		defer background(t, 4, func(ctx context.Context, i int) {
+			for stocks[i%2].Acquire(ctx, 1) == nil {
+				got[i%2].Add(1)
+			}
+		})()
 		stock := n.counter(ms)
 		for range 40 {
 			time.Sleep(20 * ms)

@@ -26,7 +26,7 @@ func TestWaitersDoNotCallEachOtherToReservedPermits(t *testing.T) {
 			for range 2 {
 				permits := n.counter(usual)
 				calls.Go(func() {
-					assert.NoError(t, permits.Acquire(t.Context(), 1))
+					assert.NoError(t, permits.Acquire(t.Context(), 1)) //nolint:testifylint // this is not the goroutine of the test
 					assert.InDelta(t, 2*time.Second, time.Since(began), float64(100*ms))
 					assert.NoError(t, permits.Release(t.Context(), 1))
 				})

@@ -117,7 +117,8 @@ var outagePromises = map[string]func(s *suite, begin func() (end func())){
 		s.Take(s.rival(s.process()), redlatch.WithLease(time.Hour))
 		waiters := []*fixture.Call{s.Queue(s.lock(here)), s.Queue(s.lock(here)), s.Queue(s.lock(here))}
 		time.Sleep(time.Second)
-		defer begin()()
+		over := begin()
+		defer over()
 		for _, w := range waiters {
 			fixture.WithinLimit(s.T, time.Minute, w.Done, "the end of a waiter")
 			s.isOutage(w.Err)
@@ -126,7 +127,8 @@ var outagePromises = map[string]func(s *suite, begin func() (end func())){
 	"CloseDoesNotWaitForItsEnd": func(s *suite, begin func() func()) {
 		p := s.process()
 		hold := s.Take(s.lock(p))
-		defer begin()()
+		over := begin()
+		defer over()
 		asking := s.Start(s.wiring.New(p, "another"))
 		time.Sleep(time.Millisecond)
 		began := time.Now()

@@ -77,9 +77,9 @@ func permitChanges(before, now *Details) (events []Event) {
 		}
 		events = append(events, e)
 	}
-	released := make([]Event, len(gone))
-	for i, p := range gone {
-		released[i] = Event{What: Released, Permit: p.ID}
+	released := make([]Event, 0, len(gone)+len(events))
+	for _, p := range gone {
+		released = append(released, Event{What: Released, Permit: p.ID})
 	}
 	return append(released, events...)
 }

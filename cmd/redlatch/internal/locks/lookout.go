@@ -160,12 +160,8 @@ func (l *lookout) admit(ctx context.Context, db int) {
 
 // read looks who holds the keys in a database.
 func (l *lookout) read(ctx context.Context, db int, keys []string) error {
-	for _, key := range keys {
-		if at := (place{key, db}); l.numbers[at] && !l.muted[at] {
-			if err := l.readCounter(ctx, at); err != nil && !isRedirect(err) {
-				return explained(err)
-			}
-		}
+	if err := l.readCounters(ctx, db, keys); err != nil {
+		return err
 	}
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return l.muted[place{key, db}] || l.numbers[place{key, db}] })
 	if len(keys) == 0 {
@@ -192,6 +188,18 @@ func (l *lookout) read(ctx context.Context, db int, keys []string) error {
 			l.gap("", "This user may not read all keys with such a name, so a lock under another prefix can be missed.")
 		case !isRedirect(err):
 			return explained(err)
+		}
+	}
+	return nil
+}
+
+// readCounters looks at those of the keys that are known to be numbers.
+func (l *lookout) readCounters(ctx context.Context, db int, keys []string) error {
+	for _, key := range keys {
+		if at := (place{key, db}); l.numbers[at] && !l.muted[at] {
+			if err := l.readCounter(ctx, at); err != nil && !isRedirect(err) {
+				return explained(err)
+			}
 		}
 	}
 	return nil

@@ -48,7 +48,7 @@ func start(c Command, shared, alone bool) (*child, error) {
 
 // isText tells a script from a program for another machine, which a shell would try to read, too.
 func isText(path string) bool {
-	f, err := os.Open(path) //nolint:gosec // the caller chooses the command
+	f, err := os.Open(path)
 	if err != nil {
 		return false
 	}
