@@ -65,7 +65,7 @@ func TestAScrapeShowsWhatHappenedToLocks(t *testing.T) {
 		fixture.IsHeld(t, rlock.New(second, fixture.LockName))
 		waiter := fixture.Start(t, rlock.New(second, fixture.LockName))
 		await(t, m,
-			"redlatch_holds 1", "redlatch_waiters 1", "redlatch_channels 1", "redlatch_in_doubt 0",
+			"redlatch_holds 1", "redlatch_waiters 1", "redlatch_channels 2", "redlatch_in_doubt 0",
 			`redlatch_holds_ended_total{kind="plain",result="lost"} 0`,
 			`redlatch_acquisitions_total{kind="plain",result="unavailable"} 0`,
 			`redlatch_renewals_total{result="unavailable"} 0`,
