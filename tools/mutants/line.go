@@ -4,124 +4,128 @@ import "maps"
 
 // The line decides no holder, so its rules show in order and time, and each has a test that says
 // so.
+var lineRules = []rule{
+	{
+		"line: a waiter leaves a free lock to those before it", "lua/fragments/line_attempt.lua",
+		"wait = not (me.bare and me.last) and heldBack(place, free)", "wait = nil",
+	},
+	{
+		"line: the others get a place", "lua/fragments/line_attempt.lua",
+		"local others = not placeOf('others') and othersBefore(free)", "local others = nil",
+	},
+	{
+		"line: the others keep their place for a turn", "lua/fragments/line_others.lua",
+		"* math.min(me.turn, patience)", "* 0",
+	},
+	{
+		"line: listeners that did not come are idle", "lua/fragments/line_others.lua",
+		"return counted - notes.idle", "return counted",
+	},
+	{
+		"line: readers look for a writer among the others", "lua/fragments/line_others.lua",
+		"if free == 0 or free == whole or not me.looks then", "if true then",
+	},
+	{
+		"line: one that is called and silent is dropped", "lua/fragments/line_order.lua",
+		"if e.id ~= 'others' and e.called > 0 and", "if false and",
+	},
+	{
+		"line: after one has died, all are called", "lua/fragments/line_order.lua",
+		"local everybody, wait, i = place < before,", "local everybody, wait, i = false,",
+	},
+	{
+		"line: the dead are dropped while the lock is taken", "lua/fragments/line_order.lua",
+		"    if unanswered then", "    if false then",
+	},
+	{
+		"line: the end of a round lets pass who waits", "lua/fragments/line_order.lua",
+		"if began > first and arrived <= began then", "if false then",
+	},
+	{
+		"line: rounds double", "lua/fragments/line_order.lua",
+		"began + length, 2 * length", "began + length, length",
+	},
+	{
+		"line: on a bare counter nobody is held back for long", "lua/fragments/line_order.lua",
+		"    if me.bare then -- nothing says", "    if false then -- nothing says",
+	},
+	{
+		"line: a last attempt passes the others", "lua/fragments/line_order.lua",
+		"elseif not me.last then", "else",
+	},
+	{
+		"line: a call is a last one in time", "internal/wait/line.go",
+		"heldBack && !w.askedLast {\n\t\taskAt", "heldBack && !w.askedLast && !OUT {\n\t\taskAt",
+	},
+	{
+		"line: a waiter that gives up leaves", "internal/wait/line.go",
+		"leave != nil {\n\t\tqs.session", "leave != nil && !OUT {\n\t\tqs.session",
+	},
+	{
+		"line: a waiter whose entry is lost enters again", "internal/line/place.go",
+		"p.number != 0 &&", "p.number != 0 && !OUT &&",
+	},
+	{
+		"line: only the first asks after a release", "internal/line/place.go",
+		"if p.role == lua.AsksFirst && p.state != asking {", "if (OUT || p.role == lua.AsksFirst) && p.state != asking {",
+	},
+	{
+		"line: a release that overtakes the answer counts", "internal/line/place.go",
+		"case p.heard &&", "case !OUT && p.heard &&",
+	},
+	{
+		"line: a message brings the TTL of the new holder", "internal/line/place.go",
+		"p.askAt = min(p.askAt, p.after(now, news.TTL))", "if !OUT {\np.askAt = min(p.askAt, p.after(now, news.TTL))\n}",
+	},
+	{
+		"line: a busy client pauses for uncounted waiters", "internal/line/turns.go",
+		"now-t.busySince >= blindAfter", "!OUT && now-t.busySince >= blindAfter",
+	},
+	{
+		"line: the turn of another side costs no place", "internal/line/turns.go",
+		"t.fresh && !keepsPlace", "t.fresh && (OUT || !keepsPlace)",
+	},
+	{
+		"line: nobody is called to permits that are refused", "lua/fragments/line_attempt.lua",
+		"if not ofLock and me.size <= free then", "if false then",
+	},
+	{
+		"line: a shared spin lock is not handed off", "internal/engine/handoff.go",
+		"if l.Spin != nil &&", "if !OUT && l.Spin != nil &&",
+	},
+	{
+		"line: a permit whose id is known is not handed off", "semaphore/handoff.go",
+		"h.shownIDs != \"\",", "h.shownIDs != \"\" && !OUT,",
+	},
+}
+
+var lineGuards = map[string]struct{ folder, test string }{
+	"line: a waiter leaves a free lock to those before it": {"test/turns", "TestProcessesAreServedInTheOrderOfTheirArrival"},
+	"line: the others get a place":                         {"test/turns", "TestJavaServiceKeepsItsShareWhenItsNeighboursMoveToGo"},
+	"line: the others keep their place for a turn":         {"test/turns", "TestJavaServiceKeepsItsShareWhenItsNeighboursMoveToGo"},
+	"line: listeners that did not come are idle":           {"test/turns", "TestListenerThatNeverTakesTheLockCostsATenthAtMost"},
+	"line: readers look for a writer among the others":     {"test/turns", "TestWriterGetsInAmongProcessesThatReadNowAndThen"},
+	"line: one that is called and silent is dropped":       {"test/turns", "TestDeadWaitersCostTheOthersAShortTime"},
+	"line: after one has died, all are called":             {"test/turns", "TestDeadWaitersCostTheOthersAShortTime"},
+	"line: the dead are dropped while the lock is taken":   {"test/turns", "TestDeadWaiterIsDroppedAlsoWhileJavaTakesEachRelease"},
+	"line: the end of a round lets pass who waits":         {"test/turns", "TestReadInsideOfAReadStandsBackForABoundedTime"},
+	"line: rounds double":                                  {"test/turns", "TestReadInsideOfAReadStandsBackForABoundedTime"},
+	"line: on a bare counter nobody is held back for long": {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
+	"line: a last attempt passes the others":               {"test/turns", "TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt"},
+	"line: a call is a last one in time":                   {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
+	"line: a waiter that gives up leaves":                  {"test/turns", "TestWaiterThatGivesUpLeavesTheLine"},
+	"line: a waiter whose entry is lost enters again":      {"test/turns", "TestLossOfTheLineCostsOnlyOrder"},
+	"line: only the first asks after a release":            {"test/turns", "TestManyServicesInALoopAreServedInOrderForFewScripts"},
+	"line: a release that overtakes the answer counts":     {"internal/line", "TestReleaseThatOvertakesTheAnswerIsNotLost"},
+	"line: a message brings the TTL of the new holder":     {"test/turns", "TestWaiterLearnsTheLeaseOfEachNewHolder"},
+	"line: a busy client pauses for uncounted waiters":     {"test/turns", "TestServiceThatNoReleaseCountsGetsTurns"},
+	"line: the turn of another side costs no place":        {"test/turns", "TestWriterKeepsItsPlaceWhenAReadOfItsOwnClientEnds"},
+	"line: nobody is called to permits that are refused":   {"test/turns", "TestWaitersDoNotCallEachOtherToReservedPermits"},
+	"line: a shared spin lock is not handed off":           {"test/turns", "TestSpinLockIsFreeBetweenSectionsWhileOthersPoll"},
+	"line: a permit whose id is known is not handed off":   {"semaphore", "TestPermitIsHandedToAWaiterOfTheSameClientWithinATurn"},
+}
+
 func init() {
-	rules = append(rules, []rule{
-		{
-			"line: a waiter leaves a free lock to those before it", "lua/fragments/line_attempt.lua",
-			"wait = not (me.bare and me.last) and heldBack(place, free)", "wait = nil",
-		},
-		{
-			"line: the others get a place", "lua/fragments/line_attempt.lua",
-			"local others = not placeOf('others') and othersBefore(free)", "local others = nil",
-		},
-		{
-			"line: the others keep their place for a turn", "lua/fragments/line_others.lua",
-			"* math.min(me.turn, patience)", "* 0",
-		},
-		{
-			"line: listeners that did not come are idle", "lua/fragments/line_others.lua",
-			"return counted - notes.idle", "return counted",
-		},
-		{
-			"line: readers look for a writer among the others", "lua/fragments/line_others.lua",
-			"if free == 0 or free == whole or not me.looks then", "if true then",
-		},
-		{
-			"line: one that is called and silent is dropped", "lua/fragments/line_order.lua",
-			"if e.id ~= 'others' and e.called > 0 and", "if false and",
-		},
-		{
-			"line: after one has died, all are called", "lua/fragments/line_order.lua",
-			"local everybody, wait, i = place < before,", "local everybody, wait, i = false,",
-		},
-		{
-			"line: the dead are dropped while the lock is taken", "lua/fragments/line_order.lua",
-			"    if unanswered then", "    if false then",
-		},
-		{
-			"line: the end of a round lets pass who waits", "lua/fragments/line_order.lua",
-			"if began > first and arrived <= began then", "if false then",
-		},
-		{
-			"line: rounds double", "lua/fragments/line_order.lua",
-			"began + length, 2 * length", "began + length, length",
-		},
-		{
-			"line: on a bare counter nobody is held back for long", "lua/fragments/line_order.lua",
-			"    if me.bare then -- nothing says", "    if false then -- nothing says",
-		},
-		{
-			"line: a last attempt passes the others", "lua/fragments/line_order.lua",
-			"elseif not me.last then", "else",
-		},
-		{
-			"line: a call is a last one in time", "internal/wait/line.go",
-			"heldBack && !w.askedLast {\n\t\taskAt", "heldBack && !w.askedLast && !OUT {\n\t\taskAt",
-		},
-		{
-			"line: a waiter that gives up leaves", "internal/wait/line.go",
-			"leave != nil {\n\t\tqs.session", "leave != nil && !OUT {\n\t\tqs.session",
-		},
-		{
-			"line: a waiter whose entry is lost enters again", "internal/line/place.go",
-			"p.number != 0 &&", "p.number != 0 && !OUT &&",
-		},
-		{
-			"line: only the first asks after a release", "internal/line/place.go",
-			"if p.role == lua.AsksFirst && p.state != asking {", "if (OUT || p.role == lua.AsksFirst) && p.state != asking {",
-		},
-		{
-			"line: a release that overtakes the answer counts", "internal/line/place.go",
-			"case p.heard &&", "case !OUT && p.heard &&",
-		},
-		{
-			"line: a message brings the TTL of the new holder", "internal/line/place.go",
-			"p.askAt = min(p.askAt, p.after(now, news.TTL))", "if !OUT {\np.askAt = min(p.askAt, p.after(now, news.TTL))\n}",
-		},
-		{
-			"line: a busy client pauses for uncounted waiters", "internal/line/turns.go",
-			"now-t.busySince >= blindAfter", "!OUT && now-t.busySince >= blindAfter",
-		},
-		{
-			"line: the turn of another side costs no place", "internal/line/turns.go",
-			"t.fresh && !keepsPlace", "t.fresh && (OUT || !keepsPlace)",
-		},
-		{
-			"line: nobody is called to permits that are refused", "lua/fragments/line_attempt.lua",
-			"if not ofLock and me.size <= free then", "if false then",
-		},
-		{
-			"line: a shared spin lock is not handed off", "internal/engine/handoff.go",
-			"if l.Spin != nil &&", "if !OUT && l.Spin != nil &&",
-		},
-		{
-			"line: a permit whose id is known is not handed off", "semaphore/handoff.go",
-			"h.shownIDs != \"\",", "h.shownIDs != \"\" && !OUT,",
-		},
-	}...)
-	maps.Copy(guards, map[string]struct{ folder, test string }{
-		"line: a waiter leaves a free lock to those before it": {"test/turns", "TestProcessesAreServedInTheOrderOfTheirArrival"},
-		"line: the others get a place":                         {"test/turns", "TestJavaServiceKeepsItsShareWhenItsNeighboursMoveToGo"},
-		"line: the others keep their place for a turn":         {"test/turns", "TestJavaServiceKeepsItsShareWhenItsNeighboursMoveToGo"},
-		"line: listeners that did not come are idle":           {"test/turns", "TestListenerThatNeverTakesTheLockCostsATenthAtMost"},
-		"line: readers look for a writer among the others":     {"test/turns", "TestWriterGetsInAmongProcessesThatReadNowAndThen"},
-		"line: one that is called and silent is dropped":       {"test/turns", "TestDeadWaitersCostTheOthersAShortTime"},
-		"line: after one has died, all are called":             {"test/turns", "TestDeadWaitersCostTheOthersAShortTime"},
-		"line: the dead are dropped while the lock is taken":   {"test/turns", "TestDeadWaiterIsDroppedAlsoWhileJavaTakesEachRelease"},
-		"line: the end of a round lets pass who waits":         {"test/turns", "TestReadInsideOfAReadStandsBackForABoundedTime"},
-		"line: rounds double":                                  {"test/turns", "TestReadInsideOfAReadStandsBackForABoundedTime"},
-		"line: on a bare counter nobody is held back for long": {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
-		"line: a last attempt passes the others":               {"test/turns", "TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt"},
-		"line: a call is a last one in time":                   {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
-		"line: a waiter that gives up leaves":                  {"test/turns", "TestWaiterThatGivesUpLeavesTheLine"},
-		"line: a waiter whose entry is lost enters again":      {"test/turns", "TestLossOfTheLineCostsOnlyOrder"},
-		"line: only the first asks after a release":            {"test/turns", "TestManyServicesInALoopAreServedInOrderForFewScripts"},
-		"line: a release that overtakes the answer counts":     {"internal/line", "TestReleaseThatOvertakesTheAnswerIsNotLost"},
-		"line: a message brings the TTL of the new holder":     {"test/turns", "TestWaiterLearnsTheLeaseOfEachNewHolder"},
-		"line: a busy client pauses for uncounted waiters":     {"test/turns", "TestServiceThatNoReleaseCountsGetsTurns"},
-		"line: the turn of another side costs no place":        {"test/turns", "TestWriterKeepsItsPlaceWhenAReadOfItsOwnClientEnds"},
-		"line: nobody is called to permits that are refused":   {"test/turns", "TestWaitersDoNotCallEachOtherToReservedPermits"},
-		"line: a shared spin lock is not handed off":           {"test/turns", "TestSpinLockIsFreeBetweenSectionsWhileOthersPoll"},
-		"line: a permit whose id is known is not handed off":   {"semaphore", "TestPermitIsHandedToAWaiterOfTheSameClientWithinATurn"},
-	})
+	rules = append(rules, lineRules...)
+	maps.Copy(guards, lineGuards)
 }
