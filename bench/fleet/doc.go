@@ -14,7 +14,7 @@
 //
 //	30xgo:plain:1            30 small services: one process with 30 clients, each with one caller
 //	10xgo:plain:random:25ms  requests to 10 clients come at random, 25 ms apart on average
-//	go:read:6new             6 callers that open a new client for each section
+//	"go:read:6new"           6 callers that open a new client for each section
 //
 // Each service is a process with a proxy of its own. The processes stay for the whole run, so a JVM
 // is warmed up once. They report when each section was asked for, began and ended, by the clock of

@@ -112,6 +112,7 @@ func (t *processTaker) take(_ context.Context, names []string, hold time.Duratio
 }
 
 func (t *processTaker) close(ctx context.Context) error {
-	defer context.AfterFunc(ctx, func() { _ = t.command.Process.Kill() })() // it hangs
+	stop := context.AfterFunc(ctx, func() { _ = t.command.Process.Kill() }) // it hangs
+	defer stop()
 	return errors.Join(t.stdin.Close(), t.command.Wait())
 }
