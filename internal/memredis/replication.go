@@ -23,6 +23,10 @@ type Change struct {
 // histories counts the ids that servers have given to their data.
 var histories atomic.Int64
 
+// RestartHistories makes the next servers get the same ids as the first ones, so that a run can be
+// compared with its repetition. No server may be in use.
+func RestartHistories() { histories.Store(0) }
+
 // Replica is a replica as its master sees it.
 type Replica struct {
 	master *Server

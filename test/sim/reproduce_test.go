@@ -2,11 +2,18 @@
 
 package sim_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/redlatch/redlatch/internal/memredis"
+)
 
 func TestSeedReproducesItsSchedule(t *testing.T) {
 	for seed := range uint64(100) {
-		first, second := runSeed(t, seed), runSeed(t, seed)
+		memredis.RestartHistories()
+		first := runSeed(t, seed)
+		memredis.RestartHistories()
+		second := runSeed(t, seed)
 		if first.hash != second.hash {
 			i := 0
 			for first.lines[i].String() == second.lines[i].String() {
