@@ -6,10 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/lua"
 )
 
 const permitsName = "order:permits"
@@ -115,9 +117,13 @@ func (s *simulation) setNumber(key string, n int) {
 
 // isReserved says whether a waiter for several permits keeps others from them.
 func (s *simulation) isReserved(name string) bool {
-	key := config.Prefixed(config.UnlockLatchPrefix, name) + ":reserved"
-	there, _ := s.homes(key)[0].server.Do("EXISTS", key)
-	return there == int64(1)
+	key := lua.LineKey(name, "")
+	reply, _ := s.homes(key)[0].server.Do("ZRANGE", key, "1", "-1") // the first member has the notes
+	entries, _ := reply.([]any)
+	return slices.ContainsFunc(entries, func(entry any) bool {
+		words := strings.Fields(entry.(string))
+		return words[1] != "others" && words[2] != "1"
+	})
 }
 
 // checkPermits is given how many permits the tickets must have.
