@@ -41,7 +41,7 @@
 // # Data in Redis
 //
 // The lock's name, after the name mapper, is a hash. Its field is "<client id>:<thread id>", its
-// value is the hold count, and the lease is the key's TTL (docs/wire-protocol.md §1, §3). A message
+// value is the hold count, and the lease is the key's TTL (wire-protocol.md §1, §3). A message
 // only makes waiters try again; exclusion never depends on it.
 //
 // # Owners

@@ -14,7 +14,6 @@ nav:
   - Start:
       - getting-started.md
       - which-lock.md
-      - when-not.md
   - Build a service:
       - http-service.md
       - transactions.md
@@ -39,12 +38,9 @@ nav:
   - Reference:
       - settings.md
       - guarantees.md
-  - Design:
       - how-it-works.md
-      - wire-protocol.md
-      - grouped-multilock.md
-  - Evidence:
-      - testing.md
       - benchmarks.md
-      - bench-fleet.md
-      - bench-cluster.md
+  - For contributors:
+      - contributing/testing.md
+      - contributing/wire-protocol.md
+      - contributing/grouped-locks.md

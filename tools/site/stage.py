@@ -30,7 +30,8 @@ def main():
     shutil.rmtree(target, ignore_errors=True)
     for folder, home in HOMES.items():
         name = "zh-CN" if "zh" in folder else "en"
-        pages = {"index.md": home} | {p.name: f"{folder}/{p.name}" for p in (ROOT / folder).glob("*.md")}
+        sources = (p.relative_to(ROOT).as_posix() for p in (ROOT / folder).rglob("*.md"))
+        pages = {place(s)[1]: s for s in (home, *sources) if place(s)[0] == folder}
         out = target / name / "docs"
         shutil.copytree(ROOT / folder, out, ignore=shutil.ignore_patterns("*.md", "zh-CN"))
         for page, source in pages.items():
@@ -78,15 +79,22 @@ def address(link, source, folder):
     target = posixpath.normpath(posixpath.join(posixpath.dirname(source), link))
     if not (ROOT / target).exists():
         broken.append(f"{source}: {link} does not exist")
+    site, page = place(target)
+    if site is None:
+        return GITHUB + target
+    if site != folder:
+        page = page.replace(".md", ".html")
+    return posixpath.relpath(f"{site}/{page}", posixpath.dirname(f"{folder}/{place(source)[1]}"))
+
+
+def place(path):
+    """The folder of the site that has a file, if any has, and the file's path in that site."""
     for site, home in HOMES.items():
-        page = "index.md" if target == home else posixpath.basename(target)
-        if target == home or posixpath.dirname(target) == site:
-            if site == folder:
-                return page
-            return posixpath.relpath(site, folder) + "/" + page.replace(".md", ".html")
-    if target.startswith(folder + "/"):
-        return posixpath.relpath(target, folder)  # a picture
-    return GITHUB + target
+        if path == home:
+            return site, "index.md"
+        if path.startswith(site + "/"):
+            return site, path.removeprefix(site + "/")
+    return None, path
 
 
 if __name__ == "__main__":
