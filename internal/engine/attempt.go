@@ -15,7 +15,7 @@ import (
 
 // Attempt is part of wait.Call. It asks the server for the lock at most once.
 func (a *acquisition) Attempt() (o wait.Outcome) {
-	if err := a.engine.withSettledSlot(a.waiter.Context(), a.holding, func() { o = a.askLocked() }); err != nil {
+	if err := a.engine.withSettledSlot(a.waiter.Context(), a.holding, func() { o = a.askRelocking() }); err != nil {
 		return wait.Failure(a.whyNoSlot(err))
 	}
 	if a.crowded {
@@ -34,8 +34,8 @@ func (a *acquisition) whyNoSlot(outage error) error {
 	return a.waiter.Ended()
 }
 
-// askLocked needs the slot.
-func (a *acquisition) askLocked() wait.Outcome {
+// askRelocking needs the slot.
+func (a *acquisition) askRelocking() wait.Outcome {
 	if o, ready := a.readyLocked(); !ready {
 		return o
 	}
@@ -48,7 +48,7 @@ func (a *acquisition) askLocked() wait.Outcome {
 		return wait.Outcome{Result: wait.Again}
 	}
 	held, c := a.beginEntryLocked()
-	return a.requestLocked(&c, held)
+	return a.requestRelocking(&c, held)
 }
 
 // readyLocked says whether the call must ask the server now. If not, o is the outcome.
@@ -144,9 +144,9 @@ func (h *holding) leaseAfterEntryLocked(now time.Duration, kind *kinds.Kind, own
 	}
 }
 
-// requestLocked sends the request that has begun, and applies its answer. If the owner has holds in
-// some mode, a refusal means that they are gone.
-func (a *acquisition) requestLocked(c *change, held int) wait.Outcome {
+// requestRelocking sends the request that has begun, and applies its answer. If the owner has holds
+// in some mode, a refusal means that they are gone.
+func (a *acquisition) requestRelocking(c *change, held int) wait.Outcome {
 	e, nested := a.engine, len(a.holding.holds) > 0
 	var answer lua.Grant
 	var err, unwanted error

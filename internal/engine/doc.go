@@ -5,12 +5,12 @@
 //
 // # Where to start
 //
-//   - Lock: [Engine.Acquire] → run → wait.Waiter.Wait → Attempt → askLocked → requestLocked, which
-//     sends the kind's Acquire; grantLocked makes the hold
+//   - Lock: [Engine.Acquire] → run → wait.Waiter.Wait → Attempt → askRelocking →
+//     requestRelocking, which sends the kind's Acquire; grantLocked makes the hold
 //   - a renewal: watch → renewAll → renewBatches, which sends the kind's Renew; renewed applies the
 //     answer
-//   - Unlock: [Hold.Unlock] → run → onServer → releaseOrHandOffLocked → sendLocked, which sends
-//     the kind's Release with the hold count that is left
+//   - Unlock: [Hold.Unlock] → run → onServer → releaseOrHandOffRelocking → sendRelocking, which
+//     sends the kind's Release with the hold count that is left
 //
 // Only scripts delete a lock's key, and Redis itself when the lease is over. The release script
 // deletes it when the count is 0: see lua/release.lua for the plain lock.
@@ -23,6 +23,9 @@
 // event. The mutex is held for a short time, never during a request, nor while a callback runs.
 // Whoever looks at many holdings gives it to others in between. Holds are lost in loseSomeLocked
 // only, and their holders are notified when the mutex is released.
+//
+// A function with the suffix Locked needs the mutex, and keeps it to its end. One with the suffix
+// Relocking needs it too, but releases it in between: after its call, anything may have changed.
 //
 // A call of Unlock (unlock.go) begins in one of three states, by what it finds:
 //
@@ -44,7 +47,7 @@
 //
 // Requests that set an owner's count run one after the other: each needs the request slot of its
 // holding. So the count after each of them is known, and the scripts set it instead of adding to
-// it: a request that runs twice counts once. A call has the slot within useLocked.
+// it: a request that runs twice counts once. A call has the slot within useRelocking.
 //
 // Renewals do not need the slot. The record has an epoch, which grows with each change. If it has
 // grown since a renewal was sent, the answer to the renewal is ignored, and a new one is sent soon.

@@ -117,10 +117,10 @@ func (a *acquisition) endOfferLocked() {
 	a.holding.releaseSlotLocked()
 }
 
-// handOffLocked gives the lock to a waiter by one request, which makes both changes. It needs the
-// request slots of both, and ends the offer. If done is false, nothing has changed, and the caller
-// must still release the lock.
-func (e *Engine) handOffLocked(limit context.Context, from, to *change, w *acquisition) (done bool) {
+// handOffRelocking gives the lock to a waiter by one request, which makes both changes. It needs
+// the request slots of both, and ends the offer. If done is false, nothing has changed, and the
+// caller must still release the lock.
+func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *acquisition) (done bool) {
 	var answer lua.Grant
 	var err error
 	e.mu.Without(func() {
@@ -147,7 +147,7 @@ func (e *Engine) handOffLocked(limit context.Context, from, to *change, w *acqui
 // wait takes the lock as a waiter. A hand-off can bring the lock while the call ends. If only the
 // wait limit is over, the caller still gets that hold. If its context has ended, the hold is given
 // back. A hand-off that takes longer than Leave waits gives the lock back by itself, see
-// handOffLocked.
+// handOffRelocking.
 func (a *acquisition) wait() (hold *Hold, err error) {
 	returned := false // stays so when a caller's code panics
 	defer func() {

@@ -154,15 +154,15 @@ func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
 }
 
 func (h *Hold) extendOnce(limit context.Context, lease time.Duration) (err error) {
-	noSlot := h.lock.Engine.withSettledSlot(limit, h.holding, func() { err = h.extendLocked(limit, lease) })
+	noSlot := h.lock.Engine.withSettledSlot(limit, h.holding, func() { err = h.extendRelocking(limit, lease) })
 	if err = cmp.Or(noSlot, err); err != nil {
 		return err
 	}
 	return h.Err()
 }
 
-// extendLocked needs the request slot.
-func (h *Hold) extendLocked(limit context.Context, lease time.Duration) error {
+// extendRelocking needs the request slot.
+func (h *Hold) extendRelocking(limit context.Context, lease time.Duration) error {
 	e, owner := h.lock.Engine, h.holding
 	c, err := h.beginExtensionLocked(lease)
 	if err != nil {

@@ -30,32 +30,32 @@ func (r *release) onServer(answer *releaseReply) (answered bool) {
 	e := r.hold.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !r.slot.useLocked(&r.limit, func() { answered = r.releaseOrHandOffLocked(answer) }) {
+	if !r.slot.useRelocking(&r.limit, func() { answered = r.releaseOrHandOffRelocking(answer) }) {
 		e.releaseLaterLocked(r.holding, r.hold.lock, fault.OfRequest(errSlotBusy))
 	}
 	return answered
 }
 
-// releaseOrHandOffLocked hands the lock off to the next waiter of this process, or releases it on
-// the server. Needs the slot.
-func (r *release) releaseOrHandOffLocked(answer *releaseReply) (answered bool) {
+// releaseOrHandOffRelocking hands the lock off to the next waiter of this process, or releases it
+// on the server. Needs the slot.
+func (r *release) releaseOrHandOffRelocking(answer *releaseReply) (answered bool) {
 	e := r.hold.lock.Engine
 	next, due := r.decideLocked()
 	switch {
 	case !due:
 		return false
 	case next == nil:
-		return r.sendLocked(&r.limit, answer)
+		return r.sendRelocking(&r.limit, answer)
 	}
 	now := e.now()
 	from, to := e.beginChangeLocked(now, r.holding, r.hold.lock, 0, 0), next.beginGrantLocked(now, 1, next.lease())
-	if e.handOffLocked(&r.limit, &from, &to, next) {
+	if e.handOffRelocking(&r.limit, &from, &to, next) {
 		return false
 	}
 	// The hand-off may have used most of Unlock's time. The release gets the rest.
 	rest := session.Within(&r.limit, e.session.Timeouts.Rest)
 	defer rest.End()
-	return r.sendLocked(rest, answer)
+	return r.sendRelocking(rest, answer)
 }
 
 // decideLocked says whether a request is due, and to which waiter it hands the lock off, if any. It
@@ -95,8 +95,8 @@ func (r *release) beginRequestLocked() change {
 	return c
 }
 
-// sendLocked sends the call's own release. Without an answer, the owner is in doubt.
-func (r *release) sendLocked(limit context.Context, answer *releaseReply) (answered bool) {
+// sendRelocking sends the call's own release. Without an answer, the owner is in doubt.
+func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (answered bool) {
 	answer.change = r.beginRequestLocked()
 	e, c := r.hold.lock.Engine, &answer.change
 	var err error

@@ -57,7 +57,7 @@ func (r *resumption) run() (hold *Hold, err error) {
 	if err = r.unwanted(); err != nil {
 		return nil, err
 	}
-	noSlot := e.withSettledSlot(r.caller, r.holding, func() { hold, err = r.takeLocked() })
+	noSlot := e.withSettledSlot(r.caller, r.holding, func() { hold, err = r.takeRelocking() })
 	return hold, fault.Describe(cmp.Or(noSlot, err))
 }
 
@@ -75,13 +75,13 @@ func (r *resumption) unwanted() error {
 	return nil
 }
 
-// takeLocked needs the slot. A late request is harmless after a success: the ticket never holds the
-// lock again.
-func (r *resumption) takeLocked() (hold *Hold, err error) {
+// takeRelocking needs the slot. A late request is harmless after a success: the ticket never holds
+// the lock again.
+func (r *resumption) takeRelocking() (hold *Hold, err error) {
 	e, h := r.lock.Engine, r.holding
 	c := e.beginChangeLocked(e.now(), h, r.lock, 1, max(e.leaseOf(&r.terms), r.terms.MinHold))
 	c.note, h.lease = r.terms.Note, c.lease
-	t := c.transferLocked(r.caller, r.ticket.Owner(), h.owner())
+	t := c.transferRelocking(r.caller, r.ticket.Owner(), h.owner())
 	defer func() { // also when a caller's code panics
 		if all := h.doubts.Load(); all != nil {
 			all.returnTo = r.ticket
@@ -91,7 +91,7 @@ func (r *resumption) takeLocked() (hold *Hold, err error) {
 	switch {
 	case t.done():
 		c.concludeLocked(nil, true)
-		return r.acceptLocked(&c, &t)
+		return r.acceptRelocking(&c, &t)
 	case t.unanswered:
 		c.leaveInDoubtLocked(t.err)
 	default:
@@ -100,8 +100,8 @@ func (r *resumption) takeLocked() (hold *Hold, err error) {
 	return nil, cmp.Or(t.failure(), fault.ErrTicketSpent)
 }
 
-// acceptLocked makes the hold of a grant, or has the grant given back.
-func (r *resumption) acceptLocked(c *change, t *transfer) (hold *Hold, err error) {
+// acceptRelocking makes the hold of a grant, or has the grant given back.
+func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err error) {
 	e, h := r.lock.Engine, r.holding
 	defer func() {
 		if hold == nil && t.unanswered {

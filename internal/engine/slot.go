@@ -24,13 +24,13 @@ func (h *holding) claimSlotLocked() slotClaim {
 	return claim
 }
 
-// useLocked runs work with the slot, and releases the slot however work ends. It returns false if
-// ctx ends before the call has the slot. work runs with the mutex, so that its last change and the
-// release of the slot are one step. It sends its request within Mutex.Without.
+// useRelocking runs work with the slot, and releases the slot however work ends. It returns false
+// if ctx ends before the call has the slot. work runs with the mutex, so that its last change and
+// the release of the slot are one step. It sends its request within Mutex.Without.
 //
 // No call takes the slot in another way. A hand-off takes it for its waiter (offerToLocked), and
 // the resolver for a round (acquireIdleSlots).
-func (c slotClaim) useLocked(ctx context.Context, work func()) (used bool) {
+func (c slotClaim) useRelocking(ctx context.Context, work func()) (used bool) {
 	defer c.endLocked()
 	if used = c.passed == nil; !used {
 		c.holding.lock.Engine.mu.Without(func() {
@@ -59,14 +59,14 @@ func (c slotClaim) endLocked() {
 	h.releaseSlotLocked()
 }
 
-// withSettledSlot runs work as useLocked does, when nothing of the owner is in doubt: the next
+// withSettledSlot runs work as useRelocking does, when nothing of the owner is in doubt: the next
 // request sets the count, so the count before it must be certain. ctx bounds the waiting.
 func (e *Engine) withSettledSlot(ctx context.Context, h *holding, work func()) (err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for {
 		settled := false
-		used := h.claimSlotLocked().useLocked(ctx, func() {
+		used := h.claimSlotLocked().useRelocking(ctx, func() {
 			if settled = !h.inDoubt(); settled {
 				work()
 			}

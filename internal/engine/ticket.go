@@ -37,9 +37,9 @@ func (t *transfer) failure() error {
 	return cmp.Or(fault.EndedBecauseOf(t.ended, t.err), fault.Describe(t.err))
 }
 
-// transferLocked gives a lock from one owner to another. It repeats the request until it has an
+// transferRelocking gives a lock from one owner to another. It repeats the request until it has an
 // answer, another try can't help, or ctx ends. Needs the slot.
-func (c *change) transferLocked(ctx context.Context, from, to ownership.Owner) (t transfer) {
+func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner) (t transfer) {
 	e, s, target := c.engine, c.engine.session, c.target()
 	target.Field = c.lock.Field(from)
 	call := c.transferCall(target, to, ownership.IsTicket(from.Thread))
@@ -123,7 +123,7 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 		return "", err
 	}
 	defer e.finish(keeper)
-	noSlot := e.withSettledSlot(ctx, h.holding, func() { err = h.detachLocked(ctx, keeper, lease) })
+	noSlot := e.withSettledSlot(ctx, h.holding, func() { err = h.detachRelocking(ctx, keeper, lease) })
 	if noSlot != nil && ctx.Err() != nil {
 		return "", fault.EndedBecauseOf(fault.EndOf(ctx), noSlot)
 	}
@@ -152,17 +152,17 @@ func (h *Hold) whyNotDetachableLocked(now time.Duration) error {
 	}
 }
 
-// detachLocked gives the lock to keeper. It needs the hold's slot. The hold stays live until the
+// detachRelocking gives the lock to keeper. It needs the hold's slot. The hold stays live until the
 // answer, because ctx can be its own context. Until then the request counts as an extension: the
 // lock is this owner's or the ticket's, which nobody else has yet.
-func (h *Hold) detachLocked(ctx context.Context, keeper *holding, lease time.Duration) error {
+func (h *Hold) detachRelocking(ctx context.Context, keeper *holding, lease time.Duration) error {
 	e, owner, now := h.lock.Engine, h.holding, h.lock.Engine.now()
 	if err := h.whyNotDetachableLocked(now); err != nil {
 		return err
 	}
 	from, to := e.beginChangeLocked(now, owner, h.lock, 1, lease), e.beginChangeLocked(now, keeper, h.lock, 1, lease)
 	to.latch = from.latch // one request for both owners
-	t := from.transferLocked(ctx, owner.owner(), keeper.owner())
+	t := from.transferRelocking(ctx, owner.owner(), keeper.owner())
 	if t.err != nil && !t.unanswered {
 		from.concludeLocked(t.err, false)
 		return t.failure()

@@ -27,7 +27,8 @@ func (m *Mutex) Unlock() {
 }
 
 // Without releases the mutex for do, and takes it again however do ends. The caller must hold it,
-// and must expect that anything has changed meanwhile.
+// and must expect that anything has changed meanwhile. So a function that is called with the mutex
+// and gets here has the suffix Relocking instead of Locked.
 func (m *Mutex) Without(do func()) {
 	defer m.Lock()
 	m.Unlock()
