@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/session"
@@ -73,7 +74,7 @@ func Open(ctx context.Context, cfg config.Config, opts ...Option) (*Client, erro
 	var o options
 	for _, opt := range opts {
 		if opt == nil {
-			return nil, wrap("open", cfg.Servers.String(), ref.ErrNilOption)
+			return nil, wrap("open", cfg.Servers.String(), fault.ErrNilOption)
 		}
 		opt(&o)
 	}

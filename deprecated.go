@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 )
@@ -30,7 +31,7 @@ type resolvedOptions = struct {
 //
 //nolint:revive // the released signature
 func ResolveOptions(ctx context.Context, wait time.Duration, opts []AcquireOption) (context.Context, resolvedOptions, error) {
-	request, err := ref.Resolve(opts, wait)
+	request, err := acquire.Resolve(opts, wait)
 	owner, given, ownerErr := ownership.Of(ctx, noLock{})
 	if err = errors.Join(err, ownerErr); err != nil {
 		return nil, resolvedOptions{}, err

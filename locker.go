@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/engine"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -40,7 +41,7 @@ type Locker interface {
 // AcquireOption changes one acquisition.
 type AcquireOption func(*acquireOptions)
 
-type acquireOptions = ref.Options
+type acquireOptions = acquire.Options
 
 // WithLease makes the lock expire by itself after d, without a watchdog. d is 1 ms … 100 years; a
 // part of a millisecond is cut off. Without WithLease the lease is
@@ -51,7 +52,7 @@ type acquireOptions = ref.Options
 // one. Read and grouped locks keep the longest lease.
 func WithLease(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
-		if err := engine.CheckLease(d); err != nil {
+		if err := acquire.CheckLease(d); err != nil {
 			o.Refuse(fmt.Errorf("WithLease: %w", err))
 		}
 		o.Lease = d.Truncate(time.Millisecond)
@@ -76,7 +77,7 @@ func WithWait(d time.Duration) AcquireOption {
 // or more. It can't be combined with WithLease, which has no watchdog.
 func WithMaxHold(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
-		if err := engine.CheckLease(d); err != nil {
+		if err := acquire.CheckLease(d); err != nil {
 			o.Refuse(fmt.Errorf("WithMaxHold: %w", err))
 		}
 		o.MaxHold = d.Truncate(time.Millisecond)
@@ -96,7 +97,7 @@ func WithMaxHold(d time.Duration) AcquireOption {
 // can't read under a write lock with a minimum hold: that is ErrReentry.
 func WithMinHold(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
-		if err := engine.CheckLease(d); err != nil {
+		if err := acquire.CheckLease(d); err != nil {
 			o.Refuse(fmt.Errorf("WithMinHold: %w", err))
 		}
 		o.MinHold = d.Truncate(time.Millisecond)
@@ -143,7 +144,7 @@ func (h *Handle) Name() string { return h.lock().Name }
 
 // Lock waits for the lock; see Locker.
 func (h *Handle) Lock(ctx context.Context, opts ...AcquireOption) (*Hold, error) {
-	return h.acquire(ctx, "lock", engine.NoLimit, opts)
+	return h.acquire(ctx, "lock", acquire.NoLimit, opts)
 }
 
 // TryLock makes one attempt; see Locker.
@@ -152,7 +153,7 @@ func (h *Handle) TryLock(ctx context.Context, opts ...AcquireOption) (*Hold, err
 }
 
 func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opts []AcquireOption) (*Hold, error) {
-	request, err := ref.Resolve(opts, wait)
+	request, err := acquire.Resolve(opts, wait)
 	if request.MinHold > 0 && h.lock().Kind.Keep == nil {
 		err = errors.Join(err, fault.ErrNoMinHold)
 	}

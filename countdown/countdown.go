@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -69,7 +70,7 @@ func (l *Latch) Count(ctx context.Context) (int64, error) {
 // Wait returns nil when the latch is open. Only ctx limits the waiting.
 func (l *Latch) Wait(ctx context.Context) error {
 	c := ref.Get(l)
-	wish := counter.Wish{Wait: ref.NoLimit, Taker: looker{c}}
+	wish := counter.Wish{Wait: acquire.NoLimit, Taker: looker{c}}
 	if c.Session != nil {
 		wish.Owner = ownership.Owner{Client: c.Session.ID, Thread: ownership.NewThread()}
 	}

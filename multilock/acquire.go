@@ -10,7 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -35,7 +35,7 @@ const (
 // acquisition is one call of Lock or TryLock.
 type acquisition struct {
 	lock   *Lock
-	terms  engine.Terms
+	terms  acquire.Terms
 	parent context.Context // of the hold's context: the one that the caller gave
 	caller context.Context // the same with the owner for the members
 	owner  ownership.Owner // for the members for which the caller names none
@@ -329,7 +329,7 @@ func (a *acquisition) take(ctx context.Context, m redlatch.Locker, wait, lease t
 
 // asMember is the option that tells a member's client what the call is for. An option also gets
 // through the lockers of users, and through nested multi-locks.
-func (a *acquisition) asMember(o *ref.Options) {
+func (a *acquisition) asMember(o *acquire.Options) {
 	o.Member, o.Optional, o.Age = true, a.terms.Optional || a.lock.spare() > 0, a.terms.Age
 	o.Note = a.terms.Note
 	if o.Within = a.terms.Within; a.terms.Wait != 0 && a.terms.Age == 0 { // healing takes no turns

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -141,7 +141,7 @@ func (h *hold) ValidUntil() time.Time {
 
 // Extend gives all members a new lease.
 func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
-	if err := engine.CheckLease(lease); err != nil {
+	if err := acquire.CheckLease(lease); err != nil {
 		return err
 	}
 	if err := h.Err(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/engine"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -180,7 +181,7 @@ func (l *Lock) Name() string { return l.name }
 // Errors are those of redlatch.Locker and of the members. It is ErrNotAcquired when somebody else
 // holds a member, or for NewRed too many for a majority.
 func (l *Lock) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	return l.acquire(ctx, "lock", engine.NoLimit, opts)
+	return l.acquire(ctx, "lock", acquire.NoLimit, opts)
 }
 
 // TryLock asks each member once, or with WithWait waits that long. Everything else is as in Lock.
@@ -189,7 +190,7 @@ func (l *Lock) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*re
 }
 
 func (l *Lock) acquire(ctx context.Context, op string, wait time.Duration, opts []redlatch.AcquireOption) (*redlatch.Hold, error) {
-	terms, err := ref.Resolve(opts, wait)
+	terms, err := acquire.Resolve(opts, wait)
 	if terms.MinHold > 0 { // a member that is given back while the call waits must be free at once
 		err = errors.Join(err, fault.ErrNoMinHold)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -59,7 +59,7 @@ func (l *Locker) Name() string { return l.name }
 
 // Lock returns a hold at once, if ctx has not ended. It checks the options.
 func (l *Locker) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	request, err := ref.Resolve(opts, engine.NoLimit)
+	request, err := acquire.Resolve(opts, acquire.NoLimit)
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -131,7 +131,7 @@ func (h *hold) Unlock(context.Context) error {
 }
 
 func (h *hold) Extend(_ context.Context, lease time.Duration) error {
-	if err := engine.CheckLease(lease); err != nil {
+	if err := acquire.CheckLease(lease); err != nil {
 		return err
 	}
 	h.extend(lease)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -19,7 +19,7 @@ func (l *Locker) key() string { return "redlatchtest:" + l.name }
 
 // Detach ends the hold as Unlock does. Only its own Locker takes the ticket.
 func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) {
-	if err := engine.CheckLease(lease); err != nil {
+	if err := acquire.CheckLease(lease); err != nil {
 		return "", err
 	}
 	if err := h.Unlock(ctx); err != nil {
@@ -39,7 +39,7 @@ func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) 
 // Resume returns a hold for a ticket that a hold of this Locker has given. As with a real lock, a
 // ticket works once and until its lease is over, and a call that fails does not spend it.
 func (l *Locker) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (hold *redlatch.Hold, err error) {
-	terms, err := ref.Resolve(opts, 0)
+	terms, err := acquire.Resolve(opts, 0)
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -57,7 +57,7 @@ func (l *Locker) Release(_ context.Context, ticket string) error {
 
 // ExtendTicket makes a ticket last for lease at least; see Resume.
 func (l *Locker) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
-	err := engine.CheckLease(lease)
+	err := acquire.CheckLease(lease)
 	if err == nil {
 		err = ctx.Err()
 	}

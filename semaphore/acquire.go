@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -26,7 +27,7 @@ type acquisition struct {
 }
 
 func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait time.Duration, opts []redlatch.AcquireOption) (*redlatch.Hold, error) {
-	terms, err := ref.Resolve(opts, wait)
+	terms, err := acquire.Resolve(opts, wait)
 	if err = errors.Join(err, checkRange(permits, 1, MaxPermitsPerCall)); err != nil {
 		return nil, s.wrap(op, err)
 	}
@@ -43,7 +44,7 @@ func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait ti
 }
 
 // newHold makes a hold with new ids, which is not live yet. It applies the client's defaults.
-func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms ref.Terms) (*hold, error) {
+func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms acquire.Terms) (*hold, error) {
 	if terms.MinHold > 0 {
 		return nil, fault.ErrNoMinHold
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -140,11 +141,11 @@ func overflowOr(answer lua.Grant, err error) error {
 }
 
 // wish is the wish of an acquisition, with the client's wait limit where the call has none.
-func (s *common) wish(permits int, terms ref.Terms) counter.Wish {
+func (s *common) wish(permits int, terms acquire.Terms) counter.Wish {
 	wish := counter.Wish{Permits: permits, Wait: terms.Wait}
 	if session := s.counter().Session; session != nil {
 		wish.Owner = ownership.Owner{Client: session.ID, Thread: ownership.NewThread()}
-		if terms.Wait == ref.NoLimit && session.Config.MaxWait > 0 && !terms.Member {
+		if terms.Wait == acquire.NoLimit && session.Config.MaxWait > 0 && !terms.Member {
 			wish.Wait = session.Config.MaxWait
 		}
 	}
@@ -169,5 +170,5 @@ func checkLeaseOrNever(d time.Duration) error {
 	if d == Never {
 		return nil
 	}
-	return ref.CheckLease(d)
+	return acquire.CheckLease(d)
 }

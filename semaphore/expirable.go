@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/lua"
@@ -72,7 +72,7 @@ func Total(permits int) Option {
 // ends with the semaphore. Beside Java, choose a d that is longer than any pause of the Go side.
 func IdleAfter(d time.Duration) Option {
 	return Option{func(s *Expirable) {
-		if err := ref.CheckLease(d); err != nil {
+		if err := acquire.CheckLease(d); err != nil {
 			s.counter().Refuse(fmt.Errorf("semaphore.IdleAfter: %w", err))
 		}
 		s.counter().Keys.Idle = d
@@ -98,7 +98,7 @@ func NewExpirable(client *redlatch.Client, name string, opts ...Option) *Expirab
 // Lock waits for one permit; see redlatch.Locker. Without the option Total, it also waits while
 // the semaphore is not set.
 func (s *Expirable) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	return s.acquire(ctx, "lock", 1, ref.NoLimit, opts)
+	return s.acquire(ctx, "lock", 1, acquire.NoLimit, opts)
 }
 
 // TryLock makes one attempt for one permit; see redlatch.Locker.
@@ -123,7 +123,7 @@ type several struct {
 func (s several) Name() string { return s.semaphore.Name() }
 
 func (s several) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	return s.semaphore.acquire(ctx, "lock", s.permits, ref.NoLimit, opts)
+	return s.semaphore.acquire(ctx, "lock", s.permits, acquire.NoLimit, opts)
 }
 
 func (s several) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
@@ -163,7 +163,7 @@ func (s *Expirable) trust(lease time.Duration) time.Duration {
 
 // checkLease refuses a lease that Redis can't keep, or of which the margin would leave too little.
 func (s *Expirable) checkLease(lease time.Duration) error {
-	if err := ref.CheckLease(lease); err != nil || s.margin <= lease/2 {
+	if err := acquire.CheckLease(lease); err != nil || s.margin <= lease/2 {
 		return err
 	}
 	return fmt.Errorf("the ClockMargin of %v is more than half of the lease of %v", s.margin, lease)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
-	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -34,7 +34,7 @@ func New(client *redlatch.Client, name string) *Semaphore {
 // TrySetPermitsFor is TrySetPermits for a semaphore that Redis deletes after ttl, which is
 // 1 ms … 100 years.
 func (s *Semaphore) TrySetPermitsFor(ctx context.Context, permits int, ttl time.Duration) (bool, error) {
-	if err := ref.CheckLease(ttl); err != nil {
+	if err := acquire.CheckLease(ttl); err != nil {
 		return false, s.wrap("set permits", err)
 	}
 	return s.set(ctx, permits, false, ttl)
@@ -44,7 +44,7 @@ func (s *Semaphore) TrySetPermitsFor(ctx context.Context, permits int, ttl time.
 // until ctx ends, or returns redlatch.ErrNotAcquired after redlatch.WithWait or the config's
 // MaxWait. It takes no other option.
 func (s *Semaphore) Acquire(ctx context.Context, permits int, opts ...redlatch.AcquireOption) error {
-	return s.wrap("acquire", s.acquire(ctx, permits, ref.NoLimit, opts))
+	return s.wrap("acquire", s.acquire(ctx, permits, acquire.NoLimit, opts))
 }
 
 // TryAcquire makes one attempt, and returns redlatch.ErrNotAcquired if too few permits are free.
@@ -55,7 +55,7 @@ func (s *Semaphore) TryAcquire(ctx context.Context, permits int, opts ...redlatc
 
 func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration, opts []redlatch.AcquireOption) error {
 	c := s.counter()
-	terms, err := ref.Resolve(opts, wait)
+	terms, err := acquire.Resolve(opts, wait)
 	if terms.Lease != 0 || terms.MaxHold != 0 || terms.MinHold != 0 || terms.Note != "" {
 		err = errors.Join(err, errors.New("these permits have no lease and no hold; use semaphore.NewExpirable for that"))
 	}

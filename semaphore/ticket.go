@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -67,7 +68,7 @@ func (s *Expirable) ticket(text string) (*ticket.Ticket, error) {
 // Resume takes the permits of a ticket over, as redlatch.Handle.Resume does with a lock. They get
 // new ids, so the ticket works once.
 func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	terms, err := ref.Resolve(opts, 0)
+	terms, err := acquire.Resolve(opts, 0)
 	t, ticketErr := s.ticket(ticket)
 	if err = errors.Join(ticketErr, err); err != nil {
 		return nil, s.wrap("resume", err)
@@ -165,7 +166,7 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 // redlatch.Handle.ExtendTicket does with a lock.
 func (s *Expirable) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
 	t, err := s.ticket(ticket)
-	if err = errors.Join(err, ref.CheckLease(lease)); err != nil {
+	if err = errors.Join(err, acquire.CheckLease(lease)); err != nil {
 		return s.wrap("extend ticket", err)
 	}
 	c, ids := s.counter(), idsFrom(t.ID, int(t.Number))

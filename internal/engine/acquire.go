@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -17,7 +18,7 @@ import (
 type acquisition struct {
 	engine  *Engine
 	lock    *Lock
-	terms   Terms
+	terms   acquire.Terms
 	caller  context.Context // after its end a grant is not wanted any more
 	began   time.Time
 	holding *holding
@@ -34,7 +35,7 @@ type acquisition struct {
 // Acquire takes the lock, or returns why not. After an error nothing is held. What may still be on
 // the server is released, before Acquire returns if that takes a moment only, and otherwise in the
 // background. ctx governs the waiting, and the hold's context descends from it.
-func (e *Engine) Acquire(ctx context.Context, l *Lock, r Terms) (*Hold, error) {
+func (e *Engine) Acquire(ctx context.Context, l *Lock, r acquire.Terms) (*Hold, error) {
 	a := &acquisition{engine: e, lock: l, terms: l.Resolve(r), caller: ctx, began: time.Now()}
 	hold, err := a.admitAndRun()
 	switch {

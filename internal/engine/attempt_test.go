@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
 )
@@ -21,7 +22,7 @@ func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *te
 			l := NewLock(e, "order:1001", plainKind, LockOptions{})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
-			a := e.call(ctx, l, Terms{Owner: ownership.Owner{Thread: 1}})
+			a := e.call(ctx, l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
 			defer a.waiter.End()
 			a.holding.takeSlot()
 			defer time.AfterFunc(answer, a.holding.releaseSlot).Stop()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -23,7 +24,7 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
 	var holds []*Hold
 	for range 2 {
-		hold, err := e.Acquire(context.Background(), l, Terms{Owner: ownership.Owner{Thread: 1}})
+		hold, err := e.Acquire(context.Background(), l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
 		require.NoError(t, err)
 		holds = append(holds, hold)
 	}
@@ -52,7 +53,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 		e.mu.Unlock()
 		ended := make(chan error, 1)
 		go func() {
-			_, err := e.Acquire(context.Background(), l, Terms{Owner: ownership.Owner{Thread: owner}, Wait: -1})
+			_, err := e.Acquire(context.Background(), l, acquire.Terms{Owner: ownership.Owner{Thread: owner}, Wait: -1})
 			ended <- err
 		}()
 		require.Eventually(t, func() bool {
@@ -99,9 +100,9 @@ func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
 	t.Parallel()
 	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL()), LockWatchdogTimeout: time.Hour})
 	l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), ownership.Owner{Thread: 1}
-	_, err := e.Acquire(t.Context(), l, Terms{Owner: owner})
+	_, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: owner})
 	require.NoError(t, err)
-	inner, err := e.Acquire(t.Context(), l, Terms{Owner: owner, Lease: time.Minute})
+	inner, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: owner, Lease: time.Minute})
 	require.NoError(t, err)
 	h, now := inner.holding, e.now()
 	inner.endLocked()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
@@ -126,7 +127,7 @@ func (e *Engine) strict() bool { return !e.cfg.SkipKindCheck }
 
 // admit lets a call on a lock begin for an owner, if the name is valid, the caller still waits, and
 // the client is open. The caller must call finish with the owner's holding.
-func (e *Engine) admit(ctx context.Context, l *Lock, r Terms) (*holding, error) {
+func (e *Engine) admit(ctx context.Context, l *Lock, r acquire.Terms) (*holding, error) {
 	if err := l.usable(ctx, r.Wait); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/wait"
 )
 
@@ -15,7 +16,7 @@ type fairOrder struct{}
 
 // By asking, a waiter without a limit stays alive in the queue.
 func (fairOrder) askEvery(a *acquisition) time.Duration {
-	if a.terms.Wait == NoLimit {
+	if a.terms.Wait == acquire.NoLimit {
 		return a.engine.cfg.FairLockWaitTimeout / 3
 	}
 	return 0

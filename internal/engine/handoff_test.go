@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/lifetime"
@@ -124,8 +125,8 @@ func passingKind(passes bool) *kinds.Kind {
 	}})
 }
 
-func freshTerms() Terms {
-	return Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Fresh: true, Wait: NoLimit}
+func freshTerms() acquire.Terms {
+	return acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Fresh: true, Wait: acquire.NoLimit}
 }
 
 // Else the waiters of other processes would wait until nobody here wants the lock any more.
@@ -168,7 +169,7 @@ func TestOwnSubscriptionIsNobodyElse(t *testing.T) {
 		sub := listens.session.Servers.Join(kinds.Channel(l.Key))
 		require.Eventually(t, sub.Confirmed, time.Minute, time.Millisecond)
 		sub.Leave()
-		hold, err := here.Acquire(t.Context(), l, Terms{Owner: ownership.Owner{Thread: 1}})
+		hold, err := here.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
 		require.NoError(t, err)
 		r := &release{hold: hold}
 		_, err = r.begin(here.now())
@@ -205,12 +206,12 @@ func TestReleaseAfterTheHandOffOfItsOwnerIsNoLoss(t *testing.T) {
 	l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain", HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
 		return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
 	}}), LockOptions{})
-	acquire := func(thread int64) *Hold {
-		hold, err := e.Acquire(t.Context(), l, Terms{Owner: ownership.Owner{Thread: thread}, Wait: NoLimit})
+	take := func(thread int64) *Hold {
+		hold, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: thread}, Wait: acquire.NoLimit})
 		require.NoError(t, err)
 		return hold
 	}
-	first, second := acquire(1), acquire(1)
+	first, second := take(1), take(1)
 	owner := first.holding
 	until := func(so func() bool) {
 		t.Helper()
@@ -230,7 +231,7 @@ func TestReleaseAfterTheHandOffOfItsOwnerIsNoLoss(t *testing.T) {
 	}
 	next := make(chan *Hold)
 	for thread := range int64(2) {
-		go func() { next <- acquire(2 + thread) }()
+		go func() { next <- take(2 + thread) }()
 		waits(int(thread) + 1)
 	}
 
@@ -267,7 +268,7 @@ func TestPassedLockThatIsGivenBackLateIsNotThatOfThePastOwner(t *testing.T) {
 	}})
 	l := NewLock(e, "order:1001", kind, LockOptions{})
 	past := ownership.Owner{Thread: ownership.NewThread()}
-	hold, err := e.Acquire(t.Context(), l, Terms{Owner: past, Fresh: true})
+	hold, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: past, Fresh: true})
 	require.NoError(t, err)
 	w := e.queued(t.Context(), l, freshTerms())
 	require.NoError(t, hold.Unlock(t.Context()))
@@ -277,7 +278,7 @@ func TestPassedLockThatIsGivenBackLateIsNotThatOfThePastOwner(t *testing.T) {
 	_, err = e.ForceRelease(t.Context(), l)
 	require.NoError(t, err)
 	require.ErrorIs(t, late.Err(), fault.ErrLost)
-	back, err := e.Acquire(t.Context(), l, Terms{Owner: past})
+	back, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: past})
 	require.NoError(t, err)
 	w.discard(late)
 	e.awaitNoDoubts(t)

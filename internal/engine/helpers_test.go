@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
@@ -117,7 +118,7 @@ func relaysTo(t *testing.T, c *redistest.Cluster) (config.Config, map[*redistest
 }
 
 // call is a call that has been admitted, and does nothing until the test runs it.
-func (e *Engine) call(ctx context.Context, l *Lock, r Terms) *acquisition {
+func (e *Engine) call(ctx context.Context, l *Lock, r acquire.Terms) *acquisition {
 	a := &acquisition{engine: e, lock: l, terms: r, caller: ctx}
 	e.mu.Lock()
 	a.holding = e.refHoldingLocked(l, r.Owner)
@@ -127,7 +128,7 @@ func (e *Engine) call(ctx context.Context, l *Lock, r Terms) *acquisition {
 }
 
 // queued is a call at the end of the wait queue.
-func (e *Engine) queued(ctx context.Context, l *Lock, r Terms) *acquisition {
+func (e *Engine) queued(ctx context.Context, l *Lock, r acquire.Terms) *acquisition {
 	a := e.call(ctx, l, r)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -137,7 +138,7 @@ func (e *Engine) queued(ctx context.Context, l *Lock, r Terms) *acquisition {
 
 // joined is queued for a named owner without a wait limit.
 func (e *Engine) joined(l *Lock, thread int64) *acquisition {
-	return e.queued(context.Background(), l, Terms{Owner: ownership.Owner{Thread: thread}, Wait: NoLimit})
+	return e.queued(context.Background(), l, acquire.Terms{Owner: ownership.Owner{Thread: thread}, Wait: acquire.NoLimit})
 }
 
 // takeSlot takes the request slot as another call would. That call ends with releaseSlot.
@@ -182,7 +183,7 @@ func (e *Engine) acquireAll(t *testing.T, names ...string) (holdings []*holding)
 	t.Helper()
 	for _, name := range names {
 		lock := NewLock(e, name, plainKind, LockOptions{})
-		hold, err := e.Acquire(context.Background(), lock, Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}})
+		hold, err := e.Acquire(context.Background(), lock, acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}})
 		require.NoError(t, err)
 		holdings = append(holdings, hold.holding)
 	}

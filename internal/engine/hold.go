@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -40,7 +41,7 @@ type Hold struct {
 }
 
 // leaseOf is the lease that a call asks for.
-func (e *Engine) leaseOf(terms *Terms) time.Duration {
+func (e *Engine) leaseOf(terms *acquire.Terms) time.Duration {
 	lease := e.cfg.LockWatchdogTimeout
 	if terms.MaxHold > 0 {
 		lease = min(lease, terms.MaxHold)
@@ -49,7 +50,7 @@ func (e *Engine) leaseOf(terms *Terms) time.Duration {
 }
 
 // newHold makes the hold of a grant. It is not live yet.
-func (h *holding) newHold(caller context.Context, l *Lock, terms *Terms, sent time.Duration, answer lua.Grant) *Hold {
+func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms, sent time.Duration, answer lua.Grant) *Hold {
 	hold := &Hold{
 		holding: h, passes: h.passes, lock: l, token: answer.Token, since: sent, next: l.Engine.threadOf(answer.Next),
 		caller: caller, leaseSet: sent, leaseEnd: sent + l.Engine.leaseOf(terms), watched: terms.Lease == 0,
@@ -65,7 +66,7 @@ func (h *holding) newHold(caller context.Context, l *Lock, terms *Terms, sent ti
 
 // addHoldLocked makes a hold live, if it can be trusted now. The record must have its grant
 // already.
-func (e *Engine) addHoldLocked(hold *Hold, terms *Terms, now time.Duration) error {
+func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Duration) error {
 	h := hold.holding
 	switch {
 	case e.session.StateLocked() == session.Closed:
@@ -145,7 +146,7 @@ func (h *Hold) ValidUntil() time.Time {
 
 // Extend gives the lock a new lease, counted from now.
 func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
-	if err := CheckLease(lease); err != nil {
+	if err := acquire.CheckLease(lease); err != nil {
 		return err
 	}
 	return h.lock.Engine.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -23,7 +24,7 @@ func TestHoldsOfOneOwnerThatAreNotNestedAreLoggedOnce(t *testing.T) {
 	e, logs := openEngine(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
 	lock, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), ownership.NewThread()
 	enter := func() *Hold {
-		hold, err := e.Acquire(context.Background(), lock, Terms{Owner: ownership.Owner{Thread: owner}})
+		hold, err := e.Acquire(context.Background(), lock, acquire.Terms{Owner: ownership.Owner{Thread: owner}})
 		require.NoError(t, err)
 		return hold
 	}
@@ -48,7 +49,7 @@ func TestExtendMakesOneTryAlsoWhenItsContextHasEnded(t *testing.T) {
 	t.Parallel()
 	relay := relayTo(t, redistest.Start(t))
 	e, _ := openEngine(t, config.Config{Servers: config.Single(relay.URL())})
-	hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", plainKind, LockOptions{}), Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}})
+	hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", plainKind, LockOptions{}), acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}})
 	require.NoError(t, err)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -93,7 +94,7 @@ func TestExtensionFindsAnotherHoldLost(t *testing.T) {
 		}
 		owner := ownership.Owner{Thread: ownership.NewThread()}
 		take := func(k *kinds.Kind, lease time.Duration) *Hold {
-			hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", k, LockOptions{}), Terms{Owner: owner, Lease: lease})
+			hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", k, LockOptions{}), acquire.Terms{Owner: owner, Lease: lease})
 			require.NoError(t, err)
 			return hold
 		}

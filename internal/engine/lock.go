@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -130,35 +131,14 @@ func (l *Lock) Field(o ownership.Owner) string {
 	return l.Kind.Field(o.String())
 }
 
-// Terms are what one call of Lock or TryLock asks for.
-type Terms struct {
-	Owner   ownership.Owner // whatever its client
-	Fresh   bool            // the call has made the owner, so nobody else can mean it
-	Lease   time.Duration   // 0: the watchdog renews
-	Wait    time.Duration   // NoLimit, 0 for one attempt, or the limit
-	MaxHold time.Duration   // 0: none; else the watchdog stops renewing after it
-	MinHold time.Duration   // 0: none; else the lock is kept so long, also after its release
-	Note    string          // empty: none
-	Member  bool            // the lock is part of a multi-lock, which has a wait limit of its own
-
-	// Within is what is left of the wait of the multi-lock, as in wait.Terms; 0: it does not wait.
-	Within time.Duration
-	// Optional: a red lock can do without this member. A single attempt then waits for a client that
-	// has never connected no longer than for one that has lost its server.
-	Optional bool
-	// Age is how long a red lock was held before this member joins it. Lease and MaxHold count from
-	// then; after Resolve they are negative if nothing is left of them.
-	Age time.Duration
-}
-
 // Resolve completes the terms with the defaults of the client. It is the last step at the entry of
 // a call: nothing below looks at a default again.
-func (l *Lock) Resolve(r Terms) Terms {
+func (l *Lock) Resolve(r acquire.Terms) acquire.Terms {
 	if l.Engine == nil {
 		return r
 	}
 	cfg := l.Engine.cfg
-	defaults := Terms{Wait: NoLimit, MaxHold: cfg.MaxHold}
+	defaults := acquire.Terms{Wait: acquire.NoLimit, MaxHold: cfg.MaxHold}
 	if cfg.MaxWait > 0 && !r.Member {
 		defaults.Wait = cfg.MaxWait
 	}
@@ -167,55 +147,16 @@ func (l *Lock) Resolve(r Terms) Terms {
 	return r
 }
 
-// Remaining is what Age leaves of a limit: 0 for no limit, and negative if nothing is left.
-func (r Terms) Remaining(limit time.Duration) time.Duration {
-	if limit == 0 || r.Age == 0 {
-		return limit
-	}
-	if left := (limit - r.Age).Truncate(time.Millisecond); left > 0 {
-		return left
-	}
-	return -1
-}
-
 // ErrTooOld is a member that can't join a red hold any more; see Terms.Age.
 var ErrTooOld = errors.New("the member's lease or MaxHold is over")
 
 // checkMember returns why a member of a red lock is not worth asking. r is resolved.
-func (l *Lock) checkMember(ctx context.Context, r Terms) error {
+func (l *Lock) checkMember(ctx context.Context, r acquire.Terms) error {
 	if r.Lease < 0 || r.MaxHold < 0 {
 		return ErrTooOld
 	}
 	if r.Optional && r.Wait == 0 && l.Engine != nil {
 		return l.usable(ctx, l.Engine.session.AttemptWait())
-	}
-	return nil
-}
-
-// OrDefault fills in what a call has left open.
-func (r Terms) OrDefault(d Terms) Terms {
-	if r.Wait == NoLimit {
-		r.Wait = d.Wait
-	}
-	if r.Lease == 0 && r.MaxHold == 0 {
-		r.Lease, r.MaxHold = d.Lease, d.MaxHold
-	}
-	if r.MinHold == 0 {
-		r.MinHold = d.MinHold
-	}
-	if r.Note == "" {
-		r.Note = d.Note
-	}
-	return r
-}
-
-// NoLimit as Terms.Wait waits until the context ends.
-const NoLimit time.Duration = -1
-
-// CheckLease refuses a lease that Redis can't keep.
-func CheckLease(lease time.Duration) error {
-	if lease < time.Millisecond || lease > config.MaxLease {
-		return fmt.Errorf("lease %v is out of range; allowed is 1ms … %v", lease, config.MaxLease)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -20,14 +21,14 @@ import (
 type resumption struct {
 	lock      *Lock
 	ticket    *ticket.Ticket
-	terms     Terms
+	terms     acquire.Terms
 	caller    context.Context
 	holding   *holding
 	roundTrip time.Duration
 }
 
 // Resume takes the lock over from a ticket. The owner and the wait of the terms do not count.
-func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms Terms) (*Hold, error) {
+func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms acquire.Terms) (*Hold, error) {
 	began, owner := time.Now(), ownership.Owner{Client: e.session.ID, Thread: ownership.ResumedThread(t.Number)}
 	terms.Owner, terms.Fresh, terms.Wait = owner, true, 0
 	r := &resumption{lock: l, ticket: t, terms: l.Resolve(terms), caller: ctx}

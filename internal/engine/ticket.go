@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -111,14 +112,14 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 	if h.lock.Kind.Transfer == nil {
 		return "", ErrNoTickets
 	}
-	if err = cmp.Or(CheckLease(lease), h.Err(), h.lock.usable(ctx, 0)); err != nil {
+	if err = cmp.Or(acquire.CheckLease(lease), h.Err(), h.lock.usable(ctx, 0)); err != nil {
 		return "", err
 	}
 	t := &ticket.Ticket{
 		Kind: h.lock.Kind.Name, Key: h.lock.Key, Ends: time.Now().Add(lease),
 		ID: uuid.MustParse(e.session.ID), Number: ownership.NewTicketThread(),
 	}
-	keeper, err := e.admit(ctx, h.lock, Terms{Owner: t.Owner(), Fresh: true})
+	keeper, err := e.admit(ctx, h.lock, acquire.Terms{Owner: t.Owner(), Fresh: true})
 	if err != nil {
 		return "", err
 	}
@@ -253,7 +254,7 @@ func (l *Lock) targetOf(o ownership.Owner) kinds.Target {
 
 // ExtendTicket makes the lock that a ticket holds last for a lease at least.
 func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, lease time.Duration) error {
-	if err := cmp.Or(CheckLease(lease), l.usable(ctx, 0)); err != nil {
+	if err := cmp.Or(acquire.CheckLease(lease), l.usable(ctx, 0)); err != nil {
 		return err
 	}
 	endUse, err := t.Use(ctx, e.session)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -215,7 +216,7 @@ func TestHoldIsLostWhenTheMachineWasSuspendedForItsLease(t *testing.T) {
 	t.Parallel()
 	e, _ := openEngine(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
-	hold, err := e.Acquire(t.Context(), l, Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Lease: time.Hour})
+	hold, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Lease: time.Hour})
 	require.NoError(t, err)
 	lost := hold.Lost()
 	e.session.Clock.Suspended(time.Hour)
@@ -235,7 +236,7 @@ func TestGrantOfAFormerMasterIsChecked(t *testing.T) {
 	taken := make(chan error)
 	go func() {
 		l := NewLock(e, "order:1", plainKind, LockOptions{})
-		_, err := e.Acquire(t.Context(), l, Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Wait: NoLimit})
+		_, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Wait: acquire.NoLimit})
 		taken <- err
 	}()
 	grant.AwaitReply(t)

@@ -33,6 +33,9 @@ var (
 	ErrTicketSpent   = errors.New("the ticket holds nothing: it was used already, its lease is over, or the lock was released by force")
 )
 
+// ErrNilOption is an option that is nil.
+var ErrNilOption = errors.New("an option is nil; leave it out")
+
 // ErrNoMinHold is Terms.MinHold for a lock without Kind.Keep.
 var ErrNoMinHold = errors.New("WithMinHold: a lock of this kind can't be kept after its release; " +
 	"hold a plain lock with this option around it")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/engine"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -15,7 +16,7 @@ type Locker interface{ Name() string }
 // Wrapped is the inside of what redlatch.With returns.
 type Wrapped struct {
 	Locker   Locker
-	Defaults engine.Terms
+	Defaults acquire.Terms
 }
 
 // handle is implemented by the lock types, which embed a *redlatch.Handle.
@@ -23,8 +24,8 @@ type handle interface{ inside() **engine.Lock }
 
 // Unwrap returns the locker that was given to redlatch.With, and the defaults that it got there.
 // Any other locker is returned as it is.
-func Unwrap(l Locker) (inner Locker, defaults engine.Terms) {
-	defaults.Wait = engine.NoLimit
+func Unwrap(l Locker) (inner Locker, defaults acquire.Terms) {
+	defaults.Wait = acquire.NoLimit
 	for {
 		with, ok := l.(interface{ inside() *Wrapped })
 		if !ok {
@@ -104,7 +105,7 @@ func OwnerFor(ctx context.Context, l Locker) (o ownership.Owner, named bool) {
 
 // Defaults is what a multi-lock's call without options means for a member: the defaults of
 // redlatch.With, and after them those of the member's client.
-func Defaults(l Locker) engine.Terms {
+func Defaults(l Locker) acquire.Terms {
 	_, defaults := Unwrap(l)
 	defaults.Member = true
 	if lock := LockOf(l); lock != nil {
