@@ -25,10 +25,7 @@ type counterRef = ref.To[*counter.Counter] //nolint:unused // see above
 // invalid, each call returns redlatch.ErrBadName. On a cluster that includes a name with a hash
 // tag, which Redisson can't use either.
 func New(client *redlatch.Client, name string) *Latch {
-	return ref.New[Latch](counter.New(ref.SessionOf(client), "countdown", name, func(key string) lua.CounterKeys {
-		// Unlike those of locks, this channel always adds braces.
-		return lua.CounterKeys{Counter: key, Channel: "redisson_countdownlatch__channel__{" + key + "}", Long: true}
-	}))
+	return ref.New[Latch](counter.New(ref.SessionOf(client), "countdown", name, counter.LatchKeys))
 }
 
 // Name is the name that the latch was made with, before the name mapper.

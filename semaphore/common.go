@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -41,14 +40,8 @@ type (
 
 func (s *common) counter() *counter.Counter { return ref.Get(s) }
 
-func newCommon(client *redlatch.Client, kind, name string, expirable bool) common {
-	return *ref.New[common](counter.New(ref.SessionOf(client), kind, name, func(key string) lua.CounterKeys {
-		keys := lua.CounterKeys{Counter: key, Channel: config.Prefixed("redisson_sc", key)}
-		if expirable {
-			keys.Permits = config.Suffixed(key, "timeout")
-		}
-		return keys
-	}))
+func newCommon(client *redlatch.Client, kind, name string, keys func(string) lua.CounterKeys) common {
+	return *ref.New[common](counter.New(ref.SessionOf(client), kind, name, keys))
 }
 
 // Name is the name that the semaphore was made with, before the name mapper.

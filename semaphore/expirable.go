@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/lua"
@@ -83,7 +84,7 @@ func IdleAfter(d time.Duration) Option {
 // name is invalid, each call returns redlatch.ErrBadName. An option out of range is an error of
 // the calls, too.
 func NewExpirable(client *redlatch.Client, name string, opts ...Option) *Expirable {
-	s := &Expirable{common: newCommon(client, ticket.Permits, name, true), margin: -1}
+	s := &Expirable{common: newCommon(client, ticket.Permits, name, counter.ExpirableKeys), margin: -1}
 	for _, opt := range opts {
 		if opt.set != nil {
 			opt.set(s)

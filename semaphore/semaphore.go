@@ -28,7 +28,7 @@ type Semaphore struct {
 // New describes the semaphore of that name. It sends nothing and needs no closing. If the name is
 // invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string) *Semaphore {
-	return &Semaphore{common: newCommon(client, "semaphore", name, false)}
+	return &Semaphore{common: newCommon(client, "semaphore", name, counter.SemaphoreKeys)}
 }
 
 // TrySetPermitsFor is TrySetPermits for a semaphore that Redis deletes after ttl, which is

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -32,17 +33,6 @@ func (k Kind) Noun() string {
 	}
 	return "a semaphore"
 }
-
-// The companions of a counter (wire-protocol.md §15).
-const (
-	permitsSuffix   = "timeout"
-	semaphorePrefix = "redisson_sc"
-	latchPrefix     = "redisson_countdownlatch__channel__"
-)
-
-func permitsOf(name string) string          { return config.Suffixed(name, permitsSuffix) }
-func semaphoreChannelOf(name string) string { return config.Prefixed(semaphorePrefix, name) }
-func latchChannelOf(name string) string     { return latchPrefix + "{" + name + "}" }
 
 // counterValue reads an integer as Redis writes it.
 func counterValue(text string) (value int64, is bool) {
@@ -89,7 +79,7 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 		c := &states[i]
 		c.name = name
 		queries = append(queries, c.permits(&c.first, 0, holdersShown-1))
-		queries = append(queries, s.subscribers(&c.forPermits, name, semaphoreChannelOf(name))...)
+		queries = append(queries, s.subscribers(&c.forPermits, name, counter.SemaphoreChannel(name))...)
 		queries = append(queries, s.latchWaiters(&c.forLatch, name)...)
 	}
 	if err := s.ask(ctx, n, queries...); err != nil {
@@ -114,15 +104,15 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 
 // latchWaiters leaves out a name with a hash tag on a cluster, where no latch can have it.
 func (s *Servers) latchWaiters(sum *int, name string) []query {
-	if s.topology.Clustered() && config.Slot(latchChannelOf(name)) != config.Slot(name) {
+	if s.topology.Clustered() && config.Slot(counter.LatchChannel(name)) != config.Slot(name) {
 		return nil
 	}
-	return s.subscribers(sum, name, latchChannelOf(name))
+	return s.subscribers(sum, name, counter.LatchChannel(name))
 }
 
 func (c *counterState) permits(to *[]rueidis.ZScore, from, until int) query {
 	return ifAny(to, (*rueidis.RedisMessage).AsZScores,
-		"ZRANGE", permitsOf(c.name), strconv.Itoa(from), strconv.Itoa(until), "WITHSCORES").ifAllowed(&c.unread)
+		"ZRANGE", counter.PermitsKey(c.name), strconv.Itoa(from), strconv.Itoa(until), "WITHSCORES").ifAllowed(&c.unread)
 }
 
 // numbers are the queries for the rest, if the companions are those of a counter. They read the
@@ -138,7 +128,7 @@ func (c *counterState) numbers(now time.Time) []query {
 	if len(c.first) < holdersShown {
 		return queries
 	}
-	key := permitsOf(c.name)
+	key := counter.PermitsKey(c.name)
 	return append(queries, c.permits(&c.last, -holdersShown, -1),
 		ifAny(&c.out, number, "ZCARD", key).ifAllowed(&c.uncounted),
 		ifAny(&c.endless, number, "ZCOUNT", key, strconv.FormatInt(never, 10), "+inf").ifAllowed(&c.uncounted),
@@ -188,9 +178,9 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 		return cmp.Or(err, s.readValue(ctx, n, d))
 	}
 	d.Lock, d.Permits = found[0], found[0].permits[:min(len(found[0].permits), holdersShown)]
-	channel := Channel{semaphoreChannelOf(d.Name), d.Waiting}
+	channel := Channel{counter.SemaphoreChannel(d.Name), d.Waiting}
 	if d.Kind == Latch {
-		channel.Name = latchChannelOf(d.Name)
+		channel.Name = counter.LatchChannel(d.Name)
 	}
 	if d.Waiting > 0 {
 		d.Channels = append(d.Channels, channel)
@@ -198,7 +188,7 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 	if d.Kind != Permits {
 		return nil
 	}
-	key := Key{Name: permitsOf(d.Name), Type: "zset"}
+	key := Key{Name: counter.PermitsKey(d.Name), Type: "zset"}
 	err = s.ask(ctx, n, into(&key.TTL, ttl, "PTTL", key.Name))
 	d.Keys = append(d.Keys, key)
 	return err
@@ -206,7 +196,7 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 
 // readUnset finds the waiters of a semaphore that has no key: it was never set, or Redis lost it.
 func (s *Servers) readUnset(ctx context.Context, n *topology.Node, d *Details) error {
-	channel := semaphoreChannelOf(d.Name)
+	channel := counter.SemaphoreChannel(d.Name)
 	err := s.ask(ctx, n, s.subscribers(&d.Waiting, d.Name, channel)...)
 	if d.Waiting > 0 {
 		d.Kind, d.Counter = Semaphore, &Counter{Unset: true}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -26,7 +27,7 @@ func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 	for cursor, last := uint64(0), false; err == nil && !last; companions = nil {
 		var next rueidis.ScanEntry
 		err = sc.ask(ctx, n, into(&next, page,
-			"SCAN", strconv.FormatUint(cursor, 10), "MATCH", "*:"+permitsSuffix, "COUNT", strconv.Itoa(pageSize), "TYPE", "zset"))
+			"SCAN", strconv.FormatUint(cursor, 10), "MATCH", "*:"+counter.PermitsSuffix, "COUNT", strconv.Itoa(pageSize), "TYPE", "zset"))
 		if err != nil {
 			return err
 		}
@@ -49,7 +50,7 @@ func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 func withoutTwins(all []Lock) []Lock {
 	return slices.DeleteFunc(slices.Clone(all), func(l Lock) bool {
 		return l.Counter.Unset && slices.ContainsFunc(all, func(other Lock) bool {
-			return other.Name != l.Name && semaphoreChannelOf(other.Name) == semaphoreChannelOf(l.Name) &&
+			return other.Name != l.Name && counter.SemaphoreChannel(other.Name) == counter.SemaphoreChannel(l.Name) &&
 				(!other.Counter.Unset || len(other.Name) < len(l.Name))
 		})
 	})
@@ -69,7 +70,7 @@ func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string
 		names := new([]string)
 		lists, queries = append(lists, names), append(queries, into(names, texts, "PUBSUB", command, prefix+"*").ifAllowed(&refused))
 	}
-	for _, prefix := range []string{semaphorePrefix + ":", latchPrefix} {
+	for _, prefix := range []string{counter.SemaphorePrefix + ":", counter.LatchPrefix} {
 		list("CHANNELS", prefix)
 		if sc.sharded("") {
 			list("SHARDCHANNELS", prefix)
@@ -88,11 +89,11 @@ func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string
 func countersOf(companions []string) (names []string) {
 	for _, c := range companions {
 		for _, name := range []string{
-			strings.TrimSuffix(c, ":"+permitsSuffix), strings.TrimPrefix(c, semaphorePrefix+":"),
-			strings.TrimSuffix(strings.TrimPrefix(c, latchPrefix+"{"), "}"),
+			strings.TrimSuffix(c, ":"+counter.PermitsSuffix), strings.TrimPrefix(c, counter.SemaphorePrefix+":"),
+			strings.TrimSuffix(strings.TrimPrefix(c, counter.LatchPrefix+"{"), "}"),
 		} {
 			for _, name := range slices.Compact([]string{name, withoutBraces(name)}) {
-				if c == permitsOf(name) || c == semaphoreChannelOf(name) || c == latchChannelOf(name) {
+				if c == counter.PermitsKey(name) || c == counter.SemaphoreChannel(name) || c == counter.LatchChannel(name) {
 					names = append(names, name)
 				}
 			}

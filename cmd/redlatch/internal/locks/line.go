@@ -8,6 +8,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -63,7 +64,7 @@ func ofLine(m rueidis.PubSubMessage) bool {
 	switch prefix, _, _ := strings.Cut(m.Channel, ":"); prefix {
 	case config.UnlockLatchPrefix:
 		return true
-	case semaphorePrefix:
+	case counter.SemaphorePrefix:
 		return m.Message == "0"
 	default:
 		return m.Message == "2"

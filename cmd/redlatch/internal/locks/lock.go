@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
@@ -212,8 +213,8 @@ func partOf(key string) (lock string, is bool) {
 
 // semaphoreOf returns the name of the semaphore whose permits a key can have.
 func semaphoreOf(key string) (semaphore string, is bool) {
-	semaphore = withoutBraces(strings.TrimSuffix(key, ":"+permitsSuffix))
-	return semaphore, permitsOf(semaphore) == key
+	semaphore = withoutBraces(strings.TrimSuffix(key, ":"+counter.PermitsSuffix))
+	return semaphore, counter.PermitsKey(semaphore) == key
 }
 
 // IsCompanion says whether a key has the name of a part of a lock or a semaphore.

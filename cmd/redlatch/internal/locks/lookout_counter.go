@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -24,8 +25,8 @@ func (l *lookout) readCounter(ctx context.Context, at place) error {
 	var waiters int
 	var refused bool
 	for _, q := range slices.Concat(
-		[]query{ifAny(&members, (*rueidis.RedisMessage).AsZScores, "ZRANGE", permitsOf(at.Key), permitsRead, "-1", "WITHSCORES")},
-		l.subscribers(&waiters, at.Key, semaphoreChannelOf(at.Key)), l.latchWaiters(&waiters, at.Key),
+		[]query{ifAny(&members, (*rueidis.RedisMessage).AsZScores, "ZRANGE", counter.PermitsKey(at.Key), permitsRead, "-1", "WITHSCORES")},
+		l.subscribers(&waiters, at.Key, counter.SemaphoreChannel(at.Key)), l.latchWaiters(&waiters, at.Key),
 	) {
 		if err := l.one(ctx, at.Database, q.ifAllowed(&refused)); err != nil {
 			return err

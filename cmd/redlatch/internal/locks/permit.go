@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -78,7 +79,7 @@ func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit,
 	forms := []rueidis.ZScore{{Member: string(bytes)}, {Member: strings.ToLower(id)}}
 	var queries []query
 	for i := range forms { // the score of a missing one stays 0, as if its lease was over
-		queries = append(queries, ifAny(&forms[i].Score, (*rueidis.RedisMessage).AsFloat64, "ZSCORE", permitsOf(of.Name), forms[i].Member))
+		queries = append(queries, ifAny(&forms[i].Score, (*rueidis.RedisMessage).AsFloat64, "ZSCORE", counter.PermitsKey(of.Name), forms[i].Member))
 	}
 	err = s.ask(ctx, n, queries...)
 	found := heldOf(forms, of.at)
@@ -93,7 +94,7 @@ func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit,
 // FreePermit frees a permit, and wakes the waiters. Nobody else ever has its id, so a request that
 // comes late does no harm.
 func (s *Servers) FreePermit(ctx context.Context, name string, p Permit) (Freed, error) {
-	keys := lua.CounterKeys{Counter: name, Channel: semaphoreChannelOf(name), Permits: permitsOf(name)}
+	keys := counter.ExpirableKeys(name)
 	answer, err := topology.Run(ctx, s.topology, lua.PermitFree(keys, p.member, s.topology.PublishCommands(name)))
 	done := Freed{Freed: answer.Acquired}
 	if answer.Acquired && answer.Count.Receivers < 0 {

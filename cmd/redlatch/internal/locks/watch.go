@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -116,7 +117,7 @@ func (w *watch) listen(ctx context.Context, name string) (stop func()) {
 	}
 	master := func() (*topology.Node, error) { return w.servers.master(name) }
 	w.listener = w.servers.newListener(master, w.servers.subscription(name), func(m rueidis.PubSubMessage) {
-		if lockOfChannel(m.Channel) == name || m.Channel == semaphoreChannelOf(name) || m.Channel == latchChannelOf(name) {
+		if lockOfChannel(m.Channel) == name || m.Channel == counter.SemaphoreChannel(name) || m.Channel == counter.LatchChannel(name) {
 			hear(Event{What: Message, Text: m.Channel + " " + m.Message})
 		}
 	})
