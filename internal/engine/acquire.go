@@ -101,6 +101,47 @@ func (a *acquisition) run() (hold *Hold, err error) {
 	return a.hold, err
 }
 
+// wait takes the lock as a waiter. A hand-off can bring the lock while the call ends. If only the
+// wait limit is over, the caller still gets that hold. If its context has ended, the hold is given
+// back. A hand-off that takes longer than Leave waits gives the lock back by itself, see
+// handOffRelocking.
+func (a *acquisition) wait() (hold *Hold, err error) {
+	returned := false // stays so when a caller's code panics
+	defer func() {
+		if !a.waiter.Queued() {
+			return
+		}
+		late := a.leave(err)
+		if returned && hold == nil && late != nil && a.waiter.Unwanted() == nil {
+			hold, err = late, nil
+		} else if late != nil {
+			a.discard(late)
+		}
+	}()
+	err = a.waiter.Wait()
+	returned = true
+	return a.hold, err
+}
+
+// leave leaves the wait queue, and returns the hold that a hand-off has brought meanwhile.
+func (a *acquisition) leave(err error) (late *Hold) {
+	a.waiter.Leave(err)
+	a.engine.mu.Lock()
+	defer a.engine.mu.Unlock()
+	return a.collectLocked()
+}
+
+// discard releases a hold that no caller has got. If the lock was passed on, the hold is not in the
+// call's own holding. The call waits for the release there.
+func (a *acquisition) discard(hold *Hold) {
+	a.engine.mu.Lock()
+	defer a.engine.mu.Unlock()
+	a.holding = a.engine.giveBackLocked(hold)
+	if len(a.holding.holds) == 0 {
+		a.holding.keepUntil = 0
+	}
+}
+
 // cleanUp is for a call without a hold. It waits a moment until nothing of the owner is in doubt.
 func (a *acquisition) cleanUp() {
 	a.engine.leaveFairQueueLater(a.holding, a.lock)

@@ -25,10 +25,10 @@ type connection struct {
 	connector *connector
 
 	forAny, forUrgent, forUsual chan struct{} // each element is an open request, see Rank
-	open                        atomic.Int64  // requests that have a permit, or wait for one
+	open                        atomic.Int64  // requests that have a seat, or wait for one
 	replaced                    chan struct{} // closed when it takes no further requests; it ends when none is open
 	closed                      atomic.Bool   // set under mu
-	watcher                     watcher       // of the requests that have a permit
+	watcher                     watcher       // of the requests that have a seat
 
 	mu      sync.Mutex         // guards the rest
 	left    []*UnansweredError // of requests whose callers have left before the answer
@@ -38,7 +38,7 @@ type connection struct {
 func newConnection(client rueidis.Client, w *wire) *connection {
 	c := &connection{
 		Client: client, wire: w, replaced: make(chan struct{}),
-		forAny: make(chan struct{}, anyPermits), forUrgent: make(chan struct{}, urgentPermits), forUsual: make(chan struct{}, usualPermits),
+		forAny: make(chan struct{}, anySeats), forUrgent: make(chan struct{}, urgentSeats), forUsual: make(chan struct{}, usualSeats),
 	}
 	if w != nil && w.alone { // only the end of the connection ends the reading of a reply
 		c.watcher.onEnd = func() {
@@ -59,7 +59,7 @@ func borrowed(client rueidis.Client) *connection {
 // UnansweredError says that a context has ended before the answer to a request came.
 type UnansweredError struct {
 	error
-	permit   permit        // empty when it was given back: callers can keep the error
+	seat     seat          // empty when it was given back: callers can keep the error
 	done     chan struct{} // closed when answered can be called
 	answered func() bool
 }
@@ -78,19 +78,19 @@ func (e *UnansweredError) Answered(limit <-chan struct{}) bool {
 	}
 }
 
-// keepPermit keeps the permit of a request whose caller has left, since rueidis keeps its own. A
+// keepSeat keeps the seat of a request whose caller has left, since rueidis keeps its own. A
 // PING behind it tells when that is free.
-func (c *connection) keepPermit(p permit) *UnansweredError {
-	left := &UnansweredError{error: p.ctx.Err(), done: make(chan struct{}), answered: func() bool { return false }}
+func (c *connection) keepSeat(s seat) *UnansweredError {
+	left := &UnansweredError{error: s.ctx.Err(), done: make(chan struct{}), answered: func() bool { return false }}
 	c.mu.Lock()
 	if c.closed.Load() {
 		c.mu.Unlock()
-		p.giveBack()
+		s.giveBack()
 		close(left.done)
 		return left
 	}
 	defer c.mu.Unlock()
-	left.permit = p
+	left.seat = s
 	c.left = append(c.left, left)
 	if !c.freeing {
 		c.freeing = true
@@ -112,30 +112,30 @@ func (c *connection) free() {
 		pong := c.Client.Do(c.connector.node.life, c.Client.B().Ping().Build())
 		for _, l := range left {
 			l.answered = func() bool { return pong.NonRedisError() == nil }
-			p := l.permit
-			l.permit = permit{}
+			s := l.seat
+			l.seat = seat{}
 			close(l.done)
-			p.giveBack()
+			s.giveBack()
 		}
 	}
 }
 
-// Do sends one command. A [NotSentError] says that it had no permit in time.
+// Do sends one command. A [NotSentError] says that it had no seat in time.
 func (c *connection) Do(ctx context.Context, command rueidis.Completed) rueidis.RedisResult {
-	p, err := c.enter(ctx)
+	s, err := c.enter(ctx)
 	if err != nil {
 		return rueidis.NewErrorResult(err)
 	}
-	result := p.conn.Client.Do(p.requestContext, command)
-	if left := p.finish(result); left != nil {
+	result := s.conn.Client.Do(s.requestContext, command)
+	if left := s.finish(result); left != nil {
 		return rueidis.NewErrorResult(left)
 	}
 	return result
 }
 
-// DoMulti sends several commands in one pipeline, which takes one permit.
+// DoMulti sends several commands in one pipeline, which takes one seat.
 func (c *connection) DoMulti(ctx context.Context, commands ...rueidis.Completed) []rueidis.RedisResult {
-	p, err := c.enter(ctx)
+	s, err := c.enter(ctx)
 	if err != nil {
 		results := make([]rueidis.RedisResult, len(commands))
 		for i := range results {
@@ -143,8 +143,8 @@ func (c *connection) DoMulti(ctx context.Context, commands ...rueidis.Completed)
 		}
 		return results
 	}
-	results := p.conn.Client.DoMulti(p.requestContext, commands...)
-	if left := p.finish(results[len(results)-1]); left != nil {
+	results := s.conn.Client.DoMulti(s.requestContext, commands...)
+	if left := s.finish(results[len(results)-1]); left != nil {
 		for i := range results {
 			if results[i].NonRedisError() != nil {
 				results[i] = rueidis.NewErrorResult(left)
@@ -155,22 +155,22 @@ func (c *connection) DoMulti(ctx context.Context, commands ...rueidis.Completed)
 }
 
 // finish ends a request by its last result. It is nil unless the context ended before the answer.
-func (p permit) finish(last rueidis.RedisResult) *UnansweredError {
-	if p.guard != nil {
-		p.guard.Stop()
+func (s seat) finish(last rueidis.RedisResult) *UnansweredError {
+	if s.guard != nil {
+		s.guard.Stop()
 	}
-	if failed := last.NonRedisError() != nil; !failed || p.ctx.Err() == nil {
+	if failed := last.NonRedisError() != nil; !failed || s.ctx.Err() == nil {
 		if failed {
-			p.conn.suspectOthers()
+			s.conn.suspectOthers()
 		}
-		p.giveBack()
+		s.giveBack()
 		return nil
 	}
-	c := p.conn
-	if c.wire != nil && p.age() >= c.connector.maxSilence {
+	c := s.conn
+	if c.wire != nil && s.age() >= c.connector.maxSilence {
 		c.wire.distrust(c.connector.maxSilence)
 	}
-	return c.keepPermit(p)
+	return c.keepSeat(s)
 }
 
 func (c *connection) ended() bool { return c.closed.Load() || c.wire != nil && c.wire.ended.Load() }

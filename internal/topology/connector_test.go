@@ -229,10 +229,10 @@ func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
 			unsent++
 		}
 	}
-	require.Equal(t, requests-anyPermits-usualPermits, unsent, "whoever had no permit has sent nothing")
+	require.Equal(t, requests-anySeats-usualSeats, unsent, "whoever had no seat has sent nothing")
 	resume()
 	require.NoError(t, <-release)
-	require.Eventually(t, func() bool { return conn.open.Load() == 0 }, 20*time.Second, time.Millisecond, "permits are free again")
+	require.Eventually(t, func() bool { return conn.open.Load() == 0 }, 20*time.Second, time.Millisecond, "seats are free again")
 }
 
 // Whoever reads the reply must see the context of a request all the same, also of the first one on

@@ -79,7 +79,7 @@
 // One connection can die without a word while its server is well. So when a server that was asked
 // is silent for a while, a second connection is made beside the first, and takes its place
 // as soon as the server answers there. If it does not, the server itself is silent: then requests
-// fail at once, and have sent nothing. So does a request that finds no free permit among very many
+// fail at once, and have sent nothing. So does a request that finds no free seat among very many
 // on one connection.
 //
 // A connection is suspect after the process was frozen, and after another one to its server broke.

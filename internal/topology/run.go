@@ -225,7 +225,7 @@ func (t *Topology) noticed(n *Node, err error) error {
 // RunAll takes the calls to their masters, in one pipeline for each of these, side by side. Results
 // stand in the order of the calls. What is sent elsewhere by MOVED follows in a further pipeline.
 // ASK and TRYAGAIN are left to the caller, see [Unsettled]: a slot on its way must not hold up the
-// others. A pipeline may take a permit that is kept for renewals, see [Urgent].
+// others. A pipeline may take a seat that is kept for renewals, see [Urgent].
 func RunAll[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) []lua.Result[T] {
 	results, _ := runAll(ctx, t, calls)
 	return results

@@ -1,3 +1,4 @@
+// Package cost_test counts what locks cost: requests, allocations, goroutines and memory.
 package cost_test
 
 import (

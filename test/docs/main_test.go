@@ -1,3 +1,5 @@
+// Package docs_test checks the manual against the code: links, footnotes, settings, commands and
+// snippets.
 package docs_test
 
 import (

@@ -1,3 +1,5 @@
+// Package failover_test has locks and semaphores while masters fail, slots move and addresses
+// change.
 package failover_test
 
 import (

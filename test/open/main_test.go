@@ -1,3 +1,5 @@
+// Package open_test tests how a client connects: logins, ACL rules, TLS, proxies and managed
+// services, and what Open says when it can't.
 package open_test
 
 import (

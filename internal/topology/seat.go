@@ -8,35 +8,35 @@ import (
 )
 
 const (
-	// anyPermits is how many permits of a connection any request may take. rueidis has room for
+	// anySeats is how many seats of a connection any request may take. rueidis has room for
 	// 1024, and whoever comes later waits there without a look at a context.
-	anyPermits = 800
-	// urgentPermits come on top, for renewals and releases alone.
-	urgentPermits = 100
-	// usualPermits are for all others but waiters that ask again. After a reconnect, tens of thousands
+	anySeats = 800
+	// urgentSeats come on top, for renewals and releases alone.
+	urgentSeats = 100
+	// usualSeats are for all others but waiters that ask again. After a reconnect, tens of thousands
 	// of these can do that at the same time, and no other request must stand behind them.
-	usualPermits = 100
+	usualSeats = 100
 	// waitersAtOnce is the same for requests that replicas must acknowledge: how many of waiters go
 	// out with each batch.
 	waitersAtOnce = 1000
 )
 
-// permit is the right to have one open request on a connection.
-type permit struct {
+// seat is the right to have one open request on a connection.
+type seat struct {
 	conn *connection
-	from chan struct{} // where the permit was taken, and is given back
+	from chan struct{} // where the seat was taken, and is given back
 	*requestContext
 	guard *time.Timer // see guardIfIdle; nil: none
 }
 
-// giveBack gives the permit back.
-func (p permit) giveBack() {
-	p.end()
-	p.conn.leave(p.from)
+// giveBack gives the seat back.
+func (s seat) giveBack() {
+	s.end()
+	s.conn.leave(s.from)
 }
 
-// Rank says which permits a request may take. If a server answers slowly, many requests wait for a
-// permit, and locks would be lost if renewals had to wait behind them.
+// Rank says which seats a request may take. If a server answers slowly, many requests wait for a
+// seat, and locks would be lost if renewals had to wait behind them.
 type Rank uint8
 
 // The ranks.
@@ -64,21 +64,21 @@ func (urgent) Rank() Rank { return Urgent }
 
 var errCrowded = errors.New("too many requests wait for this server's answer")
 
-// enter takes a permit, on the connection that has replaced this one if need be. After an error
+// enter takes a seat, on the connection that has replaced this one if need be. After an error
 // nothing was sent.
-func (c *connection) enter(ctx context.Context) (permit, error) {
+func (c *connection) enter(ctx context.Context) (seat, error) {
 	for {
 		c.open.Add(1) // before the look at replaced, so that retire sees the request
 		from, err := c.admit(ctx)
 		if from != nil && !c.isReplaced() && !c.ended() {
-			return permit{c, from, c.watcher.begin(ctx), c.guardIfIdle()}, nil
+			return seat{c, from, c.watcher.begin(ctx), c.guardIfIdle()}, nil
 		}
 		c.leave(from)
 		if err != nil {
-			return permit{}, c.connector.node.notSent(err)
+			return seat{}, c.connector.node.notSent(err)
 		}
 		if c, err = c.connector.conn(ctx); err != nil {
-			return permit{}, err
+			return seat{}, err
 		}
 	}
 }
@@ -110,7 +110,7 @@ func (c *connection) admit(ctx context.Context) (from chan struct{}, err error) 
 	}
 }
 
-// leave is for a request that has ended, or got no permit: then from is nil.
+// leave is for a request that has ended, or got no seat: then from is nil.
 func (c *connection) leave(from chan struct{}) {
 	if from != nil {
 		<-from
