@@ -2,7 +2,7 @@ package multilock
 
 import (
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/multilock/grouped" //nolint:depguard // for the former names only
+	"github.com/redlatch/redlatch/multilock/grouped"
 )
 
 // Group is some values of one name that are taken as one.

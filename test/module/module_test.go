@@ -1,4 +1,5 @@
-// Package module tests what a program gets into its own go.mod when it uses Redlatch.
+// Package module tests the imports: the order of the packages, and what a program gets into its
+// own go.mod when it uses Redlatch.
 package module
 
 import (
