@@ -11,6 +11,8 @@
 //     answer
 //   - Unlock: [Hold.Unlock] → run → onServer → releaseOrHandOffRelocking → sendRelocking, which
 //     sends the kind's Release with the hold count that is left
+//   - Resume: [Engine.Resume] → run → takeRelocking → transferRelocking, which sends the kind's
+//     Transfer; it has no waiter
 //
 // Only scripts delete a lock's key, and Redis itself when the lease is over. The release script
 // deletes it when the count is 0: see lua/release.lua for the plain lock.
@@ -82,8 +84,8 @@
 // # Tickets
 //
 // Detach gives the lock to an owner that only its ticket names, and Resume takes it over from that
-// one: see ticket.go. A lost answer is no reason to release here, so these two repeat their request
-// while they have the slot. Only a call that fails leaves the rest to the resolver.
+// one: see ticket.go and resume.go. A lost answer is no reason to release here, so these two repeat
+// their request while they have the slot. Only a call that fails leaves the rest to the resolver.
 //
 // # Time
 //
