@@ -3,7 +3,6 @@ package sim_test
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -14,21 +13,21 @@ import (
 // which the workers make anew when it has ended.
 type management struct {
 	options []semaphore.Option
-	resizes []*resize // guarded by the simulation's mutex
+	called  resizes // guarded by the simulation's mutex
 
 	// At the last event.
 
-	homes  [2]*host  // of the two keys; zero: the total was not known
-	out    int       // how many permits were
-	mayEnd time.Time // by the TTL of a key and its server's clock; zero: it had none
+	homes   [2]*host         // of the two keys; zero: the total was not known
+	out     int              // how many permits were
+	counted map[resizes]bool // each choice of the calls that explains the totals at these homes
+	mayEnd  time.Time        // by the TTL of a key and its server's clock; zero: it had none
 }
 
-// resize is one call of SetPermits or AddPermits, whatever it has returned.
-type resize struct {
-	sets    bool
-	permits int
-	counted bool
-}
+// largestResize is the most that a call sets or adds.
+const largestResize = 4
+
+// resizes counts calls of SetPermits and AddPermits by their argument, whatever they have returned.
+type resizes struct{ sets, adds [largestResize + 1]int }
 
 func (s *simulation) manage() {
 	m := &management{options: []semaphore.Option{semaphore.Total(s.permits.first)}}
@@ -50,12 +49,13 @@ func (w *worker) operate(ctx context.Context) {
 	s, sem := w.p.s, w.expirable()
 	switch what := w.rnd.IntN(4); {
 	case what < 2:
-		r, call, change := &resize{sets: what == 0, permits: 1 + w.rnd.IntN(4)}, "add permits", sem.AddPermits
-		if r.sets {
-			call, change = "set permits", sem.SetPermits
+		m, n := s.permits.managed, 1+w.rnd.IntN(largestResize)
+		count, call, change := &m.called.adds[n], "add permits", sem.AddPermits
+		if what == 0 {
+			count, call, change = &m.called.sets[n], "set permits", sem.SetPermits
 		}
-		w.set(func() { s.permits.managed.resizes = append(s.permits.managed.resizes, r) })
-		_ = w.call(ctx, call, func() error { return change(ctx, r.permits) })
+		w.set(func() { *count++ })
+		_ = w.call(ctx, call, func() error { return change(ctx, n) })
 	case what == 2 && !s.peaceful && !s.planned: // there, no hold may be lost
 		w.releaseByID(ctx, sem)
 	default:
@@ -95,9 +95,7 @@ func (s *simulation) checkTotal(free, out int) {
 	known := m.homes == homes && (m.mayEnd.IsZero() || time.Now().Before(m.mayEnd))
 	switch {
 	case m.homes != homes: // a call that the new master lacks can count there
-		for _, r := range m.resizes {
-			r.counted = false
-		}
+		m.counted = map[resizes]bool{{}: true}
 	case !known:
 	case !m.explain(p.total, free+out):
 		s.failOnce("the total was %d, and no call has made it %d: %d are free", p.total, free+out, free)
@@ -116,24 +114,35 @@ func (s *simulation) checkTotal(free, out int) {
 	}
 }
 
-// explain finds calls that have not counted yet, and that lead from one total to the other. The
-// latest are the most likely.
+// explain says whether calls that have not counted yet lead from one total to the other. Several
+// choices can, and only a later total may show which one was true, so it keeps them all.
 func (m *management) explain(from, to int) bool {
 	if from == to {
 		return true
 	}
-	for _, r := range slices.Backward(m.resizes) {
-		if r.counted {
-			continue
+	next := make(map[resizes]bool)
+	for counted := range m.counted {
+		m.add(next, counted, to-from, largestResize)
+		for n := 1; n <= largestResize; n++ { // what comes before the last SetPermits does not matter
+			if with := counted; with.sets[n] < m.called.sets[n] {
+				with.sets[n]++
+				m.add(next, with, to-n, largestResize)
+			}
 		}
-		next := r.permits
-		if !r.sets {
-			next += from
-		}
-		if r.counted = true; m.explain(next, to) {
-			return true
-		}
-		r.counted = false
 	}
-	return false
+	m.counted = next
+	return len(next) > 0
+}
+
+// add collects each way to add sum by calls of AddPermits with at most largest.
+func (m *management) add(ways map[resizes]bool, counted resizes, sum, largest int) {
+	if sum == 0 {
+		ways[counted] = true
+	}
+	for n := 1; n <= min(sum, largest); n++ {
+		if with := counted; with.adds[n] < m.called.adds[n] {
+			with.adds[n]++
+			m.add(ways, with, sum-n, n)
+		}
+	}
 }
