@@ -196,9 +196,18 @@ func (s *site) replicate() error {
 		}
 	}
 	if following != len(s.nodes)-len(masters) {
-		return fmt.Errorf("%d masters have %d replicas, of %d servers", len(masters), following, len(s.nodes))
+		return fmt.Errorf("%d masters have %d replicas; who follows whom: %v", len(masters), following, s.followed())
 	}
 	return nil
+}
+
+// followed has the port of each server's master by its own port.
+func (s *site) followed() map[string]string {
+	ports := make(map[string]string)
+	for _, n := range s.nodes {
+		ports[n.port] = n.info("replication")["master_port"]
+	}
+	return ports
 }
 
 // do is a command of the operator.
