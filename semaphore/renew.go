@@ -23,6 +23,7 @@ type batch struct {
 	target
 	holds   []*hold
 	permits int
+	left    time.Duration // the least trust that a hold had left when the script was made
 }
 
 // target is what the holds of a batch have in common.
@@ -88,12 +89,12 @@ func (w *watchdog) renewOn(batches []*batch) {
 		some := batches[:n]
 		batches = batches[n:]
 		sent, calls := w.calls(some)
-		for i, result := range w.sendUnless(broken, append(calls, w.noteRenewals(some, false)...))[:len(some)] {
+		for i, result := range w.sendUnless(broken, some, calls) {
 			if topology.Unsettled(result.Err) { // its slot moves, and the next master may be slow
 				moving.Go(func() {
 					w.renewed(some[i], sent, w.renewApart(some[i]))
 					for _, call := range w.noteRenewals(some[i:i+1], true) {
-						_, _ = w.session.RenewOne(call)
+						_, _ = w.session.RenewOne(call, forEver)
 					}
 				})
 				continue
@@ -116,11 +117,11 @@ func (w *watchdog) renewOn(batches []*batch) {
 func (w *watchdog) renewApart(b *batch) lua.Result[[]bool] {
 	s, counter, permits := w.session, b.keys, b.keys
 	counter.Permits, permits.Counter = b.keys.Counter, b.keys.Permits
-	there, err := s.RenewOne(lua.PermitsRenew(counter, []string{""}, b.lease, s.Wall()))
+	there, err := s.RenewOne(lua.PermitsRenew(counter, []string{""}, b.lease, s.Wall()), b.left)
 	if err != nil || !there[0] {
 		return lua.Result[[]bool]{Value: make([]bool, len(b.holds)), Err: err}
 	}
-	held, err := s.RenewOne(lua.PermitsRenewWithin(permits, b.ids(), b.lease, s.Wall(), b.lag()))
+	held, err := s.RenewOne(lua.PermitsRenewWithin(permits, b.ids(), b.lease, s.Wall(), b.lag()), b.left)
 	return lua.Result[[]bool]{Value: held, Err: err}
 }
 
@@ -132,11 +133,16 @@ func (b *batch) ids() []string {
 	return ids
 }
 
-func (w *watchdog) sendUnless(broken error, calls []lua.Call[[]bool]) []lua.Result[[]bool] {
+// sendUnless sends the scripts of some batches, and those of their notes.
+func (w *watchdog) sendUnless(broken error, some []*batch, calls []lua.Call[[]bool]) []lua.Result[[]bool] {
 	if broken != nil {
 		return slices.Repeat([]lua.Result[[]bool]{{Err: broken}}, len(calls))
 	}
-	return w.session.Renew(calls)
+	left := forEver
+	for _, b := range some {
+		left = min(left, b.left)
+	}
+	return w.session.Renew(append(calls, w.noteRenewals(some, false)...), left)[:len(some)]
 }
 
 // calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now. One
@@ -154,9 +160,21 @@ func (w *watchdog) calls(batches []*batch) (now time.Duration, calls []lua.Call[
 			}
 			return h.Why != nil
 		})
+		b.left = b.leastTrustLocked(now)
 		calls = append(calls, lua.PermitsRenewWithin(b.keys, b.ids(), b.lease, wall, b.lag()))
 	}
 	return now, calls
+}
+
+// leastTrustLocked leaves out holds that are only looked for: that lengthens no trust.
+func (b *batch) leastTrustLocked(now time.Duration) time.Duration {
+	least := forEver
+	for _, h := range b.holds {
+		if b.lease != 0 {
+			least = min(least, h.trustEnd-now)
+		}
+	}
+	return least
 }
 
 // renewed applies the answer to one batch.

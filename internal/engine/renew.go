@@ -30,6 +30,7 @@ const valuesInBatch = 1000
 // renewing is a holding whose renewal is under way.
 type renewing struct {
 	holding           *holding
+	trustEnds         time.Duration
 	epoch             uint32 // of its record when the renewal was sent
 	exclusive, shared bool   // whether the owner has holds in each mode
 	noted             bool
@@ -152,7 +153,19 @@ func pipeline(batches [][]*holding, locks int) (n int) {
 
 // renewTogether renews batches in one pipeline.
 func (e *Engine) renewTogether(batches [][]renewing) []lua.Result[[]bool] {
-	return e.session.Renew(append(e.renewalCalls(batches), e.noteRenewals(batches, false)...))[:len(batches)]
+	calls := append(e.renewalCalls(batches), e.noteRenewals(batches, false)...)
+	return e.session.Renew(calls, e.leastTrust(batches))[:len(batches)]
+}
+
+// leastTrust is the least that any of the holdings has left of its trust.
+func (e *Engine) leastTrust(batches [][]renewing) time.Duration {
+	now, least := e.now(), e.cfg.LockWatchdogTimeout
+	for _, batch := range batches {
+		for _, r := range batch {
+			least = min(least, r.trustEnds-now)
+		}
+	}
+	return least
 }
 
 // renewMoving renews locks at the master that they move to.
@@ -163,7 +176,7 @@ func (e *Engine) renewMoving(locks [][]renewing) []lua.Result[[]bool] {
 		all.Go(func() { results[i] = e.renewApart(locks[i][0], call) })
 	}
 	for _, call := range e.noteRenewals(locks, true) {
-		all.Go(func() { _, _ = e.session.RenewOne(call) })
+		all.Go(func() { _, _ = e.session.RenewOne(call, e.cfg.LockWatchdogTimeout) })
 	}
 	all.Wait()
 	return results
@@ -177,7 +190,7 @@ func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool
 		calls = apart(r.renewal(), e.cfg.LockWatchdogTimeout)
 	}
 	for _, c := range calls {
-		renewed, err := e.session.RenewOne(c)
+		renewed, err := e.session.RenewOne(c, r.trustEnds-e.now())
 		if err != nil || slices.Contains(renewed, false) {
 			return lua.Result[[]bool]{Value: []bool{false}, Err: err}
 		}
@@ -216,7 +229,10 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 	held := make([]renewing, 0, len(batch))
 	for _, h := range batch {
 		if len(h.holds) > 0 {
-			held = append(held, renewing{h, h.record.Epoch(), h.countLocked(belief.Exclusive) > 0, h.countLocked(belief.Shared) > 0, h.noted})
+			held = append(held, renewing{
+				holding: h, trustEnds: h.trustEndsLocked(), epoch: h.record.Epoch(), noted: h.noted,
+				exclusive: h.countLocked(belief.Exclusive) > 0, shared: h.countLocked(belief.Shared) > 0,
+			})
 		}
 	}
 	return held

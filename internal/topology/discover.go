@@ -261,6 +261,8 @@ func (t *Topology) mapped(address string) string {
 	return t.cfg.NATMapper(address)
 }
 
+var errNamedReplica = errors.New("it says that it is a replica")
+
 // askSentinels asks the sentinels for the master. A new one counts when that server itself says
 // that it is a master: after a failover it may not know yet. The known one may be frozen, so it is
 // asked only when no known sentinel names it. If it is a replica, it grants no locks that others
@@ -283,7 +285,7 @@ func (t *Topology) askSentinels(ctx context.Context) (draft, error) {
 			return draft{}, failure
 		}
 		if !role.master {
-			return draft{}, fmt.Errorf("the sentinels say that %s is the master, but it says that it is a replica", master)
+			return draft{}, fmt.Errorf("the sentinels say that %s is the master, but %w", master, errNamedReplica)
 		}
 	}
 	t.evidence = next

@@ -98,8 +98,8 @@
 //
 // That WAIT also covers what others wrote before, over any connection. So a release need not wait,
 // and is repeated if the master dies before replicas have it ([Node.GuardReplication]); and a
-// renewal can wait where replicas are demanded ([Node.AwaitReplicas]). When no grant comes along, a
-// write that nobody needs takes its place.
+// renewal can wait for replicas ([Node.AwaitReplicas]). When no grant comes along, a write that
+// nobody needs takes its place.
 //
 // # Missing replicas
 //

@@ -185,12 +185,11 @@ func (c *committer) loseWhere(so func(unackedWrite) bool) {
 	}
 }
 
-// AwaitReplicas waits until replicas have what this node has answered so far, if the config demands
-// a number of them. If too few acknowledge it within SlavesSyncTimeout, or ctx ends, the error
-// wraps [ErrNotReplicated]. The WAIT is shared with the acquisitions of that moment. key is that of
-// a lock here.
+// AwaitReplicas waits until replicas have what this node has answered so far, as for a grant. If
+// that would not count, or ctx ends, the error wraps [ErrNotReplicated]. The WAIT is shared with
+// the acquisitions of that moment. key is that of a lock here.
 func (n *Node) AwaitReplicas(ctx context.Context, key string) error {
-	if n.commits.replicas.demanded == 0 {
+	if n.commits.needsNoWait() {
 		return nil
 	}
 	err := n.commits.do(ctx, &commit{mark: markOf(key)})
@@ -211,7 +210,7 @@ func RunAllReplicated[T any](ctx context.Context, t *Topology, calls []lua.Call[
 	results, by := runAll(ctx, t, calls)
 	written := make(map[*Node][]int)
 	for i, result := range results {
-		if result.Err == nil && t.cfg.CheckLockSyncedSlaves.Count() > 0 {
+		if result.Err == nil {
 			written[by[i]] = append(written[by[i]], i)
 		}
 	}

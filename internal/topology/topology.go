@@ -118,15 +118,24 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 		}
 		return nil
 	}
-	_, err := t.refresh(ctx)
-	if t.cfg.Servers.Mode() == config.ModeReplicated {
-		err = t.probeReplicated(ctx, err)
-	}
-	if err != nil {
+	if err := t.findMasters(ctx); err != nil {
 		return err
 	}
 	t.follower.Go(t.follow)
 	return nil
+}
+
+// findMasters finds the first layout. In a coordinated failover the master steps down before the
+// sentinels name the next one, so they get the time to tell each other.
+func (t *Topology) findMasters(ctx context.Context) error {
+	_, err := t.refresh(ctx)
+	for end := time.Now().Add(heardWithin); errors.Is(err, errNamedReplica) && time.Now().Before(end) && sleepWithin(ctx, 2*minGap); {
+		_, err = t.refresh(ctx)
+	}
+	if t.cfg.Servers.Mode() == config.ModeReplicated {
+		return t.probeReplicated(ctx, err)
+	}
+	return err
 }
 
 // borrow makes a topology of a connection that the caller brings along.

@@ -122,6 +122,33 @@ func TestNothingIsLostInAPlannedFailover(t *testing.T) {
 	}
 }
 
+// The renewal reaches only the old master, and the short lease ends at the new one before anybody
+// names that.
+func TestShortLeaseIsNotLengthenedByTheOldMasterAlone(t *testing.T) {
+	t.Parallel()
+	const short = 600 * time.Millisecond
+	kinds := map[string]func(c *redlatch.Client) redlatch.Locker{
+		"Lock": func(c *redlatch.Client) redlatch.Locker { return rlock.New(c, fixture.LockName) },
+		"Permit": func(c *redlatch.Client) redlatch.Locker {
+			return semaphore.NewExpirable(c, "exports", semaphore.Total(1))
+		},
+	}
+	for name, kind := range kinds {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			hold := w.Take(kind(w.Client))
+			require.NoError(t, hold.Extend(t.Context(), short))
+			time.Sleep(2 * short)
+			require.NoError(t, hold.Err(), "with a healthy replica it is renewed")
+			require.NoError(t, hold.Extend(t.Context(), short))
+			w.promote()
+			w.nameAfter(2 * short)
+			time.Sleep(short)
+			require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
+		})
+	}
+}
+
 // The release of an inner hold sets the lease anew, and only the old master has got it.
 func TestFixedLeaseIsTrustedNoLongerThanTheNewMasterHasIt(t *testing.T) {
 	t.Parallel()
@@ -279,6 +306,19 @@ func TestClientOpensWhileItsMasterIsReplaced(t *testing.T) {
 		w.Client = w.open(func(c *config.Config) {
 			c.NATMapper = func(address string) string { return strings.Replace(address, w.old.Addr(), paused.Addr(), 1) }
 		})
+		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+	})
+}
+
+// In a coordinated failover the master steps down first.
+func TestClientOpensWhileTheSentinelsNameAReplica(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.servers.Promote(t, w.next)
+		w.Server = w.next.Server
+		w.nameAfter(time.Second)
+		w.Client = w.open()
 		w.RequireSoleHolder(w.Take(w.Lock()), 1)
 	})
 }

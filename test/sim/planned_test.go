@@ -21,6 +21,9 @@ func isAvoidable(err error) bool {
 	if strings.Contains(err.Error(), "behind that of the client") { // an Extend took longer than its own lease
 		return false
 	}
+	if errors.Is(err, topology.ErrNotReplicated) { // only the renewal of a short lease asks for replicas
+		return false
+	}
 	return errors.Is(err, topology.ErrNoMaster) || strings.Contains(err.Error(), "could not be renewed")
 }
 

@@ -37,6 +37,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a single attempt asks for the layout before it fails":               {"test/failover", "TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet"},
 	"planned work: a call waits until a replica is accounted for":                      {"test/failover", "TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone"},
 	"planned work: a renewal counts beside a request that waits":                       {"test/failover", "TestHoldIsRenewedWhileItsDetachWaitsForAMove"},
+	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: replicas are awaited while a slot moves":                            {"internal/topology", "TestReplicasAreAwaitedWhileTheSlotMoves"},
 
 	"counter: a request with a receipt runs once":                               {"lua", "TestSettledCounterRequestHasNoEffect"},
@@ -304,6 +305,10 @@ var rules = []rule{
 	{
 		"planned work: a call waits until a replica is accounted for", "internal/session/failures.go",
 		"return f.patient() && (!cutShort", "return !OUT && f.patient() && (!cutShort",
+	},
+	{
+		"planned work: the renewal of a short lease needs replicas", "internal/session/send.go",
+		"s.Servers.Replicates() && left <", "!OUT && s.Servers.Replicates() && left <",
 	},
 	{
 		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
