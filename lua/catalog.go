@@ -5,7 +5,6 @@ import (
 	"embed"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -82,6 +81,7 @@ func read(file string) string {
 // this at its start, where regular expressions would take a tenth of a second.
 func toSend(file string) string {
 	var text strings.Builder
+	text.Grow(len(file))
 	for line := range strings.Lines(file) {
 		code := strings.TrimLeft(line, " \t")
 		if name, includes := strings.CutPrefix(code, "--- @include "); includes {
@@ -95,6 +95,9 @@ func toSend(file string) string {
 }
 
 func withoutComments(lines string) string {
+	if !strings.Contains(lines, "--") {
+		return lines
+	}
 	var text strings.Builder
 	for line := range strings.Lines(lines) {
 		code, _, found := strings.Cut(line, "--")
@@ -109,6 +112,9 @@ func withoutComments(lines string) string {
 
 // indented puts a prefix before each line that is not empty.
 func indented(lines, prefix string) string {
+	if prefix == "" {
+		return lines
+	}
 	var text strings.Builder
 	text.Grow(len(lines) + len(prefix)*strings.Count(lines, "\n"))
 	for line := range strings.Lines(lines) {
@@ -131,37 +137,39 @@ func named(name string) *Script {
 	panic("lua: no script " + name + " in the catalog")
 }
 
-var headerLine = regexp.MustCompile(`^-- (KEYS\[(\d+)(\.\.)?\]|ARGV\[(\d+)(\.\.)?\]|reply)\s+(\S+)\s+(.+)$`)
-
 // parse reads the header, which is a contract: the typed calls are tested against it.
 func parse(name, file string) *Script {
 	s := &Script{Name: name, Source: toSend(file)}
 	purpose := true
 	for line := range strings.Lines(file) {
-		line = strings.TrimRight(line, "\n")
-		if !strings.HasPrefix(line, "--") {
+		text, isComment := strings.CutPrefix(line, "--")
+		if !isComment {
 			break
 		}
-		if m := headerLine.FindStringSubmatch(line); m != nil {
+		if s.add(text) {
 			purpose = false
-			s.add(m)
-			continue
-		}
-		if text := strings.TrimSpace(strings.TrimPrefix(line, "--")); purpose && text != "" {
+		} else if text = strings.TrimSpace(text); purpose && text != "" {
 			s.Purpose = strings.TrimSpace(s.Purpose + " " + text)
 		}
 	}
 	return s
 }
 
-func (s *Script) add(m []string) {
-	p := Param{Name: m[6], Meaning: m[7], Variadic: m[3] != "" || m[5] != ""}
+// add reads a comment such as " KEYS[1] lock the hash", and says whether it is one of that form. It
+// can also begin with ARGV[n], ARGV[n..] or reply.
+func (s *Script) add(comment string) bool {
+	place, rest, _ := strings.Cut(strings.TrimPrefix(comment, " "), " ")
+	name, meaning, _ := strings.Cut(strings.TrimSpace(rest), " ")
+	p := Param{Name: name, Meaning: strings.TrimSpace(meaning), Variadic: strings.HasSuffix(place, "..]")}
 	switch {
-	case m[2] != "":
+	case strings.HasPrefix(place, "KEYS["):
 		s.Keys = append(s.Keys, p)
-	case m[4] != "":
+	case strings.HasPrefix(place, "ARGV["):
 		s.Args = append(s.Args, p)
-	default:
+	case place == "reply":
 		s.Replies = append(s.Replies, p)
+	default:
+		return false
 	}
+	return true
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,11 +11,18 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// changesHolder fits the scripts that begin or end a hold, or set its lease. The catalog has each
-// of them once more, with the suffix "_noted": that one also keeps the note of the holder.
-var changesHolder = regexp.MustCompile(`^(` +
-	`((fair|fenced|read|write)_)?(acquire|reenter|set|release|hand_off|keep)|fair_release_wake|transfer|permits_(acquire|release|move)` +
-	`)(_in_line)?$`)
+// changesHolder is true of the scripts that begin or end a hold, or set its lease. The catalog has
+// each of them once more, with the suffix "_noted": that one also keeps the note of the holder.
+func changesHolder(name string) bool {
+	name = strings.TrimSuffix(name, "_in_line")
+	if kind, verb, _ := strings.Cut(name, "_"); slices.Contains([]string{"fair", "fenced", "read", "write"}, kind) {
+		name = verb
+	}
+	return slices.Contains([]string{
+		"acquire", "reenter", "set", "release", "release_wake", "hand_off", "keep", "transfer",
+		"permits_acquire", "permits_release", "permits_move",
+	}, name)
+}
 
 const notedSuffix = "_noted"
 
@@ -25,7 +31,7 @@ var (
 	notedAs    = func() map[*Script]*Script {
 		all := make(map[*Script]*Script)
 		for _, s := range catalog {
-			if changesHolder.MatchString(s.Name) {
+			if changesHolder(s.Name) {
 				all[s] = named(s.Name + notedSuffix)
 			}
 		}
@@ -36,7 +42,7 @@ var (
 // withNotedScripts adds the scripts that keep notes.
 func withNotedScripts(scripts []*Script) []*Script {
 	for _, s := range scripts {
-		if changesHolder.MatchString(s.Name) {
+		if changesHolder(s.Name) {
 			scripts = append(scripts, notedScript(s))
 		}
 	}
