@@ -86,10 +86,9 @@ type fixture struct {
 	rw      string // channel of a read/write lock
 	fair    lua.FairKeys
 	token   string
-	begun   time.Time // before anything was written: no TTL can have fallen by more than the time since
-	epoch   int64     // the same on the server's clock, in milliseconds since the epoch
-	latest  int64     // when a forced release must have arrived, on the same clock
-	lenient bool      // scripts do not look for a lock of another kind
+	epoch   int64 // the server's time before anything was written, in milliseconds since the epoch
+	latest  int64 // when a forced release must have arrived, on the same clock
+	lenient bool  // scripts do not look for a lock of another kind
 	heard   chan rueidis.PubSubMessage
 }
 
@@ -101,18 +100,30 @@ func newFixture(t *testing.T, conn rueidis.Client, publish, lock string) *fixtur
 		channel: config.Prefixed(config.ChannelPrefix, lock),
 		rw:      config.Prefixed(config.RWChannelPrefix, lock),
 		token:   config.Prefixed(config.TokenPrefix, lock),
-		begun:   time.Now(), heard: make(chan rueidis.PubSubMessage, 64),
+		heard:   make(chan rueidis.PubSubMessage, 64),
 	}
 	s.fair = lua.FairKeys{
 		Lock: lock, Queue: config.Prefixed(config.QueuePrefix, lock),
 		Timeouts: config.Prefixed(config.TimeoutPrefix, lock), Channel: s.channel,
 	}
-	now, err := s.do(t, "TIME").AsIntSlice()
-	require.NoError(t, err)
-	s.epoch = now[0]*1000 + now[1]/1000
+	s.epoch = s.now(t)
 	s.latest = s.epoch + time.Minute.Milliseconds()
 	s.listen(t)
 	return s
+}
+
+// now is the server's time, in milliseconds since the epoch.
+func (s *fixture) now(t *testing.T) int64 {
+	t.Helper()
+	now, err := s.do(t, "TIME").AsIntSlice()
+	require.NoError(t, err)
+	return now[0]*1000 + now[1]/1000
+}
+
+// passed is the server's time since the fixture was made: no TTL can have fallen by more.
+func (s *fixture) passed(t *testing.T) time.Duration {
+	t.Helper()
+	return time.Duration(s.now(t)-s.epoch) * time.Millisecond
 }
 
 // markers is what the keys of all read holds begin with.

@@ -121,14 +121,15 @@ func (s *fixture) score(after time.Duration) string {
 }
 
 // requireScore allows for the time that has passed since the fixture was made: a script may have
-// counted from then or from now.
+// counted from then or from now. The end of a lease can also seem earlier than it is: a script adds
+// a TTL to a time that it has read before, and the server can be held up between the two.
 func (s *fixture) requireScore(t *testing.T, want time.Duration, score, of string) {
 	t.Helper()
 	at, err := strconv.ParseInt(score, 10, 64)
 	require.NoError(t, err, "%s: Java reads it as a whole number", of)
-	got := time.Duration(at-s.epoch) * time.Millisecond
-	require.GreaterOrEqual(t, got, want-slack, of)
-	require.LessOrEqual(t, got, want+time.Since(s.begun)+slack, of)
+	got, passed := time.Duration(at-s.epoch)*time.Millisecond, s.passed(t)
+	require.GreaterOrEqual(t, got, want-passed-slack, of)
+	require.LessOrEqual(t, got, want+passed+slack, of)
 }
 
 // requireState compares everything that Redis holds of the lock, further keys included.
@@ -276,5 +277,5 @@ func (s *fixture) requireTTL(t *testing.T, want, got time.Duration) {
 		return
 	}
 	require.LessOrEqual(t, got, want, "TTL")
-	require.GreaterOrEqual(t, got, want-time.Since(s.begun)-slack, "TTL")
+	require.GreaterOrEqual(t, got, want-s.passed(t)-slack, "TTL")
 }
