@@ -60,6 +60,7 @@ func TestEveryScriptThatWritesHasATrial(t *testing.T) {
 func TestScriptThatIsRefusedAnyCommandChangesNothingByHalf(t *testing.T) { //nolint:tparallel // the subtests share a server
 	t.Parallel()
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	all, some := server.Client(t), user(t, server, "~*", "&*")
 	for _, c := range trials() {
 		t.Run(c.name, func(t *testing.T) {

@@ -80,6 +80,7 @@ func counterState(t *testing.T, server *redistest.Server) string {
 func TestCounterScriptThatIsRefusedAnyCommandCountsWhollyOrNotAtAll(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	all, some := server.Client(t), user(t, server, "~*", "&*")
 	called := regexp.MustCompile(`cmdstat_(\w+):`)
 	for _, c := range counterCases() {

@@ -98,6 +98,7 @@ func dumpCounter(t *testing.T, server *redistest.Server) string {
 func TestNoCounterScriptChangesData(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	conn := server.Client(t)
 	data := usersData()
 	for _, text := range []string{"", "1.5", "007", "-0", " 3", "3 ", "1e3", "0x10", "99999999999999999999"} {

@@ -51,6 +51,7 @@ func deafFixture(t *testing.T, server *redistest.Server) *fixture {
 func TestNoScriptChangesDataUnderTheNameOfALock(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	s := deafFixture(t, server)
 	for name, data := range usersData() {
 		for _, ends := range []bool{false, true} {
@@ -82,6 +83,7 @@ func TestNoScriptChangesDataUnderTheNameOfALock(t *testing.T) {
 func TestNoScriptChangesDataBesideALock(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	s := deafFixture(t, server)
 	gate := effect{name: "gate", ask: func(s *fixture) request {
 		return untyped(lua.FenceSet(s.lock, s.lock+":newest", 7, old, lua.LetThrough()))

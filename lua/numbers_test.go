@@ -49,6 +49,7 @@ func TestNoCommandOfATrialGetsANumber(t *testing.T) {
 		local redis = setmetatable({call = checked(server.call), pcall = checked(server.pcall)}, {__index = server})
 	`
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	all := trials()
 	for _, c := range counterCases() {
 		all = append(all, trial{name: c.name, prepare: c.prepare})
@@ -79,11 +80,22 @@ func numbersPassed(t *testing.T, source string) []string {
 	chunk, err := parse.Parse(strings.NewReader(source), "script")
 	require.NoError(t, err)
 	f := numberFinder{variables: map[string]*variable{}}
-	for range 10 { // each pass takes a number one call further
-		f.passed = nil
+	for known := -1; known != f.findings(); { // each pass takes a number one call further
+		known, f.passed = f.findings(), nil
 		f.walk(chunk)
 	}
 	return f.passed
+}
+
+// findings grow with each variable that is found, and with each that turns out to be a number.
+func (f *numberFinder) findings() int {
+	n := len(f.variables)
+	for _, v := range f.variables {
+		if v.number {
+			n++
+		}
+	}
+	return n
 }
 
 func (f *numberFinder) declare(name string, by any) *variable {
@@ -95,8 +107,9 @@ func (f *numberFinder) declare(name string, by any) *variable {
 }
 
 func (f *numberFinder) find(e ast.Expr) *variable {
+	name := nameOf(e) + " "
 	for _, place := range slices.Backward(f.scope) {
-		if strings.HasPrefix(place, nameOf(e)+" ") {
+		if strings.HasPrefix(place, name) {
 			return f.variables[place]
 		}
 	}
@@ -172,8 +185,8 @@ func (f *numberFinder) walk(node any) {
 			f.walk(v.Index(i).Interface())
 		}
 	case reflect.Struct:
-		for _, field := range v.Fields() {
-			if field.CanInterface() {
+		for i := range v.NumField() {
+			if field := v.Field(i); field.CanInterface() {
 				f.walk(field.Interface())
 			}
 		}

@@ -25,6 +25,7 @@ function redis.call(...) if fails() then error('ERR stopped') end return real.ca
 function redis.pcall(...) if fails() then return {err = 'ERR stopped'} end return real.pcall(...) end
 `
 	server := redistest.Start(t)
+	server.KeepConnection(t)
 	conn := server.Client(t)
 	for _, e := range everyEffect() {
 		t.Run(e.name, func(t *testing.T) {

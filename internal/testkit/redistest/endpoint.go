@@ -20,6 +20,7 @@ type Endpoint struct {
 	password string
 	tls      *tls.Config // what clients need; nil for plain TCP
 	resp2    bool        // the server speaks RESP2 alone
+	kept     *Conn       // see KeepConnection
 }
 
 // At is a server that somebody else runs, without a password and TLS.
@@ -77,7 +78,9 @@ func (e *Endpoint) ClientOption() rueidis.ClientOption {
 // Client is a rueidis client for assertions, closed with the test.
 func (e *Endpoint) Client(t testing.TB) rueidis.Client {
 	t.Helper()
-	c, err := rueidis.NewClient(e.ClientOption())
+	o := e.ClientOption()
+	o.ReadBufferEachConn, o.WriteBufferEachConn = 16<<10, 16<<10 // the default megabyte is slow with -race
+	c, err := rueidis.NewClient(o)
 	if err != nil {
 		t.Fatalf("redistest: open a client of %s: %v", e.addr, err)
 	}
@@ -112,12 +115,23 @@ func (e *Endpoint) Do(t testing.TB, args ...string) Reply {
 
 // TryDo is Do for a command that may fail; an error reply is a ReplyError.
 func (e *Endpoint) TryDo(args ...string) (Reply, error) {
+	if e.kept != nil {
+		return e.kept.Do(args...)
+	}
 	c, err := e.dial()
 	if err != nil {
 		return Reply{}, err
 	}
 	defer c.Close()
 	return c.Do(args...)
+}
+
+// KeepConnection makes Do and TryDo use one connection from now on, and so they are for one
+// goroutine. It is for tests with thousands of commands, where connecting would take most of the
+// time.
+func (e *Endpoint) KeepConnection(t testing.TB) {
+	t.Helper()
+	e.kept = e.Dial(t)
 }
 
 // FlushAll empties every database.
