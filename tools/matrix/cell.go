@@ -27,7 +27,7 @@ type cell struct {
 	Absent map[string]int // topics that there are none of in this release, by the name of the difference
 	Failed []string       // checks that failed otherwise, and topics that did not run
 	Took   time.Duration
-	Day    string // on which it ran, as 2026-12-01
+	Commit string
 }
 
 func (c *cell) String() string {
@@ -79,12 +79,8 @@ func (c *cell) run(ctx context.Context, program string) error {
 	for i, topic := range topics {
 		quoted[i] = regexp.QuoteMeta(topic)
 	}
-	parallel := "2" // each of two tests has servers of its own
-	if c.Topology == "single" {
-		parallel = "4"
-	}
 	cmd := exec.CommandContext(ctx, "go", "tool", "test2json", "-p", "interop", program, //nolint:gosec // a path of ours
-		"-test.v=test2json", "-test.timeout", "5m", "-test.parallel", parallel, "-test.run", "^TestInterop$")
+		"-test.v=test2json", "-test.timeout", "8m", "-test.run", "^TestInterop$")
 	cmd.Dir = filepath.Join("..", "interop")
 	cmd.Env = append(os.Environ(), "REDLATCH_REDISSON_VERSION="+c.Redisson, "REDLATCH_REDIS_VERSION="+c.Server,
 		"REDLATCH_TOPOLOGY="+c.Topology, "REDLATCH_TOPICS=^("+strings.Join(quoted, "|")+")$", "REDLATCH_PROGRAMS=20")
@@ -106,7 +102,7 @@ func (c *cell) run(ctx context.Context, program string) error {
 	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
 		return fmt.Errorf("run the tests: %w", err)
 	}
-	c.Took, c.Day = time.Since(began), began.Format(time.DateOnly)
+	c.Took = time.Since(began)
 	v.finish(topics, err != nil)
 	if len(v.Failed) == 0 {
 		return nil

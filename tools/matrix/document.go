@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // result is what the document's table says of a cell.
@@ -28,66 +27,53 @@ func (c *cell) result() string {
 func (m *matrix) document() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Compatibility\n\n"+
-		"`make matrix` writes this page. The tests ran on %s, for %v in all.\n\n"+
-		"A check runs [one topic](../tools/matrix/known.go), such as exclusion or waking, from Go to Java or\n"+
-		"the reverse. Servers with equal results share a row. Numbers in brackets refer to the known\n"+
-		"differences.\n\n",
-		m.days(), m.took().Round(time.Second))
-	fmt.Fprintf(&b, "| Redisson | server | %s |\n| --- | --- |%s\n", strings.Join(m.topologies, " | "), strings.Repeat(" --- |", len(m.topologies)))
-	for _, redisson := range m.redissons {
-		m.describeRelease(&b, redisson)
+		"<!-- make matrix writes this page; change tools/matrix instead. -->\n\n"+
+		"Go and a real Redisson share locks, semaphores, countdown latches and tickets. A check tries\n"+
+		"[one behaviour](../tools/matrix/known.go), such as exclusion or waking, from Go to Java or the reverse.\n"+
+		"An older release has fewer checks where it lacks a feature. Numbers in brackets refer to the\n"+
+		"[known differences](#known-differences). The results are those of `make matrix` at commit %s.\n\n",
+		strings.Join(m.distinct(func(c *cell) string { return c.Commit }), ", "))
+	topologies := m.distinct(func(c *cell) string { return c.Topology })
+	fmt.Fprintf(&b, "| Redisson | %s |\n| --- |%s\n", strings.Join(topologies, " | "), strings.Repeat(" --- |", len(topologies)))
+	for _, redisson := range m.distinct(func(c *cell) string { return c.Redisson }) {
+		b.WriteString("| " + redisson + " |")
+		for _, topology := range topologies {
+			b.WriteString(" " + m.results(redisson, topology) + " |")
+		}
+		b.WriteString("\n")
 	}
 	m.describeFailures(&b)
 	describeDifferences(&b)
 	return b.String()
 }
 
-// describeRelease writes one row for all servers that have the same results.
-func (m *matrix) describeRelease(b *strings.Builder, redisson string) {
-	var order []string
+// distinct are the values of a field, in the order of the cells.
+func (m *matrix) distinct(field func(*cell) string) (values []string) {
+	for _, c := range m.cells {
+		if !slices.Contains(values, field(c)) {
+			values = append(values, field(c))
+		}
+	}
+	return values
+}
+
+// results are those of a release in a topology. Servers with equal results are named together.
+func (m *matrix) results(redisson, topology string) string {
+	var results []string
 	servers := make(map[string][]string)
-	for _, server := range m.servers {
-		var results []string
-		for _, c := range m.cells {
-			if c.Redisson == redisson && c.Server == server {
-				results = append(results, c.result())
-			}
-		}
-		row := strings.Join(results, " | ")
-		if servers[row] == nil {
-			order = append(order, row)
-		}
-		servers[row] = append(servers[row], serverName(server))
-	}
-	for _, row := range order {
-		fmt.Fprintf(b, "| %s | %s | %s |\n", redisson, strings.Join(servers[row], ", "), row)
-	}
-}
-
-// days are that of the first cell and that of the last one.
-func (m *matrix) days() string {
-	var days []string
 	for _, c := range m.cells {
-		if c.Day != "" {
-			days = append(days, c.Day)
+		if c.Redisson != redisson || c.Topology != topology {
+			continue
 		}
+		if servers[c.result()] == nil {
+			results = append(results, c.result())
+		}
+		servers[c.result()] = append(servers[c.result()], serverName(c.Server))
 	}
-	slices.Sort(days)
-	days = slices.Compact(days)
-	if len(days) == 0 {
-		return "no day"
+	for i, result := range results {
+		results[i] = strings.Join(servers[result], ", ") + ": " + result
 	}
-	if len(days) == 1 {
-		return days[0]
-	}
-	return days[0] + " to " + days[len(days)-1]
-}
-
-func (m *matrix) took() (sum time.Duration) {
-	for _, c := range m.cells {
-		sum += c.Took
-	}
-	return sum
+	return strings.Join(results, "; ")
 }
 
 func serverName(version string) string {

@@ -47,6 +47,7 @@ var selection = []string{
 	"semaphore: random programs leave the same state",
 	"expirable: exclusion at 3 permits",
 	"expirable: a waiter is woken by the message",
+	"expirable: a waiter for several gets them together",
 	"expirable: a lease ends and lets the waiter in",
 	"expirable: the watchdog keeps a permit beside a JVM that sweeps",
 	"expirable: the other side renews and releases a permit by its id",
@@ -54,6 +55,7 @@ var selection = []string{
 	"expirable: a release in Go serves a waiter for 1 behind a waiter for 2",
 	"expirable: random programs leave the same state",
 	"latch: the last count wakes all waiters",
+	"latch: Go wakes all asynchronous waiters",
 	"latch: deleting it in Go wakes Java",
 	"plain: a ticket keeps Java out until its hold ends",
 	"fair: a ticket that is released wakes Java",
@@ -196,7 +198,8 @@ var differences = []*difference{
 		name: "several permits", before: "3.23.4", absent: true,
 		what:       "An expirable semaphore gives one permit for each call.",
 		workaround: "Nothing: Go can take several beside it.",
-		topics:     []string{"expirable: .* behind a waiter for 2", "expirable: random programs .*"},
+		// Before 3.17.0 the random programs can't run for the ids, too: they compare them as bytes.
+		topics: []string{"expirable: .* behind a waiter for 2", "expirable: a waiter for several .*", "expirable: random programs .*"},
 	},
 	{
 		name: "fair lease", before: "3.32.0",
@@ -206,9 +209,11 @@ var differences = []*difference{
 		says:       "the waiter slept through the message",
 	},
 	{
-		name: "latch waiters", untried: true, before: "3.24.1",
-		what:       "A latch that opens wakes only one `awaitAsync()` in each JVM.",
+		name: "latch waiters", before: "3.24.1",
+		what:       "A countdown latch that opens wakes only one `awaitAsync()` in each JVM.",
 		workaround: "Use `await()`, or upgrade Java.",
+		topics:     []string{"latch: Go wakes all asynchronous waiters"},
+		says:       "the waiter slept through the message",
 	},
 	{
 		name: "several wake-ups", untried: true, from: "3.23.4", before: "3.51.0",

@@ -4,12 +4,14 @@
 //	matrix -out ../docs/compatibility.md
 //
 // Run it in the folder tools, as make matrix does. A cell is one Redisson, one server and one
-// topology. known.go lists what a release of Redisson does not have, and what is known to differ,
-// with the reasons. The document shows them. Matrix exits with 1 when a cell failed in another way,
-// or when none ran.
+// topology. By default each release meets each topology, and each server meets each topology; -all
+// runs the whole grid. known.go lists what a release of Redisson does not have, and what is known
+// to differ, with the reasons. The document shows them. Matrix exits with 1 when a cell failed in
+// another way, or when none ran.
 //
-// The results are kept in .build/matrix.json, and the output of a cell that failed beside it. With
-// -resume, a run leaves out the cells that have passed before.
+// The results are saved in .build/matrix.json after each cell, and beside it the output of a cell
+// that failed. -render writes the document again from them. With -resume, a run leaves out the
+// cells that have passed on the same commit.
 //
 // With -for, no cell begins after that time, and the document says which did not run.
 package main
@@ -17,6 +19,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -25,6 +28,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -44,26 +48,38 @@ func run() (code int) {
 	topologies := flag.String("topologies", allTopologies, "the topologies")
 	out := flag.String("out", "", "where to write the document; empty: the screen")
 	limit := flag.Duration("for", 0, "begin no cell after this time; 0: no limit")
-	resume := flag.Bool("resume", false, "leave out the cells that have passed in an earlier run")
+	resume := flag.Bool("resume", false, "leave out the cells that have passed in an earlier run of this commit")
+	grid := flag.Bool("all", false, "run each release on each server in each topology")
+	parallel := flag.Int("parallel", 2, "how many cells run side by side")
+	render := flag.Bool("render", false, "run nothing: write the document from the results of the last run")
 	flag.Parse()
+	if *parallel < 1 || flag.NArg() > 0 {
+		fmt.Fprintln(os.Stderr, "matrix: -parallel is at least 1, and lists have commas between their names")
+		return 2
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	m := matrix{
 		redissons: strings.Split(*redissons, ","), servers: strings.Split(*servers, ","), topologies: strings.Split(*topologies, ","),
-		file: filepath.Join(folder, "matrix.json"), resume: *resume,
+		file: filepath.Join(folder, "matrix.json"), resume: *resume, grid: *grid, parallel: *parallel,
 	}
 	if *limit > 0 {
 		m.until = time.Now().Add(*limit)
 	}
-	ok, err := m.all(ctx)
-	if err == nil {
-		err = write(*out, m.document())
+	var err error
+	if *render {
+		m.cells, err = m.load()
+	} else {
+		err = m.all(ctx)
+	}
+	if len(m.cells) > 0 {
+		err = errors.Join(err, write(*out, m.document()))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "matrix:", err)
 	}
-	if err != nil || !ok {
+	if err != nil || !m.passed() {
 		return 1
 	}
 	return 0
@@ -81,23 +97,35 @@ func write(path, text string) error {
 type matrix struct {
 	redissons, servers, topologies []string
 
-	until  time.Time // zero: no end
-	file   string    // keeps the cells between runs
-	resume bool      // leave out what has passed before
-	cells  []*cell
+	grid     bool // all cells
+	parallel int
+	until    time.Time // zero: no end
+	file     string    // keeps the cells between runs
+	resume   bool      // leave out what has passed before
+
+	mu    sync.Mutex
+	cells []*cell // guarded by mu while cells run
 }
 
-// earlier are the cells that have passed in earlier runs, by their names. Without resume there are
-// none.
-func (m *matrix) earlier() map[string]*cell {
-	passed := make(map[string]*cell)
+// load reads the results of the last run.
+func (m *matrix) load() (cells []*cell, err error) {
 	text, err := os.ReadFile(m.file)
-	var cells []*cell
-	if !m.resume || err != nil || json.Unmarshal(text, &cells) != nil {
-		return passed
+	if err == nil {
+		err = json.Unmarshal(text, &cells)
 	}
+	if err != nil {
+		return nil, fmt.Errorf("read the results: %w", err)
+	}
+	return cells, nil
+}
+
+// earlier are the cells that have passed on a commit in earlier runs, by their names. Without
+// resume there are none.
+func (m *matrix) earlier(commit string) map[string]*cell {
+	passed := make(map[string]*cell)
+	cells, _ := m.load() // without them, all cells run
 	for _, c := range cells {
-		if c.NotRun == "" && len(c.Failed) == 0 {
+		if m.resume && c.Commit == commit && c.NotRun == "" && len(c.Failed) == 0 {
 			passed[c.String()] = c
 		}
 	}
@@ -116,36 +144,80 @@ func (m *matrix) keep() error {
 	return nil
 }
 
-// all runs all cells, one after the other, and says whether all have passed.
-func (m *matrix) all(ctx context.Context) (ok bool, err error) {
+// all runs the cells, some at a time. One that fails does not stop the others.
+func (m *matrix) all(ctx context.Context) error {
+	commit := checkedOut(ctx)
 	program, err := build(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
-	earlier := m.earlier()
-	ok = true
-	for _, c := range m.order() {
+	earlier, chosen := m.earlier(commit), m.choose()
+	todo := make(chan int, len(chosen))
+	for i, c := range chosen {
+		c.Commit, c.NotRun = commit, "the time was over"
 		if done := earlier[c.String()]; done != nil {
-			c = done
-		} else if ctx.Err() != nil || !m.until.IsZero() && time.Now().After(m.until) {
-			c.NotRun = "the time was over"
-		} else if err := c.run(ctx, program); err != nil {
-			return false, err
-		}
-		ok = ok && len(c.Failed) == 0
-		m.cells = append(m.cells, c)
-		fmt.Println(c.line())
-		if err := m.keep(); err != nil {
-			return false, err
+			chosen[i] = done
+		} else {
+			todo <- i
 		}
 	}
-	ran := slices.ContainsFunc(m.cells, func(c *cell) bool { return c.NotRun == "" })
-	return ok && ran, nil
+	close(todo)
+	m.cells = slices.Clone(chosen)
+	errs := make([]error, len(chosen))
+	var workers sync.WaitGroup
+	for range m.parallel {
+		workers.Go(func() {
+			for i := range todo {
+				if ctx.Err() == nil && (m.until.IsZero() || time.Now().Before(m.until)) {
+					errs[i] = m.runCell(ctx, program, i, *chosen[i])
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return errors.Join(errs...)
 }
 
-// order is the cells in the order in which they run: when the time is over, all releases of
-// Redisson have met the first servers.
-func (m *matrix) order() (cells []*cell) {
+// runCell works on a copy of a cell, since the results are saved meanwhile.
+func (m *matrix) runCell(ctx context.Context, program string, i int, c cell) error {
+	c.NotRun = ""
+	err := c.run(ctx, program)
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // it was interrupted, and has no result
+	}
+	if err != nil {
+		c.Failed = append(c.Failed, "the tests could not run")
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cells[i] = &c
+	fmt.Println(c.line())
+	return errors.Join(err, m.keep())
+}
+
+// passed says that a cell ran, and none failed.
+func (m *matrix) passed() bool {
+	return slices.ContainsFunc(m.cells, func(c *cell) bool { return c.NotRun == "" }) &&
+		!slices.ContainsFunc(m.cells, func(c *cell) bool { return len(c.Failed) > 0 })
+}
+
+// choose returns the cells in the order in which they run. Each release and each server meets each
+// topology. The servers shift with the topology, so that a release meets several of them.
+func (m *matrix) choose() (cells []*cell) {
+	if m.grid {
+		return m.wholeGrid()
+	}
+	for i := range max(len(m.redissons), len(m.servers)) {
+		for j, topology := range m.topologies {
+			cells = append(cells, &cell{Redisson: m.redissons[i%len(m.redissons)], Server: m.servers[(i+j)%len(m.servers)], Topology: topology})
+		}
+	}
+	return cells
+}
+
+// wholeGrid is in such an order that when the time is over, all releases of Redisson have met the
+// first servers.
+func (m *matrix) wholeGrid() (cells []*cell) {
 	for _, server := range m.servers {
 		for _, redisson := range m.redissons {
 			for _, topology := range m.topologies {
@@ -154,6 +226,19 @@ func (m *matrix) order() (cells []*cell) {
 		}
 	}
 	return cells
+}
+
+// checkedOut names the commit. Changes in docs do not count: this program and others make them.
+func checkedOut(ctx context.Context) string {
+	hash, err := exec.CommandContext(ctx, "git", "rev-parse", "--short", "HEAD").Output()
+	if err != nil {
+		return "unknown"
+	}
+	commit := strings.TrimSpace(string(hash))
+	if exec.CommandContext(ctx, "git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)docs").Run() != nil {
+		return commit + " with changes"
+	}
+	return commit
 }
 
 // build makes one program of the tests for all cells. It is in the folder of the tests, where go

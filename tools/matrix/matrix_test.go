@@ -114,14 +114,17 @@ func TestACellWhoseTestsBreakOffFails(t *testing.T) {
 func TestTheDocumentShowsFailuresAndWhatWasNotRun(t *testing.T) {
 	t.Parallel()
 	m := &matrix{redissons: []string{"4.7.0"}, servers: []string{"valkey-9.1.0"}, topologies: []string{"single", "cluster", "sentinel"}}
-	m.cells = m.order()
-	m.cells[0].Passed, m.cells[0].Day = 12, "2026-12-01"
-	m.cells[1].Passed, m.cells[1].Failed, m.cells[1].Day = 3, []string{"both: x"}, "2026-12-03"
+	m.cells = m.choose()
+	for _, c := range m.cells {
+		c.Commit = "abc1234"
+	}
+	m.cells[0].Passed = 12
+	m.cells[1].Passed, m.cells[1].Failed = 3, []string{"both: x"}
 	m.cells[2].NotRun = "the time was over"
 	text := m.document()
 	for _, want := range []string{
-		"The tests ran on 2026-12-01 to 2026-12-03, ",
-		"| 4.7.0 | Valkey 9.1.0 | 12 passed | 3 passed, **1 failed** | not run: the time was over |\n",
+		"at commit abc1234.",
+		"| 4.7.0 | Valkey 9.1.0: 12 passed | Valkey 9.1.0: 3 passed, **1 failed** | Valkey 9.1.0: not run: the time was over |\n",
 		"- Redisson 4.7.0, valkey-9.1.0, cluster: both: x\n",
 	} {
 		if !strings.Contains(text, want) {
@@ -130,17 +133,17 @@ func TestTheDocumentShowsFailuresAndWhatWasNotRun(t *testing.T) {
 	}
 }
 
-func TestOnlyServersWithEqualResultsShareARow(t *testing.T) {
+func TestOnlyServersWithEqualResultsAreNamedTogether(t *testing.T) {
 	t.Parallel()
 	m := &matrix{redissons: []string{"4.7.0"}, servers: []string{"6.2.5", "7.0.15", "8.8.0"}, topologies: []string{"single"}}
-	m.cells = m.order()
+	m.cells = m.choose()
 	for _, c := range m.cells {
 		c.Passed = 12
 		if c.Server == "7.0.15" {
 			c.Passed = 11
 		}
 	}
-	want := "| 4.7.0 | Redis 6.2.5, Redis 8.8.0 | 12 passed |\n| 4.7.0 | Redis 7.0.15 | 11 passed |\n"
+	want := "| 4.7.0 | Redis 6.2.5, Redis 8.8.0: 12 passed; Redis 7.0.15: 11 passed |\n"
 	if text := m.document(); !strings.Contains(text, want) {
 		t.Errorf("the document lacks %q:\n%s", want, text)
 	}
