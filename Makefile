@@ -57,7 +57,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 	go -C tools run ./testaudit -allow allowed-skips.txt $$record || status=$$?; \
 	[ $$status = 0 ] || exit $$status
 
-.PHONY: help setup test contract contract-docker check check-gofmt check-tidy check-comments \
+.PHONY: help setup bench-page test contract contract-docker check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
 	api-record spring upgrade lint-go test-root test-all test-quick random
@@ -214,7 +214,7 @@ spring: ## compare the reading of files with Spring Boot 2.7 to 4.1; ARGS="-serv
 	@scripts/setup.sh go java maven
 	@REDLATCH_SEED=$(SEED) nice go test -count=1 -v -timeout 60m -tags spring ./interop/spring $(ARGS)
 
-matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; over an hour
+matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; 15 minutes; ARGS=-all for the whole grid
 	@scripts/setup.sh go cc redis java maven
 	@mkdir -p $(BUILD)
 	@go -C tools run ./matrix -out ../docs/compatibility.md $(ARGS)
@@ -252,22 +252,29 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 fuzz: ## run every fuzz test for SECONDS=n each
 	@scripts/fuzz.sh "$(SECONDS)"
 
-bench: ## compare with other lock libraries; writes docs/benchmarks.md; about 25 minutes
+bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 12 minutes
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./compare -write ../docs $(ARGS)
 
 bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS=-h for flags
 	@scripts/setup.sh go redis java maven
-	@go -C bench run ./compare -rounds 3 -warm-up 4s -short -holds 100000 $(ARGS)
+	@go -C bench run ./compare -rounds 3 -warm-up 4s -short $(ARGS)
 
 bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.md, beside the raw scripts
 	@scripts/setup.sh go redis
-	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -guard ../docs $(ARGS)
+	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
 
-bench-fleet: ## services in Go and Java on one busy lock; writes docs/bench-fleet.md unless there are ARGS; 7 minutes
+bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 7 minutes
 	@scripts/setup.sh go redis java maven
-	@go -C bench run ./fleet $(or $(ARGS),-write ../docs)
+	@status=0; go -C bench run ./fleet $(or $(ARGS),-write ../docs) || status=$$?; \
+	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write ../docs || status=$$?;) \
+	exit $$status
 
-bench-cluster: ## compare with Redisson on clusters; 17 minutes, or less with HOLDS=n SECONDS=n
+CLUSTER_ARGS = $(strip $(if $(HOLDS),-holds $(HOLDS)) $(if $(filter-out file,$(origin SECONDS)),-seconds $(SECONDS)) $(ARGS))
+bench-cluster: ## compare with Redisson on clusters; writes to docs/benchmarks.md unless there are HOLDS=n, SECONDS=n or ARGS; 8 minutes
 	@scripts/setup.sh go redis java maven
-	@go -C bench run ./cluster $(if $(HOLDS),-holds $(HOLDS)) $(if $(filter-out file,$(origin SECONDS)),-seconds $(SECONDS)) $(ARGS)
+	@go -C bench run ./cluster $(or $(CLUSTER_ARGS),-write ../docs)
+
+bench-page: ## write docs/benchmarks.md again from the raw results; measures nothing
+	@for program in compare fleet cluster; do go -C bench run ./$$program -render ../docs; done
+	@[ ! -f docs/benchmarks/fleet-sharded.json ] || go -C bench run ./fleet -cluster sharded -render ../docs

@@ -19,6 +19,9 @@ const (
 	readManyEvery = 3700 * time.Millisecond
 	// roundBound is how long it may take to renew all locks at a round trip of 2 ms.
 	roundBound = 2 * time.Second
+	// overtime bounds what a library does besides being watched, so that one that hangs costs only
+	// its own figures.
+	overtime = 3 * time.Minute
 )
 
 // bench is one run of the libraries.
@@ -27,6 +30,7 @@ type bench struct {
 	name  string // "frozen", "failover", or a latency such as "2ms"
 	sheet *figures.Sheet
 	jvm   *jvm.Lazy
+	redis string // the release of the servers, once it is known
 }
 
 // run measures one library after the other. Its error says what went wrong, and which promises
@@ -47,6 +51,7 @@ func (b *bench) run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
+	b.redis = version
 	fmt.Printf("# %s: %d masters, Redis %s, %d locks\n", b.name, len(s.nodes), version, locks)
 	var errs []error
 	for _, name := range b.plan.libraries {
@@ -61,12 +66,16 @@ func (b *bench) measure(ctx context.Context, name string, s *servers,
 	measure func(context.Context, string, library, *servers) error,
 ) error {
 	b.progress(name, "opens")
+	ctx, cancel := context.WithTimeout(ctx, b.plan.length+overtime)
+	defer cancel()
 	l, err := b.open(ctx, name, s)
 	if err != nil {
 		return err
 	}
 	err = measure(ctx, name, l, s)
-	return errors.Join(err, l.close(context.WithoutCancel(ctx)), s.reset(ctx))
+	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), overtime)
+	defer stop()
+	return errors.Join(err, l.close(ending), s.reset(ending))
 }
 
 // frozen stops the first node and watches the others.

@@ -224,6 +224,8 @@ func (b *bench) failovers(ctx context.Context) error {
 
 func (b *bench) failover(ctx context.Context, library string, launch func(context.Context) (*failover, error)) error {
 	b.progress(library, "opens")
+	ctx, cancel := context.WithTimeout(ctx, overtime)
+	defer cancel()
 	f, err := launch(ctx)
 	if err != nil {
 		return err
@@ -233,7 +235,9 @@ func (b *bench) failover(ctx context.Context, library string, launch func(contex
 		return errors.Join(err, f.close())
 	}
 	err = b.measureFailover(ctx, library, f, o)
-	return errors.Join(err, o.close(context.WithoutCancel(ctx)), f.close())
+	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), overtime)
+	defer stop()
+	return errors.Join(err, o.close(ending), f.close())
 }
 
 // measureFailover kills the master while each lock is held and waited for. Its holder releases it

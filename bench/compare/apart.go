@@ -1,8 +1,8 @@
 package main
 
 import (
-	"fmt"
 	"slices"
+	"strings"
 )
 
 // runOfPart is where and when a part of a report was measured that was added to it later.
@@ -12,19 +12,10 @@ type runOfPart struct {
 }
 
 // String is for the document.
-func (p *runOfPart) String() string {
-	m := p.Machine
-	text := fmt.Sprintf("%s, %s, %d cores, load average %.0f, %s, Redis %s", m.Day, m.Processor, m.Cores, p.Load, m.Go, m.Redis)
-	for _, l := range m.Libraries {
-		if l.Name == "redisson" {
-			return text + ", Java " + m.Java + ", Redisson " + l.Version
-		}
-	}
-	return text
-}
+func (p *runOfPart) String() string { return p.Machine.String() }
 
-// addedTo puts the rows of this run into a report of another day or machine. They say so, and all
-// else stays as it was.
+// addedTo puts the rows of this run into a report of another commit or machine. They say so, and
+// all else stays as it was.
 func (r report) addedTo(earlier report) report {
 	apart, rows := &runOfPart{r.Machine, r.Load}, []result(nil)
 	for _, c := range comparisons {
@@ -65,5 +56,7 @@ func (r report) mark(p *runOfPart) string {
 	if p == nil {
 		return ""
 	}
-	return fmt.Sprintf(" (run %d)", 2+slices.Index(r.parts(), p.String()))
+	return " " + sign(slices.Index(r.parts(), p.String()))
 }
+
+func sign(part int) string { return strings.Repeat("†", part+1) }

@@ -10,7 +10,11 @@ import (
 
 // comparison is one kind of work that the libraries do in turns.
 type comparison struct {
-	name    string
+	name  string // for the flag -cases, and in the raw results
+	title string // on the page
+	// code is the same for comparisons that run the same code in the JVM. Only the first of them
+	// needs the whole warm-up.
+	code    string
 	clients int                                         // of each library; 0 is one
 	open    func(l *libraries.Library) libraries.Opener // nil: Library.Pairs
 	load    libraries.Load                              // without a time: that of the command line
@@ -38,24 +42,78 @@ func noHandOff(l *libraries.Library) libraries.Opener {
 
 // comparisons are all, in the order of the report.
 var comparisons = []*comparison{
-	{name: "pairs of 1 caller", load: libraries.Load{Callers: 1}},
-	{name: "pairs of 1 after 8 callers", load: libraries.Load{Callers: 1}, warmUp: 8},
-	{name: "pairs of 8 callers", load: libraries.Load{Callers: 8}},
-	{name: "pairs of 64 callers", load: libraries.Load{Callers: 64}},
-	{name: "pairs of 64 with a replica", load: libraries.Load{Callers: 64}, replicated: true},
-	{name: "one lock for 16 callers", load: libraries.Load{Callers: 16, OneLock: true}},
-	{name: "one lock for 16 with NoHandOff", open: noHandOff, load: libraries.Load{Callers: 16, OneLock: true}},
-	{name: "one lock for 4 clients with 4 callers", clients: 4, load: libraries.Load{Callers: 4, OneLock: true}},
-	{name: "one fair lock for 4 clients with 4 callers", clients: 4, load: libraries.Load{Callers: 4, OneLock: true, Fair: true}},
-	{name: "one fair lock for 16 callers", load: libraries.Load{Callers: 16, OneLock: true, Fair: true}},
-	{name: "one fair lock for 64 callers", load: libraries.Load{Callers: 64, OneLock: true, Fair: true, Time: time.Second}, rounds: 7},
-	{name: "one fair lock for 256 callers", load: libraries.Load{Callers: 256, OneLock: true, Fair: true, Time: 3 * time.Second}, rounds: 3, long: true},
-	{name: "one fair lock for 1024 callers", load: libraries.Load{Callers: 1024, OneLock: true, Fair: true, Time: 10 * time.Second}, rounds: 3, long: true},
-	{name: "hand-off between processes", open: handOff, load: libraries.Load{Time: 500 * time.Millisecond}},
-	{name: "multi-locks of 6 clients", clients: 6, open: multi, load: libraries.Load{Time: 10 * time.Second}, rounds: 3},
-	{name: "64 expiring permits for 64 callers", open: permits, load: libraries.Load{Callers: 64, Permits: 64, Expiring: true}},
-	{name: "8 expiring permits for 64 callers", open: permits, load: libraries.Load{Callers: 64, Permits: 8, Expiring: true}},
-	{name: "64 plain permits for 64 callers", open: permits, load: libraries.Load{Callers: 64, Permits: 64}},
+	{
+		name: "pairs of 1 caller", title: "1 caller", code: "free",
+		load: libraries.Load{Callers: 1},
+	},
+	{
+		name: "pairs of 1 after 8 callers", title: "1 caller, client busy before", code: "free",
+		load: libraries.Load{Callers: 1}, warmUp: 8,
+	},
+	{
+		name: "pairs of 8 callers", title: "8 callers", code: "free",
+		load: libraries.Load{Callers: 8},
+	},
+	{
+		name: "pairs of 64 callers", title: "64 callers", code: "free",
+		load: libraries.Load{Callers: 64},
+	},
+	{
+		name: "pairs of 64 with a replica", title: "64 callers, a replica confirms", code: "replica",
+		load: libraries.Load{Callers: 64}, replicated: true,
+	},
+	{
+		name: "one lock for 16 callers", title: "lock, 16 callers", code: "busy",
+		load: libraries.Load{Callers: 16, OneLock: true},
+	},
+	{
+		name: "one lock for 16 with NoHandOff", title: "lock, 16 callers, `NoHandOff`", code: "busy",
+		open: noHandOff, load: libraries.Load{Callers: 16, OneLock: true},
+	},
+	{
+		name: "one lock for 4 clients with 4 callers", title: "lock, 4 clients × 4 callers", code: "busy",
+		clients: 4, load: libraries.Load{Callers: 4, OneLock: true},
+	},
+	{
+		name: "one fair lock for 4 clients with 4 callers", title: "fair lock, 4 clients × 4 callers", code: "fair",
+		clients: 4, load: libraries.Load{Callers: 4, OneLock: true, Fair: true},
+	},
+	{
+		name: "one fair lock for 16 callers", title: "fair lock, 16 callers", code: "fair",
+		load: libraries.Load{Callers: 16, OneLock: true, Fair: true},
+	},
+	{
+		name: "one fair lock for 64 callers", title: "fair lock, 64 callers", code: "fair",
+		load: libraries.Load{Callers: 64, OneLock: true, Fair: true, Time: time.Second}, rounds: 7,
+	},
+	{
+		name: "one fair lock for 256 callers", title: "fair lock, 256 callers", code: "fair",
+		load: libraries.Load{Callers: 256, OneLock: true, Fair: true, Time: 3 * time.Second}, rounds: 3, long: true,
+	},
+	{
+		name: "one fair lock for 1024 callers", title: "fair lock, 1024 callers", code: "fair",
+		load: libraries.Load{Callers: 1024, OneLock: true, Fair: true, Time: 10 * time.Second}, rounds: 3, long: true,
+	},
+	{
+		name: "hand-off between processes", title: "lock, from one process to another", code: "processes",
+		open: handOff, load: libraries.Load{Time: 500 * time.Millisecond},
+	},
+	{
+		name: "multi-locks of 6 clients", title: "overlapping multi-locks, 6 clients", code: "busy",
+		clients: 6, open: multi, load: libraries.Load{Time: 10 * time.Second}, rounds: 3,
+	},
+	{
+		name: "64 expiring permits for 64 callers", title: "expirable semaphore, 64 permits, 64 callers", code: "expirable",
+		open: permits, load: libraries.Load{Callers: 64, Permits: 64, Expiring: true},
+	},
+	{
+		name: "8 expiring permits for 64 callers", title: "expirable semaphore, 8 permits, 64 callers", code: "expirable",
+		open: permits, load: libraries.Load{Callers: 64, Permits: 8, Expiring: true},
+	},
+	{
+		name: "64 plain permits for 64 callers", title: "semaphore, 64 permits, 64 callers", code: "semaphore",
+		open: permits, load: libraries.Load{Callers: 64, Permits: 64},
+	},
 }
 
 // renewalName is what the flag -cases calls the measurement of many permits that are held.

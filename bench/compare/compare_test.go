@@ -3,9 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -110,7 +112,33 @@ func TestLibraryThatHangsFailsItsComparison(t *testing.T) {
 	})
 }
 
-// docs/benchmarks.md is never edited by hand, and the JSON beside it has the same figures.
+func TestFailuresCostOnlyTheirOwnResults(t *testing.T) {
+	t.Parallel()
+	servers, stop, err := launch(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, stop()) }()
+	broken := &libraries.Library{Name: "broken", Pairs: func(context.Context, libraries.Servers, int) (libraries.Client, error) {
+		return nil, errors.New("no connection")
+	}}
+	working, err := libraries.Choose(libraries.All(nil), "redlatch")
+	require.NoError(t, err)
+	s := &session{
+		plan:    plan{rounds: 1, slice: 10 * time.Millisecond, write: t.TempDir(), libraries: append(working, broken)},
+		servers: servers, report: report{Machine: machine{Commit: "a"}, Failed: map[string]string{}}, warm: map[string]bool{},
+	}
+	for _, c := range comparisons[:2] {
+		s.do(t.Context(), c.name, func() error { return s.compare(t.Context(), c) })
+	}
+	require.ErrorContains(t, errors.Join(s.errs...), "broken: open: no connection")
+	saved, err := loadReport(filepath.Join(s.write, dataFile))
+	require.NoError(t, err)
+	require.NotNil(t, saved.comparison(comparisons[1].name).of("redlatch"))
+	document, err := saved.document()
+	require.NoError(t, err)
+	require.Contains(t, document, "**Failed, wholly or for one library: “pairs of 1 after 8 callers” “pairs of 1 caller”.**")
+}
+
+// The section is never edited by hand: the JSON beside it has the same figures.
 func TestDocumentSaysWhatWasMeasured(t *testing.T) {
 	t.Parallel()
 	r, err := loadReport("../../docs/benchmarks.json")
@@ -119,24 +147,24 @@ func TestDocumentSaysWhatWasMeasured(t *testing.T) {
 	require.NoError(t, err)
 	written, err := os.ReadFile("../../docs/benchmarks.md")
 	require.NoError(t, err)
-	require.Equal(t, document, string(written), "run make bench")
+	require.Contains(t, string(written), strings.TrimSpace(document), "run make bench-page")
 }
 
-func TestAddedRowsHaveTheirOwnDayAndLeaveTheOthers(t *testing.T) {
+func TestAddedRowsHaveTheirOwnCommitAndLeaveTheOthers(t *testing.T) {
 	t.Parallel()
 	row := func(c *comparison, micros float64) result {
 		return result{Name: c.name, Entries: []entry{{Library: "redlatch", Figures: map[string]spread{sectionTime: {Median: micros}}}}}
 	}
-	on := func(day string) machine { return machine{Day: day, Libraries: []about{{Name: "redlatch"}}} }
-	earlier := report{Machine: on("2026-01-01"), Comparisons: []result{row(comparisons[0], 1000), row(comparisons[1], 1000)}}
-	part := report{Machine: on("2026-02-02"), Comparisons: []result{row(comparisons[1], 500)}, Renewal: &renewal{}}
+	on := func(commit string) machine { return machine{Commit: commit, Libraries: []about{{Name: "redlatch"}}} }
+	earlier := report{Machine: on("commit a"), Comparisons: []result{row(comparisons[0], 1000), row(comparisons[1], 1000)}}
+	part := report{Machine: on("commit b"), Comparisons: []result{row(comparisons[1], 500)}, Renewal: &renewal{}}
 	both := part.addedTo(earlier)
 	for _, r := range []report{both, report{Machine: earlier.Machine}.with(both)} {
 		document, err := r.document()
 		require.NoError(t, err)
 		for _, want := range []string{
-			"\n2026-01-01, ", "| Pairs of 1 caller | 1000 |", "| Pairs of 1 after 8 callers (run 2) | 2000 |",
-			"Run 2 was measured by itself: 2026-02-02, ", "of a core (run 2).",
+			"`make bench`, commit a, ", "| 1 caller | 1000 |", "| 1 caller, client busy before † | 2000 |",
+			"\n† commit b, ", "of a core †.",
 		} {
 			require.Contains(t, document, want)
 		}
@@ -169,6 +197,7 @@ func TestNoPartOfTheCommandLineIsIgnored(t *testing.T) {
 		"-cases 1024 -short":        "no comparison",
 		"-add -cases permits":       "needs -write",
 		"-add -write b":             "without holds",
+		"-render a -write b":        "measures nothing",
 		"-guard a -write b":         "either",
 	} {
 		_, err := parse(strings.Fields(line))

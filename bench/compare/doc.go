@@ -1,10 +1,11 @@
 // Command compare measures Redlatch beside other lock libraries, and beside the least that a lock
 // could cost: the same scripts without a library around them. `make bench` runs all of it, and
-// writes docs/benchmarks.md.
+// writes its section of docs/benchmarks.md. The raw results are saved after each case, and a case
+// that fails does not end the run.
 //
 // While you make Redlatch faster, this takes 35 s:
 //
-//	go -C bench run ./compare -cases pairs -libraries floor,redlatch -rounds 15
+//	go -C bench run ./compare -cases pairs -libraries floor,redlatch
 //
 // The libraries work in turns of 200 ms. Each round gives a ratio of its own. The median of these
 // ratios is printed, with its 95 % confidence interval. On a busy machine, only the ratios say
@@ -14,6 +15,7 @@
 //	-short             without the fair locks for 256 callers and more, which take minutes
 //	-libraries NAME,…  the first one is what the others are compared with
 //	-rounds N          more rounds for a narrower interval
-//	-add               with -write: only these rows of the report change, and get their own date
+//	-add               with -write: only these rows of the report change, and get their own commit
+//	-render FOLDER     only write the section again, from the raw results
 //	-profiles FOLDER   CPU, allocation, mutex and block profiles of each comparison; for one library
 package main

@@ -3,51 +3,45 @@ package main
 import (
 	_ "embed"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"text/template"
+
+	"github.com/redlatch/redlatch/bench/internal/page"
 )
 
 //go:embed benchmarks.md.tmpl
 var pageTemplate string
 
-// write puts the JSON, the document and the plots into a folder.
-func (r report) write(folder string) error {
-	plots := filepath.Join(folder, "benchmarks")
-	if err := os.MkdirAll(plots, 0o750); err != nil {
-		return err
-	}
-	if err := r.save(filepath.Join(folder, "benchmarks.json")); err != nil {
-		return err
-	}
-	document, err := r.document()
+// dataFile has the raw results, beside the page.
+const dataFile = "benchmarks.json"
+
+// render writes this program's section of the page in a folder, from the raw results there.
+func render(folder string) error {
+	r, err := loadReport(filepath.Join(folder, dataFile))
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(folder, "benchmarks.md"), []byte(document), 0o600); err != nil {
+	text, err := r.document()
+	if err != nil {
 		return err
 	}
-	return r.plot(plots)
+	return page.WriteSection(folder, "compare", text)
 }
 
-func (r report) document() (string, error) {
-	parsed, err := template.New("page").Funcs(functions).Parse(pageTemplate)
-	if err != nil {
-		return "", err
-	}
-	var text strings.Builder
-	err = parsed.Execute(&text, r)
-	return text.String(), err
-}
+func (r report) document() (string, error) { return page.Fill(pageTemplate, functions, r) }
 
 // functions are those of the template.
 var functions = template.FuncMap{
-	"title": func(name string) string { return strings.ToUpper(name[:1]) + name[1:] },
-	"others": func(r report) []about {
-		return slices.DeleteFunc(slices.Clone(r.Machine.Libraries), func(a about) bool { return a.Name == "redlatch" })
+	"title": func(row result) string {
+		for _, c := range comparisons {
+			if c.name == row.Name {
+				return c.title
+			}
+		}
+		return row.Name
 	},
+	"pairs": func(c result) bool { return strings.HasPrefix(c.Name, "pairs") },
 	"beside": func(c result, library string) string {
 		if e := c.of(library); e != nil {
 			if s, ok := mainOf(e.ToRedlatch); ok {
@@ -61,13 +55,22 @@ var functions = template.FuncMap{
 			if s, ok := e.Figures[sectionTime]; ok {
 				return number(1e6 / s.Median)
 			}
+			if s, ok := e.Figures[medianTime]; ok {
+				return number(s.Median) + " µs each"
+			}
 		}
 		return "–"
 	},
-	"parts":    report.parts,
-	"mark":     report.mark,
-	"numbered": func(index int) int { return index + 2 }, // the report's own run is the first
-	"percent":  func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
+	"rounds": func(r report) (most int) {
+		for _, c := range r.Comparisons {
+			most = max(most, c.Entries[0].Rounds)
+		}
+		return most
+	},
+	"parts":   report.parts,
+	"mark":    report.mark,
+	"sign":    sign,
+	"percent": func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
 }
 
 // number has three digits, or all before the decimal point.

@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/redlatch/redlatch/bench/internal/jvm"
 	"github.com/redlatch/redlatch/bench/internal/libraries"
@@ -19,7 +19,7 @@ import (
 
 // machine is where and with what a report was made.
 type machine struct {
-	Day       string
+	Commit    string
 	Processor string
 	Cores     int
 	System    string
@@ -27,6 +27,17 @@ type machine struct {
 	Redis     string
 	Java      string `json:",omitempty"`
 	Libraries []about
+}
+
+// String is for the document.
+func (m machine) String() string {
+	text := fmt.Sprintf("%s, %s, %d cores, %s, Redis %s", m.Commit, m.Processor, m.Cores, m.Go, m.Redis)
+	for _, l := range m.Libraries {
+		if l.Name == "redisson" {
+			return text + ", Java " + m.Java + ", Redisson " + l.Version
+		}
+	}
+	return text
 }
 
 type about struct{ Name, Version, About string }
@@ -39,7 +50,7 @@ func thisMachine(ctx context.Context, s *redistest.Server, java *jvm.Lazy) (mach
 	_, redis, _ := strings.Cut(info.Text(), "redis_version:")
 	redis, _, _ = strings.Cut(redis, "\r\n")
 	m := machine{
-		Day: time.Now().UTC().Format(time.DateOnly), Processor: page.Processor(), Cores: runtime.NumCPU(),
+		Commit: page.Commit(ctx), Processor: page.Processor(), Cores: runtime.NumCPU(),
 		System: runtime.GOOS + "/" + runtime.GOARCH, Go: runtime.Version(), Redis: redis,
 	}
 	versions := make(map[string]string)

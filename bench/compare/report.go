@@ -5,13 +5,15 @@ import (
 	"cmp"
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"reflect"
 
 	"github.com/redlatch/redlatch/bench/internal/libraries"
+	"github.com/redlatch/redlatch/bench/internal/page"
 )
 
-// report is what a run has measured. It is in the repository as JSON. The document and the plots
-// are made from it.
+// report is what a run has measured. It is in the repository as JSON. The document is made
+// from it.
 type report struct {
 	Machine     machine
 	Load        float64 // of the machine when the run began: processes that ran or wanted to run
@@ -19,7 +21,8 @@ type report struct {
 	Comparisons []result
 	Holds       int // of the footprints
 	Footprints  []footprint
-	Renewal     *renewal `json:",omitempty"`
+	Renewal     *renewal          `json:",omitempty"`
+	Failed      map[string]string `json:",omitempty"` // the errors, by the names of their cases
 }
 
 type renewal struct {
@@ -109,9 +112,9 @@ func (r report) comparison(name string) result {
 	return result{}
 }
 
-// with takes over what this run has not measured from an earlier report of the same day, with the
-// same versions on the same machine. So a report can be made in parts. The ratios stay those within
-// one run.
+// with takes over what this run has not measured from an earlier report of the same commit, with
+// the same versions on the same machine. So a report can be made in parts. The ratios stay those
+// within one run.
 func (r report) with(earlier report) report {
 	if !reflect.DeepEqual(r.Machine, earlier.Machine) {
 		return r
@@ -122,7 +125,7 @@ func (r report) with(earlier report) report {
 		if len(r.comparison(c.name).Entries) == 0 {
 			m.Apart = before.Apart
 		} else if before.Apart != nil {
-			before = result{} // one row has one day
+			before = result{} // one row has one commit
 		}
 		for _, l := range r.Machine.Libraries {
 			e := r.comparison(c.name).of(l.Name)
@@ -152,16 +155,15 @@ func (r report) save(file string) error {
 	if err != nil {
 		return err
 	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
+		return err
+	}
 	entry := []byte(`{"Library"`)
 	text = bytes.ReplaceAll(text, entry, append([]byte("\n"), entry...))
 	return os.WriteFile(file, append(text, '\n'), 0o600)
 }
 
 func loadReport(file string) (r report, err error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return r, err
-	}
-	err = json.Unmarshal(text, &r)
+	err = page.Load(file, &r)
 	return r, err
 }

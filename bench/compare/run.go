@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"time"
 
@@ -15,86 +17,130 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
+// holdingLimit bounds a case in which a client holds much. A million locks take some minutes.
+const holdingLimit = 10 * time.Minute
+
+// session is one run of the program.
+type session struct {
+	plan
+	servers servers
+	earlier report
+	report  report
+	warm    map[string]bool // the code that the JVM has run; see comparison.code
+	errs    []error
+}
+
 // run makes the chosen comparisons, one after the other, and prints each. Then it writes or checks
-// the report, if the command line asks for that.
+// the report, if the command line asks for that. It goes on after a case that fails.
 func run(ctx context.Context, p plan) (err error) {
-	earlier, err := p.earlierReport()
-	if err != nil {
+	if p.render != "" {
+		return render(p.render)
+	}
+	s := &session{plan: p, report: report{Turn: p.slice.String(), Failed: map[string]string{}}, warm: map[string]bool{}}
+	if s.earlier, err = p.earlierReport(); err != nil {
 		return err
 	}
-	load, err := machineLoad()
-	if err != nil {
+	if s.report.Load, err = machineLoad(); err != nil {
 		return err
 	}
-	s, stop, err := launch(ctx)
-	if err != nil {
+	var stop func() error
+	if s.servers, stop, err = launch(ctx); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	fmt.Printf("%d cores with a load of %.1f, %s; %d rounds of %v\n",
-		runtime.NumCPU(), load, runtime.Version(), p.rounds, p.slice)
-	r := report{Turn: p.slice.String(), Load: load}
-	for _, c := range chosen(p.cases, p.short) {
-		var players []*player
-		err := profile(p.profiles, c.name, func() (err error) {
-			players, err = c.measure(ctx, p, s)
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
-		}
-		if len(players) == 0 {
-			fmt.Printf("\n%s: none of these libraries takes part\n", c.name)
-			continue
-		}
-		c.print(os.Stdout, players)
-		r.Comparisons = append(r.Comparisons, c.result(players))
-	}
-	if err := r.measureHolding(ctx, p, s); err != nil {
+	if err := s.prepareWriting(ctx); err != nil {
 		return err
 	}
-	return r.conclude(ctx, p, s, earlier)
+	fmt.Printf("%d cores with a load of %.1f, %s; %d rounds of %v\n",
+		runtime.NumCPU(), s.report.Load, runtime.Version(), p.rounds, p.slice)
+	for _, c := range chosen(p.cases, p.short) {
+		s.do(ctx, c.name, func() error { return s.compare(ctx, c) })
+	}
+	s.do(ctx, footprintName, func() error { return s.footprints(ctx) })
+	s.do(ctx, renewalName, func() error { return s.renewal(ctx) })
+	switch {
+	case p.guard != "":
+		s.errs = append(s.errs, s.report.guard(s.earlier))
+	case p.write != "":
+		s.errs = append(s.errs, render(p.write))
+	}
+	return errors.Join(append(s.errs, context.Cause(ctx))...)
 }
 
-// measureHolding adds the chosen cases in which a client holds much for a long time.
-func (r *report) measureHolding(ctx context.Context, p plan, s servers) (err error) {
-	if contains(footprintName, p.cases) {
-		if r.Footprints, err = footprints(ctx, p, s); err != nil {
-			return err
-		}
-		r.Holds = p.holds
-	}
-	if !contains(renewalName, p.cases) {
+// prepareWriting notes the commit and the machine, and refuses at once what could not be written.
+func (s *session) prepareWriting(ctx context.Context) (err error) {
+	if s.write == "" {
 		return nil
 	}
-	_, addresses := s.of(&comparison{})
-	kept, err := libraries.KeepPermits(ctx, addresses, p.permits, 30*time.Second)
-	if err != nil {
-		return fmt.Errorf("%s: %w", renewalName, err)
+	if s.report.Machine, err = thisMachine(ctx, s.servers.single, s.java); err != nil {
+		return err
 	}
-	fmt.Printf("\nredlatch, %d permits for %.0f s: none lost, %.1f %% of a core for renewals\n", kept.Permits, kept.Seconds, 100*kept.CPU)
-	r.Renewal = &renewal{Renewal: kept}
+	if !s.add && !reflect.DeepEqual(s.report.Machine, s.earlier.Machine) && len(chosen(s.cases, s.short)) < min(len(comparisons), len(s.earlier.Comparisons)) {
+		return errors.New("a part can't replace the report of another commit or machine; run all cases, or use -add")
+	}
 	return nil
 }
 
-// conclude checks or writes the report.
-func (r report) conclude(ctx context.Context, p plan, s servers, earlier report) (err error) {
-	if p.guard != "" {
-		return r.guard(earlier)
+// do measures a case, if it is chosen, and saves the raw results so far.
+func (s *session) do(ctx context.Context, name string, measure func() error) {
+	if ctx.Err() != nil || !contains(name, s.cases) {
+		return
 	}
-	if p.write == "" {
-		return nil
+	delete(s.earlier.Failed, name)
+	if err := measure(); err != nil {
+		fmt.Printf("\n%s: FAILED: %v\n", name, err)
+		s.report.Failed[name], s.errs = err.Error(), append(s.errs, fmt.Errorf("%s: %w", name, err))
 	}
-	if r.Machine, err = thisMachine(ctx, s.single, p.java); err != nil {
+	if s.write != "" {
+		s.errs = append(s.errs, s.merged().save(filepath.Join(s.write, dataFile)))
+	}
+}
+
+// merged is this run with what stays of the earlier report.
+func (s *session) merged() report {
+	r := s.report.with(s.earlier)
+	if s.add {
+		r = s.report.addedTo(s.earlier)
+	}
+	r.Failed = maps.Clone(s.report.Failed)
+	if reflect.DeepEqual(r.Machine, s.earlier.Machine) {
+		maps.Copy(r.Failed, s.earlier.Failed)
+	}
+	return r
+}
+
+// compare adds the results of the libraries that have not failed.
+func (s *session) compare(ctx context.Context, c *comparison) error {
+	p := s.plan
+	if s.warm[c.code] {
+		p.warmUp /= 5
+	}
+	s.warm[c.code] = true
+	var players []*player
+	err := profile(p.profiles, c.name, func() (err error) {
+		players, err = c.measure(ctx, p, s.servers)
+		return err
+	})
+	if len(players) > 0 {
+		c.print(os.Stdout, players)
+		s.report.Comparisons = append(s.report.Comparisons, c.result(players))
+	} else if err == nil {
+		fmt.Printf("\n%s: none of these libraries takes part\n", c.name)
+	}
+	return err
+}
+
+func (s *session) renewal(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, holdingLimit)
+	defer cancel()
+	_, addresses := s.servers.of(&comparison{})
+	kept, err := libraries.KeepPermits(ctx, addresses, s.permits, 30*time.Second)
+	if err != nil {
 		return err
 	}
-	if p.add {
-		return r.addedTo(earlier).write(p.write)
-	}
-	if r = r.with(earlier); (p.cases != "" || p.short) && len(r.Comparisons) < len(earlier.Comparisons) {
-		return errors.New("nothing was written: a part can't replace the report of another day or machine; run all cases, or use -add")
-	}
-	return r.write(p.write)
+	fmt.Printf("\nredlatch, %d permits for %.0f s: none lost, %.1f %% of a core for renewals\n", kept.Permits, kept.Seconds, 100*kept.CPU)
+	s.report.Renewal = &renewal{Renewal: kept}
+	return nil
 }
 
 // earlierReport is the one to compare with, or to add to. It is read first, so that a wrong folder
@@ -104,7 +150,7 @@ func (p plan) earlierReport() (report, error) {
 	if folder == "" {
 		return report{}, nil
 	}
-	r, err := loadReport(filepath.Join(folder, "benchmarks.json"))
+	r, err := loadReport(filepath.Join(folder, dataFile))
 	if p.write != "" && !p.add && errors.Is(err, fs.ErrNotExist) {
 		return r, nil
 	}
@@ -112,24 +158,26 @@ func (p plan) earlierReport() (report, error) {
 }
 
 // footprints has each library hold many locks.
-func footprints(ctx context.Context, p plan, s servers) (list []footprint, err error) {
-	_, addresses := s.of(&comparison{})
-	for _, l := range p.libraries {
+func (s *session) footprints(ctx context.Context) (errs error) {
+	ctx, cancel := context.WithTimeout(ctx, holdingLimit)
+	defer cancel()
+	_, addresses := s.servers.of(&comparison{})
+	s.report.Holds = s.holds
+	for _, l := range s.libraries {
 		if l.Footprint == nil {
 			continue
 		}
-		f, err := l.Footprint(ctx, addresses, p.holds)
-		if err != nil {
-			return nil, fmt.Errorf("%s: hold %d locks: %w", l.Name, p.holds, err)
+		if f, err := l.Footprint(ctx, addresses, s.holds); err != nil {
+			errs = errors.Join(errs, fmt.Errorf("%s: hold %d locks: %w", l.Name, s.holds, err))
+		} else {
+			fmt.Printf("\n%s, %d holds: %d B each, %d B for a waiter (%d B without a lock), %.1f %% of a core for renewals\n",
+				l.Name, s.holds, f.HoldBytes, f.WaiterBytes, f.GoroutineBytes, 100*f.Renewals)
+			s.report.Footprints = append(s.report.Footprints, footprint{l.Name, f})
 		}
-		fmt.Printf("\n%s, %d holds: %d B each, %d B for a waiter (%d B without a lock), %.1f %% of a core for renewals\n",
-			l.Name, p.holds, f.HoldBytes, f.WaiterBytes, f.GoroutineBytes, 100*f.Renewals)
-		list = append(list, footprint{l.Name, f})
-		if _, err := s.single.TryDo("FLUSHALL"); err != nil {
-			return nil, err
-		}
+		_, err := s.servers.single.TryDo("FLUSHALL")
+		errs = errors.Join(errs, err)
 	}
-	return list, nil
+	return errs
 }
 
 // launch starts a Redis, and another one with a replica.

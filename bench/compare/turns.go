@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,33 +25,44 @@ type player struct {
 	client libraries.Client
 	load   libraries.Load
 	turns  []turn
-	// overtime is by how much a turn may be longer than its load says.
-	overtime time.Duration
+	err    error // why it takes no further turn
 }
 
-// overtime lets the last of a thousand waiters of a fair lock finish, and a lease end.
-const overtime = 3 * time.Minute
+// overtime is by how much a turn may be longer than its load says. For a library with waiters, it
+// lets the last of a thousand finish, and a lease end.
+func (p *player) overtime() time.Duration {
+	if p.Waits {
+		return 3 * time.Minute
+	}
+	return 20 * time.Second
+}
 
-var errOverdue = errors.New("its turn did not end")
+var errOverdue = errors.New("it did not end")
 
-// run has the library do a load. A library that hangs need not heed its context, so it is left
-// behind at the deadline. The comparison then fails, and closes its client.
+// run has the library do a load.
 func (p *player) run(ctx context.Context, load libraries.Load) (libraries.Outcome, error) {
-	limit := load.Time + p.overtime
+	var outcome libraries.Outcome
+	err := within(ctx, load.Time+p.overtime(), func(ctx context.Context) (err error) {
+		outcome, err = p.client.Run(ctx, load)
+		return err
+	})
+	if err != nil {
+		return libraries.Outcome{}, err
+	}
+	return outcome, nil
+}
+
+// within leaves a call behind at the deadline: a library that hangs need not heed its context.
+func within(ctx context.Context, limit time.Duration, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w within %v", errOverdue, limit))
 	defer cancel()
-	var outcome libraries.Outcome
 	ended := make(chan error, 1)
-	go func() {
-		var err error
-		outcome, err = p.client.Run(ctx, load)
-		ended <- err
-	}()
+	go func() { ended <- call(ctx) }()
 	select {
 	case err := <-ended:
-		return outcome, err
+		return err
 	case <-ctx.Done():
-		return libraries.Outcome{}, context.Cause(ctx)
+		return context.Cause(ctx)
 	}
 }
 
@@ -67,52 +79,54 @@ func (s servers) of(c *comparison) (*redistest.Server, libraries.Servers) {
 
 // measure lets the libraries do the work in short turns. So other work on the machine slows all of
 // them alike, and each round gives ratios of its own.
-func (c *comparison) measure(ctx context.Context, p plan, s servers) (players []*player, err error) {
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-		defer cancel()
-		for _, l := range players {
-			err = errors.Join(err, l.client.Close(ctx))
-		}
-	}()
+// It returns those that have done all their turns, and the errors of the others.
+func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished []*player, err error) {
 	server, addresses := s.of(c)
+	var players []*player
 	for _, l := range p.libraries {
-		open := c.opener(l)
-		if open == nil {
-			continue
-		}
-		opened := &player{Library: l, load: c.load, overtime: overtime}
-		opened.load.Prefix = fmt.Sprintf("%d:", len(players))
-		if opened.load.Time == 0 {
-			opened.load.Time = p.slice
-		}
-		clients := max(c.clients, 1)
-		if l.Floor && c.load.OneLock { // it can't wait
-			opened.load.Callers, clients = 1, 1
-		}
-		if opened.client, err = open(ctx, addresses, clients); err != nil {
-			return players, fmt.Errorf("%s: open: %w", l.Name, err)
-		}
-		players = append(players, opened)
-		if err := opened.warmUp(ctx, c.warmUp, p.warmUp); err != nil {
-			return players, fmt.Errorf("%s: warm up: %w", l.Name, err)
+		if c.opener(l) != nil {
+			players = append(players, c.enter(ctx, p, l, addresses, len(players)))
 		}
 	}
-	rounds := p.rounds
-	if c.rounds > 0 {
-		rounds = min(rounds, c.rounds)
-	}
-	for round := range rounds {
+	for round := range min(p.rounds, cmp.Or(c.rounds, p.rounds)) {
 		for i := range players {
 			l := players[(i+round)%len(players)] // each round begins with another one
-			t, err := l.play(ctx, server)
-			if err != nil {
-				return players, fmt.Errorf("%s: %w", l.Name, err)
+			if l.err == nil {
+				var t turn
+				t, l.err = l.play(ctx, server)
+				l.turns = append(l.turns, t)
 			}
-			l.turns = append(l.turns, t)
 		}
 	}
-	return players, nil
+	for _, l := range players {
+		if l.err == nil {
+			finished = append(finished, l)
+		}
+		if l.client != nil {
+			l.err = errors.Join(l.err, within(context.WithoutCancel(ctx), time.Minute, l.client.Close))
+		}
+		if l.err != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", l.Name, l.err))
+		}
+	}
+	return finished, err
+}
+
+// enter opens a library and warms it up. Its number gives it names of its own.
+func (c *comparison) enter(ctx context.Context, p plan, l *libraries.Library, addresses libraries.Servers, number int) *player {
+	opened := &player{Library: l, load: c.load}
+	opened.load.Prefix, opened.load.Time = fmt.Sprintf("%d:", number), cmp.Or(c.load.Time, p.slice)
+	clients := max(c.clients, 1)
+	if l.Floor && c.load.OneLock { // it can't wait, so it needs no time to fill a queue either
+		opened.load.Callers, opened.load.Time, clients = 1, p.slice, 1
+	}
+	if client, err := c.opener(l)(ctx, addresses, clients); err != nil {
+		opened.err = fmt.Errorf("open: %w", err)
+	} else {
+		opened.client = client
+		opened.err = opened.warmUp(ctx, c.warmUp, p.warmUp)
+	}
+	return opened
 }
 
 // warmUp lets the library work once. A JVM compiles its code only after many calls, so it works

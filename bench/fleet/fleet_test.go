@@ -98,11 +98,13 @@ func TestPageHasEachCase(t *testing.T) {
 	require.Contains(t, all.warning(), "in 1 of")
 
 	docs := t.TempDir()
+	all[len(all)-1].services[2].rate = 0.5
+	require.NoError(t, all.save(docs+"/benchmarks/fleet", method{Setting: "a machine", Failed: map[string]string{"kinds/x": "overlap"}}))
 	for range 2 {
-		require.NoError(t, all.write(plan{write: docs, length: time.Second}, "a machine"))
+		require.NoError(t, render(docs, ""))
 	}
 	for file, once := range map[string]string{
-		"bench-fleet.md":       "(benchmarks/fleet.csv)",
+		"benchmarks.md":        "| round trip 10ms, work 30ms ", // it is there only as Java's worst case
 		"benchmarks/fleet.csv": "kinds/spin,as given,java:spin:4,0.00,3.00,0.10,0.00,0.00,5000,5.00,,,-work 5ms go:spin:4",
 		"benchmarks/fleet.svg": "Go with Redlatch",
 	} {
@@ -116,7 +118,36 @@ func TestSummaryHasTheWorstServiceOfEitherLanguage(t *testing.T) {
 	f := usual(mixed("spin:4"))
 	c := comparison{benchCase{group: kindsGroup, name: "spin", fleet: f}, invented(f), invented(f.inJava())}
 	c.services[1].rate, c.services[1].longest = 6, 2*time.Second
-	require.Equal(t, []string{"kinds/spin", "0.20", "0.10", "2000", "5000", "1000"}, c.mixedRow())
+	require.Equal(t, []string{"kinds/spin", "6.00 (30.0)", "3.00 (30.0)", "2000", "5000", "1000"}, c.mixedRow())
+}
+
+func TestServiceThatStarvesInJavaHasNoInfiniteRatio(t *testing.T) {
+	f := usual("go:plain:2 java:plain:1")
+	c := comparison{benchCase{fleet: f}, invented(f), invented(f.inJava())}
+	c.inJava.services[1].rate = 0
+	require.Equal(t, "3.00 (0.00)", c.mixedRow()[2])
+	require.NotContains(t, c.text(), "Inf")
+}
+
+func TestPageSaysWhatWasMeasured(t *testing.T) {
+	_, all, err := load("../../docs/benchmarks/fleet")
+	require.NoError(t, err)
+	written, err := os.ReadFile("../../docs/benchmarks.md")
+	require.NoError(t, err)
+	require.Contains(t, string(written), all.pageTable(), "run make bench-page")
+}
+
+func TestRunGoesOnAfterACaseThatFails(t *testing.T) {
+	t.Setenv("JAVA_HOME", t.TempDir())
+	p := plan{length: 20 * time.Millisecond, write: t.TempDir(), cases: []benchCase{
+		{migrationGroup, "broken", usual("java:plain:1"), true}, {migrationGroup, "sound", usual("go:plain:1"), true},
+	}}
+	require.ErrorContains(t, p.run(t.Context(), io.Discard), "migration/broken")
+	m, all, err := load(p.write + "/benchmarks/fleet")
+	require.NoError(t, err)
+	require.Contains(t, m.Failed, "migration/broken")
+	require.Len(t, all, 1)
+	require.FileExists(t, p.write+"/benchmarks.md")
 }
 
 func TestRandomRequestsAreTheSameInBothLanguages(t *testing.T) {
@@ -141,7 +172,7 @@ func TestPrintedFleetIsItsCommandLine(t *testing.T) {
 
 func TestWrongCommandLinesAreRefused(t *testing.T) {
 	for _, line := range []string{
-		"-cases nothing", "-cases many,", "-cluster yes", "-length 0", "-work 1ms", "-cases many go:plain:1", "-cases many -write x",
+		"-cases nothing", "-cases many,", "-cluster yes", "-length 0", "-work 1ms", "-cases many go:plain:1", "-cases many -write x", "-render x -write y",
 		"listener", "go:plain", "rust:plain:1", "go:red:1", "go:plain:0", "go:plain:1:40", "go:plain:1:0:-1ms", "go:plain:1 -alone",
 		"go:expirable1:1 java:expirable4:1", "go:plain:1 java:semaphore1:1",
 		"0xgo:plain:1", "xgo:plain:1", "go:plain:random", "go:plain:new", "2xgo:plain:1new",

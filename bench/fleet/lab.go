@@ -35,6 +35,7 @@ type lab struct {
 	warmUp    time.Duration // of a new JVM
 	servers   []string
 	redis     string        // its version
+	jvm       string        // its version, once one has run
 	commit    string        // of the checkout
 	overhead  time.Duration // by how much a round trip is longer than what a proxy adds
 	classpath func() (string, error)
@@ -97,12 +98,18 @@ func (l *lab) calibrate(ctx context.Context) error {
 	return nil
 }
 
-func (l *lab) close() (err error) {
+// dismiss ends all processes. The next fleet starts new ones.
+func (l *lab) dismiss() {
 	for _, list := range l.processes {
 		for _, p := range list {
 			p.close()
 		}
 	}
+	clear(l.processes)
+}
+
+func (l *lab) close() (err error) {
+	l.dismiss()
 	for _, closer := range l.closers {
 		err = errors.Join(err, closer())
 	}
@@ -168,7 +175,7 @@ func (l *lab) staff(ctx context.Context, f fleet) (processes []*process, err err
 				return nil, err
 			}
 			if s.language == java {
-				warmUp = max(warmUp, l.warmUp)
+				l.jvm, warmUp = p.version, max(warmUp, l.warmUp)
 			}
 		}
 		p := l.processes[s.language][used[s.language]]

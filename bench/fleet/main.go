@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ type plan struct {
 	warmUp  time.Duration
 	cluster string
 	write   string // the folder of the documents, or empty
+	render  string // the folder whose page is written again, or empty
 }
 
 func main() {
@@ -61,11 +63,12 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 	flags.SetOutput(stderr)
 	words := flags.String("cases", "", "only cases with one of these words in their titles, such as migration,spin; "+
 		"the groups are "+strings.Join(groups, ", "))
-	flags.DurationVar(&p.length, "length", 8*time.Second,
+	flags.DurationVar(&p.length, "length", 7*time.Second,
 		"how long a fleet of the groups migration and many runs; random runs 1.5 times as long, the others half as long")
 	flags.DurationVar(&p.warmUp, "warm-up", 10*time.Second, "how long a new JVM works before it is measured")
 	flags.StringVar(&p.cluster, "cluster", "", "use three masters, whose messages are `sharded` (SPUBLISH) or plain (PUBLISH)")
-	flags.StringVar(&p.write, "write", "", "write the page, its plot and its data into the `folder`")
+	flags.StringVar(&p.write, "write", "", "write the raw results, their section of the page and its plot into the `folder`")
+	flags.StringVar(&p.render, "render", "", "measure nothing: write the section and the plot from the raw results in the `folder`")
 	work := flags.Duration("work", usualWork, "the length of a section, for a fleet in the arguments")
 	roundTrip := flags.Duration("round-trip", usualRoundTrip, "for a fleet in the arguments; 0 adds no delay")
 	alone := flags.Bool("alone", false, "do not run the fleet in the arguments all in Java, too")
@@ -81,6 +84,8 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 		err = errors.New("-length is at least 10ms, and no time is negative")
 	case p.cluster != "" && p.cluster != sharded && p.cluster != "plain":
 		err = fmt.Errorf("-cluster is sharded or plain, not %q", p.cluster)
+	case p.render != "" && (p.write+*words != "" || flags.NArg() > 0):
+		err = errors.New("-render measures nothing, so it takes no -write, -cases or fleet")
 	case flags.NArg() == 0 && forFleet:
 		err = errors.New("-work, -round-trip and -alone are for a fleet in the arguments, such as go:plain:4 java:plain:4")
 	case flags.NArg() == 0:
@@ -100,41 +105,61 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 	return p, err
 }
 
+// run measures all cases, also after one has failed.
 func (p plan) run(ctx context.Context, out io.Writer) (err error) {
+	if p.render != "" {
+		return render(p.render, p.cluster)
+	}
 	l := &lab{cluster: p.cluster, warmUp: p.warmUp}
 	defer func() { err = errors.Join(err, l.close()) }()
 	if err := l.open(ctx); err != nil {
 		return err
 	}
-	results := make(map[string]*result) // a fleet that several cases need runs once
-	measure := func(f fleet, length time.Duration) (r *result, err error) {
+	var all comparisons
+	var errs []error
+	results, failed := make(map[string]*result), make(map[string]string)
+	for _, bc := range p.cases {
+		if ctx.Err() != nil {
+			break
+		}
+		if c, err := l.compare(ctx, bc, lengthOf(bc.group, p.length), results); err != nil {
+			fmt.Fprintf(out, "### %s\n\nFAILED: %v\n\n", bc.title(), err)
+			failed[bc.title()], errs = err.Error(), append(errs, fmt.Errorf("%s: %w", bc.title(), err))
+			l.dismiss() // they may be dead, or still at work
+		} else {
+			all = append(all, c)
+			fmt.Fprintln(out, c.text())
+		}
+		if p.write != "" {
+			name := filepath.Join(p.write, "benchmarks", sectionName(p.cluster))
+			errs = append(errs, all.save(name, method{l.setting(), p.length, all.warning(), failed}))
+		}
+	}
+	fmt.Fprintf(out, "%s%s. Waits are in ms. %d cases failed.\n%s\n", all.summary(), l.setting(), len(failed), all.warning())
+	if p.write != "" {
+		errs = append(errs, render(p.write, p.cluster))
+	}
+	return errors.Join(append(errs, context.Cause(ctx))...)
+}
+
+// compare runs a case. results has the fleets that have run, since several cases need the same.
+func (l *lab) compare(ctx context.Context, bc benchCase, length time.Duration, results map[string]*result) (c comparison, err error) {
+	measure := func(f fleet) (*result, error) {
 		if results[f.String()] == nil {
-			if results[f.String()], err = l.measure(ctx, f, length); err != nil {
+			r, err := l.measure(ctx, f, length)
+			if err != nil {
 				return nil, fmt.Errorf("%v: %w", f, err)
 			}
+			results[f.String()] = r
 		}
 		return results[f.String()], nil
 	}
-	var all comparisons
-	for _, bc := range p.cases {
-		c, length := comparison{benchCase: bc}, lengthOf(bc.group, p.length)
-		if !c.alone && c.fleet.has(golang) {
-			if c.inJava, err = measure(c.fleet.inJava(), length); err != nil {
-				return err
-			}
+	c.benchCase = bc
+	if !c.alone && c.fleet.has(golang) {
+		if c.inJava, err = measure(c.fleet.inJava()); err != nil {
+			return c, err
 		}
-		if c.result, err = measure(c.fleet, length); err != nil {
-			return err
-		}
-		all = append(all, c)
-		fmt.Fprintln(out, c.text())
 	}
-	fmt.Fprintf(out, "%s%s. Waits are in ms. No sections overlapped.\n", all.summary(), l.setting())
-	if warning := all.warning(); warning != "" {
-		fmt.Fprintln(out, warning)
-	}
-	if p.write == "" {
-		return nil
-	}
-	return all.write(p, l.setting())
+	c.result, err = measure(c.fleet)
+	return c, err
 }

@@ -28,7 +28,7 @@ func (all comparisons) migration() (steps comparisons) {
 // plotMigration draws a group of bars for each step, with a bar for each service.
 func (all comparisons) plotMigration(file string) error {
 	steps := all.migration()
-	rates, err := steps.bars("sections a second\n(more is better)", func(f figures) float64 { return f.rate })
+	rates, err := steps.bars("acquisitions a second\n(more is better)", func(f figures) float64 { return f.rate })
 	if err != nil {
 		return err
 	}
@@ -36,8 +36,9 @@ func (all comparisons) plotMigration(file string) error {
 	if err != nil {
 		return err
 	}
-	rates.Title.Text, rates.Title.Padding = "Three services share one busy lock, and move to Go one by one", vg.Points(8)
-	waits.X.Label.Text = "a bar for each service: 4 callers, 5 ms sections, 2.5 ms round trips"
+	rates.Title.Text, rates.Title.Padding = "Three services on one busy lock move to Go", vg.Points(8)
+	// Two short lines, so that a font with wider letters fits, too.
+	waits.X.Label.Text = "a bar for each service of 4 callers\n5 ms of work, 2.5 ms round trips"
 	waits.X.Label.Padding = vg.Points(6)
 	rates.Legend.Top, rates.Legend.Left, rates.Legend.XOffs = true, true, vg.Points(6)
 	rates.Legend.Padding = vg.Points(3)

@@ -1,27 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
-	_ "embed"
-	"encoding/csv"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
-	"text/template"
 	"time"
 	"unicode/utf8"
 
 	"github.com/redlatch/redlatch/bench/internal/page"
 	"github.com/redlatch/redlatch/interop/javaagent"
 )
-
-//go:embed bench-fleet.md.tmpl
-var pageTemplate string
 
 // number has up to three digits that matter.
 func number(n float64) string {
@@ -75,7 +66,7 @@ func (c comparison) rows(r *result, whole string) (rows [][]string) {
 	}
 	rate := math.NaN()
 	if compared {
-		rate = r.rate / c.inJava.rate
+		rate = ratio(r.rate, c.inJava.rate)
 	}
 	return append(rows, []string{whole, "", number(r.rate), number(rate), "", "", "", "", number(100 * r.inUse), number(r.scripts)})
 }
@@ -88,30 +79,6 @@ func (c comparison) text() string {
 	}
 	head := []string{"service", "round trip", "sections/s", "× Java", "p50", "p99", "longest", "× Java", "held, %", "scripts"}
 	return fmt.Sprintf("### %s\n\n`%v`\n\n%s", c.title(), c.fleet, table(head, rows))
-}
-
-// writeData writes the figures of all cases as CSV.
-func (all comparisons) writeData(file string) error {
-	records := [][]string{{
-		"case", "run", "service", "round_trip_ms", "sections_per_s", "sections_vs_java",
-		"p50_ms", "p99_ms", "longest_ms", "longest_vs_java", "in_use_percent", "scripts_per_section", "arguments",
-	}}
-	for _, c := range all {
-		add := func(r *result, run string) {
-			for _, row := range c.rows(r, "total") {
-				records = append(records, slices.Concat([]string{c.title(), run}, row, []string{c.fleet.String()}))
-			}
-		}
-		add(c.result, "as given")
-		if c.inJava != nil {
-			add(c.inJava, "all in Java")
-		}
-	}
-	var text bytes.Buffer
-	if err := csv.NewWriter(&text).WriteAll(records); err != nil {
-		return err
-	}
-	return os.WriteFile(file, text.Bytes(), 0o600)
 }
 
 // warning is empty unless round trips were much longer than a case wanted them.
@@ -134,40 +101,14 @@ func (all comparisons) warning() string {
 // setting is where and with what the lab has measured.
 func (l *lab) setting() string {
 	parts := []string{
-		time.Now().UTC().Format(time.DateOnly), l.commit, page.Processor(), fmt.Sprintf("%d cores", runtime.NumCPU()),
-		runtime.GOOS + "/" + runtime.GOARCH, runtime.Version(), "Redis " + l.redis,
+		l.commit, page.Processor(), fmt.Sprintf("%d cores", runtime.NumCPU()),
+		runtime.Version(), "Redis " + l.redis,
 	}
-	if jvms := l.processes[java]; len(jvms) > 0 {
-		parts = append(parts, jvms[0].version, "Redisson "+javaagent.DefaultRedisson)
+	if l.jvm != "" {
+		parts = append(parts, l.jvm, "Redisson "+javaagent.DefaultRedisson)
 	}
 	servers := map[string]string{
 		sharded: "a cluster of three masters, with SPUBLISH", "plain": "a cluster of three masters, with PUBLISH",
 	}
 	return strings.Join(append(parts, cmp.Or(servers[l.cluster], "one server")), ", ")
-}
-
-// write puts the page, plot and data into the folder of the documents. A cluster has its own.
-func (all comparisons) write(p plan, setting string) error {
-	name := strings.TrimSuffix("fleet-"+p.cluster, "-")
-	if err := os.MkdirAll(filepath.Join(p.write, "benchmarks"), 0o750); err != nil {
-		return err
-	}
-	plot := "benchmarks/" + name + ".svg"
-	if err := all.plotMigration(filepath.Join(p.write, plot)); err != nil {
-		return err
-	}
-	data := "benchmarks/" + name + ".csv"
-	if err := all.writeData(filepath.Join(p.write, data)); err != nil {
-		return err
-	}
-	var text strings.Builder
-	err := template.Must(template.New("page").Parse(pageTemplate)).Execute(&text, map[string]any{
-		"Setting": setting, "Warning": all.warning(), "Cluster": p.cluster, "Plot": plot,
-		"Length": p.length, "Short": lengthOf(kindsGroup, p.length), "Long": lengthOf(randomGroup, p.length),
-		"Tables": all.summary(), "Data": data,
-	})
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(p.write, "bench-"+name+".md"), []byte(text.String()), 0o600)
 }

@@ -131,18 +131,30 @@ type comparison struct {
 }
 
 // beside returns a service's sections and longest wait as multiples of those in the Java fleet.
-// Services that are alike there differ by chance alone, so it takes the mean of their sections and
-// the longest of their waits.
 func (c comparison) beside(f figures) (rate, longest float64) {
 	if c.inJava == nil {
 		return math.NaN(), math.NaN()
 	}
+	before, wait := c.before(f)
+	return ratio(f.rate, before), ratio(f.longest.Seconds(), wait.Seconds())
+}
+
+// before is what a service gets in the Java fleet. Services that are alike there differ by chance
+// alone, so it takes the mean of their sections and the longest of their waits.
+func (c comparison) before(f figures) (rate float64, longest time.Duration) {
 	var sum, alike float64
-	var wait time.Duration
 	for _, other := range c.inJava.services {
 		if other.service == f.in(java) {
-			sum, alike, wait = sum+other.rate, alike+1, max(wait, other.longest)
+			sum, alike, longest = sum+other.rate, alike+1, max(longest, other.longest)
 		}
 	}
-	return f.rate / (sum / alike), f.longest.Seconds() / wait.Seconds()
+	return sum / alike, longest
+}
+
+// ratio is NaN beside nothing: a service can starve in the Java fleet.
+func ratio(value, to float64) float64 {
+	if to == 0 {
+		return math.NaN()
+	}
+	return value / to
 }

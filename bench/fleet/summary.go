@@ -31,7 +31,7 @@ func (all comparisons) summary() string {
 		}
 	}
 	add("Go and Java on one lock",
-		"The worst service of each language. Its rate is a multiple of what it gets when all are in Java.", mixes,
+		"The worst service of each language. In brackets: its rate when all are in Java.", mixes,
 		"rate, Go", "rate, Java", "longest wait, Go", "longest wait, Java", "longest wait, all in Java")
 	add("Whole fleets",
 		"In brackets: the same fleet all in Java. Waits are those of the worst process. The smallest share\n"+
@@ -44,14 +44,38 @@ func (all comparisons) summary() string {
 	return text.String()
 }
 
-func (c comparison) mixedRow() []string {
-	rates := map[string]float64{golang: math.Inf(1), java: math.Inf(1)}
-	waits := make(map[string]time.Duration)
+// side is how the services of one language fare.
+type side struct {
+	rate, before float64 // of the service that keeps the least of its rate in the Java fleet
+	longest      time.Duration
+}
+
+// sideOf is nil if no service has the language.
+func (c comparison) sideOf(language string) (s *side) {
 	for _, f := range c.services {
-		rate, _ := c.beside(f)
-		rates[f.language], waits[f.language] = min(rates[f.language], rate), max(waits[f.language], f.longest)
+		if f.language != language {
+			continue
+		}
+		before, _ := c.before(f)
+		if s == nil {
+			s = &side{rate: f.rate, before: before}
+		}
+		if f.rate*s.before < s.rate*before { // no division, since before can be 0
+			s.rate, s.before = f.rate, before
+		}
+		s.longest = max(s.longest, f.longest)
 	}
-	return []string{c.title(), number(rates[golang]), number(rates[java]), ms(waits[golang]), ms(waits[java]), ms(c.inJava.longest())}
+	return s
+}
+
+func (c comparison) mixedRow() []string {
+	rates, waits := []string{"–", "–"}, []string{"–", "–"}
+	for i, language := range []string{golang, java} {
+		if s := c.sideOf(language); s != nil {
+			rates[i], waits[i] = number(s.rate)+" ("+number(s.before)+")", ms(s.longest)
+		}
+	}
+	return slices.Concat([]string{c.title()}, rates, waits, []string{ms(c.inJava.longest())})
 }
 
 func (c comparison) fleetRow() []string {

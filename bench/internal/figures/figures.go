@@ -16,30 +16,38 @@ type Sheet struct {
 	out io.Writer
 
 	mu      sync.Mutex
-	figures []figure // guarded by mu
+	figures []Figure // guarded by mu
 }
 
-type figure struct{ name, side, value, unit string }
+// Figure is one value of one side, as it is printed.
+type Figure struct{ Name, Side, Value, Unit string }
+
+// All are the figures so far, in the order in which they came.
+func (s *Sheet) All() []Figure {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.figures)
+}
 
 // New makes a sheet that prints each figure to out as it comes in.
 func New(out io.Writer) *Sheet { return &Sheet{out: out} }
 
 // Count adds a whole number.
 func (s *Sheet) Count(name, side string, value int, unit string) {
-	s.add(figure{name, side, strconv.Itoa(value), unit})
+	s.add(Figure{name, side, strconv.Itoa(value), unit})
 }
 
 // Number adds a measure, with two decimals.
 func (s *Sheet) Number(name, side string, value float64, unit string) {
-	s.add(figure{name, side, strconv.FormatFloat(value, 'f', 2, 64), unit})
+	s.add(Figure{name, side, strconv.FormatFloat(value, 'f', 2, 64), unit})
 }
 
 // add prints the line "FIGURE<tab>name<tab>side<tab>value<tab>unit".
-func (s *Sheet) add(f figure) {
+func (s *Sheet) add(f Figure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.figures = append(s.figures, f)
-	fmt.Fprintf(s.out, "FIGURE\t%s\t%s\t%s\t%s\n", f.name, f.side, f.value, f.unit)
+	fmt.Fprintf(s.out, "FIGURE\t%s\t%s\t%s\t%s\n", f.Name, f.Side, f.Value, f.Unit)
 }
 
 // Table prints all figures, a line for each name and a column for each side, both in the order in
@@ -50,9 +58,9 @@ func (s *Sheet) Table() {
 	var names, sides []string
 	cells := make(map[[2]string]string)
 	for _, f := range s.figures {
-		name := f.name + " (" + f.unit + ")"
-		names, sides = appendNew(names, name), appendNew(sides, f.side)
-		cells[[2]string{name, f.side}] = f.value
+		name := f.Name + " (" + f.Unit + ")"
+		names, sides = appendNew(names, name), appendNew(sides, f.Side)
+		cells[[2]string{name, f.Side}] = f.Value
 	}
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(w, "\t")

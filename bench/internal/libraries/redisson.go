@@ -15,7 +15,7 @@ import (
 func redissonLibrary(java *jvm.Lazy) *Library {
 	return &Library{
 		Name:  "redisson",
-		About: "Redisson with its default settings but one (see below), measured inside its JVM",
+		About: "Redisson with its default settings but for more subscription connections, measured inside its JVM",
 		JVM:   true,
 		Fair:  true, Waits: true, Replicates: true,
 		Pairs: func(ctx context.Context, s Servers, clients int) (Client, error) {

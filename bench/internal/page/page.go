@@ -36,13 +36,17 @@ func SaveSVG(file string, height vg.Length, paint func(draw.Canvas)) error {
 	return os.WriteFile(file, bytes.ReplaceAll(text.Bytes(), family, fonts), 0o600)
 }
 
-// Commit is the one that is checked out.
+// Commit is the one that is checked out. Changes in docs do not count: the benchmarks make them.
 func Commit(ctx context.Context) string {
 	hash, err := exec.CommandContext(ctx, "git", "rev-parse", "--short", "HEAD").Output()
 	if err != nil {
 		return "unknown commit"
 	}
-	return "commit " + strings.TrimSpace(string(hash))
+	commit := "commit " + strings.TrimSpace(string(hash))
+	if exec.CommandContext(ctx, "git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)docs").Run() != nil {
+		return commit + " with changes"
+	}
+	return commit
 }
 
 // Processor is what Linux calls it.
