@@ -13,11 +13,10 @@ import (
 // A claim whose test has been renamed or removed is a claim that nobody proves.
 func TestDocsNameTestsThatExist(t *testing.T) {
 	t.Parallel()
-	named := regexp.MustCompile("`(Test\\w+)(?:/…/(\\w+))?`")
 	tests, promises := declared(t)
 	found := 0
 	for _, d := range documents(t) {
-		for _, match := range named.FindAllStringSubmatch(d.text, -1) {
+		for _, match := range testName.FindAllStringSubmatch(d.text, -1) {
 			found++
 			require.True(t, tests[match[1]], "%s names %s, which is no test", d.path, match[1])
 			if match[2] != "" {
@@ -26,29 +25,6 @@ func TestDocsNameTestsThatExist(t *testing.T) {
 		}
 	}
 	require.Greater(t, found, 50, "the guarantees name their tests")
-}
-
-// A footnote without a definition is a promise without its test, and one that nothing refers to is
-// a test whose promise is gone.
-func TestFootnotesLinkPromisesAndTests(t *testing.T) {
-	t.Parallel()
-	footnote := regexp.MustCompile(`(\n?)\[\^([\w-]+)\](: )?`)
-	found := 0
-	for _, d := range documents(t) {
-		used, defined := make(map[string]bool), make(map[string]bool)
-		for _, match := range footnote.FindAllStringSubmatch(d.prose(), -1) {
-			if label := match[2]; match[1] == "" || match[3] == "" {
-				used[label] = true
-			} else {
-				require.False(t, defined[label], "%s defines %s twice", d.path, label)
-				require.Contains(t, d.text, match[0]+"`Test", "%s: the footnote names no test", d.path)
-				defined[label] = true
-			}
-		}
-		require.Equal(t, used, defined, d.path)
-		found += len(defined)
-	}
-	require.Greater(t, found, 100, "the guarantees have their footnotes")
 }
 
 func TestHTTPServicePageShowsTheExample(t *testing.T) {

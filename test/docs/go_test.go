@@ -60,7 +60,8 @@ var modules = []module{
 
 // common are the packages that all modules know.
 var common = []string{
-	"context", "database/sql", "errors", "fmt", "log", "log/slog", "os", "os/signal", "syscall", "testing", "testing/synctest", "time",
+	"context", "crypto/rand", "database/sql", "errors", "fmt", "log", "log/slog", "os", "os/signal", "sync", "syscall",
+	"testing", "testing/synctest", "time",
 	"github.com/redlatch/redlatch",
 	"github.com/redlatch/redlatch/config",
 	"github.com/redlatch/redlatch/rlock",

@@ -42,5 +42,7 @@ nav:
       - benchmarks.md
   - For contributors:
       - contributing/testing.md
+      - contributing/promises.md
+      - contributing/internals.md
       - contributing/wire-protocol.md
       - contributing/grouped-locks.md
