@@ -79,7 +79,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	}
 	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
-	err = h.resume(t, terms.Note)
+	err = h.session().UseTicket(ctx, t.Key, func() error { return h.resume(t, terms.Note) })
 	report := h.event(event.NotAcquired, h.session().Now()-began, err)
 	if err != nil {
 		h.session().Events.Report(report)
@@ -153,13 +153,14 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 	defer endUse()
 	r := &release{counter: c, ids: idsFrom(t.ID, int(t.Number)), until: c.Session.Now() + t.Left(c.Session.Config.LockWatchdogTimeout)}
 	r.noted = true // only the server knows
-	return s.wrap("release", c.Retry(ctx, func(limit context.Context) error {
+	try := func(limit context.Context) error {
 		answer, err := r.send(limit, c.Session.Timeouts.Command)
 		if answer.Acquired || counter.MayHaveRun(err) {
 			spent = nil
 		}
 		return cmp.Or(err, spent)
-	}))
+	}
+	return s.wrap("release", c.Session.UseTicket(ctx, t.Key, func() error { return c.Retry(ctx, try) }))
 }
 
 // ExtendTicket makes the permits of a ticket last for lease at least, as
@@ -175,11 +176,14 @@ func (s *Expirable) ExtendTicket(ctx context.Context, ticket string, lease time.
 		return s.wrap("extend ticket", err)
 	}
 	defer endUse()
-	answer, err := c.Apply(ctx, counter.Change{Call: s.setLease(lua.Move{From: ids, To: ids, Lease: lease, AtLeast: true}, true)}, nil)
-	if err == nil && !answer.Acquired {
-		err = fault.ErrTicketSpent
-	}
-	return s.wrap("extend ticket", err)
+	change := counter.Change{Call: s.setLease(lua.Move{From: ids, To: ids, Lease: lease, AtLeast: true}, true)}
+	return s.wrap("extend ticket", c.Session.UseTicket(ctx, t.Key, func() error {
+		answer, err := c.Apply(ctx, change, nil)
+		if err == nil && !answer.Acquired {
+			return fault.ErrTicketSpent
+		}
+		return err
+	}))
 }
 
 // Ticket returns a Locker whose Lock and TryLock are Resume with this ticket, for redlatch.Do.

@@ -32,7 +32,11 @@ func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms ac
 	began, owner := time.Now(), ownership.Owner{Client: e.session.ID, Thread: ownership.ResumedThread(t.Number)}
 	terms.Owner, terms.Fresh, terms.Wait = owner, true, 0
 	r := &resumption{lock: l, ticket: t, terms: l.Resolve(terms), caller: ctx}
-	hold, err := r.run()
+	var hold *Hold
+	err := e.session.UseTicket(ctx, l.Key, func() (err error) {
+		hold, err = r.run()
+		return err
+	})
 	report := event.Event{
 		Kind: event.Acquired, Context: ctx, Lock: l.Name, LockKind: l.Kind.Name, Owner: owner,
 		Took: time.Since(began), RoundTrip: r.roundTrip, Err: err,

@@ -224,7 +224,7 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 	}
 	defer endUse()
 	unanswered := false
-	return e.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
+	return e.retryTicket(ctx, l, func(limit context.Context) error {
 		answer, by, err := session.CallAndNode(limit, e.session, e.session.Timeouts.Command, l.releaseOf(t))
 		switch {
 		case err != nil:
@@ -237,6 +237,10 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 		e.session.GuardRelease(by, l.Key, until, answer.Held, func() { e.repeatRelease(l, t) })
 		return l.unpublished(answer, "*")
 	})
+}
+
+func (e *Engine) retryTicket(ctx context.Context, l *Lock, try func(context.Context) error) error {
+	return e.session.UseTicket(ctx, l.Key, func() error { return e.session.Retry(ctx, fault.Retryable, try) })
 }
 
 func (l *Lock) releaseOf(t *ticket.Ticket) lua.Call[lua.Release] {
@@ -262,7 +266,7 @@ func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, le
 		return err
 	}
 	defer endUse()
-	return e.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
+	return e.retryTicket(ctx, l, func(limit context.Context) error {
 		answer, err := e.session.Commit(limit, e.session.Timeouts.Grant, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
 		if err == nil && !answer.Acquired {
 			return fault.ErrTicketSpent

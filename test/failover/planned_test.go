@@ -122,18 +122,47 @@ func TestNothingIsLostInAPlannedFailover(t *testing.T) {
 	}
 }
 
+// The ticket is made at the new master, and its user still knows the old one.
+func TestReplacedMasterIsNotBelievedThatATicketIsSpent(t *testing.T) {
+	t.Parallel()
+	uses := map[string]func(ctx context.Context, l redlatch.TicketLocker, ticket string) error{
+		"Resume": func(ctx context.Context, l redlatch.TicketLocker, ticket string) error {
+			_, err := l.Resume(ctx, ticket)
+			return err
+		},
+		"Release": func(ctx context.Context, l redlatch.TicketLocker, ticket string) error { return l.Release(ctx, ticket) },
+		"Extend": func(ctx context.Context, l redlatch.TicketLocker, ticket string) error {
+			return l.ExtendTicket(ctx, ticket, time.Hour)
+		},
+	}
+	for name, kind := range lockAndPermit {
+		for call, use := range uses {
+			virtually(t, name+call, func(t *testing.T) {
+				w := newWatched(t, 1)
+				w.promote()
+				w.nameAfter(0)
+				time.Sleep(time.Millisecond)
+				ticket, err := w.Take(kind(w.open())).Detach(t.Context(), time.Minute)
+				require.NoError(t, err)
+				require.NoError(t, use(t.Context(), kind(w.Client), ticket))
+			})
+		}
+	}
+}
+
+var lockAndPermit = map[string]func(c *redlatch.Client) redlatch.TicketLocker{
+	"Lock": func(c *redlatch.Client) redlatch.TicketLocker { return rlock.New(c, fixture.LockName) },
+	"Permit": func(c *redlatch.Client) redlatch.TicketLocker {
+		return semaphore.NewExpirable(c, "exports", semaphore.Total(1))
+	},
+}
+
 // The renewal reaches only the old master, and the short lease ends at the new one before anybody
 // names that.
 func TestShortLeaseIsNotLengthenedByTheOldMasterAlone(t *testing.T) {
 	t.Parallel()
 	const short = 600 * time.Millisecond
-	kinds := map[string]func(c *redlatch.Client) redlatch.Locker{
-		"Lock": func(c *redlatch.Client) redlatch.Locker { return rlock.New(c, fixture.LockName) },
-		"Permit": func(c *redlatch.Client) redlatch.Locker {
-			return semaphore.NewExpirable(c, "exports", semaphore.Total(1))
-		},
-	}
-	for name, kind := range kinds {
+	for name, kind := range lockAndPermit {
 		virtually(t, name, func(t *testing.T) {
 			w := newWatched(t, 1)
 			hold := w.Take(kind(w.Client))

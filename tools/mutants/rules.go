@@ -38,6 +38,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a call waits until a replica is accounted for":                      {"test/failover", "TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone"},
 	"planned work: a renewal counts beside a request that waits":                       {"test/failover", "TestHoldIsRenewedWhileItsDetachWaitsForAMove"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
+	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
 	"planned work: replicas are awaited while a slot moves":                            {"internal/topology", "TestReplicasAreAwaitedWhileTheSlotMoves"},
 
 	"counter: a request with a receipt runs once":                               {"lua", "TestSettledCounterRequestHasNoEffect"},
@@ -309,6 +310,10 @@ var rules = []rule{
 	{
 		"planned work: the renewal of a short lease needs replicas", "internal/session/send.go",
 		"s.Servers.Replicates() && left <", "!OUT && s.Servers.Replicates() && left <",
+	},
+	{
+		"planned work: a replaced master does not spend a ticket", "internal/session/spent.go",
+		"|| !s.Servers.Replicates() {", "|| OUT || !s.Servers.Replicates() {",
 	},
 	{
 		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
