@@ -88,13 +88,15 @@ func (s *Expirable) ReleaseIDs(ctx context.Context, ids ...string) error {
 
 // UpdateLease gives a permit a new lease, counted from now: 1 ms … 100 years, or [Never]. It
 // returns redlatch.ErrNotHeld if the permit is not held any more. For a hold of Go, use its Extend:
-// a hold does not learn of a shorter lease that is set here.
+// a hold does not learn of a shorter lease that is set here. The permit's note lasts for the new
+// lease, except with Never: then nothing would ever remove it.
 func (s *Expirable) UpdateLease(ctx context.Context, id string, lease time.Duration) error {
 	permit, err := parseIDs(id)
 	if err = errors.Join(err, checkLeaseOrNever(lease)); err != nil {
 		return s.wrap("update lease", err)
 	}
-	return s.changeHeld(ctx, "update lease", counter.Change{Call: s.move(lua.Move{From: permit, To: permit, Lease: lease})})
+	move := lua.Move{From: permit, To: permit, Lease: lease}
+	return s.changeHeld(ctx, "update lease", counter.Change{Call: s.setLease(move, lease != Never)})
 }
 
 // RemainingLease is how long a permit is still held unless it is renewed, or [Never]. It returns

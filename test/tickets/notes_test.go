@@ -247,6 +247,18 @@ func TestEachPermitOfAHoldHasItsNote(t *testing.T) {
 	})
 }
 
+func TestNoteLastsForALeaseThatIsSetByID(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		seats := semaphore.NewExpirable(r.Client, name, semaphore.Total(2))
+		ids := semaphore.IDs(r.Take(seats.Permits(2), redlatch.WithNote("row 7"), redlatch.WithLease(time.Second)))
+		require.NoError(r, seats.UpdateLease(r.Context(), ids[1], time.Minute))
+		time.Sleep(50 * time.Second)
+		requireNotes(r, seats, "row 7")
+		time.Sleep(20 * time.Second)
+		requireNoNotesKey(r)
+	})
+}
+
 func TestNoteSurvivesALostReplyToResume(t *testing.T) {
 	eachKind(t, func(r *fixture.Fixture, own, other lock) {
 		ticket, err := r.Take(other, redlatch.WithNote("front")).Detach(r.Context(), time.Minute)
