@@ -42,6 +42,11 @@ equal the number of sections. The exit code says whether the lock worked.
 Without --redis and --config, demo starts its own server: an embedded one, or
 with --java a real redis-server. Ctrl-C ends the demo early.
 
+With --kind read-write, two of three sections are reads. On your own servers,
+the user must be allowed the keys redlatch-demo:*. --java gets only the servers
+and the credentials from --config, and works neither with a natMapper nor with
+--tls-ca.
+
 In a terminal, demo draws a timeline; NO_COLOR turns its colours off. With
 --plain, in a pipe or with TERM=dumb, it prints a line for each event. With
 --json, that is an object: first the event start, then these with atMs and

@@ -159,7 +159,12 @@ func TestToolTakesAndFindsTheLocksOfMaplock(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	c := fixture.Client(t, config.Config{Servers: config.Single(server.URL()), NameMapper: config.PrefixMapper("shop:")}, nil)
+	const id = "123e4567-e89b-12d3-a456-426614174000"
 	for flags, lock := range map[string]redlatch.Locker{
+		"--codec kryo5 --key-type uuid -- " + id:              maplock.Of(c, "carts", codec.Kryo5, codec.UUID(id)).Lock(),
+		"--codec jackson --key-type uuid-before-4.2 -- " + id: maplock.Of(c, "carts", codec.Jackson, codec.UUIDBefore42(id)).Lock(),
+		"--codec jackson --key-type uuid-since-4.2 -- " + id:  maplock.Of(c, "carts", codec.Jackson, codec.UUIDSince42(id)).Lock(),
+
 		"--codec kryo5 -- 订单1":                              maplock.Of(c, "carts", codec.Kryo5, "订单1").Lock(),
 		"--codec kryo5 --key-type long -- -1001":            maplock.Of(c, "carts", codec.Kryo5, int64(-1001)).Lock(),
 		"--codec kryo5 --key-type int --kind fair -- 1001":  maplock.Of(c, "carts", codec.Kryo5, int32(1001)).FairLock(),
@@ -187,13 +192,16 @@ func TestFlagsThatDecideWhichLockIsMeantAreNotGuessed(t *testing.T) {
 		"inspect --map m --codec kryo5 1001":                      "add --key-type",
 		"inspect --map m --codec fury a":                          "--codec: ",
 		"inspect --map m --codec kryo5 --key-type int 3000000000": "fits into this type",
-		"inspect --map m --codec kryo5 --key-type uuid a":         "the types are",
+		"inspect --map m --codec kryo5 --key-type float a":        "the types are",
+		"inspect --map m --codec kryo5 --key-type uuid a":         "is no UUID",
 		"inspect --name-prefix shop: a":                           "--name-prefix needs --map",
 		"run --codec kryo5 a -- true":                             "--codec needs --map",
 		"run --map m --codec kryo5 --kind fenced a -- true":       "a key of a map has",
 		"doctor --for 1s":                                         "--for needs --lock",
 		"doctor --lock a --for 0":                                 "--for is 0s",
 		"doctor --lock=":                                          "name",
+
+		"inspect --map m --codec jackson --key-type uuid 123e4567-e89b-12d3-a456-426614174000": "use --key-type uuid-before-4.2",
 	} {
 		args := strings.Fields(line)
 		code, _, stderr := here(t, append([]string{args[0], "--redis", server.URL()}, args[1:]...)...)

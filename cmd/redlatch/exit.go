@@ -23,7 +23,7 @@ const (
 
 const exitCodesHelp = `Exit codes:
   0      all is well; for "run": the command's own exit code 0
-  1      inspect: nobody holds the lock or waits in its queue
+  1      inspect: no holder, no permit of an expirable semaphore, no fair queue
          unlock, fair drop: nothing was changed
          demo: the lock did not work, or no worker got it
          doctor: there is a warning; with --lock: Java was not seen
@@ -97,6 +97,7 @@ var withFlags = strings.NewReplacer(
 	"check SentinelUsername and SentinelPassword", "check the user and the password in --redis or --config",
 	"check TLS.RootCAs", "name its file with --tls-ca",
 	"check TLS.Certificates", "use --tls-cert and --tls-key",
+	"use codec.UUIDBefore42 or UUIDSince42", "use --key-type uuid-before-4.2 or uuid-since-4.2",
 	"check Database", "check --database",
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 )

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/ticket"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 type extendFlags struct {
@@ -24,8 +27,9 @@ func newExtend(std stdio) *cobra.Command {
 		SuggestFor: []string{"renew"},
 		Short:      "Keep the lock of a ticket for longer",
 		Long: `extend makes the lock or the permits of a ticket last for --lease at least,
-counted from now. The ticket stays valid. With "-", the ticket is the first line
-of the input. Name the servers as for acquire.
+counted from now: a longer lease stays, and --json has it as ttlMs. The ticket
+stays valid. With "-", the ticket is the first line of the input. Name the
+servers as for acquire.
 
 The exit code is 0 if the ticket holds for that long, 64 for a damaged ticket,
 and 76 if it holds nothing any more. After 69, extend can be repeated.`,
@@ -42,7 +46,8 @@ type extended struct {
 	Name     string       `json:"name"`
 	Kind     string       `json:"kind"`
 	Extended bool         `json:"extended"`
-	Lease    locks.Millis `json:"leaseMs"`
+	Lease    locks.Millis `json:"leaseMs"`         // as asked for
+	TTL      locks.Millis `json:"ttlMs,omitempty"` // what is left now, which can be more
 }
 
 func (f *extendFlags) run(ctx context.Context, std stdio, text string) error {
@@ -63,10 +68,25 @@ func (f *extendFlags) run(ctx context.Context, std stdio, text string) error {
 		return failure(err)
 	}
 	if f.asJSON {
-		err = printLine(std.out, extended{t.Key, t.Kind, !spent, locks.Millis(f.lease)})
+		out := extended{Name: t.Key, Kind: t.Kind, Extended: !spent, Lease: locks.Millis(f.lease)}
+		if !spent {
+			out.TTL = locks.Millis(leaseLeft(ctx, client, t))
+		}
+		err = printLine(std.out, out)
 	}
 	if spent {
 		return spentTicket(t)
 	}
 	return err
+}
+
+// leaseLeft is how long a ticket still holds, or 0 if the server does not say it. That is no error:
+// the lease has been extended.
+func leaseLeft(ctx context.Context, client *redlatch.Client, t *ticket.Ticket) time.Duration {
+	if k, err := kindNamed(t.Kind); err == nil {
+		seen, _ := k.lock(client, t.Key).Inspect(ctx)
+		return seen.TTL
+	}
+	left, _ := semaphore.NewExpirable(client, t.Key).RemainingLease(ctx, hex.EncodeToString(t.ID[:]))
+	return left
 }

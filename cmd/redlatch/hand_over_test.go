@@ -25,6 +25,8 @@ func TestTicketIsExtendedAndThenRunsOneCommand(t *testing.T) {
 		stdout, _ := exits(t, 0, on(server, "extend --json --lease 2h "+ticket)...)
 		require.Contains(t, stdout, `"extended":true`)
 		require.Greater(t, examine(t, 0, "--redis", server.URL(), "app:"+name).TTLMs, time.Hour.Milliseconds())
+		stdout, _ = exits(t, 0, on(server, "extend --json --lease 1m "+ticket)...)
+		require.Regexp(t, `"leaseMs":60000,"ttlMs":[4-7]\d{6}}`, stdout, "the two hours stay")
 		exits(t, exitNotFound, on(server, "run --ticket "+ticket+" -- no-such-command")...)
 
 		job := launch(t, append(on(server, "run --name-prefix other: --ticket -"), child("print")...)...)

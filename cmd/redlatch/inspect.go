@@ -22,11 +22,13 @@ func newInspect(std stdio) *cobra.Command {
 		Short:      "Say who holds a lock, who waits, and what to do",
 		Long: `inspect says who holds the lock, for how long it is valid, who waits, and what
 that means. It changes nothing. NAME is the name in Redis, after the name mapper.
-With --map, NAME is a key of that map. For a semaphore, it lists the permits that
-expire, and says how to free one.
+With --map, NAME is a key of that map. For an expirable semaphore, it lists the
+permits that are held, and says how to free one.
 
-The exit code is 0 if somebody holds the lock or waits in its queue, or holds a
-permit that expires, and 1 if not.`,
+The exit code is 0 if somebody holds the lock, waits in the queue of a fair lock,
+or holds a permit of an expirable semaphore. Otherwise it is 1, also for a latch
+and for any other semaphore: Redis knows no holder of those. With --json,
+"counter" and "listening" say whether somebody waits for them.`,
 		Example: "  redlatch inspect order:1001\n  redlatch inspect --json order:1001 | jq '.holders[].client'\n" +
 			"  redlatch inspect --map carts --codec kryo5 --key-type long 1001\n" +
 			"  redlatch inspect $'name\\nwith a line break'",

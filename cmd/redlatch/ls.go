@@ -100,7 +100,7 @@ A fair or fenced lock can look plain. WAITING has the queue of a fair lock, the
 line of Go's waiters with the first of them, or else the clients that listen.
 "redlatch inspect NAME" says more.
 
-ls also lists a semaphore while permits that expire are out (KIND permits), and
+ls also lists an expirable semaphore while permits are held (KIND permits), and
 a semaphore or a latch while somebody waits for it. At other times, Redis has
 only a number, which can be anything.`,
 		Example: "  redlatch ls\n  redlatch ls 'order:*'\n  redlatch ls --json | jq -r 'select(.ttlMs == -1) | .name'",
@@ -144,7 +144,7 @@ func (f *lsFlags) run(ctx context.Context, std stdio, pattern string) error {
 		std.say(leftOut(found.Forbidden))
 	}
 	if !found.Complete {
-		std.say("there are more than " + plural(f.limit, "lock") + "; see --limit")
+		std.say("found more than " + plural(f.limit, "lock") + "; see --limit")
 	}
 	late := ctx.Err() != nil
 	switch sig := finish(); {
@@ -281,7 +281,7 @@ func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
 	return func(p locks.Progress) {
 			if time.Since(last) > often {
 				last = time.Now()
-				fmt.Fprintf(out, "\r\x1b[Klooked at %d of %d keys, found %s", p.Keys, p.Of, plural(p.Locks, "lock"))
+				fmt.Fprintf(out, "\r\x1b[Klooked at %d of %s, found %s", p.Keys, plural(int(p.Of), "key"), plural(p.Locks, "lock"))
 			}
 		}, func() {
 			fmt.Fprint(out, "\r\x1b[K")

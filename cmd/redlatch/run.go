@@ -51,14 +51,22 @@ While the command runs, the lock is renewed, unless --lease is given. If the
 renewals fail, the command gets SIGTERM --grace before the lock can expire, and
 SIGKILL just before it expires. If somebody deletes the lock or releases it by
 force, the next renewal notices it, after a third of --watchdog-timeout. Then
-the command gets SIGTERM at once, and SIGKILL after --grace.
+the command gets SIGTERM at once, and SIGKILL after --grace, which can be up to
+a third of the lease.
 
 SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are forwarded to the
 command. Without a terminal, the command has its own process group, and the
 whole group gets the signals. In the foreground of a terminal, the command gets
 Ctrl-C from the terminal. After a signal, the lock is kept until all processes
 of the job have ended, also if its shell dies first. If the command ends without
-a signal, run does not wait for what it leaves in the background.
+a signal, run does not wait for what it leaves in the background. An exit code
+of 129 to 192 counts as a signal. The job is the command and all that it starts,
+except daemons in a session of their own. Outside Linux, run knows only the
+process group, and in a terminal only the command: use exec in scripts there.
+
+If run is killed, the lock stays until its lease ends. Without a terminal, the
+process group is killed too, which needs /bin/sh. In a terminal only the command
+is killed, and only on Linux.
 
 With --permits N, up to N commands run at a time: run takes one permit of
 Redisson's getPermitExpirableSemaphore(NAME), and gives a new one N permits.

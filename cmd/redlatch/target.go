@@ -21,7 +21,7 @@ import (
 
 var (
 	codecNames = []string{"kryo5", "string", "jackson", "jackson3"}
-	keyTypes   = []string{"string", "long", "int"}
+	keyTypes   = []string{"string", "long", "int", "uuid", "uuid-before-4.2", "uuid-since-4.2"}
 	// mapSuffixes are how the names of the locks on a key of a map end, by kind.
 	mapSuffixes = map[string]string{
 		"plain": "lock", "fair": "fairlock", "read": "rw_lock", "write": "rw_lock",
@@ -38,7 +38,7 @@ func (m *mapFlags) registerMap(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&m.collection, "map", "", "NAME is a key of the map, or a value of the set, with this `name`, as in getMap(name).getLock(key)")
 	flags.StringVar(&m.codec, "codec", "", "`codec` of --map in Java: "+strings.Join(codecNames, ", ")+" (default: that of --config)")
-	flags.StringVar(&m.keyType, "key-type", "", "Java `type` of the key of --map: "+strings.Join(keyTypes, ", ")+"; needed for a number")
+	flags.StringVar(&m.keyType, "key-type", "", "Java `type` of the key of --map: "+strings.Join(keyTypes, ", ")+"; needed unless it is a String")
 	completes(cmd, "codec", codecNames...)
 	completes(cmd, "key-type", keyTypes...)
 }
@@ -87,25 +87,35 @@ func hashOf(key, codecName, keyType string) (string, error) {
 	if err != nil {
 		return "", usagef("--codec: %w", err)
 	}
-	var encoded []byte
-	long, notLong := strconv.ParseInt(key, 10, 64)
-	integer, notInt := strconv.ParseInt(key, 10, 32)
-	switch {
-	case keyType == "string":
-		encoded, err = codec.Encode(c, key)
-	case keyType == "long" && notLong == nil:
-		encoded, err = codec.Encode(c, long)
-	case keyType == "int" && notInt == nil:
-		encoded, err = codec.Encode(c, int32(integer))
-	case slices.Contains(keyTypes, keyType):
-		return "", usagef("--key-type is %s, but the key %q is no whole number that fits into this type of Java", keyType, key)
-	default:
-		return "", usagef("--key-type is %q; the types are: %s", keyType, strings.Join(keyTypes, ", "))
-	}
+	encoded, err := encodeKey(c, key, keyType)
 	if err != nil {
 		return "", usagef("the key can't be encoded: %w", err)
 	}
 	return valuehash.Of(encoded), nil
+}
+
+// encodeKey returns the bytes that Java makes of the key.
+func encodeKey(c codec.Codec, key, keyType string) ([]byte, error) {
+	long, notLong := strconv.ParseInt(key, 10, 64)
+	integer, notInt := strconv.ParseInt(key, 10, 32)
+	switch {
+	case keyType == "string":
+		return codec.Encode(c, key)
+	case keyType == "long" && notLong == nil:
+		return codec.Encode(c, long)
+	case keyType == "int" && notInt == nil:
+		return codec.Encode(c, int32(integer))
+	case keyType == "uuid":
+		return codec.Encode(c, codec.UUID(key))
+	case keyType == "uuid-before-4.2":
+		return codec.Encode(c, codec.UUIDBefore42(key))
+	case keyType == "uuid-since-4.2":
+		return codec.Encode(c, codec.UUIDSince42(key))
+	case slices.Contains(keyTypes, keyType):
+		return nil, fmt.Errorf("--key-type is %s, but %q is no whole number that fits into this type of Java", keyType, key)
+	default:
+		return nil, fmt.Errorf("--key-type is %q; the types are: %s", keyType, strings.Join(keyTypes, ", "))
+	}
 }
 
 // target has the flags by which a command that only looks finds the key of a lock.

@@ -27,8 +27,17 @@ when a waiter joins or leaves the queue of a fair lock, and for each message. It
 looks at the lock after each message, and every --every. What is shorter can be
 missed. Ctrl-C ends it.
 
-For a semaphore or a latch, it prints its number, how many clients wait, and
-what happens to each permit that expires.`,
+A message only wakes the waiters; the event "released" says that the holder has
+gone. A ticket shows as "detached" and "resumed", and the lock is never free in
+between. If such a step shortens the lease, it sends the message of a release, so
+that the waiters learn of the earlier end.
+
+For a semaphore or a latch, it prints its number and how many clients wait, and
+for an expirable semaphore what happens to each permit.
+
+An outage shows as "failed" and "answered", and a lost subscription as
+"unsubscribed" and "subscribed". On a cluster with SPUBLISH, watch sees no
+messages of fair locks, semaphores and latches.`,
 		Example:           "  redlatch watch order:1001\n  redlatch watch --json --for 1m order:1001 | jq -r .event | sort | uniq -c",
 		Args:              oneName,
 		ValidArgsFunction: f.completeName,

@@ -234,7 +234,7 @@ func checkClients(v vitals) (Finding, bool) {
 		return Finding{}, false
 	}
 	return Finding{
-		Level: Warning, Text: fmt.Sprintf("%d clients are connected, and the server allows %d.", now, most),
+		Level: Warning, Text: fmt.Sprintf("%s connected, and the server allows %d.", areCounted(now, "client"), most),
 		Advice: "When there are too many, new clients can't connect. Set maxclients higher, or find the program that does not close its connections.",
 	}, true
 }
@@ -328,9 +328,17 @@ func inUse(all []Lock) string {
 		}
 	}
 	if locks == len(all) {
-		return fmt.Sprintf("%d locks are held or waited for.", locks)
+		return areCounted(int64(locks), "lock") + " held or waited for."
 	}
 	return fmt.Sprintf("Held or waited for: locks %d, semaphores %d, latches %d.", locks, semaphores, latches)
+}
+
+// areCounted begins a sentence with a number: "1 lock is", "2 locks are".
+func areCounted(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun + " is"
+	}
+	return fmt.Sprintf("%d %ss are", n, noun)
 }
 
 // CheckLocks looks for locks and permits that never end, for queues whose first waiter is dead, and

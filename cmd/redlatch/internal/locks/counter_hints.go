@@ -7,30 +7,30 @@ import (
 )
 
 const (
-	unsetText = "Somebody waits as for a semaphore, but it was never set in this database, or Redis has lost it. " +
+	unsetText = "Somebody waits for a semaphore of this name, but it was never set in this database, or Redis has lost it. " +
 		"The wait goes on until a service sets its permits."
-	bareText = "If its permits do not expire, Redis does not know how many are held, and those of a process that has crashed never come back."
+	bareText = "Unless it is an expirable one, Redis does not know how many are held, and those of a process that has crashed never come back."
 )
 
 // counterHints say what the state of a semaphore or a latch means.
 func (s *Servers) counterHints(d *Details) []Hint {
-	const expirable = "It is a semaphore whose permits expire. "
+	const expirable = "It is an expirable semaphore. "
 	switch c := d.Counter; {
 	case d.Kind == Latch:
-		return []Hint{hintf("Somebody waits as for a countdown latch. It opens when the count is 0, and has no lease: " +
+		return []Hint{hintf("It is a countdown latch, and somebody waits for it. It opens when the count is 0, and has no lease: " +
 			"if a worker has ended without counting down, it never opens.")}
 	case c.Unset:
 		return []Hint{{Text: unsetText}}
 	case d.Kind == Semaphore:
-		return []Hint{{Text: "Somebody waits as for a semaphore. " + bareText}}
+		return []Hint{{Text: "It is a semaphore, and somebody waits for it. " + bareText}}
 	case c.Partial:
-		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d of them.", holdersShown)}, s.permitHints(d)...)
+		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d permits.", holdersShown)}, s.permitHints(d)...)
 	case c.Held == 0:
-		return []Hint{hintf(expirable + "Nobody holds one: those whose lease is over count as free.")}
+		return []Hint{hintf(expirable + "Nobody holds a permit: those whose lease is over count as free.")}
 	case c.Unleased > 0:
 		return append([]Hint{{Text: expirable + unleasedText(c)}}, s.permitHints(d)...)
 	default:
-		return append([]Hint{hintf(expirable+"The last one ends in %s, unless it is renewed.", Short(d.TTL))}, s.permitHints(d)...)
+		return append([]Hint{hintf(expirable+"The last permit ends in %s, unless it is renewed.", Short(d.TTL))}, s.permitHints(d)...)
 	}
 }
 
@@ -67,7 +67,7 @@ func noJavaHint(d *Details) []Hint {
 
 // numberHint says what a bare integer can be.
 func numberHint(value int64, unread bool) Hint {
-	why := "Redis does not tell these apart while nobody waits and no permit that expires is out."
+	why := "Redis does not tell these apart while nobody waits and no permit of an expirable semaphore is held."
 	if unread {
 		why = "This user may not read the key that could tell: see docs/operations.md."
 	}

@@ -26,3 +26,8 @@ func TestNoHolderIsCalledGoneByAListWithoutNames(t *testing.T) {
 		require.Equal(t, complete, l.Holders[0].Gone)
 	}
 }
+
+func TestOneLockIsCountedInTheSingular(t *testing.T) {
+	require.Equal(t, "1 lock is held or waited for.", inUse(make([]Lock, 1)))
+	require.Equal(t, "2 locks are held or waited for.", inUse(make([]Lock, 2)))
+}
