@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs the commands of the tool on a server with some locks, and shows what they print and draw.
 #
-#   scripts/tool-views.sh           check the views; they are then in .build/tool-views.md
-#   scripts/tool-views.sh --write   also put them into docs/tool.md
+#   scripts/tool-views.sh           check the views; the examples go to .build/tool-views.md
+#   scripts/tool-views.sh --write   also put those into docs/tool.md
 #
 # It needs redis-server and tmux.
 
@@ -52,14 +52,12 @@ shows() {
   done
 }
 
-# prints CMD… runs a command and adds it with its output.
-prints() {
-  "$@" >"$dir/view" || true
-  printed "$@"
-}
+# runs CMD… takes the output of a command as the last view.
+runs() { "$@" >"$dir/view" || true; }
 
-# printed CMD… adds a command with the last view as its output.
-printed() {
+# prints CMD… runs a command and adds it with its output to the page.
+prints() {
+  runs "$@"
   { printf '```console\n$ %s\n' "$*"; cat "$dir/view"; printf '```\n\n'; } >>"$views"
 }
 
@@ -104,11 +102,11 @@ prints redlatch ls
 shows web-1 importer "2 queued" fenced
 prints redlatch inspect order:1001
 shows "web-1 at 127.0.0.1" "unless it is renewed"
-prints redlatch inspect payment:7
+runs redlatch inspect payment:7
 shows "does not listen" "redlatch fair drop payment:7 $dead"
-prints redlatch fair drop payment:7 $dead
+runs redlatch fair drop payment:7 $dead
 shows "removed $dead"
-prints redlatch unlock --force report
+runs redlatch unlock --force report
 shows "freed report"
 hold --label cron-8 --kind fenced invoice
 waited() { redlatch inspect invoice | grep -q subscriber; }
@@ -123,9 +121,8 @@ for words in "released " "message " "acquired " cron-8; do until_true grep -q "$
 kill "$watcher"
 wait "$watcher" || true
 mv "$dir/watched" "$dir/view"
-printed redlatch watch invoice
 shows "held " cron-7 "released " "message " "acquired " cron-8
-prints redlatch doctor
+runs redlatch doctor
 shows "passed to a waiter"
 
 for size in 80x24 200x50; do
@@ -133,7 +130,6 @@ for size in 80x24 200x50; do
   drawn() { screen capture-pane -p -t view | grep -q web-1; }
   until_true drawn
   draws
-  if [ $size = 80x24 ]; then printed redlatch top; fi
   shows "order:1001" "PER SEC" "q quit"
   screen send-keys -t view / o r d e r Enter Enter
   examined() { screen capture-pane -p -t view | grep -q 'unless it is renewed'; }

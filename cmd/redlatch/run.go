@@ -45,7 +45,8 @@ func newRun(std stdio) *cobra.Command {
 		Long: `run acquires the lock NAME, runs the command, releases the lock, and exits with
 the command's exit code. The lock is the same as Redisson's getLock(NAME). The
 command has the input, output and environment of this program, plus
-` + envLock + `=NAME, and with --kind fenced its token in ` + envToken + `.
+` + envLock + `=NAME, and with --kind fenced its token in ` + envToken + `. A script
+without #! runs under /bin/sh.
 
 While the command runs, the lock is renewed, unless --lease is given. If the
 renewals fail, the command gets SIGTERM --grace before the lock can expire, and
@@ -66,7 +67,8 @@ process group, and in a terminal only the command: use exec in scripts there.
 
 If run is killed, the lock stays until its lease ends. Without a terminal, the
 process group is killed too, which needs /bin/sh. In a terminal only the command
-is killed, and only on Linux.
+is killed, and only on Linux. A closed or blocked stderr neither stops the job
+nor delays its signals.
 
 With --permits N, up to N commands run at a time: run takes one permit of
 Redisson's getPermitExpirableSemaphore(NAME), and gives a new one N permits.

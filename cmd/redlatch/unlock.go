@@ -32,7 +32,7 @@ next renewal, up to 10 seconds later, and Redisson does not tell its caller. So
 two owners can be at work. Stop the holder first, if you can.
 
 With --permit, it frees one permit of the semaphore NAME in the same way.
-"redlatch inspect NAME" lists the ids.
+"redlatch inspect NAME" lists the ids, of Go and of any release of Redisson.
 
 The exit code is 0 if the lock was freed, and 1 if nobody held it, if it got
 another holder meanwhile, or if the answer was no.`,

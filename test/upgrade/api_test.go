@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// docs/upgrading.md lists these under "Defaults and limits". Two releases have different values for
+// CHANGELOG.md lists these among the changes of b544fd3. Two releases have different values for
 // them, so no value is true for both.
 var changedDefaults = []string{
 	"const DefaultHandOffLimit untyped int = 16",
