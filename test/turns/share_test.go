@@ -35,7 +35,7 @@ func TestJavaServiceKeepsItsShareWhenItsNeighboursMoveToGo(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			inJava, runs := s, max(length, 60*s.work)
+			inJava, runs := s, max(length, 60*s.work, 1000*s.trip) // so that one section decides nothing
 			inJava.java = &java{writes: kind == "Write"}
 			before := 0
 			for _, r := range fleet(t, runs, inJava, inJava, inJava) {
