@@ -87,7 +87,12 @@ local function turnOfOthers(e, room, servable)
         return notes.came == 1 and math.min(left, notes.ends - now) or left
     end
     if notes.came == 0 then
-        notes.idle, notes.idleUntil, notes.unseen = notes.idle + count, now + idlePrice * grace, 0
+        notes.idle, notes.unseen = notes.idle + count, 0
+        -- This note keeps the line alive, which makes each attempt dearer. A waiter that has paused
+        -- for nobody, and has held nobody up, needs none: it knows when its next pause is due.
+        if count > 0 or #members > 2 or not placeOf(me.id) then
+            notes.idleUntil = now + idlePrice * grace
+        end
     end
     return nil
 end

@@ -1,0 +1,24 @@
+package turns_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// While a lock has a line, each attempt costs the server many times as much as that for a free one.
+func TestBusyServiceThatIsAloneHasALineOnlyDuringItsPauses(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		lock := n.start(service{trip: usual})
+		sections, withLine := 0, int64(0)
+		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); sections++ {
+			release := lock()
+			withLine += n.lines()
+			release()
+		}
+		require.Greater(t, sections, 500)
+		require.Zero(t, withLine, "of %d sections", sections)
+	})
+}
