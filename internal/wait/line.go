@@ -89,6 +89,11 @@ func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
 	if t.Guest {
 		return t
 	}
+	if t.Blind && !t.Counts && !shared {
+		// It will probably listen for its own pause only. A lingering subscription would bring the
+		// client a message for each of its releases.
+		w.terms.NoLinger = true
+	}
 	// If it will probably wait, a lingering subscription is joined first. Otherwise the waiter
 	// could not tell whether it has missed a message, and would have to ask twice.
 	if shared && w.queue.sub == nil && w.session.Servers.Subscribed(w.Call.Channel()) > 0 {

@@ -22,3 +22,17 @@ func TestBusyServiceThatIsAloneHasALineOnlyDuringItsPauses(t *testing.T) {
 		require.Zero(t, withLine, "of %d sections", sections)
 	})
 }
+
+// Otherwise the server would send it a message for each of its own releases.
+func TestBusyServiceThatIsAloneListensOnlyDuringItsPauses(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		lock := n.start(service{trip: usual})
+		for end := time.Now().Add(1500 * ms); time.Now().Before(end); {
+			lock()()
+		}
+		listeners, err := n.redis.Do("PUBLISH", "redisson_lock__channel:{"+name+"}", "2")
+		require.NoError(t, err)
+		require.Equal(t, int64(0), listeners)
+	})
+}
