@@ -33,7 +33,8 @@ func compile(ctx context.Context, root, folder string, o overlay) error {
 	if err := write(path, string(text)); err != nil {
 		return err
 	}
-	args := []string{"build", "-overlay", path}
+	// Nobody runs this code, and without inlining it compiles in half the time.
+	args := []string{"build", "-gcflags=./...=-l -dwarf=false", "-overlay", path}
 	for file := range o.Replace {
 		args = append(args, filepath.Dir(file))
 	}
