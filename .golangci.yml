@@ -6,7 +6,8 @@
 version: "2"
 
 run:
-  build-tags: [interop, contract, downloads, simulation, spring, upgrade, maintenance]
+  # Not "contract": it changes one constant, for which the tests of all locks would be compiled again.
+  build-tags: [interop, downloads, simulation, spring, upgrade, maintenance]
   # Continuous integration gives the linter only the time that the tests leave.
   timeout: 20m
   # A second run waits for the first one instead of failing.

@@ -32,7 +32,7 @@ PAIRS ?= 10000000
 
 # The linters and the test runner are pinned in a module of their own, so that no user of Redlatch
 # depends on them.
-TOOL := go tool -modfile=tools/go.mod
+LINTER = $(abspath $(BUILD))/golangci-lint
 # Modules of their own, so that users of the locks alone do not get what these depend on. The one in
 # internal/testkit needs Docker, so make test leaves it out.
 MODULES := $(patsubst %/go.mod,%,$(shell git ls-files bench/go.mod 'observe/*/go.mod' 'adapters/*/go.mod' \
@@ -60,7 +60,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup bench-page test contract contract-docker check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record spring upgrade lint-go test-root test-all test-quick random
+	api-record spring upgrade linter lint-go test-root test-all test-quick random
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -73,6 +73,7 @@ setup: ## check what building and testing needs; install what is missing (as roo
 test: export RAPID_SEED ?= 1
 test: export GOGC ?= 300
 test: export GOMEMLIMIT ?= 1GiB
+test: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and all tests; takes minutes; with PKGS=./rlock/... those tests alone
 
 test-all:
@@ -147,19 +148,27 @@ test-modules:
 	@scripts/setup.sh go cc redis prometheus
 	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},-race -count=1 -vet=off ./...); done
 
-# Each module is found by its go.mod, so that a new one can't be forgotten.
-lint-go:
-	@status=0; \
+# Without inlining the linter compiles in half the time. The packages that do most of its work keep
+# it, and are shared with the other tools.
+linter:
+	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=) \
+		-ldflags='-s -w' -o $(LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+
+# Each module is found by its go.mod, so that a new one can't be forgotten. The linter compiles all
+# packages and their tests; with -race, it finds those that the tests have compiled.
+lint-go: linter
+	@scripts/setup.sh go cc
+	@status=0; export GOFLAGS="$$(go env GOFLAGS) -race"; \
 	for module in $$(find . -name '.?*' -prune -o -name go.mod -exec dirname {} \;); do \
 		echo "golangci-lint: $$module"; \
-		go -C $$module tool -modfile=$(abspath tools/go.mod) golangci-lint run ./... || status=1; \
+		(cd $$module && $(LINTER) run ./...) || status=1; \
 	done; exit $$status
 
 lint: check lint-go ## the quick checks, golangci-lint and govulncheck; the first run takes minutes
 	@scripts/vulncheck.sh
 
-fmt: ## format the Go code, and group its imports
-	@$(TOOL) golangci-lint fmt
+fmt: linter ## format the Go code, and group its imports
+	@$(LINTER) fmt
 
 cover: ## measure the coverage; details in .build/cover.html
 	@mkdir -p $(BUILD)
