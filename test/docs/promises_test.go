@@ -20,6 +20,15 @@ var (
 	statementStart = regexp.MustCompile(`\n\n|\n(?:- |\d\. |\| )`)
 )
 
+func TestPagesForUsersNameNoTests(t *testing.T) {
+	t.Parallel()
+	for _, d := range documents(t) {
+		if d.path != "CONTRIBUTING.md" && !strings.HasPrefix(d.path, "docs/contributing/") && !strings.HasPrefix(d.path, "interop/") {
+			assert.Empty(t, testName.FindAllString(d.prose(), -1), "%s: these belong in %s", d.path, promisesPage)
+		}
+	}
+}
+
 // A row whose words are gone from their page is a test whose promise has changed.
 func TestPromisesAreQuotedFromTheirPages(t *testing.T) {
 	t.Parallel()
