@@ -77,9 +77,8 @@ type FileOptions struct {
 	Env []string
 
 	// Strict refuses a file by which the Java service may mean another lock: one that names a config
-	// server, has keys of its own for other servers or another database, lacks the profile that is
-	// asked for, or is read differently by releases of Spring Boot. Set it. Without it, each such
-	// doubt is a Warning: see Config.Doubts.
+	// server, has keys of its own for other servers or another database, or is read differently by
+	// releases of Spring Boot. Set it. Without it, each such doubt is a Warning: see Config.Doubts.
 	Strict bool
 
 	// SpringBoot is the service's release of Spring Boot, from 2.4 on, such as "2.7" or "3.5.16". It

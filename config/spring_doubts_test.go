@@ -36,8 +36,6 @@ func TestADoubtIsAWarningOrWithStrictAnError(t *testing.T) {
 		{Warns: "$JAVA_TOOL_OPTIONS", Files: application(starterKeys), Env: []string{"JAVA_TOOL_OPTIONS=-Dspring.config.location=/etc/app/"}},
 		{Warns: "$SPRING_CONFIG_NAME", Files: application(starterKeys), Env: []string{"SPRING_CONFIG_NAME=orders"}},
 		{Warns: "in two ways", Files: files{"application.yml": starterKeys + "spring.config.import: classpath:a.yml, file:a.yml", "a.yml": "a: b"}},
-		{Warns: `names "prod"`, Files: application(starterKeys), Profiles: []string{"prod"}},
-		{Warns: `names "prdo"`, Files: files{"application.yml": starterKeys, "application-prod.yml": "a: b"}, Env: []string{"SPRING_PROFILES_ACTIVE=prdo"}},
 		{Warns: "either may win", Files: application(starterKeys), Fetched: "spring.redis.database=2", Env: []string{"SPRING_REDIS_DATABASE=1"}},
 	} {
 		t.Run(s.Warns, func(t *testing.T) {
@@ -62,9 +60,6 @@ func TestWhatCannotMeanAnotherLockIsNoDoubt(t *testing.T) {
 		{Name: "the starter is named", PropertyPrefix: "spring", Files: application(starterKeys + "redisson.address: b.test:1\nspring.redis.url: redis://b.test")},
 		{Name: "the release is named", SpringBoot: "2.7.18", PropertyPrefix: "spring", Files: application(starterKeys + "spring.data.redis.host: b.test")},
 		{Name: "options without effect", Files: application(starterKeys), Env: []string{"JAVA_OPTS=-Xmx1g -Dfile.encoding=UTF-8"}},
-		{Name: "the profile has an empty file", Profiles: []string{"prod"}, Files: files{"application.yml": starterKeys, "application-prod.yml": ""}},
-		{Name: "no file depends on a profile", Warns: `names "prod"`, Files: application(starterKeys), Env: []string{"SPRING_PROFILES_ACTIVE=prod"}},
-		{Name: "the server has the profile", Warns: `names "prod"`, Profiles: []string{"prod"}, Files: application(starterKeys), Fetched: "a: b"},
 		{Name: "the server is off", Files: files{
 			"application.yml": starterKeys, "bootstrap.yml": "spring.cloud.nacos: {server-addr: n.test, config.enabled: false}",
 		}},

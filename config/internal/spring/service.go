@@ -52,7 +52,7 @@ func load(files properties.Files) *service {
 	}
 	known = slices.Compact(slices.Sorted(slices.Values(known)))
 	active := r.profiles(f.profile, known)
-	r.checkUnknownProfiles(active, known)
+	r.warnOfUnknownProfiles(active, known)
 	first := r.spring.Files
 	r.active = properties.Texts(active)
 	r.choose(r.root.all(), afterProfiles)
@@ -106,22 +106,17 @@ func filter(docs []*properties.Document, keep func(*properties.Document) bool) [
 	return slices.DeleteFunc(slices.Clone(docs), func(d *properties.Document) bool { return !keep(d) })
 }
 
-// checkUnknownProfiles reports profiles that change nothing. A name may be misspelt, or its file
-// may not have been copied. Many services have a profile and only one file, so it is a doubt only
-// if the caller has asked for the profile, or if the files depend on others.
-func (r *service) checkUnknownProfiles(active []properties.Property, known []string) {
+// warnOfUnknownProfiles reports profiles that change nothing. A name may be misspelt, or its file
+// may not have been copied.
+func (r *service) warnOfUnknownProfiles(active []properties.Property, known []string) {
 	if len(active) == 0 || slices.ContainsFunc(active, func(p properties.Property) bool { return p.Key == "" || slices.Contains(known, p.Text) }) {
 		return
 	}
 	text := "names " + javafile.Quote(strings.Join(properties.Texts(active), ",")) + ", for which there is no document and no file beside this one"
-	switch first := active[0]; {
-	case r.Path == "":
-		r.Warn(first.Position, text+" that could be read; to have Spring's other files read, use LoadFile")
-	case len(r.Profiles) == 0 && len(known) == 0, first.Text == "default", r.Fetched != "": // a config server can have its settings
-		r.Warn(first.Position, text)
-	default:
-		r.Doubt(first.Position, text, "correct the name, or copy the profile's file; if the Java service has none, add an empty one")
+	if r.Path == "" {
+		text += " that could be read; to have Spring's other files read, use LoadFile"
 	}
+	r.Warn(active[0].Position, text)
 }
 
 // checkDocuments finds what depends on the release of Spring, or on where the service runs. first
