@@ -112,7 +112,7 @@ func (s *common) RemainingTTL(ctx context.Context) (time.Duration, error) {
 }
 
 // Delete deletes the semaphore, and returns false if there was none. Waiters go on waiting. Holders
-// of expiring permits lose them, and find out at their next request: a renewal, or Unlock.
+// of its permits lose them, and find out at their next request: a renewal, or Unlock.
 func (s *common) Delete(ctx context.Context) (bool, error) {
 	c := s.counter()
 	return s.change(ctx, "delete", counter.Change{Call: func(r lua.Receipt) lua.Call[lua.Grant] {

@@ -7,7 +7,7 @@
 //	exports := semaphore.NewExpirable(client, "exports", semaphore.Total(5))
 //	err := redlatch.Do(ctx, exports, export)
 //
-// [New] is a bare counter. Nobody owns its permits, so those of a process that crashes are gone for
+// [New] is only a number. Nobody owns its permits, so those of a process that crashes are gone for
 // good. It is for permits that one process takes and another one makes, such as a stock.
 //
 // The two must not share a name. Nothing in Redis tells them from each other, or from any other

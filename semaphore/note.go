@@ -17,18 +17,21 @@ func withNote(call lua.Call[lua.Grant], ids, text string) lua.Call[lua.Grant] {
 	return lua.Noted(call, lua.Note{Holder: firstID(ids), Text: text})
 }
 
-// followedByNote makes the note of some permits follow what a call does to them: it lasts for
-// their new lease, or ends with them.
+// followedByNote makes the note of some permits end if a call frees them.
 func followedByNote(call lua.Call[lua.Grant], ids string, noted bool) lua.Call[lua.Grant] {
 	if !noted {
 		return call
 	}
-	return lua.Noted(call, lua.Note{Holder: firstID(ids), Ticket: firstID(ids)})
+	return lua.Noted(call, lua.Note{Holder: firstID(ids)})
 }
 
 // setLease is move for permits that keep their ids.
 func (s *Expirable) setLease(m lua.Move, noted bool) func(lua.Receipt) lua.Call[lua.Grant] {
-	return func(r lua.Receipt) lua.Call[lua.Grant] { return followedByNote(s.move(m)(r), m.To, noted) }
+	if !noted {
+		return s.move(m)
+	}
+	note := lua.Note{Holder: firstID(m.To), Ticket: firstID(m.To)} // they take over their own note
+	return func(r lua.Receipt) lua.Call[lua.Grant] { return lua.Noted(s.move(m)(r), note) }
 }
 
 // noteRenewals renew the notes of the batches that have any. What becomes of them says nothing

@@ -23,6 +23,9 @@ type release struct {
 	noted   bool // they may have a note
 	block   time.Duration
 	until   time.Duration // when the permits have ended without it
+	// untouched: they are a ticket's, and no request can have freed them. So there is nothing to
+	// repeat, and a repetition would spend the ticket behind its caller.
+	untouched bool
 }
 
 // giveBack is the release of permits that have left of their lease at most.
@@ -45,7 +48,10 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 	if fault.IsOtherThing(err) { // so the permits are gone
 		return lua.Grant{}, nil
 	}
-	if err == nil {
+	if r.untouched && (answer.Acquired || counter.MayHaveRun(err)) {
+		r.untouched = false
+	}
+	if err == nil && !r.untouched {
 		s.GuardRelease(by, c.Keys.Counter, r.until, answer.Acquired, func() { r.later() })
 	}
 	c.Notified(answer)

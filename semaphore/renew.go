@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -118,8 +119,8 @@ func (w *watchdog) renewApart(b *batch) lua.Result[[]bool] {
 	s, counter, permits := w.session, b.keys, b.keys
 	counter.Permits, permits.Counter = b.keys.Counter, b.keys.Permits
 	there, err := s.RenewOne(lua.PermitsRenew(counter, []string{""}, b.lease, s.Wall()), b.left)
-	if err != nil || !there[0] {
-		return lua.Result[[]bool]{Value: make([]bool, len(b.holds)), Err: err}
+	if held, err := session.Renewed(lua.Result[[]bool]{Value: there, Err: err}, 0); !held {
+		return lua.Result[[]bool]{Value: slices.Repeat([]bool{err != nil}, len(b.holds)), Err: err}
 	}
 	held, err := s.RenewOne(lua.PermitsRenewWithin(permits, b.ids(), b.lease, s.Wall(), b.lag()), b.left)
 	return lua.Result[[]bool]{Value: held, Err: err}
@@ -185,14 +186,15 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 	now, failure := s.Now(), fault.Describe(result.Err)
 	for i, h := range b.holds {
 		h.renewal.sending = false
+		held, err := session.Renewed(result, i)
 		switch {
 		case h.errLocked(now) != nil: // an answer that comes too late changes nothing
-		case failure != nil:
+		case err != nil:
 			h.renewal.lastErr = failure
 			w.renewByLocked(h, now+lifetime.RetryAfter(&s.Config, h.renewal.failures, h.trustEnd-now))
 			h.renewal.failures++
 			w.reportLocked(h, event.RenewalFailed, now-sent)
-		case !result.Value[i]:
+		case !held:
 			h.endLocked(errGone)
 		case b.lease == 0:
 			h.renewal.check = h.renewal.due != forEver // another master again

@@ -1,7 +1,6 @@
 package semaphore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -145,20 +144,20 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 	if err != nil {
 		return s.wrap("release", err)
 	}
-	c, spent := s.counter(), fault.ErrTicketSpent
+	c := s.counter()
 	endUse, err := t.Use(ctx, c.Session)
 	if err != nil {
 		return s.wrap("release", err)
 	}
 	defer endUse()
 	r := &release{counter: c, ids: idsFrom(t.ID, int(t.Number)), until: c.Session.Now() + t.Left(c.Session.Config.LockWatchdogTimeout)}
-	r.noted = true // only the server knows
+	r.noted, r.untouched = true, true // only the server knows of a note
 	try := func(limit context.Context) error {
-		answer, err := r.send(limit, c.Session.Timeouts.Command)
-		if answer.Acquired || counter.MayHaveRun(err) {
-			spent = nil
+		_, err := r.send(limit, c.Session.Timeouts.Command)
+		if err == nil && r.untouched {
+			return fault.ErrTicketSpent
 		}
-		return cmp.Or(err, spent)
+		return err
 	}
 	return s.wrap("release", c.Session.UseTicket(ctx, t.Key, func() error { return c.Retry(ctx, try) }))
 }

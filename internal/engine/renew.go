@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -191,8 +192,8 @@ func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool
 	}
 	for _, c := range calls {
 		renewed, err := e.session.RenewOne(c, r.trustEnds-e.now())
-		if err != nil || slices.Contains(renewed, false) {
-			return lua.Result[[]bool]{Value: []bool{false}, Err: err}
+		if gone := slices.Contains(renewed, false); gone || err != nil {
+			return lua.Result[[]bool]{Value: []bool{!gone}, Err: err}
 		}
 	}
 	return lua.Result[[]bool]{Value: []bool{true}}
@@ -244,8 +245,8 @@ func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result
 	var events []event.Event
 	e.mu.Lock()
 	for i, r := range batch {
-		held := result.Err == nil && result.Value[i]
-		what := e.renewedLocked(r, now, sent, held, result.Err)
+		held, err := session.Renewed(result, i)
+		what := e.renewedLocked(r, now, sent, held, err)
 		if h := r.holding; what != 0 && e.session.Events.Wants(what) {
 			report := h.holds[0].event(what, 0, h.renewal.lastErr)
 			report.Context, report.RoundTrip = context.Background(), now-sent

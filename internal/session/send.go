@@ -100,6 +100,19 @@ func (s *Session) RenewOne(c lua.Call[[]bool], left time.Duration) ([]bool, erro
 	return renewed, s.Failed(err)
 }
 
+// Renewed reads the answer about one hold of a renewal. That the master does not have the hold is
+// true whatever its replicas say.
+func Renewed(result lua.Result[[]bool], i int) (held bool, err error) {
+	switch {
+	case result.Err == nil:
+		return result.Value[i], nil
+	case errors.Is(result.Err, fault.ErrNotReplicated) && i < len(result.Value) && !result.Value[i]:
+		return false, nil
+	default:
+		return false, result.Err
+	}
+}
+
 // renewalNeedsReplicas says whether a renewal counts only when replicas have it. If it has reached
 // a replaced master alone, the old lease goes on at the new one. Usually two thirds of that are
 // left, in which the client finds the new master and renews there. After a short Extend or
@@ -119,7 +132,7 @@ func (s *Session) renewalTimeout(left time.Duration) time.Duration {
 	return timeout
 }
 
-// Failed marks// Failed marks the error of a request.
+// Failed marks the error of a request.
 func (s *Session) Failed(err error) error {
 	switch {
 	case err == nil:

@@ -26,9 +26,13 @@ func (s *Session) UseTicket(ctx context.Context, key string, use func() error) e
 		if doubt == nil {
 			return err
 		}
-		if !failed.Pause(ctx, doubt, nil, s.Life.Done()) {
-			return fault.Describe(doubt)
+		if failed.Pause(ctx, doubt, nil, s.Life.Done()) {
+			continue
 		}
+		if ctx.Err() != nil {
+			return fault.EndedBecauseOf(fault.EndOf(ctx), doubt)
+		}
+		return fault.Describe(doubt)
 	}
 }
 

@@ -8,7 +8,9 @@ local function update()
     end
     local ends = tonumber(redis.call('zscore', KEYS[permits], holder))
     if not ends then
-        redis.call('hdel', KEYS[notes], holder:sub(1, 12))
+        if ticket ~= holder then -- else it was to get a new lease, and the hold can have other permits
+            redis.call('hdel', KEYS[notes], holder:sub(1, 12))
+        end
         return
     end
     if text == '' and ticket ~= '' then

@@ -178,6 +178,55 @@ func TestShortLeaseIsNotLengthenedByTheOldMasterAlone(t *testing.T) {
 	}
 }
 
+func TestLossIsNoticedByARenewalThatNoReplicaHas(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		virtually(t, name, func(t *testing.T) {
+			const lease = 18 * time.Second
+			w := newWatched(t, 1)
+			hold := w.Take(kind(w.Client))
+			require.NoError(t, hold.Extend(t.Context(), lease))
+			w.old.Do(t, "FLUSHALL")
+			w.next.Freeze(w)
+			defer w.next.Thaw(w)
+			require.Less(t, took(func() { <-hold.Lost() }), lease/2)
+		})
+	}
+}
+
+func TestDoubtAboutASpentTicketEndsWithTheContext(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			l := kind(w.Client)
+			ticket, err := w.Take(l).Detach(t.Context(), time.Minute)
+			require.NoError(t, err)
+			require.NoError(t, l.Release(t.Context(), ticket))
+			require.ErrorIs(t, l.Release(t.Context(), ticket), redlatch.ErrTicketSpent)
+			w.next.Freeze(w)
+			defer w.next.Thaw(w)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+			defer cancel()
+			require.ErrorIs(t, l.Release(ctx, ticket), context.DeadlineExceeded)
+		})
+	}
+}
+
+func TestFailedUpdateOfALeaseKeepsTheNoteOfTheOtherPermits(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		seats := semaphore.NewExpirable(w.Client, "seats", semaphore.Total(2))
+		ids := semaphore.IDs(w.Take(seats.Permits(2), redlatch.WithNote("row 7"), redlatch.WithLease(time.Minute)))
+		require.NoError(t, seats.ReleaseIDs(t.Context(), ids[1]))
+		require.ErrorIs(t, seats.UpdateLease(t.Context(), ids[1], time.Minute), redlatch.ErrNotHeld)
+		held, err := seats.Held(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "row 7", held[0].Note)
+	})
+}
+
 // The release of an inner hold sets the lease anew, and only the old master has got it.
 func TestFixedLeaseIsTrustedNoLongerThanTheNewMasterHasIt(t *testing.T) {
 	t.Parallel()

@@ -458,7 +458,7 @@ var rules = []rule{
 	},
 	{
 		"permits: a hold ends when its permit is gone", "semaphore/renew.go",
-		"case !result.Value[i]:", "case !result.Value[i] && !OUT:",
+		"case !held:", "case !held && !OUT:",
 	},
 	{
 		"permits: a release is repeated on a new master that does not have it", "semaphore/release.go",
