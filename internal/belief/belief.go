@@ -118,6 +118,20 @@ func (r *Record) TookEffect() {
 	r.conclude()
 }
 
+// TookEffectAtMaster is TookEffect for a request that the next master may lack. There the old
+// leases go on, so it lengthens none.
+func (r *Record) TookEffectAtMaster() {
+	for i, before := range r.states {
+		r.states[i] = before.after(r.request)
+		for m, end := range before.Ends {
+			if before.Counts[m] > 0 {
+				r.states[i].Ends[m] = min(r.states[i].Ends[m], end)
+			}
+		}
+	}
+	r.conclude()
+}
+
 // HadNoEffect says that the request had no effect and never will. So a renewal that overlaps it
 // still counts. Otherwise a release that is refused again and again, as while a slot moves, could
 // cost the owner its other holds.

@@ -20,6 +20,7 @@ type change struct {
 	count    int           // what the request sets
 	lease    time.Duration // what the request sets
 	keep     bool          // a release that keeps the lock for the lease; see Terms.MinHold
+	unsure   bool          // a release that the next master may lack, and that must not lengthen the trust
 	noted    bool          // the request sets the note, too
 	note     string
 	repeats  bool          // an earlier release may have freed the lock, so "not held" is no loss
@@ -63,6 +64,8 @@ func (c *change) target() kinds.Target {
 func (c *change) concludeLocked(err error, took bool) {
 	e, record := c.engine, &c.holding.record
 	switch {
+	case took && c.unsure:
+		record.TookEffectAtMaster()
 	case took:
 		record.TookEffect()
 	case err == nil, fault.RanNothing(err):
@@ -71,7 +74,7 @@ func (c *change) concludeLocked(err error, took bool) {
 			e.checkHoldsLocked(c.holding)
 		}
 	case errors.Is(err, fault.ErrNotReplicated):
-		record.TookEffect()
+		record.TookEffectAtMaster()
 		e.releaseLaterLocked(c.holding, c.lock, err)
 	default:
 		record.MayHaveEffect()

@@ -124,6 +124,7 @@ func (r *resolver) releaseExcess(mode belief.Mode, all []*settling) {
 		e.mu.Lock()
 		if l := s.excessLocked(mode); l != nil {
 			c := e.beginReleaseLocked(s.holding, l)
+			c.unsure = e.session.Servers.Replicates()
 			changes, of = append(changes, c), append(of, s)
 			calls = append(calls, c.releaseCall(nil))
 		}

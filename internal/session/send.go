@@ -113,13 +113,17 @@ func Renewed(result lua.Result[[]bool], i int) (held bool, err error) {
 	}
 }
 
-// renewalNeedsReplicas says whether a renewal counts only when replicas have it. If it has reached
-// a replaced master alone, the old lease goes on at the new one. Usually two thirds of that are
-// left, in which the client finds the new master and renews there. After a short Extend or
-// re-entry, there is no such time.
+// renewalNeedsReplicas says whether a renewal counts only when replicas have it.
 func (s *Session) renewalNeedsReplicas(left time.Duration) bool {
-	return s.Config.CheckLockSyncedSlaves.Count() > 0 ||
-		s.Servers.Replicates() && left < s.Config.Trust(s.Config.LockWatchdogTimeout)/2
+	return s.Config.CheckLockSyncedSlaves.Count() > 0 || s.TooShortForFailover(left)
+}
+
+// TooShortForFailover says whether a hold with so much trust left needs replicas for a longer
+// lease. If that has reached a replaced master alone, the old lease goes on at the new one. Usually
+// two thirds of it are left, in which the client finds the new master and renews there. After a
+// short Extend or re-entry, there is no such time.
+func (s *Session) TooShortForFailover(left time.Duration) bool {
+	return s.Servers.Replicates() && left < s.Config.Trust(s.Config.LockWatchdogTimeout)/2
 }
 
 // renewalTimeout is for one renewal. With a short watchdog timeout it is shorter than a command's,

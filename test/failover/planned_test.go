@@ -178,6 +178,33 @@ func TestShortLeaseIsNotLengthenedByTheOldMasterAlone(t *testing.T) {
 	}
 }
 
+func TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone(t *testing.T) {
+	t.Parallel()
+	const short = 3 * time.Second
+	for name, lengthen := range map[string]func(ctx context.Context, w *watched, outer, inner *redlatch.Hold){
+		"Extend":  func(ctx context.Context, _ *watched, outer, _ *redlatch.Hold) { _ = outer.Extend(ctx, time.Hour) },
+		"Entry":   func(_ context.Context, w *watched, outer, _ *redlatch.Hold) { _, _ = w.Lock().TryLock(outer.Context()) },
+		"Release": func(ctx context.Context, _ *watched, _, inner *redlatch.Hold) { _ = inner.Unlock(ctx) },
+	} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 2)
+			outer := w.Take(w.Lock(), redlatch.WithLease(short))
+			inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(short))
+			time.Sleep(short / 3)
+			w.promote()
+			w.nameAfter(2 * short)
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				lengthen(t.Context(), w, outer, inner)
+			}()
+			time.Sleep(2 * short / 3)
+			require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
+			<-done
+		})
+	}
+}
+
 func TestLossIsNoticedByARenewalThatNoReplicaHas(t *testing.T) {
 	t.Parallel()
 	for name, kind := range lockAndPermit {

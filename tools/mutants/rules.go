@@ -39,6 +39,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a renewal counts beside a request that waits":                       {"test/failover", "TestHoldIsRenewedWhileItsDetachWaitsForAMove"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
+	"planned work: what only the master has lengthens no lease":                        {"test/failover", "TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone"},
 	"planned work: replicas are awaited while a slot moves":                            {"internal/topology", "TestReplicasAreAwaitedWhileTheSlotMoves"},
 
 	"counter: a request with a receipt runs once":                               {"lua", "TestSettledCounterRequestHasNoEffect"},
@@ -314,6 +315,10 @@ var rules = []rule{
 	{
 		"planned work: a replaced master does not spend a ticket", "internal/session/spent.go",
 		"|| !s.Servers.Replicates() {", "|| OUT || !s.Servers.Replicates() {",
+	},
+	{
+		"planned work: what only the master has lengthens no lease", "internal/belief/belief.go",
+		"if before.Counts[m] > 0 {", "if !OUT && before.Counts[m] > 0 {",
 	},
 	{
 		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
