@@ -36,13 +36,7 @@ type runFlags struct {
 	ticketText                         string
 }
 
-func newRun(std stdio) *cobra.Command {
-	var f runFlags
-	cmd := &cobra.Command{
-		Use:        "run NAME [flags] -- CMD [ARG...]",
-		SuggestFor: []string{"lock", "exec"},
-		Short:      "Run a command under a lock",
-		Long: `run acquires the lock NAME, runs the command, releases the lock, and exits with
+const runHelp = `run acquires the lock NAME, runs the command, releases the lock, and exits with
 the command's exit code. The lock is the same as Redisson's getLock(NAME). The
 command has the input, output and environment of this program, plus
 ` + envLock + `=NAME, and with --kind fenced its token in ` + envToken + `. A script
@@ -79,7 +73,15 @@ With --ticket in place of NAME, run takes the lock over from a ticket of
 On a terminal, run says for whom it waits. For a NAME that begins with a dash,
 write: redlatch run [flags] -- NAME -- CMD
 
-` + exitCodesHelp,
+`
+
+func newRun(std stdio) *cobra.Command {
+	var f runFlags
+	cmd := &cobra.Command{
+		Use:        "run NAME [flags] -- CMD [ARG...]",
+		SuggestFor: []string{"lock", "exec"},
+		Short:      "Run a command under a lock",
+		Long:       runHelp + exitCodesHelp,
 		Example: "  redlatch run nightly-report -- ./report.sh\n" +
 			"  redlatch run -n -E 0 import -- ./import.sh    # if another one runs, that is fine\n" +
 			"  redlatch run -n -E 0 --hold-at-least 10m nightly-report -- ./report.sh    # in the crontab of several hosts\n" +

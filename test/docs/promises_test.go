@@ -36,7 +36,8 @@ func TestPromisesAreQuotedFromTheirPages(t *testing.T) {
 	for page, quotes := range quotedPromises(t) {
 		text := plain(readDocument(t, page).prose())
 		for _, quote := range quotes {
-			assert.True(t, strings.Contains(text, quote), "%s does not say %q, which %s quotes", page, quote, promisesPage)
+			said := strings.Contains(text, quote) // assert.Contains would print the whole page
+			assert.True(t, said, "%s does not say %q, which %s quotes", page, quote, promisesPage)
 			found++
 		}
 	}
