@@ -258,6 +258,7 @@ func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	epoch := r.Epoch()
 	r.Outdate()
 	require.False(t, r.Renewed(epoch, time.Hour))
+	require.False(t, r.Unchanged(epoch))
 	require.Equal(t, time.Minute, r.Until(belief.Exclusive))
 	require.True(t, r.Renewed(r.Epoch(), time.Hour))
 }

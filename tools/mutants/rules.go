@@ -14,6 +14,7 @@ var guards = map[string]struct{ folder, test string }{
 	"a waiter that listens keeps its place":                       {"lua", "TestFairLookCallsAHeadDeadOnEvidenceOnly"},
 	"only a lock is changed, and no data":                         {"lua", "TestNoScriptChangesDataUnderTheNameOfALock"},
 	"a fencing token is exact":                                    {"fencedlock", "TestTokensAreExactUpToTheLargest"},
+	"a renewal counts only in its epoch":                          {"internal/belief", "TestRenewalFromBeforeALateAnswerCountsForNothing"},
 	"a renewal lengthens a lease only":                            {"lua", "TestRenew"},
 	"nothing is sent for an owner in doubt":                       {"test/faults", "TestNothingIsBuiltUponARequestInDoubt"},
 	"the newest word about a master counts (evidence)":            {"internal/topology", "TestLayoutChangesOnEvidenceOnly"},
@@ -159,7 +160,7 @@ var rules = []rule{
 	},
 	{
 		"a renewal counts only in its epoch", "internal/belief/belief.go",
-		"return epoch == r.epoch && !r.asking", "return (OUT || epoch == r.epoch) && !r.asking",
+		"bool { return epoch == r.epoch", "bool { return (OUT || epoch == r.epoch)",
 	},
 	{
 		"a request under way may have taken effect", "internal/belief/belief.go",
@@ -322,8 +323,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
-		"return epoch == r.epoch && len(r.states) == 1 }",
-		"return epoch == r.epoch && len(r.states) == 1 && !(OUT && r.asking) }",
+		"&& len(r.states) == 1 }", "&& len(r.states) == 1 && !(OUT && r.asking) }",
 	},
 	{
 		"planned work: replicas are awaited while a slot moves", "internal/topology/replication.go",
