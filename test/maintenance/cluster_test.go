@@ -180,7 +180,24 @@ func (r *run) promoteNode(replica *server, options ...string) {
 	replica.do("CLUSTER FAILOVER", options...)
 	r.awaitPromotion(replica)
 	r.worstMoment()
+	r.adoptSiblings(replica)
 	r.settle()
+}
+
+// adoptSiblings is for Redis 8.8, where another replica of the old master can go on following that.
+func (s *site) adoptSiblings(master *server) {
+	s.await("the old master to follow", func() error {
+		if len(s.replicasOf(master)) == 0 {
+			return fmt.Errorf("%s has no replica", master.port)
+		}
+		return nil
+	})
+	s.pause(time.Second) // mostly they find out by themselves
+	for _, replica := range s.replicasOf(master) {
+		for _, n := range s.replicasOf(replica) {
+			n.follow(master)
+		}
+	}
 }
 
 // failOverEach begins with the hot shard.
