@@ -41,6 +41,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
 	"planned work: what only the master has lengthens no lease":                        {"test/failover", "TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone"},
+	"planned work: only a sentinel in touch with a majority speaks for it":             {"test/failover", "TestMinorityOfTheSentinelsExcusesNoReplica"},
 	"planned work: replicas are awaited while a slot moves":                            {"internal/topology", "TestReplicasAreAwaitedWhileTheSlotMoves"},
 
 	"counter: a request with a receipt runs once":                               {"lua", "TestSettledCounterRequestHasNoEffect"},
