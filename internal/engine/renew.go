@@ -103,10 +103,11 @@ func (e *Engine) renewBatches(batches [][]*holding, moving bool, failed *renewal
 			results = send(some)
 		}
 		for i, result := range results {
+			answered := result.Err == nil || errors.Is(result.Err, fault.ErrNotReplicated)
 			switch {
-			case result.Err == nil && e.session.Servers.MayRouteByFirstKey():
+			case answered && e.session.Servers.MayRouteByFirstKey():
 				some[i], result.Value, apart = withoutUnseen(some[i], result.Value, apart)
-			case result.Err == nil, errors.Is(result.Err, fault.ErrNotReplicated): // the server has answered
+			case answered:
 			case !moving && keysAreApart(result.Err, len(some[i])):
 				for _, r := range some[i] {
 					apart = append(apart, []*holding{r.holding})
