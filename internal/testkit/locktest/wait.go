@@ -120,14 +120,16 @@ var waitPromises = []promise{
 		for s.wiring.Listens && len(s.deployment.Channels(s.T)) == 0 {
 			rounds(1) // until a waiter had to wait for long enough to subscribe
 		}
-		stats := s.sends(func() { rounds(10) })
+		const measured = 10
+		stats := s.sends(func() { rounds(measured) })
 		first := int64(0)
 		if s.wiring.Composed {
 			first = mostMembers // the waiter may have had to wait for one of its locks only now
 		}
 		s.LessOrEqual(stats["subscribe"], first)
 		s.Zero(stats["unsubscribe"])
-		s.Zero(stats["eval"])
+		// A script is sent in full when it is first needed, and that depends on who waited where.
+		s.Less(stats["eval"], int64(measured))
 	}},
 	{"NoChannelStaysSubscribed", nil, func(s *suite) {
 		linger := func(c *config.Config) { c.SubscriptionLinger = config.NoLinger }
