@@ -52,6 +52,18 @@ func (s State) after(c change) State {
 	return s
 }
 
+// afterAtMaster is after for a change that the next master may lack. There the old leases go on, so
+// it lengthens none.
+func (s State) afterAtMaster(c change) State {
+	next := s.after(c)
+	for m, end := range s.Ends {
+		if s.Counts[m] > 0 {
+			next.Ends[m] = min(next.Ends[m], end)
+		}
+	}
+	return next
+}
+
 // Renew is what the watchdog's script does: it only lengthens leases.
 func (s State) Renew(end time.Duration) State {
 	for m, count := range s.Counts {
@@ -118,16 +130,10 @@ func (r *Record) TookEffect() {
 	r.conclude()
 }
 
-// TookEffectAtMaster is TookEffect for a request that the next master may lack. There the old
-// leases go on, so it lengthens none.
+// TookEffectAtMaster is TookEffect for a request that the next master may lack.
 func (r *Record) TookEffectAtMaster() {
-	for i, before := range r.states {
-		r.states[i] = before.after(r.request)
-		for m, end := range before.Ends {
-			if before.Counts[m] > 0 {
-				r.states[i].Ends[m] = min(r.states[i].Ends[m], end)
-			}
-		}
+	for i, s := range r.states {
+		r.states[i] = s.afterAtMaster(r.request)
 	}
 	r.conclude()
 }
@@ -142,6 +148,14 @@ func (r *Record) HadNoEffect() { r.asking = false }
 func (r *Record) MayHaveEffect() {
 	for _, s := range r.states {
 		r.states = append(r.states, s.after(r.request))
+	}
+	r.conclude()
+}
+
+// MayHaveEffectAtMaster is MayHaveEffect for a request that the next master may lack.
+func (r *Record) MayHaveEffectAtMaster() {
+	for _, s := range r.states {
+		r.states = append(r.states, s.afterAtMaster(r.request))
 	}
 	r.conclude()
 }

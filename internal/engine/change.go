@@ -77,7 +77,7 @@ func (c *change) concludeLocked(err error, took bool) {
 		record.TookEffectAtMaster()
 		e.releaseLaterLocked(c.holding, c.lock, err)
 	default:
-		record.MayHaveEffect()
+		c.mayHaveEffectLocked()
 		var late *topology.UnansweredError
 		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, it hardly still comes
 		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, latch: c.latch, awaited: awaited, keeps: c.keep}, err)
@@ -87,4 +87,13 @@ func (c *change) concludeLocked(err error, took bool) {
 		}
 	}
 	e.scheduleLocked(c.holding)
+}
+
+// mayHaveEffectLocked concludes a request without an answer. Nobody has waited for its replicas.
+func (c *change) mayHaveEffectLocked() {
+	if c.engine.session.Servers.Replicates() {
+		c.holding.record.MayHaveEffectAtMaster()
+	} else {
+		c.holding.record.MayHaveEffect()
+	}
 }

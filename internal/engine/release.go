@@ -101,11 +101,14 @@ func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (an
 	e, c := r.hold.lock.Engine, &answer.change
 	var err error
 	// The release of an inner hold sets the lease of the others anew, as a renewal does.
-	needsReplicas := c.count > 0 && e.session.TooShortForFailover(c.holding.record.Until(c.lock.Kind.Mode)-c.sent)
+	proof := session.NoProof
+	if c.count > 0 {
+		proof = e.session.ProofFor(c.holding.record.Until(c.lock.Kind.Mode) - c.sent)
+	}
 	e.mu.Without(func() {
 		answer.Release, answer.by, err = session.CallAndNode(limit, e.session, e.session.Timeouts.Release, c.releaseCall(&r.buffer))
-		if needsReplicas && err == nil {
-			c.unsure = answer.by.AwaitReplicas(limit, c.lock.Key) != nil
+		if err == nil {
+			c.unsure = e.session.Prove(limit, proof, answer.by, c.lock.Key) != nil
 		}
 		if answer.Receivers > 0 {
 			answer.own = e.session.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))

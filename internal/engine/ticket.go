@@ -102,7 +102,7 @@ func (c *change) suspend(pause func() bool) (again bool) {
 
 // leaveInDoubtLocked concludes a change that may have had an effect that nobody wants.
 func (c *change) leaveInDoubtLocked(err error) {
-	c.holding.record.MayHaveEffect()
+	c.mayHaveEffectLocked()
 	c.engine.markInDoubtLocked(c.holding, doubt{lock: c.lock, latch: c.latch}, err)
 }
 

@@ -76,66 +76,6 @@ func AllWithin[T any](limit context.Context, s *Session, calls []lua.Call[T]) []
 	return failedAll(s, topology.RunAll(ctx, s.Servers, calls))
 }
 
-// Renew is All for renewals. left is the least trust that one of their holds has left. A renewal
-// that must reach replicas and does not fails with ErrNotReplicated: the next master may end the
-// lock earlier than this one.
-func (s *Session) Renew(calls []lua.Call[[]bool], left time.Duration) []lua.Result[[]bool] {
-	ctx := Within(s.Life, s.renewalTimeout(left))
-	defer ctx.End()
-	if s.renewalNeedsReplicas(left) {
-		return failedAll(s, topology.RunAllReplicated(ctx, s.Servers, calls))
-	}
-	return failedAll(s, topology.RunAll(ctx, s.Servers, calls))
-}
-
-// RenewOne is Renew for one script, which is redirected.
-func (s *Session) RenewOne(c lua.Call[[]bool], left time.Duration) ([]bool, error) {
-	ctx := Within(s.Life, s.renewalTimeout(left))
-	defer ctx.End()
-	ctx.rank = topology.Urgent
-	renewed, by, err := topology.RunAndNode(ctx, s.Servers, c)
-	if err == nil && s.renewalNeedsReplicas(left) {
-		err = by.AwaitReplicas(ctx, c.Keys[0])
-	}
-	return renewed, s.Failed(err)
-}
-
-// Renewed reads the answer about one hold of a renewal. That the master does not have the hold is
-// true whatever its replicas say.
-func Renewed(result lua.Result[[]bool], i int) (held bool, err error) {
-	switch {
-	case result.Err == nil:
-		return result.Value[i], nil
-	case errors.Is(result.Err, fault.ErrNotReplicated) && i < len(result.Value) && !result.Value[i]:
-		return false, nil
-	default:
-		return false, result.Err
-	}
-}
-
-// renewalNeedsReplicas says whether a renewal counts only when replicas have it.
-func (s *Session) renewalNeedsReplicas(left time.Duration) bool {
-	return s.Config.CheckLockSyncedSlaves.Count() > 0 || s.TooShortForFailover(left)
-}
-
-// TooShortForFailover says whether a hold with so much trust left needs replicas for a longer
-// lease. If that has reached a replaced master alone, the old lease goes on at the new one. Usually
-// two thirds of it are left, in which the client finds the new master and renews there. After a
-// short Extend or re-entry, there is no such time.
-func (s *Session) TooShortForFailover(left time.Duration) bool {
-	return s.Servers.Replicates() && left < s.Config.Trust(s.Config.LockWatchdogTimeout)/2
-}
-
-// renewalTimeout is for one renewal. With a short watchdog timeout it is shorter than a command's,
-// so that there is time for another try. Replicas have their time on top, if they must acknowledge.
-func (s *Session) renewalTimeout(left time.Duration) time.Duration {
-	timeout := min(s.Config.Timeout, s.Config.LockWatchdogTimeout/6)
-	if s.renewalNeedsReplicas(left) {
-		timeout += s.Config.SlavesSyncTimeout
-	}
-	return timeout
-}
-
 // Failed marks the error of a request.
 func (s *Session) Failed(err error) error {
 	switch {

@@ -203,10 +203,31 @@ func (n *Node) AwaitReplicas(ctx context.Context, key string) error {
 	return &unreplicatedError{why: err.Error()} // what the node has answered did not fail
 }
 
-// RunAllReplicated is [RunAll], and then [Node.AwaitReplicas] for the calls that succeeded. One
-// that too few replicas have keeps its value beside the error: the master has renewed the lock,
-// say, but the next master may not know of that.
-func RunAllReplicated[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) []lua.Result[T] {
+// RuleOutSuccessor is AwaitReplicas for a write that can't wait for a replica that hangs, and
+// counts without it. It takes about so long at most. If replicas do not acknowledge at once, they
+// are asked for their role, and only one that has been promoted makes an error.
+func (n *Node) RuleOutSuccessor(ctx context.Context, key string, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	brief, cancelBrief := context.WithTimeout(ctx, min(within/3, askWithin))
+	defer cancelBrief()
+	err := n.AwaitReplicas(brief, key)
+	switch {
+	case err == nil || FailingOver(err):
+		return err
+	case n.commits.topology.hasSuccessor(ctx, n):
+		return errPromoted
+	default:
+		return nil
+	}
+}
+
+// RunAllConfirmed is [RunAll], and then confirm, such as [Node.AwaitReplicas], for each node on
+// which calls succeeded. One that is not confirmed keeps its value beside the error: the master has
+// renewed the lock, say, but the next master may not know of that.
+func RunAllConfirmed[T any](
+	ctx context.Context, t *Topology, calls []lua.Call[T], confirm func(n *Node, key string) error,
+) []lua.Result[T] {
 	results, by := runAll(ctx, t, calls)
 	written := make(map[*Node][]int)
 	for i, result := range results {
@@ -217,7 +238,7 @@ func RunAllReplicated[T any](ctx context.Context, t *Topology, calls []lua.Call[
 	var all sync.WaitGroup
 	for n, of := range written {
 		all.Go(func() {
-			err := n.AwaitReplicas(ctx, calls[of[0]].Keys[0])
+			err := confirm(n, calls[of[0]].Keys[0])
 			for _, i := range of {
 				results[i].Err = err
 			}

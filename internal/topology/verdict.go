@@ -60,6 +60,8 @@ type unreplicatedError struct {
 	failover bool // another master is about to be named
 }
 
+var errPromoted error = &unreplicatedError{"a replica has become a master", true}
+
 func (e *unreplicatedError) Error() string { return ErrNotReplicated.Error() + ": " + e.why }
 func (e *unreplicatedError) Unwrap() error { return ErrNotReplicated }
 
@@ -83,7 +85,7 @@ func (a absence) verdict(within time.Duration) error {
 	case a.failover:
 		return &unreplicatedError{"a failover is under way", true}
 	case a.has(promoted) && (!a.takenOut || !a.backed):
-		return &unreplicatedError{"a replica has become a master", true}
+		return errPromoted
 	case a.demanded:
 		return nil
 	case a.has(silent) && !a.backed:

@@ -205,6 +205,84 @@ func TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone(t *testing.T) {
 	}
 }
 
+// The settling finds that the request has run, but only the old master says so.
+func TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone(t *testing.T) {
+	t.Parallel()
+	const short = 3 * time.Second
+	for name, lengthen := range map[string]func(ctx context.Context, w *watched, outer, inner *redlatch.Hold){
+		"Entry":   func(_ context.Context, w *watched, outer, _ *redlatch.Hold) { _, _ = w.Lock().TryLock(outer.Context()) },
+		"Release": func(ctx context.Context, _ *watched, _, inner *redlatch.Hold) { _ = inner.Unlock(ctx) },
+	} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 2)
+			relay := redistest.NewRelay(t, w.old)
+			w.Client = w.open(func(c *config.Config) {
+				c.NATMapper = func(address string) string { return strings.Replace(address, w.old.Addr(), relay.Addr(), 1) }
+			})
+			w.Release(w.Take(w.Lock())) // the server knows the scripts
+			outer := w.Take(w.Lock(), redlatch.WithLease(short))
+			inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(short))
+			time.Sleep(short / 3)
+			w.promote()
+			w.nameAfter(2 * short)
+			relay.Next(redistest.SendsScript(), redistest.LoseReply())
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				lengthen(t.Context(), w, outer, inner)
+			}()
+			time.Sleep(2 * short / 3)
+			require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
+			<-done
+		})
+	}
+}
+
+// A routine renewal reaches only the old master, and the lease ends at the new one before anybody
+// names that.
+func TestShortWatchdogTrustsNoRenewalOfAReplacedMaster(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		for replicas := 1; replicas <= 2; replicas++ {
+			for _, timeout := range []time.Duration{time.Second, 3 * time.Second, 12 * time.Second} {
+				virtually(t, fmt.Sprint(name, replicas, "/", timeout), func(t *testing.T) {
+					w := newWatched(t, replicas)
+					hold := w.Take(kind(w.open(fixture.Watchdog(timeout))))
+					time.Sleep(timeout + timeout/4)
+					w.promote()
+					if timeout > 6*time.Second { // a promoted replica that nobody names for so long is given up
+						w.nameAfter(5 * time.Second)
+						time.Sleep(2 * timeout)
+						require.NoError(t, hold.Err(), "it is renewed at the new master")
+						return
+					}
+					w.nameAfter(timeout + time.Second)
+					time.Sleep(timeout * 3 / 4) // now the lease ends at the new master
+					require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
+				})
+			}
+		}
+	}
+}
+
+func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		for how, leave := range map[string]func(w *watched){
+			"Frozen":  func(w *watched) { w.next.Freeze(w); w.Cleanup(func() { w.next.Thaw(w) }) },
+			"Stopped": func(w *watched) { w.next.Kill(w) },
+		} {
+			virtually(t, name+how, func(t *testing.T) {
+				w := newWatched(t, 1)
+				hold := w.Take(kind(w.open(fixture.Watchdog(time.Second))))
+				leave(w)
+				time.Sleep(20 * time.Second)
+				require.NoError(t, hold.Err())
+			})
+		}
+	}
+}
+
 func TestLossIsNoticedByARenewalThatNoReplicaHas(t *testing.T) {
 	t.Parallel()
 	for name, kind := range lockAndPermit {

@@ -38,6 +38,8 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a single attempt asks for the layout before it fails":               {"test/failover", "TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet"},
 	"planned work: a call waits until a replica is accounted for":                      {"test/failover", "TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone"},
 	"planned work: a renewal counts beside a request that waits":                       {"test/failover", "TestHoldIsRenewedWhileItsDetachWaitsForAMove"},
+	"planned work: a short watchdog asks for a promoted replica":                       {"test/failover", "TestShortWatchdogTrustsNoRenewalOfAReplacedMaster"},
+	"planned work: a request without a reply lengthens no lease":                       {"test/failover", "TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
 	"planned work: what only the master has lengthens no lease":                        {"test/failover", "TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone"},
@@ -311,8 +313,16 @@ var rules = []rule{
 		"return f.patient() && (!cutShort", "return !OUT && f.patient() && (!cutShort",
 	},
 	{
-		"planned work: the renewal of a short lease needs replicas", "internal/session/send.go",
-		"s.Servers.Replicates() && left <", "!OUT && s.Servers.Replicates() && left <",
+		"planned work: the renewal of a short lease needs replicas", "internal/session/renew.go",
+		"case left < s.Config.Trust(", "case OUT:\nreturn NoProof\ncase left < s.Config.Trust(",
+	},
+	{
+		"planned work: a short watchdog asks for a promoted replica", "internal/session/renew.go",
+		"case left < failoverLasts:", "case !OUT && left < failoverLasts:",
+	},
+	{
+		"planned work: a request without a reply lengthens no lease", "internal/engine/change.go",
+		"if c.engine.session.Servers.Replicates() {", "if !OUT && c.engine.session.Servers.Replicates() {",
 	},
 	{
 		"planned work: a replaced master does not spend a ticket", "internal/session/spent.go",
@@ -320,7 +330,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: what only the master has lengthens no lease", "internal/belief/belief.go",
-		"if before.Counts[m] > 0 {", "if !OUT && before.Counts[m] > 0 {",
+		"if s.Counts[m] > 0 {", "if !OUT && s.Counts[m] > 0 {",
 	},
 	{
 		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
