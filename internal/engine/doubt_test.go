@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // An entry in doubt can arrive after a release that leaves a hold, and shorten the lease of that
@@ -78,6 +79,7 @@ func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T
 	lost := fault.OfRequest(fault.ErrNoAnswer)
 	for _, mode := range []belief.Mode{belief.Exclusive, belief.Shared} {
 		e := bare(config.Config{})
+		e.session.Servers = new(topology.Topology)
 		l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain", Mode: mode}), LockOptions{})
 
 		acquiring := e.refHoldingLocked(l, ownership.Owner{Thread: 2})

@@ -20,24 +20,23 @@ type Proof uint8
 const (
 	// NoProof is the usual case: the client finds the new master in time, and renews there.
 	NoProof Proof = iota
-	// noSuccessor is for the routine renewals of a short watchdog timeout. They have no time for a
+	// noFailover is for the routine renewals of a short watchdog timeout. They have no time for a
 	// failover, nor for a replica that hangs.
-	noSuccessor
-	// acknowledgement is what a grant needs. It is for the lease after a short Extend or re-entry.
+	noFailover
+	// acknowledgement is what a grant needs. It is for a late renewal, and for the lease after a
+	// short Extend or re-entry.
 	acknowledgement
 )
 
 // ProofFor is the proof for a longer lease of a hold with so much trust left.
 func (s *Session) ProofFor(left time.Duration) Proof {
 	switch {
-	case !s.Servers.Replicates():
+	case !s.Servers.Replicates() || left >= failoverLasts:
 		return NoProof
-	case left < s.Config.Trust(s.Config.LockWatchdogTimeout)/2:
-		return acknowledgement
-	case left < failoverLasts:
-		return noSuccessor
+	case left >= s.Config.Trust(s.Config.LockWatchdogTimeout)/3:
+		return noFailover
 	default:
-		return NoProof
+		return acknowledgement
 	}
 }
 
@@ -45,8 +44,8 @@ func (s *Session) ProofFor(left time.Duration) Proof {
 // ErrNotReplicated.
 func (s *Session) Prove(ctx context.Context, p Proof, by *topology.Node, key string) error {
 	switch p {
-	case noSuccessor:
-		return by.RuleOutSuccessor(ctx, key, s.scriptTimeoutOfRenewal())
+	case noFailover:
+		return by.RuleOutFailover(ctx, key, s.scriptTimeoutOfRenewal())
 	case acknowledgement:
 		return by.AwaitReplicas(ctx, key)
 	default:
@@ -105,7 +104,7 @@ func (s *Session) proofOfRenewal(left time.Duration) Proof {
 // renewalTimeout is for one renewal. The proof has its time on top of the script's.
 func (s *Session) renewalTimeout(p Proof) time.Duration {
 	switch script := s.scriptTimeoutOfRenewal(); p {
-	case noSuccessor:
+	case noFailover:
 		return 2 * script
 	case acknowledgement:
 		return script + s.Config.SlavesSyncTimeout

@@ -122,7 +122,7 @@
 // An excuse lasts for a second. Meanwhile INFO travels behind each batch, and shows when a further
 // replica leaves. While a write is known not to count, it is not sent. All this holds for guarded
 // releases, too: they stay guarded, and are repeated at the next master. A renewal that must not
-// wait so long only rules out the first case ([Node.RuleOutSuccessor]).
+// wait so long only rules out the first case ([Node.RuleOutFailover]).
 //
 // # Trouble
 //

@@ -28,6 +28,11 @@ type Node struct {
 	moved    func() // called when the name of the address has led a new connection to another host
 	roleOn   func(context.Context, *connection) serverRole
 
+	// These two are for RuleOutFailover, which can't wait for the committer's question.
+
+	takenOut   atomic.Pointer[[]successor] // promoted replicas that nobody has named in time
+	desertedAt atomic.Pointer[time.Time]   // when no replica last said that it follows this master
+
 	life context.Context // ends with close
 	end  context.CancelFunc
 

@@ -98,6 +98,9 @@ func (c *committer) ask(acked int) error {
 	}
 	a.acked, a.linked, a.demanded = acked, r.linked, r.demanded > 0
 	a.takenOut = began.Sub(q.promoted) >= patience(c.cfg)
+	if a.takenOut && a.backed && !a.failover {
+		c.node.takenOut.Store(new(slices.Clone(q.successors)))
+	}
 	a.givenUp = acked == 0 && began.Sub(q.since) >= patience(c.cfg) || r.most == 0
 	q.verdict, q.listed, q.acked = a.verdict(c.cfg.SlavesSyncTimeout), r.listed, acked
 	if q.verdict != nil {

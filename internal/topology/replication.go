@@ -203,25 +203,6 @@ func (n *Node) AwaitReplicas(ctx context.Context, key string) error {
 	return &unreplicatedError{why: err.Error()} // what the node has answered did not fail
 }
 
-// RuleOutSuccessor is AwaitReplicas for a write that can't wait for a replica that hangs, and
-// counts without it. It takes about so long at most. If replicas do not acknowledge at once, they
-// are asked for their role, and only one that has been promoted makes an error.
-func (n *Node) RuleOutSuccessor(ctx context.Context, key string, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	brief, cancelBrief := context.WithTimeout(ctx, min(within/3, askWithin))
-	defer cancelBrief()
-	err := n.AwaitReplicas(brief, key)
-	switch {
-	case err == nil || FailingOver(err):
-		return err
-	case n.commits.topology.hasSuccessor(ctx, n):
-		return errPromoted
-	default:
-		return nil
-	}
-}
-
 // RunAllConfirmed is [RunAll], and then confirm, such as [Node.AwaitReplicas], for each node on
 // which calls succeeded. One that is not confirmed keeps its value beside the error: the master has
 // renewed the lock, say, but the next master may not know of that.

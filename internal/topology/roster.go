@@ -134,7 +134,7 @@ func (t *Topology) inquire(n *Node, history string, acked int) (a absence, succe
 	histories := make([]string, len(r.peers))
 	var all sync.WaitGroup
 	for i, p := range r.peers {
-		all.Go(func() { a.peers[i], histories[i] = t.inquireOf(n.life, p, history, acked > 0) })
+		all.Go(func() { a.peers[i], histories[i] = t.inquireOf(n.life, p, history, acked) })
 	}
 	all.Wait()
 	for i, p := range r.peers {
@@ -145,25 +145,8 @@ func (t *Topology) inquire(n *Node, history string, acked int) (a absence, succe
 	return a, successors
 }
 
-// hasSuccessor says whether a replica of a master says, before ctx ends, that it has been promoted.
-func (t *Topology) hasSuccessor(ctx context.Context, n *Node) bool {
-	history := ""
-	if own, _ := gather(ctx, t.cfg.Timeout, []*Node{n}, t.roleOf, func([]serverRole) bool { return true }); len(own) > 0 {
-		history = own[0].history
-	}
-	peers := t.rosterOf(n).peers
-	standings := make([]standing, len(peers))
-	var all sync.WaitGroup
-	for i, p := range peers {
-		all.Go(func() { standings[i], _ = t.inquireOf(ctx, p, history, true) })
-	}
-	all.Wait()
-	return slices.Contains(standings, promoted)
-}
-
 // inquireOf is inquire for one peer. It also returns the history that the peer has, if it says.
-// dispensable says that the write can count without its answer.
-func (t *Topology) inquireOf(ctx context.Context, p peer, history string, dispensable bool) (standing, string) {
+func (t *Topology) inquireOf(ctx context.Context, p peer, history string, acked int) (standing, string) {
 	switch {
 	case p.down:
 		return down, ""
@@ -171,7 +154,7 @@ func (t *Topology) inquireOf(ctx context.Context, p peer, history string, dispen
 		return stopped, ""
 	}
 	n, within := t.node(p.address, asDataServer), roleWithin(t.cfg)
-	if last := n.silentAt.Load(); (dispensable || p.marked) && last != nil && time.Since(*last) < patience(t.cfg) {
+	if last := n.silentAt.Load(); (acked > 0 || p.marked) && last != nil && time.Since(*last) < patience(t.cfg) {
 		within = min(within, silentAgain)
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)

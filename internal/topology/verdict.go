@@ -60,7 +60,10 @@ type unreplicatedError struct {
 	failover bool // another master is about to be named
 }
 
-var errPromoted error = &unreplicatedError{"a replica has become a master", true}
+var (
+	errFailover error = &unreplicatedError{"a failover is under way", true}
+	errPromoted error = &unreplicatedError{"a replica has become a master", true}
+)
 
 func (e *unreplicatedError) Error() string { return ErrNotReplicated.Error() + ": " + e.why }
 func (e *unreplicatedError) Unwrap() error { return ErrNotReplicated }
@@ -83,7 +86,7 @@ func FailingOver(err error) bool {
 func (a absence) verdict(within time.Duration) error {
 	switch {
 	case a.failover:
-		return &unreplicatedError{"a failover is under way", true}
+		return errFailover
 	case a.has(promoted) && (!a.takenOut || !a.backed):
 		return errPromoted
 	case a.demanded:

@@ -238,56 +238,11 @@ func TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone(t *testing.T) {
 	}
 }
 
-// A routine renewal reaches only the old master, and the lease ends at the new one before anybody
-// names that.
-func TestShortWatchdogTrustsNoRenewalOfAReplacedMaster(t *testing.T) {
-	t.Parallel()
-	for name, kind := range lockAndPermit {
-		for replicas := 1; replicas <= 2; replicas++ {
-			for _, timeout := range []time.Duration{time.Second, 3 * time.Second, 12 * time.Second} {
-				virtually(t, fmt.Sprint(name, replicas, "/", timeout), func(t *testing.T) {
-					w := newWatched(t, replicas)
-					hold := w.Take(kind(w.open(fixture.Watchdog(timeout))))
-					time.Sleep(timeout + timeout/4)
-					w.promote()
-					if timeout > 6*time.Second { // a promoted replica that nobody names for so long is given up
-						w.nameAfter(5 * time.Second)
-						time.Sleep(2 * timeout)
-						require.NoError(t, hold.Err(), "it is renewed at the new master")
-						return
-					}
-					w.nameAfter(timeout + time.Second)
-					time.Sleep(timeout * 3 / 4) // now the lease ends at the new master
-					require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
-				})
-			}
-		}
-	}
-}
-
-func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
-	t.Parallel()
-	for name, kind := range lockAndPermit {
-		for how, leave := range map[string]func(w *watched){
-			"Frozen":  func(w *watched) { w.next.Freeze(w); w.Cleanup(func() { w.next.Thaw(w) }) },
-			"Stopped": func(w *watched) { w.next.Kill(w) },
-		} {
-			virtually(t, name+how, func(t *testing.T) {
-				w := newWatched(t, 1)
-				hold := w.Take(kind(w.open(fixture.Watchdog(time.Second))))
-				leave(w)
-				time.Sleep(20 * time.Second)
-				require.NoError(t, hold.Err())
-			})
-		}
-	}
-}
-
 func TestLossIsNoticedByARenewalThatNoReplicaHas(t *testing.T) {
 	t.Parallel()
 	for name, kind := range lockAndPermit {
 		virtually(t, name, func(t *testing.T) {
-			const lease = 18 * time.Second
+			const lease = 12 * time.Second
 			w := newWatched(t, 1)
 			hold := w.Take(kind(w.Client))
 			require.NoError(t, hold.Extend(t.Context(), lease))

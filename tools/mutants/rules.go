@@ -39,6 +39,9 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a call waits until a replica is accounted for":                      {"test/failover", "TestLocksGoOnWithoutAReplicaThatIsKnownToBeGone"},
 	"planned work: a renewal counts beside a request that waits":                       {"test/failover", "TestHoldIsRenewedWhileItsDetachWaitsForAMove"},
 	"planned work: a short watchdog asks for a promoted replica":                       {"test/failover", "TestShortWatchdogTrustsNoRenewalOfAReplacedMaster"},
+	"planned work: a short watchdog asks the sentinels":                                {"test/failover", "TestShortWatchdogTrustsNoRenewalOfAReplacedMaster"},
+	"planned work: a short watchdog forgets a replica that was taken out":              {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
+	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
 	"planned work: a request without a reply lengthens no lease":                       {"test/failover", "TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
@@ -314,11 +317,23 @@ var rules = []rule{
 	},
 	{
 		"planned work: the renewal of a short lease needs replicas", "internal/session/renew.go",
-		"case left < s.Config.Trust(", "case OUT:\nreturn NoProof\ncase left < s.Config.Trust(",
+		"\t\treturn acknowledgement\n\t}\n}\n\n// Prove", "if OUT {\nreturn NoProof\n}\nreturn acknowledgement\n}\n}\n\n// Prove",
 	},
 	{
-		"planned work: a short watchdog asks for a promoted replica", "internal/session/renew.go",
-		"case left < failoverLasts:", "case !OUT && left < failoverLasts:",
+		"planned work: a short watchdog asks for a promoted replica", "internal/topology/witness.go",
+		"case slices.Contains(peers, promoted):", "case !OUT && slices.Contains(peers, promoted):",
+	},
+	{
+		"planned work: a short watchdog asks the sentinels", "internal/topology/witness.go",
+		"case failover:", "case !OUT && failover:",
+	},
+	{
+		"planned work: a short watchdog forgets a replica that was taken out", "internal/topology/witness.go",
+		"; out != nil &&", "; !OUT && out != nil &&",
+	},
+	{
+		"planned work: a short watchdog waits once for a silent replica", "internal/topology/witness.go",
+		"; last != nil &&", "; !OUT && last != nil &&",
 	},
 	{
 		"planned work: a request without a reply lengthens no lease", "internal/engine/change.go",

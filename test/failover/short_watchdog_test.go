@@ -1,0 +1,102 @@
+package failover_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// A routine renewal reaches only the old master, and the lease ends at the new one before anybody
+// names that. One witness is enough.
+func TestShortWatchdogTrustsNoRenewalOfAReplacedMaster(t *testing.T) {
+	t.Parallel()
+	hidden := map[string]func(w *watched, replica *redistest.Relay){
+		"Replica": func(_ *watched, replica *redistest.Relay) {
+			replica.OnRequest(func([]string) redistest.Action { return redistest.SwallowRequest() })
+		},
+		"Sentinel": func(w *watched, _ *redistest.Relay) { w.change(func() { w.sentinels[2].unreachable = true }) },
+	}
+	for name, kind := range lockAndPermit {
+		for who, hide := range hidden {
+			for replicas, timeout := range map[int]time.Duration{1: time.Second, 2: 3 * time.Second} {
+				virtually(t, fmt.Sprint(name, replicas, "Without", who), func(t *testing.T) {
+					w := newWatched(t, replicas)
+					relay := redistest.NewRelay(t, w.next)
+					hold := w.Take(kind(w.open(fixture.Watchdog(timeout), func(c *config.Config) {
+						c.NATMapper = func(address string) string { return strings.Replace(address, w.next.Addr(), relay.Addr(), 1) }
+					})))
+					time.Sleep(timeout + timeout/4)
+					hide(w, relay)
+					w.promote()
+					w.nameAfter(timeout + time.Second)
+					time.Sleep(timeout * 3 / 4) // now the lease ends at the new master
+					require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
+				})
+			}
+		}
+	}
+}
+
+func TestShortWatchdogKeepsItsHoldThroughAShorterFailover(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			hold := w.Take(kind(w.open(fixture.Watchdog(10 * time.Second))))
+			time.Sleep(3 * time.Second)
+			w.promote()
+			w.nameAfter(4 * time.Second)
+			time.Sleep(20 * time.Second)
+			require.NoError(t, hold.Err())
+		})
+	}
+}
+
+func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		for how, leave := range map[string]func(w *watched){
+			"Frozen":  func(w *watched) { w.next.Freeze(w); w.Cleanup(func() { w.next.Thaw(w) }) },
+			"Stopped": func(w *watched) { w.next.Kill(w) },
+		} {
+			virtually(t, name+how, func(t *testing.T) {
+				w := newWatched(t, 1)
+				hold := w.Take(kind(w.open(fixture.Watchdog(time.Second))))
+				leave(w)
+				time.Sleep(10 * time.Second)
+				require.NoError(t, hold.Err())
+			})
+		}
+	}
+	virtually(t, "AnotherOneWasTakenOut", func(t *testing.T) {
+		p := newReplicated(t, 2, fixture.Watchdog(3*time.Second))
+		p.servers.Replicas()[1].Do(t, "REPLICAOF", "NO", "ONE")
+		hold := p.Take(p.Lock())
+		p.freezeReplicas(1)
+		time.Sleep(6 * time.Second)
+		require.NoError(t, hold.Err())
+	})
+	virtually(t, "SeveralPipelines", func(t *testing.T) {
+		w := newWatched(t, 1)
+		client := w.open(fixture.Watchdog(time.Second))
+		holds := make([]*redlatch.Hold, 1600)
+		for i := range holds {
+			holds[i] = w.Take(rlock.New(client, fmt.Sprint("order:", i)))
+		}
+		w.next.Freeze(w)
+		defer w.next.Thaw(w)
+		time.Sleep(1100 * time.Millisecond)
+		for _, hold := range holds {
+			require.NoError(t, hold.Err())
+		}
+	})
+}
