@@ -45,9 +45,11 @@ func (s *Session) ProofFor(left time.Duration) Proof {
 func (s *Session) Prove(ctx context.Context, p Proof, by *topology.Node, key string) error {
 	switch p {
 	case noFailover:
-		return by.RuleOutFailover(ctx, key, s.scriptTimeoutOfRenewal())
+		return by.RuleOutFailover(ctx, key, s.renewalTimeout())
 	case acknowledgement:
-		return by.AwaitReplicas(ctx, key)
+		limit := Within(ctx, s.renewalTimeout()+s.Config.SlavesSyncTimeout)
+		defer limit.End()
+		return by.AwaitReplicas(limit, key)
 	default:
 		return nil
 	}
@@ -58,25 +60,24 @@ func (s *Session) Prove(ctx context.Context, p Proof, by *topology.Node, key str
 // one.
 func (s *Session) Renew(calls []lua.Call[[]bool], left time.Duration) []lua.Result[[]bool] {
 	proof := s.proofOfRenewal(left)
-	ctx := Within(s.Life, s.renewalTimeout(proof))
+	ctx := Within(s.Life, s.renewalTimeout())
 	defer ctx.End()
 	if proof == NoProof {
 		return failedAll(s, topology.RunAll(ctx, s.Servers, calls))
 	}
 	return failedAll(s, topology.RunAllConfirmed(ctx, s.Servers, calls, func(by *topology.Node, key string) error {
-		return s.Prove(ctx, proof, by, key)
+		return s.Prove(s.Life, proof, by, key)
 	}))
 }
 
 // RenewOne is Renew for one script, which is redirected.
 func (s *Session) RenewOne(c lua.Call[[]bool], left time.Duration) ([]bool, error) {
-	proof := s.proofOfRenewal(left)
-	ctx := Within(s.Life, s.renewalTimeout(proof))
+	ctx := Within(s.Life, s.renewalTimeout())
 	defer ctx.End()
 	ctx.rank = topology.Urgent
 	renewed, by, err := topology.RunAndNode(ctx, s.Servers, c)
 	if err == nil {
-		err = s.Prove(ctx, proof, by, c.Keys[0])
+		err = s.Prove(s.Life, s.proofOfRenewal(left), by, c.Keys[0])
 	}
 	return renewed, s.Failed(err)
 }
@@ -101,20 +102,8 @@ func (s *Session) proofOfRenewal(left time.Duration) Proof {
 	return s.ProofFor(left)
 }
 
-// renewalTimeout is for one renewal. The proof has its time on top of the script's.
-func (s *Session) renewalTimeout(p Proof) time.Duration {
-	switch script := s.scriptTimeoutOfRenewal(); p {
-	case noFailover:
-		return 2 * script
-	case acknowledgement:
-		return script + s.Config.SlavesSyncTimeout
-	default:
-		return script
-	}
-}
-
-// scriptTimeoutOfRenewal is shorter than a command's if the watchdog timeout is short, so that
-// there is time for another try.
-func (s *Session) scriptTimeoutOfRenewal() time.Duration {
+// renewalTimeout is for the script of a renewal, and once more for its proof. With a short watchdog
+// timeout it is shorter than a command's, so that there is time for another try.
+func (s *Session) renewalTimeout() time.Duration {
 	return min(s.Config.Timeout, s.Config.LockWatchdogTimeout/6)
 }

@@ -200,12 +200,7 @@ func (t *Topology) askArbiters(n *Node) *roster {
 	defer cancel()
 	switch t.cfg.Servers.Mode() {
 	case config.ModeSentinel:
-		// All are asked: at first only one knows of a failover that an operator has asked for.
-		nodes := t.nodesAt(slices.Concat(t.seeds(), slices.Sorted(maps.Values(r.sentinels))), asSentinel)
-		views, _ := gather(ctx, t.cfg.Timeout, nodes, t.sentinelView, func(views []view) bool {
-			return quorum(len(views), len(r.sentinels)) || r.next(n.address, views).lacksReplica()
-		})
-		return r.next(n.address, related(&evidence{servers: r.sentinels, claims: []claim{{master: n.address, inForce: true}}}, views))
+		return t.rosterBySentinels(ctx, n)
 	case config.ModeCluster:
 		v, err := t.clusterView(ctx, n)
 		if err != nil {
@@ -217,6 +212,17 @@ func (t *Topology) askArbiters(n *Node) *roster {
 	default:
 		return r
 	}
+}
+
+// rosterBySentinels returns a master's roster by those sentinels that answer before ctx ends.
+func (t *Topology) rosterBySentinels(ctx context.Context, n *Node) *roster {
+	r := n.roster.Load()
+	// All are asked: at first only one knows of a failover that an operator has asked for.
+	nodes := t.nodesAt(slices.Concat(t.seeds(), slices.Sorted(maps.Values(r.sentinels))), asSentinel)
+	views, _ := gather(ctx, t.cfg.Timeout, nodes, t.sentinelView, func(views []view) bool {
+		return quorum(len(views), len(r.sentinels)) || r.next(n.address, views).lacksReplica()
+	})
+	return r.next(n.address, related(&evidence{servers: r.sentinels, claims: []claim{{master: n.address, inForce: true}}}, views))
 }
 
 // rosterOf is a master's roster as it is known without a question.

@@ -216,9 +216,7 @@ func TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone(t *testing.T) {
 		virtually(t, name, func(t *testing.T) {
 			w := newWatched(t, 2)
 			relay := redistest.NewRelay(t, w.old)
-			w.Client = w.open(func(c *config.Config) {
-				c.NATMapper = func(address string) string { return strings.Replace(address, w.old.Addr(), relay.Addr(), 1) }
-			})
+			w.Client = w.open(behind(w.old, relay))
 			w.Release(w.Take(w.Lock())) // the server knows the scripts
 			outer := w.Take(w.Lock(), redlatch.WithLease(short))
 			inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(short))

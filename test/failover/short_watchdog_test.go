@@ -1,6 +1,7 @@
 package failover_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -19,23 +20,20 @@ import (
 // names that. One witness is enough.
 func TestShortWatchdogTrustsNoRenewalOfAReplacedMaster(t *testing.T) {
 	t.Parallel()
-	hidden := map[string]func(w *watched, replica *redistest.Relay){
-		"Replica": func(_ *watched, replica *redistest.Relay) {
-			replica.OnRequest(func([]string) redistest.Action { return redistest.SwallowRequest() })
-		},
-		"Sentinel": func(w *watched, _ *redistest.Relay) { w.change(func() { w.sentinels[2].unreachable = true }) },
-	}
 	for name, kind := range lockAndPermit {
-		for who, hide := range hidden {
+		for _, silent := range []string{"Replica", "Leader", "ReplicaAndASentinel"} {
 			for replicas, timeout := range map[int]time.Duration{1: time.Second, 2: 3 * time.Second} {
-				virtually(t, fmt.Sprint(name, replicas, "Without", who), func(t *testing.T) {
+				virtually(t, fmt.Sprint(name, replicas, "Without", silent), func(t *testing.T) {
 					w := newWatched(t, replicas)
 					relay := redistest.NewRelay(t, w.next)
-					hold := w.Take(kind(w.open(fixture.Watchdog(timeout), func(c *config.Config) {
-						c.NATMapper = func(address string) string { return strings.Replace(address, w.next.Addr(), relay.Addr(), 1) }
-					})))
+					w.change(func() { w.sentinels[0].firewalled = silent == "ReplicaAndASentinel" })
+					hold := w.Take(kind(w.open(fixture.Watchdog(timeout), behind(w.next, relay))))
 					time.Sleep(timeout + timeout/4)
-					hide(w, relay)
+					if silent == "Leader" {
+						w.change(func() { w.sentinels[2].unreachable = true })
+					} else {
+						relay.OnRequest(func([]string) redistest.Action { return redistest.SwallowRequest() })
+					}
 					w.promote()
 					w.nameAfter(timeout + time.Second)
 					time.Sleep(timeout * 3 / 4) // now the lease ends at the new master
@@ -43,6 +41,33 @@ func TestShortWatchdogTrustsNoRenewalOfAReplacedMaster(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// The caller leaves before the witnesses have had their time.
+func TestInnerReleaseThatIsCutShortLengthensNoLease(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		const lease = 3 * time.Second
+		w := newWatched(t, 1)
+		w.Client = w.open(fixture.Watchdog(lease))
+		outer := w.Take(w.Lock(), redlatch.WithLease(lease))
+		inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(lease))
+		time.Sleep(lease / 3)
+		w.promote()
+		w.nameAfter(2 * lease)
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		_ = inner.Unlock(ended)
+		time.Sleep(2 * lease / 3)
+		require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
+	})
+}
+
+// behind lets a client reach a server through a relay.
+func behind(n *redistest.Node, relay *redistest.Relay) func(*config.Config) {
+	return func(c *config.Config) {
+		c.NATMapper = func(address string) string { return strings.Replace(address, n.Addr(), relay.Addr(), 1) }
 	}
 }
 
@@ -82,6 +107,18 @@ func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
 		p.servers.Replicas()[1].Do(t, "REPLICAOF", "NO", "ONE")
 		hold := p.Take(p.Lock())
 		p.freezeReplicas(1)
+		time.Sleep(6 * time.Second)
+		require.NoError(t, hold.Err())
+	})
+	virtually(t, "ARenewalHasNoReply", func(t *testing.T) {
+		w := newWatched(t, 1)
+		relay := redistest.NewRelay(t, w.old)
+		hold := w.Take(rlock.New(w.open(fixture.Watchdog(3*time.Second), behind(w.old, relay)), fixture.LockName))
+		w.next.Freeze(w)
+		defer w.next.Thaw(w)
+		late := make(chan struct{})
+		time.AfterFunc(2100*time.Millisecond, func() { close(late) })
+		relay.Next(redistest.SendsScript(), redistest.HoldReply(late))
 		time.Sleep(6 * time.Second)
 		require.NoError(t, hold.Err())
 	})

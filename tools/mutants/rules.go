@@ -42,6 +42,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog asks the sentinels":                                {"test/failover", "TestShortWatchdogTrustsNoRenewalOfAReplacedMaster"},
 	"planned work: a short watchdog forgets a replica that was taken out":              {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
 	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
+	"planned work: a short watchdog needs the witnesses' whole time":                   {"test/failover", "TestInnerReleaseThatIsCutShortLengthensNoLease"},
 	"planned work: a request without a reply lengthens no lease":                       {"test/failover", "TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
@@ -328,12 +329,16 @@ var rules = []rule{
 		"case failover:", "case !OUT && failover:",
 	},
 	{
+		"planned work: a short watchdog needs the witnesses' whole time", "internal/topology/witness.go",
+		"case ctx.Err() != nil:", "case !OUT && ctx.Err() != nil:",
+	},
+	{
 		"planned work: a short watchdog forgets a replica that was taken out", "internal/topology/witness.go",
 		"; out != nil &&", "; !OUT && out != nil &&",
 	},
 	{
 		"planned work: a short watchdog waits once for a silent replica", "internal/topology/witness.go",
-		"; last != nil &&", "; !OUT && last != nil &&",
+		"deserted := last != nil &&", "deserted := !OUT && last != nil &&",
 	},
 	{
 		"planned work: a request without a reply lengthens no lease", "internal/engine/change.go",
