@@ -30,6 +30,8 @@ SEED ?=
 REPLICAS ?=
 PAIRS ?= 10000000
 
+# The linters and the test runner are pinned in a module of their own, so that no user of Redlatch
+# depends on them.
 LINTER = $(abspath $(BUILD))/golangci-lint
 # Modules of their own, so that users of the locks alone do not get what these depend on. The one in
 # internal/testkit needs Docker, so make test leaves it out.
@@ -146,8 +148,11 @@ test-modules:
 	@scripts/setup.sh go cc redis prometheus
 	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},-race -count=1 -vet=off ./...); done
 
+# Without inlining the linter compiles in half the time. The packages that do most of its work keep
+# it, and are shared with the other tools.
 linter:
-	@scripts/linter.sh
+	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=) \
+		-ldflags='-s -w' -o $(LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 # Each module is found by its go.mod, so that a new one can't be forgotten. The linter compiles all
 # packages and their tests; with -race, it finds those that the tests have compiled.

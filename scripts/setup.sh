@@ -52,7 +52,7 @@ has_conda() { has micromamba || has mamba || has conda; }
 
 # Some tests need Redis 6.2, the oldest that is supported, and Debian has only a newer one.
 check_conda() {
-  has_conda || faults+=("micromamba, mamba or conda is needed for the servers and the linter of conda-forge: see https://mamba.readthedocs.io")
+  has_conda || faults+=("micromamba, mamba or conda is needed for the servers of conda-forge: see https://mamba.readthedocs.io")
 }
 
 check_redis() {
