@@ -11,14 +11,14 @@ import (
 
 // RuleOutFailover is [Node.AwaitReplicas] for a write that has no time for a replica that hangs,
 // and counts without it. If replicas do not acknowledge at once, they and the sentinels are asked.
-// Only a witness of a failover who answers within the time makes an error, or the end of ctx.
+// It fails if one of them reports a failover within the time, or if ctx ends before that.
 func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Duration) error {
 	asking, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	// A silent replica is not waited for again at once, or each pipeline of renewals would wait.
-	last := n.desertedAt.Load()
-	deserted := last != nil && time.Since(*last) < within
-	if !deserted {
+	last := n.noReplicaAt.Load()
+	noReplica := last != nil && time.Since(*last) < within
+	if !noReplica {
 		brief, cancel := context.WithTimeout(asking, min(within/3, askWithin))
 		defer cancel()
 		if err := n.AwaitReplicas(brief, key); err == nil || FailingOver(err) {
@@ -32,7 +32,7 @@ func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Dura
 	if t.cfg.Servers.Mode() == config.ModeSentinel {
 		all.Go(func() { failover = t.rosterBySentinels(asking, n).failover })
 	}
-	if !deserted {
+	if !noReplica {
 		peers = t.standings(asking, n)
 	}
 	all.Wait()
@@ -43,8 +43,8 @@ func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Dura
 		return errPromoted
 	case ctx.Err() != nil:
 		return &unreplicatedError{why: EndOf(ctx).Error()}
-	case !deserted && !slices.Contains(peers, following):
-		n.desertedAt.Store(new(time.Now()))
+	case !noReplica && !slices.Contains(peers, following):
+		n.noReplicaAt.Store(new(time.Now()))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package failover_test
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -178,6 +177,7 @@ func TestShortLeaseIsNotLengthenedByTheOldMasterAlone(t *testing.T) {
 	}
 }
 
+// If the reply is lost, the settling finds that the request has run, but only at the old master.
 func TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone(t *testing.T) {
 	t.Parallel()
 	const short = 3 * time.Second
@@ -186,53 +186,28 @@ func TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone(t *testing.T) {
 		"Entry":   func(_ context.Context, w *watched, outer, _ *redlatch.Hold) { _, _ = w.Lock().TryLock(outer.Context()) },
 		"Release": func(ctx context.Context, _ *watched, _, inner *redlatch.Hold) { _ = inner.Unlock(ctx) },
 	} {
-		virtually(t, name, func(t *testing.T) {
-			w := newWatched(t, 2)
-			outer := w.Take(w.Lock(), redlatch.WithLease(short))
-			inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(short))
-			time.Sleep(short / 3)
-			w.promote()
-			w.nameAfter(2 * short)
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				lengthen(t.Context(), w, outer, inner)
-			}()
-			time.Sleep(2 * short / 3)
-			require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
-			<-done
-		})
-	}
-}
-
-// The settling finds that the request has run, but only the old master says so.
-func TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone(t *testing.T) {
-	t.Parallel()
-	const short = 3 * time.Second
-	for name, lengthen := range map[string]func(ctx context.Context, w *watched, outer, inner *redlatch.Hold){
-		"Entry":   func(_ context.Context, w *watched, outer, _ *redlatch.Hold) { _, _ = w.Lock().TryLock(outer.Context()) },
-		"Release": func(ctx context.Context, _ *watched, _, inner *redlatch.Hold) { _ = inner.Unlock(ctx) },
-	} {
-		virtually(t, name, func(t *testing.T) {
-			w := newWatched(t, 2)
-			relay := redistest.NewRelay(t, w.old)
-			w.Client = w.open(behind(w.old, relay))
-			w.Release(w.Take(w.Lock())) // the server knows the scripts
-			outer := w.Take(w.Lock(), redlatch.WithLease(short))
-			inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(short))
-			time.Sleep(short / 3)
-			w.promote()
-			w.nameAfter(2 * short)
-			relay.Next(redistest.SendsScript(), redistest.LoseReply())
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				lengthen(t.Context(), w, outer, inner)
-			}()
-			time.Sleep(2 * short / 3)
-			require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
-			<-done
-		})
+		for reply, fate := range map[string]redistest.Action{"Answered": redistest.Pass(), "ReplyIsLost": redistest.LoseReply()} {
+			virtually(t, name+reply, func(t *testing.T) {
+				w := newWatched(t, 2)
+				relay := redistest.NewRelay(t, w.old)
+				w.Client = w.open(behind(w.old, relay))
+				w.Release(w.Take(w.Lock())) // the server knows the scripts
+				outer := w.Take(w.Lock(), redlatch.WithLease(short))
+				inner := w.TakeAs(outer.Context(), w.Lock(), redlatch.WithLease(short))
+				time.Sleep(short / 3)
+				w.promote()
+				w.nameAfter(2 * short)
+				relay.Next(redistest.SendsScript(), fate)
+				done := make(chan struct{})
+				go func() {
+					defer close(done)
+					lengthen(t.Context(), w, outer, inner)
+				}()
+				time.Sleep(2 * short / 3)
+				require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
+				<-done
+			})
+		}
 	}
 }
 
@@ -439,9 +414,7 @@ func TestClientOpensWhileItsMasterIsReplaced(t *testing.T) {
 		w.promote()
 		w.nameAfter(500 * time.Millisecond)
 		time.AfterFunc(700*time.Millisecond, paused.Down)
-		w.Client = w.open(func(c *config.Config) {
-			c.NATMapper = func(address string) string { return strings.Replace(address, w.old.Addr(), paused.Addr(), 1) }
-		})
+		w.Client = w.open(behind(w.old, paused))
 		w.RequireSoleHolder(w.Take(w.Lock()), 1)
 	})
 }

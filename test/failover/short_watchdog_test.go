@@ -2,8 +2,10 @@ package failover_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -125,10 +127,13 @@ func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
 	virtually(t, "SeveralPipelines", func(t *testing.T) {
 		w := newWatched(t, 1)
 		client := w.open(fixture.Watchdog(time.Second))
-		holds := make([]*redlatch.Hold, 1600)
-		for i := range holds {
-			holds[i] = w.Take(rlock.New(client, fmt.Sprint("order:", i)))
+		holds, errs := make([]*redlatch.Hold, 2100), make([]error, 2100)
+		var all sync.WaitGroup
+		for i := range holds { // all at once, so that their renewals are due together
+			all.Go(func() { holds[i], errs[i] = rlock.New(client, fmt.Sprint("order:", i)).Lock(t.Context()) })
 		}
+		all.Wait()
+		require.NoError(t, errors.Join(errs...))
 		w.next.Freeze(w)
 		defer w.next.Thaw(w)
 		time.Sleep(1100 * time.Millisecond)

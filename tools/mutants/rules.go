@@ -43,7 +43,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog forgets a replica that was taken out":              {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
 	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
 	"planned work: a short watchdog needs the witnesses' whole time":                   {"test/failover", "TestInnerReleaseThatIsCutShortLengthensNoLease"},
-	"planned work: a request without a reply lengthens no lease":                       {"test/failover", "TestRequestWithoutAReplyLengthensNoLeaseAtTheOldMasterAlone"},
+	"planned work: a request without a reply lengthens no lease":                       {"test/failover", "TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
 	"planned work: a replaced master does not spend a ticket":                          {"test/failover", "TestReplacedMasterIsNotBelievedThatATicketIsSpent"},
 	"planned work: what only the master has lengthens no lease":                        {"test/failover", "TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone"},
@@ -338,7 +338,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a short watchdog waits once for a silent replica", "internal/topology/witness.go",
-		"deserted := last != nil &&", "deserted := !OUT && last != nil &&",
+		"noReplica := last != nil &&", "noReplica := !OUT && last != nil &&",
 	},
 	{
 		"planned work: a request without a reply lengthens no lease", "internal/engine/change.go",
