@@ -80,7 +80,7 @@ test-all:
 	@scripts/side-by-side.sh test-root test-tools test-modules test-views
 
 test-quick: export RAPID_SEED ?= 1
-test-quick: ## the library's tests that need only Go; about a minute
+test-quick: ## the library's tests that need only Go; about two minutes
 	@scripts/test-quick.sh $(PKGS)
 
 # The longest packages begin first, or one of them would run alone in the end.
