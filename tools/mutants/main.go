@@ -62,11 +62,11 @@ func run(ctx context.Context, schedules, sequences int, only string, checkOnly b
 	}
 	simulation := &finder{
 		name: "schedule", test: "SchedulesBreakNoPromise", found: regexp.MustCompile(`after (\d+) schedules`),
-		settings: []string{"REDLATCH_SEED=1", "REDLATCH_SCHEDULES=" + strconv.Itoa(schedules)},
+		settings: []string{"REDLATCH_SEED=1", "REDLATCH_SCHEDULES=" + strconv.Itoa(schedules)}, patience: searchPatience,
 	}
 	belief := &finder{
 		name: "belief sequence", test: "HoldsBelieveWhatTheServerProtects", found: regexp.MustCompile(`sequence (\d+),`),
-		settings: []string{"REDLATCH_BELIEF_SEQUENCES=" + strconv.Itoa(sequences)},
+		settings: []string{"REDLATCH_BELIEF_SEQUENCES=" + strconv.Itoa(sequences)}, patience: searchPatience,
 	}
 	if err := errors.Join(simulation.build(ctx, root, "test/sim", simulated, folder), belief.build(ctx, root, "test/belief", mutants, folder)); err != nil {
 		return err
@@ -95,7 +95,7 @@ func buildGuards(ctx context.Context, root, folder string, mutants overlay, only
 		}
 		guard, known := built[g.folder]
 		if !known {
-			guard = finder{name: "test", found: regexp.MustCompile(`--- FAIL: (\w+)`)}
+			guard = finder{name: "test", found: regexp.MustCompile(`--- FAIL: (\w+)`), patience: guardPatience}
 			if err := guard.build(ctx, root, g.folder, mutants, folder); err != nil {
 				return nil, err
 			}
@@ -143,12 +143,19 @@ func find(ctx context.Context, finders []*finder, rule int) (found string) {
 	return ""
 }
 
+// How long a finder may take. Without its rule, it can wait for ever.
+const (
+	guardPatience  = 2 * time.Minute
+	searchPatience = 10 * time.Minute
+)
+
 // finder is a test that can notice a missing rule.
 type finder struct {
 	name     string
 	test     string
 	found    *regexp.Regexp // finds the number of the run, or the name of the test, in the output
 	settings []string
+	patience time.Duration
 	program  string
 	folder   string // where it runs
 }
@@ -175,8 +182,7 @@ func (f *finder) build(ctx context.Context, root, tested string, o overlay, fold
 // find returns where the test fails without a rule; rule 0 is none. It is empty when the test does
 // not fail.
 func (f *finder) find(ctx context.Context, rule int) string {
-	const patience = 10 * time.Minute
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, f.patience)
 	defer cancel()
 	// Without a rule, a schedule can go on for ever and take all memory. 8 GB is much more than the
 	// tests need.
