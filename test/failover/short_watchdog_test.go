@@ -142,3 +142,27 @@ func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
 		}
 	})
 }
+
+// The renewal of one hold has just found the replica silent, so that of the next does not ask it.
+func TestSentinelStopsARenewalWhileTheReplicaIsKnownToBeSilent(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		virtually(t, name, func(t *testing.T) {
+			const timeout = 3 * time.Second
+			w := newWatched(t, 1)
+			client := w.open(fixture.Watchdog(timeout))
+			first := w.Take(rlock.New(client, "first"))
+			time.Sleep(700 * time.Millisecond)
+			hold := w.Take(kind(client))
+			leaseEnds, trusted := time.Now().Add(timeout), first.ValidUntil()
+			w.next.Freeze(w)
+			time.Sleep(900 * time.Millisecond)
+			require.True(t, first.ValidUntil().After(trusted), "renewed without the replica")
+			w.next.Thaw(w)
+			w.promote()
+			w.nameAfter(2 * timeout)
+			time.Sleep(time.Until(leaseEnds))
+			require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
+		})
+	}
+}
