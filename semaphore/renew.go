@@ -32,6 +32,7 @@ type target struct {
 	keys   lua.CounterKeys
 	lease  time.Duration // 0: they are only looked for
 	beside time.Duration // see renewal
+	proof  session.Proof
 }
 
 // lag is by how much the server's clock may be behind; negative: by any time.
@@ -56,27 +57,26 @@ func (t target) trustLocked(h *hold) time.Duration {
 	return trust
 }
 
-// renewAll renews holds in the background. Each master has a goroutine of its own, so that a slow
-// or dead one delays only its own holds.
+// renewAll renews holds in the background. Each lane has a goroutine of its own.
 func (w *watchdog) renewAll(due []*hold) {
 	s := w.session
-	filling, masters := make(map[target]*batch), make(map[*topology.Node][]*batch)
+	filling, lanes := make(map[target]*batch), make(map[session.Lane][]*batch)
 	for _, h := range due {
-		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease, beside: h.renewal.beside}
+		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease, beside: h.renewal.beside, proof: h.renewal.proof}
 		b := filling[to]
 		if b == nil || b.permits+h.permits() > permitsAtOnce {
-			n := s.Servers.Master(to.keys.Counter)
+			lane := session.Lane{Master: s.Servers.Master(to.keys.Counter), Proof: to.proof}
 			b = &batch{target: to}
-			filling[to], masters[n] = b, append(masters[n], b)
+			filling[to], lanes[lane] = b, append(lanes[lane], b)
 		}
 		b.holds, b.permits = append(b.holds, h), b.permits+h.permits()
 	}
-	for _, batches := range masters {
+	for _, batches := range lanes {
 		s.Go(func() { w.renewOn(batches) })
 	}
 }
 
-// renewOn sends the batches of one master, one pipeline after the other. After the connection
+// renewOn sends the batches of one lane, one pipeline after the other. After the connection
 // broke, the others are not sent: they would fail too.
 func (w *watchdog) renewOn(batches []*batch) {
 	var broken, last error

@@ -41,10 +41,9 @@ func (r renewing) renewal() kinds.Renewal {
 	return kinds.Renewal{Key: r.holding.lock.Key, Owner: r.holding.owner(), Exclusive: r.exclusive, Shared: r.shared}
 }
 
-// batches splits holdings into what one script renews, and groups that by master, so that a slow or
-// dead one delays only its own.
-func (e *Engine) batches(due map[group][]*holding) map[*topology.Node][][]*holding {
-	masters := make(map[*topology.Node][][]*holding)
+// batches splits holdings into what one script renews, and groups that by lane.
+func (e *Engine) batches(due map[group][]*holding) map[session.Lane][][]*holding {
+	lanes := make(map[session.Lane][][]*holding)
 	for g, same := range due {
 		size := e.cfg.LockWatchdogBatchSize
 		if values := len(same[0].lock.Kind.Values); values > 0 {
@@ -53,13 +52,13 @@ func (e *Engine) batches(due map[group][]*holding) map[*topology.Node][][]*holdi
 		if e.session.Servers.Literal() {
 			size = 1
 		}
-		n := e.session.Servers.MasterOf(g.hashSlot)
-		masters[n] = slices.AppendSeq(masters[n], slices.Chunk(same, size))
+		lane := session.Lane{Master: e.session.Servers.MasterOf(g.hashSlot), Proof: g.proof}
+		lanes[lane] = slices.AppendSeq(lanes[lane], slices.Chunk(same, size))
 	}
-	return masters
+	return lanes
 }
 
-// renewAll renews the holdings of one master, in up to three steps:
+// renewAll renews the holdings of one lane, in up to three steps:
 //
 //  1. It sends a batch in each script, and many scripts in one pipeline.
 //  2. If the keys of a batch were refused, it sends a script for each of its locks. That happens

@@ -30,7 +30,7 @@ func oneByOne(cfg config.Config) config.Config {
 func (e *Engine) batchesOf(holdings []*holding) (batches [][]*holding) {
 	due := make(map[group][]*holding)
 	for _, h := range holdings {
-		due[e.groupOf(h)] = append(due[e.groupOf(h)], h)
+		due[e.groupOfLocked(h, e.now())] = append(due[e.groupOfLocked(h, e.now())], h)
 	}
 	for _, batches = range e.batches(due) {
 	}
@@ -141,7 +141,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 			}
 			var due map[group][]*holding
 			require.GreaterOrEqual(t, e.unlocksIn(func() { due = e.dueNow(now).renew }), number/holdingsAtOnce+1)
-			require.Len(t, due[e.groupOf(&holding{lock: lock})], number)
+			require.Len(t, due[group{format: plainKind.Format}], number)
 			require.GreaterOrEqual(t, e.unlocksIn(func() { require.Len(t, e.session.Holds(), number) }), number/holdingsAtOnce+1)
 		})
 	}
@@ -200,10 +200,10 @@ func TestOnlyUsualRenewalsAreBatchedEarly(t *testing.T) {
 			due := e.dueNow(now).renew
 			require.Len(t, due, 1)
 			if c.early {
-				require.Equal(t, []*holding{first, other}, due[e.groupOf(first)])
+				require.Equal(t, []*holding{first, other}, due[e.groupOfLocked(first, now)])
 				require.Equal(t, inFlight, other.renewal.state)
 			} else {
-				require.Equal(t, []*holding{first}, due[e.groupOf(first)])
+				require.Equal(t, []*holding{first}, due[e.groupOfLocked(first, now)])
 				require.Equal(t, c.renewal, other.renewal)
 			}
 		})

@@ -23,15 +23,17 @@ const (
 	// noFailover is for the routine renewals of a short watchdog timeout. They have no time for a
 	// failover, nor for a replica that hangs.
 	noFailover
-	// acknowledgement is what a grant needs. It is for a late renewal, and for the lease after a
-	// short Extend or re-entry.
+	// acknowledgement is what a grant needs. It is for a late renewal, for the lease after a short
+	// Extend or re-entry, and for all where the config demands replicas.
 	acknowledgement
 )
 
 // ProofFor is the proof for a longer lease of a hold with so much trust left.
 func (s *Session) ProofFor(left time.Duration) Proof {
 	switch {
-	case !s.Servers.Replicates() || left >= failoverLasts:
+	case s.Config.CheckLockSyncedSlaves.Count() > 0:
+		return acknowledgement
+	case left >= failoverLasts || !s.Servers.Replicates():
 		return NoProof
 	case left >= s.Config.Trust(s.Config.LockWatchdogTimeout)/3:
 		return noFailover
@@ -55,11 +57,18 @@ func (s *Session) Prove(ctx context.Context, p Proof, by *topology.Node, key str
 	}
 }
 
+// Lane is what the renewals of one pipeline have in common. So a slow or dead master delays only
+// its own, and a replica that hangs only those that need it.
+type Lane struct {
+	Master *topology.Node
+	Proof  Proof
+}
+
 // Renew is All for renewals. left is the least trust that one of their holds has left. A renewal
 // without its proof fails with ErrNotReplicated: the next master may end the lock earlier than this
 // one.
 func (s *Session) Renew(calls []lua.Call[[]bool], left time.Duration) []lua.Result[[]bool] {
-	proof := s.proofOfRenewal(left)
+	proof := s.ProofFor(left)
 	ctx := Within(s.Life, s.renewalTimeout())
 	defer ctx.End()
 	if proof == NoProof {
@@ -77,7 +86,7 @@ func (s *Session) RenewOne(c lua.Call[[]bool], left time.Duration) ([]bool, erro
 	ctx.rank = topology.Urgent
 	renewed, by, err := topology.RunAndNode(ctx, s.Servers, c)
 	if err == nil {
-		err = s.Prove(s.Life, s.proofOfRenewal(left), by, c.Keys[0])
+		err = s.Prove(s.Life, s.ProofFor(left), by, c.Keys[0])
 	}
 	return renewed, s.Failed(err)
 }
@@ -93,13 +102,6 @@ func Renewed(result lua.Result[[]bool], i int) (held bool, err error) {
 	default:
 		return false, result.Err
 	}
-}
-
-func (s *Session) proofOfRenewal(left time.Duration) Proof {
-	if s.Config.CheckLockSyncedSlaves.Count() > 0 {
-		return acknowledgement
-	}
-	return s.ProofFor(left)
 }
 
 // renewalTimeout is for the script of a renewal, and once more for its proof. With a short watchdog
