@@ -30,8 +30,8 @@ type Node struct {
 
 	// These two are for RuleOutFailover, which can't wait for the committer's question.
 
-	takenOut    atomic.Pointer[[]successor] // promoted replicas that nobody has named in time
-	noReplicaAt atomic.Pointer[time.Time]   // when it last asked, and no replica of this master answered
+	takenOut atomic.Pointer[[]successor] // promoted replicas that nobody has named in time
+	silence  atomic.Pointer[silence]     // the last one of this master's replicas
 
 	life context.Context // ends with close
 	end  context.CancelFunc

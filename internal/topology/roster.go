@@ -200,7 +200,7 @@ func (t *Topology) askArbiters(n *Node) *roster {
 	defer cancel()
 	switch t.cfg.Servers.Mode() {
 	case config.ModeSentinel:
-		return t.rosterBySentinels(ctx, n)
+		return r.bySentinels(n.address, t.sentinelViews(ctx, n, t.sentinelsOf(n)))
 	case config.ModeCluster:
 		v, err := t.clusterView(ctx, n)
 		if err != nil {
@@ -214,15 +214,24 @@ func (t *Topology) askArbiters(n *Node) *roster {
 	}
 }
 
-// rosterBySentinels returns a master's roster by those sentinels that answer before ctx ends.
-func (t *Topology) rosterBySentinels(ctx context.Context, n *Node) *roster {
+// sentinelsOf returns the addresses of all sentinels of a master. At first only one knows of a
+// failover that an operator has asked for.
+func (t *Topology) sentinelsOf(n *Node) []string {
+	return slices.Concat(t.seeds(), slices.Sorted(maps.Values(n.roster.Load().sentinels)))
+}
+
+// sentinelViews returns the views of those sentinels of a master that answer before ctx ends.
+func (t *Topology) sentinelViews(ctx context.Context, n *Node, sentinels []string) []view {
 	r := n.roster.Load()
-	// All are asked: at first only one knows of a failover that an operator has asked for.
-	nodes := t.nodesAt(slices.Concat(t.seeds(), slices.Sorted(maps.Values(r.sentinels))), asSentinel)
-	views, _ := gather(ctx, t.cfg.Timeout, nodes, t.sentinelView, func(views []view) bool {
+	views, _ := gather(ctx, t.cfg.Timeout, t.nodesAt(sentinels, asSentinel), t.sentinelView, func(views []view) bool {
 		return quorum(len(views), len(r.sentinels)) || r.next(n.address, views).lacksReplica()
 	})
-	return r.next(n.address, related(&evidence{servers: r.sentinels, claims: []claim{{master: n.address, inForce: true}}}, views))
+	return views
+}
+
+// bySentinels is next for views among which can be those of foreign sentinels.
+func (r *roster) bySentinels(master string, views []view) *roster {
+	return r.next(master, related(&evidence{servers: r.sentinels, claims: []claim{{master: master, inForce: true}}}, views))
 }
 
 // rosterOf is a master's roster as it is known without a question.

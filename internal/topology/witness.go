@@ -9,15 +9,25 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
+// silence is a question that no replica has answered.
+type silence struct {
+	at    time.Time
+	views []view // of the sentinels that have answered
+}
+
+func (s *silence) lacks(sentinel string) bool {
+	return !slices.ContainsFunc(s.views, func(v view) bool { return v.at == sentinel })
+}
+
 // RuleOutFailover is [Node.AwaitReplicas] for a write that has no time for a replica that hangs,
 // and counts without it. If replicas do not acknowledge at once, they and the sentinels are asked.
 // It fails if one of them reports a failover within the time, or if ctx ends before that.
 func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Duration) error {
 	asking, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	// A silent replica is not waited for again at once, or each pipeline of renewals would wait.
-	last := n.noReplicaAt.Load()
-	noReplica := last != nil && time.Since(*last) < within
+	// Who was silent is not waited for again at once, or each pipeline of renewals would wait.
+	last := n.silence.Load()
+	noReplica := last != nil && time.Since(last.at) < within
 	if !noReplica {
 		brief, cancel := context.WithTimeout(asking, min(within/3, askWithin))
 		defer cancel()
@@ -26,25 +36,30 @@ func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Dura
 		}
 	}
 	t := n.commits.topology
-	var failover bool
+	roster := n.roster.Load()
+	var views []view
 	var peers []standing
 	var all sync.WaitGroup
 	if t.cfg.Servers.Mode() == config.ModeSentinel {
-		all.Go(func() { failover = t.rosterBySentinels(asking, n).failover })
+		sentinels := t.sentinelsOf(n)
+		if noReplica {
+			sentinels = slices.DeleteFunc(sentinels, last.lacks)
+		}
+		all.Go(func() { views = t.sentinelViews(asking, n, sentinels) })
 	}
 	if !noReplica {
 		peers = t.standings(asking, n)
 	}
 	all.Wait()
 	switch {
-	case failover:
+	case roster.bySentinels(n.address, views).failover:
 		return errFailover
 	case slices.Contains(peers, promoted):
 		return errPromoted
 	case ctx.Err() != nil:
 		return &unreplicatedError{why: EndOf(ctx).Error()}
 	case !noReplica && !slices.Contains(peers, following):
-		n.noReplicaAt.Store(new(time.Now()))
+		n.silence.Store(&silence{time.Now(), views})
 	}
 	return nil
 }

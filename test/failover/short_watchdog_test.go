@@ -124,23 +124,31 @@ func TestShortWatchdogOutlastsAReplicaThatIsAway(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		require.NoError(t, hold.Err())
 	})
-	virtually(t, "SeveralPipelines", func(t *testing.T) {
-		w := newWatched(t, 1)
-		client := w.open(fixture.Watchdog(time.Second))
-		holds, errs := make([]*redlatch.Hold, 2100), make([]error, 2100)
-		var all sync.WaitGroup
-		for i := range holds { // all at once, so that their renewals are due together
-			all.Go(func() { holds[i], errs[i] = rlock.New(client, fmt.Sprint("order:", i)).Lock(t.Context()) })
-		}
-		all.Wait()
-		require.NoError(t, errors.Join(errs...))
-		w.next.Freeze(w)
-		defer w.next.Thaw(w)
-		time.Sleep(1100 * time.Millisecond)
-		for _, hold := range holds {
-			require.NoError(t, hold.Err())
-		}
-	})
+}
+
+// A replica and a sentinel often share a host.
+func TestShortWatchdogWaitsOnceForAllPipelines(t *testing.T) {
+	t.Parallel()
+	for name, sentinelToo := range map[string]bool{"SilentReplica": false, "SilentReplicaAndSentinel": true} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			w.change(func() { w.sentinels[0].firewalled = sentinelToo })
+			client := w.open(fixture.Watchdog(time.Second))
+			holds, errs := make([]*redlatch.Hold, 2100), make([]error, 2100)
+			var all sync.WaitGroup
+			for i := range holds { // all at once, so that their renewals are due together
+				all.Go(func() { holds[i], errs[i] = rlock.New(client, fmt.Sprint("order:", i)).Lock(t.Context()) })
+			}
+			all.Wait()
+			require.NoError(t, errors.Join(errs...))
+			w.next.Freeze(w)
+			defer w.next.Thaw(w)
+			time.Sleep(1100 * time.Millisecond)
+			for _, hold := range holds {
+				require.NoError(t, hold.Err())
+			}
+		})
+	}
 }
 
 // The renewal of one hold has just found the replica silent, so that of the next does not ask it.

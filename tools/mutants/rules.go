@@ -41,7 +41,11 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog asks for a promoted replica":                       {"test/failover", "TestShortWatchdogTrustsNoRenewalOfAReplacedMaster"},
 	"planned work: a short watchdog asks the sentinels":                                {"test/failover", "TestShortWatchdogTrustsNoRenewalOfAReplacedMaster"},
 	"planned work: a short watchdog forgets a replica that was taken out":              {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
-	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
+	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
+	"planned work: a short watchdog waits once for a silent sentinel":                  {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
+	"planned work: each longer lease needs the demanded replicas":                      {"test/failover", "TestInnerReleaseLengthensNoLeaseWithoutTheDemandedReplica"},
+	"planned work: a lock is renewed apart from those that need replicas":              {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
+	"planned work: a permit is renewed apart from those that need replicas":            {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
 	"planned work: a short watchdog needs the witnesses' whole time":                   {"test/failover", "TestInnerReleaseThatIsCutShortLengthensNoLease"},
 	"planned work: a request without a reply lengthens no lease":                       {"test/failover", "TestNoRequestLengthensAShortLeaseAtTheOldMasterAlone"},
 	"planned work: the renewal of a short lease needs replicas":                        {"test/failover", "TestShortLeaseIsNotLengthenedByTheOldMasterAlone"},
@@ -326,7 +330,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a short watchdog asks the sentinels", "internal/topology/witness.go",
-		"case failover:", "case !OUT && failover:",
+		"case roster.bySentinels(", "case !OUT && roster.bySentinels(",
 	},
 	{
 		"planned work: a short watchdog needs the witnesses' whole time", "internal/topology/witness.go",
@@ -339,6 +343,22 @@ var rules = []rule{
 	{
 		"planned work: a short watchdog waits once for a silent replica", "internal/topology/witness.go",
 		"noReplica := last != nil &&", "noReplica := !OUT && last != nil &&",
+	},
+	{
+		"planned work: a short watchdog waits once for a silent sentinel", "internal/topology/witness.go",
+		"if noReplica {", "if !OUT && noReplica {",
+	},
+	{
+		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
+		"case s.Config.CheckLockSyncedSlaves.Count() > 0:", "case !OUT && s.Config.CheckLockSyncedSlaves.Count() > 0:",
+	},
+	{
+		"planned work: a lock is renewed apart from those that need replicas", "internal/engine/renew.go",
+		"lanes[lane] = slices", "if OUT {\nlane.Proof = 0\n}\nlanes[lane] = slices",
+	},
+	{
+		"planned work: a permit is renewed apart from those that need replicas", "semaphore/renew.go",
+		"b = &batch{target: to}", "if OUT {\nlane.Proof = 0\n}\nb = &batch{target: to}",
 	},
 	{
 		"planned work: a request without a reply lengthens no lease", "internal/engine/change.go",
