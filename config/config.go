@@ -131,7 +131,8 @@ type Config struct {
 	// this time at the latest.
 	//
 	// Redisson accepts any value above 0. Below 100 ms, a renewal would be due every 33 ms, and an
-	// ordinary garbage collection pause could lose the lock.
+	// ordinary garbage collection pause could lose the lock. With replicas, keep it at 20 s or
+	// more: a shorter lease can end during a failover. See docs/maintenance.md.
 	// Range: 100 ms to MaxLease, in whole milliseconds; the rest is cut off. 0 means the default,
 	// 30 s.
 	// YAML: lockWatchdogTimeout.
