@@ -15,8 +15,22 @@ type silence struct {
 	views []view // of the sentinels that have answered
 }
 
-func (s *silence) lacks(sentinel string) bool {
-	return !slices.ContainsFunc(s.views, func(v view) bool { return v.at == sentinel })
+// askAgain asks the sentinels of a master, and hardly waits for those that were silent.
+func (s *silence) askAgain(ctx context.Context, n *Node) []view {
+	t := n.commits.topology
+	var heard, silent []string
+	for _, address := range t.sentinelsOf(n) {
+		if slices.ContainsFunc(s.views, func(v view) bool { return v.at == address }) {
+			heard = append(heard, address)
+		} else {
+			silent = append(silent, address)
+		}
+	}
+	brief, cancel := context.WithTimeout(ctx, silentAgain)
+	defer cancel()
+	back := make(chan []view, 1)
+	go func() { back <- t.sentinelViews(brief, n, silent) }()
+	return append(t.sentinelViews(ctx, n, heard), <-back...)
 }
 
 // RuleOutFailover is [Node.AwaitReplicas] for a write that has no time for a replica that hangs,
@@ -40,12 +54,12 @@ func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Dura
 	var views []view
 	var peers []standing
 	var all sync.WaitGroup
-	if t.cfg.Servers.Mode() == config.ModeSentinel {
-		sentinels := t.sentinelsOf(n)
-		if noReplica {
-			sentinels = slices.DeleteFunc(sentinels, last.lacks)
-		}
-		all.Go(func() { views = t.sentinelViews(asking, n, sentinels) })
+	switch {
+	case t.cfg.Servers.Mode() != config.ModeSentinel:
+	case noReplica:
+		views = last.askAgain(asking, n)
+	default:
+		all.Go(func() { views = t.sentinelViews(asking, n, t.sentinelsOf(n)) })
 	}
 	if !noReplica {
 		peers = t.standings(asking, n)

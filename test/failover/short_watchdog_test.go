@@ -155,22 +155,26 @@ func TestShortWatchdogWaitsOnceForAllPipelines(t *testing.T) {
 func TestSentinelStopsARenewalWhileTheReplicaIsKnownToBeSilent(t *testing.T) {
 	t.Parallel()
 	for name, kind := range lockAndPermit {
-		virtually(t, name, func(t *testing.T) {
-			const timeout = 3 * time.Second
-			w := newWatched(t, 1)
-			client := w.open(fixture.Watchdog(timeout))
-			first := w.Take(rlock.New(client, "first"))
-			time.Sleep(700 * time.Millisecond)
-			hold := w.Take(kind(client))
-			leaseEnds, trusted := time.Now().Add(timeout), first.ValidUntil()
-			w.next.Freeze(w)
-			time.Sleep(900 * time.Millisecond)
-			require.True(t, first.ValidUntil().After(trusted), "renewed without the replica")
-			w.next.Thaw(w)
-			w.promote()
-			w.nameAfter(2 * timeout)
-			time.Sleep(time.Until(leaseEnds))
-			require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
-		})
+		for leader, away := range map[string]bool{"LeaderHasAnswered": false, "LeaderWasAway": true} {
+			virtually(t, name+leader, func(t *testing.T) {
+				const timeout = 3 * time.Second
+				w := newWatched(t, 1)
+				client := w.open(fixture.Watchdog(timeout))
+				first := w.Take(rlock.New(client, "first"))
+				time.Sleep(700 * time.Millisecond)
+				hold := w.Take(kind(client))
+				leaseEnds, trusted := time.Now().Add(timeout), first.ValidUntil()
+				w.next.Freeze(w)
+				w.change(func() { w.sentinels[2].unreachable = away })
+				time.Sleep(900 * time.Millisecond)
+				require.True(t, first.ValidUntil().After(trusted), "renewed without the replica")
+				w.next.Thaw(w)
+				w.change(func() { w.sentinels[2].unreachable = false })
+				w.promote()
+				w.nameAfter(2 * timeout)
+				time.Sleep(time.Until(leaseEnds))
+				require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
+			})
+		}
 	}
 }

@@ -43,6 +43,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog forgets a replica that was taken out":              {"test/failover", "TestShortWatchdogOutlastsAReplicaThatIsAway"},
 	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
 	"planned work: a short watchdog waits once for a silent sentinel":                  {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
+	"planned work: a short watchdog hears a sentinel that is back":                     {"test/failover", "TestSentinelStopsARenewalWhileTheReplicaIsKnownToBeSilent"},
 	"planned work: each longer lease needs the demanded replicas":                      {"test/failover", "TestInnerReleaseLengthensNoLeaseWithoutTheDemandedReplica"},
 	"planned work: a lock is renewed apart from those that need replicas":              {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
 	"planned work: a permit is renewed apart from those that need replicas":            {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
@@ -346,7 +347,11 @@ var rules = []rule{
 	},
 	{
 		"planned work: a short watchdog waits once for a silent sentinel", "internal/topology/witness.go",
-		"if noReplica {", "if !OUT && noReplica {",
+		"case noReplica:", "case !OUT && noReplica:",
+	},
+	{
+		"planned work: a short watchdog hears a sentinel that is back", "internal/topology/witness.go",
+		"silent = append(silent, address)", "if !OUT {\nsilent = append(silent, address)\n}",
 	},
 	{
 		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
