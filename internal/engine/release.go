@@ -107,7 +107,7 @@ func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (an
 	}
 	e.mu.Without(func() {
 		answer.Release, answer.by, err = session.CallAndNode(limit, e.session, e.session.Timeouts.Release, c.releaseCall(&r.buffer))
-		if err == nil {
+		if err == nil && answer.Held {
 			c.unsure = e.session.Prove(limit, proof, answer.by, c.lock.Key) != nil
 		}
 		if answer.Receivers > 0 {

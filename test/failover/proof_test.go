@@ -67,6 +67,23 @@ func TestInnerReleaseLengthensNoLeaseWithoutTheDemandedReplica(t *testing.T) {
 	}
 }
 
+func TestInnerReleaseOfALostLockWaitsForNoReplica(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.Client = w.open(synced(config.SyncedSlavesAtLeast(1)))
+		outer := w.Take(w.Lock())
+		inner := w.TakeAs(outer.Context(), w.Lock())
+		w.next.Freeze(w)
+		defer w.next.Thaw(w)
+		w.old.Do(w, "DEL", fixture.LockName)
+		began := time.Now()
+		require.ErrorIs(t, inner.Unlock(t.Context()), redlatch.ErrLost)
+		require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
+		require.Less(t, time.Since(began), 100*time.Millisecond)
+	})
+}
+
 // The first renewal comes just after the replica has left, and nobody knows yet that it is no
 // successor.
 func TestAdvisedWatchdogOutlastsAReplicaThatIsTakenOut(t *testing.T) {
