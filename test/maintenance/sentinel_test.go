@@ -103,7 +103,7 @@ func (r *run) failOver(options ...string) (promoted *server) {
 // pauseAndFailOver is what the preStop hook of Helm charts does.
 func pauseAndFailOver(r *run) {
 	old := r.master()
-	old.do("CLIENT PAUSE 15000 WRITE")
+	old.do("CLIENT PAUSE 22000 WRITE")
 	next := r.failOver()
 	r.await("the sentinel to name the new master", func() error { return r.sentinels[0].names(next) })
 	old.shutDown("NOW")
