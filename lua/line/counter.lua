@@ -1,4 +1,8 @@
 -- The line of a semaphore whose permits do not expire.
+local function granted(reply)
+    return reply[1] == 1
+end
+--- @include line_absent
 --- @include line_entries
 --- @include line_terms
 --- @include line_others
@@ -6,6 +10,4 @@
 --- @include line_attempt
 return inLine(function()
     return math.max(tonumber(redis.pcall('get', KEYS[1])) or 0, 0), -1
-end, function(reply)
-    return reply[1] == 1
-end)
+end, granted)

@@ -1,4 +1,8 @@
 -- The line of a group, which is free while none of its values is held.
+local function granted(reply)
+    return not reply
+end
+--- @include line_absent
 --- @include line_entries
 --- @include line_terms
 --- @include line_others
@@ -18,6 +22,4 @@ return inLine(function()
         return 0, last - now, one
     end
     return whole, -1
-end, function(reply)
-    return not reply
-end)
+end, granted)

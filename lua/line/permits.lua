@@ -1,4 +1,8 @@
 -- The line of a semaphore whose permits expire. Those that have expired count as free.
+local function granted(reply)
+    return reply[1] == 1
+end
+--- @include line_absent
 --- @include line_entries
 --- @include line_terms
 --- @include line_others
@@ -17,6 +21,4 @@ return inLine(function()
         free = free + redis.call('zcount', KEYS[4], '0', digits(now))
     end
     return math.max(free or 0, 0), ttl < 1e12 and math.max(ttl, 0) or -1
-end, function(reply)
-    return reply[1] == 1
-end)
+end, granted)

@@ -13,7 +13,9 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // fewGoroutines is by how many the number of goroutines may differ for other reasons than the
@@ -43,6 +45,19 @@ func TestUncontendedPairIsTwoScriptsAndNothingElse(t *testing.T) {
 	require.EqualValues(t, pairs, stats["publish"])
 	require.Empty(t, r.Server.Channels(t))
 	require.Empty(t, r.Server.Snapshot(t).Entries)
+}
+
+func TestUncontendedCallsReadNoLine(t *testing.T) {
+	t.Parallel()
+	r := &fixture.Fixture{T: t, Server: redistest.Start(t)}
+	client := fixture.Open(t, r.Server.URL())
+	plain := semaphore.New(client, "plain")
+	_, err := plain.TrySetPermits(t.Context(), 1)
+	require.NoError(t, err)
+	require.NoError(t, plain.Acquire(t.Context(), 1))
+	r.Release(r.Take(semaphore.NewExpirable(client, "expirable", semaphore.Total(1))))
+	r.Release(r.Take(grouped.New(client, "group", "a", "b")))
+	require.Zero(t, r.Server.CommandStats(t)["zrange"])
 }
 
 // There are three objects for the hold and two for each request. The race detector adds some, since
