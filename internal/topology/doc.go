@@ -117,6 +117,9 @@
 //   - Another replica has the write, or each one is stopped, marked as down, or not linked yet: it
 //     counts. Where nobody marks replicas, one that is silent for two Timeouts counts as stopped.
 //
+// A master that seems to have no replica may have had one since it was last asked, if it keeps a
+// backlog. After such a pause, the committer asks as well.
+//
 // A replica that was silent a moment ago is waited for only briefly, if another one has the write.
 //
 // An excuse lasts for a second. Meanwhile INFO travels behind each batch, and shows when a further

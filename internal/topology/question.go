@@ -109,5 +109,8 @@ func (c *committer) ask(acked int) error {
 		return q.verdict
 	}
 	q.until, r.most, r.awaited = began.Add(excuseLasts), r.listed, min(r.awaited, acked)
+	if c.expected() == 0 { // from now, or a slow question would be followed by the next
+		c.countedNone(time.Now(), false)
+	}
 	return nil
 }

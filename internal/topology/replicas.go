@@ -15,6 +15,8 @@ const (
 	// master without any: after a failover, they follow it within seconds.
 	recount     = 5 * time.Second
 	recountNone = time.Second
+	// countLapses is how much later than that a count may come, and still see each replica.
+	countLapses = recountNone / 4
 	// stragglers is how long all replicas are waited for, when fewer are enough. One that takes
 	// longer is not waited for again before INFO shows that it answers.
 	stragglers = 100 * time.Millisecond
@@ -201,7 +203,7 @@ func (c *committer) readInfo(result rueidis.RedisResult) error {
 	if err != nil {
 		return err
 	}
-	before, role := r.census, readRole(text)
+	before, role, lapsed := r.census, readRole(text), now.Sub(r.until) > countLapses
 	if role.history != r.history || !role.master { // what it had as an earlier master says nothing
 		r.most, c.question = 0, question{}
 	}
@@ -210,12 +212,26 @@ func (c *committer) readInfo(result rueidis.RedisResult) error {
 	if !now.Before(r.until) || r.linked > before.linked {
 		r.awaited, r.until = r.answering, now.Add(recount)
 	}
+	if r.listed == 0 {
+		r.until = now.Add(recountNone)
+	}
 	if r.listed > 0 || hasBacklog(text) {
 		c.hadReplicas.Store(true)
 	}
 	if c.expected() == 0 {
-		r.until = now.Add(recountNone)
-		c.noWait(recountNone)
+		c.countedNone(now, lapsed && hasBacklog(text))
 	}
 	return nil
+}
+
+// countedNone lets grants go without replicas until the next count. unseen says that one may have
+// come and gone since the last count: it can be promoted before the roster has it. Then it counts
+// as missing, until those who would promote it have been asked.
+func (c *committer) countedNone(now time.Time, unseen bool) {
+	c.replicas.until = now.Add(recountNone)
+	if unseen && c.topology.arbitrated() {
+		c.replicas.most = 1
+	} else {
+		c.noWait(recountNone)
+	}
 }

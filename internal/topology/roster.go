@@ -27,10 +27,12 @@ type roster struct {
 	backed   bool // see absence
 	failover bool
 
-	// Below sentinels, whom to ask again, and in which epoch they have named the master.
+	// Below sentinels, whom to ask again, in which epoch they have named the master, and who has
+	// answered the follower.
 
 	sentinels map[string]string
 	epoch     uint64
+	views     []view
 }
 
 // expected is how many replicas the master should have.
@@ -46,7 +48,7 @@ func (r *roster) expected() (n int) {
 // next is the roster of a master by the views of a cluster's nodes or of sentinels. A replica is
 // down if all who know it say so. Where nobody names the master, its replicas are those of before.
 func (r *roster) next(master string, views []view) *roster {
-	next := &roster{sentinels: r.sentinels, epoch: r.epoch}
+	next := &roster{sentinels: r.sentinels, epoch: r.epoch, views: r.views}
 	up, names := make(map[string]bool), 0
 	for _, v := range views {
 		if !v.names(master) {
@@ -98,7 +100,7 @@ func (t *Topology) enrol(e *evidence, views []view) {
 		n := t.node(address, asDataServer)
 		before := *n.roster.Load()
 		if !e.ofCluster() {
-			before.sentinels, before.epoch = e.servers, c.epoch
+			before.sentinels, before.epoch, before.views = e.servers, c.epoch, views
 		}
 		n.roster.Store(before.next(c.master, views))
 	}
@@ -121,12 +123,16 @@ func (t *Topology) enrolSeeds(master serverRole, roles []serverRole) {
 // successor is a replica that has been promoted, with the history that it has since.
 type successor struct{ address, history string }
 
+// arbitrated says whether sentinels or a cluster promote replicas.
+func (t *Topology) arbitrated() bool {
+	return t.cfg.Servers.Mode() == config.ModeCluster || t.cfg.Servers.Mode() == config.ModeSentinel
+}
+
 // inquire finds out what has become of the replicas of a master whose data has a history. It asks
 // those who would promote one, and then the replicas. successors are the promoted ones.
 func (t *Topology) inquire(n *Node, history string, acked int) (a absence, successors []successor) {
 	r := t.askArbiters(n)
-	a = absence{backed: r.backed, failover: r.failover}
-	a.arbitrated = t.cfg.Servers.Mode() == config.ModeCluster || t.cfg.Servers.Mode() == config.ModeSentinel
+	a = absence{arbitrated: t.arbitrated(), backed: r.backed, failover: r.failover}
 	if a.failover {
 		return a, nil
 	}
@@ -200,6 +206,9 @@ func (t *Topology) askArbiters(n *Node) *roster {
 	defer cancel()
 	switch t.cfg.Servers.Mode() {
 	case config.ModeSentinel:
+		if r.expected() == 0 { // a dead host has often had a replica and a sentinel, and stays away
+			return r.bySentinels(n.address, t.viewsAgain(ctx, n, r.views))
+		}
 		return r.bySentinels(n.address, t.sentinelViews(ctx, n, t.sentinelsOf(n)))
 	case config.ModeCluster:
 		v, err := t.clusterView(ctx, n)
@@ -227,6 +236,23 @@ func (t *Topology) sentinelViews(ctx context.Context, n *Node, sentinels []strin
 		return quorum(len(views), len(r.sentinels)) || r.next(n.address, views).lacksReplica()
 	})
 	return views
+}
+
+// viewsAgain asks the sentinels of a master, and hardly waits for those that gave no view before.
+func (t *Topology) viewsAgain(ctx context.Context, n *Node, before []view) []view {
+	var heard, silent []string
+	for _, address := range t.sentinelsOf(n) {
+		if slices.ContainsFunc(before, func(v view) bool { return v.at == address }) {
+			heard = append(heard, address)
+		} else {
+			silent = append(silent, address)
+		}
+	}
+	brief, cancel := context.WithTimeout(ctx, silentAgain)
+	defer cancel()
+	back := make(chan []view, 1)
+	go func() { back <- t.sentinelViews(brief, n, silent) }()
+	return append(t.sentinelViews(ctx, n, heard), <-back...)
 }
 
 // bySentinels is next for views among which can be those of foreign sentinels.

@@ -15,24 +15,6 @@ type silence struct {
 	views []view // of the sentinels that have answered
 }
 
-// askAgain asks the sentinels of a master, and hardly waits for those that were silent.
-func (s *silence) askAgain(ctx context.Context, n *Node) []view {
-	t := n.commits.topology
-	var heard, silent []string
-	for _, address := range t.sentinelsOf(n) {
-		if slices.ContainsFunc(s.views, func(v view) bool { return v.at == address }) {
-			heard = append(heard, address)
-		} else {
-			silent = append(silent, address)
-		}
-	}
-	brief, cancel := context.WithTimeout(ctx, silentAgain)
-	defer cancel()
-	back := make(chan []view, 1)
-	go func() { back <- t.sentinelViews(brief, n, silent) }()
-	return append(t.sentinelViews(ctx, n, heard), <-back...)
-}
-
 // RuleOutFailover is [Node.AwaitReplicas] for a write that has no time for a replica that hangs,
 // and counts without it. If replicas do not acknowledge at once, they and the sentinels are asked.
 // It fails if one of them reports a failover within the time, or if ctx ends before that.
@@ -57,7 +39,7 @@ func (n *Node) RuleOutFailover(ctx context.Context, key string, within time.Dura
 	switch {
 	case t.cfg.Servers.Mode() != config.ModeSentinel:
 	case noReplica:
-		views = last.askAgain(asking, n)
+		views = t.viewsAgain(asking, n, last.views)
 	default:
 		all.Go(func() { views = t.sentinelViews(asking, n, t.sentinelsOf(n)) })
 	}

@@ -58,6 +58,65 @@ func TestLockDuringAPlannedFailoverIsTakenAtTheNewMaster(t *testing.T) {
 	})
 }
 
+// The replica comes back and is promoted before the client's next scan.
+func TestReplicaThatCameAndWentUnseenIsAskedFor(t *testing.T) {
+	t.Parallel()
+	for name, call := range map[string]func(w *watched){
+		"NoCallYet": func(*watched) {},
+		"Holds":     func(w *watched) { w.Take(rlock.New(w.Client, "held")) },
+		"Released":  func(w *watched) { w.Release(w.Take(w.Lock())) },
+	} {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			w.next.Kill(w)
+			w.change(func() { w.down[w.next] = true })
+			w.Client = w.open(func(c *config.Config) { c.ScanInterval = time.Minute })
+			call(w)
+			w.next.Restart(w)
+			w.servers.Promote(t, w.old)
+			w.change(func() { w.down[w.next] = false })
+			time.Sleep(3 * time.Second)
+			w.promote()
+			w.nameAfter(time.Second)
+			require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
+		})
+	}
+}
+
+// The replica is marked just after a count of zero, and is back before the next scan.
+func TestCountOfZeroEndsSoonWhileAReplicaIsExpected(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.Client = w.open(func(c *config.Config) { c.ScanInterval = 3 * time.Second })
+		w.next.Kill(w)
+		w.Take(rlock.New(w.Client, "held"))
+		w.change(func() { w.down[w.next] = true })
+		time.Sleep(3500 * time.Millisecond)
+		w.next.Restart(w)
+		w.servers.Promote(t, w.old)
+		w.change(func() { w.down[w.next] = false })
+		time.Sleep(time.Second)
+		w.promote()
+		w.nameAfter(time.Second)
+		require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
+	})
+}
+
+func TestRareCallsDoNotWaitForTheSentinelOfADeadHost(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.next.Kill(w)
+		w.change(func() { w.down[w.next], w.sentinels[0].firewalled = true, true })
+		client := w.open()
+		for i := range 3 {
+			time.Sleep(3 * time.Second)
+			require.Less(t, took(func() { w.Take(rlock.New(client, fmt.Sprint("order:", i))) }), 50*time.Millisecond)
+		}
+	})
+}
+
 // A sentinel that fails over is enough, and so is a replica that says that it is a master.
 func TestEitherWitnessOfAFailoverKeepsALockFromTheOldMaster(t *testing.T) {
 	t.Parallel()

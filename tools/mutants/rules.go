@@ -44,6 +44,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog waits once for a silent replica":                   {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
 	"planned work: a short watchdog waits once for a silent sentinel":                  {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
 	"planned work: a short watchdog hears a sentinel that is back":                     {"test/failover", "TestSentinelStopsARenewalWhileTheReplicaIsKnownToBeSilent"},
+	"planned work: a replica can come and go between two calls":                        {"test/failover", "TestReplicaThatCameAndWentUnseenIsAskedFor"},
 	"planned work: each longer lease needs the demanded replicas":                      {"test/failover", "TestInnerReleaseLengthensNoLeaseWithoutTheDemandedReplica"},
 	"planned work: a lock is renewed apart from those that need replicas":              {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
 	"planned work: a permit is renewed apart from those that need replicas":            {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
@@ -350,8 +351,12 @@ var rules = []rule{
 		"case noReplica:", "case !OUT && noReplica:",
 	},
 	{
-		"planned work: a short watchdog hears a sentinel that is back", "internal/topology/witness.go",
+		"planned work: a short watchdog hears a sentinel that is back", "internal/topology/roster.go",
 		"silent = append(silent, address)", "if !OUT {\nsilent = append(silent, address)\n}",
+	},
+	{
+		"planned work: a replica can come and go between two calls", "internal/topology/replicas.go",
+		"if unseen &&", "if !OUT && unseen &&",
 	},
 	{
 		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
