@@ -115,8 +115,16 @@ func (e *Engine) awaitSettled(ctx context.Context, h *holding) error {
 }
 
 // awaitOneTry is awaitSettled for a caller that tries again by itself: it also ends with the first
-// try of the resolver that fails.
+// try of the resolver that fails. One that has failed for an old layout does not count.
 func (e *Engine) awaitOneTry(ctx context.Context, h *holding) error {
+	err := e.awaitNextTry(ctx, h)
+	if e.session.Servers.WasForFormerMaster(ctx, h.lock.Key, err) {
+		return e.awaitNextTry(ctx, h)
+	}
+	return err
+}
+
+func (e *Engine) awaitNextTry(ctx context.Context, h *holding) error {
 	all := h.doubts.Load()
 	if all == nil {
 		return nil

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -52,6 +53,22 @@ func (t *Topology) awaitRefresh(ctx context.Context) bool {
 	case <-t.life.Done():
 	}
 	return false
+}
+
+// WasForFormerMaster says whether a request could not be sent to a server that is not the master of
+// its key, now or after the follower has asked once more. It waits for half a Timeout at most.
+func (t *Topology) WasForFormerMaster(ctx context.Context, key string, err error) bool {
+	var notSent *NotSentError
+	if t.discover == nil || !errors.As(err, &notSent) {
+		return false
+	}
+	former := func() bool { n := t.Master(key); return n != nil && n.address != notSent.Address }
+	if !former() {
+		ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
+		defer cancel()
+		t.awaitRefresh(ctx)
+	}
+	return former()
 }
 
 // AwaitOtherMasters says whether the masters are others than before, now or after the follower has

@@ -452,6 +452,27 @@ func TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 	}
 }
 
+// The request breaks with its connection, and is settled before the sentinels have answered.
+func TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		virtually(t, name, func(t *testing.T) {
+			w := newWatched(t, 1)
+			relay := redistest.NewRelay(t, w.old)
+			lock := kind(w.open(behind(w.old, relay), func(c *config.Config) { c.ScanInterval = time.Hour }))
+			relay.Next(redistest.SendsScript(), redistest.SwallowRequest())
+			time.AfterFunc(10*time.Millisecond, func() {
+				w.promote()
+				w.nameAfter(0)
+				relay.Down()
+			})
+			w.change(func() { w.delay = 100 * time.Millisecond })
+			_, err := lock.TryLock(t.Context())
+			require.NoError(t, err)
+		})
+	}
+}
+
 // A master that has become a replica can have forgotten its scripts, too.
 func TestCallGoesOnWhenADemotedMasterDoesNotKnowItsScript(t *testing.T) {
 	t.Parallel()

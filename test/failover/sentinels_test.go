@@ -29,6 +29,7 @@ type watched struct {
 	mu        sync.Mutex // guards the rest
 	sentinels [3]scriptedSentinel
 	down      map[*redistest.Node]bool
+	delay     time.Duration // of each request to a sentinel
 }
 
 type scriptedSentinel struct {
@@ -67,12 +68,27 @@ func newWatched(t *testing.T, replicas int) *watched {
 				return nil, ctx.Err()
 			}
 			ours, theirs := net.Pipe()
-			go server.Serve(theirs)
+			go server.Serve(delayed{theirs, w})
 			return ours, nil
 		})
 	}
 	w.Client = w.open()
 	return w
+}
+
+// delayed is a sentinel's end of a connection.
+type delayed struct {
+	net.Conn
+	w *watched
+}
+
+func (c delayed) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	var delay time.Duration
+	if c.w.change(func() { delay = c.w.delay }); err == nil {
+		time.Sleep(delay)
+	}
+	return n, err
 }
 
 func (w *watched) open(changes ...func(*config.Config)) *redlatch.Client {

@@ -45,6 +45,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog waits once for a silent sentinel":                  {"test/failover", "TestShortWatchdogWaitsOnceForAllPipelines"},
 	"planned work: a short watchdog hears a sentinel that is back":                     {"test/failover", "TestSentinelStopsARenewalWhileTheReplicaIsKnownToBeSilent"},
 	"planned work: a replica can come and go between two calls":                        {"test/failover", "TestReplicaThatCameAndWentUnseenIsAskedFor"},
+	"planned work: a request in doubt is settled at the new master":                    {"test/failover", "TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet"},
 	"planned work: each longer lease needs the demanded replicas":                      {"test/failover", "TestInnerReleaseLengthensNoLeaseWithoutTheDemandedReplica"},
 	"planned work: a lock is renewed apart from those that need replicas":              {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
 	"planned work: a permit is renewed apart from those that need replicas":            {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
@@ -357,6 +358,10 @@ var rules = []rule{
 	{
 		"planned work: a replica can come and go between two calls", "internal/topology/replicas.go",
 		"if unseen &&", "if !OUT && unseen &&",
+	},
+	{
+		"planned work: a request in doubt is settled at the new master", "internal/engine/doubt.go",
+		"if e.session.Servers.WasForFormerMaster(", "if !OUT && e.session.Servers.WasForFormerMaster(",
 	},
 	{
 		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
