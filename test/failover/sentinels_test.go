@@ -85,7 +85,8 @@ type delayed struct {
 func (c delayed) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	var delay time.Duration
-	if c.w.change(func() { delay = c.w.delay }); err == nil {
+	c.w.change(func() { delay = c.w.delay })
+	if err == nil {
 		time.Sleep(delay)
 	}
 	return n, err
