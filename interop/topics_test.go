@@ -106,10 +106,16 @@ func (p pair) startWaiting(t *testing.T, o owner) <-chan error {
 // startWaitingAfter is startWaiting for an owner that, in Go, sleeps after so many failed attempts.
 func (p pair) startWaitingAfter(t *testing.T, o owner, failed int64) <-chan error {
 	t.Helper()
-	attempts := func() (n int64) { // each one reads the TTL
+	// Each attempt of Go is one EVALSHA, and can read the TTL several times. Java's spin lock reads it
+	// once.
+	command := "evalsha"
+	if _, inJava := o.(*javaOwner); inJava {
+		command = "pttl"
+	}
+	attempts := func() (n int64) {
 		for _, f := range p.fixtures {
 			for _, m := range f.masters {
-				n += m.CommandStats(t)["pttl"]
+				n += m.CommandStats(t)[command]
 			}
 		}
 		return n
