@@ -27,7 +27,7 @@ type renewal struct {
 	lease    time.Duration // of the one under way; 0: the permits are only looked for
 	beside   time.Duration // the lease of the change that was under way when it began, or forEver
 	most     time.Duration // the shortest lease that a change can set after it
-	proof    session.Proof // that it needed when it began
+	proof    session.Proof // what the one under way needs
 	failures int           // since the last success
 	sending  bool          // one is under way
 	check    bool          // a hold that is not renewed is looked for instead: a new master may lack it

@@ -57,8 +57,8 @@ func (s *Session) Prove(ctx context.Context, p Proof, by *topology.Node, key str
 	}
 }
 
-// Lane is what the renewals of one pipeline have in common. So a slow or dead master delays only
-// its own, and a replica that hangs only those that need it.
+// Lane says which renewals may share a pipeline. So a slow master delays only its own holds, and a
+// replica that hangs delays only those that need it.
 type Lane struct {
 	Master *topology.Node
 	Proof  Proof

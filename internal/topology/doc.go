@@ -117,8 +117,8 @@
 //   - Another replica has the write, or each one is stopped, marked as down, or not linked yet: it
 //     counts. Where nobody marks replicas, one that is silent for two Timeouts counts as stopped.
 //
-// A master that seems to have no replica may have had one since it was last asked, if it keeps a
-// backlog. After such a pause, the committer asks as well.
+// A replica can come and go between two calls of a quiet client. So the committer also asks when it
+// counts no replica after a pause, at a master that keeps a backlog.
 //
 // A replica that was silent a moment ago is waited for only briefly, if another one has the write.
 //

@@ -55,8 +55,16 @@ func (t *Topology) awaitRefresh(ctx context.Context) bool {
 	return false
 }
 
-// WasForFormerMaster says whether a request could not be sent to a server that is not the master of
-// its key, now or after the follower has asked once more. It waits for half a Timeout at most.
+// awaitRefreshBriefly is awaitRefresh for half a Timeout at most.
+func (t *Topology) awaitRefreshBriefly(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
+	defer cancel()
+	t.awaitRefresh(ctx)
+}
+
+// WasForFormerMaster says whether an unsent request was meant for a server that is no longer the
+// master of its key. If the layout still names that server, it waits for a new layout first, for
+// half a Timeout at most.
 func (t *Topology) WasForFormerMaster(ctx context.Context, key string, err error) bool {
 	var notSent *NotSentError
 	if t.discover == nil || !errors.As(err, &notSent) {
@@ -64,9 +72,7 @@ func (t *Topology) WasForFormerMaster(ctx context.Context, key string, err error
 	}
 	former := func() bool { n := t.Master(key); return n != nil && n.address != notSent.Address }
 	if !former() {
-		ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
-		defer cancel()
-		t.awaitRefresh(ctx)
+		t.awaitRefreshBriefly(ctx)
 	}
 	return former()
 }
@@ -75,9 +81,7 @@ func (t *Topology) WasForFormerMaster(ctx context.Context, key string, err error
 // asked once more. It waits for half a Timeout at most.
 func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
 	if t.discover != nil && slices.Equal(before, t.Masters()) {
-		ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
-		defer cancel()
-		t.awaitRefresh(ctx)
+		t.awaitRefreshBriefly(ctx)
 	}
 	return !slices.Equal(before, t.Masters())
 }

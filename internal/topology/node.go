@@ -31,7 +31,7 @@ type Node struct {
 	// These two are for RuleOutFailover, which can't wait for the committer's question.
 
 	takenOut atomic.Pointer[[]successor] // promoted replicas that nobody has named in time
-	silence  atomic.Pointer[silence]     // the last one of this master's replicas
+	silence  atomic.Pointer[silence]     // the last question that no replica answered
 
 	life context.Context // ends with close
 	end  context.CancelFunc

@@ -109,7 +109,7 @@ func (c *committer) ask(acked int) error {
 		return q.verdict
 	}
 	q.until, r.most, r.awaited = began.Add(excuseLasts), r.listed, min(r.awaited, acked)
-	if c.expected() == 0 { // from now, or a slow question would be followed by the next
+	if c.expected() == 0 { // the question can take longer than a count is valid
 		c.countedNone(time.Now(), false)
 	}
 	return nil

@@ -15,7 +15,7 @@ const (
 	// master without any: after a failover, they follow it within seconds.
 	recount     = 5 * time.Second
 	recountNone = time.Second
-	// countLapses is how much later than that a count may come, and still see each replica.
+	// countLapses is how late a count may come. After that, it can have missed a replica.
 	countLapses = recountNone / 4
 	// stragglers is how long all replicas are waited for, when fewer are enough. One that takes
 	// longer is not waited for again before INFO shows that it answers.

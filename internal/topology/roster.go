@@ -206,7 +206,7 @@ func (t *Topology) askArbiters(n *Node) *roster {
 	defer cancel()
 	switch t.cfg.Servers.Mode() {
 	case config.ModeSentinel:
-		if r.expected() == 0 { // a dead host has often had a replica and a sentinel, and stays away
+		if r.expected() == 0 { // the replica's host may be dead, and a sentinel with it
 			return r.bySentinels(n.address, t.viewsAgain(ctx, n, r.views))
 		}
 		return r.bySentinels(n.address, t.sentinelViews(ctx, n, t.sentinelsOf(n)))

@@ -58,6 +58,18 @@ func TestLockDuringAPlannedFailoverIsTakenAtTheNewMaster(t *testing.T) {
 	})
 }
 
+// requireLockAtReturnedReplica restarts the replica, promotes it after a time, and takes the lock.
+func requireLockAtReturnedReplica(t *testing.T, w *watched, follows time.Duration) {
+	t.Helper()
+	w.next.Restart(t)
+	w.servers.Promote(t, w.old) // so that the replica follows again
+	w.change(func() { w.down[w.next] = false })
+	time.Sleep(follows)
+	w.promote()
+	w.nameAfter(time.Second)
+	require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
+}
+
 // The replica comes back and is promoted before the client's next scan.
 func TestReplicaThatCameAndWentUnseenIsAskedFor(t *testing.T) {
 	t.Parallel()
@@ -72,13 +84,7 @@ func TestReplicaThatCameAndWentUnseenIsAskedFor(t *testing.T) {
 			w.change(func() { w.down[w.next] = true })
 			w.Client = w.open(func(c *config.Config) { c.ScanInterval = time.Minute })
 			call(w)
-			w.next.Restart(w)
-			w.servers.Promote(t, w.old)
-			w.change(func() { w.down[w.next] = false })
-			time.Sleep(3 * time.Second)
-			w.promote()
-			w.nameAfter(time.Second)
-			require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
+			requireLockAtReturnedReplica(t, w, 3*time.Second)
 		})
 	}
 }
@@ -93,13 +99,7 @@ func TestCountOfZeroEndsSoonWhileAReplicaIsExpected(t *testing.T) {
 		w.Take(rlock.New(w.Client, "held"))
 		w.change(func() { w.down[w.next] = true })
 		time.Sleep(3500 * time.Millisecond)
-		w.next.Restart(w)
-		w.servers.Promote(t, w.old)
-		w.change(func() { w.down[w.next] = false })
-		time.Sleep(time.Second)
-		w.promote()
-		w.nameAfter(time.Second)
-		require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
+		requireLockAtReturnedReplica(t, w, time.Second)
 	})
 }
 
@@ -393,12 +393,7 @@ func TestReplicaThatWasExcusedIsAskedAboutAgain(t *testing.T) {
 		w := newWatched(t, 1)
 		w.next.Kill(t)
 		w.Take(rlock.New(w.Client, "held")) // the check of a release would see the replica again
-		w.next.Restart(t)
-		w.servers.Promote(t, w.old)
-		time.Sleep(2 * time.Second)
-		w.promote()
-		w.nameAfter(time.Second)
-		require.Equal(t, "1", w.Count(w.Take(w.Lock()).Owner()), "at the new master")
+		requireLockAtReturnedReplica(t, w, 2*time.Second)
 	})
 }
 

@@ -77,10 +77,8 @@ func TestInnerReleaseOfALostLockWaitsForNoReplica(t *testing.T) {
 		w.next.Freeze(w)
 		defer w.next.Thaw(w)
 		w.old.Do(w, "DEL", fixture.LockName)
-		began := time.Now()
-		require.ErrorIs(t, inner.Unlock(t.Context()), redlatch.ErrLost)
+		require.Less(t, took(func() { require.ErrorIs(t, inner.Unlock(t.Context()), redlatch.ErrLost) }), 100*time.Millisecond)
 		require.ErrorIs(t, outer.Err(), redlatch.ErrLost)
-		require.Less(t, time.Since(began), 100*time.Millisecond)
 	})
 }
 
