@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redlatch/redlatch v0.0.0-20261227073943-d5fd28009cdb
+	github.com/redlatch/redlatch v0.0.0-20261227085252-9f9f274e8d0b
 	github.com/stretchr/testify v1.12.1
 )
 
