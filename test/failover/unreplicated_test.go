@@ -226,9 +226,15 @@ func TestReleaseMissingOnNewMasterIsRepeatedAfterTakeover(t *testing.T) {
 func TestReleaseIsRepeatedWhenItsReplicationCanNotBeKnown(t *testing.T) {
 	t.Parallel()
 	p := newReplicated(t, 1)
-	hold := p.Take(p.Lock())
-	p.Server.Do(t, "CLIENT", "KILL", "ID", connectionWith(t, p.Server, "cmd=wait "))
-	releases := func() int64 { return p.Server.CommandStats(t)["hmget"] } // other scripts follow
+	p.releaseUntilRepeated(p.Take(p.Lock()))
+}
+
+// releaseUntilRepeated breaks the connection for WAIT, releases, and waits for the second release.
+// More can follow, and so do other scripts.
+func (p *replicated) releaseUntilRepeated(hold *redlatch.Hold) {
+	p.Helper()
+	p.Server.Do(p, "CLIENT", "KILL", "ID", connectionWith(p.T, p.Server, "cmd=wait "))
+	releases := func() int64 { return p.Server.CommandStats(p)["hmget"] }
 	before := releases()
 	p.Release(hold)
 	p.Until(func() bool { return releases() >= before+2 }, "it is not repeated")
@@ -241,10 +247,7 @@ func TestReleaseMissingOnNewMasterIsRepeatedAlsoThere(t *testing.T) {
 	b := newLaggingReplica(t)
 	hold := b.Take(b.Lock())
 	b.stopCopying()
-	b.master.Do(t, "CLIENT", "KILL", "ID", connectionWith(t, b.master.Server, "cmd=wait "))
-	before := b.master.CommandStats(t)["evalsha"]
-	b.Release(hold)
-	b.Until(func() bool { return b.master.CommandStats(t)["evalsha"] == before+2 }, "it is not repeated")
+	b.releaseUntilRepeated(hold)
 	b.takeOver()
 	b.Until(func() bool { return b.newMaster.Do(t, "EXISTS", fixture.LockName).Int() == 0 }, "the lock lasts")
 }
