@@ -229,9 +229,10 @@ func TestInspectSaysWhatTheStateMeans(t *testing.T) {
 	}
 	_, stdout, _ := here(t, "inspect", "--redis", server.URL(), "busy")
 	require.NotContains(t, stdout, "fair drop", "the holder hands the lock to a waiter that does not listen")
-	code, stdout, _ := here(t, "__complete", "inspect", "--redis", server.URL(), "lo")
-	require.Equal(t, 0, code)
-	require.Equal(t, "long\n:4\n", stdout, "the shell completes the names of locks")
+	fixture.Until(t, func() bool { // a completion gives up after two seconds
+		code, names, _ := here(t, "__complete", "inspect", "--redis", server.URL(), "lo")
+		return code == 0 && names == "long\n:4\n"
+	}, "the shell completes the names of locks")
 	_, stdout, _ = here(t, "__complete", "run", "--kind", "fe")
 	require.Contains(t, stdout, "\nfenced\n:4\n")
 	found := list(t, "--redis", server.URL())

@@ -26,6 +26,7 @@ import (
 // The test binary is also the tool ("<binary> tool ARG…") and the commands that the tool runs
 // ("<binary> child NAME …").
 func TestMain(m *testing.M) {
+	askBound = patience
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
 		case "tool":

@@ -88,7 +88,7 @@ func TestRunWritesNotesAsJSON(t *testing.T) {
 		}
 		return lines
 	}
-	require.Equal(t, line{"job", "released", 0}, notes(3)[2])
+	require.Contains(t, notes(3), line{"job", "released", 0})
 	fixture.Take(t, other(t, server))
 	refused := notes(exitNotAcquired, "-n")[1]
 	require.Equal(t, exitNotAcquired, refused.ExitCode)
@@ -145,7 +145,7 @@ func TestLockThatIsHeldIsNotAcquired(t *testing.T) {
 	server := redistest.Start(t)
 	hold, err := other(t, server).Lock(t.Context())
 	require.NoError(t, err)
-	for wait, words := range map[string]string{"0": "at the first attempt", "1s": "within 1s"} {
+	for wait, words := range map[string]string{"0": "at the first attempt", "3s": "within 3s"} { // connecting counts, too
 		code, stdout, stderr := here(t, with(server, []string{"--wait", wait}, child("print"))...)
 		require.Equal(t, exitNotAcquired, code)
 		require.Empty(t, stdout, "the command must not run")

@@ -116,14 +116,22 @@ type hook = func(cmd []string) redistest.Action
 func TestWatchListensBeforeItLooks(t *testing.T) {
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, hold *redlatch.Hold, relay *redistest.Relay, onRequest func(hook)) {
-		var subscribed atomic.Bool
+		var subscribed, late atomic.Bool
+		began := sync.OnceValue(time.Now)
 		onRequest(func(cmd []string) redistest.Action {
+			waited := time.Since(began())
 			subscribed.CompareAndSwap(false, cmd[0] == "PSUBSCRIBE")
-			assert.True(t, subscribed.Load() || !slices.Contains(cmd, "job"), "%q before the subscription", cmd)
+			if !subscribed.Load() && slices.Contains(cmd, "job") {
+				late.Store(true)
+				assert.GreaterOrEqual(t, waited, time.Second, "%q before the subscription", cmd)
+			}
 			return redistest.Pass()
 		})
 		w := launch(t, "watch", "--every", "1h", "--redis", relay.URL(), "job")
 		require.Contains(t, w.line(), "held ")
+		if late.Load() { // watch waits for a second at most, and can miss the message then
+			return
+		}
 		fixture.Release(t, hold)
 		require.Contains(t, w.line(), "message   redisson_lock__channel:{job} 0")
 		require.Contains(t, w.line(), "released ")

@@ -15,12 +15,11 @@ import (
 	"github.com/redlatch/redlatch/semaphore"
 )
 
-const (
-	// quietWait is how long run waits for a lock before it says so.
-	quietWait = 500 * time.Millisecond
-	// askBound is how long run tries to find out who holds a lock.
-	askBound = time.Second
-)
+// quietWait is how long run waits for a lock before it says so.
+const quietWait = 500 * time.Millisecond
+
+// askBound is how long run tries to find out who holds a lock. Tests give it longer.
+var askBound = time.Second
 
 // watched says whether somebody wants to know why nothing happens. In a crontab, each line would be
 // a mail.

@@ -130,7 +130,7 @@ func TestTheDemoLeavesNothingOnARealServer(t *testing.T) {
 	var w watcher
 	v, err := runUntil(t, o, &w, func(Event) bool { return w.seen[Released] >= 20 })
 	requireExclusion(t, v, err)
-	require.Empty(t, server.Do(t, "KEYS", "*").Texts())
+	fixture.RequireNothingLeft(t, server)
 }
 
 func TestAWorkerInAJVMTakesPart(t *testing.T) {
