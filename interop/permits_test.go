@@ -275,7 +275,7 @@ func (f *fixture) startTaking(t *testing.T, s taker, permits int) <-chan error {
 	if java, ok := s.(*javaTaker); ok {
 		return java.start(t, call)
 	}
-	return f.startInGo(t, "time", call)
+	return f.startInGo(t, "evalsha", call)
 }
 
 func tryTake(t *testing.T, s taker, permits int) bool {

@@ -177,6 +177,9 @@ func (r *programRunner) run(t *testing.T, p program, who participants) []outcome
 		} else {
 			o.answer = who.call(t, s, i < len(who.reference) && who.reference[i].answer == "true")
 		}
+		if s.call == callTryBrief {
+			who.awaitLeaving(t, s.owner)
+		}
 		if o.letIn = m.apply(s); o.letIn {
 			if err := <-waiters[m.holder]; err != nil {
 				o.answer += "; the waiter: " + err.Error()
@@ -189,6 +192,16 @@ func (r *programRunner) run(t *testing.T, p program, who participants) []outcome
 		}
 	}
 	return outcomes
+}
+
+// awaitLeaving is for an owner that has given up. Its call in Go waits only a moment until it has
+// left the queue of a fair lock.
+func (who participants) awaitLeaving(t *testing.T, owner int) {
+	t.Helper()
+	queue := config.Prefixed(config.QueuePrefix, who.lockName)
+	require.Eventually(t, func() bool {
+		return !slices.Contains(who.server.Do(t, "LRANGE", queue, "0", "-1").Texts(), who.id(owner))
+	}, patience, time.Millisecond, "an owner that has given up stays in the queue")
 }
 
 // call makes one step, and returns the answer in words that both languages share. granted says
