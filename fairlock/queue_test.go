@@ -63,34 +63,37 @@ func TestWaitersOfAllProcessesAreServedInTheirOrder(t *testing.T) {
 // One script releases the lock and gives it to the next waiter, if that is one of the same client.
 func TestLockGoesStraightToTheNextWaiterOfTheSameProcess(t *testing.T) {
 	t.Parallel()
-	s := redistest.Start(t)
-	lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf, func(c *config.Config) { c.HandOffWindow = time.Minute }), name)
-	other := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
-	holder := fixture.Take(t, lock)
-	var calls []*fixture.Call
-	for i, l := range []*fairlock.Lock{lock, lock, lock, other, lock} {
-		calls = append(calls, enqueue(t, s, i+1, l))
-	}
-	order := queued(t, s)
-	fixture.Until(t, func() bool { return len(s.Channels(t)) == len(calls) })
-	fixture.Release(t, holder) // it has seen an empty queue, and may not know who is next
-	holder = calls[0].Succeeds()
-	messages := s.Record(t, channel, channel+":*")
-	for i, c := range calls[1:] {
-		s.ResetStats(t)
-		fixture.Release(t, holder)
-		holder = c.Succeeds()
-		require.Equal(t, order[1+i], holder.Owner().String())
-		if i == 1 { // the server knows the script since the one before
-			require.EqualValues(t, 1, s.CommandStats(t)["evalsha"])
+	fixture.Virtual(t, func(t *testing.T) {
+		s := redistest.Start(t)
+		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf, func(c *config.Config) { c.HandOffWindow = time.Minute }), name)
+		other := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+		holder := fixture.Take(t, lock)
+		var calls []*fixture.Call
+		for i, l := range []*fairlock.Lock{lock, lock, lock, other, lock} {
+			calls = append(calls, enqueue(t, s, i+1, l))
 		}
-	}
-	fixture.Release(t, holder)
-	heard := messages.Wait(t, 2)
-	for i, woken := range []int{3, 4} { // where the process changes
-		require.Equal(t, channel+":"+order[woken], heard[i].Channel)
-	}
-	require.Empty(t, s.Snapshot(t).Entries)
+		order := queued(t, s)
+		fixture.Until(t, func() bool { return len(s.Channels(t)) == len(calls) })
+		time.Sleep(time.Second)    // each waiter asks once more when it has subscribed
+		fixture.Release(t, holder) // it has seen an empty queue, and may not know who is next
+		holder = calls[0].Succeeds()
+		messages := s.Record(t, channel, channel+":*")
+		for i, c := range calls[1:] {
+			s.ResetStats(t)
+			fixture.Release(t, holder)
+			holder = c.Succeeds()
+			require.Equal(t, order[1+i], holder.Owner().String())
+			if i == 1 { // the server knows the script since the one before
+				require.EqualValues(t, 1, s.CommandStats(t)["evalsha"])
+			}
+		}
+		fixture.Release(t, holder)
+		heard := messages.Wait(t, 2)
+		for i, woken := range []int{3, 4} { // where the process changes
+			require.Equal(t, channel+":"+order[woken], heard[i].Channel)
+		}
+		require.Empty(t, s.Snapshot(t).Entries)
+	})
 }
 
 // The holder has seen an empty queue, and does not know who came first since.

@@ -68,8 +68,12 @@ func withStaleReplica(t *testing.T, replicas int) (servers *redistest.Replicated
 
 func openWith(t *testing.T, servers *redistest.Replicated, check config.SyncedSlaves) *redlatch.Client {
 	t.Helper()
+	timeout := time.Second
+	if check == config.SyncedSlavesAny && len(servers.Replicas()) > 1 { // the other replica acknowledges, however late
+		timeout = redistest.PatientSyncTimeout
+	}
 	return fixture.Client(t, config.Config{
 		Servers: config.MasterSlave(servers.Master().URL()), CheckLockSyncedSlaves: check,
-		SlavesSyncTimeout: time.Second,
+		SlavesSyncTimeout: timeout,
 	}, nil)
 }

@@ -3,6 +3,7 @@ package pubsub_test
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -141,7 +142,7 @@ func TestAHundredThousandChannelsShareOneConnection(t *testing.T) {
 	}
 	awaitConfirmed(t, members...)
 	t.Logf("all confirmed after %v", time.Since(began))
-	require.LessOrEqual(t, runtime.NumGoroutine(), goroutines+1, "a goroutine per channel")
+	require.Less(t, runtime.NumGoroutine(), goroutines+100, "a goroutine per channel") // pings have some
 	require.Len(t, f.Clients(t, "pubsub"), 1)
 	require.Equal(t, len(members)+1, h.Stats().Confirmed)
 
@@ -152,7 +153,7 @@ func TestAHundredThousandChannelsShareOneConnection(t *testing.T) {
 	joined(t, h, "late")
 	t.Logf("a Join after 100 000 Leaves was confirmed after %v", time.Since(began))
 	eventually(t, func() bool { return h.Stats().Channels == 2 }, "the table is not empty")
-	require.Equal(t, []string{"first", "late"}, f.channels())
+	eventually(t, func() bool { return slices.Equal(f.channels(), []string{"first", "late"}) }, "the server has other channels")
 }
 
 func TestCloseFailsAllMembersAndEndsTheConnection(t *testing.T) {

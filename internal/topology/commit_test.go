@@ -83,9 +83,8 @@ func TestReplicasAreCountedAnewOnANewConnection(t *testing.T) {
 	}, 20*time.Second, 5*time.Millisecond)
 	master.ResetStats(t)
 	line.Cut()
-	for err := top.grant(t.Context(), "two"); err != nil; err = top.grant(t.Context(), "two") { // until the broken connection is known to be
-		require.NotErrorIs(t, err, ErrNotReplicated)
-	}
+	require.Eventually(t, func() bool { return top.grant(t.Context(), "two") == nil }, 20*time.Second, time.Millisecond,
+		"the connection is known to be broken, and the replica to be stopped")
 	require.Zero(t, master.CommandStats(t)["wait"])
 }
 

@@ -168,6 +168,8 @@ func TestCommitOnItsWayIsInDoubtWhenItsCallerGivesUp(t *testing.T) {
 		return err
 	}
 	require.NoError(t, take(t.Context())) // there is a connection, and the replicas are counted
+	n.commits.idle.Wait()
+	n.commits.replicas.until = later() // or the next commit could wait in the queue for a new count
 	server.Stop(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

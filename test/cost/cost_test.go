@@ -32,6 +32,7 @@ func TestUncontendedPairIsTwoScriptsAndNothingElse(t *testing.T) {
 	r.Server.ResetStats(t)
 	const pairs = 10
 	for range pairs {
+		fixture.AwaitGrace()
 		hold, err := l.Lock(context.Background())
 		require.NoError(t, err)
 		require.NoError(t, hold.Unlock(context.Background()))
@@ -39,6 +40,7 @@ func TestUncontendedPairIsTwoScriptsAndNothingElse(t *testing.T) {
 	stats := r.Server.CommandStats(t)
 	require.EqualValues(t, 2*pairs, stats["evalsha"])
 	delete(stats, "hello") // of the connection for lone requests, which is made in the background
+	delete(stats, "ping")  // an idle connection can be tried at any time
 	for name := range stats {
 		require.Contains(t, []string{"evalsha", "exists", "hlen", "hmget", "hset", "pexpire", "del", "publish"}, name)
 	}
@@ -86,6 +88,7 @@ func TestWaiterOfAHotLockCostsTwoScriptsAndNoSubscription(t *testing.T) {
 	client := fixture.Open(t, r.Server.URL(), fixture.Deaf)
 	theirs := rlock.New(client, fixture.LockName)
 	round := func() {
+		fixture.AwaitGrace()
 		hold := r.Take(r.OtherLock())
 		asked := r.Server.CommandStats(t)["evalsha"]
 		waiter := r.Start(theirs)
@@ -210,7 +213,7 @@ func TestThousandWaitersCostNoGoroutineButTheirOwn(t *testing.T) {
 	}
 	// Ten of them have their locks; all others wait.
 	r.Until(func() bool { return len(r.Server.Channels(t)) == 11 }, "not everybody waits")
-	r.Until(func() bool { return runtime.NumGoroutine() >= before+waiters-10 }, "not everybody waits")
+	r.Until(func() bool { return client.Stats().Waiters == 1+waiters-10 }, "not everybody waits")
 	require.Less(t, runtime.NumGoroutine(), before+waiters+fewGoroutines)
 	cancel(fixture.ErrCallerLeft)
 	require.ErrorIs(t, first.Ends(), fixture.ErrCallerLeft)

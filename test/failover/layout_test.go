@@ -76,7 +76,10 @@ func TestMasterThatIsReplacedByHandIsFollowed(t *testing.T) {
 	s := redistest.StartSentinel(t, redistest.WithReplicas(1))
 	r := &fixture.Fixture{T: t, Client: fixture.Client(t, config.Config{Servers: s.Servers(), SlavesSyncTimeout: fixture.Patience}, nil)}
 	first := s.Master(t)
-	s.Sentinels()[0].Do(t, "SENTINEL", "FAILOVER", s.MasterName())
+	r.Until(func() bool { // after a stall, the sentinel has no replica that it has heard lately
+		_, err := s.Sentinels()[0].TryDo("SENTINEL", "FAILOVER", s.MasterName())
+		return err == nil
+	}, "the sentinel begins no failover")
 	old := s.AwaitNewMaster(t, first)
 	s.WaitOK(t)
 	hold := r.Take(r.Lock()) // so the client knows the new epoch

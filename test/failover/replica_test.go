@@ -459,9 +459,7 @@ func TestReplicaThatLeavesAndReturnsIsCountedAnew(t *testing.T) {
 	p.Until(func() bool {
 		return strings.Contains(p.Server.Do(t, "INFO", "replication").Text(), "connected_slaves:0")
 	}, "the master to notice")
-	hold, err := p.Lock().TryLock(t.Context())
-	require.NoError(t, err)
-	p.Release(hold)
+	p.Release(p.Take(p.Lock())) // a single attempt fails if the replica's port is slow to refuse
 	p.Server.ResetStats(t)
 	p.Release(p.Take(p.Lock()))
 	require.Zero(t, p.Server.CommandStats(t)["wait"], "there is nobody to wait for")

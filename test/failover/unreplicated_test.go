@@ -142,7 +142,7 @@ func TestLeavingAQueueIsRepeatedOnNewMaster(t *testing.T) {
 	require.True(t, queued())
 	b.takeOver()
 	b.Until(func() bool { return !queued() }, "the leaving at the new master")
-	b.Release(holder)
+	releaseInTheEnd(b.Fixture, holder)
 	b.RequireNothingLeft()
 }
 

@@ -90,7 +90,8 @@ func TestCallsIntoAFrozenServerEndInTimeHoweverManyThereAre(t *testing.T) {
 // it when that command is under way. rueidis would then end the whole program.
 func TestServerThatCanNotSaveAnyMoreEndsNoProgram(t *testing.T) {
 	t.Parallel()
-	r := fixture.New(t, fixture.Deaf, fixture.Watchdog(time.Second), func(c *config.Config) { c.SubscriptionLinger = time.Millisecond })
+	r := fixture.New(t, fixture.Patient, fixture.Deaf, fixture.Watchdog(time.Second), // for frequent pings
+		func(c *config.Config) { c.SubscriptionLinger = time.Millisecond })
 	arrived := make(chan struct{})
 	unsubscribe := r.Relay.Next(redistest.Sends("UNSUBSCRIBE"), redistest.HoldRequest(arrived))
 	hold := r.Take(r.OtherLock())
@@ -106,7 +107,7 @@ func TestServerThatCanNotSaveAnyMoreEndsNoProgram(t *testing.T) {
 		r.Relay.Next(redistest.Sends("PING"), redistest.Pass()).AwaitReply(t)
 	}
 	mend()
-	waiter := r.Start(r.Lock())
+	waiter := r.Start(r.Lock(), redlatch.WithLease(time.Hour))
 	r.AwaitListener()
 	r.Release(hold)
 	r.Release(waiter.Succeeds())

@@ -80,7 +80,8 @@ var queuePromises = []promise{
 		middle.GiveUp(fixture.ErrCallerLeft)
 		s.ErrorIs(middle.Fails(), fixture.ErrCallerLeft)
 		s.Release(hold)
-		if s.wiring.Unordered { // the last one can come first
+		// The last one can come first. For a multi-lock, Queue returns before a member is asked.
+		if s.wiring.Unordered || s.wiring.Composed {
 			select {
 			case <-first.Done:
 			case <-last.Done:

@@ -77,18 +77,23 @@ var unlockPromises = []promise{
 var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, func(w Wiring) bool { return !w.Composed }), func(s *suite) {
 	p := s.process()
 	s.Release(s.Take(s.lock(p))) // the server has both scripts now
-	stats := s.sends(func() {
-		hold, err := s.lock(p).Lock(context.Background())
-		s.NoError(err)
-		s.NoError(hold.Unlock(context.Background()))
-	})
-	s.EqualValues(2, stats["evalsha"])
-	asked := stats["set"] // a moment after a release its client asks whether a replica has it, with a SET and a WAIT
-	if s.wiring.Shared {
-		asked-- // a reader's own
-	}
+	var stats map[string]int64
+	var asked int64
+	s.Until(func() bool { // the counting can begin between a SET and its WAIT
+		fixture.AwaitGrace()
+		stats = s.sends(func() {
+			hold, err := s.lock(p).Lock(context.Background())
+			s.NoError(err)
+			s.NoError(hold.Unlock(context.Background()))
+		})
+		s.EqualValues(2, stats["evalsha"])
+		asked = stats["set"] // a moment after a release its client asks whether a replica has it, with a SET and a WAIT
+		if s.wiring.Shared {
+			asked-- // a reader's own
+		}
+		return stats["wait"] <= s.acknowledgements()+asked
+	}, "replicas are to acknowledge the acquisition, and nothing else")
 	s.GreaterOrEqual(stats["wait"], s.acknowledgements())
-	s.LessOrEqual(stats["wait"], s.acknowledgements()+asked, "replicas are to acknowledge the acquisition, and nothing else")
 	s.LessOrEqual(stats["info"], s.acknowledgements()*(1+asked))
 	for _, name := range []string{"eval", "script|load", "subscribe", "ssubscribe", "unsubscribe", "multi"} {
 		s.Zero(stats[name], name)

@@ -110,6 +110,7 @@ var waitPromises = []promise{
 		here, there := s.process(), s.process(func(c *config.Config) { c.SubscriptionLinger = 10 * time.Minute })
 		rounds := func(n int) {
 			for range n {
+				fixture.AwaitGrace()
 				rival := s.Take(s.rival(here))
 				waiter := s.Queue(s.lock(there))
 				s.Release(rival)
