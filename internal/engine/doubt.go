@@ -33,8 +33,9 @@ type doubts struct {
 
 	// Guarded by engine.mu.
 
-	list []doubt
-	err  error // why they could not be settled yet
+	list    []doubt
+	err     error          // why they could not be settled yet
+	triedAt *topology.Node // the master at which the last try has failed
 	// returnTo gets the lock instead of its release, after a Resume has failed; nil: no ticket does.
 	returnTo *ticket.Ticket
 	tried    chan struct{} // closed, and replaced, when a try to settle them has failed
@@ -115,32 +116,32 @@ func (e *Engine) awaitSettled(ctx context.Context, h *holding) error {
 }
 
 // awaitOneTry is awaitSettled for a caller that tries again by itself: it also ends with the first
-// try of the resolver that fails. One that has failed for an old layout does not count.
+// try of the resolver that fails. One that has gone to a former master does not count.
 func (e *Engine) awaitOneTry(ctx context.Context, h *holding) error {
-	err := e.awaitNextTry(ctx, h)
-	if e.session.Servers.WasForFormerMaster(ctx, h.lock.Key, err) {
-		return e.awaitNextTry(ctx, h)
-	}
-	return err
-}
-
-func (e *Engine) awaitNextTry(ctx context.Context, h *holding) error {
 	all := h.doubts.Load()
 	if all == nil {
 		return nil
 	}
-	e.mu.Lock()
-	tried := all.tried
-	e.mu.Unlock()
-	select {
-	case <-all.settled:
-		return nil
-	case <-tried:
-	case <-ctx.Done():
-	case <-e.session.Life.Done(): // the resolver has ended
-		return fault.ErrClosed
+	for {
+		e.mu.Lock()
+		tried := all.tried
+		e.mu.Unlock()
+		select {
+		case <-all.settled:
+			return nil
+		case <-ctx.Done():
+			return e.whyInDoubt(all)
+		case <-e.session.Life.Done(): // the resolver has ended
+			return fault.ErrClosed
+		case <-tried:
+		}
+		e.mu.Lock()
+		master := all.triedAt
+		e.mu.Unlock()
+		if !e.session.Servers.IsFormerMaster(ctx, h.lock.hashSlot, master) {
+			return e.whyInDoubt(all)
+		}
 	}
-	return e.whyInDoubt(all)
 }
 
 // whyInDoubt is nil when the doubts have just been settled.

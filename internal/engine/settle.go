@@ -51,7 +51,7 @@ func (r *resolver) round(n *topology.Node) (before, left int) {
 			r.leaveQueues(idle)
 			r.guardSettled(n, idle)
 		}
-		r.conclude(idle)
+		r.conclude(n, idle)
 	}
 	return len(due), len(r.inDoubtOn(n))
 }
@@ -188,7 +188,7 @@ func (r *resolver) guardSettled(n *topology.Node, all []*settling) {
 
 // conclude removes the doubts that are settled, and those that can't matter any more. It passes the
 // request slots on.
-func (r *resolver) conclude(all []*settling) {
+func (r *resolver) conclude(n *topology.Node, all []*settling) {
 	e, now := r.engine, r.engine.now()
 	unlogged := 0
 	for _, s := range all {
@@ -198,7 +198,7 @@ func (r *resolver) conclude(all []*settling) {
 			s.applyCountsLocked()
 			e.removeDoubtsLocked(s.holding, len(s.list))
 		} else {
-			s.failedLocked()
+			s.failedLocked(n)
 		}
 		s.passSlotLocked()
 		logs := gaveUp && r.logLimit.allowsLocked()
@@ -216,10 +216,10 @@ func (r *resolver) conclude(all []*settling) {
 	}
 }
 
-// failedLocked notifies the waiting calls that a try has failed.
-func (s *settling) failedLocked() {
+// failedLocked notifies the waiting calls that a try has failed at a master.
+func (s *settling) failedLocked(at *topology.Node) {
 	all := s.doubts.Load()
-	all.err = s.err
+	all.err, all.triedAt = s.err, at
 	close(all.tried)
 	all.tried = make(chan struct{})
 }

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -62,15 +61,14 @@ func (t *Topology) awaitRefreshBriefly(ctx context.Context) {
 	t.awaitRefresh(ctx)
 }
 
-// WasForFormerMaster says whether an unsent request was meant for a server that is no longer the
-// master of its key. If the layout still names that server, it waits for a new layout first, for
+// IsFormerMaster says whether a node at which a request has failed is no longer the master of its
+// slot; nil stands for none. If the layout still names it, it waits for a new layout first, for
 // half a Timeout at most.
-func (t *Topology) WasForFormerMaster(ctx context.Context, key string, err error) bool {
-	var notSent *NotSentError
-	if t.discover == nil || !errors.As(err, &notSent) {
+func (t *Topology) IsFormerMaster(ctx context.Context, slot uint16, n *Node) bool {
+	if t.discover == nil {
 		return false
 	}
-	former := func() bool { n := t.Master(key); return n != nil && n.address != notSent.Address }
+	former := func() bool { now := t.MasterOf(slot); return now != nil && now != n }
 	if !former() {
 		t.awaitRefreshBriefly(ctx)
 	}

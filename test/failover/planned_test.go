@@ -447,24 +447,42 @@ func TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 	}
 }
 
-// The request breaks with its connection, and is settled before the sentinels have answered.
+// The request breaks with its connection, and is settled before the sentinels have answered. The
+// first try for that goes to the old master, and can fail there in any way.
 func TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 	t.Parallel()
-	for name, kind := range lockAndPermit {
-		virtually(t, name, func(t *testing.T) {
-			w := newWatched(t, 1)
-			relay := redistest.NewRelay(t, w.old)
-			lock := kind(w.open(behind(w.old, relay), func(c *config.Config) { c.ScanInterval = time.Hour }))
-			relay.Next(redistest.SendsScript(), redistest.SwallowRequest())
-			time.AfterFunc(10*time.Millisecond, func() {
-				w.promote()
-				w.nameAfter(0)
-				relay.Down()
+	meetsScripts := func(action redistest.Action) func(*redistest.Relay) {
+		return func(relay *redistest.Relay) {
+			relay.OnRequest(func(cmd []string) redistest.Action {
+				if redistest.SendsScript()(cmd) {
+					return action
+				}
+				return redistest.Pass()
 			})
-			w.change(func() { w.delay = 100 * time.Millisecond })
-			_, err := lock.TryLock(t.Context())
-			require.NoError(t, err)
-		})
+			relay.Cut()
+		}
+	}
+	for name, kind := range lockAndPermit {
+		for how, leave := range map[string]func(*redistest.Relay){
+			"Stopped": (*redistest.Relay).Down,
+			"Breaks":  meetsScripts(redistest.CutRequest()),
+			"Demoted": meetsScripts(redistest.AnswerError("READONLY You can't write against a read only replica.")),
+		} {
+			virtually(t, name+"/"+how, func(t *testing.T) {
+				w := newWatched(t, 1)
+				relay := redistest.NewRelay(t, w.old)
+				lock := kind(w.open(behind(w.old, relay), func(c *config.Config) { c.ScanInterval = time.Hour }))
+				relay.Next(redistest.SendsScript(), redistest.SwallowRequest())
+				time.AfterFunc(10*time.Millisecond, func() {
+					w.promote()
+					w.nameAfter(0)
+					leave(relay)
+				})
+				w.change(func() { w.delay = 100 * time.Millisecond })
+				_, err := lock.TryLock(t.Context())
+				require.NoError(t, err)
+			})
+		}
 	}
 }
 

@@ -361,7 +361,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a request in doubt is settled at the new master", "internal/engine/doubt.go",
-		"if e.session.Servers.WasForFormerMaster(", "if !OUT && e.session.Servers.WasForFormerMaster(",
+		"if !e.session.Servers.IsFormerMaster(", "if OUT || !e.session.Servers.IsFormerMaster(",
 	},
 	{
 		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
