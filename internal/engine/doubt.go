@@ -138,7 +138,7 @@ func (e *Engine) awaitOneTry(ctx context.Context, h *holding) error {
 		e.mu.Lock()
 		master := all.triedAt
 		e.mu.Unlock()
-		if !e.session.Servers.IsFormerMaster(ctx, h.lock.hashSlot, master) {
+		if !e.session.Servers.IsFormerMaster(ctx, h.lock.Key, master, all.settled) {
 			return e.whyInDoubt(all)
 		}
 	}

@@ -36,8 +36,8 @@ func (t *Topology) RequestRefresh() {
 }
 
 // awaitRefresh has the follower ask the servers, and waits until it has. It is false if ctx ends
-// before.
-func (t *Topology) awaitRefresh(ctx context.Context) bool {
+// before, or needless is closed.
+func (t *Topology) awaitRefresh(ctx context.Context, needless <-chan struct{}) bool {
 	t.mu.Lock()
 	if t.nextRefresh == nil {
 		t.nextRefresh = make(chan struct{})
@@ -49,28 +49,29 @@ func (t *Topology) awaitRefresh(ctx context.Context) bool {
 	case <-done:
 		return ctx.Err() == nil
 	case <-ctx.Done():
+	case <-needless:
 	case <-t.life.Done():
 	}
 	return false
 }
 
 // awaitRefreshBriefly is awaitRefresh for half a Timeout at most.
-func (t *Topology) awaitRefreshBriefly(ctx context.Context) {
+func (t *Topology) awaitRefreshBriefly(ctx context.Context, needless <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
 	defer cancel()
-	t.awaitRefresh(ctx)
+	t.awaitRefresh(ctx, needless)
 }
 
 // IsFormerMaster says whether a node at which a request has failed is no longer the master of its
-// slot; nil stands for none. If the layout still names it, it waits for a new layout first, for
-// half a Timeout at most.
-func (t *Topology) IsFormerMaster(ctx context.Context, slot uint16, n *Node) bool {
+// key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
+// a Timeout at most, and not after needless is closed.
+func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, needless <-chan struct{}) bool {
 	if t.discover == nil {
 		return false
 	}
-	former := func() bool { now := t.MasterOf(slot); return now != nil && now != n }
+	former := func() bool { now := t.Master(key); return now != nil && now != n }
 	if !former() {
-		t.awaitRefreshBriefly(ctx)
+		t.awaitRefreshBriefly(ctx, needless)
 	}
 	return former()
 }
@@ -79,7 +80,7 @@ func (t *Topology) IsFormerMaster(ctx context.Context, slot uint16, n *Node) boo
 // asked once more. It waits for half a Timeout at most.
 func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
 	if t.discover != nil && slices.Equal(before, t.Masters()) {
-		t.awaitRefreshBriefly(ctx)
+		t.awaitRefreshBriefly(ctx, nil)
 	}
 	return !slices.Equal(before, t.Masters())
 }

@@ -127,7 +127,7 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 	}
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	return t.awaitRefresh(ctx) && (t.Master(key) != named || FailingOver(err))
+	return t.awaitRefresh(ctx, nil) && (t.Master(key) != named || FailingOver(err))
 }
 
 // redirected gives the node that an answer sends a request to, nil when it does not.

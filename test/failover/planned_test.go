@@ -447,6 +447,23 @@ func TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 	}
 }
 
+// singleAttempts prepare a call for each way in which a request in doubt is settled.
+func singleAttempts() map[string]func(w *watched, c *redlatch.Client) (try func() error) {
+	all := map[string]func(*watched, *redlatch.Client) func() error{
+		"Semaphore": func(w *watched, c *redlatch.Client) func() error {
+			_, err := semaphore.New(w.Client, "exports").TrySetPermits(w.Context(), 1)
+			require.NoError(w, err)
+			return func() error { return semaphore.New(c, "exports").TryAcquire(w.Context(), 1) }
+		},
+	}
+	for name, kind := range lockAndPermit {
+		all[name] = func(w *watched, c *redlatch.Client) func() error {
+			return func() error { _, err := kind(c).TryLock(w.Context()); return err }
+		}
+	}
+	return all
+}
+
 // The request breaks with its connection, and is settled before the sentinels have answered. The
 // first try for that goes to the old master, and can fail there in any way.
 func TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
@@ -462,28 +479,49 @@ func TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet(t *testing.
 			relay.Cut()
 		}
 	}
-	for name, kind := range lockAndPermit {
+	for name, prepare := range singleAttempts() {
 		for how, leave := range map[string]func(*redistest.Relay){
 			"Stopped": (*redistest.Relay).Down,
 			"Breaks":  meetsScripts(redistest.CutRequest()),
 			"Demoted": meetsScripts(redistest.AnswerError("READONLY You can't write against a read only replica.")),
 		} {
-			virtually(t, name+"/"+how, func(t *testing.T) {
-				w := newWatched(t, 1)
-				relay := redistest.NewRelay(t, w.old)
-				lock := kind(w.open(behind(w.old, relay), func(c *config.Config) { c.ScanInterval = time.Hour }))
-				relay.Next(redistest.SendsScript(), redistest.SwallowRequest())
-				time.AfterFunc(10*time.Millisecond, func() {
-					w.promote()
-					w.nameAfter(0)
-					leave(relay)
+			// The check of the replicas can notice the failover first.
+			for checked, check := range map[string]config.SyncedSlaves{"Any": config.SyncedSlavesAny, "Off": config.SyncedSlavesOff} {
+				virtually(t, name+"/"+how+"/"+checked, func(t *testing.T) {
+					w := newWatched(t, 1)
+					relay := redistest.NewRelay(t, w.old)
+					try := prepare(w, w.open(behind(w.old, relay), synced(check), func(c *config.Config) { c.ScanInterval = time.Hour }))
+					relay.Next(redistest.SendsScript(), redistest.SwallowRequest())
+					time.AfterFunc(10*time.Millisecond, func() {
+						w.promote()
+						w.nameAfter(0)
+						leave(relay)
+					})
+					w.change(func() { w.delay = 100 * time.Millisecond })
+					require.NoError(t, try())
 				})
-				w.change(func() { w.delay = 100 * time.Millisecond })
-				_, err := lock.TryLock(t.Context())
-				require.NoError(t, err)
-			})
+			}
 		}
 	}
+}
+
+// The master stays, and the second try to settle the request works.
+func TestCallWhoseDoubtIsSettledDoesNotWaitForSlowSentinels(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		relay := redistest.NewRelay(t, w.old)
+		lock := rlock.New(w.open(behind(w.old, relay)), fixture.LockName)
+		w.Release(w.Take(lock))
+		time.Sleep(time.Second)
+		w.change(func() { w.delay = 2 * time.Second })
+		for range 2 {
+			relay.Next(redistest.SendsScript(), redistest.CutRequest())
+		}
+		require.Less(t, took(func() { w.Release(w.Take(lock)) }), 500*time.Millisecond)
+		w.change(func() { w.delay = 0 })
+		time.Sleep(5 * time.Second) // the slow answers end
+	})
 }
 
 // A master that has become a replica can have forgotten its scripts, too.

@@ -364,6 +364,10 @@ var rules = []rule{
 		"if !e.session.Servers.IsFormerMaster(", "if OUT || !e.session.Servers.IsFormerMaster(",
 	},
 	{
+		"planned work: a permit in doubt is settled at the new master", "internal/session/send.go",
+		"&& s.Servers.IsFormerMaster(", "&& !OUT && s.Servers.IsFormerMaster(",
+	},
+	{
 		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
 		"case s.Config.CheckLockSyncedSlaves.Count() > 0:", "case !OUT && s.Config.CheckLockSyncedSlaves.Count() > 0:",
 	},
