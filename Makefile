@@ -70,16 +70,15 @@ setup: ## check what building and testing needs; install what is missing (as roo
 
 # Property tests get the same input each time; make random draws another. The compiler, the linker
 # and the tests collect their garbage less often, as long as they stay small.
-test: export RAPID_SEED ?= 1
-test: export GOGC ?= 300
-test: export GOMEMLIMIT ?= 1GiB
+test test-quick: export RAPID_SEED ?= 1
+test test-quick: export GOGC ?= 300
+test test-quick: export GOMEMLIMIT ?= 1GiB
 test: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and all tests; takes minutes; with PKGS=./rlock/... those tests alone
 
 test-all:
 	@scripts/side-by-side.sh test-root test-tools test-modules test-views
 
-test-quick: export RAPID_SEED ?= 1
 test-quick: ## the library's tests that need only Go; about two minutes
 	@scripts/test-quick.sh $(PKGS)
 
