@@ -3,6 +3,7 @@
 package main
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -116,22 +117,27 @@ type hook = func(cmd []string) redistest.Action
 func TestWatchListensBeforeItLooks(t *testing.T) {
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, hold *redlatch.Hold, relay *redistest.Relay, onRequest func(hook)) {
-		var subscribed, late atomic.Bool
-		began := sync.OnceValue(time.Now)
-		onRequest(func(cmd []string) redistest.Action {
-			waited := time.Since(began())
-			subscribed.CompareAndSwap(false, cmd[0] == "PSUBSCRIBE")
-			if !subscribed.Load() && slices.Contains(cmd, "job") {
-				late.Store(true)
-				assert.GreaterOrEqual(t, waited, time.Second, "%q before the subscription", cmd)
+		var w *tool
+		fixture.Until(t, func() bool { // watch waits for a second at most, which a stall can use up
+			var subscribed, late atomic.Bool
+			began := sync.OnceValue(time.Now)
+			onRequest(func(cmd []string) redistest.Action {
+				waited := time.Since(began())
+				subscribed.CompareAndSwap(false, cmd[0] == "PSUBSCRIBE")
+				if !subscribed.Load() && slices.Contains(cmd, "job") {
+					late.Store(true)
+					assert.GreaterOrEqual(t, waited, time.Second, "%q before the subscription", cmd)
+				}
+				return redistest.Pass()
+			})
+			w = launch(t, "watch", "--every", "1h", "--redis", relay.URL(), "job")
+			require.Contains(t, w.line(), "held ")
+			if late.Load() {
+				w.signal(os.Kill)
+				w.ends()
 			}
-			return redistest.Pass()
-		})
-		w := launch(t, "watch", "--every", "1h", "--redis", relay.URL(), "job")
-		require.Contains(t, w.line(), "held ")
-		if late.Load() { // watch waits for a second at most, and can miss the message then
-			return
-		}
+			return !late.Load()
+		}, "the subscription is always late")
 		fixture.Release(t, hold)
 		require.Contains(t, w.line(), "message   redisson_lock__channel:{job} 0")
 		require.Contains(t, w.line(), "released ")
