@@ -79,7 +79,7 @@ test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick ch
 test-all:
 	@scripts/side-by-side.sh test-root test-tools test-modules test-views
 
-test-quick: ## the library's tests that need only Go; about two minutes
+test-quick: ## the library's tests that need only Go; a little over a minute
 	@scripts/test-quick.sh $(PKGS)
 
 # The longest packages begin first, or one of them would run alone in the end.
