@@ -88,7 +88,7 @@ func MayHaveRun(err error) bool {
 
 func (r *Request) settle(limit context.Context) (lua.Grant, error) {
 	s := r.counter.Session
-	answer, err := s.Settle(limit, s.Timeouts.Grant, lua.CounterSettle(r.counter.Keys, r.receipt))
+	answer, err := s.Commit(limit, s.Timeouts.Grant, lua.CounterSettle(r.counter.Keys, r.receipt))
 	switch {
 	case err != nil:
 	case answer.Acquired:

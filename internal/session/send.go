@@ -48,18 +48,6 @@ func (s *Session) Commit(limit context.Context, within time.Duration, c lua.Call
 	return granted, s.Failed(err)
 }
 
-// Settle is Commit for a request that finds out what has become of an unanswered one, and does no
-// harm twice. If its connection breaks too, and that master has been replaced, the new one is
-// asked: a single attempt has no further try for that.
-func (s *Session) Settle(limit context.Context, within time.Duration, c lua.Call[lua.Grant]) (lua.Grant, error) {
-	master := s.Servers.Master(c.Keys[0])
-	granted, err := s.Commit(limit, within, c)
-	if fault.ConnectionBroke(err) && s.Servers.IsFormerMaster(limit, c.Keys[0], master, nil) {
-		return s.Commit(limit, within, c)
-	}
-	return granted, err
-}
-
 // GuardRelease makes a release survive a failover. by is the master that has answered it, and freed
 // says that it had an effect there. repeat is called if the next master may not have it, until the
 // session's time until. It must not block, and must do no harm if it is called twice.

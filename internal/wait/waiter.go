@@ -117,7 +117,11 @@ func (w *Waiter[C]) attempt() Outcome {
 func (w *Waiter[C]) TryOnce() error {
 	o := w.attempt()
 	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) { // that says nothing about the lock
-		o = w.attempt()
+		servers, key := w.session.Servers, w.terms.Key.Name
+		master := servers.Master(key)
+		if o = w.attempt(); fault.ConnectionBroke(o.Err) && servers.IsFormerMaster(w.ctx, key, master, nil) {
+			o = w.attempt() // the first one at the new master
+		}
 	}
 	if o.Result == Done || o.Result == Failed {
 		return o.Err

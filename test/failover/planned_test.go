@@ -465,7 +465,7 @@ func singleAttempts() map[string]func(w *watched, c *redlatch.Client) (try func(
 }
 
 // The request breaks with its connection, and is settled before the sentinels have answered. The
-// first try for that goes to the old master, and can fail there in any way.
+// first try for that goes to the old master, which can fail in any way, or go on as before.
 func TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet(t *testing.T) {
 	t.Parallel()
 	meetsScripts := func(action redistest.Action) func(*redistest.Relay) {
@@ -482,6 +482,7 @@ func TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet(t *testing.
 	for name, prepare := range singleAttempts() {
 		for how, leave := range map[string]func(*redistest.Relay){
 			"Stopped": (*redistest.Relay).Down,
+			"GoesOn":  func(relay *redistest.Relay) { relay.Cut() },
 			"Breaks":  meetsScripts(redistest.CutRequest()),
 			"Demoted": meetsScripts(redistest.AnswerError("READONLY You can't write against a read only replica.")),
 		} {

@@ -46,6 +46,7 @@ var guards = map[string]struct{ folder, test string }{
 	"planned work: a short watchdog hears a sentinel that is back":                     {"test/failover", "TestSentinelStopsARenewalWhileTheReplicaIsKnownToBeSilent"},
 	"planned work: a replica can come and go between two calls":                        {"test/failover", "TestReplicaThatCameAndWentUnseenIsAskedFor"},
 	"planned work: a request in doubt is settled at the new master":                    {"test/failover", "TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet"},
+	"planned work: a single attempt goes on to the new master":                         {"test/failover", "TestSingleAttemptInDoubtFindsAMasterThatItsClientDoesNotKnowYet"},
 	"planned work: each longer lease needs the demanded replicas":                      {"test/failover", "TestInnerReleaseLengthensNoLeaseWithoutTheDemandedReplica"},
 	"planned work: a lock is renewed apart from those that need replicas":              {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
 	"planned work: a permit is renewed apart from those that need replicas":            {"test/failover", "TestShortExtendCostsNoOtherHoldBesideAHangingReplica"},
@@ -364,8 +365,8 @@ var rules = []rule{
 		"if !e.session.Servers.IsFormerMaster(", "if OUT || !e.session.Servers.IsFormerMaster(",
 	},
 	{
-		"planned work: a permit in doubt is settled at the new master", "internal/session/send.go",
-		"&& s.Servers.IsFormerMaster(", "&& !OUT && s.Servers.IsFormerMaster(",
+		"planned work: a single attempt goes on to the new master", "internal/wait/waiter.go",
+		"&& servers.IsFormerMaster(", "&& !OUT && servers.IsFormerMaster(",
 	},
 	{
 		"planned work: each longer lease needs the demanded replicas", "internal/session/renew.go",
