@@ -33,6 +33,13 @@ func TestJudgeFindsWhatIsWrongAndExcusesWhatIsKnown(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
 	waiter := record{What: entered, Worker: "b", Lock: "plain", At: second, Until: 2 * second}
+	afterFault := func(worker, lock string, call int64) []record {
+		return []record{
+			{What: mended, Call: 1, At: 2},
+			{What: refused, Worker: worker, Lock: lock, Call: call, At: 6 * second},
+			{What: entered, Worker: "b", Lock: "plain", Call: 5 * second, At: 6 * second, Until: 7 * second},
+		}
+	}
 	loss := record{What: mended, Call: int64(15 * time.Millisecond), At: int64(16 * time.Millisecond), Loses: "a crash"}
 	for name, test := range map[string]struct {
 		records []record
@@ -64,6 +71,10 @@ func TestJudgeFindsWhatIsWrongAndExcusesWhatIsKnown(t *testing.T) {
 			inside("a", "plain", 10, 20, 90, 0, written),
 			[]record{waiter, {What: left, Worker: "a", Call: second / 2, At: second, Write: written}}, "",
 		},
+		"a long wait beside a call in Java that a fault has hit":  {afterFault("java.1/0", "plain", 1), nil, ""},
+		"a long wait beside such a call for another lock":         {afterFault("java.1/0", "fenced", 1), nil, "was free"},
+		"a long wait beside such a call in Go":                    {afterFault("go1.1/0", "plain", 1), nil, "was free"},
+		"a long wait beside a call in Java that no fault has hit": {afterFault("java.1/0", "plain", 4*second), nil, "was free"},
 		"a long wait during a fault": {
 			inside("a", "plain", 10, 20, 90, 0, written), []record{waiter, {What: mended, Call: 1, At: second}}, "",
 		},

@@ -279,17 +279,32 @@ func (v *verdict) judgeWaits(name string, kind int, list []*section) {
 	case multi: // members are taken and given back again and again, in Java after half a lease
 		allowed, requests = v.lease, 40
 	}
+	faults := v.faultsOf(name)
 	for _, w := range waits(list) {
 		if inJava(w.section.owner) {
 			continue
 		}
-		calm := w.outside(v.faults)
+		calm := w.outside(faults)
 		v.longest[kind] = max(v.longest[kind], time.Duration(calm))
 		if calm > allowed && calm > allowed+requests*v.slowest(w.span) {
 			v.failWait("%s was free for %v while an owner waited, %v of it without a fault:\n  %s",
 				name, time.Duration(w.to-w.from), time.Duration(calm), w.section)
 		}
 	}
+}
+
+// faultsOf is the time in which faults have effects on one lock. Redisson can repeat a call for many
+// seconds after a fault, and each try can take the lock for a lease without its caller's knowing.
+func (v *verdict) faultsOf(name string) []span {
+	faults := slices.Clone(v.faults)
+	for process, calls := range v.waiting[name] {
+		for _, call := range calls {
+			if inJava(process) && call.outside(v.faults) < call.to-call.from {
+				faults = append(faults, span{call.from, call.to + v.lease})
+			}
+		}
+	}
+	return merge(faults)
 }
 
 // slowest is how long a release took in this time. A release waits for nobody, so it shows how long
