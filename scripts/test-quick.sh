@@ -22,9 +22,15 @@ pattern() {
 }
 
 folders=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' "${@:-./...}")
+runs=()
 for folder in $folders; do
   folder=$(realpath --relative-to=. "$folder")
   if [[ $folder =~ $others ]]; then continue; fi
   tests=$(pattern "$folder")
-  if [ -n "$tests" ]; then printf '%s\0' "-run=$tests" "./$folder"; fi
-done | xargs -0 -r -n 2 -P 4 go test -vet=off -count=1 -timeout 5m -skip "$real"
+  if [ -n "$tests" ]; then runs+=("-run=$tests" "./$folder"); fi
+done
+if [ ${#runs[@]} -eq 0 ]; then
+  echo "test-quick: no quick tests in $*; use make test PKGS=…" >&2
+  exit 2
+fi
+printf '%s\0' "${runs[@]}" | xargs -0 -r -n 2 -P 4 go test -vet=off -count=1 -timeout 5m -skip "$real"
