@@ -74,7 +74,7 @@ test test-quick: export RAPID_SEED ?= 1
 test test-quick: export GOGC ?= 300
 test test-quick: export GOMEMLIMIT ?= 1GiB
 test: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
-test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and all tests; takes minutes; with PKGS=./rlock/... those tests alone
+test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and the main suite; takes minutes; with PKGS=./rlock/... those tests alone
 
 test-all:
 	@scripts/side-by-side.sh test-root test-tools test-modules test-views
