@@ -293,8 +293,8 @@ func (v *verdict) judgeWaits(name string, kind int, list []*section) {
 	}
 }
 
-// faultsOf is the time in which faults have effects on one lock. Redisson can repeat a call for many
-// seconds after a fault, and each try can take the lock for a lease without its caller's knowing.
+// faultsOf is the time in which faults have effects on one lock. Redisson can repeat a call for
+// many seconds after a fault, and each try can hold the lock for a lease, unknown to its caller.
 func (v *verdict) faultsOf(name string) []span {
 	faults := slices.Clone(v.faults)
 	for process, calls := range v.waiting[name] {
