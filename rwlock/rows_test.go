@@ -299,7 +299,7 @@ func TestReleaseOfAWriterLetsAllReadersIn(t *testing.T) {
 	require.Equal(t, "1", messages.Wait(t, 1)[0].Payload)
 	require.EqualValues(t, clients*each+1, s.Do(t, "HLEN", name).Int(), "all of them are inside together")
 	fixture.Release(t, holds...)
-	fixture.RequireNothingLeft(t, s) // a late reader takes the recorder for a writer, and leaves a line
+	fixture.RequireNothingLeft(t, s) // the key of the line can stay: a late reader mistakes the recorder for a writer
 }
 
 func TestFiftyReadersAreKeptBeyondTheWatchdogTimeout(t *testing.T) {

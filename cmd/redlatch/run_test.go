@@ -88,7 +88,8 @@ func TestRunWritesNotesAsJSON(t *testing.T) {
 		}
 		return lines
 	}
-	require.Contains(t, notes(3), line{"job", "released", 0})
+	all := notes(3) // a slow acquisition adds a line
+	require.Equal(t, line{"job", "released", 0}, all[len(all)-1])
 	fixture.Take(t, other(t, server))
 	refused := notes(exitNotAcquired, "-n")[1]
 	require.Equal(t, exitNotAcquired, refused.ExitCode)

@@ -36,8 +36,8 @@ func (t *Topology) RequestRefresh() {
 }
 
 // awaitRefresh has the follower ask the servers, and waits until it has. It is false if ctx ends
-// before, or needless is closed.
-func (t *Topology) awaitRefresh(ctx context.Context, needless <-chan struct{}) bool {
+// before, or stop is closed.
+func (t *Topology) awaitRefresh(ctx context.Context, stop <-chan struct{}) bool {
 	t.mu.Lock()
 	if t.nextRefresh == nil {
 		t.nextRefresh = make(chan struct{})
@@ -49,29 +49,29 @@ func (t *Topology) awaitRefresh(ctx context.Context, needless <-chan struct{}) b
 	case <-done:
 		return ctx.Err() == nil
 	case <-ctx.Done():
-	case <-needless:
+	case <-stop:
 	case <-t.life.Done():
 	}
 	return false
 }
 
 // awaitRefreshBriefly is awaitRefresh for half a Timeout at most.
-func (t *Topology) awaitRefreshBriefly(ctx context.Context, needless <-chan struct{}) {
+func (t *Topology) awaitRefreshBriefly(ctx context.Context, stop <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
 	defer cancel()
-	t.awaitRefresh(ctx, needless)
+	t.awaitRefresh(ctx, stop)
 }
 
 // IsFormerMaster says whether a node at which a request has failed is no longer the master of its
 // key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
-// a Timeout at most, and not after needless is closed.
-func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, needless <-chan struct{}) bool {
+// a Timeout at most, and not after stop is closed.
+func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop <-chan struct{}) bool {
 	if t.discover == nil {
 		return false
 	}
 	former := func() bool { now := t.Master(key); return now != nil && now != n }
 	if !former() {
-		t.awaitRefreshBriefly(ctx, needless)
+		t.awaitRefreshBriefly(ctx, stop)
 	}
 	return former()
 }

@@ -113,14 +113,15 @@ func (w *Waiter[C]) attempt() Outcome {
 	}
 }
 
-// TryOnce makes a single attempt, and returns fault.ErrNotAcquired if it is Busy.
+// TryOnce makes a single attempt, and returns fault.ErrNotAcquired if it is Busy. It repeats one
+// that says nothing about the lock, and once more if the master was replaced meanwhile.
 func (w *Waiter[C]) TryOnce() error {
 	o := w.attempt()
-	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) { // that says nothing about the lock
+	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) {
 		servers, key := w.session.Servers, w.terms.Key.Name
 		master := servers.Master(key)
 		if o = w.attempt(); fault.ConnectionBroke(o.Err) && servers.IsFormerMaster(w.ctx, key, master, nil) {
-			o = w.attempt() // the first one at the new master
+			o = w.attempt()
 		}
 	}
 	if o.Result == Done || o.Result == Failed {

@@ -25,7 +25,8 @@ func TestReleaseOnMasterWithoutReplicasIsOverWhenItDies(t *testing.T) {
 	redistest.Start(t).Do(t, "REPLICAOF", host, port)
 	d.Until(func() bool { return strings.Contains(replicated.Do(t, "INFO", "replication").Text(), "state=online") }, "the replica")
 	d.Release(d.Take(rlock.New(d.Client, d.nameOn(replicated)))) // it counts the replicas
-	d.Until(func() bool {                                        // that there are no replicas is known for a second only
+	// The client remembers only for a second that this master has no replicas.
+	d.Until(func() bool {
 		return took(func() { d.Release(d.Take(d.Lock())) }) < time.Second/2
 	}, "a release soon after the count")
 	d.master().Kill(t)
