@@ -33,10 +33,13 @@
 // If the reply to an Unlock is lost and the retry finds the lock gone, Unlock returns nil. It can't
 // tell whether its first request freed the lock, or the lock had been lost earlier.
 //
-// Between processes, the plain lock guarantees no order. Within one it passes in the order of the
-// calls. A failover can lose a lock that the promoted replica had not got, even if another replica
-// had acknowledged it, and can repeat a fencing token. docs/guarantees.md says what each setting of
-// config.Config.CheckLockSyncedSlaves is good for.
+// The plain lock has no strict order: Go processes take turns, but Java can overtake them. Within
+// one process, the lock passes in the order of the calls.
+//
+// A failover can lose a lock that the promoted replica had not got, even if another replica had
+// acknowledged it, and can repeat a fencing token. docs/guarantees.md says what each setting of
+// config.Config.CheckLockSyncedSlaves is good for, and docs/two-owners.md lists all known ways to
+// two owners.
 //
 // # Data in Redis
 //

@@ -157,7 +157,7 @@ type Config struct {
 
 	// CheckLockSyncedSlaves says how many replicas must acknowledge an operation. 0 means the
 	// default, SyncedSlavesAny: one must, unless the master hears from none. With any value but
-	// SyncedSlavesOff, the client also checks that the master was not replaced; docs/guarantees.md
+	// SyncedSlavesOff, the client also checks that the master was not replaced; docs/two-owners.md
 	// has the limits of that.
 	// A single server is never asked, so it is an error to demand a number of replicas there.
 	// Range: SyncedSlavesAny, SyncedSlavesOff, or SyncedSlavesAtLeast with 1 to 1000.
@@ -165,7 +165,9 @@ type Config struct {
 	CheckLockSyncedSlaves SyncedSlaves
 
 	// SlavesSyncTimeout is the time that WAIT gives the replicas to acknowledge one try. The wait
-	// uses up part of the new lease, so choose a time well below LockWatchdogTimeout.
+	// uses up part of the new lease, so choose a time well below LockWatchdogTimeout. With replicas,
+	// more than a third of Timeout turns off the hand-offs that need a request, such as those of
+	// fair and fenced locks.
 	// Range: 1 ms to 1 h, in whole milliseconds; the rest is cut off. 0 means the default, 1 s.
 	// (For WAIT itself, 0 would mean for ever.)
 	// YAML: slavesSyncTimeout.
@@ -234,7 +236,7 @@ type Config struct {
 	// Range: 1 ms to 24 h, or NoLinger. 0 means the default, 10 s.
 	SubscriptionLinger time.Duration
 
-	// FallbackPoll is the longest time that a waiter sleeps if a message is lost. Then it asks
+	// FallbackPoll is about the time that a waiter sleeps if a message is lost. Then it asks
 	// Redis again. The time varies by 20 %, so that waiters do not all ask at once. A waiter asks
 	// earlier if the lease of the holder ends earlier.
 	// Range: 10 ms to 1 h. 0 means the default, 10 s.
@@ -244,9 +246,9 @@ type Config struct {
 	// more. A hand-off gives a lock directly to the next waiter of the same client, before the
 	// waiters of other processes. Mostly it needs no request. Then Redis still shows the owner that
 	// acquired the lock. The hand-offs in a row are one turn of the client. After it, the client
-	// stands back until each other process that waits could have had the lock for as long. A fair
-	// lock keeps its order, so it has neither this limit nor HandOffWindow. Range: 1 to 10000, or
-	// NoHandOff. 0 means the default, 128.
+	// releases the lock in Redis, and waits behind the other processes that want it. A fair lock
+	// keeps its order, so it has neither this limit nor HandOffWindow.
+	// Range: 1 to 10000, or NoHandOff. 0 means the default, 128.
 	HandOffLimit int
 
 	// HandOffWindow is the time in which hand-offs in a row are allowed, counted from the first

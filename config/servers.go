@@ -118,8 +118,9 @@ func Sentinel(masterName string, addresses ...string) Servers {
 // So after a failover, you must open the client again with other addresses, unless the host name of
 // the master leads to the new master (Config.DNSMonitoringInterval).
 //
-// Locks are on the master. Config.CheckLockSyncedSlaves is about the replicas, which may be left
-// out. Log-in and TLS are as with Cluster.
+// Locks are on the master. The replicas may be left out: Config.CheckLockSyncedSlaves applies to
+// all that the master reports. But the client can ask only listed replicas whether they were
+// promoted, so it is safer to list them. Log-in and TLS are as with Cluster.
 //
 // Redisson: masterSlaveServersConfig.masterAddress and slaveAddresses.
 func MasterSlave(master string, slaves ...string) Servers {
