@@ -51,6 +51,9 @@ func TestEachGuaranteeHasATestOrSaysThatItHasNone(t *testing.T) {
 		"docs/guarantees.md": "## Why a lock in Redis can fail",
 		"docs/semaphores.md": "## What is guaranteed",
 		"docs/tickets.md":    "## What is guaranteed",
+		"docs/two-owners.md": "## Causes and remedies",
+
+		"docs/contributing/internals.md": "## Rare cases of the guarantees",
 	} {
 		_, text, found := strings.Cut(readDocument(t, page).prose(), first)
 		require.True(t, found, "%s has no heading %q", page, first)

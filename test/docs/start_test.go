@@ -24,9 +24,9 @@ func TestGettingStartedLeadsToALock(t *testing.T) {
 	require.NoError(t, err)
 	server, dir := redistest.Start(t), t.TempDir()
 	script := strings.NewReplacer(
-		"go get github.com/redlatch/redlatch@main", "go mod edit -require github.com/redlatch/redlatch@v0.0.0 -replace github.com/redlatch/redlatch="+checkout+
+		"go get github.com/redlatch/redlatch@latest", "go mod edit -require github.com/redlatch/redlatch@v0.0.0 -replace github.com/redlatch/redlatch="+checkout+
 			"\ncp "+checkout+"/go.sum .", // so that nobody asks for the checksums
-		"go install github.com/redlatch/redlatch/cmd/redlatch@main", "(cd "+checkout+" && go install ./cmd/redlatch)",
+		"go install github.com/redlatch/redlatch/cmd/redlatch@latest", "(cd "+checkout+" && go install ./cmd/redlatch)",
 		"git clone https://github.com/redlatch/redlatch", "ln -s "+checkout,
 		"redis://127.0.0.1:6379", server.URL(),
 		"3 * time.Second", "200 * time.Millisecond",

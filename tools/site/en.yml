@@ -20,6 +20,7 @@ nav:
       - transactions.md
       - semaphores.md
       - tickets.md
+      - notes.md
       - recipes.md
       - embedded.md
       - unit-tests.md
@@ -36,6 +37,7 @@ nav:
       - managed-services.md
       - upgrading.md
       - troubleshooting.md
+      - two-owners.md
       - tool.md
   - Reference:
       - settings.md
