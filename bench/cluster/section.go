@@ -90,7 +90,7 @@ func (r results) table() string {
 			for _, topology := range []string{"cluster", "Sentinel"} {
 				of := "failover, " + topology + ": "
 				row(topology+" failover", "last waiter served, after the new master", func(l string) string { return r.lastWaiter(of, l) })
-				row("", fmt.Sprintf("releases with an error, of %d", failoverLocks), func(l string) string { return r.value(of+"releases that failed", l) })
+				row("", "releases with an error", func(l string) string { return r.failedReleases(of, l) })
 			}
 		default:
 			row(run+" more per round trip", "locks lost", func(l string) string { return r.share(run+": lost", run+": holds", l) })
@@ -103,6 +103,14 @@ func (r results) table() string {
 		}
 	}
 	return b.String()
+}
+
+func (r results) failedReleases(prefix, library string) string {
+	failed := r.value(prefix+"releases that failed", library)
+	if failed == noResult {
+		return noResult
+	}
+	return failed + " of " + strconv.Itoa(failoverLocks)
 }
 
 // lastWaiter does not hide waiters that never got their locks behind the time of those that did.

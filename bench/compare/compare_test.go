@@ -163,7 +163,7 @@ func TestAddedRowsHaveTheirOwnCommitAndLeaveTheOthers(t *testing.T) {
 		document, err := r.document()
 		require.NoError(t, err)
 		for _, want := range []string{
-			"`make bench`, commit a, ", "| 1 caller | 1000 |", "| 1 caller, client busy before † | 2000 |",
+			"`make bench`, commit a, ", "| 1 caller | 1000 locks/s |", "| 1 caller, client busy before † | 2000 locks/s |",
 			"\n† commit b, ", "of a core †.",
 		} {
 			require.Contains(t, document, want)

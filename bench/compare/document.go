@@ -45,7 +45,7 @@ var functions = template.FuncMap{
 	"beside": func(c result, library string) string {
 		if e := c.of(library); e != nil {
 			if s, ok := mainOf(e.ToRedlatch); ok {
-				return number(s.Median)
+				return number(s.Median) + "×"
 			}
 		}
 		return "–"
@@ -53,10 +53,10 @@ var functions = template.FuncMap{
 	"rate": func(c result) string {
 		if e := c.of("redlatch"); e != nil {
 			if s, ok := e.Figures[sectionTime]; ok {
-				return number(1e6 / s.Median)
+				return number(1e6/s.Median) + " locks/s"
 			}
 			if s, ok := e.Figures[medianTime]; ok {
-				return number(s.Median) + " µs each"
+				return number(s.Median) + " µs per lock"
 			}
 		}
 		return "–"

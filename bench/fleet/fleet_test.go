@@ -96,6 +96,7 @@ func TestPageHasEachCase(t *testing.T) {
 	require.Empty(t, all.warning())
 	all[0].services[0].measured = 2 * usualRoundTrip
 	require.Contains(t, all.warning(), "in 1 of")
+	require.Contains(t, all.warning(), all[0].pageTitle())
 
 	docs := t.TempDir()
 	all[len(all)-1].services[2].rate = 0.5
@@ -119,6 +120,10 @@ func TestSummaryHasTheWorstServiceOfEitherLanguage(t *testing.T) {
 	c := comparison{benchCase{group: kindsGroup, name: "spin", fleet: f}, invented(f), invented(f.inJava())}
 	c.services[1].rate, c.services[1].longest = 6, 2*time.Second
 	require.Equal(t, []string{"kinds/spin", "6.00 (30.0)", "3.00 (30.0)", "2000", "5000", "1000"}, c.mixedRow())
+	require.Equal(t, [][]string{
+		{"spin lock", "Go", "6.00 locks/s", "30.0 locks/s", "2000 ms", "1000 ms"},
+		{"", "Java", "3.00 locks/s", "30.0 locks/s", "5000 ms", "1000 ms"},
+	}, c.pageRows())
 }
 
 func TestServiceThatStarvesInJavaHasNoInfiniteRatio(t *testing.T) {

@@ -86,16 +86,17 @@ func (all comparisons) warning() string {
 	slow := func(r *result) bool {
 		return r != nil && slices.ContainsFunc(r.services, func(f figures) bool { return f.measured > f.roundTrip*3/2+time.Millisecond/2 })
 	}
-	count := 0
+	var cases []string
 	for _, c := range all {
 		if slow(c.result) || slow(c.inJava) {
-			count++
+			cases = append(cases, "“"+c.pageTitle()+"”")
 		}
 	}
-	if count == 0 {
+	if len(cases) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("The machine was too busy: in %d of %d cases, round trips took far longer than they should.", count, len(all))
+	return fmt.Sprintf("The machine was too busy: in %d of %d cases, round trips took far longer than they should: %s.",
+		len(cases), len(all), strings.Join(cases, ", "))
 }
 
 // setting is where and with what the lab has measured.

@@ -64,10 +64,26 @@ func (all comparisons) pageTable() string {
 	var rows [][]string
 	for _, c := range compared {
 		if c.group == migrationGroup || titles[c.title()] != "" || worst[c.title()] {
-			rows = append(rows, append([]string{c.pageTitle()}, c.mixedRow()[1:]...))
+			rows = append(rows, c.pageRows()...)
 		}
 	}
-	return table([]string{"case", "rate, Go", "rate, Java", "wait, Go", "wait, Java", "wait, all in Java"}, rows)
+	return table([]string{"case", "language", "rate", "rate, all in Java", "longest wait", "longest wait, all in Java"}, rows)
+}
+
+// pageRows has a row for each language. They can't share one rate "all in Java", because their
+// services can do different work, such as reading and writing.
+func (c comparison) pageRows() (rows [][]string) {
+	title := c.pageTitle()
+	for _, language := range []string{golang, java} {
+		if s := c.sideOf(language); s != nil {
+			rows = append(rows, []string{
+				title, languageNames[language], number(s.rate) + " locks/s", number(s.before) + " locks/s",
+				ms(s.longest) + " ms", ms(c.inJava.longest()) + " ms",
+			})
+			title = ""
+		}
+	}
+	return rows
 }
 
 func (c comparison) pageTitle() string {
