@@ -24,12 +24,14 @@ var (
 	proceduresFlag = flag.String("procedures", "", "a regular expression for the names of the procedures")
 	logsFlag       = flag.String("logs", "", "a folder that keeps the logs of the servers and the clients")
 	redissonFlag   = flag.Bool("redisson", false, "measure Redisson in the place of Redlatch, and judge nothing")
+	plainFlag      = flag.Bool("plain", false, "give Redlatch only the load of -redisson, to compare the two")
 )
 
 func TestEachProcedure(t *testing.T) {
 	t.Parallel()
 	chosen, err := regexp.Compile(*proceduresFlag)
 	require.NoError(t, err)
+	require.False(t, *plainFlag && *redissonFlag, "give either -plain or -redisson")
 	var agent *javaagent.Agent
 	if *redissonFlag {
 		agent, err = javaagent.Start(t.Context(), javaagent.Options{RedissonVersion: os.Getenv("REDLATCH_REDISSON_VERSION")})
@@ -54,10 +56,13 @@ func TestEachProcedure(t *testing.T) {
 			t.Run(p.name+"/"+server, func(t *testing.T) {
 				t.Parallel()
 				t.Cleanup(func() { row.end(t) })
-				if r := newRun(&site{t: t, version: version, dir: logFolder(t, p.name, server)}, p); agent == nil {
-					row.outcome = r.withRedlatch()
-				} else {
+				switch r := newRun(&site{t: t, version: version, dir: logFolder(t, p.name, server)}, p); {
+				case agent != nil:
 					row.outcome = r.withRedisson(agent)
+				case *plainFlag:
+					row.outcome = r.withPlainLocks()
+				default:
+					row.outcome = r.withRedlatch()
 				}
 			})
 		}

@@ -58,16 +58,22 @@ func (r *run) newLoad() *load {
 	return l
 }
 
-func (r *run) startLoad() *load {
+// startPlainLoad starts the part of the load that Redisson gets, too.
+func (r *run) startPlainLoad() *load {
 	l := r.newLoad()
 	for i := range services {
 		l.services = append(l.services, r.mustOpen("busy"+strconv.Itoa(i)))
 	}
+	for _, name := range plainNames {
+		l.compete(name, 1, func(c *redlatch.Client, name string) redlatch.Locker { return rlock.New(c, name) })
+	}
+	return l
+}
+
+func (r *run) startLoad() *load {
+	l := r.startPlainLoad()
 	l.setCounts()
 	type client = *redlatch.Client
-	for _, name := range plainNames {
-		l.compete(name, 1, func(c client, name string) redlatch.Locker { return rlock.New(c, name) })
-	}
 	l.compete(nameIn("spin", 4), 1, func(c client, name string) redlatch.Locker {
 		return rlock.New(c, name, rlock.Spin(rlock.ConstantSpin(rest)))
 	})

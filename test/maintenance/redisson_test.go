@@ -14,6 +14,17 @@ import (
 	"github.com/redlatch/redlatch/interop/javaagent"
 )
 
+// withPlainLocks is withRedisson for Redlatch: the same load, measured in the same way.
+func (r *run) withPlainLocks() outcome {
+	l := r.startPlainLoad()
+	o := r.measure(r.operate())
+	l.stop()
+	for _, res := range r.resources {
+		require.Empty(r.t, res.faults(), res.name)
+	}
+	return o
+}
+
 // withRedisson does the work under the plain locks of the load. What Redisson does is no fault of
 // Redlatch, so it only counts.
 func (r *run) withRedisson(agent *javaagent.Agent) outcome {

@@ -4,6 +4,7 @@
 //	make maintenance
 //	make maintenance SERVERS=8.8.0 PROCEDURES='sentinel/failover|reshard'
 //	make maintenance SERVERS=7.0.15 ARGS=-redisson
+//	make maintenance SERVERS=7.0.15 ARGS=-plain
 //
 // Its parts are:
 //
