@@ -8,14 +8,37 @@ import (
 	"strings"
 )
 
-// infoField is the value of a field in the reply to INFO; empty if it has none.
-func infoField(text, name string) string {
-	for line := range strings.Lines(text) {
-		if key, value, _ := strings.Cut(strings.TrimSpace(line), ":"); key == name {
+// Info is a reply to INFO or to CLUSTER INFO.
+type Info string
+
+// Fields yields the name and the value of each field.
+func (i Info) Fields(yield func(name, value string) bool) {
+	for line := range strings.Lines(string(i)) {
+		if name, value, is := strings.Cut(strings.TrimSpace(line), ":"); is && !yield(name, value) {
+			return
+		}
+	}
+}
+
+// Field is the value of a field; empty if the reply has none.
+func (i Info) Field(name string) string {
+	for key, value := range i.Fields {
+		if key == name {
 			return value
 		}
 	}
 	return ""
+}
+
+// Number is a field as a number; 0 if it is none.
+func (i Info) Number(name string) int64 {
+	n, _ := strconv.ParseInt(i.Field(name), 10, 64)
+	return n
+}
+
+// ReplicaOf returns the address of a replica's master. It is false for a master.
+func (i Info) ReplicaOf() (master string, is bool) {
+	return net.JoinHostPort(i.Field("master_host"), i.Field("master_port")), i.Field("role") == "slave"
 }
 
 // Replication is what a master says of its replicas in INFO replication.
@@ -42,19 +65,18 @@ const maxReplicas = 1000
 // ReadReplication reads INFO replication. Servers differ in which fields they have, and in their
 // order. Some only count their replicas, and Redis 8.4 counts the targets of moving slots so.
 func ReadReplication(text string) Replication {
+	info := Info(text)
 	r := Replication{
-		History: infoField(text, "master_replid"), Demoted: infoField(text, "role") == "slave",
-		Backlog: infoField(text, "repl_backlog_active") == "1",
+		History: info.Field("master_replid"), Demoted: info.Field("role") == "slave",
+		Backlog: info.Field("repl_backlog_active") == "1",
 	}
-	for line := range strings.Lines(text) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+	for key, value := range info.Fields {
 		if strings.HasPrefix(key, "slave") && strings.Contains(value, "=") && len(r.Replicas) < maxReplicas {
 			r.add(readReplica(value))
 		}
 	}
 	if len(r.Replicas) == 0 {
-		counted, _ := strconv.Atoi(infoField(text, "connected_slaves"))
-		for range min(counted, maxReplicas) {
+		for range min(info.Number("connected_slaves"), maxReplicas) {
 			r.add(Replica{Online: true, Lag: -1})
 		}
 	}

@@ -20,9 +20,10 @@ type Role struct {
 
 // ReadRole reads INFO replication.
 func ReadRole(text string) Role {
+	info := Info(text)
 	r := Role{
-		Master:  infoField(text, "role") == "master",
-		History: infoField(text, "master_replid"), Continues: infoField(text, "master_replid2"),
+		Master:  info.Field("role") == "master",
+		History: info.Field("master_replid"), Continues: info.Field("master_replid2"),
 	}
 	for _, replica := range ReadReplication(text).Replicas {
 		if replica.Online {

@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 	"fmt"
-	"strings"
 
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -16,13 +16,9 @@ func (s *Session) checkEviction(ctx context.Context, servers *topology.Topology,
 		return
 	}
 	text, _ := answers[0].ToString() // a refusal names no policy
-	info := make(map[string]string)
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info[name] = value
-	}
-	policy := info["maxmemory_policy"]
-	if policy != "" && policy != "noeviction" && info["maxmemory"] != "0" && s.eviction.CompareAndSwap(nil, &policy) {
+	info := layout.Info(text)
+	policy := info.Field("maxmemory_policy")
+	if policy != "" && policy != "noeviction" && info.Field("maxmemory") != "0" && s.eviction.CompareAndSwap(nil, &policy) {
 		s.Log.Warn("the server deletes held locks when its memory is full; set maxmemory-policy to noeviction",
 			"server", master.Address(), "policy", policy)
 	}
