@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
@@ -83,12 +85,12 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 	}
 	defer servers.Close()
 	worst := 0
-	show := func(findings []locks.Finding) error {
+	show := func(findings []doctor.Finding) error {
 		for _, found := range findings {
 			switch found.Level {
-			case locks.Fault:
+			case doctor.Fault:
 				worst = exitFaulty
-			case locks.Warning:
+			case doctor.Warning:
 				worst = max(worst, exitFailed)
 			}
 			if err := f.print(std.out, found); err != nil {
@@ -97,7 +99,7 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 		}
 		return nil
 	}
-	if err := show(append(doubtsOf(f.cfg), servers.Check(ctx, f.name)...)); err != nil {
+	if err := show(append(doubtsOf(f.cfg), doctor.Check(ctx, servers, f.name)...)); err != nil {
 		return err
 	}
 	if !f.noTrial {
@@ -108,7 +110,7 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 	search, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	progress, clearLine := progress(std.err)
-	findings := servers.CheckLocks(search, locks.Search{Progress: progress, Counters: true})
+	findings := doctor.CheckLocks(search, servers, locks.Search{Progress: progress, Counters: true})
 	clearLine()
 	if err := show(findings); err != nil {
 		return err
@@ -122,7 +124,7 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 	return nil
 }
 
-func (f *doctorFlags) print(out io.Writer, found locks.Finding) error {
+func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 	if f.asJSON {
 		return printLine(out, found)
 	}
@@ -153,19 +155,19 @@ const (
 )
 
 // tryKinds tries a lock of each kind, and deletes what is left of it.
-func tryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []locks.Finding {
+func tryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []doctor.Finding {
 	findings, tried := tryLocks(ctx, cfg, name+":"+uuid.NewString())
 	for _, lock := range tried {
-		if err := servers.Clean(ctx, lock); err != nil {
+		if err := free.Leftovers(ctx, servers, lock); err != nil {
 			text := fmt.Sprintf("Keys of the lock %s may be left behind: %v", lock, err)
-			return append(findings, locks.Finding{Level: locks.Warning, Text: text, Advice: "Delete them. Nobody else uses this name."})
+			return append(findings, doctor.Finding{Level: doctor.Warning, Text: text, Advice: "Delete them. Nobody else uses this name."})
 		}
 	}
 	return findings
 }
 
 // tryLocks passes a lock of each kind from one client to another. It returns their names, too.
-func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []locks.Finding, tried []string) {
+func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []doctor.Finding, tried []string) {
 	cfg.FallbackPoll = time.Hour // so that only a message wakes the waiter
 	var clients [2]*redlatch.Client
 	defer func() {
@@ -178,7 +180,7 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []l
 	for i := range clients {
 		client, err := redlatch.Open(ctx, cfg)
 		if err != nil {
-			return []locks.Finding{{Level: locks.Fault, Text: "Locks can't be used: " + err.Error()}}, nil
+			return []doctor.Finding{{Level: doctor.Fault, Text: "Locks can't be used: " + err.Error()}}, nil
 		}
 		clients[i] = client
 	}
@@ -198,10 +200,10 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []l
 
 // tryLock lets one client hold a lock while another one waits for it. The error is in the finding,
 // too.
-func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (locks.Finding, error) {
-	failed := func(err error) (locks.Finding, error) {
+func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (doctor.Finding, error) {
+	failed := func(err error) (doctor.Finding, error) {
 		advice, _ := whatToDo(err)
-		return locks.Finding{Level: locks.Fault, Text: fmt.Sprintf("A %s lock does not work: %v", kind, err), Advice: advice}, err
+		return doctor.Finding{Level: doctor.Fault, Text: fmt.Sprintf("A %s lock does not work: %v", kind, err), Advice: advice}, err
 	}
 	began := time.Now()
 	hold, err := first.TryLock(ctx, redlatch.WithLease(trialLease))
@@ -224,8 +226,8 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (l
 	err = <-done
 	woke := time.Since(began)
 	if errors.Is(err, redlatch.ErrNotAcquired) {
-		return locks.Finding{
-			Level: locks.Fault, Text: fmt.Sprintf("A waiter for a %s lock is not woken: it does not get the message of the release.", kind),
+		return doctor.Finding{
+			Level: doctor.Fault, Text: fmt.Sprintf("A waiter for a %s lock is not woken: it does not get the message of the release.", kind),
 			Advice: "Allow this user the channels &redisson_* and the commands to publish and to subscribe; see docs/operations.md.",
 		}, err
 	}
@@ -235,7 +237,7 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (l
 	if err != nil {
 		return failed(err)
 	}
-	return locks.Finding{Level: locks.Fine, Text: fmt.Sprintf("A %s lock is acquired in %s, and passed to a waiter in %s.",
+	return doctor.Finding{Level: doctor.Fine, Text: fmt.Sprintf("A %s lock is acquired in %s, and passed to a waiter in %s.",
 		kind, took.Round(10*time.Microsecond), woke.Round(10*time.Microsecond))}, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
@@ -27,7 +27,7 @@ func (f *doctorFlags) compare(ctx context.Context, std stdio) error {
 	if _, interactive := terminal(std.err); interactive {
 		std.say(fmt.Sprintf("looking for up to %v; make a Java service lock %s now", f.length, printable.Text(f.lock)))
 	}
-	notes, verdict, failure := servers.Compare(ctx, f.wanted(f.lock, key), f.length)
+	notes, verdict, failure := doctor.Compare(ctx, servers, f.wanted(f.lock, key), f.length)
 	if sig := finish(); sig != nil {
 		return exit(sig.code(), errors.New("interrupted; there is no answer"))
 	}
@@ -44,7 +44,7 @@ func (f *doctorFlags) compare(ctx context.Context, std stdio) error {
 	} else {
 		err = f.print(std.out, verdict.Finding)
 	}
-	if code := map[locks.Result]int{locks.NotSeen: exitFailed, locks.Different: exitFaulty}[verdict.Result]; err == nil && code != 0 {
+	if code := map[doctor.Result]int{doctor.NotSeen: exitFailed, doctor.Different: exitFaulty}[verdict.Result]; err == nil && code != 0 {
 		return &exitError{code: code} // the output says why
 	}
 	return err

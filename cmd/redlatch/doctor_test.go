@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
@@ -96,7 +98,7 @@ func TestKeysOfATrialEndAlsoWhenTheUserMayNotDeleteThem(t *testing.T) {
 	defer servers.Close()
 	server.Do(t, "SET", "redisson_lock_token:{trial}", "1")
 	server.Do(t, "RPUSH", "redisson_lock_queue:{trial}", "a")
-	require.NoError(t, servers.Clean(t.Context(), "trial"))
+	require.NoError(t, free.Leftovers(t.Context(), servers, "trial"))
 	fixture.Until(t, func() bool { return server.Do(t, "DBSIZE").Int() == 0 })
 }
 
@@ -115,7 +117,7 @@ func TestDoctorSaysThatTheMemoryIsFull(t *testing.T) {
 
 func TestDoctorTriesTheRightsForAllCommandsOfTheScripts(t *testing.T) {
 	var tried []string
-	for _, command := range locks.Needed {
+	for _, command := range doctor.Needed {
 		tried = append(tried, strings.Fields(command)[0])
 	}
 	ofCounters := regexp.MustCompile(`^(semaphore|permits|counter|countdown)_`)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/config"
 )
 
@@ -60,10 +60,10 @@ func (j *javaFlags) options() (config.FileOptions, error) {
 }
 
 // doubtsOf returns the doubts about the file of a configuration.
-func doubtsOf(cfg config.Config) (findings []locks.Finding) {
+func doubtsOf(cfg config.Config) (findings []doctor.Finding) {
 	for _, doubt := range cfg.Doubts() {
-		findings = append(findings, locks.Finding{
-			Level: locks.Warning, Text: "Java may mean another lock: " + doubt.String(),
+		findings = append(findings, doctor.Finding{
+			Level: doctor.Warning, Text: "Java may mean another lock: " + doubt.String(),
 			Advice: "Settle it, add --strict, and compare with doctor --lock NAME.",
 		})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
@@ -23,7 +24,7 @@ func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
 		case reflect.Struct:
 			for field := range of.Fields() {
 				name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
-				if name != "" {
+				if name != "" && name != "-" {
 					want := "`" + name + "`" + map[bool]string{true: "?"}[options != ""]
 					require.Contains(t, table, want, "%s of %s", want, of)
 				}
@@ -33,7 +34,7 @@ func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
 			}
 		}
 	}
-	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, locks.Verdict{}, unlocked{}, issued{}, extended{}, note{}} {
+	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, doctor.Verdict{}, unlocked{}, issued{}, extended{}, note{}} {
 		check(reflect.TypeOf(v))
 	}
 }

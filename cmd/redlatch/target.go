@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/codec"
@@ -147,9 +148,9 @@ func (t *target) openMapped(ctx context.Context, std stdio, v *view, name string
 }
 
 // wanted describes the keys by which a Java service can mean the lock.
-func (t *target) wanted(name, key string) locks.Wanted {
+func (t *target) wanted(name, key string) doctor.Wanted {
 	if t.collection == "" {
-		return locks.Named(name, key)
+		return doctor.Named(name, key)
 	}
 	endings := make(map[string]string)
 	for _, keyType := range keyTypes {
@@ -162,7 +163,7 @@ func (t *target) wanted(name, key string) locks.Wanted {
 			}
 		}
 	}
-	return locks.OfMap(t.collection, key, endings)
+	return doctor.OfMap(t.collection, key, endings)
 }
 
 // oneLock has the flags of the commands that look at one lock.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -79,8 +80,8 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 }
 
 func (f *unlockFlags) freeLock(ctx context.Context, std stdio, servers *locks.Servers, name string, d *locks.Details) error {
-	done, err := servers.Unlock(ctx, d)
-	if errors.Is(err, locks.ErrChanged) {
+	done, err := free.Lock(ctx, servers, d)
+	if errors.Is(err, free.ErrChanged) {
 		return exit(exitFailed, err)
 	}
 	if err != nil {
@@ -94,7 +95,7 @@ func (f *unlockFlags) freeLock(ctx context.Context, std stdio, servers *locks.Se
 	return f.report(std.out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, d)...)}, text)
 }
 
-func sayUnnotified(std stdio, done locks.Freed) {
+func sayUnnotified(std stdio, done free.Result) {
 	if done.Unnotified != "" {
 		std.say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
 	}
@@ -204,7 +205,7 @@ func drop(ctx context.Context, std stdio, v *view, name, owner string) error {
 		return err
 	}
 	defer servers.Close()
-	dropped, err := servers.Drop(ctx, name, owner)
+	dropped, err := free.DropWaiter(ctx, servers, name, owner)
 	if err != nil {
 		return exit(exitUnavailable, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -13,7 +14,7 @@ import (
 func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.Servers, d *locks.Details) error {
 	name := printable.Text(d.Name)
 	var p locks.Permit
-	var done locks.Freed
+	var done free.Result
 	var held bool
 	var err error
 	switch {
@@ -29,7 +30,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.
 		}
 	}
 	if held {
-		done, err = servers.FreePermit(ctx, d.Name, p)
+		done, err = free.Permit(ctx, servers, d.Name, p)
 	}
 	if err != nil {
 		return exit(exitUnavailable, err)

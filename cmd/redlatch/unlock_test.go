@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fairlock"
@@ -81,8 +82,8 @@ func TestUnlockFreesNothingByMistake(t *testing.T) {
 	}
 	fixture.Release(t, hold)
 	hold = fixture.Take(t, rlock.New(c, "job"))
-	_, err = servers.Unlock(t.Context(), &seen)
-	require.ErrorIs(t, err, locks.ErrChanged, "the lock has another holder than the one that was shown")
+	_, err = free.Lock(t.Context(), servers, &seen)
+	require.ErrorIs(t, err, free.ErrChanged, "the lock has another holder than the one that was shown")
 	fixture.Release(t, hold)
 }
 

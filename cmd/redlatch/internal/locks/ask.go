@@ -5,19 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// query is a command with the place for its answer. It is made by into or ifAny.
-type query struct {
-	words []string
+// Query is a command with the place for its answer. It is made by Into or IfAny.
+type Query struct {
+	Words []string
 	store func(m *rueidis.RedisMessage) error
 	// optional: the key can be missing, or have another type. Then the place stays as it is.
 	optional bool
@@ -27,41 +29,42 @@ type query struct {
 	refused *bool
 }
 
-// into is a command that always has an answer.
-func into[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...string) query {
-	return query{words: words, store: func(m *rueidis.RedisMessage) (err error) {
+// Into is a command that always has an answer.
+func Into[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...string) Query {
+	return Query{Words: words, store: func(m *rueidis.RedisMessage) (err error) {
 		*to, err = read(m)
 		return err
 	}}
 }
 
-// ifAny is a command about a key that can be missing, or have another type.
-func ifAny[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...string) query {
-	q := into(to, read, words...)
+// IfAny is a command about a key that can be missing, or have another type.
+func IfAny[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...string) Query {
+	q := Into(to, read, words...)
 	q.optional = true
 	return q
 }
 
-// ifAllowed is for what only semaphores need: the rules of earlier releases must stay enough.
-func (q query) ifAllowed(refused *bool) query {
+// IfAllowed is for what only semaphores need: the rules of earlier releases must stay enough.
+func (q Query) IfAllowed(refused *bool) Query {
 	q.refused = refused
 	return q
 }
 
-// What into and ifAny can read.
+// What Into and IfAny can read.
 var (
-	text  = (*rueidis.RedisMessage).ToString
-	texts = (*rueidis.RedisMessage).AsStrSlice
-	page  = (*rueidis.RedisMessage).AsScanEntry
+	AsText  = (*rueidis.RedisMessage).ToString
+	AsTexts = (*rueidis.RedisMessage).AsStrSlice
+	asPage  = (*rueidis.RedisMessage).AsScanEntry
 )
 
-func number(m *rueidis.RedisMessage) (int, error) {
+// AsNumber reads an integer.
+func AsNumber(m *rueidis.RedisMessage) (int, error) {
 	n, err := m.AsInt64()
 	return int(n), err
 }
 
-// ttl reads an answer of PTTL.
-func ttl(m *rueidis.RedisMessage) (Millis, error) {
+// AsTTL reads an answer of PTTL.
+func AsTTL(m *rueidis.RedisMessage) (Millis, error) {
 	switch left, err := m.AsInt64(); left {
 	case -2:
 		return 0, err
@@ -72,8 +75,8 @@ func ttl(m *rueidis.RedisMessage) (Millis, error) {
 	}
 }
 
-// clock reads an answer of TIME.
-func clock(m *rueidis.RedisMessage) (time.Time, error) {
+// AsTime reads an answer of TIME.
+func AsTime(m *rueidis.RedisMessage) (time.Time, error) {
 	parts, err := m.AsIntSlice()
 	if err == nil && len(parts) != 2 {
 		err = errors.New("the time has no two parts")
@@ -84,54 +87,59 @@ func clock(m *rueidis.RedisMessage) (time.Time, error) {
 	return time.Unix(parts[0], parts[1]*1000), nil
 }
 
-// fields reads an answer of INFO.
-func fields(m *rueidis.RedisMessage) (info, error) {
+// AsInfo reads an answer of INFO.
+func AsInfo(m *rueidis.RedisMessage) (layout.Info, error) {
 	told, err := m.ToString()
-	return infoOf(told), err
+	return layout.Info(told), err
 }
 
-// subscribers are the commands that add to a number how many clients listen to the channels.
+// ScanPage asks for one page of keys. filter has the words of SCAN that choose them.
+func ScanPage(to *rueidis.ScanEntry, cursor uint64, filter ...string) Query {
+	return Into(to, asPage, append([]string{"SCAN", strconv.FormatUint(cursor, 10), "COUNT", strconv.Itoa(pageSize)}, filter...)...)
+}
+
+// Subscribers are the commands that add to a number how many clients listen to the channels.
 // Messages of a cluster can use both ways (wire-protocol.md §2).
-func (s *Servers) subscribers(sum *int, name string, channels ...string) []query {
+func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query {
 	count := func(m *rueidis.RedisMessage) (int, error) {
 		list, err := m.ToArray()
 		total := *sum
 		for i := 1; i < len(list) && err == nil; i += 2 {
 			var n int
-			n, err = number(&list[i])
+			n, err = AsNumber(&list[i])
 			total += n
 		}
 		return total, err
 	}
-	queries := []query{into(sum, count, append([]string{"PUBSUB", "NUMSUB"}, channels...)...)}
-	if s.sharded(name) {
-		queries = append(queries, into(sum, count, append([]string{"PUBSUB", "SHARDNUMSUB"}, channels...)...))
+	queries := []Query{Into(sum, count, append([]string{"PUBSUB", "NUMSUB"}, channels...)...)}
+	if s.Topology.Sharded(name) {
+		queries = append(queries, Into(sum, count, append([]string{"PUBSUB", "SHARDNUMSUB"}, channels...)...))
 	}
 	return queries
 }
 
-// ask sends queries to a server in one pipeline. It fails if one of them has no answer, such as a
+// Ask sends queries to a server in one pipeline. It fails if one of them has no answer, such as a
 // command that the user may not run. It must never look as if there was nothing: people free a lock
 // that nobody seems to hold.
-func (s *Servers) ask(ctx context.Context, n *topology.Node, queries ...query) error {
+func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) error {
 	moved, moving, err := s.send(ctx, n, queries, false)
-	masters := s.topology.Masters()
+	masters := s.Topology.Masters()
 	for _, other := range masters { // one of them has the slot, or knows that the key is on its way
 		if err == nil && len(moved) > 0 && other != n {
-			var more []query
+			var more []Query
 			moved, more, err = s.send(ctx, other, moved, false)
 			moving = append(moving, more...)
 		}
 	}
 	for _, other := range masters { // one of them is about to get the slot, and answers if told to
 		if err == nil && len(moving) > 0 {
-			var more []query
+			var more []Query
 			more, moving, err = s.send(ctx, other, moving, true)
 			moving = append(moving, more...)
 		}
 	}
 	if left := slices.Concat(moved, moving); err == nil && len(left) > 0 {
-		return fmt.Errorf("%s: no known master answers to %s now; try again", n.Address(), strings.Join(left[0].words, " "))
+		return fmt.Errorf("%s: no known master answers to %s now; try again", n.Address(), strings.Join(left[0].Words, " "))
 	}
 	return err
 }
@@ -139,7 +147,7 @@ func (s *Servers) ask(ctx context.Context, n *topology.Node, queries ...query) e
 // send returns the queries that another server must answer, because it has the slot (MOVED), or
 // because the slot is moving there (ASK). With asking, a server answers for a slot that it is about
 // to get.
-func (s *Servers) send(ctx context.Context, n *topology.Node, queries []query, asking bool) (moved, moving []query, err error) {
+func (s *Servers) send(ctx context.Context, n *topology.Node, queries []Query, asking bool) (moved, moving []Query, err error) {
 	if len(queries) == 0 {
 		return nil, nil, nil
 	}
@@ -148,33 +156,33 @@ func (s *Servers) send(ctx context.Context, n *topology.Node, queries []query, a
 		if asking {
 			commands = append(commands, []string{"ASKING"})
 		}
-		commands = append(commands, q.words)
+		commands = append(commands, q.Words)
 	}
-	results, err := s.topology.Ask(ctx, n, commands...)
+	results, err := s.Topology.Ask(ctx, n, commands...)
 	if err != nil {
 		return nil, nil, err
 	}
 	step := len(commands) / len(queries)
 	for i, q := range queries {
-		switch err := q.take(results[(i+1)*step-1]); reply.Of(err).Kind {
+		switch err := q.Take(results[(i+1)*step-1]); reply.Of(err).Kind {
 		case reply.Moved:
 			moved = append(moved, q)
 		case reply.Ask:
 			moving = append(moving, q)
 		default:
 			if conn.IsTimeout(err) && ctx.Err() == nil {
-				err = fmt.Errorf("no answer within %v: %w", s.cfg.Timeout, err)
+				err = fmt.Errorf("no answer within %v: %w", s.Config.Timeout, err)
 			}
 			if err != nil {
-				return nil, nil, fmt.Errorf("%s: %w", n.Address(), explained(err))
+				return nil, nil, fmt.Errorf("%s: %w", n.Address(), Explained(err))
 			}
 		}
 	}
 	return moved, moving, nil
 }
 
-// take stores an answer. All that is no answer is an error.
-func (q query) take(r rueidis.RedisResult) error {
+// Take stores an answer. All that is no answer is an error.
+func (q Query) Take(r rueidis.RedisResult) error {
 	m, err := r.ToMessage()
 	said := reply.Of(err)
 	switch {
@@ -193,8 +201,8 @@ func (q query) take(r rueidis.RedisResult) error {
 	}
 }
 
-// explained adds to an error of a server what to do.
-func explained(err error) error {
+// Explained adds to an error of a server what to do.
+func Explained(err error) error {
 	switch reply.Of(err).Kind {
 	case reply.Forbidden:
 		return fmt.Errorf("%w; the user lacks a right that the tool needs: see docs/operations.md", err)
@@ -205,14 +213,14 @@ func explained(err error) error {
 	}
 }
 
-// requireMaster fails on a replica. No lock can be freed there. Nobody listens there either, so
+// RequireMaster fails on a replica. No lock can be freed there. Nobody listens there either, so
 // living clients would look dead.
-func (s *Servers) requireMaster(ctx context.Context, n *topology.Node) error {
-	var i info
-	if err := s.ask(ctx, n, into(&i, fields, "INFO", "replication")); err != nil {
+func (s *Servers) RequireMaster(ctx context.Context, n *topology.Node) error {
+	var i layout.Info
+	if err := s.Ask(ctx, n, Into(&i, AsInfo, "INFO", "replication")); err != nil {
 		return err
 	}
-	if master, is := i.replicaOf(); is {
+	if master, is := i.ReplicaOf(); is {
 		return fmt.Errorf("%s is a replica, which does not know who waits, and can't free a lock; use its master, which is %s", n.Address(), master)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/redlatch/redlatch/internal/clientname"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -24,25 +25,25 @@ type Clients struct {
 	Named  map[string]Client // by the id in the owner fields; only those that say it
 	Others []Client          // the others, once for each name and host; the label is the connection's name
 
-	// complete says that the list shows the clients by their names. A proxy shows its own connections.
-	complete bool
-	uses     map[int]use // by database
+	// Complete says that the list shows the clients by their names. A proxy shows its own connections.
+	Complete bool
+	Uses     map[int]Use // by database
 }
 
-// use says which connections a database has, apart from those that name their client.
-type use struct {
-	java        bool // one can be of a Java service
-	disguisedGo bool // one can be of Redlatch with a ClientName of its own
+// Use says which connections a database has, apart from those that name their client.
+type Use struct {
+	Java        bool // one can be of a Java service
+	DisguisedGo bool // one can be of Redlatch with a ClientName of its own
 }
 
 // note adds a line of CLIENT LIST that names no client. Redlatch speaks RESP3, and Redisson RESP2
 // unless it is told otherwise. The server knows the library only since Redis 7.2, and only if the
 // user may say it.
-func (u use) note(line string) use {
+func (u Use) note(line string) Use {
 	if library := wordOf(line, "lib-name="); library == "rueidis" || library == "" && wordOf(line, "resp=") == "3" {
-		u.disguisedGo = u.disguisedGo || wordOf(line, "name=") != ""
+		u.DisguisedGo = u.DisguisedGo || wordOf(line, "name=") != ""
 	} else {
-		u.java = true
+		u.Java = true
 	}
 	return u
 }
@@ -50,33 +51,33 @@ func (u use) note(line string) use {
 // ofServer matches the connections of replicas and sentinels.
 var ofServer = regexp.MustCompile(` name=sentinel-[0-9a-f]+-(?:cmd|pubsub) | flags=[SM]`)
 
-// clientsOf reads CLIENT LIST of a server. With limit above 0 it does so only if there are not more
+// ClientsOf reads CLIENT LIST of a server. With limit above 0 it does so only if there are not more
 // connections, because the server needs some microseconds for each.
-func (s *Servers) clientsOf(ctx context.Context, n *topology.Node, limit int64) (Clients, error) {
-	clients := Clients{Named: make(map[string]Client), uses: make(map[int]use)}
+func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) (Clients, error) {
+	clients := Clients{Named: make(map[string]Client), Uses: make(map[int]Use)}
 	if limit > 0 {
-		var i info
-		if err := s.ask(ctx, n, into(&i, fields, "INFO", "clients")); err != nil || i.number("connected_clients") > limit {
+		var i layout.Info
+		if err := s.Ask(ctx, n, Into(&i, AsInfo, "INFO", "clients")); err != nil || i.Number("connected_clients") > limit {
 			return clients, err
 		}
 	}
 	var list string
-	if err := s.ask(ctx, n, into(&list, text, "CLIENT", "LIST")); err != nil {
+	if err := s.Ask(ctx, n, Into(&list, AsText, "CLIENT", "LIST")); err != nil {
 		return clients, err
 	}
 	seen := make(map[Client]bool)
 	for line := range strings.Lines(list) {
 		name, address := wordOf(line, "name="), wordOf(line, "addr=")
-		clients.complete = clients.complete || name == s.cfg.ClientName
+		clients.Complete = clients.Complete || name == s.Config.ClientName
 		if label, id, ok := clientname.Parse(name); ok {
 			clients.Named[id] = Client{label, address}
 			continue
 		}
-		if name == s.cfg.ClientName || ofServer.MatchString(line) {
+		if name == s.Config.ClientName || ofServer.MatchString(line) {
 			continue
 		}
 		if db, err := strconv.Atoi(wordOf(line, "db=")); err == nil {
-			clients.uses[db] = clients.uses[db].note(line)
+			clients.Uses[db] = clients.Uses[db].note(line)
 		}
 		host, _, _ := net.SplitHostPort(address)
 		if key := (Client{name, host}); !seen[key] {
@@ -89,17 +90,17 @@ func (s *Servers) clientsOf(ctx context.Context, n *topology.Node, limit int64) 
 
 // ClientOf returns the client of an owner of a lock, if the server tells it at little cost.
 func (s *Servers) ClientOf(ctx context.Context, name, owner string) (c Client, known bool) {
-	n, err := s.master(name)
+	n, err := s.Master(name)
 	if err != nil {
 		return c, false
 	}
-	clients, _ := s.clientsOf(ctx, n, fewConnections) // empty after an error
+	clients, _ := s.ClientsOf(ctx, n, fewConnections) // empty after an error
 	c, known = clients.Named[ClientID(owner)]
 	return c, known
 }
 
-// anyOfRedlatch says whether a client is connected that can take locks. The tool's own can't.
-func (c Clients) anyOfRedlatch() bool {
+// AnyOfRedlatch says whether a client is connected that can take locks. The tool's own can't.
+func (c Clients) AnyOfRedlatch() bool {
 	_, tool := c.Named[toolID]
 	return len(c.Named) > 1 || len(c.Named) == 1 && !tool
 }
@@ -108,7 +109,7 @@ func (c Clients) anyOfRedlatch() bool {
 // whose they are, so their owners are gone only if there is none.
 func (c Clients) markGone(l *Lock) {
 	for i, h := range l.Holders {
-		l.Holders[i].Gone = c.complete && !h.Ticket && h.Client == nil && (ofRedlatch(h.Owner) || len(c.Others) == 0)
+		l.Holders[i].Gone = c.Complete && !h.Ticket && h.Client == nil && (OfRedlatch(h.Owner) || len(c.Others) == 0)
 	}
 }
 
@@ -130,8 +131,8 @@ const fewConnections = 250
 func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 	var mu sync.Mutex
 	all := make(map[string]Client)
-	_, _ = s.eachMaster(func(n *topology.Node) error { // the names are an extra
-		clients, err := s.clientsOf(ctx, n, fewConnections)
+	_, _ = s.EachMaster(func(n *topology.Node) error { // the names are an extra
+		clients, err := s.ClientsOf(ctx, n, fewConnections)
 		mu.Lock()
 		defer mu.Unlock()
 		maps.Copy(all, clients.Named)

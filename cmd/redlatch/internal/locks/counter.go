@@ -34,8 +34,8 @@ func (k Kind) Noun() string {
 	return "a semaphore"
 }
 
-// counterValue reads an integer as Redis writes it.
-func counterValue(text string) (value int64, is bool) {
+// CounterValue reads an integer as Redis writes it.
+func CounterValue(text string) (value int64, is bool) {
 	value, err := strconv.ParseInt(text, 10, 64)
 	return value, err == nil && strconv.FormatInt(value, 10) == text
 }
@@ -54,7 +54,7 @@ type counterState struct {
 
 // kind is what the companions say. The key itself is a number for all kinds.
 func (c *counterState) kind() Kind {
-	foreign := func(permit rueidis.ZScore) bool { return !isPermit(permit) }
+	foreign := func(permit rueidis.ZScore) bool { return !IsPermit(permit) }
 	switch {
 	case len(c.first) > 0 && !slices.ContainsFunc(c.first, foreign):
 		return Permits
@@ -74,22 +74,22 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 		return nil, 0, nil
 	}
 	var now time.Time
-	states, queries := make([]counterState, len(names)), []query{into(&now, clock, "TIME")}
+	states, queries := make([]counterState, len(names)), []Query{Into(&now, AsTime, "TIME")}
 	for i, name := range names {
 		c := &states[i]
 		c.name = name
 		queries = append(queries, c.permits(&c.first, 0, holdersShown-1))
-		queries = append(queries, s.subscribers(&c.forPermits, name, counter.SemaphoreChannel(name))...)
-		queries = append(queries, s.latchWaiters(&c.forLatch, name)...)
+		queries = append(queries, s.Subscribers(&c.forPermits, name, counter.SemaphoreChannel(name))...)
+		queries = append(queries, s.LatchWaiters(&c.forLatch, name)...)
 	}
-	if err := s.ask(ctx, n, queries...); err != nil {
+	if err := s.Ask(ctx, n, queries...); err != nil {
 		return nil, 0, err
 	}
 	queries = nil
 	for i := range states {
 		queries = append(queries, states[i].numbers(now)...)
 	}
-	if err := s.ask(ctx, n, queries...); err != nil {
+	if err := s.Ask(ctx, n, queries...); err != nil {
 		return nil, 0, err
 	}
 	for i := range states {
@@ -102,27 +102,27 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 	return found, unread, nil
 }
 
-// latchWaiters leaves out a name with a hash tag on a cluster, where no latch can have it.
-func (s *Servers) latchWaiters(sum *int, name string) []query {
-	if s.topology.Clustered() && config.Slot(counter.LatchChannel(name)) != config.Slot(name) {
+// LatchWaiters leaves out a name with a hash tag on a cluster, where no latch can have it.
+func (s *Servers) LatchWaiters(sum *int, name string) []Query {
+	if s.Topology.Clustered() && config.Slot(counter.LatchChannel(name)) != config.Slot(name) {
 		return nil
 	}
-	return s.subscribers(sum, name, counter.LatchChannel(name))
+	return s.Subscribers(sum, name, counter.LatchChannel(name))
 }
 
-func (c *counterState) permits(to *[]rueidis.ZScore, from, until int) query {
-	return ifAny(to, (*rueidis.RedisMessage).AsZScores,
-		"ZRANGE", counter.PermitsKey(c.name), strconv.Itoa(from), strconv.Itoa(until), "WITHSCORES").ifAllowed(&c.unread)
+func (c *counterState) permits(to *[]rueidis.ZScore, from, until int) Query {
+	return IfAny(to, (*rueidis.RedisMessage).AsZScores,
+		"ZRANGE", counter.PermitsKey(c.name), strconv.Itoa(from), strconv.Itoa(until), "WITHSCORES").IfAllowed(&c.unread)
 }
 
 // numbers are the queries for the rest, if the companions are those of a counter. They read the
 // permits again, right after the number, so that the two fit together.
-func (c *counterState) numbers(now time.Time) []query {
+func (c *counterState) numbers(now time.Time) []Query {
 	if c.kind() == NoLock {
 		return nil
 	}
-	queries := []query{
-		into(&c.left, ttl, "PTTL", c.name).ifAllowed(&c.unread), ifAny(&c.value, text, "GET", c.name).ifAllowed(&c.unread),
+	queries := []Query{
+		Into(&c.left, AsTTL, "PTTL", c.name).IfAllowed(&c.unread), IfAny(&c.value, AsText, "GET", c.name).IfAllowed(&c.unread),
 		c.permits(&c.first, 0, holdersShown-1),
 	}
 	if len(c.first) < holdersShown {
@@ -130,15 +130,15 @@ func (c *counterState) numbers(now time.Time) []query {
 	}
 	key := counter.PermitsKey(c.name)
 	return append(queries, c.permits(&c.last, -holdersShown, -1),
-		ifAny(&c.out, number, "ZCARD", key).ifAllowed(&c.uncounted),
-		ifAny(&c.endless, number, "ZCOUNT", key, strconv.FormatInt(never, 10), "+inf").ifAllowed(&c.uncounted),
-		ifAny(&c.overflowed, number, "ZCOUNT", key, "-inf", "(0").ifAllowed(&c.uncounted),
-		ifAny(&c.over, number, "ZCOUNT", key, "0", strconv.FormatInt(now.UnixMilli(), 10)).ifAllowed(&c.uncounted))
+		IfAny(&c.out, AsNumber, "ZCARD", key).IfAllowed(&c.uncounted),
+		IfAny(&c.endless, AsNumber, "ZCOUNT", key, strconv.FormatInt(never, 10), "+inf").IfAllowed(&c.uncounted),
+		IfAny(&c.overflowed, AsNumber, "ZCOUNT", key, "-inf", "(0").IfAllowed(&c.uncounted),
+		IfAny(&c.over, AsNumber, "ZCOUNT", key, "0", strconv.FormatInt(now.UnixMilli(), 10)).IfAllowed(&c.uncounted))
 }
 
 // lock describes the counter after the queries. Its TTL is that of the permit that ends last.
 func (c *counterState) lock(server string, now time.Time) (l Lock, is bool) {
-	value, is := counterValue(c.value)
+	value, is := CounterValue(c.value)
 	l = newLock(c.name, server)
 	l.Kind, l.Waiting, l.Counter = c.kind(), c.forPermits+c.forLatch, &Counter{Value: value}
 	switch {
@@ -170,7 +170,7 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 	if len(d.Keys) == 0 && d.Waiting == 0 {
 		return s.readUnset(ctx, n, d)
 	}
-	if _, is := counterValue(d.value); !is {
+	if _, is := CounterValue(d.value); !is {
 		return nil
 	}
 	found, unread, err := s.counters(ctx, n, []string{d.Name})
@@ -189,7 +189,7 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 		return nil
 	}
 	key := Key{Name: counter.PermitsKey(d.Name), Type: "zset"}
-	err = s.ask(ctx, n, into(&key.TTL, ttl, "PTTL", key.Name))
+	err = s.Ask(ctx, n, Into(&key.TTL, AsTTL, "PTTL", key.Name))
 	d.Keys = append(d.Keys, key)
 	return err
 }
@@ -197,7 +197,7 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 // readUnset finds the waiters of a semaphore that has no key: it was never set, or Redis lost it.
 func (s *Servers) readUnset(ctx context.Context, n *topology.Node, d *Details) error {
 	channel := counter.SemaphoreChannel(d.Name)
-	err := s.ask(ctx, n, s.subscribers(&d.Waiting, d.Name, channel)...)
+	err := s.Ask(ctx, n, s.Subscribers(&d.Waiting, d.Name, channel)...)
 	if d.Waiting > 0 {
 		d.Kind, d.Counter = Semaphore, &Counter{Unset: true}
 		d.Channels = append(d.Channels, Channel{channel, d.Waiting})

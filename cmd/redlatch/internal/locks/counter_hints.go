@@ -2,14 +2,13 @@ package locks
 
 import (
 	"fmt"
-
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
+// What inspect and doctor say of a semaphore without a key, and of one without expiring permits.
 const (
-	unsetText = "Somebody waits for a semaphore of this name, but it was never set in this database, or Redis has lost it. " +
+	UnsetText = "Somebody waits for a semaphore of this name, but it was never set in this database, or Redis has lost it. " +
 		"The wait goes on until a service sets its permits."
-	bareText = "Unless it is an expirable one, Redis does not know how many are held, and those of a process that has crashed never come back."
+	BareText = "Unless it is an expirable one, Redis does not know how many are held, and those of a process that has crashed never come back."
 )
 
 // counterHints say what the state of a semaphore or a latch means.
@@ -20,21 +19,22 @@ func (s *Servers) counterHints(d *Details) []Hint {
 		return []Hint{hintf("It is a countdown latch, and somebody waits for it. It opens when the count is 0, and has no lease: " +
 			"if a worker has ended without counting down, it never opens.")}
 	case c.Unset:
-		return []Hint{{Text: unsetText}}
+		return []Hint{{Text: UnsetText}}
 	case d.Kind == Semaphore:
-		return []Hint{{Text: "It is a semaphore, and somebody waits for it. " + bareText}}
+		return []Hint{{Text: "It is a semaphore, and somebody waits for it. " + BareText}}
 	case c.Partial:
 		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d permits.", holdersShown)}, s.permitHints(d)...)
 	case c.Held == 0:
 		return []Hint{hintf(expirable + "Nobody holds a permit: those whose lease is over count as free.")}
 	case c.Unleased > 0:
-		return append([]Hint{{Text: expirable + unleasedText(c)}}, s.permitHints(d)...)
+		return append([]Hint{{Text: expirable + UnleasedText(c)}}, s.permitHints(d)...)
 	default:
 		return append([]Hint{hintf(expirable+"The last permit ends in %s, unless it is renewed.", Short(d.TTL))}, s.permitHints(d)...)
 	}
 }
 
-func unleasedText(c *Counter) string {
+// UnleasedText says why permits without a lease are a risk.
+func UnleasedText(c *Counter) string {
 	return fmt.Sprintf("Permits without a lease: %d of %d. Such a permit stays for ever if its holder crashes, "+
 		"and Redis does not know whether that one lives.", c.Unleased, c.Value+c.Held)
 }
@@ -73,33 +73,4 @@ func numberHint(value int64, unread bool) Hint {
 	}
 	return hintf("The key has the number %d. That can be the free permits of a semaphore, "+
 		"the count of a countdown latch, or other data, but no lock. %s", value, why)
-}
-
-// checkCounter says what keeps waiters from a semaphore, or can do so. Permits that are all held
-// with a lease are no fault: they come back.
-func (s *Servers) checkCounter(l Lock) (findings []Finding) {
-	add := func(level Level, text string) {
-		findings = append(findings, Finding{
-			Level: level, Server: l.Server, Text: printable.Text(l.Name) + ": " + text, Advice: "To see more:", Command: s.Command("inspect", l.Name),
-		})
-	}
-	c := l.Counter
-	if c.Unleased > 0 {
-		add(Warning, unleasedText(c))
-	}
-	exhausted := fmt.Sprintf("The semaphore is exhausted, and clients wait for it: %d. ", l.Waiting)
-	switch {
-	case c.Unset:
-		add(Warning, unsetText)
-	case l.Kind == Latch || l.Waiting == 0 || c.Value > 0:
-	case l.Kind == Semaphore:
-		add(Warning, exhausted+bareText)
-	case c.Unleased > 0:
-		add(Warning, exhausted+"Not all of its permits come back by themselves.")
-	case c.Value+c.Held <= 0:
-		add(Warning, exhausted+"It has no permits at all.")
-	default:
-		add(Fine, exhausted+"Its permits come back when they are released, or not renewed.")
-	}
-	return findings
 }

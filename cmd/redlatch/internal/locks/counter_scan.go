@@ -3,18 +3,18 @@ package locks
 import (
 	"context"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/internal/counter"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // manyChannels is up to how many channels a server is asked for their names. It looks at all of
 // them in one step.
-const manyChannels = 10 * fewChannels
+const manyChannels = 10_000
 
 // findCounters finds semaphores and latches on one master, if the search wants them. A number can
 // be anything, so it looks for their companions.
@@ -26,14 +26,13 @@ func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 	seen := make(map[string]bool)
 	for cursor, last := uint64(0), false; err == nil && !last; companions = nil {
 		var next rueidis.ScanEntry
-		err = sc.ask(ctx, n, into(&next, page,
-			"SCAN", strconv.FormatUint(cursor, 10), "MATCH", "*:"+counter.PermitsSuffix, "COUNT", strconv.Itoa(pageSize), "TYPE", "zset"))
+		err = sc.Ask(ctx, n, ScanPage(&next, cursor, "MATCH", "*:"+counter.PermitsSuffix, "TYPE", "zset"))
 		if err != nil {
 			return err
 		}
 		var names []string
-		for _, name := range countersOf(append(companions, next.Elements...)) {
-			if !seen[name] && matches(sc.Pattern, name) && sc.topology.Master(name) == n {
+		for _, name := range CountersOf(append(companions, next.Elements...)) {
+			if !seen[name] && matches(sc.Pattern, name) && sc.Topology.Master(name) == n {
 				names, seen[name] = append(names, name), true
 			}
 		}
@@ -58,25 +57,25 @@ func withoutTwins(all []Lock) []Lock {
 
 // counterChannels lists the channels on which somebody waits for a semaphore or a latch.
 func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string, error) {
-	var stats info
+	var stats layout.Info
 	var refused bool // then only the keys tell
-	err := sc.ask(ctx, n, into(&stats, fields, "INFO", "stats").ifAllowed(&refused))
-	if err != nil || refused || stats.number("pubsub_channels")+stats.number("pubsubshard_channels") > manyChannels {
+	err := sc.Ask(ctx, n, Into(&stats, AsInfo, "INFO", "stats").IfAllowed(&refused))
+	if err != nil || refused || stats.Number("pubsub_channels")+stats.Number("pubsubshard_channels") > manyChannels {
 		return nil, err
 	}
 	var lists []*[]string
-	var queries []query
+	var queries []Query
 	list := func(command, prefix string) {
 		names := new([]string)
-		lists, queries = append(lists, names), append(queries, into(names, texts, "PUBSUB", command, prefix+"*").ifAllowed(&refused))
+		lists, queries = append(lists, names), append(queries, Into(names, AsTexts, "PUBSUB", command, prefix+"*").IfAllowed(&refused))
 	}
 	for _, prefix := range []string{counter.SemaphorePrefix + ":", counter.LatchPrefix} {
 		list("CHANNELS", prefix)
-		if sc.sharded("") {
+		if sc.Topology.Sharded("") {
 			list("SHARDCHANNELS", prefix)
 		}
 	}
-	err = sc.ask(ctx, n, queries...)
+	err = sc.Ask(ctx, n, queries...)
 	var all []string
 	for _, names := range lists {
 		all = append(all, *names...)
@@ -84,9 +83,9 @@ func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string
 	return all, err
 }
 
-// countersOf returns the names that keys and channels can belong to. The names a and {a} have the
+// CountersOf returns the names that keys and channels can belong to. The names a and {a} have the
 // same ones.
-func countersOf(companions []string) (names []string) {
+func CountersOf(companions []string) (names []string) {
 	for _, c := range companions {
 		for _, name := range []string{
 			strings.TrimSuffix(c, ":"+counter.PermitsSuffix), strings.TrimPrefix(c, counter.SemaphorePrefix+":"),

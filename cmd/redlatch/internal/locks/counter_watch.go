@@ -12,7 +12,7 @@ func (d *Details) number() (value int64, is bool) {
 	if c := d.Counter; c != nil {
 		return c.Value + c.Held, !c.Unset
 	}
-	return counterValue(d.value)
+	return CounterValue(d.value)
 }
 
 // counterChanges are what happened to a semaphore or a latch between two looks.
@@ -66,7 +66,7 @@ func permitChanges(before, now *Details) (events []Event) {
 	for _, p := range now.Permits {
 		e := Event{What: Acquired, Permit: p.ID, TTL: p.Lease, Note: p.Note}
 		same := slices.IndexFunc(before.Permits, func(old Permit) bool { return old.ID == p.ID })
-		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.ResumesID(p.member, old.member) })
+		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.ResumesID(p.Member, old.Member) })
 		switch {
 		case same >= 0 && before.Permits[same].ends == p.ends:
 			continue

@@ -7,18 +7,21 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// otherProtocol says what a lock in a string means for Redlatch.
-const otherProtocol = "That is another protocol, which Redlatch and Redisson can't share. Move all users of this lock to Redisson's getLock first."
+// OtherProtocol says what a lock in a string means for Redlatch.
+const OtherProtocol = "That is another protocol, which Redlatch and Redisson can't share. Move all users of this lock to Redisson's getLock first."
+
+// SpringIntegration is the protocol whose lock is a bare UUID.
+const SpringIntegration = "Spring Integration's RedisLockRegistry"
 
 var aUUID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// protocolOf names the library that writes such a string as its lock. It is empty for other data.
-func protocolOf(value string, ttl Millis) string {
+// ProtocolOf names the library that writes such a string as its lock. It is empty for other data.
+func ProtocolOf(value string, ttl Millis) string {
 	switch {
 	case strings.HasPrefix(value, "ADDED:") && strings.Contains(value, "@"):
 		return "ShedLock"
 	case aUUID.MatchString(value) && ttl > 0:
-		return "Spring Integration's RedisLockRegistry"
+		return SpringIntegration
 	default:
 		return ""
 	}
@@ -54,10 +57,10 @@ func stringLockHint(d *Details) Hint {
 		"other clients of Redlatch or Redisson get an error. This tool does not free it.", what, Short(d.TTL))
 }
 
-// beginningOf reads the first bytes of a string, which can be very long. It is empty if that fails.
-func beginningOf(key string, ask func(query) error) (value string) {
-	if err := ask(ifAny(&value, text, "GETRANGE", key, "0", "99")); reply.Of(err).CommandRefused() {
-		_ = ask(ifAny(&value, text, "GET", key)) // the documented ACL allows only this one
+// BeginningOf reads the first bytes of a string, which can be very long. It is empty if that fails.
+func BeginningOf(key string, ask func(Query) error) (value string) {
+	if err := ask(IfAny(&value, AsText, "GETRANGE", key, "0", "99")); reply.Of(err).CommandRefused() {
+		_ = ask(IfAny(&value, AsText, "GET", key)) // the documented ACL allows only this one
 	}
 	return value
 }

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,10 +58,16 @@ func (s *Servers) hints(d *Details) []Hint {
 		return s.counterHints(d)
 	}
 	hints := slices.Concat(s.stateHints(d), s.troubles(d))
-	if err := config.SlotSafe(d.Name); err != nil && s.topology.Clustered() {
+	if err := config.SlotSafe(d.Name); err != nil && s.Topology.Clustered() {
 		hints = append(hints, hintf("On a cluster, a lock with this name can't be released. It stays until its TTL is over. %v", err))
 	}
 	return hints
+}
+
+// Troubles inspects a lock at little cost, and says what keeps it from ending soon.
+func (s *Servers) Troubles(ctx context.Context, name string) ([]Hint, error) {
+	d, err := s.inspect(ctx, name, fewConnections)
+	return s.troubles(&d), err
 }
 
 // troubles are what does not end by itself, or not soon.
@@ -71,11 +78,11 @@ func (s *Servers) troubles(d *Details) (hints []Hint) {
 			Purpose: "To free the lock", Command: s.Command("unlock", d.Name),
 		})
 	}
-	return append(hints, s.queueHints(d)...)
+	return append(hints, s.QueueHints(d)...)
 }
 
-// queueHints say that a dead waiter keeps the others from a fair lock.
-func (s *Servers) queueHints(d *Details) []Hint {
+// QueueHints say that a dead waiter keeps the others from a fair lock.
+func (s *Servers) QueueHints(d *Details) []Hint {
 	if !d.headIsDead() {
 		return nil
 	}
@@ -101,7 +108,7 @@ func (s *Servers) stateHints(d *Details) []Hint {
 			Purpose: "To free it now", Command: s.Command("unlock", d.Name),
 		}}
 	}
-	round := (s.cfg.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // a watchdog renews after a third
+	round := (s.Config.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // a watchdog renews after a third
 	return []Hint{{
 		Text:    "The lock ends in " + Short(d.TTL) + ", unless it is renewed.",
 		Purpose: "To see whether it is renewed", Command: s.Command("watch --for "+round.String(), d.Name),
@@ -113,9 +120,9 @@ func (s *Servers) stateHints(d *Details) []Hint {
 
 // otherDataHint says what a key is that is no lock.
 func (s *Servers) otherDataHint(d *Details) Hint {
-	whole, isPart := partOf(d.Name)
+	whole, isPart := PartOf(d.Name)
 	semaphore, hasPermits := semaphoreOf(d.Name)
-	value, isNumber := counterValue(d.value)
+	value, isNumber := CounterValue(d.value)
 	switch {
 	case hasPermits && (len(d.Keys) == 0 || d.Keys[0].Type == "zset"):
 		return Hint{
@@ -128,8 +135,8 @@ func (s *Servers) otherDataHint(d *Details) Hint {
 			Text:    "The key is a part of the lock " + printable.Text(whole) + ". Do not delete it: see docs/operations.md.",
 			Purpose: "To see the lock", Command: s.Command("inspect", whole),
 		}
-	case protocolOf(d.value, d.TTL) != "":
-		return hintf("The key is no lock of Redisson: it is a string, as %s writes it. %s", protocolOf(d.value, d.TTL), otherProtocol)
+	case ProtocolOf(d.value, d.TTL) != "":
+		return hintf("The key is no lock of Redisson: it is a string, as %s writes it. %s", ProtocolOf(d.value, d.TTL), OtherProtocol)
 	case isNumber:
 		return numberHint(value, d.unread)
 	case d.value != "" && d.TTL > 0:
@@ -167,7 +174,7 @@ func goneHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
 		switch {
 		case !h.Gone || len(hints) == hintsShown:
-		case !ofRedlatch(h.Owner):
+		case !OfRedlatch(h.Owner):
 			hints = append(hints, hintf("The holder is not connected: %s is probably a thread of a Java service, but none is connected. "+
 				"So its process has ended, or can't reach the server.", h.Owner))
 		case len(d.others) == 0:

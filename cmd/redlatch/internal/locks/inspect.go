@@ -28,10 +28,11 @@ type Details struct {
 
 	StringLock string `json:"stringLock,omitempty"` // "redsync" or "redislock", if the key looks like a lock of that library
 
-	at     time.Time // by the server's clock
-	value  string    // how the key begins, if it is a string
-	unread bool      // the user may not read whether the key is a semaphore
-	others []Client  // connections that do not say which client they are
+	At time.Time `json:"-"` // when it was read, by the server's clock
+
+	value  string   // how the key begins, if it is a string
+	unread bool     // the user may not read whether the key is a semaphore
+	others []Client // connections that do not say which client they are
 }
 
 // Key is a key that belongs to the lock.
@@ -80,14 +81,8 @@ func (s *Servers) Inspect(ctx context.Context, name string) (Details, error) {
 
 // inspect leaves out the clients if there are more connections than limit; 0: no limit.
 func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Details, error) {
-	if err := s.usable(name); err != nil {
-		return Details{}, err
-	}
-	n, err := s.master(name)
+	n, err := s.CheckedMaster(ctx, name)
 	if err != nil {
-		return Details{}, err
-	}
-	if err := s.requireMaster(ctx, n); err != nil {
 		return Details{}, err
 	}
 	states, err := s.read(ctx, n, []string{name})
@@ -95,7 +90,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 		return Details{}, err
 	}
 	d := Details{Lock: states[0].lock(), Keys: []Key{}, Queue: []Waiter{}, Channels: []Channel{}, Hints: []Hint{}}
-	if s.topology.Clustered() {
+	if s.Topology.Clustered() {
 		slot := int(config.Slot(name))
 		d.Slot = &slot
 	}
@@ -107,7 +102,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 		}
 	}
 	d.Hints = append(d.Hints, s.hints(&d)...)
-	clients, err := s.clientsOf(ctx, n, limit)
+	clients, err := s.ClientsOf(ctx, n, limit)
 	if err != nil {
 		d.Hints = append(d.Hints, Hint{Text: "The clients are not known, because the server refuses CLIENT LIST: " + err.Error()})
 		return d, nil //nolint:nilerr // it is a hint
@@ -120,41 +115,33 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	}
 	d.others = clients.Others
 	clients.markGone(&d.Lock)
-	if clients.complete {
+	if clients.Complete {
 		d.Hints = slices.Concat(goneHints(&d), noJavaHint(&d), d.Hints, javaHints(&d))
 	}
 	return d, nil
 }
 
-// usable checks the name of a lock.
-func (s *Servers) usable(name string) error {
-	if _, err := (config.Config{}).MapName(name); err != nil {
-		return err
-	}
-	return nil
-}
-
 // readQueue reads who waits for a fair lock, and when each loses its place.
 func (s *Servers) readQueue(ctx context.Context, n *topology.Node, d *Details) error {
 	var owners []string
-	if err := s.ask(ctx, n,
-		ifAny(&owners, texts, "LRANGE", queueOf(d.Name), "0", strconv.Itoa(queueShown-1)), into(&d.at, clock, "TIME"),
+	if err := s.Ask(ctx, n,
+		IfAny(&owners, AsTexts, "LRANGE", queueOf(d.Name), "0", strconv.Itoa(queueShown-1)), Into(&d.At, AsTime, "TIME"),
 	); err != nil {
 		return err
 	}
 	ends, listeners := make([]float64, len(owners)), make([]int, len(owners))
-	var queries []query
+	var queries []Query
 	for i, owner := range owners {
-		queries = append(queries, ifAny(&ends[i], (*rueidis.RedisMessage).AsFloat64, "ZSCORE", timeoutsOf(d.Name), owner))
-		queries = append(queries, s.subscribers(&listeners[i], d.Name, channelOf(d.Name)+":"+owner)...)
+		queries = append(queries, IfAny(&ends[i], (*rueidis.RedisMessage).AsFloat64, "ZSCORE", timeoutsOf(d.Name), owner))
+		queries = append(queries, s.Subscribers(&listeners[i], d.Name, channelOf(d.Name)+":"+owner)...)
 	}
-	if err := s.ask(ctx, n, queries...); err != nil {
+	if err := s.Ask(ctx, n, queries...); err != nil {
 		return err
 	}
 	for i, owner := range owners {
 		w := Waiter{Owner: owner, Listening: listeners[i] > 0}
 		if ends[i] > 0 {
-			w.Left = Millis(time.UnixMilli(int64(ends[i])).Sub(d.at))
+			w.Left = Millis(time.UnixMilli(int64(ends[i])).Sub(d.At))
 		}
 		d.Queue = append(d.Queue, w)
 	}
@@ -168,12 +155,12 @@ func (s *Servers) readKeys(ctx context.Context, n *topology.Node, d *Details) er
 		names = append(names, markersOf(d)...)
 	}
 	keys := make([]Key, len(names))
-	var queries []query
+	var queries []Query
 	for i, name := range names {
 		keys[i].Name = name
-		queries = append(queries, into(&keys[i].Type, text, "TYPE", name), into(&keys[i].TTL, ttl, "PTTL", name))
+		queries = append(queries, Into(&keys[i].Type, AsText, "TYPE", name), Into(&keys[i].TTL, AsTTL, "PTTL", name))
 	}
-	if err := s.ask(ctx, n, queries...); err != nil {
+	if err := s.Ask(ctx, n, queries...); err != nil {
 		return err
 	}
 	for _, key := range keys {
@@ -188,8 +175,8 @@ func (s *Servers) readKeys(ctx context.Context, n *topology.Node, d *Details) er
 func (s *Servers) readParts(ctx context.Context, n *topology.Node, d *Details) error {
 	keys := []Key{{Name: lineOf(d.Name), Type: "zset"}, {Name: lua.NotesKey(d.Name), Type: "hash"}}
 	var refused bool // then they seem to be missing
-	err := s.ask(ctx, n,
-		into(&keys[0].TTL, ttl, "PTTL", keys[0].Name).ifAllowed(&refused), into(&keys[1].TTL, ttl, "PTTL", keys[1].Name).ifAllowed(&refused))
+	err := s.Ask(ctx, n,
+		Into(&keys[0].TTL, AsTTL, "PTTL", keys[0].Name).IfAllowed(&refused), Into(&keys[1].TTL, AsTTL, "PTTL", keys[1].Name).IfAllowed(&refused))
 	if err == nil && keys[0].TTL != 0 {
 		err = s.readLine(ctx, &d.Lock)
 	}
@@ -200,7 +187,7 @@ func (s *Servers) readParts(ctx context.Context, n *topology.Node, d *Details) e
 // readValue reads how a string begins. It can be a lock of another protocol.
 func (s *Servers) readValue(ctx context.Context, n *topology.Node, d *Details) error {
 	if d.Kind == NoLock && len(d.Keys) > 0 && d.Keys[0].Type == "string" {
-		d.value = beginningOf(d.Name, func(q query) error { return s.ask(ctx, n, q) })
+		d.value = BeginningOf(d.Name, func(q Query) error { return s.Ask(ctx, n, q) })
 		d.StringLock = stringLockOf(d.value, d.TTL)
 	}
 	return nil
@@ -220,7 +207,7 @@ func markersOf(d *Details) (markers []string) {
 func (s *Servers) readChannels(ctx context.Context, n *topology.Node, d *Details) error {
 	for _, name := range []string{channelOf(d.Name), rwChannelOf(d.Name)} {
 		c := Channel{Name: name}
-		if err := s.ask(ctx, n, s.subscribers(&c.Subscribers, d.Name, name)...); err != nil {
+		if err := s.Ask(ctx, n, s.Subscribers(&c.Subscribers, d.Name, name)...); err != nil {
 			return err
 		}
 		if c.Subscribers > 0 {

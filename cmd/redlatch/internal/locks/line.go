@@ -32,7 +32,7 @@ func lineOf(name string) string { return lua.LineKey(name, "") }
 
 // readLine reads who waits in the line of a lock. A user who may not run scripts sees none.
 func (s *Servers) readLine(ctx context.Context, l *Lock) error {
-	entries, err := topology.Run(ctx, s.topology, lua.LineRead(lineOf(l.Name)))
+	entries, err := topology.Run(ctx, s.Topology, lua.LineRead(lineOf(l.Name)))
 	if reply.Of(err).CommandRefused() {
 		return nil
 	}

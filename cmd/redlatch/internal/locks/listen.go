@@ -20,8 +20,8 @@ import (
 type subscription func(b rueidis.Builder) []rueidis.Completed
 
 func (s *Servers) subscription(name string) subscription {
-	if !s.sharded(name) {
-		return allChannels
+	if !s.Topology.Sharded(name) {
+		return matching(AllChannels)
 	}
 	return func(b rueidis.Builder) []rueidis.Completed { // the topology expects one confirmation for each command
 		return []rueidis.Completed{
@@ -31,10 +31,19 @@ func (s *Servers) subscription(name string) subscription {
 	}
 }
 
-// allChannels subscribes to the messages of all locks. An ACL allows a pattern only if its rule has
-// the same one, and this is the one of docs/operations.md.
-func allChannels(b rueidis.Builder) []rueidis.Completed {
-	return []rueidis.Completed{b.Psubscribe().Pattern("redisson_*").Build()}
+// AllChannels is the pattern for the messages of all locks. An ACL allows a pattern only if its
+// rule has the same one, and this is the one of docs/operations.md.
+const AllChannels = "redisson_*"
+
+func matching(pattern string) subscription {
+	return func(b rueidis.Builder) []rueidis.Completed {
+		return []rueidis.Completed{b.Psubscribe().Pattern(pattern).Build()}
+	}
+}
+
+// Listen passes on the messages of a server's channels, until the connection or ctx ends.
+func (s *Servers) Listen(ctx context.Context, n *topology.Node, pattern string, onMessage func(rueidis.PubSubMessage)) error {
+	return s.newListener(func() (*topology.Node, error) { return n, nil }, matching(pattern), onMessage).listen(ctx)
 }
 
 const (
@@ -59,7 +68,7 @@ type listener struct {
 
 func (s *Servers) newListener(master func() (*topology.Node, error), to subscription, onMessage func(rueidis.PubSubMessage)) *listener {
 	return &listener{
-		master: master, to: to, timeout: s.cfg.Timeout, onMessage: onMessage, onChange: func(error) {},
+		master: master, to: to, timeout: s.Config.Timeout, onMessage: onMessage, onChange: func(error) {},
 		catchUps: make(chan chan struct{}),
 	}
 }

@@ -1,5 +1,8 @@
 // Package locks reads from Redis which locks there are, who holds them and who waits, for people
 // and for programs. It sends no command that takes long, except CLIENT LIST in Inspect.
+//
+// The packages free and doctor send their own commands through [Servers], and recognise keys with
+// the functions here.
 package locks
 
 import (
@@ -14,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // Kind says how a lock looks in Redis. A fair or fenced lock that has left nothing beside its hash
@@ -85,8 +89,8 @@ func ClientID(owner string) string {
 	return id
 }
 
-// ofRedlatch says whether a client of Redlatch has made an owner. Its thread ids are reserved.
-func ofRedlatch(owner string) bool {
+// OfRedlatch says whether a client of Redlatch has made an owner. Its thread ids are reserved.
+func OfRedlatch(owner string) bool {
 	return isTicket(owner) || ownership.CheckThread(threadOf(owner)) != nil
 }
 
@@ -110,9 +114,16 @@ var (
 	waiterSuffix = regexp.MustCompile(`:` + anOwner + `$`) // of a channel
 )
 
-// ofLock says whether a lock can have such a field.
-func ofLock(field string) bool {
-	return field == "mode" || ownerField.MatchString(field) || groupField.MatchString(field) || len(field) == groupValue
+// FieldsOfLock says whether a lock can have all these fields.
+func FieldsOfLock(fields []string) bool {
+	return !slices.ContainsFunc(fields, func(field string) bool {
+		return field != "mode" && !ownerField.MatchString(field) && !groupField.MatchString(field) && len(field) != groupValue
+	})
+}
+
+// OwnerIn returns the owner that a field of a lock names, if any, and whether the lock is grouped.
+func OwnerIn(field string) (owner string, grouped bool) {
+	return ownerIn.FindString(field), groupField.MatchString(field)
 }
 
 // groupValue is the length of a value's field in a grouped lock: 16 bytes in base64.
@@ -175,7 +186,17 @@ func newLock(name, server string) Lock {
 	return l
 }
 
-// The companions of a lock (wire-protocol.md §1).
+// Companions are the keys and channels that belong to a lock (wire-protocol.md §1).
+type Companions struct {
+	lua.FairKeys
+	Token, RWChannel string
+}
+
+// CompanionsOf returns the companions of the lock with this name.
+func CompanionsOf(name string) Companions {
+	fair := lua.FairKeys{Lock: name, Queue: queueOf(name), Timeouts: timeoutsOf(name), Channel: channelOf(name)}
+	return Companions{FairKeys: fair, Token: tokenOf(name), RWChannel: rwChannelOf(name)}
+}
 
 func queueOf(name string) string     { return config.Prefixed(config.QueuePrefix, name) }
 func timeoutsOf(name string) string  { return config.Prefixed(config.TimeoutPrefix, name) }
@@ -195,8 +216,8 @@ var readMarker = regexp.MustCompile(`^(.+):` + anOwner + `:` + config.ReadTimeou
 // before that a client id in the receipt of a semaphore, or "line" for a grouped lock.
 var noteEnd = regexp.MustCompile(`:(` + anOwner + `|(line:)?[^:]*)$`)
 
-// partOf returns the name of the lock that a key is a part of, if it is one.
-func partOf(key string) (lock string, is bool) {
+// PartOf returns the name of the lock that a key is a part of, if it is one.
+func PartOf(key string) (lock string, is bool) {
 	for _, prefix := range []string{config.QueuePrefix, config.TimeoutPrefix, config.TokenPrefix} {
 		if strings.HasPrefix(key, prefix+":") {
 			return lockOf(prefix, key), true
@@ -219,7 +240,7 @@ func semaphoreOf(key string) (semaphore string, is bool) {
 
 // IsCompanion says whether a key has the name of a part of a lock or a semaphore.
 func IsCompanion(key string) bool {
-	_, ofLock := partOf(key)
+	_, ofLock := PartOf(key)
 	_, ofSemaphore := semaphoreOf(key)
 	return ofLock || ofSemaphore
 }

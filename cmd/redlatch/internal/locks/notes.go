@@ -16,13 +16,13 @@ const sharedBytes = 12
 
 // noteQueries read the notes of the holders or permits of a lock. Notes are an extra, so a user who
 // may not read them sees none.
-func noteQueries(l *Lock) (queries []query) {
+func noteQueries(l *Lock) (queries []Query) {
 	ask := func(to *string, field string, skip int) {
 		read := func(m *rueidis.RedisMessage) (string, error) {
 			value, err := m.ToString()
 			return value[min(skip, len(value)):], err
 		}
-		queries = append(queries, ifAny(to, read, "HGET", lua.NotesKey(l.Name), field).ifAllowed(new(bool)))
+		queries = append(queries, IfAny(to, read, "HGET", lua.NotesKey(l.Name), field).IfAllowed(new(bool)))
 	}
 	for i, h := range l.Holders {
 		if h.Writer {
@@ -31,8 +31,8 @@ func noteQueries(l *Lock) (queries []query) {
 		ask(&l.Holders[i].Note, h.Owner, 0)
 	}
 	for i, p := range l.permits[:min(len(l.permits), holdersShown)] {
-		if mayBeOfRedlatch(p.member) {
-			ask(&l.permits[i].Note, p.member[:sharedBytes], lua.PermitIDLength-sharedBytes)
+		if MayBeOfRedlatch(p.Member) {
+			ask(&l.permits[i].Note, p.Member[:sharedBytes], lua.PermitIDLength-sharedBytes)
 		}
 	}
 	return queries
@@ -40,20 +40,20 @@ func noteQueries(l *Lock) (queries []query) {
 
 // readNotes adds the notes to a lock that is inspected.
 func (s *Servers) readNotes(ctx context.Context, n *topology.Node, d *Details) error {
-	return s.ask(ctx, n, noteQueries(&d.Lock)...)
+	return s.Ask(ctx, n, noteQueries(&d.Lock)...)
 }
 
 // AddNotes adds the notes of their holders to locks that were found.
 func (s *Servers) AddNotes(ctx context.Context, locks []Lock) error {
-	_, err := s.eachMaster(func(n *topology.Node) error {
-		var queries []query
+	_, err := s.EachMaster(func(n *topology.Node) error {
+		var queries []Query
 		for i, l := range locks {
 			if l.Server == n.Address() && l.Counter == nil {
 				queries = append(queries, noteQueries(&locks[i])...)
 			}
 		}
 		for some := range slices.Chunk(queries, pageSize) {
-			if err := s.ask(ctx, n, some...); err != nil {
+			if err := s.Ask(ctx, n, some...); err != nil {
 				return err
 			}
 		}

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/internal/counter"
-	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -21,7 +21,7 @@ type Permit struct {
 	Lease Millis `json:"leaseMs"` // what is left of it; -1 if it never ends
 	Note  string `json:"note,omitempty"`
 
-	member string  // of the sorted set
+	Member string  `json:"-"` // of the sorted set
 	ends   float64 // its score
 }
 
@@ -34,18 +34,18 @@ func IsPermitID(text string) bool {
 	return err == nil && len(id) == lua.PermitIDLength
 }
 
-// isPermit says whether a member of a sorted set can be a permit. Redisson before 3.17 stores the
+// IsPermit says whether a member of a sorted set can be a permit. Redisson before 3.17 stores the
 // digits of an id, and later ones its bytes.
-func isPermit(member rueidis.ZScore) bool {
+func IsPermit(member rueidis.ZScore) bool {
 	return len(member.Member) == lua.PermitIDLength || IsPermitID(member.Member)
 }
 
 // permitOf describes a member of the sorted set. held is false if its lease is over. A score below
 // 0 is a lease that has overflowed in Java, and nobody ends that.
 func permitOf(member rueidis.ZScore, now time.Time) (p Permit, held bool) {
-	p = Permit{ID: member.Member, Lease: NoTTL, member: member.Member, ends: member.Score}
-	if len(p.member) == lua.PermitIDLength {
-		p.ID = hex.EncodeToString([]byte(p.member))
+	p = Permit{ID: member.Member, Lease: NoTTL, Member: member.Member, ends: member.Score}
+	if len(p.Member) == lua.PermitIDLength {
+		p.ID = hex.EncodeToString([]byte(p.Member))
 	}
 	if p.ends < 0 || p.ends >= never {
 		return p, true
@@ -71,34 +71,32 @@ func heldOf(members []rueidis.ZScore, now time.Time) (permits []Permit) {
 // Permit looks for a held permit of a semaphore that was inspected, also among those that were not
 // listed. id is one for which IsPermitID is true.
 func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit, held bool, err error) {
-	n, err := s.master(of.Name)
+	n, err := s.Master(of.Name)
 	if err != nil {
 		return p, false, err
 	}
 	bytes, _ := hex.DecodeString(id) // see above
 	forms := []rueidis.ZScore{{Member: string(bytes)}, {Member: strings.ToLower(id)}}
-	var queries []query
+	var queries []Query
 	for i := range forms { // the score of a missing one stays 0, as if its lease was over
-		queries = append(queries, ifAny(&forms[i].Score, (*rueidis.RedisMessage).AsFloat64, "ZSCORE", counter.PermitsKey(of.Name), forms[i].Member))
+		queries = append(queries, IfAny(&forms[i].Score, (*rueidis.RedisMessage).AsFloat64, "ZSCORE", counter.PermitsKey(of.Name), forms[i].Member))
 	}
-	err = s.ask(ctx, n, queries...)
-	found := heldOf(forms, of.at)
+	err = s.Ask(ctx, n, queries...)
+	found := heldOf(forms, of.At)
 	if err != nil || len(found) == 0 {
 		return p, false, err
 	}
 	one := Lock{Name: of.Name, permits: found}
-	err = s.ask(ctx, n, noteQueries(&one)...)
+	err = s.Ask(ctx, n, noteQueries(&one)...)
 	return found[0], err == nil, err
 }
 
-// FreePermit frees a permit, and wakes the waiters. Nobody else ever has its id, so a request that
-// comes late does no harm.
-func (s *Servers) FreePermit(ctx context.Context, name string, p Permit) (Freed, error) {
-	keys := counter.ExpirableKeys(name)
-	answer, err := topology.Run(ctx, s.topology, lua.PermitFree(keys, p.member, s.topology.PublishCommands(name)))
-	done := Freed{Freed: answer.Acquired}
-	if answer.Acquired && answer.Count.Receivers < 0 {
-		done.Unnotified = "the user may not publish on " + keys.Channel
+// MayBeOfRedlatch says whether the id of a permit is a random UUID, as all of Redlatch are. Java's
+// are random in all bits, so one in 64 looks like that, too.
+func MayBeOfRedlatch(member string) bool {
+	if len(member) != lua.PermitIDLength {
+		return false
 	}
-	return done, explained(err)
+	id := uuid.UUID([]byte(member))
+	return id.Version() == 4 && id.Variant() == uuid.RFC4122
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -62,7 +61,7 @@ func (s *Servers) Find(ctx context.Context, search Search) (Found, error) {
 		search.Pattern = "*"
 	}
 	sc := &scan{Servers: s, Search: search, found: Found{Complete: true}}
-	failed, err := s.eachMaster(func(n *topology.Node) error { return sc.server(ctx, n) })
+	failed, err := s.EachMaster(func(n *topology.Node) error { return sc.server(ctx, n) })
 	found := sc.found
 	found.Failed = failed
 	slices.SortFunc(found.Locks, func(a, b Lock) int { return strings.Compare(a.Name, b.Name) })
@@ -80,7 +79,7 @@ func (s *Servers) Find(ctx context.Context, search Search) (Found, error) {
 type walk struct {
 	pattern, what string
 	lockOf        func(key string) string              // the name of the lock that a key belongs to
-	probe         func(key string, likely *bool) query // tells most other keys apart, and is cheap
+	probe         func(key string, likely *bool) Query // tells most other keys apart, and is cheap
 	counted       bool                                 // for the progress
 }
 
@@ -90,10 +89,10 @@ func (sc *scan) hashes() walk {
 	return walk{
 		pattern: sc.Pattern, what: "hash", counted: true,
 		lockOf: func(key string) string { return key },
-		probe: func(key string, likely *bool) query {
-			return ifAny(likely, func(m *rueidis.RedisMessage) (bool, error) {
+		probe: func(key string, likely *bool) Query {
+			return IfAny(likely, func(m *rueidis.RedisMessage) (bool, error) {
 				some, err := m.AsStrSlice()
-				return len(some) > 0 && !slices.ContainsFunc(some, func(field string) bool { return !ofLock(field) }), err
+				return len(some) > 0 && FieldsOfLock(some), err
 			}, "HRANDFIELD", key, "2")
 		},
 	}
@@ -104,8 +103,8 @@ func (sc *scan) queues() walk {
 	return walk{
 		pattern: config.QueuePrefix + ":*", what: "list",
 		lockOf: lockOfQueue,
-		probe: func(key string, likely *bool) query {
-			return into(likely, func(m *rueidis.RedisMessage) (bool, error) {
+		probe: func(key string, likely *bool) Query {
+			return Into(likely, func(m *rueidis.RedisMessage) (bool, error) {
 				held, err := m.AsInt64()
 				return held == 0, err
 			}, "EXISTS", lockOfQueue(key))
@@ -115,11 +114,11 @@ func (sc *scan) queues() walk {
 
 // server searches on one master.
 func (sc *scan) server(ctx context.Context, n *topology.Node) error {
-	if err := sc.requireMaster(ctx, n); err != nil {
+	if err := sc.RequireMaster(ctx, n); err != nil {
 		return err
 	}
 	var size int
-	if err := sc.ask(ctx, n, into(&size, number, "DBSIZE")); err != nil {
+	if err := sc.Ask(ctx, n, Into(&size, AsNumber, "DBSIZE")); err != nil {
 		return err
 	}
 	sc.add(Found{Progress: Progress{Of: int64(size)}})
@@ -144,10 +143,9 @@ func (sc *scan) pages(ctx context.Context, n *topology.Node, w walk) error {
 		}
 		var next rueidis.ScanEntry
 		if !last {
-			queries = append(queries, into(&next, page,
-				"SCAN", strconv.FormatUint(cursor, 10), "MATCH", w.pattern, "COUNT", strconv.Itoa(pageSize), "TYPE", w.what))
+			queries = append(queries, ScanPage(&next, cursor, "MATCH", w.pattern, "TYPE", w.what))
 		}
-		if err := sc.ask(ctx, n, queries...); err != nil {
+		if err := sc.Ask(ctx, n, queries...); err != nil {
 			return err
 		}
 		var found Found

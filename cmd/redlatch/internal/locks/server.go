@@ -19,8 +19,8 @@ const toolID = "tool"
 
 // Servers reads the locks of a deployment.
 type Servers struct {
-	cfg      config.Config
-	topology *topology.Topology
+	Config   config.Config // with its defaults
+	Topology *topology.Topology
 	flags    string // with which the program finds the same servers
 }
 
@@ -43,28 +43,36 @@ func Open(ctx context.Context, cfg config.Config, flags string) (*Servers, error
 }
 
 // Close ends the connections.
-func (s *Servers) Close() { s.topology.Close() }
+func (s *Servers) Close() { s.Topology.Close() }
 
 // Masters is how many servers have locks.
-func (s *Servers) Masters() int { return len(s.topology.Masters()) }
+func (s *Servers) Masters() int { return len(s.Topology.Masters()) }
 
-// master returns the server that has a key.
-func (s *Servers) master(key string) (*topology.Node, error) {
-	if n := s.topology.Master(key); n != nil {
+// Master returns the server that has a key.
+func (s *Servers) Master(key string) (*topology.Node, error) {
+	if n := s.Topology.Master(key); n != nil {
 		return n, nil
 	}
 	return nil, conn.ErrNoMaster
 }
 
-// sharded says whether the messages of a lock use SPUBLISH.
-func (s *Servers) sharded(name string) bool {
-	return s.topology.Sharded(name)
+// CheckedMaster is Master for a name that a user has given. It fails if no lock can have that name,
+// or if the server is a replica.
+func (s *Servers) CheckedMaster(ctx context.Context, name string) (*topology.Node, error) {
+	if _, err := (config.Config{}).MapName(name); err != nil {
+		return nil, err
+	}
+	n, err := s.Master(name)
+	if err != nil {
+		return nil, err
+	}
+	return n, s.RequireMaster(ctx, n)
 }
 
-// eachMaster calls do for all masters at the same time. It returns the addresses of those that have
+// EachMaster calls do for all masters at the same time. It returns the addresses of those that have
 // failed, and joins the errors.
-func (s *Servers) eachMaster(do func(n *topology.Node) error) (failed map[string]bool, err error) {
-	masters := s.topology.Masters()
+func (s *Servers) EachMaster(do func(n *topology.Node) error) (failed map[string]bool, err error) {
+	masters := s.Topology.Masters()
 	errs := make([]error, len(masters))
 	var all sync.WaitGroup
 	for i, n := range masters {

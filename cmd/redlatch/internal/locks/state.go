@@ -18,19 +18,19 @@ type state struct {
 }
 
 // states are the queries that read locks from one server.
-func (s *Servers) states(n *topology.Node, names []string) (all []*state, queries []query) {
+func (s *Servers) states(n *topology.Node, names []string) (all []*state, queries []Query) {
 	for _, name := range names {
 		l := &state{Lock: newLock(name, n.Address())}
 		all = append(all, l)
 		queries = append(queries,
-			into(&l.TTL, ttl, "PTTL", name),
-			ifAny(&l.size, number, "HLEN", name),
-			ifAny(&l.mode, text, "HGET", name, "mode"), // of very many fields, only some are read
-			ifAny(&l.hash, page, "HSCAN", name, "0", "COUNT", strconv.Itoa(holdersShown)),
-			ifAny(&l.Queued, number, "LLEN", queueOf(name)),
-			ifAny(&l.token, text, "GET", tokenOf(name)),
+			Into(&l.TTL, AsTTL, "PTTL", name),
+			IfAny(&l.size, AsNumber, "HLEN", name),
+			IfAny(&l.mode, AsText, "HGET", name, "mode"), // of very many fields, only some are read
+			IfAny(&l.hash, asPage, "HSCAN", name, "0", "COUNT", strconv.Itoa(holdersShown)),
+			IfAny(&l.Queued, AsNumber, "LLEN", queueOf(name)),
+			IfAny(&l.token, AsText, "GET", tokenOf(name)),
 		)
-		queries = append(queries, s.subscribers(&l.Waiting, name, channelOf(name), rwChannelOf(name))...)
+		queries = append(queries, s.Subscribers(&l.Waiting, name, channelOf(name), rwChannelOf(name))...)
 	}
 	return all, queries
 }
@@ -38,7 +38,7 @@ func (s *Servers) states(n *topology.Node, names []string) (all []*state, querie
 // read reads the state of locks on one server.
 func (s *Servers) read(ctx context.Context, n *topology.Node, names []string) ([]*state, error) {
 	all, queries := s.states(n, names)
-	return all, s.ask(ctx, n, queries...)
+	return all, s.Ask(ctx, n, queries...)
 }
 
 // lock describes the lock after the queries.

@@ -50,10 +50,10 @@ type Survey struct {
 func (s *Servers) Survey(search Search) *Survey {
 	ctx, cancel := context.WithCancel(context.Background())
 	v := &Survey{servers: s, search: search, rows: make(map[string]*Row), releases: make(map[string]int), stop: cancel}
-	for _, n := range s.topology.Masters() {
+	for _, n := range s.Topology.Masters() {
 		// Without messages, looks alone must do: the server can refuse them, and sharded ones of a
 		// cluster have no pattern.
-		l := s.newListener(func() (*topology.Node, error) { return n, nil }, allChannels, v.count)
+		l := s.newListener(func() (*topology.Node, error) { return n, nil }, matching(AllChannels), v.count)
 		v.workers.Go(func() { l.run(ctx) })
 	}
 	return v
@@ -74,12 +74,12 @@ func (v *Survey) Close() {
 func (v *Survey) count(m rueidis.PubSubMessage) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.releases[lockOfChannel(m.Channel)]++
+	v.releases[LockOfChannel(m.Channel)]++
 }
 
-// lockOfChannel returns the name of the lock that a channel belongs to. Each waiter of a fair lock
+// LockOfChannel returns the name of the lock that a channel belongs to. Each waiter of a fair lock
 // has a channel of its own.
-func lockOfChannel(channel string) string {
+func LockOfChannel(channel string) string {
 	prefix := config.ChannelPrefix
 	if strings.HasPrefix(channel, config.RWChannelPrefix+":") {
 		prefix = config.RWChannelPrefix
@@ -188,13 +188,13 @@ func (r *Row) follow(l Lock, now time.Time) {
 func (s *Servers) again(ctx context.Context, names []string) (found Found, err error) {
 	byServer := make(map[*topology.Node][]string)
 	for _, name := range names {
-		if n := s.topology.Master(name); n != nil {
+		if n := s.Topology.Master(name); n != nil {
 			byServer[n] = append(byServer[n], name)
 		}
 	}
 	var mu sync.Mutex
 	found.Complete = true
-	found.Failed, err = s.eachMaster(func(n *topology.Node) error {
+	found.Failed, err = s.EachMaster(func(n *topology.Node) error {
 		states, err := s.read(ctx, n, byServer[n])
 		if err != nil {
 			return err

@@ -15,6 +15,6 @@ func TestAChannelLeadsToItsLock(t *testing.T) {
 		"redisson_lock__channel:{order}:1" + waiter: "{order}:1",
 		"redisson_rwlock:{order:1}":                 "order:1",
 	} {
-		require.Equal(t, lock, lockOfChannel(channel), channel)
+		require.Equal(t, lock, LockOfChannel(channel), channel)
 	}
 }

@@ -115,9 +115,9 @@ func (w *watch) listen(ctx context.Context, name string) (stop func()) {
 		case <-ctx.Done():
 		}
 	}
-	master := func() (*topology.Node, error) { return w.servers.master(name) }
+	master := func() (*topology.Node, error) { return w.servers.Master(name) }
 	w.listener = w.servers.newListener(master, w.servers.subscription(name), func(m rueidis.PubSubMessage) {
-		if lockOfChannel(m.Channel) == name || m.Channel == counter.SemaphoreChannel(name) || m.Channel == counter.LatchChannel(name) {
+		if LockOfChannel(m.Channel) == name || m.Channel == counter.SemaphoreChannel(name) || m.Channel == counter.LatchChannel(name) {
 			hear(Event{What: Message, Text: m.Channel + " " + m.Message})
 		}
 	})

@@ -1,4 +1,4 @@
-package locks
+package doctor
 
 import (
 	"context"
@@ -10,7 +10,9 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -63,8 +65,8 @@ func (l *lookout) run(ctx context.Context, length time.Duration) error {
 	}
 	defer release()
 	defer conn.Close() // nobody else may get it in another database
-	l.conn, l.selected, l.databases = conn, l.cfg.Database, []int{l.cfg.Database}
-	l.tried, l.muted = map[int]bool{l.cfg.Database: true}, make(map[place]bool)
+	l.conn, l.selected, l.databases = conn, l.Config.Database, []int{l.Config.Database}
+	l.tried, l.muted = map[int]bool{l.Config.Database: true}, make(map[place]bool)
 	l.unknown, l.told, l.numbers = make(map[place]Sighting), make(map[string]bool), make(map[place]bool)
 	l.listClients(ctx)
 	defer l.finish(ctx)
@@ -104,16 +106,15 @@ func (l *lookout) round(ctx context.Context, candidates []string) error {
 	if err := l.findDatabases(ctx); err != nil {
 		return err
 	}
-	candidates = slices.DeleteFunc(candidates, func(key string) bool { return l.topology.Master(key) != l.node })
+	candidates = slices.DeleteFunc(candidates, func(key string) bool { return l.Topology.Master(key) != l.node })
 	for _, db := range l.databases {
 		if err := l.read(ctx, db, candidates); err != nil {
 			return err
 		}
 	}
 	var next rueidis.ScanEntry
-	if err := l.one(ctx, l.databases[l.scanAt], into(&next, page,
-		"SCAN", strconv.FormatUint(l.cursor, 10), "MATCH", "*"+Literal(l.wanted.part)+"*", "COUNT", strconv.Itoa(pageSize))); err != nil {
-		return explained(err)
+	if err := l.one(ctx, l.databases[l.scanAt], locks.ScanPage(&next, l.cursor, "MATCH", "*"+locks.Literal(l.wanted.part)+"*")); err != nil {
+		return locks.Explained(err)
 	}
 	for _, key := range next.Elements {
 		l.consider(key)
@@ -134,11 +135,11 @@ func (l *lookout) findDatabases(ctx context.Context) error {
 		return nil
 	}
 	l.nextSpaces = time.Now().Add(time.Second)
-	var spaces info
-	if err := l.ask(ctx, l.node, into(&spaces, fields, "INFO", "keyspace")); err != nil {
+	var spaces layout.Info
+	if err := l.Ask(ctx, l.node, locks.Into(&spaces, locks.AsInfo, "INFO", "keyspace")); err != nil {
 		return err
 	}
-	for name := range spaces {
+	for name := range spaces.Fields {
 		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
 			l.admit(ctx, db)
 		}
@@ -180,7 +181,7 @@ func (l *lookout) read(ctx context.Context, db int, keys []string) error {
 		at := place{keys[i], db}
 		some, err := result.AsStrSlice()
 		switch said := reply.Of(err); {
-		case err == nil && !slices.ContainsFunc(some, func(field string) bool { return !ofLock(field) }):
+		case err == nil && locks.FieldsOfLock(some):
 			l.holders(at, some)
 		case err == nil || said.Kind == reply.WrongType:
 			l.otherData(ctx, at)
@@ -188,7 +189,7 @@ func (l *lookout) read(ctx context.Context, db int, keys []string) error {
 			l.muted[at] = true
 			l.gap("", "This user may not read all keys with such a name, so a lock under another prefix can be missed.")
 		case !isRedirect(err):
-			return explained(err)
+			return locks.Explained(err)
 		}
 	}
 	return nil
@@ -199,7 +200,7 @@ func (l *lookout) readCounters(ctx context.Context, db int, keys []string) error
 	for _, key := range keys {
 		if at := (place{key, db}); l.numbers[at] && !l.muted[at] {
 			if err := l.readCounter(ctx, at); err != nil && !isRedirect(err) {
-				return explained(err)
+				return locks.Explained(err)
 			}
 		}
 	}
@@ -215,32 +216,32 @@ func isRedirect(err error) bool {
 // holders notes the owners in the fields of a lock.
 func (l *lookout) holders(at place, fields []string) {
 	for _, field := range fields {
-		switch owner := ownerIn.FindString(field); {
+		switch owner, grouped := locks.OwnerIn(field); {
 		case owner == "":
-		case ofRedlatch(owner):
+		case locks.OfRedlatch(owner):
 			l.see(Sighting{place: at, By: ByGo, Owner: owner})
-		case !l.told[fmt.Sprint(at, ClientID(owner))]:
-			l.unknown[at] = Sighting{place: at, Owner: owner, grouped: groupField.MatchString(field)}
+		case !l.told[fmt.Sprint(at, locks.ClientID(owner))]:
+			l.unknown[at] = Sighting{place: at, Owner: owner, grouped: grouped}
 		}
 	}
 }
 
 // otherData notes a key that is no lock of Redisson.
 func (l *lookout) otherData(ctx context.Context, at place) {
-	ask := func(q query) error { return l.one(ctx, at.Database, q) }
-	value := beginningOf(at.Key, ask)
-	var left Millis
-	if ask(into(&left, ttl, "PTTL", at.Key)) != nil || left == 0 { // it has gone, and can come again
+	ask := func(q locks.Query) error { return l.one(ctx, at.Database, q) }
+	value := locks.BeginningOf(at.Key, ask)
+	var left locks.Millis
+	if ask(locks.Into(&left, locks.AsTTL, "PTTL", at.Key)) != nil || left == 0 { // it has gone, and can come again
 		return
 	}
-	if _, l.numbers[at] = counterValue(value); l.numbers[at] {
+	if _, l.numbers[at] = locks.CounterValue(value); l.numbers[at] {
 		_ = l.readCounter(ctx, at) // this can be the only round; a later one reports an error
 		return
 	}
 	l.muted[at] = true
-	switch protocol := protocolOf(value, left); {
+	switch protocol := locks.ProtocolOf(value, left); {
 	case protocol != "": // other data can be a UUID, too
-		l.see(Sighting{place: at, By: ByOtherProtocol, Protocol: protocol, weak: aUUID.MatchString(value) && at != l.own()})
+		l.see(Sighting{place: at, By: ByOtherProtocol, Protocol: protocol, weak: protocol == locks.SpringIntegration && at != l.own()})
 	case at == l.own():
 		l.see(Sighting{place: at, By: ByData})
 	}
@@ -250,44 +251,44 @@ func (l *lookout) otherData(ctx context.Context, at place) {
 // locks. It also tells about the unknown holders: a Go client can choose a thread id like Java's.
 func (l *lookout) listClients(ctx context.Context) {
 	began := time.Now()
-	clients, err := l.clientsOf(ctx, l.node, 0)
+	clients, err := l.ClientsOf(ctx, l.node, 0)
 	l.nextList = time.Now().Add(max(time.Second/2, min(time.Since(began)*listShare, 10*time.Second)))
 	if err != nil {
 		l.gap(l.node.Address(), "The clients are not known, because the server refuses CLIENT LIST: "+err.Error())
 	}
-	for db := range clients.uses {
+	for db := range clients.Uses {
 		l.admit(ctx, db)
 	}
 	for at, s := range l.unknown {
-		_, named := clients.Named[ClientID(s.Owner)]
-		switch use := clients.uses[at.Database]; {
+		_, named := clients.Named[locks.ClientID(s.Owner)]
+		switch use := clients.Uses[at.Database]; {
 		case named:
 			s.By = ByGo
-		case clients.complete && use.java && !use.disguisedGo && (!s.Counter || !clients.anyOfRedlatch()):
+		case clients.Complete && use.Java && !use.DisguisedGo && (!s.Counter || !clients.AnyOfRedlatch()):
 			s.By = ByJava
 		case s.Counter: // see readCounter
 			continue
 		default:
 			s.By = ByUnknown
 		}
-		l.told[fmt.Sprint(at, ClientID(s.Owner))] = true
+		l.told[fmt.Sprint(at, locks.ClientID(s.Owner))] = true
 		l.see(s)
 	}
 	clear(l.unknown)
 }
 
 // one sends a query in a database.
-func (l *lookout) one(ctx context.Context, db int, q query) error {
-	results, err := l.in(ctx, db, q.words)
+func (l *lookout) one(ctx context.Context, db int, q locks.Query) error {
+	results, err := l.in(ctx, db, q.Words)
 	if err != nil {
 		return err
 	}
-	return q.take(results[0])
+	return q.Take(results[0])
 }
 
 // in sends commands in a database, as one pipeline.
 func (l *lookout) in(ctx context.Context, db int, commands ...[]string) ([]rueidis.RedisResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, l.Config.Timeout)
 	defer cancel()
 	changes := db != l.selected
 	if changes {
@@ -300,7 +301,7 @@ func (l *lookout) in(ctx context.Context, db int, commands ...[]string) ([]rueid
 	l.sent += len(pipeline)
 	results := l.conn.DoMulti(ctx, pipeline...)
 	if len(results) > 0 && conn.IsTimeout(results[0].Error()) {
-		return nil, fmt.Errorf("no answer within %v: %w", l.cfg.Timeout, results[0].Error())
+		return nil, fmt.Errorf("no answer within %v: %w", l.Config.Timeout, results[0].Error())
 	}
 	if !changes {
 		return results, nil

@@ -1,4 +1,4 @@
-package locks
+package doctor
 
 import (
 	"strings"

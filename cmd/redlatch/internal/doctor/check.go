@@ -1,4 +1,6 @@
-package locks
+// Package doctor finds what makes locks unsafe or slow. [Check] judges the servers, [CheckLocks]
+// finds locks that are stuck, and [Compare] finds out whether Java takes the same lock as Go would.
+package doctor
 
 import (
 	"cmp"
@@ -10,8 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -36,14 +39,14 @@ type Finding struct {
 
 // vitals are what a server says about itself.
 type vitals struct {
-	info
-	cluster    info
+	layout.Info
+	cluster    layout.Info
 	replicated bool // there should be replicas
 }
 
 // Check looks at the settings and the state of each master, and whether its user may use a lock of
 // that name.
-func (s *Servers) Check(ctx context.Context, name string) []Finding {
+func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 	var mu sync.Mutex
 	var all []Finding
 	report := func(n *topology.Node, f ...Finding) {
@@ -54,16 +57,16 @@ func (s *Servers) Check(ctx context.Context, name string) []Finding {
 		}
 		all = append(all, f...)
 	}
-	_, _ = s.eachMaster(func(n *topology.Node) error { // an error is reported
-		found, err := s.checkMaster(ctx, n, name)
+	_, _ = s.EachMaster(func(n *topology.Node) error { // an error is reported
+		found, err := checkMaster(ctx, s, n, name)
 		if err != nil {
 			found = append(found, Finding{Level: Fault, Text: "The server can't be asked: " + err.Error()})
 		}
 		report(n, found...)
 		return nil
 	})
-	_ = topology.Probe(ctx, s.topology) // what fails there, the checks above or a lock that is tried say better
-	if s.topology.Literal() {
+	_ = topology.Probe(ctx, s.Topology) // what fails there, the checks above or a lock that is tried say better
+	if s.Topology.Literal() {
 		all = append(all, Finding{Level: Fine, Text: "The service looks at scripts before it runs them, as managed clusters do. Redlatch has found that out, " +
 			"and each lock is renewed by a script of its own."})
 	}
@@ -71,8 +74,8 @@ func (s *Servers) Check(ctx context.Context, name string) []Finding {
 	return common(all, s.Masters())
 }
 
-func (s *Servers) checkMaster(ctx context.Context, n *topology.Node, name string) (found []Finding, err error) {
-	v, err := s.vitalsOf(ctx, n)
+func checkMaster(ctx context.Context, s *locks.Servers, n *topology.Node, name string) (found []Finding, err error) {
+	v, err := vitalsOf(ctx, s, n)
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +84,12 @@ func (s *Servers) checkMaster(ctx context.Context, n *topology.Node, name string
 			found = append(found, f)
 		}
 	}
-	distance, err := s.measure(ctx, n)
+	distance, err := measure(ctx, s, n)
 	var messages []Finding
 	if err == nil {
-		messages, err = s.checkMessages(ctx, n, v)
+		messages, err = checkMessages(ctx, s, n, v)
 	}
-	return slices.Concat(found, distance, messages, s.checkRights(ctx, n, name)), err
+	return slices.Concat(found, distance, messages, checkRights(ctx, s, n, name)), err
 }
 
 // common keeps one of the findings that are the same on all masters.
@@ -107,27 +110,27 @@ func common(all []Finding, masters int) (merged []Finding) {
 	return merged
 }
 
-func (s *Servers) vitalsOf(ctx context.Context, n *topology.Node) (vitals, error) {
-	mode := s.cfg.Servers.Mode()
+func vitalsOf(ctx context.Context, s *locks.Servers, n *topology.Node) (vitals, error) {
+	mode := s.Config.Servers.Mode()
 	v := vitals{replicated: mode != config.ModeSingle}
-	queries := []query{into(&v.info, fields, "INFO")}
+	queries := []locks.Query{locks.Into(&v.Info, locks.AsInfo, "INFO")}
 	if mode == config.ModeCluster {
-		queries = append(queries, into(&v.cluster, fields, "CLUSTER", "INFO"))
+		queries = append(queries, locks.Into(&v.cluster, locks.AsInfo, "CLUSTER", "INFO"))
 	}
-	return v, s.ask(ctx, n, queries...)
+	return v, s.Ask(ctx, n, queries...)
 }
 
 // checks are about one server each. The result is false if there is nothing to say.
 var checks = []func(v vitals) (Finding, bool){checkVersion, checkMemory, checkEviction, checkDisk, checkReplicas, checkCutOff, checkClients, checkCluster}
 
 func checkVersion(v vitals) (Finding, bool) {
-	version := v.info["redis_version"]
+	version := v.Field("redis_version")
 	major, rest, _ := strings.Cut(version, ".")
 	minor, _, _ := strings.Cut(rest, ".")
 	a, _ := strconv.Atoi(major)
 	b, _ := strconv.Atoi(minor)
-	f := Finding{Level: Fine, Text: v.product() + ", role " + v.info["role"] + "."}
-	if master, is := v.replicaOf(); is {
+	f := Finding{Level: Fine, Text: v.product() + ", role " + v.Field("role") + "."}
+	if master, is := v.ReplicaOf(); is {
 		f.Level, f.Text = Fault, "The server is a replica, so nobody can acquire or free a lock here."
 		f.Advice = "Use its master, which is " + master + "."
 		return f, true
@@ -138,9 +141,26 @@ func checkVersion(v vitals) (Finding, bool) {
 	return f, true
 }
 
+// product names the server and its version. Servers that come from Redis, or imitate it, have a
+// redis_version too, which only says what they are compatible with.
+func (v vitals) product() string {
+	switch {
+	case v.Field("valkey_version") != "":
+		return "Valkey " + v.Field("valkey_version")
+	case v.Field("dragonfly_version") != "":
+		return "Dragonfly " + v.Field("dragonfly_version")
+	case v.Field("redis_version") == "":
+		return "A server that does not say its version"
+	case v.Field("server_name") != "" && v.Field("server_name") != "redis":
+		return v.Field("server_name") + " (compatible with Redis " + v.Field("redis_version") + ")"
+	default:
+		return "Redis " + v.Field("redis_version")
+	}
+}
+
 func checkEviction(v vitals) (Finding, bool) {
-	policy := v.info["maxmemory_policy"]
-	if v.number("maxmemory") == 0 || policy == "noeviction" || policy == "" {
+	policy := v.Field("maxmemory_policy")
+	if v.Number("maxmemory") == 0 || policy == "noeviction" || policy == "" {
 		return Finding{}, false
 	}
 	return Finding{
@@ -150,7 +170,7 @@ func checkEviction(v vitals) (Finding, bool) {
 }
 
 func checkMemory(v vitals) (Finding, bool) {
-	used, most := v.number("used_memory")-v.number("mem_not_counted_for_evict"), v.number("maxmemory")
+	used, most := v.Number("used_memory")-v.Number("mem_not_counted_for_evict"), v.Number("maxmemory")
 	if most == 0 || used < most/10*9 {
 		return Finding{}, false
 	}
@@ -166,12 +186,12 @@ func checkMemory(v vitals) (Finding, bool) {
 
 func checkDisk(v vitals) (Finding, bool) {
 	switch {
-	case v.info["rdb_last_bgsave_status"] == "err" || v.info["aof_last_write_status"] == "err":
+	case v.Field("rdb_last_bgsave_status") == "err" || v.Field("aof_last_write_status") == "err":
 		return Finding{
 			Level: Fault, Text: "The server can't save its data. Then it can refuse all writes, and so all locks.",
 			Advice: "Look at its log and at its disk.",
 		}, true
-	case v.number("aof_enabled") == 0:
+	case v.Number("aof_enabled") == 0:
 		return Finding{
 			Level: Warning, Text: "The server has no append-only file. After a restart, locks are free although their holders still work.",
 			Advice: "Set appendonly to yes, or use fenced locks where two owners would do harm.",
@@ -185,7 +205,7 @@ func checkDisk(v vitals) (Finding, bool) {
 const slowReplica = 2
 
 func checkReplicas(v vitals) (Finding, bool) {
-	count := v.number("connected_slaves")
+	count := v.Number("connected_slaves")
 	if !v.replicated {
 		return Finding{}, false
 	}
@@ -195,12 +215,12 @@ func checkReplicas(v vitals) (Finding, bool) {
 		}, true
 	}
 	for i := range count {
-		line := v.info["slave"+strconv.FormatInt(i, 10)] // ip=…,port=…,state=online,offset=…,lag=0
-		replica := infoOf(strings.NewReplacer("=", ":", ",", "\n").Replace(line))
-		if lag := replica.number("lag"); replica["state"] != "online" || lag >= slowReplica {
+		line := v.Field("slave" + strconv.FormatInt(i, 10)) // ip=…,port=…,state=online,offset=…,lag=0
+		replica := layout.Info(strings.NewReplacer("=", ":", ",", "\n").Replace(line))
+		if lag := replica.Number("lag"); replica.Field("state") != "online" || lag >= slowReplica {
 			return Finding{
 				Level:  Warning,
-				Text:   fmt.Sprintf("The replica %s:%s is in state %s, %d s behind.", replica["ip"], replica["port"], replica["state"], lag),
+				Text:   fmt.Sprintf("The replica %s:%s is in state %s, %d s behind.", replica.Field("ip"), replica.Field("port"), replica.Field("state"), lag),
 				Advice: "If no replica acknowledges an acquisition within SlavesSyncTimeout, it fails. Look at the replica and at the network.",
 			}, true
 		}
@@ -211,8 +231,8 @@ func checkReplicas(v vitals) (Finding, bool) {
 // checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
 // the new master has one replica less.
 func checkCutOff(v vitals) (Finding, bool) {
-	_, on := v.info["min_slaves_good_slaves"]
-	switch replicas := v.number("connected_slaves"); {
+	on := v.Field("min_slaves_good_slaves") != ""
+	switch replicas := v.Number("connected_slaves"); {
 	case on && replicas < 2:
 		return Finding{
 			Level: Warning, Text: "The master has min-replicas-to-write, and no replica to spare. After a failover, or while a replica restarts, no lock works.",
@@ -229,7 +249,7 @@ func checkCutOff(v vitals) (Finding, bool) {
 }
 
 func checkClients(v vitals) (Finding, bool) {
-	now, most := v.number("connected_clients"), v.number("maxclients")
+	now, most := v.Number("connected_clients"), v.Number("maxclients")
 	if most == 0 || now < most/10*9 {
 		return Finding{}, false
 	}
@@ -240,13 +260,13 @@ func checkClients(v vitals) (Finding, bool) {
 }
 
 func checkCluster(v vitals) (Finding, bool) {
-	state := v.cluster["cluster_state"]
-	if state == "" || state == "ok" && v.cluster.number("cluster_slots_assigned") == config.Slots {
+	state := v.cluster.Field("cluster_state")
+	if state == "" || state == "ok" && v.cluster.Number("cluster_slots_assigned") == config.Slots {
 		return Finding{}, false
 	}
 	return Finding{
 		Level: Fault, Text: fmt.Sprintf("The cluster is in state %s, and %s of %d slots have a master.",
-			state, v.cluster["cluster_slots_ok"], config.Slots),
+			state, v.cluster.Field("cluster_slots_ok"), config.Slots),
 		Advice: "Locks in the other slots do not work. CLUSTER NODES says which master is missing.",
 	}, true
 }
@@ -255,12 +275,12 @@ func checkCluster(v vitals) (Finding, bool) {
 const fewChannels = 1000
 
 // checkMessages looks for old Java services on a cluster with sharded messages.
-func (s *Servers) checkMessages(ctx context.Context, n *topology.Node, v vitals) ([]Finding, error) {
-	if !s.sharded("") || s.topology.BothWays("") || v.number("pubsub_channels") > fewChannels {
+func checkMessages(ctx context.Context, s *locks.Servers, n *topology.Node, v vitals) ([]Finding, error) {
+	if !s.Topology.Sharded("") || s.Topology.BothWays("") || v.Number("pubsub_channels") > fewChannels {
 		return nil, nil
 	}
 	var plain []string
-	if err := s.ask(ctx, n, into(&plain, texts, "PUBSUB", "CHANNELS", config.ChannelPrefix+":*")); err != nil || len(plain) == 0 {
+	if err := s.Ask(ctx, n, locks.Into(&plain, locks.AsTexts, "PUBSUB", "CHANNELS", config.ChannelPrefix+":*")); err != nil || len(plain) == 0 {
 		return nil, err
 	}
 	return []Finding{{
@@ -276,13 +296,13 @@ const (
 )
 
 // measure says how far away a server is, and whether its clock is right.
-func (s *Servers) measure(ctx context.Context, n *topology.Node) ([]Finding, error) {
+func measure(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Finding, error) {
 	var times []time.Duration
 	var offset time.Duration
 	for range pings {
 		began := time.Now()
 		var now time.Time
-		if err := s.ask(ctx, n, into(&now, clock, "TIME")); err != nil {
+		if err := s.Ask(ctx, n, locks.Into(&now, locks.AsTime, "TIME")); err != nil {
 			return nil, err
 		}
 		took := time.Since(began)
@@ -295,13 +315,13 @@ func (s *Servers) measure(ctx context.Context, n *topology.Node) ([]Finding, err
 	median, most, slowest := times[len(times)/2], times[len(times)*95/100], times[len(times)-1]
 	trip := Finding{Level: Fine, Text: fmt.Sprintf("Half of the round trips take up to %s, 95 %% up to %s, and the slowest one %s.",
 		exact(median), exact(most), exact(slowest))}
-	if slowest > s.cfg.Timeout/4 {
-		trip.Level, trip.Advice = Warning, fmt.Sprintf("That is much for a Timeout of %v. Look at the network and at the server's load, or set it higher.", s.cfg.Timeout)
+	if slowest > s.Config.Timeout/4 {
+		trip.Level, trip.Advice = Warning, fmt.Sprintf("That is much for a Timeout of %v. Look at the network and at the server's load, or set it higher.", s.Config.Timeout)
 	}
 	findings := []Finding{trip}
 	if offset.Abs() > skew {
 		findings = append(findings, Finding{
-			Level: Warning, Text: fmt.Sprintf("The server's clock and this machine's differ by %s.", Short(Millis(offset.Abs()))),
+			Level: Warning, Text: fmt.Sprintf("The server's clock and this machine's differ by %s.", locks.Short(locks.Millis(offset.Abs()))),
 			Advice: "Fair locks of Java services use the clocks of their machines, and can lose their place in the queue. Use NTP.",
 		})
 	}
@@ -310,72 +330,3 @@ func (s *Servers) measure(ctx context.Context, n *topology.Node) ([]Finding, err
 
 // exact rounds the time of a round trip.
 func exact(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
-
-// stuckShown is how many locks are examined.
-const stuckShown = 100
-
-// inUse says how many locks, semaphores and latches there are.
-func inUse(all []Lock) string {
-	var locks, semaphores, latches int
-	for _, l := range all {
-		switch {
-		case l.Counter == nil:
-			locks++
-		case l.Kind == Latch:
-			latches++
-		default:
-			semaphores++
-		}
-	}
-	if locks == len(all) {
-		return areCounted(int64(locks), "lock") + " held or waited for."
-	}
-	return fmt.Sprintf("Held or waited for: locks %d, semaphores %d, latches %d.", locks, semaphores, latches)
-}
-
-// areCounted begins a sentence with a number: "1 lock is", "2 locks are".
-func areCounted(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun + " is"
-	}
-	return fmt.Sprintf("%d %ss are", n, noun)
-}
-
-// CheckLocks looks for locks and permits that never end, for queues whose first waiter is dead, and
-// for semaphores that let nobody in.
-func (s *Servers) CheckLocks(ctx context.Context, search Search) []Finding {
-	found, err := s.Find(ctx, search)
-	findings := []Finding{{Level: Fine, Text: inUse(found.Locks)}}
-	if err != nil {
-		findings = []Finding{{Level: Warning, Text: "Not all locks could be looked at: " + err.Error()}}
-	}
-	if found.Forbidden > 0 {
-		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Keys that this user may not read, and that were left out: %d.", found.Forbidden)})
-	}
-	examined := 0
-	for _, l := range found.Locks {
-		if l.Counter != nil {
-			if len(findings) < stuckShown {
-				findings = append(findings, s.checkCounter(l)...)
-			}
-			continue
-		}
-		if l.TTL != NoTTL && l.Queued == 0 {
-			continue
-		}
-		examined++
-		if examined > stuckShown {
-			break
-		}
-		d, err := s.inspect(ctx, l.Name, fewConnections)
-		if err != nil { // the next one would fail in the same way
-			return append(findings, Finding{Level: Warning, Server: l.Server, Text: printable.Text(l.Name) + " could not be looked at: " + err.Error()})
-		}
-		for _, trouble := range s.troubles(&d) {
-			findings = append(findings, Finding{
-				Level: Warning, Server: l.Server, Text: printable.Text(l.Name) + ": " + trouble.Text, Advice: trouble.Purpose + ":", Command: trouble.Command,
-			})
-		}
-	}
-	return findings
-}

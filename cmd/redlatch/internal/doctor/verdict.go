@@ -1,4 +1,4 @@
-package locks
+package doctor
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
@@ -66,7 +67,7 @@ type Sighting struct {
 }
 
 // own is what a Go service would lock.
-func (c *comparison) own() place { return place{c.wanted.key, c.cfg.Database} }
+func (c *comparison) own() place { return place{c.wanted.key, c.Config.Database} }
 
 // proves says that Java takes the same lock.
 func (c *comparison) proves(s Sighting) bool { return s.By == ByJava && s.place == c.own() }
@@ -124,7 +125,7 @@ func (c *comparison) difference(s Sighting) Finding {
 	case ByData:
 		return Finding{Level: Fault, Text: "You would lock " + own.text() + ", but that key has other data.", Advice: "Check the name and the database."}
 	case ByOtherProtocol:
-		return Finding{Level: Fault, Text: fmt.Sprintf("%s, and you would lock %s.", s.sentence(), own.text()), Advice: otherProtocol}
+		return Finding{Level: Fault, Text: fmt.Sprintf("%s, and you would lock %s.", s.sentence(), own.text()), Advice: locks.OtherProtocol}
 	}
 	var steps []string
 	if s.Database != own.Database {

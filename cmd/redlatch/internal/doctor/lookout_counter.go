@@ -1,14 +1,13 @@
-package locks
+package doctor
 
 import (
 	"context"
 	"slices"
 
-	"github.com/google/uuid"
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/internal/counter"
-	"github.com/redlatch/redlatch/lua"
 )
 
 // permitsRead is how many permits of a semaphore are read, from its end: those without a lease, and
@@ -25,10 +24,10 @@ func (l *lookout) readCounter(ctx context.Context, at place) error {
 	var waiters int
 	var refused bool
 	for _, q := range slices.Concat(
-		[]query{ifAny(&members, (*rueidis.RedisMessage).AsZScores, "ZRANGE", counter.PermitsKey(at.Key), permitsRead, "-1", "WITHSCORES")},
-		l.subscribers(&waiters, at.Key, counter.SemaphoreChannel(at.Key)), l.latchWaiters(&waiters, at.Key),
+		[]locks.Query{locks.IfAny(&members, (*rueidis.RedisMessage).AsZScores, "ZRANGE", counter.PermitsKey(at.Key), permitsRead, "-1", "WITHSCORES")},
+		l.Subscribers(&waiters, at.Key, counter.SemaphoreChannel(at.Key)), l.LatchWaiters(&waiters, at.Key),
 	) {
-		if err := l.one(ctx, at.Database, q.ifAllowed(&refused)); err != nil {
+		if err := l.one(ctx, at.Database, q.IfAllowed(&refused)); err != nil {
 			return err
 		}
 	}
@@ -36,10 +35,10 @@ func (l *lookout) readCounter(ctx context.Context, at place) error {
 		l.muted[at] = true
 		l.gap("", "This user may not read the keys or channels of semaphores, so one can be missed.")
 	}
-	members = slices.DeleteFunc(members, func(m rueidis.ZScore) bool { return !isPermit(m) })
+	members = slices.DeleteFunc(members, func(m rueidis.ZScore) bool { return !locks.IsPermit(m) })
 	for _, m := range members {
 		s := Sighting{place: at, By: ByJava, Counter: true}
-		if mayBeOfRedlatch(m.Member) {
+		if locks.MayBeOfRedlatch(m.Member) {
 			s.By = ByGo
 		}
 		l.see(s)
@@ -51,14 +50,4 @@ func (l *lookout) readCounter(ctx context.Context, at place) error {
 		l.unknown[at] = Sighting{place: at, Counter: true}
 	}
 	return nil
-}
-
-// mayBeOfRedlatch says whether the id of a permit is a random UUID, as all of Redlatch are. Java's
-// are random in all bits, so one in 64 looks like that, too.
-func mayBeOfRedlatch(member string) bool {
-	if len(member) != lua.PermitIDLength {
-		return false
-	}
-	id := uuid.UUID([]byte(member))
-	return id.Version() == 4 && id.Variant() == uuid.RFC4122
 }

@@ -1,4 +1,4 @@
-package locks
+package doctor
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -32,27 +33,28 @@ func excuseClock(answers []string) {
 
 // checkRights asks a server whether its user may run the needed commands (ACL DRYRUN, since Redis
 // 7.0). If the server does not say that, only trying a lock can tell.
-func (s *Servers) checkRights(ctx context.Context, n *topology.Node, name string) []Finding {
+func checkRights(ctx context.Context, s *locks.Servers, n *topology.Node, name string) []Finding {
 	var user string
-	if s.ask(ctx, n, into(&user, text, "ACL", "WHOAMI")) != nil {
+	if s.Ask(ctx, n, locks.Into(&user, locks.AsText, "ACL", "WHOAMI")) != nil {
 		return nil // see above
 	}
 	messages := []string{"publish CHANNEL 0", "subscribe CHANNEL"}
-	if s.sharded(name) {
+	if s.Topology.Sharded(name) {
 		messages = []string{"spublish CHANNEL 0", "ssubscribe CHANNEL"}
 	}
-	names := strings.NewReplacer("NAME", name, "QUEUE", queueOf(name), "TIMES", timeoutsOf(name), "CHANNEL", channelOf(name))
+	keys := locks.CompanionsOf(name)
+	names := strings.NewReplacer("NAME", name, "QUEUE", keys.Queue, "TIMES", keys.Timeouts, "CHANNEL", keys.Channel)
 	commands := slices.Concat(Needed, messages)
 	answers := make([]string, len(commands))
-	var trials []query
+	var trials []locks.Query
 	for i, command := range commands {
 		trial := []string{"ACL", "DRYRUN", user}
 		for word := range strings.FieldsSeq(command) {
 			trial = append(trial, names.Replace(word))
 		}
-		trials = append(trials, into(&answers[i], text, trial...))
+		trials = append(trials, locks.Into(&answers[i], locks.AsText, trial...))
 	}
-	if s.ask(ctx, n, trials...) != nil {
+	if s.Ask(ctx, n, trials...) != nil {
 		return nil // see above
 	}
 	excuseClock(answers)

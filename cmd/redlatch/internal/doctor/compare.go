@@ -1,4 +1,4 @@
-package locks
+package doctor
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -27,7 +28,7 @@ const (
 // its sender, and SCAN misses short holds. So both only bring up candidates, which the lookouts
 // then read in all databases, many times a second. MONITOR would see more, but slows a server down.
 type comparison struct {
-	*Servers
+	*locks.Servers
 	wanted Wanted
 
 	mu         sync.Mutex // guards the rest
@@ -45,14 +46,14 @@ type comparison struct {
 // Compare looks for the lock that Java services take, for that long at most, and only reads. It
 // ends early when it has seen them, and has been through all keys. The notes say what else it has
 // found. It fails if a master does and Java was not seen.
-func (s *Servers) Compare(ctx context.Context, wanted Wanted, length time.Duration) (notes []Finding, v Verdict, err error) {
+func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.Duration) (notes []Finding, v Verdict, err error) {
 	c := &comparison{Servers: s, wanted: wanted, matches: make(map[string]match), heard: make(map[string]bool), scanning: s.Masters()}
 	c.counted = make(map[string]bool)
 	for _, key := range append([]string{wanted.key}, wanted.likely...) {
 		c.addLocked(key, match{})
 	}
-	_, err = s.eachMaster(func(n *topology.Node) error {
-		if err := s.requireMaster(ctx, n); err != nil {
+	_, err = s.EachMaster(func(n *topology.Node) error {
+		if err := s.RequireMaster(ctx, n); err != nil {
 			return err
 		}
 		stop := c.listen(ctx, n)
@@ -82,7 +83,7 @@ func (c *comparison) addLocked(key string, m match) {
 
 // consider makes a candidate of a key, or of the lock that it is a part of, if it can be the one.
 func (c *comparison) consider(key string) {
-	if lock, is := partOf(key); is {
+	if lock, is := locks.PartOf(key); is {
 		key = lock
 	}
 	if m, is := c.wanted.match(key); is {
@@ -96,18 +97,16 @@ func (c *comparison) consider(key string) {
 // sharded messages it hears nothing, because these have no patterns.
 func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	similar := func(b rueidis.Builder) []rueidis.Completed {
-		return []rueidis.Completed{b.Psubscribe().Pattern("redisson_*" + Literal(c.wanted.family) + "*").Build()}
-	}
+	similar := locks.AllChannels + locks.Literal(c.wanted.family) + "*"
 	var listening sync.WaitGroup
 	listening.Go(func() {
 		var err error
-		for _, to := range []subscription{similar, allChannels} { // an ACL allows only the second
-			err = c.newListener(func() (*topology.Node, error) { return n, nil }, to, func(m rueidis.PubSubMessage) {
+		for _, pattern := range []string{similar, locks.AllChannels} { // an ACL allows only the second
+			err = c.Listen(ctx, n, pattern, func(m rueidis.PubSubMessage) {
 				if enough := c.hear(m.Channel); enough {
 					cancel()
 				}
-			}).listen(ctx)
+			})
 			if reply.Of(err).Kind != reply.Forbidden {
 				break
 			}
@@ -128,7 +127,7 @@ func (c *comparison) wasCounted(key string) bool {
 
 // hear notes a release. It is true after too many.
 func (c *comparison) hear(channel string) (enough bool) {
-	key, counters := lockOfChannel(channel), countersOf([]string{channel})
+	key, counters := locks.LockOfChannel(channel), locks.CountersOf([]string{channel})
 	if len(counters) > 0 {
 		key = counters[len(counters)-1] // the one without braces
 	}

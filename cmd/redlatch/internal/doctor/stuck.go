@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+)
+
+// stuckShown is how many locks are examined.
+const stuckShown = 100
+
+// CheckLocks looks for locks and permits that never end, for queues whose first waiter is dead, and
+// for semaphores that let nobody in.
+func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Finding {
+	found, err := s.Find(ctx, search)
+	findings := []Finding{{Level: Fine, Text: inUse(found.Locks)}}
+	if err != nil {
+		findings = []Finding{{Level: Warning, Text: "Not all locks could be looked at: " + err.Error()}}
+	}
+	if found.Forbidden > 0 {
+		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Keys that this user may not read, and that were left out: %d.", found.Forbidden)})
+	}
+	examined := 0
+	for _, l := range found.Locks {
+		if l.Counter != nil {
+			if len(findings) < stuckShown {
+				findings = append(findings, checkCounter(s, l)...)
+			}
+			continue
+		}
+		if l.TTL != locks.NoTTL && l.Queued == 0 {
+			continue
+		}
+		examined++
+		if examined > stuckShown {
+			break
+		}
+		troubles, err := s.Troubles(ctx, l.Name)
+		if err != nil { // the next one would fail in the same way
+			return append(findings, Finding{Level: Warning, Server: l.Server, Text: printable.Text(l.Name) + " could not be looked at: " + err.Error()})
+		}
+		for _, trouble := range troubles {
+			findings = append(findings, Finding{
+				Level: Warning, Server: l.Server, Text: printable.Text(l.Name) + ": " + trouble.Text, Advice: trouble.Purpose + ":", Command: trouble.Command,
+			})
+		}
+	}
+	return findings
+}
+
+// inUse says how many locks, semaphores and latches there are.
+func inUse(all []locks.Lock) string {
+	var lockCount, semaphores, latches int
+	for _, l := range all {
+		switch {
+		case l.Counter == nil:
+			lockCount++
+		case l.Kind == locks.Latch:
+			latches++
+		default:
+			semaphores++
+		}
+	}
+	if lockCount == len(all) {
+		return areCounted(int64(lockCount), "lock") + " held or waited for."
+	}
+	return fmt.Sprintf("Held or waited for: locks %d, semaphores %d, latches %d.", lockCount, semaphores, latches)
+}
+
+// areCounted begins a sentence with a number: "1 lock is", "2 locks are".
+func areCounted(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun + " is"
+	}
+	return fmt.Sprintf("%d %ss are", n, noun)
+}
+
+// checkCounter says what keeps waiters from a semaphore, or can do so. Permits that are all held
+// with a lease are no fault: they come back.
+func checkCounter(s *locks.Servers, l locks.Lock) (findings []Finding) {
+	add := func(level Level, text string) {
+		findings = append(findings, Finding{
+			Level: level, Server: l.Server, Text: printable.Text(l.Name) + ": " + text, Advice: "To see more:", Command: s.Command("inspect", l.Name),
+		})
+	}
+	c := l.Counter
+	if c.Unleased > 0 {
+		add(Warning, locks.UnleasedText(c))
+	}
+	exhausted := fmt.Sprintf("The semaphore is exhausted, and clients wait for it: %d. ", l.Waiting)
+	switch {
+	case c.Unset:
+		add(Warning, locks.UnsetText)
+	case l.Kind == locks.Latch || l.Waiting == 0 || c.Value > 0:
+	case l.Kind == locks.Semaphore:
+		add(Warning, exhausted+locks.BareText)
+	case c.Unleased > 0:
+		add(Warning, exhausted+"Not all of its permits come back by themselves.")
+	case c.Value+c.Held <= 0:
+		add(Warning, exhausted+"It has no permits at all.")
+	default:
+		add(Fine, exhausted+"Its permits come back when they are released, or not renewed.")
+	}
+	return findings
+}

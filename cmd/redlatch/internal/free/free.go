@@ -1,0 +1,111 @@
+// Package free has the changes that an operator makes by force: it frees locks and permits, no
+// matter who holds them, and removes waiters and leftover keys.
+package free
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/counter"
+	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// ErrChanged says that others hold the lock than before.
+var ErrChanged = errors.New("the lock has other holders now; look at it again")
+
+// Result says what Lock or Permit has done.
+type Result struct {
+	Freed      bool         // false: nobody held the lock any more
+	Unnotified string       // what the server said when it refused to wake the waiters
+	Hints      []locks.Hint // what still keeps others from the lock
+}
+
+// Lock frees a lock that was inspected, and wakes its waiters. The error is ErrChanged, and
+// nothing was done, if others hold it now.
+func Lock(ctx context.Context, s *locks.Servers, seen *locks.Details) (Result, error) {
+	now, err := s.Inspect(ctx, seen.Name)
+	if err != nil {
+		return Result{}, err
+	}
+	done := Result{Hints: s.QueueHints(&now)}
+	if len(now.Holders) == 0 {
+		return done, nil
+	}
+	if !slices.EqualFunc(seen.Holders, now.Holders, func(a, b locks.Holder) bool { return a.Owner == b.Owner }) {
+		return Result{}, ErrChanged
+	}
+	answer, err := topology.Run(ctx, s.Topology, release(s, &now))
+	if answer.TooLate != 0 {
+		err = errors.New("the request took too long to reach the server, and nothing was changed")
+	}
+	done.Freed, done.Unnotified = answer.Freed, answer.Unpublished
+	return done, locks.Explained(err)
+}
+
+// release is the script that frees a lock of this kind, no matter who holds it.
+func release(s *locks.Servers, d *locks.Details) lua.Call[lua.Release] {
+	keys, publish := locks.CompanionsOf(d.Name), s.Topology.PublishCommands(d.Name)
+	latest := d.At.Add(s.Config.Timeout).UnixMilli() // a request that arrives much later could free the next holder
+	switch d.Kind {
+	case locks.Fair:
+		return lua.FairForceRelease(keys.FairKeys, latest, publish, false)
+	case locks.Read:
+		return lua.RWForceRelease(d.Name, keys.RWChannel, latest, publish, "read", "0", false)
+	case locks.Write:
+		return lua.RWForceRelease(d.Name, keys.RWChannel, latest, publish, "write", "1", false)
+	default: // a grouped lock loses all its values
+		return lua.ForceRelease(d.Name, keys.Channel, latest, publish, false)
+	}
+}
+
+// DropWaiter takes a waiter out of the queue of a fair lock, and wakes the next one if the lock is
+// free. It returns false if the waiter was not in the queue.
+func DropWaiter(ctx context.Context, s *locks.Servers, name, owner string) (bool, error) {
+	if _, err := s.CheckedMaster(ctx, name); err != nil {
+		return false, err
+	}
+	latch := config.Prefixed(config.UnlockLatchPrefix, name) + ":drop" // nobody sets it: this is not sent again
+	answer, err := topology.Run(ctx, s.Topology,
+		lua.FairLeave(locks.CompanionsOf(name).FairKeys, latch, s.Topology.PublishCommands(name), lua.Waiter{Owner: owner, Wait: s.Config.FairLockWaitTimeout}))
+	return answer.Left > 0, locks.Explained(err)
+}
+
+// Leftovers deletes what is left of a lock that nobody else uses, such as the counter of a fenced
+// lock. A user who may not delete keys can perhaps let them expire.
+func Leftovers(ctx context.Context, s *locks.Servers, name string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Config.Timeout)
+	defer cancel()
+	n, err := s.Master(name)
+	if err != nil {
+		return err
+	}
+	var deletions, ends []locks.Query
+	var count int
+	keys := locks.CompanionsOf(name)
+	for _, key := range []string{name, keys.Queue, keys.Timeouts, keys.Token} {
+		deletions = append(deletions, locks.Into(&count, locks.AsNumber, "DEL", key))
+		ends = append(ends, locks.Into(&count, locks.AsNumber, "PEXPIRE", key, "1"))
+	}
+	err = s.Ask(ctx, n, deletions...)
+	if err == nil || reply.Of(err).Kind == reply.ReadOnly { // a replica, where nobody can have made a key
+		return nil
+	}
+	return s.Ask(ctx, n, ends...)
+}
+
+// Permit frees a permit, and wakes the waiters. Nobody else ever has its id, so a request that
+// comes late does no harm.
+func Permit(ctx context.Context, s *locks.Servers, name string, p locks.Permit) (Result, error) {
+	keys := counter.ExpirableKeys(name)
+	answer, err := topology.Run(ctx, s.Topology, lua.PermitFree(keys, p.Member, s.Topology.PublishCommands(name)))
+	done := Result{Freed: answer.Acquired}
+	if answer.Acquired && answer.Count.Receivers < 0 {
+		done.Unnotified = "the user may not publish on " + keys.Channel
+	}
+	return done, locks.Explained(err)
+}
