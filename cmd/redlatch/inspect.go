@@ -43,7 +43,7 @@ and for any other semaphore: Redis knows no holder of those. With --json,
 // oneName is cobra.ExactArgs(1) with a better error.
 func oneName(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
-		return usagef("%s needs the name of one lock, not %s; see %s --help", cmd.CommandPath(), plural(len(args), "argument"), cmd.CommandPath())
+		return usagef("%s needs the name of one lock, not %s; see %s --help", cmd.CommandPath(), printable.Count(len(args), "argument"), cmd.CommandPath())
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func detailRows(d *locks.Details) [][]string {
 		t.add("key", printable.Text(k.Name), k.Type, "ttl "+ttlOf(k.TTL))
 	}
 	for _, c := range d.Channels {
-		t.add("channel", printable.Text(c.Name), plural(c.Subscribers, "subscriber"))
+		t.add("channel", printable.Text(c.Name), printable.Count(c.Subscribers, "subscriber"))
 	}
 	return t.rows
 }
@@ -169,9 +169,9 @@ func detailRows(d *locks.Details) [][]string {
 // addOwners adds who holds the lock, and who is in its queue.
 func (t *details) addOwners(d *locks.Details) {
 	for _, h := range d.GoneFirst() {
-		what := plural(h.Count, "hold")
+		what := printable.Count(h.Count, "hold")
 		if d.Kind == locks.Grouped {
-			what = plural(h.Count, "value")
+			what = printable.Count(h.Count, "value")
 		}
 		if h.Writer {
 			what += " to write"
@@ -212,11 +212,11 @@ func placeText(p locks.Place) string {
 	}
 	switch {
 	case p.ClientID == "" && p.Others > 0:
-		return fmt.Sprintf("%s (%s), for %s", who, plural(p.Others, "client"), locks.Short(p.Waited))
+		return fmt.Sprintf("%s (%s), for %s", who, printable.Count(p.Others, "client"), locks.Short(p.Waited))
 	case p.ClientID == "":
 		return who + ", for " + locks.Short(p.Waited)
 	case p.Permits > 0:
-		what = plural(int(p.Permits), "permit")
+		what = printable.Count(p.Permits, "permit")
 	case p.Kind == "read", p.Kind == "write":
 		what = "to " + p.Kind
 	}

@@ -144,7 +144,7 @@ func (f *lsFlags) run(ctx context.Context, std stdio, pattern string) error {
 		std.say(leftOut(found.Forbidden))
 	}
 	if !found.Complete {
-		std.say("found more than " + plural(f.limit, "lock") + "; see --limit")
+		std.say("found more than " + printable.Count(f.limit, "lock") + "; see --limit")
 	}
 	late := ctx.Err() != nil
 	switch sig := finish(); {
@@ -163,7 +163,7 @@ func leftOut(keys int) string {
 
 // nothingFound helps to find out why.
 func nothingFound(servers *locks.Servers, pattern string, keys int) string {
-	text := "found no locks among " + plural(keys, "key")
+	text := "found no locks among " + printable.Count(keys, "key")
 	if pattern == locks.Literal(pattern) {
 		text += fmt.Sprintf("; for names that contain %s: %s", printable.Text(pattern), servers.Command("ls", "*"+pattern+"*"))
 	}
@@ -172,12 +172,7 @@ func nothingFound(servers *locks.Servers, pattern string, keys int) string {
 
 func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) error {
 	if f.asJSON {
-		for _, l := range list {
-			if err := printLine(out, l); err != nil {
-				return err
-			}
-		}
-		return nil
+		return printLines(out, list)
 	}
 	if len(list) == 0 {
 		return nil
@@ -265,7 +260,7 @@ func waitingOf(l locks.Lock) string {
 	case len(l.Line) > 0:
 		return fmt.Sprintf("%d in line, %s: %s", len(l.Line), locks.Short(l.Line[0].Waited), waiterName(l.Line[0]))
 	case l.Waiting > 0:
-		return plural(l.Waiting, "client")
+		return printable.Count(l.Waiting, "client")
 	default:
 		return "-"
 	}
@@ -281,7 +276,7 @@ func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
 	return func(p locks.Progress) {
 			if time.Since(last) > often {
 				last = time.Now()
-				fmt.Fprintf(out, "\r\x1b[Klooked at %d of %s, found %s", p.Keys, plural(int(p.Of), "key"), plural(p.Locks, "lock"))
+				fmt.Fprintf(out, "\r\x1b[Klooked at %d of %s, found %s", p.Keys, printable.Count(p.Of, "key"), printable.Count(p.Locks, "lock"))
 			}
 		}, func() {
 			fmt.Fprint(out, "\r\x1b[K")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
@@ -21,14 +20,6 @@ func writeJSON(out io.Writer, v any, indent string) error {
 	return exit(exitUnavailable, err)
 }
 
-// plural returns a number and a noun.
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
-}
-
 // noteText shows the note of a holder on one line, after a separator. It is empty without a note.
 // Anybody who can take a lock can write one, so nothing in it may reach a terminal as it is.
 func noteText(separator, note string) string {
@@ -36,4 +27,14 @@ func noteText(separator, note string) string {
 		return ""
 	}
 	return separator + "note: " + printable.Line(note)
+}
+
+// printLines writes each value as one line of JSON.
+func printLines[T any](out io.Writer, values []T) error {
+	for _, v := range values {
+		if err := printLine(out, v); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
@@ -60,7 +61,7 @@ func heldPermits(ctx context.Context, s *semaphore.Expirable) (string, error) {
 		return "", err
 	}
 	held, err := s.AcquiredPermits(ctx)
-	text := fmt.Sprintf("others hold %d of %s", held, plural(total, "permit"))
+	text := fmt.Sprintf("others hold %d of %s", held, printable.Count(total, "permit"))
 	if held < total {
 		text += "; the rest is reserved for an earlier waiter, or was held a moment ago"
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
@@ -30,7 +31,7 @@ func (f *ticketFlags) register(cmd *cobra.Command) {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return usagef(`%s needs one ticket or "-", not %s; see %s --help`, cmd.Name(), plural(len(args), "argument"), cmd.CommandPath())
+			return usagef(`%s needs one ticket or "-", not %s; see %s --help`, cmd.Name(), printable.Count(len(args), "argument"), cmd.CommandPath())
 		}
 		return nil
 	}

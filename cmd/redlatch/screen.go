@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -145,12 +146,7 @@ func (s *screen) shown() []locks.Row {
 
 // position is that of the chosen lock, or the first.
 func (s *screen) position(rows []locks.Row) int {
-	for i, row := range rows {
-		if row.Name == s.name {
-			return i
-		}
-	}
-	return 0
+	return max(slices.IndexFunc(rows, func(row locks.Row) bool { return row.Name == s.name }), 0)
 }
 
 func (s *screen) move(by int) {
@@ -183,7 +179,7 @@ func (s *screen) title(rows int) string {
 	if s.err != nil {
 		return alarm.Render(ansi.Truncate(printable.Line(s.err.Error()), s.width, "…"))
 	}
-	text := plural(rows, "lock")
+	text := printable.Count(rows, "lock")
 	switch filter := printable.Line(s.filter); {
 	case s.typing:
 		text += " whose names contain: " + filter + "_"

@@ -128,12 +128,7 @@ func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.
 
 func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 	if f.asJSON {
-		for _, row := range rows {
-			if err := printLine(out, row); err != nil {
-				return err
-			}
-		}
-		return nil
+		return printLines(out, rows)
 	}
 	cells := [][]string{topHead}
 	for _, row := range rows {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -131,7 +132,7 @@ func (r *taker) holderText(ctx context.Context, cfg config.Config, view redlatch
 		who += clientOf(ctx, cfg, view.Key, who)
 	}
 	if others := len(view.Holders) - 1; others > 0 && view.Mode == "read" {
-		who += ", with " + plural(others, "other reader") + ","
+		who += ", with " + printable.Count(others, "other reader") + ","
 	}
 	if view.TTL < 0 {
 		return fmt.Sprintf("%s holds it, and it never ends by itself%s", who, see)
@@ -146,8 +147,8 @@ func clientOf(ctx context.Context, cfg config.Config, key, owner string) string 
 		return ""
 	}
 	defer servers.Close()
-	if client, known := servers.ClientOf(ctx, key, owner); known {
-		return " (" + clientText(&client) + ")"
+	if client := servers.ClientOf(ctx, key, owner); client != nil {
+		return " (" + clientText(client) + ")"
 	}
 	return ""
 }

@@ -96,7 +96,7 @@ func eventText(e locks.Event) string {
 	case locks.Held, locks.Acquired, locks.Renewed, locks.Detached, locks.Resumed:
 		text += ", ttl " + ttlOf(e.TTL)
 	case locks.Entered:
-		text += ", " + plural(e.Count, "hold")
+		text += ", " + printable.Count(e.Count, "hold")
 	}
 	return text + noteText(", ", e.Note)
 }

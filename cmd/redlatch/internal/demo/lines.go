@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 // Lines shows each event as one line of text.
@@ -33,7 +35,7 @@ func (l *Lines) End(v Verdict) {
 }
 
 func headline(i Info) string {
-	workers := plural(int64(len(i.Workers)), "worker")
+	workers := printable.Count(len(i.Workers), "worker")
 	if i.Java != "" {
 		workers += ", one of them " + i.Java + ","
 	}
@@ -94,7 +96,7 @@ func verdictLines(v Verdict) []string {
 			c.Worker, c.Next, short(c.After)))
 	}
 	if v.Lost > 0 {
-		lines = append(lines, fmt.Sprintf("        %s lost before the end of the section; such a section does not write", plural(int64(v.Lost), "lock")))
+		lines = append(lines, fmt.Sprintf("        %s lost before the end of the section; such a section does not write", printable.Count(v.Lost, "lock")))
 	}
 	return lines
 }
@@ -114,11 +116,11 @@ func shares(workers []Share) string {
 }
 
 func score(v Verdict) string {
-	sections := plural(v.Sections, "section")
+	sections := printable.Count(v.Sections, "section")
 	if v.Reads > 0 {
 		sections += fmt.Sprintf(" (%d wrote, %d read, up to %d at once)", v.Sections-v.Reads, v.Reads, v.Together)
 	}
-	return fmt.Sprintf("%s by %s, counter %d, overlaps %d", sections, plural(int64(len(v.Workers)), "worker"), v.Counter, v.Overlaps)
+	return fmt.Sprintf("%s by %s, counter %d, overlaps %d", sections, printable.Count(len(v.Workers), "worker"), v.Counter, v.Overlaps)
 }
 
 // short formats a duration with about three digits.

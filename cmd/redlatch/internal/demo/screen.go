@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 // framePause is how often the screen is drawn.
@@ -153,7 +155,7 @@ func (s *Screen) render(now time.Duration, width, height int) []string {
 		lines = append(lines, "  "+s.paint(s.colourOf(r), fmt.Sprintf("%-*s", nameWidth, r.name))+s.bar(r, from, cell, cells, now)+"  "+s.status(r, now))
 	}
 	if hidden := len(s.board.rows) - len(shown); hidden > 0 {
-		lines = append(lines, "  "+s.paint(dim, fmt.Sprintf("… and %s that don't fit the window", plural(int64(hidden), "worker"))))
+		lines = append(lines, "  "+s.paint(dim, fmt.Sprintf("… and %s that don't fit the window", printable.Count(hidden, "worker"))))
 	}
 	return append(lines, "", "  "+s.holderLine(now), "  "+s.scoreLine(), "  "+s.legend())
 }
@@ -242,13 +244,13 @@ func (s *Screen) scoreLine() string {
 		sections += r.sections
 		read += r.read
 	}
-	score := plural(int64(sections), "section")
+	score := printable.Count(sections, "section")
 	if s.info.Readers {
 		score += fmt.Sprintf(", %d of them read", read)
 	}
 	overlaps := s.paint(green, "0 overlaps")
 	if n := s.board.overlaps; n > 0 {
-		overlaps = s.paint(boldRed, plural(int64(n), "overlap"))
+		overlaps = s.paint(boldRed, printable.Count(n, "overlap"))
 	}
 	return score + ", " + overlaps
 }

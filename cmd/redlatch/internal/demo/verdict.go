@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 // Verdict says whether the lock worked.
@@ -92,14 +94,14 @@ func (v *Verdict) problems(lease time.Duration) []string {
 	var found []string
 	add := func(format string, args ...any) { found = append(found, fmt.Sprintf(format, args...)) }
 	if v.Overlaps > 0 {
-		add("%s found another worker inside: the lock does not work", plural(int64(v.Overlaps), "section"))
+		add("%s found another worker inside: the lock does not work", printable.Count(v.Overlaps, "section"))
 	}
 	if wrote := v.Sections - v.Reads; v.Counter != wrote {
 		what := "section"
 		if v.Reads > 0 {
 			what = "writing section"
 		}
-		add("the counter is %d after %s: updates were lost", v.Counter, plural(wrote, what))
+		add("the counter is %d after %s: updates were lost", v.Counter, printable.Count(wrote, what))
 	}
 	if v.Sections == 0 {
 		add("no worker got the lock; does another program hold it?")
@@ -186,11 +188,4 @@ func crash(spans []span) *Crash {
 		return c
 	}
 	return nil
-}
-
-func plural(n int64, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return fmt.Sprintf("%d %ss", n, word)
 }

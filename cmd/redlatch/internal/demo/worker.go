@@ -11,6 +11,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 // commandTimeout bounds the demo's own requests to the server.
@@ -169,9 +170,9 @@ func (w *worker) countIn(mode Mode, own, other string) (overlap string, err erro
 	case err != nil || others <= 0:
 		return "", err
 	case mode == Reads:
-		return plural(others, "writer") + " inside", nil
+		return printable.Count(others, "writer") + " inside", nil
 	default:
-		return plural(others, "reader") + " inside", nil
+		return printable.Count(others, "reader") + " inside", nil
 	}
 }
 

@@ -22,8 +22,8 @@ type Client struct {
 
 // Clients are the clients that are connected to a server.
 type Clients struct {
-	Named  map[string]Client // by the id in the owner fields; only those that say it
-	Others []Client          // the others, once for each name and host; the label is the connection's name
+	Named  map[string]*Client // by the id in the owner fields; only those that say it
+	Others []Client           // the others, once for each name and host; the label is the connection's name
 
 	// Complete says that the list shows the clients by their names. A proxy shows its own connections.
 	Complete bool
@@ -54,7 +54,7 @@ var ofServer = regexp.MustCompile(` name=sentinel-[0-9a-f]+-(?:cmd|pubsub) | fla
 // ClientsOf reads CLIENT LIST of a server. With limit above 0 it does so only if there are not more
 // connections, because the server needs some microseconds for each.
 func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) (Clients, error) {
-	clients := Clients{Named: make(map[string]Client), Uses: make(map[int]Use)}
+	clients := Clients{Named: make(map[string]*Client), Uses: make(map[int]Use)}
 	if limit > 0 {
 		var i layout.Info
 		if err := s.Ask(ctx, n, Into(&i, AsInfo, "INFO", "clients")); err != nil || i.Number("connected_clients") > limit {
@@ -70,7 +70,7 @@ func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) 
 		name, address := wordOf(line, "name="), wordOf(line, "addr=")
 		clients.Complete = clients.Complete || name == s.Config.ClientName
 		if label, id, ok := clientname.Parse(name); ok {
-			clients.Named[id] = Client{label, address}
+			clients.Named[id] = &Client{label, address}
 			continue
 		}
 		if name == s.Config.ClientName || ofServer.MatchString(line) {
@@ -89,14 +89,13 @@ func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) 
 }
 
 // ClientOf returns the client of an owner of a lock, if the server tells it at little cost.
-func (s *Servers) ClientOf(ctx context.Context, name, owner string) (c Client, known bool) {
+func (s *Servers) ClientOf(ctx context.Context, name, owner string) *Client {
 	n, err := s.Master(name)
 	if err != nil {
-		return c, false
+		return nil
 	}
 	clients, _ := s.ClientsOf(ctx, n, fewConnections) // empty after an error
-	c, known = clients.Named[ClientID(owner)]
-	return c, known
+	return clients.Named[ClientID(owner)]
 }
 
 // AnyOfRedlatch says whether a client is connected that can take locks. The tool's own can't.
@@ -130,7 +129,7 @@ const fewConnections = 250
 // many connections for it, are left out.
 func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 	var mu sync.Mutex
-	all := make(map[string]Client)
+	all := make(map[string]*Client)
 	_, _ = s.EachMaster(func(n *topology.Node) error { // the names are an extra
 		clients, err := s.ClientsOf(ctx, n, fewConnections)
 		mu.Lock()
@@ -147,13 +146,11 @@ func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 // that made it, but that one has the lock no more.
 func (c Clients) name(l *Lock) {
 	for i := range l.Line {
-		if client, known := c.Named[l.Line[i].ClientID]; known {
-			l.Line[i].Client = &client
-		}
+		l.Line[i].Client = c.Named[l.Line[i].ClientID]
 	}
 	for i := range l.Holders {
-		if client, known := c.Named[ClientID(l.Holders[i].Owner)]; known && !l.Holders[i].Ticket {
-			l.Holders[i].Client = &client
+		if !l.Holders[i].Ticket {
+			l.Holders[i].Client = c.Named[ClientID(l.Holders[i].Owner)]
 		}
 	}
 }

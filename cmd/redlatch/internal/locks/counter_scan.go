@@ -63,23 +63,19 @@ func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string
 	if err != nil || refused || stats.Number("pubsub_channels")+stats.Number("pubsubshard_channels") > manyChannels {
 		return nil, err
 	}
-	var lists []*[]string
-	var queries []Query
-	list := func(command, prefix string) {
-		names := new([]string)
-		lists, queries = append(lists, names), append(queries, Into(names, AsTexts, "PUBSUB", command, prefix+"*").IfAllowed(&refused))
+	var all []string
+	more := func(m *rueidis.RedisMessage) ([]string, error) {
+		names, err := m.AsStrSlice()
+		return append(all, names...), err
 	}
+	var queries []Query
 	for _, prefix := range []string{counter.SemaphorePrefix + ":", counter.LatchPrefix} {
-		list("CHANNELS", prefix)
+		queries = append(queries, Into(&all, more, "PUBSUB", "CHANNELS", prefix+"*").IfAllowed(&refused))
 		if sc.Topology.Sharded("") {
-			list("SHARDCHANNELS", prefix)
+			queries = append(queries, Into(&all, more, "PUBSUB", "SHARDCHANNELS", prefix+"*").IfAllowed(&refused))
 		}
 	}
 	err = sc.Ask(ctx, n, queries...)
-	var all []string
-	for _, names := range lists {
-		all = append(all, *names...)
-	}
 	return all, err
 }
 

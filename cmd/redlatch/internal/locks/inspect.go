@@ -109,9 +109,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	}
 	clients.name(&d.Lock)
 	for i := range d.Queue {
-		if client, known := clients.Named[ClientID(d.Queue[i].Owner)]; known {
-			d.Queue[i].Client = &client
-		}
+		d.Queue[i].Client = clients.Named[ClientID(d.Queue[i].Owner)]
 	}
 	d.others = clients.Others
 	clients.markGone(&d.Lock)

@@ -70,3 +70,11 @@ func JSON(v any, indent string) ([]byte, error) {
 	}
 	return out.Bytes(), nil
 }
+
+// Count returns a number and a noun: "1 lock", "2 locks".
+func Count[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
