@@ -189,3 +189,31 @@ func TestDoctorFindsLocksThatNeedHelp(t *testing.T) {
 	require.Contains(t, stdout, `"command":"redlatch fair drop stuck `+java+` --redis `+server.URL()+`"`)
 	require.NotContains(t, stdout, "passed to a waiter")
 }
+
+func TestDoctorWarnsOfDeadSentinelsUntilTheyAreForgotten(t *testing.T) {
+	t.Parallel()
+	servers := redistest.StartSentinel(t, redistest.WithReplicas(1), redistest.Steady())
+	sentinels := servers.Sentinels()
+	// A sentinel needs a moment to notice that another one has died.
+	once := func(alive string, addresses ...string) (stdout string) {
+		fixture.Until(t, func() bool {
+			_, stdout, _ = here(t, "doctor", "--no-trial", "--sentinel", servers.MasterName(), "--redis", strings.Join(addresses, ","))
+			return strings.Contains(stdout, "Sentinels that are alive: "+alive)
+		}, alive)
+		return stdout
+	}
+	const warning, advice = "warning  Sentinels", "SENTINEL RESET"
+	last := sentinels[0]
+	require.NotContains(t, once("3 of the 3", last.URL()), advice)
+	sentinels[2].Kill(t)
+	require.NotContains(t, once("2 of the 3", last.URL()), advice)
+
+	sentinels[1].Kill(t)
+	stdout := once("1 of the 3", last.URL())
+	require.Contains(t, stdout, warning)
+	require.Contains(t, stdout, advice)
+
+	last.Do(t, "SENTINEL", "RESET", servers.MasterName())
+	require.NotContains(t, once("1 of the 1", last.URL()), advice)
+	require.Contains(t, once("1 of the 3", servers.Addresses()...), warning, "configured sentinels count too")
+}

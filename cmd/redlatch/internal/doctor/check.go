@@ -45,7 +45,7 @@ type vitals struct {
 }
 
 // Check looks at the settings and the state of each master, and whether its user may use a lock of
-// that name.
+// that name. It also counts the sentinels.
 func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 	var mu sync.Mutex
 	var all []Finding
@@ -65,6 +65,9 @@ func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 		report(n, found...)
 		return nil
 	})
+	if s.Config.Servers.Mode() == config.ModeSentinel {
+		all = append(all, checkSentinels(ctx, s))
+	}
 	_ = topology.Probe(ctx, s.Topology) // what fails there, the checks above or a lock that is tried say better
 	if s.Topology.Literal() {
 		all = append(all, Finding{Level: Fine, Text: "The service looks at scripts before it runs them, as managed clusters do. Redlatch has found that out, " +
@@ -195,53 +198,6 @@ func checkDisk(v vitals) (Finding, bool) {
 		return Finding{
 			Level: Warning, Text: "The server has no append-only file. After a restart, locks are free although their holders still work.",
 			Advice: "Set appendonly to yes, or use fenced locks where two owners would do harm.",
-		}, true
-	default:
-		return Finding{}, false
-	}
-}
-
-// slowReplica is a lag in seconds at which acquisitions begin to fail.
-const slowReplica = 2
-
-func checkReplicas(v vitals) (Finding, bool) {
-	count := v.Number("connected_slaves")
-	if !v.replicated {
-		return Finding{}, false
-	}
-	if count == 0 {
-		return Finding{
-			Level: Warning, Text: "The master has no replica. If it fails, nobody takes over.", Advice: "Add a replica.",
-		}, true
-	}
-	for i := range count {
-		line := v.Field("slave" + strconv.FormatInt(i, 10)) // ip=…,port=…,state=online,offset=…,lag=0
-		replica := layout.Info(strings.NewReplacer("=", ":", ",", "\n").Replace(line))
-		if lag := replica.Number("lag"); replica.Field("state") != "online" || lag >= slowReplica {
-			return Finding{
-				Level:  Warning,
-				Text:   fmt.Sprintf("The replica %s:%s is in state %s, %d s behind.", replica.Field("ip"), replica.Field("port"), replica.Field("state"), lag),
-				Advice: "If no replica acknowledges an acquisition within SlavesSyncTimeout, it fails. Look at the replica and at the network.",
-			}, true
-		}
-	}
-	return Finding{Level: Fine, Text: "Replicas that are up to date: " + strconv.FormatInt(count, 10) + "."}, true
-}
-
-// checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
-// the new master has one replica less.
-func checkCutOff(v vitals) (Finding, bool) {
-	on := v.Field("min_slaves_good_slaves") != ""
-	switch replicas := v.Number("connected_slaves"); {
-	case on && replicas < 2:
-		return Finding{
-			Level: Warning, Text: "The master has min-replicas-to-write, and no replica to spare. After a failover, or while a replica restarts, no lock works.",
-			Advice: "Give each master two replicas, or set min-replicas-to-write to 0 on all servers.",
-		}, true
-	case !on && replicas >= 2:
-		return Finding{
-			Level: Warning, Text: "A master that is cut off from its replicas goes on to renew locks, and to give them to Java, as the new master does.",
-			Advice: "If each master has two replicas or more, set min-replicas-to-write to 1 on all servers.",
 		}, true
 	default:
 		return Finding{}, false

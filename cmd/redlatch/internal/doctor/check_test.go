@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -39,4 +40,26 @@ func TestServerIsNamedWithItsOwnVersion(t *testing.T) {
 func TestOneLockIsCountedInTheSingular(t *testing.T) {
 	require.Equal(t, "1 lock is held or waited for.", inUse(make([]locks.Lock, 1)))
 	require.Equal(t, "2 locks are held or waited for.", inUse(make([]locks.Lock, 2)))
+}
+
+func TestOnlyAReplicaThatIsLateGetsAWarning(t *testing.T) {
+	for line, want := range map[string]string{
+		"state=online,offset=7,lag=1":      "up to date: 1.",
+		"offset=7,lag=40":                  "up to date: 1.", // Kvrocks has no state, and its lag counts writes
+		"state=online,offset=7,lag=2":      "not heard from the replica a:1 for 2 s",
+		"state=wait_bgsave,offset=0,lag=0": "a:1 has not got its copy",
+	} {
+		found, _ := checkReplicas(vitals{Info: layout.Info("connected_slaves:1\r\nslave0:ip=a,port=1," + line), replicated: true})
+		require.Contains(t, found.Text, want)
+		require.Equal(t, strings.HasPrefix(want, "up to date"), found.Level == Fine, line)
+	}
+}
+
+func TestSentinelsGetAWarningUnlessMostAreAlive(t *testing.T) {
+	require.Equal(t, Fine, judgeSentinels(3, 5).Level)
+	for voters, want := range map[int]string{6: "If one more fails", 7: "All locks stop"} {
+		found := judgeSentinels(3, voters)
+		require.Equal(t, Warning, found.Level)
+		require.Contains(t, found.Text, want)
+	}
 }

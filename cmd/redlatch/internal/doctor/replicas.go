@@ -1,0 +1,85 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/internal/layout"
+)
+
+// silentReplica is the lag in seconds from which a client takes a replica for missing.
+const silentReplica = 2
+
+func checkReplicas(v vitals) (Finding, bool) {
+	if !v.replicated {
+		return Finding{}, false
+	}
+	replicas := layout.ReadReplication(string(v.Info)).Replicas
+	if len(replicas) == 0 {
+		return Finding{
+			Level: Warning, Text: "The master has no replica. If it fails, nobody takes over.", Advice: "Add a replica.",
+		}, true
+	}
+	const advice = "By default, acquisitions wait for a while and then go on without this replica, so a failover to it can lose locks. " +
+		"With SyncedSlavesAtLeast, and in Java, they can fail. Look at the replica and at the network."
+	for _, r := range replicas {
+		switch {
+		case !r.Online:
+			return Finding{Level: Warning, Text: "The replica " + r.Address + " has not got its copy of the data yet.", Advice: advice}, true
+		case r.Lag >= silentReplica:
+			return Finding{Level: Warning, Text: fmt.Sprintf("The master has not heard from the replica %s for %d s.", r.Address, r.Lag), Advice: advice}, true
+		}
+	}
+	return Finding{Level: Fine, Text: fmt.Sprintf("Replicas that are up to date: %d.", len(replicas))}, true
+}
+
+// checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
+// the new master has one replica less.
+func checkCutOff(v vitals) (Finding, bool) {
+	on := v.Field("min_slaves_good_slaves") != ""
+	switch replicas := v.Number("connected_slaves"); {
+	case on && replicas < 2:
+		return Finding{
+			Level: Warning, Text: "The master has min-replicas-to-write, and no replica to spare. After a failover, or while a replica restarts, no lock works.",
+			Advice: "Give each master two replicas, or set min-replicas-to-write to 0 on all servers.",
+		}, true
+	case !on && replicas >= 2:
+		return Finding{
+			Level: Warning,
+			Text: "A master that is cut off from its replicas goes on granting and renewing Java's locks, while a new master grants them too. " +
+				"Without Sentinel or a cluster, the same can happen to Go's locks.",
+			Advice: "If each master has two replicas or more, set min-replicas-to-write to 1 on all servers.",
+		}, true
+	default:
+		return Finding{}, false
+	}
+}
+
+// checkSentinels finds what nobody notices while all replicas answer: sentinels never forget one
+// that was removed, and without a replica a write needs half of all that they remember.
+func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
+	alive, voters, err := s.Topology.CountSentinels(ctx)
+	if err != nil {
+		return Finding{Level: Warning, Text: "The sentinels can't be asked: " + err.Error()}
+	}
+	return judgeSentinels(alive, voters)
+}
+
+// judgeSentinels also warns at exactly half. That is enough for a write, but not for a failover.
+func judgeSentinels(alive, voters int) Finding {
+	text := fmt.Sprintf("Sentinels that are alive: %d of the %d that are remembered or configured.", alive, voters)
+	switch {
+	case 2*alive > voters:
+		return Finding{Level: Fine, Text: text}
+	case 2*alive == voters:
+		text += " If one more fails, all locks stop as soon as a replica is missing."
+	default:
+		text += " All locks stop as soon as a replica is missing."
+	}
+	return Finding{
+		Level: Warning, Text: text,
+		Advice: "Start the missing sentinels. If they were removed for good, take them out of the clients' addresses, " +
+			"and run SENTINEL RESET on each of the others, 30 s apart. Running clients count them for five more minutes.",
+	}
+}
