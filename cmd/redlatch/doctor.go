@@ -37,10 +37,10 @@ func newDoctor(std stdio) *cobra.Command {
 		SuggestFor: []string{"check", "ping"},
 		Short:      "Find what makes locks unsafe or slow here, and say what to do",
 		Long: `doctor looks at the settings and the state of all masters, at the way to them,
-and at all locks and semaphores. It also tries a plain, a fair, a write and a
-fenced lock with names of its own: one client holds the lock, another one waits
-and must be woken. So it shows whether this user may do what these need. With
---no-trial, it only reads.
+at the sentinels, and at all locks and semaphores. It also tries a plain, a fair,
+a write and a fenced lock with names of its own: one client holds the lock,
+another one waits and must be woken. So it shows whether this user may do what
+these need. With --no-trial, it only reads.
 
 The exit code is 0 if all is well, 1 after a warning, and 2 after an error.
 
@@ -48,7 +48,20 @@ With --lock NAME, doctor does something else: it finds out whether the Java
 services mean the same lock by NAME as you do with these flags. It looks and
 listens in all databases and under prefixes, and only reads. Make a Java service
 take the lock meanwhile. The exit code is 0 for the same lock, 1 if Java was not
-seen, and 2 if Java takes another lock. NAME can also be a semaphore or a latch.`,
+seen, and 2 if Java takes another lock. NAME can also be a semaphore or a latch.
+
+--lock has these limits:
+- It sees only the servers that you name, and can miss a lock that is taken
+  rarely and held for milliseconds. It does not compare a grouped lock's codec.
+- It proves nothing if the server refuses CLIENT LIST, or if Java uses RESP3.
+- On a cluster with SPUBLISH it gets no messages of releases, so it can miss a
+  lock under an unknown prefix. Try the likely prefix with --name-prefix.
+- It can mistake a Go client with WithThreadID for Java, if that client has
+  disconnected, uses WithRedis, or has a ClientName on Redis 6.2.
+- At an expirable semaphore, it tells the two languages apart by the ids of the
+  permits, and mistakes one of Java's in 64 for Go's.
+- At any other semaphore or a latch, it recognises Java only if Java waits or
+  releases while no Go client is connected.`,
 		Example: "  redlatch doctor\n  redlatch doctor --name app:doctor    # for a user that may only use app:*\n" +
 			"  redlatch doctor --config application.yml --strict --lock order:1 --for 2m\n" +
 			"  redlatch doctor --json | jq 'select(.level != \"ok\")'",

@@ -10,6 +10,7 @@
 //	redlatch doctor            find what makes locks unsafe or slow here
 //	redlatch run NAME -- CMD   take the lock, run the command, release
 //	redlatch acquire NAME …    take the lock for a lease, and print a ticket
+//	redlatch extend TICKET …   keep the lock of a ticket for longer
 //	redlatch release TICKET    free the lock of a ticket
 //	redlatch demo              show workers that use one lock, live in the terminal
 //	redlatch scripts           list the Lua scripts

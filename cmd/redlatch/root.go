@@ -99,6 +99,7 @@ $` + envPassword + `.
 	})
 	root.AddCommand(newLs(std), newInspect(std), newTop(std), newWatch(std), newUnlock(std), newFair(std), newDoctor(std), newRun(std),
 		newAcquire(std), newExtend(std), newRelease(std), newDemo(std), newScripts(std), newVersion(std))
+	root.AddCommand(&cobra.Command{Use: "json", Short: "The fields that the commands print with --json", Long: jsonHelp})
 	return root
 }
 

@@ -28,23 +28,23 @@ func newTop(std stdio) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [PATTERN]",
 		Short: "Watch all locks: who holds them, who waits, how often they change",
-		Long: `top shows the locks that are held or waited for, and looks again every second.
+		Long: `top shows the locks that are held or waited for, and refreshes every second.
 
 HELD is for how long the present holder has the lock. With ">", it had the lock
-before top began to look. RENEWED is how often top saw a renewal since then, and
+before top started. RENEWED is how often top saw a renewal since then, and
 PER SEC how often the lock is released in a second.
 
 Keys: up and down choose a lock, Enter says all about it, Esc goes back, s changes
 the order, / filters by name, q ends.
 
-Without a terminal, top prints a table for each look. It finishes the first
-look also if that takes longer than --for.`,
+Without a terminal, top prints a table at each refresh. It finishes the first
+table even if that takes longer than --for.`,
 		Example: "  redlatch top\n  redlatch top --sort rate 'order:*'\n  redlatch top --json --for 10s > locks.jsonl",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, append(args, "*")[0]) },
 	}
-	f.register(cmd, "print a JSON object for each lock and look, one per line")
-	cmd.Flags().DurationVar(&f.every, "every", time.Second, "how often to look")
+	f.register(cmd, "print a JSON object for each lock at each refresh, one per line")
+	cmd.Flags().DurationVar(&f.every, "every", time.Second, "how often to refresh")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (default: never)")
 	cmd.Flags().StringVar(&f.sort, "sort", "waiting", "`order` of the locks: waiting, rate, held or name")
 	completes(cmd, "sort", "waiting", "rate", "held", "name")

@@ -22,22 +22,35 @@ func newWatch(std stdio) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch NAME",
 		Short: "Show what happens to a lock, a semaphore or a latch",
-		Long: `watch prints a line each time when the lock is acquired, renewed or released,
-when a waiter joins or leaves the queue of a fair lock, and for each message. It
-looks at the lock after each message, and every --every. What is shorter can be
-missed. Ctrl-C ends it.
+		Long: `watch prints a line for each change of a lock, a semaphore or a latch, until
+Ctrl-C. It reads the key after each message, and every --every. So it can miss a
+hold that is shorter than that.
 
-A message only wakes the waiters; the event "released" says that the holder has
-gone. A ticket shows as "detached" and "resumed", and the lock is never free in
-between. If such a step shortens the lease, it sends the message of a release, so
-that the waiters learn of the earlier end.
+  held          an owner or a permit was there when watch started
+  acquired      an owner has got the lock, or somebody has got a permit
+  renewed       the lease was renewed
+  released      the owner or the permit is gone: released, lost or expired
+  count         the owner's hold count has changed
+  detached      a ticket has taken over; the lock was not free in between
+  resumed       an owner or a permit has taken over from a ticket, likewise
+  queued        a waiter has joined the queue of a fair lock
+  left          a waiter has left that queue
+  value         the free permits of a semaphore, or the count of a latch
+  total         the total of an expirable semaphore
+  permits       how many of its permits are held, if they are 100 or more
+  waiting       how many clients wait for a semaphore or a latch
+  opened        a latch for which somebody waited is open
+  deleted       any other number is gone
+  message       the waiters were woken
+  failed        the server has stopped answering
+  answered      the server answers again
+  unsubscribed  watch has lost its subscription to the messages
+  subscribed    watch gets the messages again
 
-For a semaphore or a latch, it prints its number and how many clients wait, and
-for an expirable semaphore what happens to each permit.
-
-An outage shows as "failed" and "answered", and a lost subscription as
-"unsubscribed" and "subscribed". On a cluster with SPUBLISH, watch sees no
-messages of fair locks, semaphores and latches.`,
+A message does not mean that the lock is free. A ticket that is made or resumed
+with a shorter lease sends one too, so that the waiters learn of the earlier end.
+On a cluster with SPUBLISH, watch sees no messages of fair locks, semaphores and
+latches.`,
 		Example:           "  redlatch watch order:1001\n  redlatch watch --json --for 1m order:1001 | jq -r .event | sort | uniq -c",
 		Args:              oneName,
 		ValidArgsFunction: f.completeName,

@@ -1,8 +1,11 @@
+//go:build unix
+
 package main
 
 import (
 	"os"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,10 +15,10 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
-func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
-	page, err := os.ReadFile("../../docs/tool.md")
-	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(page), "## The fields of --json")
+func TestHelpNamesEachFieldOfJSON(t *testing.T) {
+	code, help, _ := here(t, "help", "json")
+	require.Zero(t, code)
+	words := regexp.MustCompile(`\w+\??`).FindAllString(help, -1)
 	var check func(reflect.Type)
 	check = func(of reflect.Type) {
 		switch of.Kind() {
@@ -25,8 +28,8 @@ func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
 			for field := range of.Fields() {
 				name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 				if name != "" && name != "-" {
-					want := "`" + name + "`" + map[bool]string{true: "?"}[options != ""]
-					require.Contains(t, table, want, "%s of %s", want, of)
+					want := name + map[bool]string{true: "?"}[options != ""]
+					require.Contains(t, words, want, "%s of %s", want, of)
 				}
 				if name != "" || field.Anonymous {
 					check(field.Type)
@@ -36,5 +39,15 @@ func TestToolsPageNamesEachFieldOfJSON(t *testing.T) {
 	}
 	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, doctor.Verdict{}, unlocked{}, issued{}, extended{}, note{}} {
 		check(reflect.TypeOf(v))
+	}
+}
+
+func TestPackageCommentListsEachCommand(t *testing.T) {
+	source, err := os.ReadFile("main.go")
+	require.NoError(t, err)
+	for _, cmd := range newRoot(stdio{}).Commands() {
+		if cmd.Runnable() {
+			require.Contains(t, string(source), "//\t"+cmd.CommandPath()+" ")
+		}
 	}
 }

@@ -1,0 +1,56 @@
+package main
+
+// jsonHelp is the text of "redlatch help json".
+const jsonHelp = `These are the fields that the commands print with --json. A field with "?" can
+be absent. A name that ends in Ms has milliseconds, and -1 there means never.
+"redlatch demo --help" has the fields of the demo.
+
+ls prints one line for each lock:
+  name, kind, ttlMs, token?, server
+  nameBase64?  the name, if it is not UTF-8
+  owners       how many owners hold the lock
+  holders      owner, count, writer?, ticket?, note?, notConnected?, and client?
+               with label and address
+  queued       how many waiters are in the queue of a fair lock
+  listening    how many other clients wait
+  line?        the waiters, the next one first: clientId?, client?, kind?,
+               permits?, waitedMs. Java and older releases share one place. It
+               has no clientId, and others? says how many clients share it
+  counter?     of a semaphore or a latch: value (the free permits, or the count
+               of a latch), held, withoutLease?, unset?, and partial? if the
+               user is not allowed to count all permits
+
+top prints the fields of ls without notes at each refresh, and also:
+  heldMs       for how long top has seen the present holder
+  heldLonger?  the holder had the lock before top started
+  renewals     how many renewals top has seen
+  rate         releases per second
+
+inspect prints the fields of ls, and also:
+  slot?        the hash slot, on a cluster
+  keys         name, type, ttlMs
+  queue        owner, leftMs, listening, client?
+  permits?     id, leaseMs, note?
+  channels     name, subscribers
+  hints        text, purpose?, command?
+  stringLock?  redsync or redislock; kind is "no lock" then
+
+watch prints one line for each event; "redlatch watch --help" lists the events:
+  at, event, owner? or permit?, count?, ttlMs?, client?, note?, value?, text?
+
+doctor prints one line for each finding:
+  level (ok, warning or error), server?, text, advice?, command?
+With --lock, the last line also has:
+  result         "same", "not seen" or "different"
+  key, database  what a Go service would lock
+  seen           key, database, by, owner?, protocol?, counter?
+
+run prints its messages on stderr:
+  at, lock?, text, and exitCode? in the last line
+
+These commands print one object:
+  unlock     name, freed, holders (before the change), permit?, hints?
+  fair drop  name, owner, dropped
+  acquire    ticket, name, kind, leaseMs, token?
+  extend     name, kind, extended, leaseMs (as asked for), ttlMs? (what is left)
+  release    name, kind, freed`
