@@ -103,19 +103,7 @@ func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (an
 	answer.change = r.beginRequestLocked()
 	e, c := r.hold.lock.Engine, &answer.change
 	var err error
-	e.mu.Without(func() {
-		answer.Release, answer.by, err = session.CallAndNode(limit, e.session, e.session.Timeouts.Release, c.releaseCall(&r.buffer))
-		// The release of an inner hold sets the lease of the others anew, as a renewal does.
-		if err == nil && answer.Held && c.count > 0 {
-			c.unsure = e.session.Confirm(limit, answer.by, c.lock.Key, c.lease) != nil
-		}
-		if answer.Receivers > 0 {
-			answer.own = e.session.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
-		}
-	})
-	if fault.IsOtherThing(err) {
-		answer.Release, answer.by, err = lua.Release{}, nil, nil
-	}
+	e.mu.Without(func() { err = r.request(limit, answer) })
 	e.releasedLocked(c, answer.Release, err)
 	if err == nil && answer.Held && len(c.holding.holds) == 0 {
 		e.endTurnLocked(answer)
@@ -126,6 +114,24 @@ func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (an
 		e.checkHoldsLocked(c.holding)
 	}
 	return err == nil
+}
+
+// request sends the release of answer.change, and fills in the rest of answer.
+func (r *release) request(limit context.Context, answer *releaseReply) (err error) {
+	s, c := r.hold.lock.Engine.session, &answer.change
+	answer.Release, answer.by, err = session.CallAndNode(limit, s, s.Timeouts.Release, c.releaseCall(&r.buffer))
+	if fault.IsOtherThing(err) { // so the lock is gone
+		answer.Release, answer.by = lua.Release{}, nil
+		return nil
+	}
+	// The release of an inner hold sets the lease of the others anew, as a renewal does.
+	if err == nil && answer.Held && c.count > 0 {
+		c.unsure = s.Confirm(limit, answer.by, c.lock.Key, c.lease) != nil
+	}
+	if answer.Receivers > 0 {
+		answer.own = s.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
+	}
+	return err
 }
 
 // followUp does what is left after the answer to a release. That needs no slot.
@@ -252,10 +258,8 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 		}
 		e.unrefHoldingLocked(returned)
 	}
-	by.Writes.Guard(l.Key, e.session.ClockTime(until), repeat)
-	if e.session.Servers.MasterOf(l.hashSlot) != by { // it was replaced while it answered, or the slot is moving
-		repeat()
-	}
+	// The resolver repeats it, and names the master of the layout as by. So that can't loop.
+	e.session.GuardRelease(by, l.Key, until, true, repeat)
 }
 
 // giveBackLocked has the resolver release a hold that nobody will unlock. It returns the holding

@@ -50,9 +50,13 @@ func (s *Session) Commit(limit context.Context, within time.Duration, c lua.Call
 	return granted, err
 }
 
-// GuardRelease makes a release survive a failover. by is the master that has answered it, and freed
-// says that it had an effect there. repeat is called if the next master may not have it, until the
-// session's time until. It must not block, and must do no harm if it is called twice.
+// GuardRelease makes a release survive a failover. by is the master that has answered it. repeat is
+// called if the next master may not have the release, until the session's time until. It must not
+// block, and must do no harm if it is called twice.
+//
+// With freed, the release may have had an effect, and is repeated at once if the layout names
+// another master. A repetition that found nothing must not say so: while a slot moves, each one
+// would cause the next.
 func (s *Session) GuardRelease(by *topology.Node, key string, until time.Duration, freed bool, repeat func()) {
 	if !s.Servers.Replicates() {
 		return
