@@ -34,8 +34,7 @@ func (s *Expirable) setLease(m lua.Move, noted bool) func(lua.Receipt) lua.Call[
 	return func(r lua.Receipt) lua.Call[lua.Grant] { return lua.Noted(s.move(m)(r), note) }
 }
 
-// noteRenewals renew the notes of the batches that have any. What becomes of them says nothing
-// about the permits, and the next renewal makes up for one that fails. On apart see lua.RenewNotes.
+// noteRenewals renew the notes of the batches that have any. On apart see lua.RenewNotes.
 func (w *watchdog) noteRenewals(batches []*batch, apart bool) (calls []lua.Call[[]bool]) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()

@@ -9,7 +9,6 @@ import (
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -73,23 +72,14 @@ func (w *watchdog) renewAll(due []*hold) {
 	}
 }
 
-// renewOn sends the batches of one lane, one pipeline after the other. After the connection
-// broke, the others are not sent: they would fail too.
+// renewOn sends the batches of one lane, one pipeline after the other.
 func (w *watchdog) renewOn(batches []*batch) {
-	var broken, last error
-	key, failed := batches[0].keys.Counter, 0
 	var moving sync.WaitGroup
 	defer moving.Wait()
-	round := w.session.NewRenewals()
-	for len(batches) > 0 {
-		n := 1
-		for permits := batches[0].permits; n < len(batches) && permits+batches[n].permits <= permitsAtOnce; n++ {
-			permits += batches[n].permits
-		}
-		some := batches[:n]
-		batches = batches[n:]
+	lane := w.session.NewRenewals()
+	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
 		sent, calls := w.calls(some)
-		results := w.sendUnless(broken, round, some, calls)
+		results := lane.Send(calls, w.noteRenewals(some, false))
 		for i := range results {
 			result := &results[i]
 			if topology.Unsettled(result.Err) { // its slot moves, and the next master may be slow
@@ -101,19 +91,11 @@ func (w *watchdog) renewOn(batches []*batch) {
 				})
 				continue
 			}
-			if result.Err != nil && !reply.Of(result.Err).Is() && !topology.Elsewhere(result.Err) {
-				broken = result.Err
-			}
-			round.Then(result, func() {
-				if result.Err != nil {
-					last, failed = result.Err, failed+some[i].permits
-				}
-				w.renewed(some[i], sent, *result)
-			})
+			lane.Then(result, some[i].permits, func() { w.renewed(some[i], sent, *result) })
 		}
 	}
-	round.Confirm()
-	w.session.Outages.Renewed(key, "permits", failed, last)
+	lane.Confirm()
+	lane.Report(batches[0].keys.Counter, "permits")
 }
 
 // renewApart renews a batch whose two keys can be on two nodes, with a script for each.
@@ -134,14 +116,6 @@ func (b *batch) ids() []string {
 		ids[i] = h.ids
 	}
 	return ids
-}
-
-// sendUnless sends the scripts of some batches, and those of their notes.
-func (w *watchdog) sendUnless(broken error, round *session.Renewals, some []*batch, calls []lua.Call[[]bool]) []lua.Result[[]bool] {
-	if broken != nil {
-		return slices.Repeat([]lua.Result[[]bool]{{Err: broken}}, len(calls))
-	}
-	return round.Send(append(calls, w.noteRenewals(some, false)...))[:len(some)]
 }
 
 // calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now. One

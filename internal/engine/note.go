@@ -56,8 +56,7 @@ func notedHandOff(from, to *change, call lua.Call[lua.Grant]) lua.Call[lua.Grant
 	return lua.Noted(call, lua.Note{Holder: to.lock.Field(to.holding.owner()), Text: to.note, Gone: from.lock.Field(from.holding.owner())})
 }
 
-// noteRenewals renew the notes of those who have one. What becomes of them says nothing about the
-// locks, and the next renewal makes up for one that fails. On apart see lua.RenewNotes.
+// noteRenewals renew the notes of those who have one. On apart see lua.RenewNotes.
 func (e *Engine) noteRenewals(batches [][]renewing, apart bool) (calls []lua.Call[[]bool]) {
 	for _, batch := range batches {
 		for _, r := range batch {

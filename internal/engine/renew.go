@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -66,61 +65,43 @@ func (e *Engine) batches(due map[group][]*holding) map[*topology.Node][][]*holdi
 //  3. It asks the next master for the locks that have moved. This comes last, because that master
 //     may be slow or dead.
 func (e *Engine) renewAll(batches [][]*holding) {
-	var failed renewalFailures
-	apart := e.renewBatches(batches, false, &failed)
-	apart = e.renewBatches(apart, false, &failed)
-	e.renewBatches(apart, true, &failed)
-	e.session.Outages.Renewed(batches[0][0].lock.Key, "locks", failed.locks, failed.last)
+	lane := e.session.NewRenewals()
+	apart := e.renewBatches(lane, batches, false)
+	apart = e.renewBatches(lane, apart, false)
+	e.renewBatches(lane, apart, true)
+	lane.Report(batches[0][0].lock.Key, "locks")
 }
 
-// renewalFailures sums up the failed renewals for the account of an outage.
-type renewalFailures struct {
-	locks int
-	last  error
-}
-
-// renewBatches renews batches, some locks at once. After the connection broke, the others are not
-// sent: they would fail too. It returns the locks of moving slots, and of scripts that were refused
-// for having several locks, each by itself. With moving, it follows them to their new master, and
-// returns none.
-func (e *Engine) renewBatches(batches [][]*holding, moving bool, failed *renewalFailures) (apart [][]*holding) {
-	round := e.session.NewRenewals()
-	defer round.Confirm()
-	atOnce, send := locksAtOnce, func(some [][]renewing) []lua.Result[[]bool] {
-		return round.Send(append(e.renewalCalls(some), e.noteRenewals(some, false)...))[:len(some)]
-	}
+// renewBatches renews batches in one round. It returns the locks of moving slots, and of scripts
+// that were refused for having several locks, each by itself. With moving, it follows them to their
+// new master, and returns none.
+func (e *Engine) renewBatches(lane *session.Renewals, batches [][]*holding, moving bool) (apart [][]*holding) {
+	defer lane.Confirm()
+	atOnce := locksAtOnce
 	if moving {
-		atOnce, send = movingAtOnce, e.renewMoving
+		atOnce = movingAtOnce
 	}
-	var broken error
-	for len(batches) > 0 {
-		n := pipeline(batches, atOnce)
-		some := e.stillHeld(batches[:n])
-		batches = batches[n:]
-		sent, results := e.now(), slices.Repeat([]lua.Result[[]bool]{{Err: broken}}, len(some))
-		if broken == nil {
-			results = send(some)
+	for pipeline := range session.Pipelines(batches, atOnce, func(b []*holding) int { return len(b) }) {
+		some := e.stillHeld(pipeline)
+		sent := e.now()
+		var results []lua.Result[[]bool]
+		if moving && !lane.Broken() {
+			results = e.renewMoving(some)
+		} else {
+			results = lane.Send(e.renewalCalls(some), e.noteRenewals(some, false))
 		}
 		for i := range results {
 			result := &results[i]
-			answered := result.Err == nil || errors.Is(result.Err, fault.ErrNotReplicated)
 			switch {
-			case answered && e.session.Servers.MayRouteByFirstKey():
+			case session.Answered(result.Err) && e.session.Servers.MayRouteByFirstKey():
 				some[i], result.Value, apart = withoutUnseen(some[i], result.Value, apart)
-			case answered:
 			case !moving && keysAreApart(result.Err, len(some[i])):
 				for _, r := range some[i] {
 					apart = append(apart, []*holding{r.holding})
 				}
 				continue
-			case !reply.Of(result.Err).Is() && !topology.Elsewhere(result.Err):
-				broken = result.Err
 			}
-			round.Then(result, func() {
-				if err := e.renewed(some[i], sent, *result); err != nil {
-					failed.locks, failed.last = failed.locks+len(some[i]), err
-				}
-			})
+			lane.Then(result, len(some[i]), func() { e.renewed(some[i], sent, *result) })
 		}
 	}
 	return apart
@@ -144,15 +125,6 @@ func withoutUnseen(batch []renewing, held []bool, apart [][]*holding) ([]renewin
 		}
 	}
 	return batch[:seen], held[:seen], apart
-}
-
-// pipeline is how many of the batches go into one pipeline of so many locks: one at least.
-func pipeline(batches [][]*holding, locks int) (n int) {
-	for n < len(batches) && (n == 0 || len(batches[n]) <= locks) {
-		locks -= len(batches[n])
-		n++
-	}
-	return n
 }
 
 // renewMoving renews locks at the master that they move to.
@@ -225,8 +197,8 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 	return held
 }
 
-// renewed applies the answer to one batch, and returns why it was not renewed.
-func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result[[]bool]) error {
+// renewed applies the answer to one batch.
+func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result[[]bool]) {
 	now := e.now()
 	var events []event.Event
 	e.mu.Lock()
@@ -246,7 +218,6 @@ func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result
 	for _, one := range events {
 		e.session.Events.Report(one)
 	}
-	return result.Err
 }
 
 // longHoldsLocked adds an event for each hold that has become older than the config's LongHold.

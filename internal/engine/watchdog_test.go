@@ -150,10 +150,6 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 			require.GreaterOrEqual(t, e.unlocksIn(func() { require.Len(t, e.session.Holds(), number) }), number/holdingsAtOnce+1)
 		})
 	}
-	batches := slices.Repeat([][]*holding{make([]*holding, locksAtOnce/4)}, 9)
-	require.Equal(t, 4, pipeline(batches, locksAtOnce))
-	require.Equal(t, 1, pipeline(batches, 2), "a batch is never split")
-	require.Equal(t, 9, pipeline(batches, 9*locksAtOnce))
 }
 
 // held is a holding with one exclusive hold that can be trusted until a given time.

@@ -3,12 +3,14 @@ package session
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -24,12 +26,16 @@ func (s *Session) Confirm(ctx context.Context, by *topology.Node, key string, le
 	return by.Writes.Confirm(limit, key, lease)
 }
 
-// Renewals is a round of renewals, which one WAIT for each master confirms. It is for one
-// goroutine.
+// Renewals sends the renewals of one lane, for locks or for permits. It works in rounds, each of
+// which one WAIT for each master confirms. It is for one goroutine.
 type Renewals struct {
 	session *Session
 	renewed map[*topology.Node]unconfirmed
 	then    []func()
+	broken  error // of the connection in this round; further scripts would fail too
+
+	failed  int // locks or permits, in all rounds
+	lastErr error
 }
 
 // unconfirmed are the renewals that one master has answered.
@@ -38,13 +44,39 @@ type unconfirmed struct {
 	results []*lua.Result[[]bool]
 }
 
-// NewRenewals begins a round.
+// NewRenewals begins the first round.
 func (s *Session) NewRenewals() *Renewals {
 	return &Renewals{session: s, renewed: make(map[*topology.Node]unconfirmed)}
 }
 
-// Send is All for renewals. The caller gives each result to Then.
-func (r *Renewals) Send(calls []lua.Call[[]bool]) []lua.Result[[]bool] {
+// Pipelines splits batches into parts whose sizes add up to atOnce at most. A larger batch is a
+// part by itself.
+func Pipelines[B any](batches []B, atOnce int, size func(B) int) iter.Seq[[]B] {
+	return func(yield func([]B) bool) {
+		for rest := batches; len(rest) > 0; {
+			n, sum := 1, size(rest[0])
+			for ; n < len(rest) && sum+size(rest[n]) <= atOnce; n++ {
+				sum += size(rest[n])
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// Broken says whether a connection broke in this round. Then Send sends nothing any more.
+func (r *Renewals) Broken() bool { return r.broken != nil }
+
+// Send is All for renewals. The caller gives each result to Then. notes renew the notes of the
+// holders, and have no results: what becomes of them says nothing about the holds, and the next
+// renewal makes up for one that fails.
+func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool] {
+	if r.Broken() {
+		return slices.Repeat([]lua.Result[[]bool]{{Err: r.broken}}, len(renewals))
+	}
+	calls := slices.Concat(renewals, notes)
 	ctx := Within(r.session.Life, r.session.renewalTimeout())
 	defer ctx.End()
 	results, by := topology.RunAllAndNodes(ctx, r.session.Servers, calls)
@@ -53,17 +85,30 @@ func (r *Renewals) Send(calls []lua.Call[[]bool]) []lua.Result[[]bool] {
 			r.renewed[by[i]] = unconfirmed{calls[i].Keys[0], append(r.renewed[by[i]].results, &results[i])}
 		}
 	}
-	return failedAll(r.session, results)
+	return failedAll(r.session, results[:len(renewals)])
 }
 
-// Then calls apply as soon as a result is final, which may be at once.
-func (r *Renewals) Then(result *lua.Result[[]bool], apply func()) {
-	if r.session.Servers.Replicates() && result.Err == nil && slices.Contains(result.Value, true) {
-		r.then = append(r.then, apply)
-	} else {
+// Then calls apply as soon as the result for so many locks or permits is final, which may be at
+// once.
+func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
+	if err := result.Err; !Answered(err) && !reply.Of(err).Is() && !topology.Elsewhere(err) {
+		r.broken = err
+	}
+	final := func() {
+		if result.Err != nil {
+			r.failed, r.lastErr = r.failed+size, result.Err
+		}
 		apply()
 	}
+	if r.session.Servers.Replicates() && result.Err == nil && slices.Contains(result.Value, true) {
+		r.then = append(r.then, final)
+	} else {
+		final()
+	}
 }
+
+// Answered says whether the master has run a renewal that ended with err.
+func Answered(err error) bool { return err == nil || errors.Is(err, fault.ErrNotReplicated) }
 
 // Confirm ends the round. It sets ErrNotReplicated in the results that do not count, which keep
 // their values: the next master may end these locks earlier than this one.
@@ -82,6 +127,14 @@ func (r *Renewals) Confirm() {
 	for _, apply := range r.then {
 		apply()
 	}
+	clear(r.renewed)
+	r.then, r.broken = nil, nil
+}
+
+// Report adds the failures of all rounds to the account of an outage. key is any of the lane, and
+// what names the holds in the log.
+func (r *Renewals) Report(key, what string) {
+	r.session.Outages.Renewed(key, what, r.failed, r.lastErr)
 }
 
 // RenewOne sends and confirms one renewal, which is redirected.
