@@ -38,8 +38,11 @@ func (t *Topology) RequestRefresh() {
 }
 
 // awaitRefresh has the follower ask the servers, and waits until it has. It is false if ctx ends
-// before, or stop is closed.
-func (t *Topology) awaitRefresh(ctx context.Context, stop <-chan struct{}) bool {
+// before, or stop is closed. It waits until half a Timeout after troubled at most, so that a
+// release has time left after a hand-off.
+func (t *Topology) awaitRefresh(ctx context.Context, troubled time.Time, stop <-chan struct{}) bool {
+	ctx, cancel := context.WithDeadline(ctx, troubled.Add(t.cfg.Timeout/2))
+	defer cancel()
 	t.mu.Lock()
 	if t.nextRefresh == nil {
 		t.nextRefresh = make(chan struct{})
@@ -57,13 +60,6 @@ func (t *Topology) awaitRefresh(ctx context.Context, stop <-chan struct{}) bool 
 	return false
 }
 
-// awaitRefreshBriefly is awaitRefresh for half a Timeout at most.
-func (t *Topology) awaitRefreshBriefly(ctx context.Context, stop <-chan struct{}) {
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2)
-	defer cancel()
-	t.awaitRefresh(ctx, stop)
-}
-
 // IsFormerMaster says whether a node at which a request has failed is no longer the master of its
 // key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
 // a Timeout at most, and not after stop is closed.
@@ -73,7 +69,7 @@ func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop
 	}
 	former := func() bool { now := t.Master(key); return now != nil && now != n }
 	if !former() {
-		t.awaitRefreshBriefly(ctx, stop)
+		t.awaitRefresh(ctx, time.Now(), stop)
 	}
 	return former()
 }
@@ -82,7 +78,7 @@ func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop
 // asked once more. It waits for half a Timeout at most.
 func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
 	if t.discover != nil && slices.Equal(before, t.Masters()) {
-		t.awaitRefreshBriefly(ctx, nil)
+		t.awaitRefresh(ctx, time.Now(), nil)
 	}
 	return !slices.Equal(before, t.Masters())
 }

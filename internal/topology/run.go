@@ -126,8 +126,7 @@ func hop[T any](t *Topology, named *Node, send func(n, named *Node, asking bool)
 // awaitOtherMaster is for a request of which nothing ran, because of err. It says whether to send
 // it again: its key has another master than the one named, now or after the follower has asked
 // once more. So a single attempt does not fail for an old layout. During a failover it is worth
-// another try in any case. It waits for half a Timeout after troubled at most, so that a release
-// has time left after a hand-off.
+// another try in any case. troubled is as in awaitRefresh.
 func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node, err error, troubled time.Time) bool {
 	if t.Master(key) != named {
 		return ctx.Err() == nil
@@ -135,13 +134,12 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 	if t.discover == nil || replication.AwaitsReplicas(err) && !replication.FailingOver(err) {
 		return false
 	}
-	end := troubled.Add(t.cfg.Timeout / 2)
-	if limit, ok := ctx.Deadline(); ok && limit.Add(-timeForReply).Before(end) {
-		end = limit.Add(-timeForReply)
+	if limit, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, limit.Add(-timeForReply))
+		defer cancel()
 	}
-	ctx, cancel := context.WithDeadline(ctx, end)
-	defer cancel()
-	return t.awaitRefresh(ctx, nil) && (t.Master(key) != named || replication.FailingOver(err))
+	return t.awaitRefresh(ctx, troubled, nil) && (t.Master(key) != named || replication.FailingOver(err))
 }
 
 // redirected gives the node that an answer sends a request to, nil when it does not.
