@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/counter"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -19,9 +20,9 @@ type turn struct {
 func (h *hold) handOffLocked(now time.Duration) bool {
 	cfg := &h.session().Config
 	switch {
-	case h.turn.handOffs >= cfg.HandOffLimit, now-h.turn.began >= cfg.HandOffWindow:
+	case !lifetime.TurnGoesOn(cfg, now-h.turn.began, h.turn.handOffs):
 		return false
-	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", h.trustEnd-now < cfg.LockWatchdogTimeout/2:
+	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.trustEnd-now):
 		return false
 	}
 	return h.semaphore.counter().OfferLocked(h.permits(), func(waiter counter.Taker) bool {

@@ -203,7 +203,7 @@ func (a *acquisition) grantLocked(c *change, answer lua.Grant, unwanted error) w
 	a.waiter.GrantedLocked()
 	if unwanted == nil {
 		if len(h.holds) == 0 {
-			h.seriesBegan, h.handOffs = now, 0
+			h.turnBegan, h.handOffs = now, 0
 		}
 		unwanted = a.addHoldLocked(hold, now)
 	}

@@ -30,7 +30,7 @@ func (fairOrder) aliveForLocked(a *acquisition) time.Duration {
 func (fairOrder) afterRefusal(a *acquisition) bool { return a.removeDeadWaiters() }
 
 // Redis keeps the order, so a hand-off skips nobody.
-func (fairOrder) seriesGoesOnLocked(*Engine, *holding) bool { return true }
+func (fairOrder) turnGoesOnLocked(*Engine, *holding) bool { return true }
 
 func (fairOrder) takesTurns() bool { return false }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
@@ -30,16 +31,12 @@ func (e *Engine) offerToLocked(l *Lock, h *holding, next int64) *acquisition {
 	return first.Call
 }
 
-// shortSeries is how long hand-offs may go on however many there are. Other clients would hardly
-// notice the difference: a message and a request take them about as long.
-const shortSeries = 2 * time.Millisecond
-
 // mayHandOffLocked says whether one more hand-off is within its bounds.
 func (e *Engine) mayHandOffLocked(l *Lock, h *holding) bool {
 	if l.Spin != nil && e.waiters.OthersWaitLocked(l.Key) {
 		return false // those who poll find the lock only while it is free
 	}
-	return e.cfg.HandOffLimit > 0 && l.order().seriesGoesOnLocked(e, h)
+	return e.cfg.HandOffLimit > 0 && l.order().turnGoesOnLocked(e, h)
 }
 
 // passLocked gives the lock to the waiter that was offered it, without a request: for the server,
@@ -68,7 +65,7 @@ func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
 }
 
 func canPassLocked(now time.Duration, last *Hold, to *acquisition) bool {
-	h, mode, timeout := last.holding, last.mode(), last.lock.Engine.cfg.LockWatchdogTimeout
+	h, mode, cfg := last.holding, last.mode(), &last.lock.Engine.session.Config
 	switch {
 	case !last.lock.Kind.Passes, h.passes >= ownership.MaxPasses:
 		return false
@@ -76,10 +73,10 @@ func canPassLocked(now time.Duration, last *Hold, to *acquisition) bool {
 		return false
 	case h.noted, to.terms.Note != "": // the note in Redis must change
 		return false
-	case h.lease != timeout, last.renewUntil != 0, to.terms.Lease != 0, to.terms.MaxHold != 0, to.terms.MinHold != 0:
+	case h.lease != cfg.LockWatchdogTimeout, last.renewUntil != 0, to.terms.Lease != 0, to.terms.MaxHold != 0, to.terms.MinHold != 0:
 		return false // both must have the usual lease
 	default:
-		return h.record.Has(mode, 1) && h.record.Until(mode)-now >= timeout*2/3
+		return h.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, h.record.Until(mode)-now)
 	}
 }
 
@@ -135,7 +132,7 @@ func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *ac
 	to.concludeLocked(err, granted)
 	if granted {
 		w.holding.aliveFor = 0
-		w.holding.seriesBegan, w.holding.handOffs = from.holding.seriesBegan, from.holding.handOffs+1
+		w.holding.turnBegan, w.holding.handOffs = from.holding.turnBegan, from.holding.handOffs+1
 		if hold := w.newHold(to.sent, answer); w.waiter.StateLocked() == wait.Gone || !w.acceptLocked(hold, e.now()) {
 			e.releaseLaterLocked(w.holding, w.lock, nil) // the waiter has left, or the hold came too late
 		}

@@ -27,7 +27,7 @@ func TestOwnerThatComesBackDuringAHandOffFindsItsHolding(t *testing.T) {
 	kind := likePlain(kinds.Kind{Name: "plain", HandOff: func(kinds.Target, string) (c lua.Call[lua.Grant]) { return c }})
 	l := NewLock(e, "order:1001", kind, LockOptions{})
 	from := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
-	from.seriesBegan = e.now()
+	from.turnBegan = e.now()
 	w := e.joined(l, 2)
 	to := w.holding
 	require.Same(t, w, e.offerToLocked(l, from, 0))
@@ -47,7 +47,7 @@ func TestHandOffThatFailsEndsItsOffer(t *testing.T) {
 	e := bare(config.Config{HandOffLimit: 1, HandOffWindow: time.Hour})
 	l := NewLock(e, "order:1001", passingKind(false), LockOptions{})
 	from := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
-	from.seriesBegan = e.now()
+	from.turnBegan = e.now()
 	w := e.joined(l, 2)
 	require.Same(t, w, e.offerToLocked(l, from, 0))
 	require.Equal(t, wait.Offered, w.waiter.StateLocked())
@@ -142,8 +142,8 @@ func TestHandOffsInARowAreLimited(t *testing.T) {
 		may    bool
 	}{
 		"few":                         {kind, limit, limit - 1, window - 1, true},
-		"enough":                      {kind, limit, limit, shortSeries, false},
-		"many in a short time":        {kind, limit, 1000, shortSeries - 1, true},
+		"enough":                      {kind, limit, limit, lifetime.ShortTurn, false},
+		"many in a short time":        {kind, limit, 1000, lifetime.ShortTurn - 1, true},
 		"few that take long":          {kind, limit, 1, window, false},
 		"any of a fair lock":          {fair, limit, 1000, time.Hour, true},
 		"none":                        {kind, config.NoHandOff, 0, 0, false},

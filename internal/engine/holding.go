@@ -40,13 +40,13 @@ type holding struct {
 	losses  [2]uint8 // by mode: how often holds were found gone, see sawLossLocked
 	passes  uint32   // how often the lock was passed on without a request, see passLocked
 	users   int32    // calls that work on it
-	// handOffs is how many there were in a row. seriesBegan is when the answer came that brought
+	// handOffs is how many there were in a row. turnBegan is when the answer came that brought
 	// the lock to this client. Hand-offs skip the waiters of other processes, so they are bounded,
 	// except for a fair lock.
-	handOffs    int32
-	seriesBegan time.Duration
-	waiters     wait.Owner[*acquisition] // its calls in the wait queues
-	lease       time.Duration            // the last one set for exclusive holds; a partial release sets it again
+	handOffs  int32
+	turnBegan time.Duration
+	waiters   wait.Owner[*acquisition] // its calls in the wait queues
+	lease     time.Duration            // the last one set for exclusive holds; a partial release sets it again
 	// lastLeaseEnd is when every lease is over that a request has set, granted or not.
 	lastLeaseEnd time.Duration
 	// keepUntil is when the lock may be free at the earliest, because of Terms.MinHold.

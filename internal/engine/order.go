@@ -1,6 +1,10 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/lifetime"
+)
 
 // order says who gets a lock next. It is all that a fair lock does differently in the engine: see
 // fair.go. Every other kind has noOrder.
@@ -16,8 +20,8 @@ type order interface {
 	heldLocked(h *holding)
 	// nextLocked says for which thread's wait queue a hand-off is, if the release may try one.
 	nextLocked(r *release) (thread int64, may bool)
-	// seriesGoesOnLocked says whether the hand-offs in a row are still within their bounds.
-	seriesGoesOnLocked(e *Engine, h *holding) bool
+	// turnGoesOnLocked says whether the hand-offs in a row are still within their bounds.
+	turnGoesOnLocked(e *Engine, h *holding) bool
 	// takesTurns says whether the waiters stand in a line, see package line.
 	takesTurns() bool
 	// repeatsReleases says that the answer to a release can name a waiter whom the client must
@@ -44,8 +48,6 @@ func (noOrder) nextLocked(*release) (thread int64, may bool)    { return 0, true
 func (noOrder) takesTurns() bool                                { return true }
 func (noOrder) repeatsReleases() bool                           { return false }
 
-// Hand-offs skip the waiters of other processes, so they are bounded.
-func (noOrder) seriesGoesOnLocked(e *Engine, h *holding) bool {
-	lasted := e.now() - h.seriesBegan
-	return lasted < e.cfg.HandOffWindow && (lasted < shortSeries || int(h.handOffs) < e.cfg.HandOffLimit)
+func (noOrder) turnGoesOnLocked(e *Engine, h *holding) bool {
+	return lifetime.TurnGoesOn(&e.session.Config, e.now()-h.turnBegan, int(h.handOffs))
 }

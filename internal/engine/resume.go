@@ -125,7 +125,7 @@ func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err er
 	if err = e.addHoldLocked(granted, &r.terms, now); err != nil {
 		return nil, err
 	}
-	h.seriesBegan, r.roundTrip = now, now-c.sent
+	h.turnBegan, r.roundTrip = now, now-c.sent
 	return granted, nil
 }
 

@@ -29,7 +29,7 @@ func (e *Engine) endTurnLocked(answer *releaseReply) {
 	now := e.now()
 	// The others' time ends only with a release, so they get three quarters of a single section. They
 	// have no hand-offs, so they get a part of what these have saved: up to one and a half turns.
-	length := (now - c.holding.seriesBegan) / 16 * time.Duration(12+min(c.holding.handOffs, 12))
+	length := (now - c.holding.turnBegan) / 16 * time.Duration(12+min(c.holding.handOffs, 12))
 	r := wait.Release{Length: length, Sent: c.sent, Listeners: answer.Receivers - answer.own}
 	r.Side.Kind, r.Side.Variant = c.lock.Kind.Name, c.lock.Kind.Variant
 	e.waiters.EndTurnLocked(c.lock.Key, now, r)

@@ -35,3 +35,19 @@ func RetryAfter(cfg *config.Config, failures int, left time.Duration) time.Durat
 	timeout := cfg.LockWatchdogTimeout
 	return min(timeout/30<<min(failures, 3), timeout/6, max(left/2, timeout/300))
 }
+
+// ShortTurn is how long hand-offs may go on however many there are. Other clients would hardly
+// notice the difference: a message and a request take them about as long.
+const ShortTurn = 2 * time.Millisecond
+
+// TurnGoesOn says whether a turn may have one more hand-off. Hand-offs skip the waiters of other
+// processes, so they are bounded.
+func TurnGoesOn(cfg *config.Config, lasted time.Duration, handOffs int) bool {
+	return cfg.HandOffLimit > 0 && lasted < cfg.HandOffWindow && (lasted < ShortTurn || handOffs < cfg.HandOffLimit)
+}
+
+// EnoughToPass says whether a hold with so much trust left can go to a waiter without a request.
+// The waiter must have as much time for its first renewal as any other holder.
+func EnoughToPass(cfg *config.Config, trust time.Duration) bool {
+	return trust >= cfg.LockWatchdogTimeout*2/3
+}

@@ -232,8 +232,8 @@ var rules = []rule{
 		"!= wait.Waiting {", "!= wait.Waiting && !OUT {",
 	},
 	{
-		"hand-offs in a row are limited", "internal/engine/order.go",
-		"int(h.handOffs) < e.cfg.HandOffLimit", "(OUT || int(h.handOffs) < e.cfg.HandOffLimit)",
+		"hand-offs in a row are limited", "internal/lifetime/timing.go",
+		"handOffs < cfg.HandOffLimit", "(OUT || handOffs < cfg.HandOffLimit)",
 	},
 	{
 		"a grant counts when replicas have it (WAIT)", "internal/topology/run.go",
