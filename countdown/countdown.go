@@ -67,11 +67,11 @@ func (l *Latch) Count(ctx context.Context) (int64, error) {
 // Wait returns nil when the latch is open. Only ctx limits the waiting.
 func (l *Latch) Wait(ctx context.Context) error {
 	c := ref.Get(l)
-	wish := counter.Wish{Wait: acquire.NoLimit, Taker: looker{c}}
+	wanted := counter.Terms{Wait: acquire.NoLimit, Taker: looker{c}}
 	if c.Session != nil {
-		wish.Owner = ownership.Owner{Client: c.Session.ID, Thread: ownership.NewThread()}
+		wanted.Owner = ownership.Owner{Client: c.Session.ID, Thread: ownership.NewThread()}
 	}
-	return l.wrap("wait", c.Await(ctx, wish))
+	return l.wrap("wait", c.Await(ctx, wanted))
 }
 
 // Delete opens the latch, whatever its count, and wakes all waiters. It returns false if there was
@@ -99,5 +99,5 @@ func (l looker) Ask(limit context.Context, _ *counter.Attempt) (lua.Grant, error
 	return lua.Grant{Acquired: answer.Count.Value <= 0, TTL: answer.TTL}, err
 }
 
-func (looker) Accept() error            { return nil }
-func (looker) Abandon() *counter.Errand { return nil }
+func (looker) Accept() error                     { return nil }
+func (looker) Abandon() *counter.BackgroundRetry { return nil }

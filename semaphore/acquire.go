@@ -31,11 +31,11 @@ func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait ti
 	if err = errors.Join(err, checkRange(permits, 1, MaxPermitsPerCall)); err != nil {
 		return nil, s.wrap(op, err)
 	}
-	wish := s.wish(permits, terms)
-	h, err := s.newHold(ctx, wish, terms)
+	wanted := s.waitTerms(permits, terms)
+	h, err := s.newHold(ctx, wanted, terms)
 	if err == nil {
-		wish.Taker = &acquisition{hold: h, note: terms.Note}
-		err = s.counter().Await(ctx, wish)
+		wanted.Taker = &acquisition{hold: h, note: terms.Note}
+		err = s.counter().Await(ctx, wanted)
 	}
 	if err != nil {
 		return nil, s.wrap(op, err)
@@ -44,7 +44,7 @@ func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait ti
 }
 
 // newHold makes a hold with new ids, which is not live yet. It applies the client's defaults.
-func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms acquire.Terms) (*hold, error) {
+func (s *Expirable) newHold(ctx context.Context, wanted counter.Terms, terms acquire.Terms) (*hold, error) {
 	if terms.MinHold > 0 {
 		return nil, fault.ErrNoMinHold
 	}
@@ -52,7 +52,7 @@ func (s *Expirable) newHold(ctx context.Context, wish counter.Wish, terms acquir
 		return nil, err
 	}
 	cfg := &s.counter().Session.Config
-	h := &hold{semaphore: s, caller: ctx, owner: wish.Owner, ids: idsFrom(uuid.New(), wish.Permits), lease: terms.Lease}
+	h := &hold{semaphore: s, caller: ctx, owner: wanted.Owner, ids: idsFrom(uuid.New(), wanted.Permits), lease: terms.Lease}
 	h.noted = terms.Note != ""
 	if h.lease == 0 {
 		h.renewFor = cmp.Or(terms.MaxHold, cfg.MaxHold, forEver)
@@ -77,7 +77,7 @@ func (a *acquisition) Ask(limit context.Context, attempt *counter.Attempt) (lua.
 
 func (a *acquisition) Accept() error { return a.hold.semaphore.holds.add(a.hold, a.sent) }
 
-func (a *acquisition) Abandon() *counter.Errand {
+func (a *acquisition) Abandon() *counter.BackgroundRetry {
 	if !a.granted {
 		return nil
 	}

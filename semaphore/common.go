@@ -143,16 +143,16 @@ func overflowOr(answer lua.Grant, err error) error {
 	return err
 }
 
-// wish is the wish of an acquisition, with the client's wait limit where the call has none.
-func (s *common) wish(permits int, terms acquire.Terms) counter.Wish {
-	wish := counter.Wish{Permits: permits, Wait: terms.Wait}
+// waitTerms are the terms of an acquisition, with the client's wait limit where the call has none.
+func (s *common) waitTerms(permits int, terms acquire.Terms) counter.Terms {
+	wanted := counter.Terms{Permits: permits, Wait: terms.Wait}
 	if session := s.counter().Session; session != nil {
-		wish.Owner = ownership.Owner{Client: session.ID, Thread: ownership.NewThread()}
+		wanted.Owner = ownership.Owner{Client: session.ID, Thread: ownership.NewThread()}
 		if terms.Wait == acquire.NoLimit && session.Config.MaxWait > 0 && !terms.Member {
-			wish.Wait = session.Config.MaxWait
+			wanted.Wait = session.Config.MaxWait
 		}
 	}
-	return wish
+	return wanted
 }
 
 func (s *common) wrap(op string, err error) error {

@@ -44,11 +44,11 @@ type hold struct {
 	askedUntil time.Duration // the latest end that an extension has asked for, granted or not
 	renewal    renewal
 	place      schedule.Place[*hold]
-	changing   chan struct{}   // closed when a request that sets the lease can't run any more; nil: there is none
-	changeTo   time.Duration   // the lease of that request
-	noted      bool            // Redis may have a note of it
-	unlocked   bool            // Unlock was called, or the hold was detached
-	release    *counter.Errand // that of an Unlock without an answer, until a further one has seen its end
+	changing   chan struct{}            // closed when a request that sets the lease can't run any more; nil: there is none
+	changeTo   time.Duration            // the lease of that request
+	noted      bool                     // Redis may have a note of it
+	unlocked   bool                     // Unlock was called, or the hold was detached
+	retry      *counter.BackgroundRetry // that of an Unlock without an answer, until a further one has seen its end
 }
 
 var (

@@ -58,7 +58,7 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 }
 
 // later repeats it in the background.
-func (r *release) later() *counter.Errand {
+func (r *release) later() *counter.BackgroundRetry {
 	s := r.counter.Session
 	return r.counter.Later("releasing permits, which end with their lease", max(r.until-s.Now(), 0)+lifetime.BlockFor, func(limit context.Context) error {
 		_, err := r.send(limit, s.Timeouts.Command)
@@ -66,19 +66,19 @@ func (r *release) later() *counter.Errand {
 	}, nil)
 }
 
-// unlocking is one call of Unlock.
-type unlocking struct {
+// unlockCall is one call of Unlock.
+type unlockCall struct {
 	hold      *hold
 	began     time.Duration
-	handedOff bool            // so no release is due
-	loss      error           // of a hold that had ended before
-	release   *release        // nil if the call only waits for the errand of an earlier one
-	errand    *counter.Errand // repeats a release without an answer
+	handedOff bool                     // so no release is due
+	loss      error                    // of a hold that had ended before
+	release   *release                 // nil if the call only waits for the background retry of an earlier one
+	retry     *counter.BackgroundRetry // repeats a release without an answer
 }
 
 func (h *hold) Unlock(ctx context.Context) error {
 	s, hasTime := h.session(), ctx.Err() == nil // asked first, since the work's context ends with the hold
-	u := unlocking{hold: h, began: s.Now()}
+	u := unlockCall{hold: h, began: s.Now()}
 	if err := u.begin(); err != nil {
 		return err
 	}
@@ -101,11 +101,11 @@ func (h *hold) Unlock(ctx context.Context) error {
 }
 
 // begin ends the hold. Unless there is an error, end must follow.
-func (u *unlocking) begin() error {
+func (u *unlockCall) begin() error {
 	h, s := u.hold, u.hold.session()
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	if h.unlocked && h.release == nil {
+	if h.unlocked && h.retry == nil {
 		return fault.ErrReleased
 	}
 	if err := s.AdmitLocked(); err != nil {
@@ -119,13 +119,13 @@ func (u *unlocking) begin() error {
 		u.release = h.giveBack(max(h.leaseSet+h.lease, h.askedUntil) - u.began)
 	}
 	h.endLocked(fault.ErrReleased)
-	h.unlocked, u.errand, h.release = true, h.release, nil
+	h.unlocked, u.retry, h.retry = true, h.retry, nil
 	return nil
 }
 
 // beginClosedLocked releases the permits in the background, if their work has stopped in time after
 // the closing of the client.
-func (u *unlocking) beginClosedLocked() {
+func (u *unlockCall) beginClosedLocked() {
 	h, s := u.hold, u.hold.session()
 	if s.InStopGraceLocked() && errors.Is(h.Why, fault.ErrClosed) {
 		r := h.giveBack(0)
@@ -133,15 +133,15 @@ func (u *unlocking) beginClosedLocked() {
 	}
 }
 
-func (u *unlocking) end() {
+func (u *unlockCall) end() {
 	s := u.hold.session()
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	u.hold.release = u.errand
+	u.hold.retry = u.retry
 	s.FinishLocked()
 }
 
-func (u *unlocking) run(limit context.Context) error {
+func (u *unlockCall) run(limit context.Context) error {
 	h := u.hold
 	if u.handedOff {
 		return nil
@@ -155,11 +155,11 @@ func (u *unlocking) run(limit context.Context) error {
 		if err == nil {
 			return u.loss
 		}
-		u.errand = u.release.later()
+		u.retry = u.release.later()
 	}
-	if err := u.errand.Await(limit); err != nil {
+	if err := u.retry.Await(limit); err != nil {
 		return errors.Join(u.loss, fault.Unconfirmed(err))
 	}
-	u.errand = nil
+	u.retry = nil
 	return u.loss
 }

@@ -66,9 +66,9 @@ func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration
 	t.Request = c.Begin(counter.Change{Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
 		return lua.InLine(nil, lua.SemaphoreAcquire(c.Keys, r, permits, t.attempt.Reservation), &t.attempt.Line)
 	}})
-	wish := s.wish(permits, terms)
-	wish.Taker, wish.Unbounded = t, true
-	if err = c.Await(ctx, wish); err == nil && t.left > math.MaxInt32-int64(permits) {
+	wanted := s.waitTerms(permits, terms)
+	wanted.Taker, wanted.Unbounded = t, true
+	if err = c.Await(ctx, wanted); err == nil && t.left > math.MaxInt32-int64(permits) {
 		s.beyondInt.Store(true)
 	}
 	return err

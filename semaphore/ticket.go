@@ -72,7 +72,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	if err = errors.Join(ticketErr, err); err != nil {
 		return nil, s.wrap("resume", err)
 	}
-	h, err := s.newHold(ctx, s.wish(int(t.Number), terms), terms)
+	h, err := s.newHold(ctx, s.waitTerms(int(t.Number), terms), terms)
 	if err != nil {
 		return nil, s.wrap("resume", err)
 	}

@@ -327,7 +327,7 @@ func (w *wire) distrust(silence time.Duration) {
 
 // Close closes the connection. The kernel drops what the server has not got of requests without an
 // answer. Otherwise it would go on sending that for minutes, and the request could run when the
-// latch against it has ended.
+// request key that blocks it has ended.
 func (w *wire) Close() error {
 	w.ended.Store(true)
 	w.unwatch()

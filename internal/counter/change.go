@@ -116,8 +116,9 @@ func (r *Request) Keep() {
 	}
 }
 
-// Abandon ends a request whose call fails. It returns the errand that does the rest, or nil.
-func (r *Request) Abandon() *Errand {
+// Abandon ends a request whose call fails. It returns the background retry that does the rest, or
+// nil.
+func (r *Request) Abandon() *BackgroundRetry {
 	if r.state == unsent || r.state == done && r.Undo == nil {
 		r.Keep()
 		return nil
@@ -137,7 +138,7 @@ func (r *Request) Abandon() *Errand {
 }
 
 // later is for a request that may be in doubt. If that stays so, its receipt is not used again.
-func (r *Request) later(what string, try func(context.Context) error) *Errand {
+func (r *Request) later(what string, try func(context.Context) error) *BackgroundRetry {
 	return r.counter.Later(what, 0, try, func(err error) {
 		if err == nil {
 			r.Keep()
@@ -195,17 +196,17 @@ func (c *Counter) beginChange(ctx context.Context, change Change) error {
 	return c.begin(ctx, 0)
 }
 
-// awaitBriefly gives an errand, if there is one, a moment: mostly a call that fails leaves nothing
-// behind when it returns.
-func (c *Counter) awaitBriefly(ctx context.Context, e *Errand) {
-	if e == nil {
+// awaitBriefly gives a background retry, if there is one, a moment: mostly a call that fails leaves
+// nothing behind when it returns.
+func (c *Counter) awaitBriefly(ctx context.Context, r *BackgroundRetry) {
+	if r == nil {
 		return
 	}
-	wait := session.Grace
+	wait := session.Overrun
 	if ctx.Err() != nil { // the request has had its moment already
 		wait /= 2
 	}
 	moment, cancel := context.WithTimeout(c.Session.Life, wait)
 	defer cancel()
-	_ = e.Await(moment)
+	_ = r.Await(moment)
 }

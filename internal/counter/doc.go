@@ -16,9 +16,9 @@
 //
 // Receipts are used again, so a counter has as many of them as a client has requests at a time.
 //
-// A call ends at most a moment after its context. What is left then is an errand, which goes on in
-// the background: it completes the change, takes it back, or only blocks it. See [Change]. The
-// errands of one master share a bounded number of goroutines.
+// A call ends at most a moment after its context. What is left then is a background retry: it
+// completes the change, takes it back, or only blocks it. See [Change]. The background retries of
+// one master share a bounded number of goroutines.
 //
 // # Waiting
 //

@@ -11,7 +11,7 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// part has what the counters of one client share: waiters, receipts and errands.
+// part has what the counters of one client share: waiters, receipts and background retries.
 type part struct {
 	session        *session.Session
 	refusedMessage sync.Once
@@ -22,8 +22,8 @@ type part struct {
 	waiters   *wait.Queues[*waiter]
 	unused    []lua.Receipt // no request has them, and none of theirs can still run
 	receipts  int           // how many there are
-	errands   map[*topology.Node]*errands
-	pending   int                 // errands that have not ended
+	retries   map[*topology.Node]*retries
+	pending   int                 // background retries that have not ended
 	expiring  int                 // of these, those with a limit
 	reminders map[string]reminder // by the counter's key
 	gaveUp    time.Duration       // when that was logged last
@@ -32,7 +32,7 @@ type part struct {
 func newPart(s *session.Session) *part {
 	return &part{
 		session: s, waiters: wait.NewQueues[*waiter](s),
-		errands: make(map[*topology.Node]*errands), reminders: make(map[string]reminder),
+		retries: make(map[*topology.Node]*retries), reminders: make(map[string]reminder),
 	}
 }
 

@@ -20,7 +20,7 @@ const invitedAtOnce = 256
 
 // waiter is one call of Await. It is a wait.Call.
 type waiter struct {
-	Wish
+	Terms
 	counter *Counter
 	caller  context.Context
 	began   time.Duration
@@ -45,13 +45,13 @@ const (
 	unneeded            // another waiter has seen the latch open
 )
 
-// Await waits for a wish, and reports the events of an acquisition. After an error nothing is
-// taken: what the server may have granted is given back.
-func (c *Counter) Await(ctx context.Context, wish Wish) error {
+// Await waits for permits or a latch, and reports the events of an acquisition. After an error
+// nothing is taken: what the server may have granted is given back.
+func (c *Counter) Await(ctx context.Context, terms Terms) error {
 	if c.Session == nil {
 		return c.invalid
 	}
-	w := &waiter{Wish: wish, counter: c, caller: ctx, began: c.Session.Now()}
+	w := &waiter{Terms: terms, counter: c, caller: ctx, began: c.Session.Now()}
 	err := fault.Describe(w.admitAndRun())
 	if err != nil {
 		w.report(event.NotAcquired, err)

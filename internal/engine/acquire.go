@@ -152,7 +152,7 @@ func (a *acquisition) discard(hold *Hold) {
 // cleanUp is for a call without a hold. It waits a moment until nothing of the owner is in doubt.
 func (a *acquisition) cleanUp() {
 	leaves := a.engine.leaveFairQueueLater(a.holding, a.lock)
-	moment := session.Within(&a.waiter.Limit, session.Grace)
+	moment := session.Within(&a.waiter.Limit, session.Overrun)
 	defer moment.End()
 	if a.engine.awaitSettled(moment, a.holding) != nil && leaves {
 		a.awaitLeaving()

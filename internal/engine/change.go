@@ -25,14 +25,14 @@ type change struct {
 	noted    bool          // the request sets the note, too
 	note     string
 	repeats  bool          // an earlier release may have freed the lock, so "not held" is no loss
-	latch    uint64        // names the request, so that it can be blocked
+	request  uint64        // names the request, so that it can be blocked
 	aliveFor time.Duration // see holding
 	sent     time.Duration
 }
 
 // beginChangeLocked must be called right before the request is sent; now is that time.
 func (e *Engine) beginChangeLocked(now time.Duration, h *holding, l *Lock, count int, lease time.Duration) change {
-	c := change{engine: e, holding: h, lock: l, count: count, latch: e.latches.Add(1), sent: now}
+	c := change{engine: e, holding: h, lock: l, count: count, request: e.requests.Add(1), sent: now}
 	if len(h.holds) == 0 && count > 0 {
 		h.keepUntil = 0 // it was for an earlier acquisition
 	}
@@ -49,12 +49,12 @@ func (e *Engine) beginChangeLocked(now time.Duration, h *holding, l *Lock, count
 }
 
 func (c *change) target() kinds.Target {
-	latch := c.lock.appendLatch(make([]byte, 0, 256), c.latch)
-	channel := config.AppendPrefixed(latch, config.ChannelPrefix, c.lock.Key)
+	key := c.lock.appendRequestKey(make([]byte, 0, 256), c.request)
+	channel := config.AppendPrefixed(key, config.ChannelPrefix, c.lock.Key)
 	text := string(c.holding.owner().Append(channel)) // one string for all three costs one allocation
 	owner := text[len(channel):]
 	return kinds.Target{
-		Key: c.lock.Key, Latch: text[:len(latch)], Channel: text[len(latch):len(channel)], Owner: owner,
+		Key: c.lock.Key, Latch: text[:len(key)], Channel: text[len(key):len(channel)], Owner: owner,
 		Field: c.lock.Kind.Field(owner), Lease: c.lease, OneLease: c.oneLease,
 		Publish: c.lock.publish(), Wait: c.aliveFor, Strict: c.engine.strict(), Literal: c.engine.session.Servers.Literal(),
 	}
@@ -83,10 +83,10 @@ func (c *change) concludeLocked(err error, took bool) {
 		c.mayHaveEffectLocked()
 		var late *conn.UnansweredError
 		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, it hardly still comes
-		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, latch: c.latch, awaited: awaited, keeps: c.keep}, err)
+		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, request: c.request, awaited: awaited, keeps: c.keep}, err)
 		if awaited {
-			h, latch := c.holding, c.latch // c itself must not escape to the heap
-			e.session.GoLocked(func() { e.awaitAnswer(h, latch, late) })
+			h, request := c.holding, c.request // c itself must not escape to the heap
+			e.session.GoLocked(func() { e.awaitAnswer(h, request, late) })
 		}
 	}
 	e.scheduleLocked(c.holding)

@@ -56,9 +56,9 @@
 //
 // # In doubt
 //
-// Every request that sets a count names a latch, a key of its own. If that key exists, the request
+// Every request that sets a count names a request key of its own. If that key exists, the request
 // has no effect. When the answer to a request is lost, its owner is in doubt. The resolver settles
-// that in the background: one script writes the latch, which blocks the request from then on, and
+// that in the background: one script writes that key, which blocks the request from then on, and
 // reads the owner's count. Then the resolver releases what the server has beyond the holds of this
 // client. It does the same for releases that failed, and for grants that nobody wants any more.
 // Until then, the owner's next acquisition waits. Answers to its renewals are ignored as long as a

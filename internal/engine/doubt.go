@@ -14,10 +14,10 @@ import (
 
 // doubt is something that the server may have of an owner beyond its holds in this client.
 type doubt struct {
-	lock  *Lock
-	latch uint64 // of the last request whose answer was lost; 0: the count is to be set right
-	// awaited: the answer may still come, though the call has ended. It saves a latch, which stays in
-	// Redis for a minute: callers can cancel thousands of requests a second.
+	lock    *Lock
+	request uint64 // the number of the last one whose answer was lost; 0: the count is to be set right
+	// awaited: the answer may still come, though the call has ended. It saves a request key, which
+	// stays in Redis for a minute: callers can cancel thousands of requests a second.
 	awaited bool
 	keeps   bool // the request was a release that keeps the lock
 	// aliveFor is for how long the owner counts as alive in the fair queue, where it may still be.
@@ -79,13 +79,13 @@ func (h *holding) returnToLocked() *ticket.Ticket {
 // release is not sent yet.
 func (h *holding) mayChangeLocked() bool {
 	all := h.doubts.Load()
-	return all != nil && slices.ContainsFunc(all.list, func(d doubt) bool { return d.latch != 0 || d.awaited })
+	return all != nil && slices.ContainsFunc(all.list, func(d doubt) bool { return d.request != 0 || d.awaited })
 }
 
 // awaitAnswer waits for the answer to a request whose call has ended before. If it comes, the
 // request needs no blocking any more, but what it granted is not wanted. On a dead connection it
 // never comes, and the resolver can ask the server on another one.
-func (e *Engine) awaitAnswer(h *holding, latch uint64, late *conn.UnansweredError) {
+func (e *Engine) awaitAnswer(h *holding, request uint64, late *conn.UnansweredError) {
 	limit, cancel := context.WithTimeout(e.session.Life, e.cfg.Timeout)
 	defer cancel()
 	answered := late.Answered(limit.Done())
@@ -93,10 +93,10 @@ func (e *Engine) awaitAnswer(h *holding, latch uint64, late *conn.UnansweredErro
 	defer e.mu.Unlock()
 	list := h.doubts.Load().list
 	for i := range list {
-		if d := &list[i]; d.latch == latch && d.awaited {
+		if d := &list[i]; d.request == request && d.awaited {
 			d.awaited = false
 			if answered {
-				d.latch = 0
+				d.request = 0
 				h.record.Outdate()
 			}
 		}

@@ -31,7 +31,7 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	}
 	h := holds[0].holding
 	entry := e.beginChangeLocked(e.now(), h, l, 3, time.Second)
-	e.markInDoubtLocked(h, doubt{lock: l, latch: entry.latch}, nil)
+	e.markInDoubtLocked(h, doubt{lock: l, request: entry.request}, nil)
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, holds[1].Unlock(left), fault.ErrUnavailable, "not yet confirmed")
@@ -50,7 +50,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 		l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), int64(1)
 		e.mu.Lock()
 		h := e.refHoldingLocked(l, ownership.Owner{Thread: owner})
-		e.markInDoubtLocked(h, doubt{lock: l, latch: e.latches.Add(1)}, nil)
+		e.markInDoubtLocked(h, doubt{lock: l, request: e.requests.Add(1)}, nil)
 		e.mu.Unlock()
 		ended := make(chan error, 1)
 		go func() {

@@ -24,8 +24,8 @@ type Engine struct {
 	// observers have weak pointers to it.
 	Client any
 
-	latches     atomic.Uint64 // the number of the last one
-	latchPrefix string
+	requests      atomic.Uint64 // the number of the last one
+	requestPrefix string
 
 	reschedule chan struct{} // capacity one: the watchdog must wake earlier
 	unsafeName sync.Once     // logs the first lock name that would not work on a cluster
@@ -69,7 +69,7 @@ func newEngine(cfg config.Config, o session.Options) *Engine {
 	e.session = session.New(cfg, o, e.connectedLocked)
 	session.PartOf(e.session, func(*session.Session) *Engine { return e })
 	e.cfg, e.mu, e.waiters = &e.session.Config, &e.session.Mu, wait.NewQueues[*acquisition](e.session)
-	e.latchPrefix = strings.ReplaceAll(e.session.ID, "-", "")[:16]
+	e.requestPrefix = strings.ReplaceAll(e.session.ID, "-", "")[:16]
 	e.resolver.init(e)
 	return e
 }

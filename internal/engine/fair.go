@@ -109,7 +109,7 @@ func (e *Engine) threadOf(field string) (next int64) {
 // Somebody elsewhere can have been faster: then the hand-off changes nothing, and the lock is
 // released. A release without time for an answer tries none, because the waiter would drop out of
 // the queue.
-func (fairOrder) nextLocked(r *release) (thread int64, may bool) {
+func (fairOrder) nextLocked(r *unlockCall) (thread int64, may bool) {
 	hold := r.hold
 	if held := hold.lock.Engine.fairHeld[hold.lock.Key]; hold.next == 0 && held != nil && held.holder == hold.holding {
 		return held.first, r.hasTime

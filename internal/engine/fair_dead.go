@@ -43,7 +43,7 @@ func (a *acquisition) removeDeadWaiters() (again bool) {
 	for _, field := range append([]string{before[0]}, a.silent(others[:min(len(others), scriptsAtOnce)])...) {
 		leaving = append(leaving, lua.Waiter{Owner: field, Wait: config.MaxLease}) // it takes all that it had left of its wait with it
 	}
-	c := change{engine: e, holding: a.holding, lock: a.lock, latch: e.latches.Add(1)}
+	c := change{engine: e, holding: a.holding, lock: a.lock, request: e.requests.Add(1)}
 	_, err := session.Call(&a.waiter.Limit, e.session, a.lock.Kind.Leave(c.target(), leaving))
 	return err == nil // otherwise it is tried again after the next answer
 }

@@ -48,15 +48,15 @@ func (r *resolver) leaveQueues(all []*settling) {
 			leaving[s.lock.Key] = append(leaving[s.lock.Key], s)
 		}
 	}
-	calls, latches := make([]lua.Call[lua.Leaving], len(queues)), make([]uint64, len(queues))
+	calls, requests := make([]lua.Call[lua.Leaving], len(queues)), make([]uint64, len(queues))
 	for i, q := range queues {
 		some := leaving[q]
 		waiters := make([]lua.Waiter, len(some))
 		for j, s := range some {
 			waiters[j] = lua.Waiter{Owner: s.queue.Kind.Field(s.owner().String()), Wait: s.aliveThere}
 		}
-		latches[i] = e.latches.Add(1)
-		c := change{engine: e, holding: some[0].holding, lock: some[0].queue, latch: latches[i]}
+		requests[i] = e.requests.Add(1)
+		c := change{engine: e, holding: some[0].holding, lock: some[0].queue, request: requests[i]}
 		calls[i] = c.lock.Kind.Leave(c.target(), waiters)
 	}
 	for i, result := range session.All(e.session, calls) {
@@ -65,7 +65,7 @@ func (r *resolver) leaveQueues(all []*settling) {
 			if s.err = result.Err; s.err == nil {
 				s.aliveFor = 0
 			} else if !fault.RanNothing(s.err) { // it can still arrive, when the owner waits again
-				s.doubts.Load().list[s.at].latch = latches[i]
+				s.doubts.Load().list[s.at].request = requests[i]
 			}
 		}
 		e.mu.Unlock()

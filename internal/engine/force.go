@@ -53,7 +53,7 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 // gets its latest time. That is at most Grace after the caller's deadline. limit ends the requests.
 func (e *Engine) sendForced(caller, limit context.Context, release func(latest int64) lua.Call[lua.Release]) (lua.Release, error) {
 	latest, over := int64(0), time.Time{}
-	for allowed := session.Grace / 2; ; allowed *= 2 {
+	for allowed := session.Overrun / 2; ; allowed *= 2 {
 		asked := time.Now()
 		answer, err := session.Call(limit, e.session, release(latest))
 		if err != nil && !fault.RanNothing(err) {
@@ -64,7 +64,7 @@ func (e *Engine) sendForced(caller, limit context.Context, release func(latest i
 		}
 		valid := allowed + time.Since(asked) // the next one may take as long as this one, and more
 		if end, ok := caller.Deadline(); ok {
-			valid = min(valid, time.Until(end)+session.Grace)
+			valid = min(valid, time.Until(end)+session.Overrun)
 		}
 		latest, over = answer.TooLate+valid.Milliseconds(), time.Now().Add(valid)
 	}

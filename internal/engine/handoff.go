@@ -128,7 +128,7 @@ func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *ac
 	})
 	granted := err == nil && answer.Acquired
 	from.concludeLocked(err, granted)
-	to.latch = from.latch // one request for both owners
+	to.request = from.request // one request for both owners
 	to.concludeLocked(err, granted)
 	if granted {
 		w.holding.aliveFor = 0

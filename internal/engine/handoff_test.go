@@ -171,10 +171,10 @@ func TestOwnSubscriptionIsNobodyElse(t *testing.T) {
 		sub.Leave()
 		hold, err := here.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
 		require.NoError(t, err)
-		r := &release{hold: hold}
+		r := &unlockCall{hold: hold}
 		_, err = r.begin(here.now())
 		require.NoError(t, err)
-		r.limit = here.session.GraceAfter(t.Context())
+		r.limit = here.session.OverrunAfter(t.Context())
 		var answer releaseReply
 		require.True(t, r.onServer(&answer))
 		r.limit.End()

@@ -173,7 +173,7 @@ func (e *Engine) inDoubt(name string) *holding {
 	defer e.mu.Unlock()
 	h := e.refHoldingLocked(l, ownership.Owner{Thread: ownership.NewThread()})
 	h.lastLeaseEnd = e.now() + time.Hour // for so long it is asked for
-	e.markInDoubtLocked(h, doubt{lock: l, latch: e.latches.Add(1)}, nil)
+	e.markInDoubtLocked(h, doubt{lock: l, request: e.requests.Add(1)}, nil)
 	e.unrefHoldingLocked(h)
 	return h
 }

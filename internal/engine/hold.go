@@ -36,7 +36,7 @@ type Hold struct {
 
 	leaseSet time.Duration // when its lease was set last
 	leaseEnd time.Duration // when its own lease ends, for the lease of shared holds; the record says what to trust
-	unlock   unlocking
+	unlock   unlockProgress
 	reported bool // it is older than the config's LongHold
 }
 

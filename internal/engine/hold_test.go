@@ -74,7 +74,7 @@ func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 	e.loseLocked(owner, fault.ErrLost)
 	require.Equal(t, newHoldingTable(), e.holdings)
 
-	u := &release{hold: hold}
+	u := &unlockCall{hold: hold}
 	_, err := u.begin(e.now())
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, u.holding.serverForgetsLocked(0), c.sent+lease)

@@ -102,16 +102,17 @@ func (l *Lock) usable(ctx context.Context, wait time.Duration) error {
 	return nil
 }
 
-// latch is the key that names a request. As in Redisson, it ends with 32 hexadecimal digits: half
-// of them are of the client's id, the others are the request's number, which begins with a one.
-func (l *Lock) latch(number uint64) string {
-	return string(l.appendLatch(make([]byte, 0, 128), number))
+// requestKey is the key that names a request. As in Redisson, it ends with 32 hexadecimal digits:
+// half of them are of the client's id, the others are the request's number, which begins with a
+// one.
+func (l *Lock) requestKey(number uint64) string {
+	return string(l.appendRequestKey(make([]byte, 0, 128), number))
 }
 
-func (l *Lock) appendLatch(b []byte, number uint64) []byte {
+func (l *Lock) appendRequestKey(b []byte, number uint64) []byte {
 	b = append(config.AppendPrefixed(b, config.UnlockLatchPrefix, l.Key), ':')
 	digits := binary.BigEndian.AppendUint64(make([]byte, 0, 8), 1<<60|number)
-	return hex.AppendEncode(append(b, l.Engine.latchPrefix...), digits)
+	return hex.AppendEncode(append(b, l.Engine.requestPrefix...), digits)
 }
 
 // publish is the command that notifies waiters of a release. A lock that is polled has none: all

@@ -19,7 +19,7 @@ type order interface {
 	// heldLocked is called when an owner has got a hold.
 	heldLocked(h *holding)
 	// nextLocked says for which thread's wait queue a hand-off is, if the release may try one.
-	nextLocked(r *release) (thread int64, may bool)
+	nextLocked(r *unlockCall) (thread int64, may bool)
 	// turnGoesOnLocked says whether the hand-offs in a row are still within their bounds.
 	turnGoesOnLocked(e *Engine, h *holding) bool
 	// takesTurns says whether the waiters stand in a line, see package line.
@@ -44,7 +44,7 @@ func (noOrder) aliveForLocked(*acquisition) time.Duration       { return 0 }
 func (noOrder) afterRefusal(*acquisition) bool                  { return false }
 func (noOrder) expectsOfferLocked(*acquisition) <-chan struct{} { return nil }
 func (noOrder) heldLocked(*holding)                             {}
-func (noOrder) nextLocked(*release) (thread int64, may bool)    { return 0, true }
+func (noOrder) nextLocked(*unlockCall) (thread int64, may bool) { return 0, true }
 func (noOrder) takesTurns() bool                                { return true }
 func (noOrder) repeatsReleases() bool                           { return false }
 

@@ -107,7 +107,7 @@ func TestLostPassedHoldIsReleasedUnderTheIDThatRedisHas(t *testing.T) {
 	lost := &Hold{lock: l, holding: passed, passes: 1, End: lifetime.End{Why: fault.ErrLost}}
 	e.unrefHoldingLocked(passed)
 	e.refHoldingLocked(l, ownership.Owner{Thread: thread})
-	u := &release{hold: lost}
+	u := &unlockCall{hold: lost}
 	_, err := u.begin(e.now())
 	require.NoError(t, err)
 	require.Equal(t, thread, u.holding.thread)

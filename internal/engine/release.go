@@ -26,44 +26,44 @@ type releaseReply struct {
 // onServer releases the hold on the server, and returns true if that has answered a release. If it
 // does not confirm, the owner is in doubt, which is no error here: Unlock waits for that to be
 // settled.
-func (r *release) onServer(answer *releaseReply) (answered bool) {
-	e := r.hold.lock.Engine
+func (u *unlockCall) onServer(answer *releaseReply) (answered bool) {
+	e := u.hold.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !r.slot.useRelocking(&r.limit, func() { answered = r.releaseOrHandOffRelocking(answer) }) {
-		e.releaseLaterLocked(r.holding, r.hold.lock, fault.OfRequest(errSlotBusy))
+	if !u.slot.useRelocking(&u.limit, func() { answered = u.releaseOrHandOffRelocking(answer) }) {
+		e.releaseLaterLocked(u.holding, u.hold.lock, fault.OfRequest(errSlotBusy))
 	}
 	return answered
 }
 
 // releaseOrHandOffRelocking hands the lock off to the next waiter of this process, or releases it
 // on the server. Needs the slot.
-func (r *release) releaseOrHandOffRelocking(answer *releaseReply) (answered bool) {
-	e := r.hold.lock.Engine
-	next, due := r.decideLocked()
+func (u *unlockCall) releaseOrHandOffRelocking(answer *releaseReply) (answered bool) {
+	e := u.hold.lock.Engine
+	next, due := u.decideLocked()
 	switch {
 	case !due:
 		return false
 	case next == nil:
-		return r.sendRelocking(&r.limit, answer)
+		return u.sendRelocking(&u.limit, answer)
 	}
 	now := e.now()
-	from, to := e.beginChangeLocked(now, r.holding, r.hold.lock, 0, 0), next.beginGrantLocked(now, 1, next.lease())
-	if e.handOffRelocking(&r.limit, &from, &to, next) {
+	from, to := e.beginChangeLocked(now, u.holding, u.hold.lock, 0, 0), next.beginGrantLocked(now, 1, next.lease())
+	if e.handOffRelocking(&u.limit, &from, &to, next) {
 		return false
 	}
 	// The hand-off may have used most of Unlock's time. The release gets the rest.
-	rest := session.Within(&r.limit, e.session.Timeouts.Rest)
+	rest := session.Within(&u.limit, e.session.Timeouts.Rest)
 	defer rest.End()
-	return r.sendRelocking(rest, answer)
+	return u.sendRelocking(rest, answer)
 }
 
 // decideLocked says whether a request is due, and to which waiter it hands the lock off, if any. It
 // passes the lock on where that needs no request. A hold that was lost is always released: the
 // record may not know what the server has of it.
-func (r *release) decideLocked() (next *acquisition, due bool) {
-	e, l, h := r.hold.lock.Engine, r.hold.lock, r.holding
-	if r.state == releasing && !r.sawLossLocked() && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode)) {
+func (u *unlockCall) decideLocked() (next *acquisition, due bool) {
+	e, l, h := u.hold.lock.Engine, u.hold.lock, u.holding
+	if u.state == releasing && !u.sawLossLocked() && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode)) {
 		return nil, false // the resolver or another call of the owner has released the hold already
 	}
 	if h.mayStillWorkLocked(l.Kind.Mode) {
@@ -73,13 +73,13 @@ func (r *release) decideLocked() (next *acquisition, due bool) {
 		e.releaseLaterLocked(h, l, nil)
 		return nil, false
 	}
-	if thread, may := l.order().nextLocked(r); may {
+	if thread, may := l.order().nextLocked(u); may {
 		next = e.offerToLocked(l, h, thread)
 	}
 	switch {
 	case next == nil:
-	case r.state == releasing && e.passLocked(r.hold, next):
-		r.advance(passedOn)
+	case u.state == releasing && e.passLocked(u.hold, next):
+		u.advance(passedOn)
 		return nil, false
 	case e.session.Timeouts.HandOff > e.cfg.Timeout: // replicas could take all of Unlock's time
 		next.endOfferLocked()
@@ -89,8 +89,8 @@ func (r *release) decideLocked() (next *acquisition, due bool) {
 }
 
 // beginRequestLocked begins the call's own release.
-func (r *release) beginRequestLocked() change {
-	e, l, h := r.hold.lock.Engine, r.hold.lock, r.holding
+func (u *unlockCall) beginRequestLocked() change {
+	e, l, h := u.hold.lock.Engine, u.hold.lock, u.holding
 	c := e.beginReleaseLocked(h, l)
 	if c.count == 0 && l.order().takesTurns() {
 		e.waiters.ReleasingLocked(l.waitKey(h.thread), &h.waiters, c.sent)
@@ -99,11 +99,11 @@ func (r *release) beginRequestLocked() change {
 }
 
 // sendRelocking sends the call's own release. Without an answer, the owner is in doubt.
-func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (answered bool) {
-	answer.change = r.beginRequestLocked()
-	e, c := r.hold.lock.Engine, &answer.change
+func (u *unlockCall) sendRelocking(limit context.Context, answer *releaseReply) (answered bool) {
+	answer.change = u.beginRequestLocked()
+	e, c := u.hold.lock.Engine, &answer.change
 	var err error
-	e.mu.Without(func() { err = r.request(limit, answer) })
+	e.mu.Without(func() { err = u.request(limit, answer) })
 	e.releasedLocked(c, answer.Release, err)
 	if err == nil && answer.Held && len(c.holding.holds) == 0 {
 		e.endTurnLocked(answer)
@@ -117,9 +117,9 @@ func (r *release) sendRelocking(limit context.Context, answer *releaseReply) (an
 }
 
 // request sends the release of answer.change, and fills in the rest of answer.
-func (r *release) request(limit context.Context, answer *releaseReply) (err error) {
-	s, c := r.hold.lock.Engine.session, &answer.change
-	answer.Release, answer.by, err = session.CallAndNode(limit, s, s.Timeouts.Release, c.releaseCall(&r.buffer))
+func (u *unlockCall) request(limit context.Context, answer *releaseReply) (err error) {
+	s, c := u.hold.lock.Engine.session, &answer.change
+	answer.Release, answer.by, err = session.CallAndNode(limit, s, s.Timeouts.Release, c.releaseCall(&u.buffer))
 	if fault.IsOtherThing(err) { // so the lock is gone
 		answer.Release, answer.by = lua.Release{}, nil
 		return nil
@@ -135,19 +135,19 @@ func (r *release) request(limit context.Context, answer *releaseReply) (err erro
 }
 
 // followUp does what is left after the answer to a release. That needs no slot.
-func (r *release) followUp(answer *releaseReply) error {
-	e, c, kind := r.hold.lock.Engine, &answer.change, r.hold.lock.Kind
+func (u *unlockCall) followUp(answer *releaseReply) error {
+	e, c, kind := u.hold.lock.Engine, &answer.change, u.hold.lock.Kind
 	if answer.Held && c.count == 0 { // other holds can be newer than a loss
-		r.advance(confirmed)
+		u.advance(confirmed)
 	}
 	if kind.Tidy != nil && len(answer.Hash) > 0 {
 		if tidy, due := kind.Tidy(c.target(), answer.Release); due {
-			_, _, _ = session.CallAndNode(&r.limit, e.session, e.session.Timeouts.Rest, tidy) // without it the others end later, by their TTL
+			_, _, _ = session.CallAndNode(&u.limit, e.session, e.session.Timeouts.Rest, tidy) // without it the others end later, by their TTL
 		}
 	}
 	e.guardReplication(c.holding, c.lock, answer.by, 0)
 	if answer.Crowded {
-		c.lock.sweepReaders(&r.limit, nil)
+		c.lock.sweepReaders(&u.limit, nil)
 	}
 	switch {
 	case !answer.Held && !c.repeats:

@@ -110,7 +110,7 @@ func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err er
 	e, h := r.lock.Engine, r.holding
 	defer func() {
 		if hold == nil && t.unanswered {
-			e.markInDoubtLocked(h, doubt{lock: r.lock, latch: c.latch}, nil) // an earlier try must not take it again
+			e.markInDoubtLocked(h, doubt{lock: r.lock, request: c.request}, nil) // an earlier try must not take it again
 		}
 		if hold == nil {
 			e.releaseLaterLocked(h, r.lock, nil)
@@ -144,7 +144,7 @@ func (r *resumption) awaitReturn(endUse func()) {
 		case <-s.Life.Done():
 		}
 	})
-	wait := session.Grace
+	wait := session.Overrun
 	if r.caller.Err() != nil { // the request has had its moment already
 		wait /= 2
 	}

@@ -91,9 +91,9 @@ func (r *resolver) block(all []*settling) error {
 	var modes []belief.Mode
 	for _, s := range all {
 		for _, d := range s.list {
-			if d.latch != 0 {
+			if d.request != 0 {
 				field := d.lock.Kind.Field(s.owner().String())
-				calls = append(calls, lua.Settle(s.lock.Key, d.lock.latch(d.latch), field, lifetime.BlockFor))
+				calls = append(calls, lua.Settle(s.lock.Key, d.lock.requestKey(d.request), field, lifetime.BlockFor))
 				of, modes = append(of, s), append(modes, d.lock.Kind.Mode)
 			}
 		}
@@ -156,10 +156,10 @@ func (s *settling) excessLocked(mode belief.Mode) *Lock {
 	}
 	count := s.countLocked(mode)
 	for _, d := range s.list {
-		if d.lock.Kind.Mode != mode || d.aliveFor > 0 && d.latch == 0 { // the latter is about the fair queue only
+		if d.lock.Kind.Mode != mode || d.aliveFor > 0 && d.request == 0 { // the latter is about the fair queue only
 			continue
 		}
-		if d.latch == 0 || s.counts[mode] > count || count == 0 && d.lock.order().repeatsReleases() {
+		if d.request == 0 || s.counts[mode] > count || count == 0 && d.lock.order().repeatsReleases() {
 			return d.lock
 		}
 	}

@@ -45,7 +45,7 @@ func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner
 	target.Field = c.lock.Field(from)
 	call := c.transferCall(target, to, ownership.IsTicket(from.Thread))
 	e.mu.Without(func() {
-		limit, failed := s.GraceAfter(ctx), s.NewFailures()
+		limit, failed := s.OverrunAfter(ctx), s.NewFailures()
 		defer limit.End()
 		for again := true; again; {
 			if t.Grant, t.err = s.Commit(&limit, s.Timeouts.Grant, call); t.err == nil {
@@ -93,9 +93,9 @@ func (c *change) suspend(pause func() bool) (again bool) {
 	e.scheduleLocked(h)
 	e.mu.Without(func() { again = pause() })
 	if again {
-		latch, note := c.latch, c.note // it is the same request
+		request, note := c.request, c.note // it is the same request
 		*c = e.beginChangeLocked(e.now(), h, c.lock, c.count, c.lease)
-		c.latch, c.note = latch, note
+		c.request, c.note = request, note
 	}
 	return again
 }
@@ -103,7 +103,7 @@ func (c *change) suspend(pause func() bool) (again bool) {
 // leaveInDoubtLocked concludes a change that may have had an effect that nobody wants.
 func (c *change) leaveInDoubtLocked(err error) {
 	c.mayHaveEffectLocked()
-	c.engine.markInDoubtLocked(c.holding, doubt{lock: c.lock, latch: c.latch}, err)
+	c.engine.markInDoubtLocked(c.holding, doubt{lock: c.lock, request: c.request}, err)
 }
 
 // Detach ends the hold, and leaves the lock to a ticket for a lease.
@@ -162,7 +162,7 @@ func (h *Hold) detachRelocking(ctx context.Context, keeper *holding, lease time.
 		return err
 	}
 	from, to := e.beginChangeLocked(now, owner, h.lock, 1, lease), e.beginChangeLocked(now, keeper, h.lock, 1, lease)
-	to.latch = from.latch // one request for both owners
+	to.request = from.request // one request for both owners
 	t := from.transferRelocking(ctx, owner.owner(), keeper.owner())
 	t.Grant, t.err = h.lock.busyIfString(t.Grant, t.err, true)
 	if t.err != nil && !t.unanswered {
@@ -252,7 +252,7 @@ func (l *Lock) releaseOf(t *ticket.Ticket) lua.Call[lua.Release] {
 // targetOf is for a request that is no change of a holding.
 func (l *Lock) targetOf(o ownership.Owner) kinds.Target {
 	return kinds.Target{
-		Key: l.Key, Latch: l.latch(l.Engine.latches.Add(1)), Channel: kinds.Channel(l.Key), Owner: o.String(), Field: l.Field(o),
+		Key: l.Key, Latch: l.requestKey(l.Engine.requests.Add(1)), Channel: kinds.Channel(l.Key), Owner: o.String(), Field: l.Field(o),
 		Publish: l.publish(), Strict: l.Engine.strict(), Literal: l.Engine.session.Servers.Literal(),
 	}
 }

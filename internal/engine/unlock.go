@@ -12,22 +12,22 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// unlocking is how far the calls of Unlock have got with a hold.
-type unlocking uint8
+// unlockProgress is how far the calls of Unlock have got with a hold.
+type unlockProgress uint8
 
 const (
-	notUnlocked unlocking = iota
-	unlockRuns            // a call is at work
-	unconfirmed           // it has returned, and the server had not confirmed the release
-	unlocked              // it has returned, and nothing is left to do
-	stopping              // the closing has ended the hold, and its work may still run
+	notUnlocked unlockProgress = iota
+	unlockRuns                 // a call is at work
+	unconfirmed                // it has returned, and the server had not confirmed the release
+	unlocked                   // it has returned, and nothing is left to do
+	stopping                   // the closing has ended the hold, and its work may still run
 )
 
-// release is one call of Unlock.
-type release struct {
+// unlockCall is one call of Unlock.
+type unlockCall struct {
 	hold    *Hold
 	holding *holding // that of the hold, or the owner's present one if the hold had ended before
-	state   releaseState
+	state   unlockState
 	slot    slotClaim // none for a call that is repeating
 	limit   session.CallLimit
 	buffer  lua.Buffer
@@ -35,36 +35,36 @@ type release struct {
 	losses  uint8 // of the holding in the hold's mode, when the call began
 }
 
-// releaseState is how far a call of Unlock is. The package comment has a drawing.
-type releaseState uint8
+// unlockState is how far a call of Unlock is. The package comment has a drawing.
+type unlockState uint8
 
 const (
-	releasing  releaseState = iota // it has ended a live hold, and has no proof of its release yet
-	passedOn                       // another call has the lock now, without a request
-	confirmed                      // its own request has released the owner's last hold of the mode
-	cleaningUp                     // the hold was lost: it releases what the server may still have
-	repeating                      // it waits for the release of an earlier call
+	releasing  unlockState = iota // it has ended a live hold, and has no proof of its release yet
+	passedOn                      // another call has the lock now, without a request
+	confirmed                     // its own request has released the owner's last hold of the mode
+	cleaningUp                    // the hold was lost: it releases what the server may still have
+	repeating                     // it waits for the release of an earlier call
 )
 
 // advance is the only writer of the state after the beginning.
-func (r *release) advance(to releaseState) {
-	if r.state == releasing {
-		r.state = to
+func (u *unlockCall) advance(to unlockState) {
+	if u.state == releasing {
+		u.state = to
 	}
 }
 
 // Unlock releases this hold, once.
 func (h *Hold) Unlock(ctx context.Context) error {
 	e, began := h.lock.Engine, h.lock.Engine.now()
-	r := &release{hold: h, hasTime: ctx.Err() == nil} // asked first, since the work's context ends with the hold
-	nested, err := r.begin(began)
+	u := &unlockCall{hold: h, hasTime: ctx.Err() == nil} // asked first, since the work's context ends with the hold
+	nested, err := u.begin(began)
 	if err != nil {
 		return err
 	}
 	left := unlocked
-	defer func() { r.end(left) }()
-	live := r.state == releasing
-	unsettled, err := r.run(ctx)
+	defer func() { u.end(left) }()
+	live := u.state == releasing
+	unsettled, err := u.run(ctx)
 	if unsettled != nil {
 		left, err = unconfirmed, notConfirmed(err, unsettled)
 	}
@@ -77,7 +77,7 @@ func (h *Hold) Unlock(ctx context.Context) error {
 	}
 	if live && (err != nil || e.session.Events.Wants(event.Released)) {
 		released := h.event(event.Released, began-h.since, err)
-		if r.state != passedOn {
+		if u.state != passedOn {
 			released.RoundTrip = e.now() - began
 		}
 		if released.IsLoss() {
@@ -92,8 +92,8 @@ func (h *Hold) Unlock(ctx context.Context) error {
 // begin lets the call begin, and ends the hold. From now on the watchdog does not renew for it,
 // because no renewal may be sent after the release. nested is false if a later hold of the same
 // owner goes on. Unless there is an error, run and end must follow.
-func (r *release) begin(now time.Duration) (nested bool, err error) {
-	h, e := r.hold, r.hold.lock.Engine
+func (u *unlockCall) begin(now time.Duration) (nested bool, err error) {
+	h, e := u.hold, u.hold.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if h.unlock == unlockRuns || h.unlock == unlocked {
@@ -104,17 +104,17 @@ func (r *release) begin(now time.Duration) (nested bool, err error) {
 		return false, err
 	}
 	before := h.unlock
-	r.holding, h.unlock = h.refHoldingLocked(), unlockRuns
+	u.holding, h.unlock = h.refHoldingLocked(), unlockRuns
 	if before == unconfirmed {
-		r.state = repeating
+		u.state = repeating
 		return true, nil
 	}
 	e.loseExpiredLocked(h.holding, now)
 	nested = h.Why != nil || h.holding.holds[len(h.holding.holds)-1] == h
 	if !h.endLocked() {
-		r.state = cleaningUp
+		u.state = cleaningUp
 	}
-	r.losses, r.slot = r.holding.losses[h.mode()], r.holding.claimSlotLocked()
+	u.losses, u.slot = u.holding.losses[h.mode()], u.holding.claimSlotLocked()
 	return nested, nil
 }
 
@@ -134,39 +134,39 @@ func (h *Hold) refHoldingLocked() *holding {
 }
 
 // end ends the call, and leaves the hold in a state.
-func (r *release) end(left unlocking) {
-	e := r.hold.lock.Engine
+func (u *unlockCall) end(left unlockProgress) {
+	e := u.hold.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r.hold.unlock = left
-	e.unrefHoldingLocked(r.holding)
+	u.hold.unlock = left
+	e.unrefHoldingLocked(u.holding)
 	e.session.FinishLocked()
 }
 
 // run releases the hold on the server, and waits until that is confirmed. unsettled is why it is
 // not.
-func (r *release) run(ctx context.Context) (unsettled, err error) {
-	h, e := r.hold, r.hold.lock.Engine
-	if r.state == releasing {
+func (u *unlockCall) run(ctx context.Context) (unsettled, err error) {
+	h, e := u.hold, u.hold.lock.Engine
+	if u.state == releasing {
 		h.EndWork()
-		after, end := lifetime.AfterWork(ctx, h.caller, r.hasTime)
+		after, end := lifetime.AfterWork(ctx, h.caller, u.hasTime)
 		defer end()
 		ctx = after
 	}
-	r.limit = e.session.ForRelease(ctx)
-	defer r.limit.End()
+	u.limit = e.session.ForRelease(ctx)
+	defer u.limit.End()
 	var answer releaseReply
-	if r.state != repeating && r.onServer(&answer) {
-		err = r.followUp(&answer)
+	if u.state != repeating && u.onServer(&answer) {
+		err = u.followUp(&answer)
 	}
-	if r.state == passedOn { // what is in doubt from now on is the next hold
+	if u.state == passedOn { // what is in doubt from now on is the next hold
 		return nil, nil
 	}
 	if loss := h.Loss(); loss != nil { // begin has made sure that it does not change any more
 		err = loss
 	}
-	unsettled = e.awaitSettled(&r.limit, r.holding)
-	if err == nil && r.state == releasing && r.sawLoss() {
+	unsettled = e.awaitSettled(&u.limit, u.holding)
+	if err == nil && u.state == releasing && u.sawLoss() {
 		err = errHolderGone
 	}
 	return unsettled, e.explain(err)
@@ -184,11 +184,11 @@ func notConfirmed(err, unsettled error) error {
 // sawLossLocked says whether the server was found without the owner's holds of the mode since the
 // call began. The hold of this call had ended by then, so nobody has told it. A count of 0 in the
 // record is no proof of a release then.
-func (r *release) sawLossLocked() bool { return r.holding.losses[r.hold.mode()] != r.losses }
+func (u *unlockCall) sawLossLocked() bool { return u.holding.losses[u.hold.mode()] != u.losses }
 
-func (r *release) sawLoss() bool {
-	mu := r.hold.lock.Engine.mu
+func (u *unlockCall) sawLoss() bool {
+	mu := u.hold.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
-	return r.sawLossLocked()
+	return u.sawLossLocked()
 }

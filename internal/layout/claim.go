@@ -47,10 +47,10 @@ func (c Claim) with(newer Claim) Claim {
 // compare ranks claims to one slot: the higher epoch has it. Within an epoch that is the master
 // which a majority names, or else the one that has slots already.
 func (c Claim) compare(other Claim) int {
-	return cmp.Or(cmp.Compare(c.Epoch, other.Epoch), cmp.Compare(c.standing(), other.standing()))
+	return cmp.Or(cmp.Compare(c.Epoch, other.Epoch), cmp.Compare(c.support(), other.support()))
 }
 
-func (c Claim) standing() int {
+func (c Claim) support() int {
 	switch {
 	case c.majority:
 		return 2

@@ -126,7 +126,7 @@ func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try fu
 		defer s.Mu.Unlock()
 		s.FinishLocked()
 	}()
-	limit := s.GraceAfter(ctx)
+	limit := s.OverrunAfter(ctx)
 	defer limit.End()
 	failed := s.NewFailures()
 	for err = try(&limit); err != nil && repeatable(err) && failed.Pause(ctx, err, nil, s.Life.Done()); {

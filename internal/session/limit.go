@@ -8,15 +8,15 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
-// Grace is how long a call goes on after its caller's context or wait limit has ended: for the
+// Overrun is how long a call goes on after its caller's context or wait limit has ended: for the
 // answer that is on its way, and to give back what that grants. The rest goes on in the background.
-const Grace = 50 * time.Millisecond
+const Overrun = 50 * time.Millisecond
 
 // Limit is the context of a call's requests, or of one of them. A real context is expensive, so it
 // makes one only when Done, Err or Value is called. Most requests are answered before that.
 type Limit struct {
 	parent context.Context
-	caller context.Context // the limit ends at most Grace after it; nil: there is none
+	caller context.Context // the limit ends at most Overrun after it; nil: there is none
 	until  time.Duration   // after start; 0: there is no such time
 	made   atomic.Pointer[realContext]
 	rank   conn.Rank // of the requests
@@ -37,14 +37,14 @@ type CallLimit struct {
 	first Limit
 }
 
-// GraceAfter returns the context for the requests of a call. It ends at most Grace after ctx, or
-// with the client. Call End after the last request. It is a value, so that a call can have it in a
-// struct of its own.
-func (s *Session) GraceAfter(ctx context.Context) CallLimit {
+// OverrunAfter returns the context for the requests of a call. It ends at most Overrun after ctx,
+// or with the client. Call End after the last request. It is a value, so that a call can have it in
+// a struct of its own.
+func (s *Session) OverrunAfter(ctx context.Context) CallLimit {
 	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx}}
 }
 
-// ForRelease is GraceAfter for a release that begins now. It also ends after one command timeout.
+// ForRelease is OverrunAfter for a release that begins now. It also ends after one command timeout.
 // Its requests do not wait behind those of acquisitions when a server is slow.
 func (s *Session) ForRelease(ctx context.Context) CallLimit {
 	until := time.Since(start) + s.Config.Timeout
@@ -92,7 +92,7 @@ func (l *Limit) newContext() *realContext {
 		return &realContext{ctx, cancel}
 	}
 	// The end of the caller's context may be noticed late, by Unwatched.
-	unwatch := context.AfterFunc(l.caller, func() { time.AfterFunc(Grace-conn.Unwatched, cancel) })
+	unwatch := context.AfterFunc(l.caller, func() { time.AfterFunc(Overrun-conn.Unwatched, cancel) })
 	return &realContext{ctx, func() { unwatch(); cancel() }}
 }
 

@@ -16,7 +16,7 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 		life, end := context.WithCancel(t.Context())
 		defer end()
 		caller, leave := context.WithCancel(t.Context())
-		limit := (&Session{Life: life}).GraceAfter(caller)
+		limit := (&Session{Life: life}).OverrunAfter(caller)
 		defer limit.End()
 		request := Within(&limit, time.Hour)
 		defer request.End()
@@ -27,14 +27,14 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 		require.NoError(t, request.Err(), "an answer on its way can still come")
 		<-request.Done()
 		require.ErrorIs(t, request.Err(), context.Canceled)
-		require.LessOrEqual(t, time.Since(left), Grace)
+		require.LessOrEqual(t, time.Since(left), Overrun)
 	})
 }
 
 // Acquisitions can be so many that a slow server's connection has no room for more requests.
 func TestReleaseDoesNotWaitBehindAcquisitions(t *testing.T) {
 	s := &Session{Life: t.Context()}
-	acquisition, release := s.GraceAfter(t.Context()), s.ForRelease(t.Context())
+	acquisition, release := s.OverrunAfter(t.Context()), s.ForRelease(t.Context())
 	for limit, rank := range map[*CallLimit]conn.Rank{&acquisition: conn.Usual, &release: conn.Urgent} {
 		request := Within(limit, time.Hour)
 		require.Equal(t, rank, conn.RankOf(request))
@@ -62,7 +62,7 @@ func TestRequestEndsAtTheFirstOfItsTimes(t *testing.T) {
 }
 
 func TestEachRequestOfACallHasALimitOfItsOwn(t *testing.T) {
-	call := (&Session{Life: t.Context()}).GraceAfter(t.Context())
+	call := (&Session{Life: t.Context()}).OverrunAfter(t.Context())
 	defer call.End()
 	first := Within(&call, time.Hour)
 	first.End()
@@ -85,7 +85,7 @@ func BenchmarkLimit(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				call := s.GraceAfter(b.Context())
+				call := s.OverrunAfter(b.Context())
 				request := Within(&call, time.Second)
 				if standard {
 					request.Done() // makes the contexts of both

@@ -38,7 +38,7 @@ func (s *Session) UseTicket(ctx context.Context, key string, use func() error) e
 
 // confirmMaster returns why a write to the master of a key would not count.
 func (s *Session) confirmMaster(ctx context.Context, key string) error {
-	limit := s.GraceAfter(ctx)
+	limit := s.OverrunAfter(ctx)
 	defer limit.End()
 	one := Within(&limit, s.Timeouts.Grant)
 	defer one.End()

@@ -101,7 +101,7 @@ func (s *Session) waitUntil(ctx context.Context, condition func() bool) bool {
 // Drain ends the acquisitions below a standing with fault.ErrClosed, also those that wait. It waits
 // for the holds to be released and the requests in doubt to be settled, and then it closes.
 //
-// When ctx ends first, it closes at once and returns ctx's error. It returns at most Grace after
+// When ctx ends first, it closes at once and returns ctx's error. It returns at most Overrun after
 // that: the clean-up goes on in the background, and Close waits for it.
 func (s *Session) Drain(ctx context.Context, least Standing) error {
 	s.Mu.Lock()
@@ -140,7 +140,7 @@ func (c Counts) abandoned(why error) error {
 	return fmt.Errorf("closed with %d holds and %d requests in doubt left, which expire by themselves: %w", c.Holds, c.InDoubt, why)
 }
 
-// awaitCleanUp returns at most Grace after the end of ctx.
+// awaitCleanUp returns at most Overrun after the end of ctx.
 func (s *Session) awaitCleanUp(ctx context.Context) (done bool) {
 	select {
 	case <-s.done:
@@ -150,7 +150,7 @@ func (s *Session) awaitCleanUp(ctx context.Context) (done bool) {
 	select {
 	case <-s.done:
 		return true
-	case <-time.After(Grace):
+	case <-time.After(Overrun):
 		return false
 	}
 }

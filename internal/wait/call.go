@@ -64,11 +64,11 @@ type Outcome struct {
 // Failure is the outcome of an attempt that has ended with an error.
 func Failure(err error) Outcome { return Outcome{Result: Failed, Err: err} }
 
-// ttlLeft is the TTL, less the time since the request. The first session.Grace is not counted:
+// ttlLeft is the TTL, less the time since the request. The first session.Overrun is not counted:
 // otherwise each waiter would ask a moment too early.
 func (o Outcome) ttlLeft(now time.Duration) time.Duration {
 	if o.TTL <= 0 { // there is none
 		return o.TTL
 	}
-	return max(o.TTL-max(now-o.Sent-session.Grace, 0), 0)
+	return max(o.TTL-max(now-o.Sent-session.Overrun, 0), 0)
 }

@@ -30,8 +30,8 @@
 //	 └───────────────────────► Gone ◄──────────────────────────┘ after it has left
 //
 // A waiter whose context ends leaves the queue at once, so it gets no new offer. If an offer is
-// under way, [Waiter.Leave] waits for it, until session.Grace after the context has ended. Then one
-// of two things is true:
+// under way, [Waiter.Leave] waits for it, until session.Overrun after the context has ended. Then
+// one of two things is true:
 //
 //   - The waiter is Served. Its call collects what it got, and returns it or gives it back.
 //   - The waiter is Gone. If the offer still succeeds, who made it sees that, and gives it back.

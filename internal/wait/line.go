@@ -228,7 +228,7 @@ func (qs *Queues[C]) forgetEntryLocked(p *place) (leave *lua.LineTerms) {
 // costs the others a grace period.
 func (qs *Queues[C]) leaveLineLocked(p *place) {
 	if leave := qs.forgetEntryLocked(p); leave != nil {
-		qs.session.AfterCallLocked(session.Grace+4*qs.trip, func(limit context.Context) {
+		qs.session.AfterCallLocked(session.Overrun+4*qs.trip, func(limit context.Context) {
 			_, _ = session.Call(limit, qs.session, lua.LineLeave(leave))
 		})
 	}
@@ -337,7 +337,7 @@ func (w *Waiter[C]) setTimes() {
 		left = min(left, w.terms.Within)
 	}
 	if left < line.Never/2 {
-		w.end = w.began + left - min(left/4, session.Grace)
+		w.end = w.began + left - min(left/4, session.Overrun)
 	}
 }
 

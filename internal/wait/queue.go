@@ -215,7 +215,7 @@ func (w *Waiter[C]) GotLocked(holder *Owner[C], now time.Duration) {
 // and the first waiter would ask before the client knows that its turn has ended.
 func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now time.Duration) {
 	if q := qs.byKey[key]; q != nil {
-		q.holder, q.askAt = holder, now+session.Grace
+		q.holder, q.askAt = holder, now+session.Overrun
 	}
 }
 

@@ -84,7 +84,7 @@ func (w *Waiter[C]) nextPollUnheard() time.Duration {
 	w.session.Mu.Unlock()
 	delay -= rand.N(delay / 5)
 	if end, limited := w.ctx.Deadline(); limited {
-		if last := time.Until(end) - w.trip - session.Grace; last > session.Grace {
+		if last := time.Until(end) - w.trip - session.Overrun; last > session.Overrun {
 			delay = min(delay, last)
 		}
 	}

@@ -42,7 +42,7 @@ func TestWaiterThatLeavesDuringAnOfferIsServedOrGone(t *testing.T) {
 			cancel()
 			time.AfterFunc(c.takes, func() { w.locked(func() { w.EndOfferLocked(c.succeeds && w.StateLocked() != Gone) }) })
 			w.Leave(ctx.Err())
-			require.LessOrEqual(t, qs.session.Now(), min(c.takes, session.Grace), name)
+			require.LessOrEqual(t, qs.session.Now(), min(c.takes, session.Overrun), name)
 			time.Sleep(time.Minute)
 			w.locked(func() {
 				require.Nil(t, qs.FirstLocked(order), name)

@@ -69,7 +69,7 @@ func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, terms T
 	if terms.Wait > 0 {
 		w.ctx, w.cancel = context.WithTimeout(caller, terms.Wait) //nolint:gosec // End cancels it
 	}
-	w.Limit = w.session.GraceAfter(w.ctx)
+	w.Limit = w.session.OverrunAfter(w.ctx)
 	w.setTimes()
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Wish is what a call waits for.
-type Wish struct {
+// Terms say what a call waits for.
+type Terms struct {
 	// Permits is how many it wants. With 0 it takes nothing, and all waiters get it together: a
 	// latch.
 	Permits int
@@ -22,15 +22,15 @@ type Wish struct {
 	Taker     Taker
 }
 
-// Taker makes the requests of a Wish.
+// Taker makes the requests of a call that waits.
 type Taker interface {
 	// Ask sends one attempt. An error that is none of a request ends the call.
 	Ask(limit context.Context, a *Attempt) (lua.Grant, error)
 	// Accept is called after a grant that is still wanted. After an error it is not kept.
 	Accept() error
-	// Abandon is called when the call fails. It returns the errand that gives back what the
+	// Abandon is called when the call fails. It returns the background retry that gives back what the
 	// attempts may have got, or nil.
-	Abandon() *Errand
+	Abandon() *BackgroundRetry
 }
 
 // Attempt says whom one request of a Taker must let go first.
