@@ -31,11 +31,11 @@ type target struct {
 	beside time.Duration // see renewal
 }
 
-// lag is by how much the server's clock may be behind; negative: by any time.
+// lag is by how much the server's clock may be behind the client's; negative: by any time.
 //
-// A change under way can run after the renewal, and set its lease anew. The caller's time in it is
-// old by then, so that lease begins by the server's clock alone. A JVM with the caller's clock
-// would end it early by as much as the server is behind.
+// An Extend that is under way can run after the renewal, and set the lease anew. The client's time
+// in that request is old by then, so the lease begins by the server's clock alone. If the server is
+// 2 s behind, a JVM with the client's clock ends the permit 2 s early.
 func (t target) lag() time.Duration {
 	if t.beside == forEver || t.lease == 0 {
 		return -1
@@ -43,8 +43,8 @@ func (t target) lag() time.Duration {
 	return t.beside / 10
 }
 
-// trustLocked is for how long a hold can trust the renewal. Nobody knows whether that or a change
-// comes last.
+// trustLocked is for how long a hold can trust the renewal. Nobody knows whether the renewal or a
+// change of the lease runs last.
 func (t target) trustLocked(h *hold) time.Duration {
 	trust := h.semaphore.trust(t.lease)
 	if most := h.renewal.most; most != forEver {

@@ -237,7 +237,7 @@ type wire struct {
 	// alone: it has one request at a time, which reads its reply by itself. That saves two switches
 	// between goroutines, a third of the time on a fast network. Otherwise many requests share it.
 	alone    bool
-	host     string // see [connection.host]
+	host     string // see [Conn.host]
 	protocol protocol
 	unwatch  func() bool // ends the watch that closes it with the node
 	born     time.Time

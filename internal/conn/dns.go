@@ -12,13 +12,15 @@ import (
 var addressesOf func(host string) []netip.Addr
 
 // ReplaceDNS has every topology look up names with a function. It is for tests, which call it
-// before they open a client.
+// before they open a client. A Config.Dialer would not do: with one, the client does not follow the
+// hosts of a name.
 func ReplaceDNS(lookUp func(host string) []netip.Addr) { addressesOf = lookUp }
 
 // inMemory has the servers of package redlatchtest, by address.
 var inMemory sync.Map // of func(context.Context) (net.Conn, error)
 
-// ConnectTo has every topology connect to an address with a function, until forget is called.
+// ConnectTo has every topology connect to an address with a function, until forget is called. A
+// Config.Dialer would not do: the URL of a redlatchtest.Server must work in any configuration.
 func ConnectTo(address string, connect func(context.Context) (net.Conn, error)) (forget func()) {
 	inMemory.Store(address, connect)
 	return func() { inMemory.Delete(address) }

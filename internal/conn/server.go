@@ -117,7 +117,7 @@ func (s *Server) NotSent(err error) error { return &NotSentError{s.address, s.se
 func (s *Server) Conn(ctx context.Context) (*Conn, error) { return s.requests.conn(ctx) }
 
 // AcquireLone gives a lone request the connection on which it reads its reply by itself, if there
-// is one already. The caller must call releaseLone after the request.
+// is one already. The caller must call ReleaseLone after the request.
 //
 // Nobody reads on that connection while there is no request, so it does not notice that the server
 // has closed it. The shared one does. So a connection that is older than the shared one is not

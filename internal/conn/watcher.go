@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-const soon = 5 * time.Millisecond // see watcher.look
+const soon = 5 * time.Millisecond // see Watcher.look
 
 // Unwatched is for how long the end of a request's context can go unnoticed.
 const Unwatched = 2 * soon
@@ -43,7 +43,7 @@ type RequestContext struct {
 	unwatch func() bool     // ends that
 }
 
-// Begin is called when a request begins. The caller must call end after it.
+// Begin is called when a request begins. The caller must call End after it.
 func (w *Watcher) Begin(ctx context.Context) *RequestContext {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -90,7 +90,7 @@ func (r *RequestContext) age() time.Duration {
 }
 
 // expire is called when the request's own context has ended. The next request on the connection
-// must not notice, so it does nothing after end.
+// must not notice, so it does nothing after End.
 func (r *RequestContext) expire() {
 	w := r.watcher
 	w.mu.Lock()

@@ -251,7 +251,8 @@ func (w *waiter) RightLocked() wait.Right {
 // AfterRefusal is part of wait.Call.
 func (*waiter) AfterRefusal() bool { return false }
 
-// ExpectsOfferLocked is part of wait.Call. Permits always pass through Redis.
+// ExpectsOfferLocked is part of wait.Call. A waiter for permits listens at once, although a
+// hand-off may serve it.
 func (*waiter) ExpectsOfferLocked() <-chan struct{} { return nil }
 
 // Channel is part of wait.Call.

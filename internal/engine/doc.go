@@ -14,6 +14,11 @@
 //   - Resume: [Engine.Resume] → run → takeRelocking → transferRelocking, which sends the kind's
 //     Transfer; it has no waiter
 //
+// A script goes through package session, which gives it a time limit, to package topology, which
+// finds its master. There it takes one of three connections of a conn.Server: the exclusive one if
+// it is a grant that replicas must acknowledge (topology.Commit), the lone one if no other request
+// is open, and else the shared one.
+//
 // Only scripts delete a lock's key, and Redis itself when the lease is over. The release script
 // deletes it when the count is 0: see lua/release.lua for the plain lock.
 //

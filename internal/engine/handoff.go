@@ -65,7 +65,7 @@ func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
 }
 
 func canPassLocked(now time.Duration, last *Hold, to *acquisition) bool {
-	h, mode, cfg := last.holding, last.mode(), &last.lock.Engine.session.Config
+	h, mode, cfg := last.holding, last.mode(), last.lock.Engine.cfg
 	switch {
 	case !last.lock.Kind.Passes, h.passes >= ownership.MaxPasses:
 		return false

@@ -7,7 +7,7 @@ import (
 )
 
 // order says who gets a lock next. It is all that a fair lock does differently in the engine: see
-// fair.go. Every other kind has noOrder.
+// fair.go. Every other kind has lineOrder.
 type order interface {
 	// askEvery is the longest sleep of a waiter; 0: the fallback poll is enough.
 	askEvery(a *acquisition) time.Duration
@@ -33,21 +33,21 @@ func (l *Lock) order() order {
 	if l.Kind.Queues() {
 		return fairOrder{}
 	}
-	return noOrder{}
+	return lineOrder{}
 }
 
-// noOrder: Redis gives the lock to whoever asks first. The line decides who asks.
-type noOrder struct{}
+// lineOrder: the lock has no queue of Redisson. The line orders the waiting Go processes.
+type lineOrder struct{}
 
-func (noOrder) askEvery(*acquisition) time.Duration             { return 0 }
-func (noOrder) aliveForLocked(*acquisition) time.Duration       { return 0 }
-func (noOrder) afterRefusal(*acquisition) bool                  { return false }
-func (noOrder) expectsOfferLocked(*acquisition) <-chan struct{} { return nil }
-func (noOrder) heldLocked(*holding)                             {}
-func (noOrder) nextLocked(*unlockCall) (thread int64, may bool) { return 0, true }
-func (noOrder) takesTurns() bool                                { return true }
-func (noOrder) repeatsReleases() bool                           { return false }
+func (lineOrder) askEvery(*acquisition) time.Duration             { return 0 }
+func (lineOrder) aliveForLocked(*acquisition) time.Duration       { return 0 }
+func (lineOrder) afterRefusal(*acquisition) bool                  { return false }
+func (lineOrder) expectsOfferLocked(*acquisition) <-chan struct{} { return nil }
+func (lineOrder) heldLocked(*holding)                             {}
+func (lineOrder) nextLocked(*unlockCall) (thread int64, may bool) { return 0, true }
+func (lineOrder) takesTurns() bool                                { return true }
+func (lineOrder) repeatsReleases() bool                           { return false }
 
-func (noOrder) turnGoesOnLocked(e *Engine, h *holding) bool {
-	return lifetime.TurnGoesOn(&e.session.Config, e.now()-h.turnBegan, int(h.handOffs))
+func (lineOrder) turnGoesOnLocked(e *Engine, h *holding) bool {
+	return lifetime.TurnGoesOn(e.cfg, e.now()-h.turnBegan, int(h.handOffs))
 }

@@ -27,8 +27,10 @@ func (e *Engine) endTurnLocked(answer *releaseReply) {
 		return
 	}
 	now := e.now()
-	// The others' time ends only with a release, so they get three quarters of a single section. They
-	// have no hand-offs, so they get a part of what these have saved: up to one and a half turns.
+	// length is the time that each waiting Java process gets in return for this turn. Java's time
+	// ends only with a release, so it runs over: after a single hold of 16 ms, Java gets 12 ms. Java
+	// has no hand-offs, so each hand-off here adds a sixteenth of the turn, up to one and a half
+	// turns.
 	length := (now - c.holding.turnBegan) / 16 * time.Duration(12+min(c.holding.handOffs, 12))
 	r := wait.Release{Length: length, Sent: c.sent, Listeners: answer.Receivers - answer.own}
 	r.Side.Kind, r.Side.Variant = c.lock.Kind.Name, c.lock.Kind.Variant

@@ -13,7 +13,8 @@ import (
 const Overrun = 50 * time.Millisecond
 
 // Limit is the context of a call's requests, or of one of them. A real context is expensive, so it
-// makes one only when Done, Err or Value is called. Most requests are answered before that.
+// makes one only when Done, Err or Value is called. Most requests are answered before that, because
+// conn.Watcher keeps rueidis from calling them in the first milliseconds.
 type Limit struct {
 	parent context.Context
 	caller context.Context // the limit ends at most Overrun after it; nil: there is none

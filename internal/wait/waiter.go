@@ -119,8 +119,12 @@ func (w *Waiter[C]) attempt() Outcome {
 	}
 }
 
-// TryOnce makes a single attempt, and returns fault.ErrNotAcquired if it is Busy. It repeats one
-// that says nothing about the lock, and once more if the master was replaced meanwhile.
+// TryOnce waits for no holder, and returns fault.ErrNotAcquired if the lock is Busy. It repeats an
+// attempt that says nothing about the lock, once for each of these reasons:
+//
+//   - the connection broke, or Call.AfterRefusal has removed the obstacle
+//   - the connection broke again, and the master was replaced meanwhile
+//   - what an earlier call of this client has left was in the way
 func (w *Waiter[C]) TryOnce() error {
 	o := w.attempt()
 	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) {
