@@ -38,6 +38,7 @@ type Attempt struct {
 	// Line is for lua.InLine.
 	Line lua.LineTerms
 	// Reservation makes it leave permits to an older waiter of a release that has no line. It never
-	// reserves any itself.
+	// reserves any itself. Without it, such a waiter for several permits starves beside clients
+	// that keep taking single ones.
 	Reservation lua.Reservation
 }
