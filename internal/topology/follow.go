@@ -169,7 +169,7 @@ func (t *Topology) refresh(ctx context.Context) (changed bool, err error) {
 	}
 	t.retire(d.Masters)
 	if t.Clustered() {
-		t.askOtherWay(ctx)
+		t.probeOtherMode(ctx)
 	}
 	return changed, err
 }

@@ -145,7 +145,7 @@ func (t *Topology) probeChannel(ctx context.Context, n *Node, channel string) er
 	if err != nil {
 		return err
 	}
-	for _, sharded := range t.configuredWays(t.layout.Load(), channel).each() {
+	for _, sharded := range t.configuredMode(t.layout.Load(), channel).each() {
 		switch command, err := tryChannel(ctx, link, channel, sharded); {
 		case reply.Of(err).Kind == reply.Forbidden:
 			t.log.Warn("the user's ACL refuses the messages of locks, so only spin locks work in full; for the others grant "+
@@ -186,7 +186,7 @@ const spread = 24
 func (t *Topology) probeSlots(ctx context.Context, n *Node) (err error) {
 	if t.proxied, err = t.servesAllSlots(ctx, n); t.proxied {
 		t.log.Info("the server keeps its keys in the slots of a cluster; renewals are grouped by these", "server", n.address)
-		t.askOtherWay(ctx)
+		t.probeOtherMode(ctx)
 	}
 	return err
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// askSharded is how often a master is asked again whether it knows sharded messages: it can be
-// upgraded and keep its address.
-const askSharded = time.Minute
+// shardedProbeInterval is how often a master is asked again whether it knows sharded messages: it
+// can be upgraded and keep its address.
+const shardedProbeInterval = time.Minute
 
 // sharded says for each master how its messages travel (wire-protocol.md §2). The servers of a
 // cluster can be of different versions, so each is asked. One that can't answer yet is taken to be
@@ -24,7 +24,7 @@ func (t *Topology) sharded(ctx context.Context, masters []*Node) []bool {
 		return sharded
 	}
 	if mode == config.ShardedSubscriptionAuto {
-		t.askWhoShards(ctx, masters)
+		t.probeSharded(ctx, masters)
 	}
 	others := true
 	for _, knows := range t.shards {
@@ -37,15 +37,15 @@ func (t *Topology) sharded(ctx context.Context, masters []*Node) []bool {
 	return sharded
 }
 
-// askWhoShards brings t.shards up to date.
-func (t *Topology) askWhoShards(ctx context.Context, masters []*Node) {
+// probeSharded brings t.shards up to date.
+func (t *Topology) probeSharded(ctx context.Context, masters []*Node) {
 	maps.DeleteFunc(t.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
 	patience := askGrace
 	if len(t.shards) == 0 {
 		patience = t.cfg.Timeout
 	}
 	due := masters
-	if time.Since(t.shardsAsked) < askSharded {
+	if time.Since(t.shardsAsked) < shardedProbeInterval {
 		due = slices.DeleteFunc(slices.Clone(masters), func(n *Node) bool { _, answered := t.shards[n]; return answered })
 	} else {
 		t.shardsAsked = time.Now()

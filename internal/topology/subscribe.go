@@ -12,7 +12,7 @@ import (
 // PublishCommands are the commands that publish a lock's messages, in one word of a script's
 // arguments (wire-protocol.md §2). They are those that the lock's master knows.
 func (t *Topology) PublishCommands(key string) string {
-	return [...]string{plainWay: "PUBLISH", shardedWay: "SPUBLISH", bothWays: "SPUBLISH PUBLISH"}[t.waysOf(t.layout.Load(), key)]
+	return [...]string{plainMode: "PUBLISH", shardedMode: "SPUBLISH", bothModes: "SPUBLISH PUBLISH"}[t.modeOf(t.layout.Load(), key)]
 }
 
 // Subscription is a waiter's membership of a channel, on the node that serves the channel's slot.
@@ -20,8 +20,8 @@ func (t *Topology) PublishCommands(key string) string {
 type Subscription struct {
 	topology *Topology
 	channel  string
-	node     *Node // nil: nobody served the slot
-	ways     ways  // how the node's messages travelled then
+	node     *Node      // nil: nobody served the slot
+	mode     pubSubMode // how the node's messages travelled then
 	wake     chan struct{}
 	parts    []*pubsub.Subscription // one, or two where messages come both ways
 }
@@ -34,11 +34,11 @@ func (t *Topology) Join(channel string) *Subscription { return t.JoinReading(cha
 // Where they come both ways, read gets some of them twice.
 func (t *Topology) JoinReading(channel string, read func(message string)) *Subscription {
 	s := &Subscription{topology: t, channel: channel, wake: make(chan struct{}, 1)}
-	if s.node, s.ways = t.serving(channel); s.node == nil {
+	if s.node, s.mode = t.serving(channel); s.node == nil {
 		t.RequestRefresh()
 		return s
 	}
-	for _, sharded := range s.ways.each() {
+	for _, sharded := range s.mode.each() {
 		if hub := s.node.hub(sharded); hub != nil {
 			s.parts = append(s.parts, hub.JoinReading(channel, s.wake, read))
 		}
@@ -70,9 +70,9 @@ func (t *Topology) Subscribed(channel string) int {
 }
 
 // serving gives the node of a channel, and how its messages travel.
-func (t *Topology) serving(channel string) (*Node, ways) {
+func (t *Topology) serving(channel string) (*Node, pubSubMode) {
 	l := t.layout.Load()
-	return l.master(l.slot(channel)), t.waysOf(l, channel)
+	return l.master(l.slot(channel)), t.modeOf(l, channel)
 }
 
 // Wake receives when there may be something to try for; see pubsub.Subscription.
@@ -107,8 +107,8 @@ func (s *Subscription) Err() error {
 // Stale says whether the channel must be joined anew: its slot has another master, or the node was
 // given up, or its messages travel in another way now.
 func (s *Subscription) Stale() bool {
-	n, ways := s.topology.serving(s.channel)
-	return len(s.parts) == 0 || s.node != n || s.ways != ways || s.SentElsewhere()
+	n, mode := s.topology.serving(s.channel)
+	return len(s.parts) == 0 || s.node != n || s.mode != mode || s.SentElsewhere()
 }
 
 // SentElsewhere says whether the node says that another one serves the channel.

@@ -20,15 +20,15 @@ import (
 
 // Topology is the servers behind a client. It is safe for concurrent use.
 type Topology struct {
-	cfg      config.Config
-	reload   conn.Reload
-	log      *slog.Logger
-	changed  func(moved func(key string) bool)
-	listens  func(server string, lost error, after time.Duration)
-	discover discoverer  // nil where the addresses are fixed
-	proxied  bool        // one address, and slots behind it; set before the first request
-	literal  atomic.Bool // see Literal
-	otherWay atomic.Bool // see askOtherWay
+	cfg       config.Config
+	reload    conn.Reload
+	log       *slog.Logger
+	changed   func(moved func(key string) bool)
+	listens   func(server string, lost error, after time.Duration)
+	discover  discoverer  // nil where the addresses are fixed
+	proxied   bool        // one address, and slots behind it; set before the first request
+	literal   atomic.Bool // see Literal
+	otherMode atomic.Bool // see probeOtherMode
 
 	layout  atomic.Pointer[routes]          // the one in force
 	cluster atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none
@@ -49,7 +49,7 @@ type Topology struct {
 	mastership    *layout.Mastership // of replicated servers; nil: nothing yet
 	shards        map[*Node]bool     // the masters that said whether they know sharded messages
 	shardsAsked   time.Time          // when all of them were asked last
-	otherWayOf    soleMaster         // who has answered askOtherWay last
+	otherModeOf   soleMaster         // who has answered probeOtherMode last
 	sentinels     int                // the most that were seen lately,
 	sentinelsSeen time.Time          // and when
 

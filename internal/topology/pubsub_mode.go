@@ -7,49 +7,49 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// ways says how the messages of a lock travel. Who listens in one way does not get what is
+// pubSubMode says how the messages of a lock travel. Who listens in one mode does not get what is
 // published in the other.
-type ways uint8
+type pubSubMode uint8
 
 const (
-	plainWay ways = iota
-	shardedWay
-	bothWays
+	plainMode pubSubMode = iota
+	shardedMode
+	bothModes
 )
 
-// each has one element for each way, which is true for the sharded one.
-func (w ways) each() []bool {
-	return [...][]bool{plainWay: {false}, shardedWay: {true}, bothWays: {true, false}}[w]
+// each has one element for each mode, which is true for the sharded one.
+func (w pubSubMode) each() []bool {
+	return [...][]bool{plainMode: {false}, shardedMode: {true}, bothModes: {true, false}}[w]
 }
 
-// configuredWays are the ways that a Redisson with the same configuration uses for a key or a
+// configuredMode is the mode that a Redisson with the same configuration uses for a key or a
 // channel, or both if the config asks for that.
-func (t *Topology) configuredWays(l *routes, key string) ways {
+func (t *Topology) configuredMode(l *routes, key string) pubSubMode {
 	switch {
 	case !l.shards(l.slot(key)):
-		return plainWay
+		return plainMode
 	case t.cfg.PlainAndSharded:
-		return bothWays
+		return bothModes
 	default:
-		return shardedWay
+		return shardedMode
 	}
 }
 
-// waysOf are the ways that this client uses for a key or a channel.
-func (t *Topology) waysOf(l *routes, key string) ways {
-	if len(l.masters) == 1 && t.otherWay.Load() {
-		return bothWays
+// modeOf is the mode that this client uses for a key or a channel.
+func (t *Topology) modeOf(l *routes, key string) pubSubMode {
+	if len(l.masters) == 1 && t.otherMode.Load() {
+		return bothModes
 	}
-	return t.configuredWays(l, key)
+	return t.configuredMode(l, key)
 }
 
 // Sharded says whether a Redisson with the same configuration sends a lock's messages by SPUBLISH.
 func (t *Topology) Sharded(key string) bool {
-	return t.configuredWays(t.layout.Load(), key) != plainWay
+	return t.configuredMode(t.layout.Load(), key) != plainMode
 }
 
 // BothWays says whether this client uses plain and sharded messages for a lock.
-func (t *Topology) BothWays(key string) bool { return t.waysOf(t.layout.Load(), key) == bothWays }
+func (t *Topology) BothWays(key string) bool { return t.modeOf(t.layout.Load(), key) == bothModes }
 
 // soleMaster is the only master of a cluster, and whether its messages are sharded.
 type soleMaster struct {
@@ -57,33 +57,33 @@ type soleMaster struct {
 	sharded bool
 }
 
-// askOtherWay finds out whether messages can also travel in the way that is not configured, if one
-// master serves all slots. Other clients can take such a cluster for a single server, or for a
-// cluster, and that decides their way. Nobody has asked for the other way, so a server or an ACL
+// probeOtherMode finds out whether messages can also travel in the mode that is not configured, if
+// one master serves all slots. Other clients can take such a cluster for a single server, or for a
+// cluster, and that decides their mode. Nobody has asked for the other mode, so a server or an ACL
 // that refuses it is no fault. Each master is asked until it has answered once.
-func (t *Topology) askOtherWay(ctx context.Context) {
+func (t *Topology) probeOtherMode(ctx context.Context) {
 	l := t.layout.Load()
 	if len(l.masters) != 1 || t.cfg.ShardedSubscriptionMode == config.ShardedSubscriptionOff {
 		return
 	}
 	master := soleMaster{l.masters[0], len(l.sharded) > 0 && l.sharded[0]}
-	if master == t.otherWayOf {
+	if master == t.otherModeOf {
 		return
 	}
-	err := t.tryOtherWay(ctx, master)
+	err := t.tryOtherMode(ctx, master)
 	r := reply.Of(err)
 	if err != nil && (!r.Is() || r.Temporary()) {
 		return
 	}
-	t.otherWayOf = master
-	t.otherWay.Store(err == nil)
+	t.otherModeOf = master
+	t.otherMode.Store(err == nil)
 	if r.Kind == reply.Forbidden {
 		t.log.Info("the cluster has one shard, and the user's ACL does not allow both plain and sharded messages; "+
 			"so all services must use it in the same mode, as a single server or as a cluster", "server", master.node.address, "error", err)
 	}
 }
 
-func (t *Topology) tryOtherWay(ctx context.Context, master soleMaster) error {
+func (t *Topology) tryOtherMode(ctx context.Context, master soleMaster) error {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()
 	if t.proxied { // nobody can use a proxy as a cluster if it refuses this
