@@ -54,7 +54,7 @@ export GORACE ?= atexit_sleep_ms=0
 tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -f $$record; \
 	go -C $(1) tool -modfile=$(abspath tools/go.mod) gotestsum --format pkgname \
 		--format-hide-empty-pkg --jsonfile $$record -- $(3) || status=$$?; \
-	go -C tools run ./testaudit -allow allowed-skips.txt $$record || status=$$?; \
+	go -C tools run ./testaudit $$record || status=$$?; \
 	[ $$status = 0 ] || exit $$status
 
 .PHONY: help setup bench-page test contract contract-docker other-servers check check-gofmt check-tidy check-comments \
@@ -231,7 +231,7 @@ scripts: ## list the Lua scripts that Redlatch runs on the server
 
 interop: ## test Go and a real Redisson on one Redis, on a cluster and with Sentinel
 	@scripts/setup.sh go cc redis java maven
-	@go test -json -race -count=1 -p 1 -timeout 30m -tags interop $(ARGS) ./interop/... | go -C tools run ./interoptable
+	@$(call tested,.,interop,$(TESTFLAGS) -timeout 90m -tags interop $(ARGS) ./interop/...)
 
 spring: ## compare the reading of files with Spring Boot 2.7 to 4.1; ARGS="-services n" for each release
 	@scripts/setup.sh go java maven

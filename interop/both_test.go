@@ -103,7 +103,7 @@ func contend(t *testing.T, on *topology, count, sections int, kinds []kind) {
 	work.Wait()
 	require.EqualValues(t, sections*len(owners), inside.done.Load())
 	p.requireNothingLeft(t)
-	t.Logf("interop-note: %d sections, 0 overlaps", inside.done.Load())
+	t.Logf("%d sections, 0 overlaps", inside.done.Load())
 }
 
 // waitsForMinHold: Java has read a TTL of 30 s before the release, and must learn the shorter one.

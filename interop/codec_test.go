@@ -137,7 +137,7 @@ func sameNames(t *testing.T, c clients, with codec.Codec) {
 	default:
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDSince42](rnd, count))
 	}
-	t.Logf("interop-note: %d keys compared for each codec", n)
+	t.Logf("%d keys compared for each codec", n)
 }
 
 func requireSameNames[V codec.Value](t *testing.T, c clients, with codec.Codec, keys []V) (compared int) {

@@ -165,7 +165,7 @@ func randomCounterPrograms(t *testing.T, p pair) {
 			require.Equal(t, want, inBoth.do(s, mixed)+"; "+inBoth.state(true), "the mixed run differs after\n%s", &story)
 		}
 	}
-	t.Logf("interop-note: %d programs, %d steps, each run in Java, in Go and in both: 0 differences, seed %d", programs, programs*steps, first)
+	t.Logf("%d programs, %d steps, each run in Java, in Go and in both: 0 differences, seed %d", programs, programs*steps, first)
 }
 
 // avoidDifferences takes away what a step on an expirable semaphore treats differently on purpose.

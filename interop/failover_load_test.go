@@ -74,7 +74,7 @@ func workThroughFailover(t *testing.T, f failover) {
 	for _, w := range workers {
 		done, failed, double = done+w.done.Load(), failed+w.failed.Load(), double+w.double.Load()
 	}
-	t.Logf("interop-note: %d sections, 0 overlaps; in Java %d calls failed and %d locks were held after their release, in Go none",
+	t.Logf("%d sections, 0 overlaps; in Java %d calls failed and %d locks were held after their release, in Go none",
 		done, failed, double)
 }
 

@@ -78,5 +78,5 @@ func crowdEntersInOrder(t *testing.T) {
 	require.Greater(t, putOff, waiters/4)
 	require.Less(t, slices.Max(waits), 3*f.cfg.FallbackPoll, "dead waiters have kept the free lock")
 	require.Empty(t, f.lockKeys(t))
-	t.Logf("interop-note: %d dead, which kept the lock free for %.1f s at most", len(victims), slices.Max(waits).Seconds())
+	t.Logf("%d dead, which kept the lock free for %.1f s at most", len(victims), slices.Max(waits).Seconds())
 }

@@ -140,7 +140,7 @@ func groupsStepAlike(t *testing.T, on *topology) {
 			require.Equal(t, want, got, where)
 		}
 	}
-	t.Logf("interop-note: %d steps, alike but for %d differences on purpose", len(groupSteps), len(groupDifferences))
+	t.Logf("%d steps, alike but for %d differences on purpose", len(groupSteps), len(groupDifferences))
 }
 
 // groupMark follows an owner of Redlatch in its fields, and identifies the group.

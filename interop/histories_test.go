@@ -88,7 +88,7 @@ func (r *recorder) requireOneLock(t *testing.T, lock recorded) {
 		calls += h.Len()
 		require.NoError(t, h.Check(lock.model, time.Minute), "seed %d", r.seed)
 	}
-	t.Logf("interop-note: %d histories, %d calls, seed %d", count, calls, r.seed)
+	t.Logf("%d histories, %d calls, seed %d", count, calls, r.seed)
 }
 
 // requireFound records histories with faulty owners until one shows the fault. That takes a call of

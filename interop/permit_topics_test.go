@@ -278,7 +278,7 @@ func wakesSparingly(t *testing.T, p pair) {
 	attempts := func() int64 { return p.calls(t, "eval", "evalsha") - before - 1 }
 	require.Eventually(t, func() bool { return attempts() > 0 }, patience, time.Millisecond)
 	java.(*javaTaker).awaitAsleep(t)
-	t.Logf("interop-note: attempts after one message: %d", attempts())
+	t.Logf("attempts after one message: %d", attempts())
 	require.Less(t, attempts(), int64(10), "the waiter asks again and again")
 	give(t, inGo)
 	requireWoken(t, taken)
@@ -308,5 +308,5 @@ func contendForPermits(t *testing.T, p pair) {
 	}
 	work.Wait()
 	requireAvailable(t, permits, first, second)
-	t.Logf("interop-note: %d sections, at most %d at a time", takers*sections, permits)
+	t.Logf("%d sections, at most %d at a time", takers*sections, permits)
 }

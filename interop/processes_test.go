@@ -152,7 +152,7 @@ func passesInOrder(t *testing.T, on *topology) {
 		}
 		require.NoError(t, o.unlock(ctx))
 	}
-	t.Logf("interop-note: %d waiters in %d processes", len(queue), len(processes))
+	t.Logf("%d waiters in %d processes", len(queue), len(processes))
 	require.Empty(t, f.lockKeys(t))
 }
 
@@ -270,7 +270,7 @@ func separatesWriters(t *testing.T, on *topology) {
 	both.Wait()
 	require.Greater(t, inside.mostReaders.Load(), int64(1), "readers were never inside together")
 	require.Empty(t, f.lockKeys(t))
-	t.Logf("interop-note: %d sections, up to %d readers at once", inside.done.Load(), inside.mostReaders.Load())
+	t.Logf("%d sections, up to %d readers at once", inside.done.Load(), inside.mostReaders.Load())
 }
 
 // wakesAll: no owner has to wait for a TTL, which is 20 s at least, or for the poll.

@@ -63,7 +63,7 @@ func randomPrograms(t *testing.T, on *topology) {
 			}
 		}
 	})
-	t.Logf("interop-note: %d programs, %d steps, each run in Java, in Go and in both: 0 differences, seed %s", programs, steps, first)
+	t.Logf("%d programs, %d steps, each run in Java, in Go and in both: 0 differences, seed %s", programs, steps, first)
 	for _, d := range differences {
 		t.Logf("on purpose: %s. Reason: %s", d.what, d.why)
 	}

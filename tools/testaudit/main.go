@@ -1,41 +1,35 @@
 // Testaudit judges a finished test run by its record, a file that `go test -json` or `gotestsum
 // --jsonfile` wrote.
 //
-//	testaudit [-allow FILE] RECORD
+//	testaudit RECORD
 //
 // It exits 1 when
 //
 //   - a test failed: it names the test once more, with the end of its output, since the runner's
 //     report ends with the logs of the test's servers;
 //   - a package failed, as by a timeout: it names the tests that did not end;
-//   - a test was skipped that the allow list does not name: a skipped test proves nothing, and a
-//     missing server or JDK must be seen as the failure it is;
+//   - a test was skipped: a skipped test proves nothing, and a missing server or JDK must be
+//     seen as the failure it is;
 //   - no test ran at all.
 //
-// The allow list holds one "import/path TestName" per line; what follows a # is a comment.
 // Testaudit prints nothing when all is well, so that the runner's own summary stays the last thing
 // on the screen.
 package main
 
 import (
-	"bufio"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/redlatch/redlatch/tools/internal/events"
 )
 
 func main() {
-	allow := flag.String("allow", "", "`file` that names the tests which may be skipped")
-	flag.Parse()
-	if flag.NArg() != 1 {
-		fmt.Fprintln(os.Stderr, "usage: testaudit [-allow FILE] RECORD")
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: testaudit RECORD")
 		os.Exit(2)
 	}
-	faults, err := audit(flag.Arg(0), *allow)
+	faults, err := audit(os.Args[1])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testaudit:", err)
 		os.Exit(2)
@@ -50,20 +44,16 @@ func main() {
 
 // audit returns what is wrong with the run, in the order in which it happened. An error means that
 // the run could not be judged.
-func audit(record, allow string) ([]string, error) {
-	allowed, err := readAllowed(allow)
-	if err != nil {
-		return nil, err
-	}
+func audit(record string) ([]string, error) {
 	file, err := os.Open(record)
 	if err != nil {
 		return nil, fmt.Errorf("open the record of the run: %w", err)
 	}
 	defer file.Close()
-	return judge(file, allowed)
+	return judge(file)
 }
 
-func judge(record io.Reader, allowed map[string]bool) ([]string, error) {
+func judge(record io.Reader) ([]string, error) {
 	var faults []string
 	ran := 0
 	written := map[string]excerpt{} // of the tests that have not ended
@@ -86,9 +76,7 @@ func judge(record io.Reader, allowed map[string]bool) ([]string, error) {
 			ran++
 			faults = append(faults, test+" failed"+output.String())
 		case events.Skip:
-			if !allowed[test] {
-				faults = append(faults, test+" was skipped; a test that cannot run must fail")
-			}
+			faults = append(faults, test+" was skipped; a test that cannot run must fail")
 		}
 		if e.Outcome() {
 			delete(written, test)
@@ -98,33 +86,4 @@ func judge(record io.Reader, allowed map[string]bool) ([]string, error) {
 		faults = append(faults, "no test ran")
 	}
 	return faults, err
-}
-
-func readAllowed(path string) (map[string]bool, error) {
-	if path == "" {
-		return nil, nil
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("open the allow list: %w", err)
-	}
-	defer file.Close()
-
-	allowed := map[string]bool{}
-	lines := bufio.NewScanner(file)
-	for number := 1; lines.Scan(); number++ {
-		entry, _, _ := strings.Cut(lines.Text(), "#")
-		fields := strings.Fields(entry)
-		if len(fields) == 0 {
-			continue
-		}
-		if len(fields) != 2 {
-			return nil, fmt.Errorf("%s:%d: %q is not of the form \"import/path TestName\"", path, number, entry)
-		}
-		allowed[fields[0]+" "+fields[1]] = true
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("read the allow list: %w", err)
-	}
-	return allowed, nil
 }

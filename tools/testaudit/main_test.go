@@ -19,21 +19,19 @@ const (
 func TestAuditFindsRunsThatProveNothing(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
-		record, allow string
-		want          []string
+		record string
+		want   []string
 	}{
-		"all ran":                 {record: passed},
-		"package without tests":   {record: passed + empty},
-		"failure":                 {record: failed, want: []string{"p TestA failed"}},
-		"skip":                    {record: passed + skipped, want: []string{"p TestB/on_a_cluster was skipped"}},
-		"allowed skip":            {record: passed + skipped, allow: "# none\np TestB/on_a_cluster # why\n"},
-		"skip of another package": {record: passed + skipped, allow: "q TestB/on_a_cluster", want: []string{"was skipped"}},
-		"nothing ran":             {record: empty, want: []string{"no test ran"}},
+		"all ran":               {record: passed},
+		"package without tests": {record: passed + empty},
+		"failure":               {record: failed, want: []string{"p TestA failed"}},
+		"skip":                  {record: passed + skipped, want: []string{"p TestB/on_a_cluster was skipped"}},
+		"nothing ran":           {record: empty, want: []string{"no test ran"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := audit(write(t, tt.record), write(t, tt.allow))
+			got, err := audit(write(t, tt.record))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -61,7 +59,7 @@ func TestFailureIsShownWithItsReasonAndWithoutServerLogs(t *testing.T) {
 		strings.Repeat(says("TestA", "        1:M Ready to accept connections"), 100) +
 		says("TestA", "    client.go:9: "+strings.Repeat("x", 1000)) +
 		says("TestA", "--- FAIL: TestA (1.00s)") + failed
-	got, err := audit(write(t, record), "")
+	got, err := audit(write(t, record))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +76,7 @@ func TestTestsThatDidNotEndAreNamed(t *testing.T) {
 	record := says("TestA", "=== RUN   TestA") + passed +
 		says("TestB", "=== PAUSE TestB") + says("TestC", "=== PAUSE TestC") + says("TestC", "=== CONT  TestC") +
 		`{"Action":"fail","Package":"p"}`
-	got, err := audit(write(t, record), "")
+	got, err := audit(write(t, record))
 	if want := "package p failed\n    did not end: TestC"; err != nil || !slices.Equal(got, []string{want}) {
 		t.Fatalf("got %q and %v, want %q", got, err, want)
 	}
@@ -87,16 +85,14 @@ func TestTestsThatDidNotEndAreNamed(t *testing.T) {
 func TestAuditRefusesWhatItCannotJudge(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "absent")
-	tests := map[string]struct{ record, allow, want string }{
+	tests := map[string]struct{ record, want string }{
 		"no record":        {record: missing, want: "open the record"},
-		"no allow list":    {record: write(t, passed), allow: missing, want: "open the allow list"},
-		"bad allow list":   {record: write(t, passed), allow: write(t, "\nTestB"), want: `:2: "TestB" is not of the form`},
 		"record is folder": {record: t.TempDir(), want: "read test events"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := audit(tt.record, tt.allow); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if _, err := audit(tt.record); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Fatalf("got %v, want an error that contains %q", err, tt.want)
 			}
 		})

@@ -1,4 +1,4 @@
-// Package topics splits the names of the interop tests, for the programs that make tables of them.
+// Package topics splits the names of the interop tests, for the compatibility table.
 package topics
 
 import (
