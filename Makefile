@@ -42,8 +42,9 @@ EVERYTHING := $(filter ./...,$(PKGS))
 
 # Four packages at a time: tests on real servers mostly wait, and those on the virtual clock use the
 # processors meanwhile. No cached results: the cache does not know about servers. Vetting is a step
-# of its own.
-TESTFLAGS := -race -count=1 -p 4 -timeout 15m -vet=off
+# of its own. The timeout is six times what the slowest package takes on two busy cores.
+NORACE := -count=1 -p 4 -timeout 30m -vet=off
+TESTFLAGS := -race $(NORACE)
 
 # By default each program with the race detector sleeps for a second at its end, also each one that
 # a test starts.
@@ -79,8 +80,11 @@ test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick ch
 test-all:
 	@scripts/side-by-side.sh test-root test-fleets test-tools test-modules test-views
 
+# Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
+# are left out have little else, or have a target of their own.
+QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd|interop|test/(docs|maintenance|sim|soak|upgrade))(/|$$)')
 test-quick: ## the library's tests that need only Go; a little over a minute
-	@scripts/test-quick.sh $(PKGS)
+	@go test -short $(NORACE) $(if $(EVERYTHING),$(QUICK),$(PKGS))
 
 # The longest packages begin first, or one of them would run alone in the end.
 test-root:
@@ -89,7 +93,7 @@ test-root:
 # The fleets spend their time in the Lua interpreter of the server in memory, which the race detector
 # makes several times slower. make contract runs them with it.
 test-fleets:
-	@$(call tested,.,fleets,$(filter-out -race,$(TESTFLAGS)) ./test/turns)
+	@$(call tested,.,fleets,$(NORACE) ./test/turns)
 
 random: ## run the tests that draw their input with a new seed, or with SEED=n
 	@scripts/setup.sh go cc redis java maven
@@ -97,8 +101,14 @@ random: ## run the tests that draw their input with a new seed, or with SEED=n
 	export REDLATCH_SEED=$$seed RAPID_SEED=$$seed; \
 	$(call tested,.,random,$(TESTFLAGS) $$(scripts/packages-with.sh 'rapid[.]Check|seed[.]Of'))
 
-test-virtual: ## repeat the tests on the virtual clock COUNT=n times; ARGS=folder for one package
-	@scripts/test-virtual.sh "$(COUNT)" $(ARGS)
+# The folders, in all modules, with tests on the virtual clock. Such a test can still fail by chance,
+# since the order of goroutines differs from run to run. make simulate repeats test/sim.
+VIRTUAL = $(sort $(dir $(shell git grep -lE 'synctest[.]Test|fixture[.](Virtual|EachFault)|locktest[.]Run' -- '*_test.go' \
+	':!test/sim' ':!test/servers' ':!test/thirdparty' ':!internal/testkit/container')))
+test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder for one package
+	@status=0; for folder in $(or $(ARGS),$(VIRTUAL)); do \
+		go -C $$folder test -short -vet=off -count=$(COUNT) -timeout 3h . || status=1; \
+	done; exit $$status
 
 contract: ## test every kind of lock on every topology; make test runs some of these
 	@scripts/setup.sh go cc redis postgres
@@ -156,11 +166,11 @@ check-lua:
 	@go test -race -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:
-	@$(call tested,tools,tools,-race -count=1 -vet=off ./...)
+	@$(call tested,tools,tools,$(TESTFLAGS) ./...)
 
 test-modules:
 	@scripts/setup.sh go cc redis prometheus
-	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},-race -count=1 -vet=off ./...); done
+	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},$(TESTFLAGS) ./...); done
 
 # Without inlining the linter compiles in half the time. The packages that do most of its work keep
 # it, and are shared with the other tools.

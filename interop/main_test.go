@@ -29,12 +29,15 @@ func startJVM() (*javaagent.Agent, error) {
 }
 
 func run(m *testing.M) int {
+	flag.Parse()
+	if testing.Short() {
+		return 0 // each test needs the JVM
+	}
 	var err error
 	if agent, err = startJVM(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	flag.Parse()
 	_ = flag.Set("test.parallel", "8") // more than processors: many topics wait for a lease
 	code := m.Run()
 	for _, closing := range []func() error{agent.Close, cluster.end, sentinels.end} {

@@ -29,6 +29,9 @@ func runTests(m *testing.M) (code int) {
 	if flag.Lookup("test.fuzz").Value.String() != "" {
 		return m.Run() // the fuzz test needs neither
 	}
+	if testing.Short() {
+		return 0
+	}
 	// The first start on a machine downloads Redisson and Maven's plugins.
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
 	defer cancel()

@@ -15,11 +15,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/interop/redisproc"
 )
 
 func launch(t *testing.T, opts redisproc.Options) *redisproc.Process {
 	t.Helper()
+	size.NotShort(t)
 	p, err := redisproc.Launch(context.Background(), opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
@@ -50,6 +52,7 @@ func TestTakenPortIsAnErrorWhereItWasAskedFor(t *testing.T) {
 }
 
 func TestBadConfigurationIsReportedInTheServersWords(t *testing.T) {
+	size.NotShort(t)
 	dir := t.TempDir()
 	_, err := redisproc.Launch(context.Background(), redisproc.Options{
 		Dir: dir, Config: []redisproc.Directive{{Key: "no-such-directive", Value: "1"}},
@@ -61,6 +64,7 @@ func TestBadConfigurationIsReportedInTheServersWords(t *testing.T) {
 // TestServerDiesWithTheProgramThatStartedIt runs this test binary again as that program and kills
 // it.
 func TestServerDiesWithTheProgramThatStartedIt(t *testing.T) {
+	size.NotShort(t)
 	if os.Getenv("REDISPROC_TEST_PARENT") != "" {
 		p, err := redisproc.Launch(context.Background(), redisproc.Options{Dir: os.Getenv("REDISPROC_TEST_PARENT")})
 		require.NoError(t, err)

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 var (
@@ -37,6 +39,7 @@ func (d document) commands() []string {
 // the text mentions a flag, its argument can be missing.
 func TestCommandsInTheDocsAreUnderstood(t *testing.T) {
 	t.Parallel()
+	size.NotShort(t)
 	tool, err := buildTool()
 	require.NoError(t, err)
 	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))

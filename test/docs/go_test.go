@@ -18,6 +18,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // module is a module whose packages the code in the documents can use without importing them.
@@ -143,6 +145,7 @@ func cutName(spec string) (name, path string) {
 // detector for the other tests.
 func (m module) compiled(t *testing.T) importer.Lookup {
 	t.Helper()
+	size.NotShort(t)
 	list := exec.Command("go", "list", "-race", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}")
 	for _, path := range slices.Concat(m.packages, common) {
 		_, path = cutName(path)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/interop/javaagent"
 )
 
@@ -20,6 +21,7 @@ var migrations = []string{"docs/migration-java.md", "docs/zh-CN/migration-java.m
 // java runs a program of the JDK with the real Redisson on its class path.
 func java(t *testing.T, program string, args ...string) string {
 	t.Helper()
+	size.NotShort(t)
 	classpath, err := javaagent.Classpath(t.Context())
 	require.NoError(t, err)
 	if home := os.Getenv("JAVA_HOME"); home != "" {

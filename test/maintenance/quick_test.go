@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 func TestPlannedWorkCostsNoLockAndNoCall(t *testing.T) {
 	t.Parallel()
+	size.NotShort(t)
 	for _, name := range []string{"sentinel/failover", "sentinel/failover-two-replicas", "replicated/restart-replica"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -46,6 +46,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/seed"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // The environment is set by make soak. Without it there is a short run that is always the same, as
@@ -72,6 +73,7 @@ func isLong() bool { return os.Getenv("REDLATCH_SOAK_SECONDS") != "" }
 // soak runs four processes beside a nemesis, and judges their history.
 func soak(t *testing.T, seed uint64, topology string, length time.Duration) {
 	t.Helper()
+	size.NotShort(t)
 	n := newNemesis(t, seed, topology)
 	t.Logf("seed %d on %s for %v, with leases of %v", seed, topology, length, n.lease)
 	complete := false

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // Main is a package's TestMain. It lets so many tests run at a time, more than there are
@@ -62,6 +64,7 @@ func newPool(launch func(ctx context.Context) (*sharedServers, error)) *pool {
 // lend gives one to a test, for its length.
 func (p *pool) lend(t testing.TB) *Deployment {
 	t.Helper()
+	size.NotShort(t)
 	e, err := p.take()
 	if err != nil {
 		t.Fatalf("locktest: launch the servers of a topology: %v", err)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // launchTimeout bounds one Start or Restart, with the download of a server where the machine has
@@ -56,6 +58,9 @@ func Start(t testing.TB, opts ...Option) *Server {
 // start launches servers for a test, which fails where that does.
 func start[T any](t testing.TB, what string, launch func(ctx context.Context) (T, error)) T {
 	t.Helper()
+	if !OnVirtualClock() {
+		size.NotShort(t)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), launchTimeout)
 	defer cancel()
 	servers, err := launch(ctx)
