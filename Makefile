@@ -71,9 +71,9 @@ setup: ## check what building and testing needs; install what is missing (as roo
 
 # Property tests get the same input each time; make random draws another. The compiler, the linker
 # and the tests collect their garbage less often, as long as they stay small.
-test test-quick: export RAPID_SEED ?= 1
-test test-quick: export GOGC ?= 300
-test test-quick: export GOMEMLIMIT ?= 1GiB
+test test-quick test-long: export RAPID_SEED ?= 1
+test test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
+test test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
 test: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and the main suite; takes minutes; with PKGS=./rlock/... those tests alone
 

@@ -2,7 +2,7 @@
 // belief test with all rules of rules.go, each of which can be taken out when the program starts,
 // and runs them without one rule at a time:
 //
-//	mutants [-schedules N] [-sequences N] [-rule TEXT]
+//	mutants [-schedules N] [-partitions N] [-sequences N] [-rule TEXT]
 //	mutants -check
 //
 // It runs in the folder tools, as make mutants has it, and prints a table in Markdown. It exits
@@ -23,19 +23,22 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
 func main() {
 	schedules := flag.Int("schedules", 2000, "how many schedules of the simulation to run at most")
+	partitions := flag.Int("partitions", 100, "how many random partitions to run at most; each takes as long as 20 schedules")
 	sequences := flag.Int("sequences", 300, "how many sequences of the belief test to run at most, if the simulation finds nothing")
 	only := flag.String("rule", "", "take out only the rules whose names contain this")
 	checkOnly := flag.Bool("check", false, "only check that each rule fits to the code")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	err := run(ctx, *schedules, *sequences, *only, *checkOnly)
+	err := run(ctx, *schedules, *partitions, *sequences, *only, *checkOnly)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
@@ -43,7 +46,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, schedules, sequences int, only string, checkOnly bool) error {
+func run(ctx context.Context, schedules, partitions, sequences int, only string, checkOnly bool) error {
 	root, err := filepath.Abs("..")
 	if err != nil {
 		return fmt.Errorf("find the root of the repository: %w", err)
@@ -78,14 +81,15 @@ func run(ctx context.Context, schedules, sequences int, only string, checkOnly b
 	known, drawn := *simulation, *simulation
 	known.name, known.test, known.found = "partition", "KnownPartitions", regexp.MustCompile(`--- FAIL: \w+/(\w+)`)
 	drawn.name, drawn.test = "partition", "TestPartitions"
+	drawn.settings = []string{"REDLATCH_SEED=1", "REDLATCH_SCHEDULES=" + strconv.Itoa(partitions)}
 	for i := range finders { // after the guards, which take much less time
 		if i == 0 || strings.HasPrefix(rules[i-1].name, ofReplicas) {
 			finders[i] = append(finders[i], &known, &drawn)
 		}
 		finders[i] = append(finders[i], simulation, belief)
 	}
-	if found := find(ctx, finders[0], 0); found != "" {
-		return fmt.Errorf("with all rules, a fault is found at %s", found)
+	if err := baseline(ctx, finders[0]); err != nil {
+		return err
 	}
 	printTable(ctx, finders[1:], only)
 	return nil
@@ -111,6 +115,30 @@ func buildGuards(ctx context.Context, root, folder string, mutants overlay, only
 		finders[0], finders[i+1] = append(finders[0], &guard), []*finder{&guard}
 	}
 	return finders, nil
+}
+
+// baseline checks that no finder fails with all rules, since it would then seem to notice each one.
+// A test that guards several rules runs once. The searches take longest, so they begin first.
+func baseline(ctx context.Context, finders []*finder) error {
+	faults, seen := make([]error, len(finders)), make(map[[2]string]bool)
+	free := make(chan struct{}, runtime.NumCPU())
+	var all sync.WaitGroup
+	for i, f := range slices.Backward(finders) {
+		test := [2]string{f.folder, f.test}
+		if seen[test] {
+			continue
+		}
+		seen[test] = true
+		free <- struct{}{}
+		all.Go(func() {
+			if found := f.find(ctx, 0); found != "" {
+				faults[i] = fmt.Errorf("with all rules, a fault is found at %s", found)
+			}
+			<-free
+		})
+	}
+	all.Wait()
+	return errors.Join(faults...)
 }
 
 // printTable takes out one rule after the other, on each processor.
@@ -168,7 +196,7 @@ type finder struct {
 
 // build builds the tests of a package.
 func (f *finder) build(ctx context.Context, root, tested string, o overlay, folder string) error {
-	f.program, f.folder = filepath.Join(folder, filepath.Base(tested)+".test"), filepath.Join(root, tested)
+	f.program, f.folder = filepath.Join(folder, strings.ReplaceAll(tested, "/", "-")+".test"), filepath.Join(root, tested)
 	text, err := json.Marshal(o)
 	if err != nil {
 		return fmt.Errorf("write an overlay: %w", err)
@@ -177,7 +205,7 @@ func (f *finder) build(ctx context.Context, root, tested string, o overlay, fold
 	if err := write(path, string(text)); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-overlay", path, "-o", f.program, ".") //nolint:gosec // paths of ours
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", path, "-o", f.program, ".") //nolint:gosec // paths of ours
 	cmd.Dir = f.folder
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the tests of %s: %w\n%s", tested, err, output)
@@ -193,7 +221,7 @@ func (f *finder) find(ctx context.Context, rule int) string {
 	// Without a rule, a schedule can go on for ever and take all memory. 8 GB is much more than the
 	// tests need.
 	const limited = `ulimit -v 8388608; exec "$0" "$@"`
-	cmd := exec.CommandContext(ctx, "sh", "-c", limited, f.program, "-test.run", f.test, "-test.timeout", "0") //nolint:gosec // built above
+	cmd := exec.CommandContext(ctx, "sh", "-c", limited, f.program, "-test.run", f.test, "-test.failfast", "-test.timeout", "0") //nolint:gosec // built above
 	cmd.Dir = f.folder
 	cmd.Env = append(os.Environ(), append(f.settings, "REDLATCH_MUTANT="+strconv.Itoa(rule))...)
 	output, err := cmd.CombinedOutput()
