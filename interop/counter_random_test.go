@@ -23,14 +23,16 @@ type counterRun struct {
 	caller
 	t      *testing.T
 	client *redlatch.Client
-	server *redistest.Server
+	server *redistest.Endpoint
 	taken  []string // the ids of all permits so far
 }
 
 func (p pair) newCounterRun(t *testing.T, java caller) *counterRun {
 	t.Helper()
 	java.of.Name = fmt.Sprintf("program:%d", made.Add(1))
-	return &counterRun{caller: java, t: t, client: p.inGo, server: p.masterOf(java.of.Name)}
+	server := redistest.At(p.masterOf(java.of.Name).Addr())
+	server.KeepConnection(t)
+	return &counterRun{caller: java, t: t, client: p.inGo, server: server}
 }
 
 // counterStep is a method with its arguments.

@@ -77,7 +77,7 @@ func awaitListener(t *testing.T, server *redistest.Node) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		return server.Listeners(t, config.Prefixed(config.ChannelPrefix, lockName)) > 0
-	}, 15*time.Second, 5*time.Millisecond, "nobody has subscribed")
+	}, patience, lookEvery, "nobody has subscribed")
 }
 
 func goWaitsForNewMaster(t *testing.T, f failover) {

@@ -141,7 +141,7 @@ func groupsMapName(t *testing.T, on *topology) {
 		go func() { acquired <- owners[1].lock(ctx, 0) }()
 		require.Eventually(t, func() bool {
 			return f.masterOf(mapped).Listeners(t, config.Prefixed(config.ChannelPrefix, mapped)) > 0
-		}, 15*time.Second, time.Millisecond)
+		}, patience, lookEvery)
 		release(t, owners[0])
 		requireWoken(t, acquired)
 		release(t, owners[1])

@@ -2,7 +2,6 @@ package interop
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -68,7 +67,7 @@ func entersInOrder(t *testing.T, p pair) {
 		require.Eventually(t, func() bool {
 			queue := p.fairQueue(t)
 			return len(queue) == i+1 && queue[i] == o.field()
-		}, 15*time.Second, time.Millisecond)
+		}, patience, lookEvery)
 	}
 	release(t, p.first)
 	for want := range waiters {
@@ -79,7 +78,7 @@ func entersInOrder(t *testing.T, p pair) {
 			require.Fail(t, "a waiter was not let in", "number %d", want)
 		}
 	}
-	require.Eventually(t, func() bool { return len(p.lockKeys(t)) == 0 }, 15*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(p.lockKeys(t)) == 0 }, patience, lookEvery)
 }
 
 // fairQueue is the fields of the owners that wait for the fair lock lockName.
@@ -92,7 +91,7 @@ func leavesQueue(t *testing.T, p pair) {
 	acquire(t, p.first)
 	waitsInVain(t, p.second, shortWait)
 	require.Eventually(t, func() bool { return len(p.fairQueue(t)) == 0 }, // Java leaves after it has answered
-		15*time.Second, time.Millisecond)
+		patience, lookEvery)
 	third := p.goOwner(fair, p.name)
 	acquired := p.startWaiting(t, third)
 	release(t, p.first)

@@ -40,7 +40,7 @@ func meetsSingleMember(t *testing.T, p pair) {
 		acquire(t, single)
 		waitsInVain(t, p.first, shortWait, "two holders of %s", name)
 		require.Eventually(t, func() bool { return slices.Equal([]string{name}, p.lockKeys(t)) },
-			patience, time.Millisecond, "the other members were not given back")
+			patience, lookEvery, "the other members were not given back")
 		release(t, single)
 	}
 }
@@ -82,7 +82,7 @@ func leasesMembers(t *testing.T, p pair) {
 		acquired <- err
 	}()
 	var first time.Duration
-	require.Eventually(t, func() bool { first = ttl("a"); return first > 0 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { first = ttl("a"); return first > 0 }, patience, lookEvery)
 	require.LessOrEqual(t, first, 2*patience)
 	release(t, p.second)
 	require.NoError(t, <-acquired)

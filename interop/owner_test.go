@@ -211,6 +211,10 @@ func newThread(t *testing.T, client *javaagent.Client) *javaagent.Thread {
 // end.
 const patience = 15 * time.Second
 
+// lookEvery is the pause of a test that waits for a state. Each look opens a connection, or asks
+// the JVM, and so takes processor time from what the test waits for.
+const lookEvery = 10 * time.Millisecond
+
 // bounded ends after patience.
 func bounded(t *testing.T) context.Context {
 	t.Helper()

@@ -276,7 +276,7 @@ func wakesSparingly(t *testing.T, p pair) {
 	before := p.calls(t, "eval", "evalsha")
 	give(t, inGo)
 	attempts := func() int64 { return p.calls(t, "eval", "evalsha") - before - 1 }
-	require.Eventually(t, func() bool { return attempts() > 0 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return attempts() > 0 }, patience, lookEvery)
 	java.(*javaTaker).awaitAsleep(t)
 	t.Logf("attempts after one message: %d", attempts())
 	require.Less(t, attempts(), int64(10), "the waiter asks again and again")

@@ -67,7 +67,7 @@ func (c caller) awaitAsleep(t *testing.T) {
 	require.Eventually(t, func() bool {
 		asleep, err := c.thread.Asleep(ctx)
 		return err == nil && asleep
-	}, patience, time.Millisecond)
+	}, patience, lookEvery)
 }
 
 // startAsync begins calls of an asynchronous method, and returns when all sleep until a message.
@@ -80,7 +80,7 @@ func (c clients) startAsync(t *testing.T, count int, of javaagent.Lock, method s
 	require.Eventually(t, func() bool {
 		asleep, err := c.inJava.Sleepers(ctx, of)
 		return err == nil && asleep == count
-	}, patience, time.Millisecond)
+	}, patience, lookEvery)
 	return done
 }
 
@@ -102,7 +102,7 @@ func (f *fixture) startInGo(t *testing.T, command string, call func(ctx context.
 	t.Helper()
 	ctx, done, before := bounded(t), make(chan error, 1), f.calls(t, command)
 	go func() { done <- call(ctx) }()
-	require.Eventually(t, func() bool { return f.calls(t, command) >= before+2 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return f.calls(t, command) >= before+2 }, patience, lookEvery)
 	return done
 }
 

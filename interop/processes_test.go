@@ -215,7 +215,7 @@ func toolDropsDead(t *testing.T, on *topology) {
 	release(t, holder)
 
 	drop := "redlatch fair drop " + lockName + " " + victim.field()
-	require.Eventually(t, func() bool { return strings.Contains(tl.prints("inspect", lockName), drop) }, 15*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(tl.prints("inspect", lockName), drop) }, patience, lookEvery)
 	require.Empty(t, entered)
 	require.Contains(t, tl.prints(strings.Fields(drop)[1:]...), "removed "+victim.field())
 	require.NoError(t, (<-entered).err)
@@ -349,7 +349,7 @@ func endsWithNextRelease(t *testing.T, on *topology, besideGo bool) {
 	c := f.clients(t)
 	alive, dead, marker := killReader(t, f, c, besideGo)
 	require.Eventually(t, func() bool { return f.server.Do(t, "EXISTS", marker).Int() == 0 },
-		15*time.Second, 5*time.Millisecond, "a killed reader's hold was renewed")
+		patience, lookEvery, "a killed reader's hold was renewed")
 	require.Positive(t, f.server.TTL(t, markerOf(alive)))
 	require.Equal(t, map[string]string{"mode": "read", alive.field(): "1", dead.field(): "1"}, f.server.Do(t, "HGETALL", lockName).Map())
 	writers := []owner{c.goOwner(write, lockName), c.javaOwner(t, write, lockName)}

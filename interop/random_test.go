@@ -201,7 +201,7 @@ func (who participants) awaitLeaving(t *testing.T, owner int) {
 	queue := config.Prefixed(config.QueuePrefix, who.lockName)
 	require.Eventually(t, func() bool {
 		return !slices.Contains(who.server.Do(t, "LRANGE", queue, "0", "-1").Texts(), who.id(owner))
-	}, patience, time.Millisecond, "an owner that has given up stays in the queue")
+	}, patience, lookEvery, "an owner that has given up stays in the queue")
 }
 
 // call makes one step, and returns the answer in words that both languages share. granted says
@@ -229,7 +229,7 @@ func (who participants) call(t *testing.T, s step, granted bool) string {
 		require.Eventually(t, func() bool {
 			locked, err := o.isLocked(ctx)
 			return err == nil && !locked
-		}, 15*time.Second, 10*time.Millisecond)
+		}, patience, lookEvery)
 	case callExpire:
 		for _, marker := range who.server.Do(t, "KEYS", "*"+who.lockName+"*:rwlock_timeout:*").Texts() {
 			who.server.Do(t, "DEL", marker) // a lock lasts as long as its read holds
@@ -276,7 +276,7 @@ func (who participants) startWaiting(t *testing.T, s step) <-chan error {
 		defer cancel()
 		acquired <- who.owners[s.owner][s.side].lock(ctx, s.lease)
 	}()
-	require.Eventually(t, func() bool { return attempts() >= before+2 }, 15*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return attempts() >= before+2 }, patience, lookEvery)
 	return acquired
 }
 

@@ -38,7 +38,7 @@ func TestInteropWaiterThatWasJustRefusedIsWoken(t *testing.T) {
 				require.Eventually(t, func() bool {
 					asleep, err := waiter.thread.Asleep(context.Background())
 					return asleep && err == nil
-				}, 15*time.Second, time.Millisecond)
+				}, patience, lookEvery)
 				release(t, first)
 				if hold, err := next.TryLock(t.Context(), test.opts...); err == nil {
 					time.Sleep(rand.N(1500 * time.Microsecond))

@@ -132,7 +132,7 @@ func (p pair) startWaitingAfter(t *testing.T, o owner, failed int64) <-chan erro
 	}
 	acquired := make(chan error, 1)
 	go func() { acquired <- o.lock(ctx, 0) }()
-	require.Eventually(t, waits, 15*time.Second, time.Millisecond)
+	require.Eventually(t, waits, patience, lookEvery)
 	return acquired
 }
 
