@@ -188,6 +188,14 @@ func (d *deployment) lockKeys(t *testing.T) []string {
 // isLatch: Java writes these keys at each release and deletes them right after.
 func isLatch(key string) bool { return strings.HasPrefix(key, "redisson_unlock_latch:") }
 
+// lockState is the data of a server without latches and lines, which end by themselves at any time.
+func lockState(t *testing.T, server *redistest.Server) redistest.Snapshot {
+	t.Helper()
+	snap := server.Snapshot(t)
+	snap.Entries = slices.DeleteFunc(snap.Entries, func(e redistest.Entry) bool { return isLatch(e.Key) })
+	return snap
+}
+
 // fixture is a deployment, and the settings of a test's clients in both languages.
 type fixture struct {
 	*deployment

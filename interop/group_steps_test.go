@@ -32,9 +32,9 @@ var groupSteps = []step{
 	groupStep(0, callLocked, "x d", 0),
 	groupStep(0, callLocked, "x y", 0),
 	groupStep(0, callLower, "a b", 0),
-	groupStep(0, callUnlock, "a b", 0),        // frees it; the hash stays
-	groupStep(0, callUnlock, "a b", 0),        // once too often
-	groupStep(0, callTry, "b", 2*time.Second), // the answer must come within the lease
+	groupStep(0, callUnlock, "a b", 0), // frees it; the hash stays
+	groupStep(0, callUnlock, "a b", 0), // once too often
+	groupStep(0, callTry, "b", shortLease),
 	groupStep(1, callAwaitExpiry, "b", 0),
 	groupStep(1, callTry, "b", time.Minute), // replaces what the other owner has left
 	groupStep(0, callUnlock, "b", 0),        // too late

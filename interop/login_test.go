@@ -49,6 +49,18 @@ func (l *logIns) take() string {
 	return strings.Join(seen, " ")
 }
 
+// logInJava opens a client in Java with one connection of each sort, and with patient timeouts. By
+// default Redisson makes 24 for each server, and fails unless each has its answers within 3 s.
+func logInJava(t *testing.T, yaml string) {
+	t.Helper()
+	pools := "  masterConnectionMinimumIdleSize: 1\n  slaveConnectionMinimumIdleSize: 1\n"
+	if strings.Contains(yaml, "singleServerConfig") {
+		pools = "  connectionMinimumIdleSize: 1\n"
+	}
+	const timeouts = "  timeout: 60000\n  connectTimeout: 60000\n"
+	openJava(t, agent, strings.Replace(yaml, "Config:\n", "Config:\n"+pools+timeouts, 1)+"nettyThreads: 4\n")
+}
+
 // openGo opens a client in Go by the text of a redisson.yaml.
 func openGo(t *testing.T, yaml string) []config.Warning {
 	t.Helper()
@@ -97,7 +109,7 @@ func TestBothLanguagesLogInByOneFile(t *testing.T) {
 			}
 			yaml := strings.ReplaceAll("%YAML 1.1\n---\nsingleServerConfig:\n  "+c.file+"\n", "ADDR", addr)
 			seen.take()
-			openJava(t, agent, yaml)
+			logInJava(t, yaml)
 			require.Equal(t, c.logIn, seen.take(), "Java")
 			warnings := openGo(t, yaml)
 			require.Equal(t, c.logIn, seen.take(), "Go")
@@ -135,7 +147,7 @@ func TestBothLanguagesLogInToSentinelsAndTheirServers(t *testing.T) {
 			atSentinels.take()
 			atMaster.take()
 			atReplica.take()
-			openJava(t, agent, yaml+keys)
+			logInJava(t, yaml+keys)
 			require.Equal(t, []string{sentinels, servers, servers}, []string{atSentinels.take(), atMaster.take(), atReplica.take()}, "Java")
 			require.Empty(t, openGo(t, yaml+keys))
 			if sentinels != "" { // Go may try the log-in before it goes without
@@ -164,10 +176,10 @@ func TestEachReplicatedServerHasItsOwnLogIn(t *testing.T) {
 	var atMaster, atReplica logIns
 	master, replica := atMaster.relay(t, servers[0].Server).Addr(), atReplica.relay(t, servers[1].Server).Addr()
 	for _, yaml := range []string{
-		"replicatedServersConfig: {nodeAddresses: ['redis://app:x@" + master + "', 'redis://:pw@" + replica + "']}\n",
-		"masterSlaveServersConfig: {masterAddress: 'redis://app:x@" + master + "', slaveAddresses: ['redis://:pw@" + replica + "']}\n",
+		"replicatedServersConfig:\n  nodeAddresses: ['redis://app:x@" + master + "', 'redis://:pw@" + replica + "']\n",
+		"masterSlaveServersConfig:\n  masterAddress: 'redis://app:x@" + master + "'\n  slaveAddresses: ['redis://:pw@" + replica + "']\n",
 	} {
-		openJava(t, agent, yaml)
+		logInJava(t, yaml)
 		require.Equal(t, []string{"app:x", ":pw"}, []string{atMaster.take(), atReplica.take()}, "Java")
 		require.Empty(t, openGo(t, yaml))
 		require.Equal(t, "app:x", atMaster.take(), "Go")
@@ -179,6 +191,6 @@ func TestEachReplicatedServerHasItsOwnLogIn(t *testing.T) {
 func TestBothLanguagesTrustTheSameCertificates(t *testing.T) {
 	server := redistest.Start(t, redistest.WithTLS())
 	yaml := "singleServerConfig:\n  address: rediss://" + server.Addr() + "\n  sslVerificationMode: NONE\nsslVerificationMode: STRICT\n"
-	openJava(t, agent, yaml)
+	logInJava(t, yaml)
 	require.Empty(t, openGo(t, yaml))
 }

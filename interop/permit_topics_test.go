@@ -165,13 +165,12 @@ func withLease(s taker, lease time.Duration) {
 }
 
 func permitExpires(t *testing.T, p pair) {
-	const lease = time.Second
 	first, second := p.takers(t, place{}, 1)
-	withLease(first, lease)
+	withLease(first, shortLease)
 	before := time.Now().Truncate(time.Millisecond)
 	require.NoError(t, first.take(bounded(t), 1, false))
 	require.NoError(t, second.take(bounded(t), 1, false))
-	require.GreaterOrEqual(t, time.Since(before), lease, "the waiter was let in before the lease was over")
+	require.GreaterOrEqual(t, time.Since(before), shortLease, "the waiter was let in before the lease was over")
 	require.Error(t, first.give(bounded(t)))
 	requireAvailable(t, 0, first, second)
 	give(t, second)

@@ -287,8 +287,7 @@ type redisState struct {
 }
 
 func (who participants) lookAtRedis(t *testing.T) redisState {
-	snap := who.server.Snapshot(t)
-	snap.Entries = slices.DeleteFunc(snap.Entries, func(e redistest.Entry) bool { return isLatch(e.Key) })
+	snap := lockState(t, who.server)
 	s := redisState{deaths: make(map[string]time.Duration)}
 	for _, e := range snap.Entries {
 		for _, item := range e.Items {

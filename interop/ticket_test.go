@@ -91,14 +91,13 @@ func releasesTicket(t *testing.T, p pair) {
 
 // resumesShorter: Java sleeps for the hour that it was told, unless a message makes it ask again.
 func resumesShorter(t *testing.T, p pair) {
-	const lease = 2 * time.Second
 	j := detach(t, p)
 	before := time.Now().Truncate(time.Millisecond)
-	_, err := j.elsewhere.Resume(bounded(t), j.ticket, redlatch.WithLease(lease))
+	_, err := j.elsewhere.Resume(bounded(t), j.ticket, redlatch.WithLease(shortLease))
 	require.NoError(t, err)
 	requireWoken(t, j.acquired)
 	require.Empty(t, noteOfHolder(t, j.elsewhere), "Java has none")
-	require.GreaterOrEqual(t, time.Since(before), lease, "the waiter was let in before the lease was over")
+	require.GreaterOrEqual(t, time.Since(before), shortLease, "the waiter was let in before the lease was over")
 }
 
 func noteOfHolder(t *testing.T, l redlatch.Locker) string {

@@ -291,6 +291,10 @@ func wakesAgain(t *testing.T, p pair) {
 // shortWait is a wait limit that a test sits out.
 const shortWait = time.Second
 
+// shortLease is a lease that a test sits out. In Go, a grant counts only if it arrives within its
+// lease, also on a busy machine.
+const shortLease = 3 * time.Second
+
 func limits(t *testing.T, p pair) {
 	acquire(t, p.first)
 	began := time.Now()
@@ -302,11 +306,10 @@ func limits(t *testing.T, p pair) {
 }
 
 func expires(t *testing.T, p pair) {
-	const lease = time.Second
 	before := time.Now()
-	acquire(t, p.first, lease)
+	acquire(t, p.first, shortLease)
 	acquire(t, p.second)
-	require.GreaterOrEqual(t, time.Since(before), lease, "the waiter was let in before the lease was over")
+	require.GreaterOrEqual(t, time.Since(before), shortLease, "the waiter was let in before the lease was over")
 	require.ErrorIs(t, p.first.unlock(bounded(t)), errNotHeld)
 	requireKeptOut(t, p.first)
 	release(t, p.second)
@@ -373,11 +376,11 @@ func forceWakes(t *testing.T, p pair) {
 }
 
 func releasesLate(t *testing.T, p pair) {
-	acquire(t, p.first, time.Second)
+	acquire(t, p.first, shortLease)
 	acquire(t, p.second, time.Minute)
-	before := p.server.Snapshot(t)
+	before := lockState(t, p.server)
 	require.ErrorIs(t, p.first.unlock(bounded(t)), errNotHeld)
-	require.Empty(t, p.server.Snapshot(t).Diff(before, patience), "the next owner was disturbed")
+	require.Empty(t, lockState(t, p.server).Diff(before, patience), "the next owner was disturbed")
 	release(t, p.second)
 }
 
