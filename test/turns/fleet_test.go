@@ -4,11 +4,9 @@
 package turns_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,13 +14,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/memredis"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/semaphore"
 )
@@ -55,96 +53,50 @@ type result struct {
 	longest  time.Duration // wait
 }
 
-// network is a server in memory that clients reach with a delay.
+// network is a server in memory, which each client reaches through a relay of its own.
 type network struct {
 	t       *testing.T
-	redis   *memredis.Server
+	server  *redistest.Server
+	redis   *memredis.Server // the same, without a distance
 	running sync.WaitGroup
-	ends    sync.Map     // of the connections
 	scripts atomic.Int64 // that the clients in Go have sent
 	heard   atomic.Int64 // messages that they have got
 }
 
-type clock struct{}
-
-func (clock) Now() time.Time                                  { return time.Now() }
-func (clock) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }
-
-// virtual runs a test with a network.
+// virtual runs a test with a network. Its bounds hold on no real clock.
 func virtual(t *testing.T, test func(t *testing.T, n *network)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		n := &network{t: t, redis: memredis.New(clock{})}
+		n := &network{t: t}
 		t.Cleanup(func() { n.running.Wait(); time.Sleep(time.Minute) })
+		n.server = redistest.Start(t)
+		n.redis = n.server.InMemory()
 		test(t, n)
 	})
 }
 
-var ports atomic.Int32
-
 // open makes a client at a distance.
 func (n *network) open(cfg config.Config, trip time.Duration) *redlatch.Client {
-	return n.openThrough(cfg, trip, nil)
+	return n.openThrough(cfg, n.relay(trip))
 }
 
-// openThrough lets trouble delay or change what the client sends. If it returns nil, the connection
-// breaks.
-func (n *network) openThrough(cfg config.Config, trip time.Duration, trouble func([]byte) []byte) *redlatch.Client {
-	address := fmt.Sprintf("127.0.0.1:%d", ports.Add(1)) // only a name: no socket is opened
-	n.t.Cleanup(conn.ConnectTo(address, func(context.Context) (net.Conn, error) {
-		client, near := net.Pipe()
-		far, server := net.Pipe()
-		n.running.Go(func() { n.redis.Serve(server) })
-		n.carry(near, far, trip/2, trouble)
-		n.carry(far, near, trip/2, nil)
-		n.ends.Store(near, nil)
-		return client, nil
-	}))
-	cfg.Servers = config.Single("redis://" + address)
-	client, err := redlatch.Open(n.t.Context(), cfg)
-	require.NoError(n.t, err)
-	n.t.Cleanup(func() { _ = client.Close() })
-	return client
+func (n *network) openThrough(cfg config.Config, relay *redistest.Relay) *redlatch.Client {
+	cfg.Servers = config.Single(relay.URL())
+	return fixture.Client(n.t, cfg, nil)
 }
 
-// cut breaks the connections of all clients.
-func (n *network) cut() {
-	for end := range n.ends.Range {
-		_ = end.(net.Conn).Close()
-	}
-}
-
-// carry copies in one direction.
-func (n *network) carry(from, to net.Conn, delay time.Duration, trouble func([]byte) []byte) {
-	type packet struct {
-		due  time.Time
-		data []byte
-	}
-	packets := make(chan packet, 1024)
-	n.running.Go(func() {
-		defer close(packets)
-		for buffer := make([]byte, 1<<14); ; {
-			size, err := from.Read(buffer)
-			if err != nil {
-				return
-			}
-			n.scripts.Add(int64(bytes.Count(buffer[:size], []byte("\r\nEVALSHA\r\n"))))
-			n.heard.Add(int64(bytes.Count(buffer[:size], []byte("\r\nmessage\r\n"))))
-			packets <- packet{time.Now().Add(delay), append([]byte(nil), buffer[:size]...)}
+// relay is a way to the server that counts scripts and messages.
+func (n *network) relay(trip time.Duration) *redistest.Relay {
+	relay := redistest.NewRelay(n.t, n.server)
+	relay.RoundTrip(trip)
+	relay.OnRequest(func(cmd []string) redistest.Action {
+		if cmd[0] == "EVALSHA" {
+			n.scripts.Add(1)
 		}
+		return redistest.Pass()
 	})
-	n.running.Go(func() {
-		defer to.Close()
-		for p := range packets {
-			time.Sleep(time.Until(p.due))
-			if trouble != nil {
-				if p.data = trouble(p.data); p.data == nil {
-					_ = to.Close()
-				}
-			}
-			_, _ = to.Write(p.data) // after an error, the reader of that connection ends too
-		}
-	})
+	relay.OnMessage(func(redistest.Message) bool { n.heard.Add(1); return true })
+	return relay
 }
 
 // acquire waits for the lock, and returns how to release it.

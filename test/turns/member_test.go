@@ -39,7 +39,8 @@ func TestMemberWhoseConnectionBrokeGetsAHoldOrAnError(t *testing.T) {
 	for _, after := range []time.Duration{1, 2 * ms, 8 * ms, 15 * ms} {
 		t.Run(after.String(), func(t *testing.T) {
 			virtual(t, func(t *testing.T, n *network) {
-				client := n.open(config.Config{}, far)
+				relay := n.relay(far)
+				client := n.openThrough(config.Config{}, relay)
 				lock := rlock.New(client, name)
 				require.NoError(t, redlatchtest.Hold(t, lock).Unlock(t.Context()))
 				defer n.subscribe("redisson_lock__channel:{"+name+"}", func() {})()
@@ -48,7 +49,7 @@ func TestMemberWhoseConnectionBrokeGetsAHoldOrAnError(t *testing.T) {
 				var all sync.WaitGroup
 				all.Go(func() {
 					time.Sleep(far + 2*ms) // the second member's request is on its way
-					n.cut()
+					relay.Cut()
 					time.Sleep(after)
 					_ = other.Unlock(t.Context())
 				})

@@ -1,11 +1,10 @@
 package turns_test
 
 import (
-	"bytes"
 	"context"
 	"strconv"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -48,43 +48,43 @@ func waited(t *testing.T, lock redlatch.Locker) time.Duration {
 }
 
 // withoutTheLinesChannel makes the server refuse that subscription, as an ACL would.
-func withoutTheLinesChannel(data []byte) []byte {
-	const channel = "\r\n$39\r\nredisson_unlock_latch"
-	return bytes.ReplaceAll(data, []byte("\nSUBSCRIBE"+channel), []byte("\nFORBIDDEN"+channel))
+func withoutTheLinesChannel(relay *redistest.Relay) {
+	relay.OnRequest(func(cmd []string) redistest.Action {
+		if cmd[0] == "SUBSCRIBE" && strings.HasPrefix(cmd[1], "redisson_unlock_latch") {
+			return redistest.AnswerError("NOPERM this user has no permissions to access one of the channels used as arguments")
+		}
+		return redistest.Pass()
+	})
 }
 
 func TestWaiterForAllKeepsItsPlaceThroughTrouble(t *testing.T) {
 	t.Parallel()
-	// Each one is told which script of the waiter is sent, from 1; 0 is for other commands.
+	script := redistest.Sends("EVALSHA", name)
 	for trouble, c := range map[string]struct {
-		change func(script int64, data []byte) []byte
-		bound  time.Duration
+		prepare func(*redistest.Relay)
+		bound   time.Duration
 	}{
-		"FailedRequest": {func(script int64, data []byte) []byte {
-			if script == 1 {
-				return nil
-			}
-			return data
-		}, 4 * time.Second},
-		"Stall": {func(script int64, data []byte) []byte {
-			if script == 3 {
-				time.Sleep(150 * ms)
-			}
-			return data
+		"FailedRequest": {func(relay *redistest.Relay) { relay.Next(script, redistest.CutRequest()) }, 4 * time.Second},
+		"Stall": {func(relay *redistest.Relay) {
+			relay.Next(script, redistest.Pass())
+			relay.Next(script, redistest.Pass())
+			over := make(chan struct{})
+			third := relay.Next(script, redistest.HoldRequest(over))
+			go func() {
+				<-third.Requested()
+				time.Sleep(150*ms + usual/2) // the way to the server counts from the sending
+				close(over)
+			}()
 		}, 1100 * ms},
-		"RefusedChannel": {func(_ int64, data []byte) []byte { return withoutTheLinesChannel(data) }, 1100 * ms},
+		"RefusedChannel": {withoutTheLinesChannel, 1100 * ms},
 	} {
 		for kind, of := range sharedKinds {
 			t.Run(trouble+"/"+kind, func(t *testing.T) {
 				t.Parallel()
 				virtual(t, func(t *testing.T, n *network) {
-					var scripts atomic.Int64
-					client := n.openThrough(config.Config{}, usual, func(data []byte) []byte {
-						if bytes.Contains(data, []byte("EVALSHA")) && bytes.Contains(data, []byte(name)) {
-							return c.change(scripts.Add(1), data)
-						}
-						return c.change(0, data)
-					})
+					relay := n.relay(usual)
+					c.prepare(relay)
+					client := n.openThrough(config.Config{}, relay)
 					defer overlap(t, of.part(n.open(config.Config{}, usual)))()
 					time.Sleep(100 * ms)
 					require.Less(t, waited(t, of.all(client)), c.bound)
@@ -99,7 +99,9 @@ func TestWriterWithoutTheChannelOfTheLineKeepsItsPlaceDuringALongRead(t *testing
 	virtual(t, func(t *testing.T, n *network) {
 		read := reads(n.open(config.Config{}, usual))
 		redlatchtest.Hold(t, read)
-		write := writes(n.openThrough(config.Config{}, usual, withoutTheLinesChannel))
+		relay := n.relay(usual)
+		withoutTheLinesChannel(relay)
+		write := writes(n.openThrough(config.Config{}, relay))
 		defer background(t, 1, func(ctx context.Context, _ int) { _ = redlatch.Do(ctx, write, nothing) })()
 		time.Sleep(time.Second)
 		_, err := read.Lock(t.Context(), redlatch.WithWait(1900*ms))

@@ -20,6 +20,10 @@ func (l *Line) Delay(requests, replies time.Duration) {
 	l.toClient.Store(int64(replies))
 }
 
+// RoundTrip is Delay for an exact time from a request to its reply on the virtual clock, where the
+// four hops through a relay take 0.4 ms by themselves.
+func (l *Line) RoundTrip(d time.Duration) { l.Delay(d/2-2*hop, d/2-2*hop) }
+
 // Limit lets each connection transfer so many bytes a second in each direction; 0 ends that.
 func (l *Line) Limit(bytesPerSecond int64) { l.rate.Store(bytesPerSecond) }
 

@@ -244,6 +244,9 @@ func (r *memoryRun) copyFrom(link *masterLink, replica *memredis.Replica) {
 	}
 }
 
+// InMemory is what runs the commands of a server on the virtual clock. Calls of it take no time.
+func (s *Server) InMemory() *memredis.Server { return s.process.(*memoryProcess).run.Load().redis }
+
 // DelayAcks puts a replica on the virtual clock at a distance from its master.
 func (s *Server) DelayAcks(d time.Duration) {
 	s.process.(*memoryProcess).run.Load().ackDelay.Store(int64(d))
