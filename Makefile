@@ -50,6 +50,13 @@ TESTFLAGS := -race $(NORACE)
 # a test starts.
 export GORACE ?= atexit_sleep_ms=0
 
+# The race detector makes the interpreter of Lua and SQLite several times slower to compile and to
+# run. Neither is code of ours. In GOFLAGS, so that the tests, vet and the linter share one build.
+ifeq ($(MAKELEVEL),0)
+export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) \
+	-gcflags=github.com/yuin/gopher-lua/...=-race=false -gcflags=modernc.org/...=-race=false
+endif
+
 # $(call tested,FOLDER,RECORD,ARGUMENTS) runs go test in FOLDER, writes .build/RECORD.json, and runs
 # testaudit on it, even if tests have failed. So the output ends with what failed and why.
 tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -f $$record; \
@@ -74,7 +81,7 @@ setup: ## check what building and testing needs; install what is missing (as roo
 test test-quick test-long: export RAPID_SEED ?= 1
 test test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
 test test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
-test: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
+test example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and the main suite; takes minutes; with PKGS=./rlock/... those tests alone
 
 test-all:
@@ -148,7 +155,7 @@ check-comments:
 # linter, which also vets: no test uses its many dependencies.
 check-vet:
 	@go vet -race -tags interop,contract,downloads,simulation,spring,upgrade,maintenance,servers ./...
-	@go -C tools vet -race ./...
+	@go -C tools vet ./...
 	@for module in $(MODULES); do go -C $$module vet -race ./...; done
 
 # luacheck gets the scripts as they are sent, with their fragments; then those that the catalog makes
@@ -166,7 +173,7 @@ check-lua:
 	@go test -race -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:
-	@$(call tested,tools,tools,$(TESTFLAGS) ./...)
+	@$(call tested,tools,tools,$(NORACE) ./...)
 
 test-modules:
 	@scripts/setup.sh go cc redis prometheus
@@ -175,7 +182,7 @@ test-modules:
 # Without inlining the linter compiles in half the time. The packages that do most of its work keep
 # it, and are shared with the other tools.
 linter:
-	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=) \
+	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=-dwarf=false) \
 		-ldflags='-s -w' -o $(LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 # Each module is found by its go.mod, so that a new one can't be forgotten. The linter compiles all

@@ -27,7 +27,7 @@ func java(t *testing.T, program string, args ...string) string {
 	if home := os.Getenv("JAVA_HOME"); home != "" {
 		program = filepath.Join(home, "bin", program)
 	}
-	out, err := exec.CommandContext(t.Context(), program, append([]string{"-cp", classpath}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program, append([]string{"-J-XX:TieredStopAtLevel=1", "-cp", classpath}, args...)...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return string(out)
 }
