@@ -20,9 +20,7 @@ import (
 // with more commands. A second rule is for the tool.
 func grant(t *testing.T, nodes []*redistest.Node, commit, role string, more ...string) (user string) {
 	t.Helper()
-	text, err := os.ReadFile("testdata/" + commit + ".acl")
-	require.NoError(t, err, "make upgrade records the rules of a new release")
-	_, rule, found := strings.Cut(string(text), "ACL SETUSER "+role+" ")
+	_, rule, found := strings.Cut(rulesOf(t, commit), "ACL SETUSER "+role+" ")
 	require.True(t, found, "%s has no rule for %s", commit, role)
 	rule, _, _ = strings.Cut(rule, "\n")
 	user = commit + strings.Join(more, "")
@@ -30,6 +28,21 @@ func grant(t *testing.T, nodes []*redistest.Node, commit, role string, more ...s
 		n.Do(t, slices.Concat([]string{"ACL", "SETUSER", user}, strings.Fields(rule), more)...)
 	}
 	return user
+}
+
+// releasesWithOwnRules leaves out each release whose rules are those of the one before it.
+func releasesWithOwnRules(t *testing.T) []string {
+	t.Helper()
+	return slices.CompactFunc(releases(t), func(a, b string) bool {
+		return rulesOf(t, a) == rulesOf(t, b) && hasCounters(a) == hasCounters(b)
+	})
+}
+
+func rulesOf(t *testing.T, commit string) string {
+	t.Helper()
+	text, err := os.ReadFile("testdata/" + commit + ".acl")
+	require.NoError(t, err, "make upgrade records the rules of a new release")
+	return string(text)
 }
 
 func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
@@ -55,7 +68,7 @@ func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := start(t)
-			for _, commit := range releases(t) {
+			for _, commit := range releasesWithOwnRules(t) {
 				cfg := config.Config{
 					Servers: d.servers, Username: grant(t, d.nodes, commit, "locks"), Password: "password",
 					LockWatchdogTimeout: fixture.PatientWatchdog,
