@@ -70,8 +70,16 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
 	api-record spring upgrade linter lint-go test-root test-fleets test-all test-quick random
 
+# The groups of make help. All other targets are long runs.
+DAILY := help setup test test-quick check lint fmt cover demo example scripts docs api mutants-check tool-views
+FOR_RELEASE := release test-long api-record upgrade pins matrix bench bench-fleet bench-cluster bench-page
+DESCRIBED = $(shell sed -n 's/^\([a-z-]*\):.* [\#][\#] .*/\1/p' Makefile)
+group = printf '%s:\n' '$(1)'; awk -F ':.*\#\# ' 'NF > 1 && index(" $(2) ", " " $$1 " ") { printf "  %-15s %s\n", $$1, $$2 }' Makefile
+
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@$(call group,Daily,$(DAILY))
+	@$(call group,Long,$(filter-out $(DAILY) $(FOR_RELEASE),$(DESCRIBED)))
+	@$(call group,Release,$(FOR_RELEASE))
 
 setup: ## check what building and testing needs; install what is missing (as root on Debian)
 	@scripts/setup.sh
