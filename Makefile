@@ -68,7 +68,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup bench-page test contract contract-docker other-servers check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record spring upgrade linter lint-go test-root test-fleets test-all test-quick random
+	api-record spring upgrade linter lint-go test-root test-fleets test-all test-quick test-long random
 
 # The groups of make help. All other targets are long runs.
 DAILY := help setup test test-quick check lint fmt cover demo example scripts docs api mutants-check tool-views
@@ -103,12 +103,19 @@ test-quick: ## the library's tests that need only Go; a little over a minute
 
 # The longest packages begin first, or one of them would run alone in the end.
 test-root:
-	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list ./... | grep -v '/test/turns$$'),$(PKGS)))
+	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list ./... | grep -vxF "$$(go list $(WITHOUT_RACE))"),$(PKGS)))
 
-# The fleets spend their time in the Lua interpreter of the server in memory, which the race detector
-# makes several times slower. make contract runs them with it.
+# The race detector makes these several times slower. The fleets and the simulation repeat calls
+# that it sees in other tests, and the others test Lua and text.
+WITHOUT_RACE := ./test/turns ./test/sim ./lua ./test/docs
 test-fleets:
-	@$(call tested,.,fleets,$(NORACE) ./test/turns)
+	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))
+
+test-long: export REDLATCH_LONG = 1
+test-long: ## what make test shortens, at its full size and all with the race detector
+	@scripts/setup.sh go cc redis
+	@$(call tested,.,long,$(TESTFLAGS) $(filter-out ./test/docs,$(WITHOUT_RACE)) $$(scripts/packages-with.sh 'size[.]Of'))
+	@$(call tested,test/thirdparty,long-miniredis,$(TESTFLAGS) ./miniredis)
 
 random: ## run the tests that draw their input with a new seed, or with SEED=n
 	@scripts/setup.sh go cc redis java maven
@@ -130,7 +137,6 @@ contract: ## test every kind of lock on every topology; make test runs some of t
 	@$(call tested,test/thirdparty,postgres,-count=1 -tags contract ./postgres)
 	@$(call tested,.,contract,$(TESTFLAGS) -timeout 60m -tags contract -run Contract $(ARGS) \
 		./rlock ./fairlock ./rwlock ./fencedlock ./multilock ./embedded)
-	@$(if $(ARGS),,$(call tested,.,fleets,$(TESTFLAGS) ./test/turns))
 
 contract-docker: ## the same on a Redis in a container; needs Docker; REDLATCH_TEST_IMAGE=… for another image
 	@go -C internal/testkit/container test -race -count=1 -timeout 60m $(ARGS) .
@@ -178,7 +184,7 @@ check-lua:
 	@for name in $$($(BUILD)/redlatch scripts | awk 'NR > 1 { print $$1 }'); do \
 		[ -f lua/$$name.lua ] || $(BUILD)/redlatch scripts --source $$name > $(BUILD)/lua/made_$$name.lua; done
 	@luacheck --quiet --no-color --no-max-line-length --no-redefined $(BUILD)/lua/made_*.lua --ignore 211/gone
-	@go test -race -vet=off -run KeysMustBeLiterals ./lua
+	@go test -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:
 	@$(call tested,tools,tools,$(NORACE) ./...)

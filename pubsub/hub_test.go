@@ -11,6 +11,7 @@ import (
 	"github.com/redis/rueidis"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/pubsub"
 )
 
@@ -129,13 +130,13 @@ func TestNothingRemainsOfThousandsOfNames(t *testing.T) {
 	})
 }
 
-func TestAHundredThousandChannelsShareOneConnection(t *testing.T) {
+func TestThousandsOfChannelsShareOneConnection(t *testing.T) {
 	f := start(t, setup{})
 	h := f.hub(t, pubsub.Options{})
 	joined(t, h, "first")
 	goroutines := runtime.NumGoroutine()
 
-	members := make([]*pubsub.Subscription, 100_000)
+	members := make([]*pubsub.Subscription, size.Of(10_000, 100_000))
 	began := time.Now()
 	for i := range members {
 		members[i] = h.Join(fmt.Sprint("redisson_lock__channel:{order:", i, "}"))
@@ -151,7 +152,7 @@ func TestAHundredThousandChannelsShareOneConnection(t *testing.T) {
 		s.Leave()
 	}
 	joined(t, h, "late")
-	t.Logf("a Join after 100 000 Leaves was confirmed after %v", time.Since(began))
+	t.Logf("a Join after all Leaves was confirmed after %v", time.Since(began))
 	eventually(t, func() bool { return h.Stats().Channels == 2 }, "the table is not empty")
 	eventually(t, func() bool { return slices.Equal(f.channels(), []string{"first", "late"}) }, "the server has other channels")
 }

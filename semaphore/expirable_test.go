@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/semaphore"
 )
@@ -183,10 +184,11 @@ func TestExtendSetsTheLease(t *testing.T) {
 		r.RequireLost(fixed, "its lease is over")
 		require.ErrorIs(r, fixed.Extend(r.Context(), time.Hour), redlatch.ErrLost)
 		time.Sleep(time.Minute)
-		require.NoError(r, watched.Extend(r.Context(), time.Hour))
+		lease := size.Of(5*time.Minute, time.Hour)
+		require.NoError(r, watched.Extend(r.Context(), lease))
 		time.Sleep(time.Minute)
-		about(r, 59*time.Minute, must(other.RemainingLease(r.Context(), semaphore.IDs(watched)[0]))(r))
-		time.Sleep(2 * time.Hour)
+		about(r, lease-time.Minute, must(other.RemainingLease(r.Context(), semaphore.IDs(watched)[0]))(r))
+		time.Sleep(2 * lease)
 		r.Release(watched)
 	})
 }

@@ -28,6 +28,7 @@ func virtual(t *testing.T, test func(r *fixture.Fixture), changes ...func(*confi
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		r := fixture.New(t, append([]func(*config.Config){fixture.Deaf}, changes...)...)
+		require.NoError(t, r.Other.Close()) // or it would ping for hours
 		r.Other = fixture.Open(t, r.Server.URL(), fixture.Deaf)
 		test(r)
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -34,45 +35,46 @@ func in(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).Uni
 
 func TestSemaphoreWithATTLOutlivesItsHolds(t *testing.T) {
 	t.Parallel()
+	lease := size.Of(6*time.Minute, time.Hour)
 	expire := func(r *fixture.Fixture, s *semaphore.Expirable) { must(s.Expire(r.Context(), 2*time.Second))(r) }
 	for how, take := range map[string]func(*fixture.Fixture, *semaphore.Expirable) *redlatch.Hold{
 		"watchdog": func(r *fixture.Fixture, s *semaphore.Expirable) *redlatch.Hold { expire(r, s); return r.Take(s) },
 		"lease": func(r *fixture.Fixture, s *semaphore.Expirable) *redlatch.Hold {
 			expire(r, s)
-			return r.Take(s, redlatch.WithLease(time.Hour))
+			return r.Take(s, redlatch.WithLease(lease))
 		},
 		"Expire after it": func(r *fixture.Fixture, s *semaphore.Expirable) *redlatch.Hold {
 			defer expire(r, s)
-			return r.Take(s, redlatch.WithLease(time.Hour))
+			return r.Take(s, redlatch.WithLease(lease))
 		},
 		"Extend": func(r *fixture.Fixture, s *semaphore.Expirable) *redlatch.Hold {
 			expire(r, s)
 			hold := r.Take(s, redlatch.WithLease(time.Second))
-			require.NoError(r, hold.Extend(r.Context(), time.Hour))
+			require.NoError(r, hold.Extend(r.Context(), lease))
 			return hold
 		},
 		"ticket": func(r *fixture.Fixture, s *semaphore.Expirable) *redlatch.Hold {
 			expire(r, s)
-			ticket := must(r.Take(s).Detach(r.Context(), time.Hour))(r)
-			time.Sleep(59 * time.Minute)
-			return must(s.Resume(r.Context(), ticket, redlatch.WithLease(time.Hour)))(r)
+			ticket := must(r.Take(s).Detach(r.Context(), lease))(r)
+			time.Sleep(lease * 59 / 60)
+			return must(s.Resume(r.Context(), ticket, redlatch.WithLease(lease)))(r)
 		},
 		"after addPermits in Java": func(r *fixture.Fixture, s *semaphore.Expirable) *redlatch.Hold {
 			takeAsJava(r, idOfJava, never)
 			expire(r, s)
 			r.Server.Do(r, "SET", name, "1")
-			return r.Take(s, redlatch.WithLease(time.Hour))
+			return r.Take(s, redlatch.WithLease(lease))
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
 			virtual(t, func(r *fixture.Fixture) {
 				own, other := expirable(r, 1)
 				hold := take(r, own)
-				time.Sleep(50 * time.Minute)
+				time.Sleep(lease * 50 / 60)
 				require.False(r, must(other.TrySetPermits(r.Context(), 1))(r))
 				r.IsHeld(other)
 				r.Release(hold)
-				time.Sleep(11 * time.Minute)
+				time.Sleep(lease * 11 / 60)
 				require.Equal(r, how == "after addPermits in Java", must(own.RemainingTTL(r.Context()))(r) != 0, "whether it is there")
 			})
 		})
@@ -117,7 +119,7 @@ func TestMissingSemaphoreReportsItsTotal(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, ctx := semaphore.NewExpirable(r.Client, name, semaphore.Total(5), semaphore.IdleAfter(time.Second)), r.Context()
 		r.Release(r.Take(own))
-		time.Sleep(time.Hour)
+		time.Sleep(size.Of(10*time.Minute, time.Hour))
 		require.Equal(r, 5, must(own.AvailablePermits(ctx))(r))
 		require.Equal(r, 5, must(own.TotalPermits(ctx))(r))
 		require.Zero(r, must(semaphore.NewExpirable(r.Client, name).TotalPermits(ctx))(r))

@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/adapters/synclock"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -61,7 +62,7 @@ func TestACondWaitsThroughAnOutage(t *testing.T) {
 		synctest.Wait()
 		server.Down()
 		news.Broadcast()
-		time.Sleep(time.Hour)
+		time.Sleep(size.Of(10*time.Minute, time.Hour))
 		server.Up()
 		time.Sleep(time.Minute)
 		hold := redlatchtest.Hold(t, rlock.New(server.Java(), "news"))

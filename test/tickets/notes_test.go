@@ -18,6 +18,7 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/locktest"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/interop/redisproc"
 	"github.com/redlatch/redlatch/lua"
 	"github.com/redlatch/redlatch/multilock"
@@ -74,8 +75,9 @@ func TestNoteLastsAsLongAsItsHold(t *testing.T) {
 		requireNotes(r, other, note)
 		time.Sleep(5 * time.Minute)
 		requireNotes(r, other, note)
-		require.NoError(r, hold.Extend(r.Context(), time.Hour))
-		time.Sleep(2 * time.Hour)
+		extension := size.Of(2*time.Minute, time.Hour)
+		require.NoError(r, hold.Extend(r.Context(), extension))
+		time.Sleep(2 * extension)
 		requireNotes(r, other, note)
 		r.Release(hold)
 		requireNoNotesKey(r)
