@@ -35,7 +35,7 @@ func TestGettingStartedLeadsToALock(t *testing.T) {
 
 	run := exec.CommandContext(t.Context(), "bash", "-eux", "-c", script)
 	run.Dir, run.Stderr = dir, t.Output()
-	run.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=mod", "GOBIN="+dir+"/bin",
+	run.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", "GOBIN="+dir+"/bin",
 		"PATH="+dir+"/bin:"+os.Getenv("PATH"), "REDLATCH_REDIS="+server.URL())
 	out, err := run.Output()
 	require.NoError(t, err, "%s", out)
