@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 func writeCertificate(t *testing.T, certFile, keyFile string) {
@@ -35,6 +36,7 @@ func TestRunKeepsItsLockWhenPasswordAndCertificateAreReplaced(t *testing.T) {
 	o := redistest.Options{Dir: t.TempDir(), TLS: true}
 	redistest.WithConfig("tls-ca-cert-file", cert)(&o)
 	redistest.WithConfig("tls-auth-clients", "optional")(&o) // the test itself has none
+	size.NotShort(t)
 	server, err := redistest.Launch(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close()) })

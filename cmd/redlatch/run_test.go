@@ -23,6 +23,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -419,6 +420,7 @@ func TestPasswordComesFromAFileOrTheEnvironment(t *testing.T) {
 
 func TestTLSTrustsTheAuthorityThatIsNamed(t *testing.T) {
 	o := redistest.Options{Dir: t.TempDir(), TLS: true}
+	size.NotShort(t)
 	server, err := redistest.Launch(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close()) })
@@ -439,6 +441,7 @@ func TestClientCertificateAndServerNameAreFlags(t *testing.T) {
 	o := redistest.Options{Dir: t.TempDir(), TLS: true}
 	redistest.WithConfig("tls-ca-cert-file", certFile)(&o)
 	redistest.WithConfig("tls-auth-clients", "yes")(&o)
+	size.NotShort(t)
 	server, err := redistest.Launch(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close()) })

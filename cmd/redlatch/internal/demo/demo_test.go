@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -134,6 +135,7 @@ func TestTheDemoLeavesNothingOnARealServer(t *testing.T) {
 }
 
 func TestAWorkerInAJVMTakesPart(t *testing.T) {
+	size.NotShort(t)
 	for _, name := range []string{"plain", "read-write"} {
 		t.Run(name, func(t *testing.T) {
 			o := options(t, name)
