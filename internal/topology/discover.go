@@ -12,7 +12,6 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -46,58 +45,6 @@ func askAll[T, D any](
 		err = failure
 	}
 	return decision, err
-}
-
-// gather asks nodes side by side and returns the good answers: all of them, or those that came
-// until shortly after they were enough, or within a time. It waits longer only for the first one.
-// The error is that of all nodes that failed.
-//
-// The questions go on when they are not waited for any more: to end one would end a connection that
-// others wait for too.
-func gather[T any](
-	ctx context.Context, patience time.Duration, nodes []*Node, ask func(context.Context, *Node) (T, error), enough func([]T) bool,
-) ([]T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
-	answers := make(chan answer, len(nodes))
-	for _, n := range nodes {
-		go func() {
-			v, err := ask(context.WithoutCancel(ctx), n)
-			answers <- answer{v, err}
-		}()
-	}
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	var good []T
-	var failures []error
-	sufficient := false
-	for len(good)+len(failures) < len(nodes) {
-		select {
-		case a := <-answers:
-			if a.err != nil {
-				failures = append(failures, a.err)
-				continue
-			}
-			good = append(good, a.value)
-			if !sufficient && enough(good) {
-				sufficient = true
-				timer.Reset(askGrace)
-			}
-		case <-timer.C:
-			if len(good) > 0 {
-				return good, nil
-			}
-			timer.Reset(askGrace)
-		case <-ctx.Done():
-			return good, errors.Join(append(failures, conn.EndOf(ctx))...)
-		}
-	}
-	if len(good) > 0 {
-		return good, nil
-	}
-	return nil, errors.Join(failures...)
 }
 
 // seeds are the addresses in the config.

@@ -64,3 +64,23 @@ func TestAnswersAreWaitedForUntilTheyAreEnough(t *testing.T) {
 		})
 	}
 }
+
+func TestServerThatIsBackIsHeardBesideASilentOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		silent, back, began := &Node{}, &Node{}, time.Now()
+		got, err := gather(ctx, 3*time.Second, []*Node{silent, back}, func(_ context.Context, n *Node) (*Node, error) {
+			if n == silent {
+				<-t.Context().Done()
+			}
+			if time.Since(began) < time.Second {
+				return nil, errDown
+			}
+			return n, nil
+		}, func([]*Node) bool { return true })
+		require.NoError(t, err)
+		require.Same(t, back, got[0])
+		require.LessOrEqual(t, time.Since(began), time.Second+maxGap+askGrace)
+	})
+}
