@@ -196,3 +196,19 @@ func TestReplicasAreAwaitedWhileTheSlotMoves(t *testing.T) {
 		require.NoError(t, n.Writes.ConfirmAsGrant(t.Context(), "lock"))
 	}
 }
+
+// WAIT also blocks behind an attempt that finds its lock busy.
+func TestAttemptsOnABusyLockStopWaitingForASilentReplica(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		servers := redistest.StartReplicated(t, 1)
+		top, _, _ := committing(t, servers.Master().Server, asIs)
+		require.NoError(t, grant(t.Context(), top, "free"))
+		servers.Replicas()[0].Freeze(t)
+		servers.Master().Do(t, "HSET", "busy", "3d2089d5-85a8-47fa-8b27-9bb1585646a3:1", "1")
+		began := time.Now()
+		for range 5 {
+			require.NoError(t, grant(t.Context(), top, "busy"))
+		}
+		require.Less(t, time.Since(began), 3*time.Second)
+	})
+}

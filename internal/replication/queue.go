@@ -219,10 +219,8 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 	first, p := len(commands), m.plan(slices.ContainsFunc(batch, func(job *commit) bool { return !job.unawaited }))
 	replies := m.exchange(p.commands(b, commands))
 	written, gone := readBatch(batch, at, replies)
-	if len(written) == 0 { // WAIT had nothing to wait for
-		if _, err := p.acks(replies[first:]); err != nil {
-			state, _ = m.waitFailed(err)
-		}
+	if len(written) == 0 {
+		state = m.readIdleWait(p, replies[first:])
 	} else {
 		var missing error
 		state, missing = m.readAcks(p, replies[first:], written)

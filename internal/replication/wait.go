@@ -139,12 +139,7 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 		if acks < p.least {
 			writtenBy = writtenBy.Add(-p.within)
 		}
-		if p.info {
-			err = m.readInfo(replies[len(replies)-1], acks)
-		} else if acks != p.all {
-			err = m.readInfo(m.askInfo(), acks)
-		}
-		if err != nil {
+		if err := m.relist(p, replies, acks); err != nil {
 			return masterGone, &unreplicatedError{why: "INFO failed: " + err.Error()}
 		}
 		// A replica has not had its time if it has just begun to follow, or a bystander was quicker.
@@ -157,6 +152,31 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 		}
 		return m.judgeBatch(writtenBy, acks, written)
 	}
+}
+
+// readIdleWait is readAcks for a batch that has written nothing, as when each lock was busy. Its
+// WAIT proves nothing. But if that has run out, the next one must not wait for the same replica.
+func (m *Master) readIdleWait(p plan, replies []rueidis.RedisResult) ackState {
+	acks, err := p.acks(replies)
+	if err != nil {
+		state, _ := m.waitFailed(err)
+		return state
+	}
+	if acks < p.all && m.relist(p, replies, 0) != nil {
+		return masterGone
+	}
+	return ackUnknown
+}
+
+// relist takes the master's list of replicas, and asks for it if WAIT's answer is a surprise.
+func (m *Master) relist(p plan, replies []rueidis.RedisResult, acks int) error {
+	switch {
+	case p.info:
+		return m.readInfo(replies[len(replies)-1], acks)
+	case acks != p.all:
+		return m.readInfo(m.askInfo(), acks)
+	}
+	return nil
 }
 
 // lacksCopy says whether a replica that answers the master has not acknowledged, and notes what
