@@ -80,15 +80,16 @@ type sight struct {
 
 	// What a cluster's client must know, although it only scans now and then.
 
-	scanned map[string]bool  // addresses
-	listed  map[*node]*since // a node at such an address answers, and has this one's address
+	scanned map[string]bool    // addresses
+	listed  map[*node]*since   // a node at such an address answers, and has this one's address
+	met     map[[2]string]bool // the addresses of a master, and of a replica that it listed at a write
 }
 
 func newSight() sight {
 	return sight{
 		known: make(map[string]bool), answered: make(map[*node]time.Time), reached: make(map[*node]*since),
 		heard: make(map[[2]*node]time.Time), warned: make(map[*node]*since),
-		scanned: make(map[string]bool), listed: make(map[*node]*since),
+		scanned: make(map[string]bool), listed: make(map[*node]*since), met: make(map[[2]string]bool),
 	}
 }
 
@@ -181,6 +182,11 @@ func (s *site) noteWrite(n *node, key string) {
 	for _, t := range s.holds {
 		if t.key == key && n.follows == nil {
 			t.writer, t.written = n, time.Now()
+			for _, r := range s.members {
+				if r.follows == n && r.linked() {
+					t.by.met[[2]string{n.address(), r.address()}] = true
+				}
+			}
 		}
 	}
 }
@@ -218,11 +224,11 @@ func (s *site) objection(t *trusted, until time.Time) string {
 	if len(lacking) == 0 {
 		return ""
 	}
-	if s.voters == 0 { // nobody says which of the followers can be promoted
+	if s.voters == 0 || s.mayHaveAlias(t, lacking) { // nobody says which of the followers can be promoted
 		copies += count(s.members, func(n *node) bool { return !n.promotable() && n.follows == t.writer && t.keptBy(n, until) })
 		met := func(n *node) bool { return n.missing.IsZero() || t.by.opened.by(n.missing.Time) }
-		if copies >= max(len(replicas), s.synced.Count()) && !slices.ContainsFunc(lacking, met) {
-			return "" // a backup is taken for a replica that had left before the client opened
+		if copies >= max(len(replicas), s.synced.Count()) && (s.voters > 0 || !slices.ContainsFunc(lacking, met)) {
+			return "" // a backup is taken for a replica that had left before the client came
 		}
 	}
 	bare := copies == 0 && len(t.terms) == 0 // a grant without a copy
@@ -241,6 +247,13 @@ func (s *site) objection(t *trusted, until time.Time) string {
 		return fmt.Sprintf("%v lacked it, and the master was not backed", lacking)
 	}
 	return ""
+}
+
+// mayHaveAlias says whether a cluster has a replica that the client has never found in the master's
+// list. Then a backup in that list looks like this replica behind a NAT.
+func (s *site) mayHaveAlias(t *trusted, replicas []*node) bool {
+	return s.mode == config.ModeCluster &&
+		slices.ContainsFunc(replicas, func(n *node) bool { return !t.by.met[[2]string{t.writer.address(), n.address()}] })
 }
 
 // isSplit says whether there have been two masters for long, and no voter tells the client of the
