@@ -46,5 +46,6 @@ func Single(e *redistest.Endpoint) *Deployment {
 		Keys:     func(t testing.TB) []string { return e.Snapshot(t).Keys() },
 		Channels: e.Channels,
 		Do:       func(t testing.TB, args ...string) { e.Do(t, args...) },
+		masters:  []*redistest.Endpoint{e},
 	}
 }

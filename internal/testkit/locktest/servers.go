@@ -27,6 +27,10 @@ type sharedServers struct {
 func (e *sharedServers) nodes() []*redistest.Node { return slices.Concat(e.masters, e.replicas) }
 
 func (e *sharedServers) deployment() *Deployment {
+	var masters []*redistest.Endpoint
+	for _, n := range e.masters {
+		masters = append(masters, &n.Endpoint)
+	}
 	return &Deployment{
 		Servers:       []config.Servers{e.servers},
 		Keys:          e.keys,
@@ -34,6 +38,7 @@ func (e *sharedServers) deployment() *Deployment {
 		Do:            func(t testing.TB, args ...string) { e.masterOf(t, args[1]).Do(t, args...) },
 		Commands:      e.commands,
 		ResetCommands: e.resetCommands,
+		masters:       masters,
 	}
 }
 

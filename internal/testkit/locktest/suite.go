@@ -95,14 +95,17 @@ func (s *suite) nothingLeftButForced() {
 	s.onlyLeft(func(key string) bool { return s.wiring.Stays(key) || s.wiring.Forced(key) })
 }
 
-// onlyLeft waits until only keys that may stay are in Redis. Latches may: a call on a busy machine
-// gives up requests that the server has not answered yet.
+// onlyLeft waits until only keys that may stay are in Redis. Request keys with a TTL may: a call on
+// a busy machine gives up requests that the server has not answered yet.
 func (s *suite) onlyLeft(may func(key string) bool) {
 	s.Helper()
 	var left []string
 	for deadline := time.Now().Add(patience); ; <-time.After(2 * time.Millisecond) {
-		left = slices.DeleteFunc(fixture.Locks(s.deployment.Keys(s.T)), may)
-		if len(left) == 0 {
+		left = s.keys()
+		for _, master := range s.deployment.masters {
+			left = append(left, fixture.Leftovers(master.Snapshot(s.T))...)
+		}
+		if left = slices.DeleteFunc(distinct(left), may); len(left) == 0 {
 			return
 		}
 		s.True(time.Now().Before(deadline), "keys stay behind: %q", left)

@@ -113,6 +113,8 @@ type Deployment struct {
 	Commands      func(t testing.TB) map[string]int64
 	ResetCommands func(t testing.TB)
 
+	masters []*redistest.Endpoint // none if the servers have no address
+
 	server *redistest.Server // these two are there for the promises about outages
 	relay  *redistest.Relay
 }
