@@ -28,7 +28,7 @@ var Replicated = Topology{Name: "replicated", Start: replicated.lend, Counts: tr
 func inMemory() []Topology {
 	return []Topology{
 		{Name: "virtual", Start: RedisServer.Start, Counts: true, virtual: true},
-		{Name: "virtual-master-slave", Start: startMasterSlave, Replicates: true, virtual: true},
+		{Name: "virtual-master-slave", Start: startMasterSlave, Counts: true, Replicates: true, virtual: true},
 	}
 }
 
@@ -37,6 +37,7 @@ func startMasterSlave(t testing.TB) *Deployment {
 	r := redistest.StartReplicated(t, 1)
 	d := Single(&r.Master().Endpoint)
 	d.Servers = []config.Servers{config.MasterSlave(r.Addresses()[0], r.Addresses()[1:]...)}
+	d.Commands, d.ResetCommands = r.Master().CommandStats, r.Master().ResetStats
 	return d
 }
 

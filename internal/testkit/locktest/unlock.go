@@ -79,7 +79,7 @@ var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, fu
 	s.Release(s.Take(s.lock(p))) // the server has both scripts now
 	var stats map[string]int64
 	var asked int64
-	s.Until(func() bool { // the counting can begin between a SET and its WAIT
+	s.Until(func() bool { // on the real clock, the counting can begin between a SET and its WAIT
 		fixture.AwaitGrace()
 		stats = s.sends(func() {
 			hold, err := s.lock(p).Lock(context.Background())
@@ -90,6 +90,9 @@ var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, fu
 		asked = stats["set"] // a moment after a release its client asks whether a replica has it, with a SET and a WAIT
 		if s.wiring.Shared {
 			asked-- // a reader's own
+		}
+		if s.wiring.Topology.virtual {
+			s.Equal(s.acknowledgements(), stats["wait"], "one WAIT for the acquisition, and none for the release")
 		}
 		return stats["wait"] <= s.acknowledgements()+asked
 	}, "replicas are to acknowledge the acquisition, and nothing else")

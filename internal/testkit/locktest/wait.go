@@ -107,6 +107,9 @@ var waitPromises = []promise{
 		s.nothingLeft()
 	}},
 	{"HotLockDoesNotSubscribeForEachAcquisition", both(both(counted, inTurn), lingers), func(s *suite) {
+		for _, master := range s.deployment.masters { // which scripts are needed depends on who waits where
+			fixture.LoadScripts(s.T, master)
+		}
 		here, there := s.process(), s.process(func(c *config.Config) { c.SubscriptionLinger = 10 * time.Minute })
 		rounds := func(n int) {
 			for range n {
@@ -121,16 +124,14 @@ var waitPromises = []promise{
 		for s.wiring.Listens && len(s.deployment.Channels(s.T)) == 0 {
 			rounds(1) // until a waiter had to wait for long enough to subscribe
 		}
-		const measured = 10
-		stats := s.sends(func() { rounds(measured) })
+		stats := s.sends(func() { rounds(10) })
 		first := int64(0)
 		if s.wiring.Composed {
 			first = mostMembers // the waiter may have had to wait for one of its locks only now
 		}
 		s.LessOrEqual(stats["subscribe"], first)
 		s.Zero(stats["unsubscribe"])
-		// A script is sent in full when it is first needed, and that depends on who waited where.
-		s.Less(stats["eval"], int64(measured))
+		s.Zero(stats["eval"])
 	}},
 	{"NoChannelStaysSubscribed", nil, func(s *suite) {
 		linger := func(c *config.Config) { c.SubscriptionLinger = config.NoLinger }
