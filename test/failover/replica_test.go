@@ -471,6 +471,16 @@ func TestReplicaThatLeavesAndReturnsIsCountedAnew(t *testing.T) {
 	}, "the replica is waited for again")
 }
 
+func TestSingleAttemptSucceedsAfterTheReplicaHasLeft(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newReplicated(t, 1, syncWithin(time.Second))
+		p.Release(p.Take(p.Lock()))
+		p.servers.Replicas()[0].Kill(t)
+		p.IsFree(p.Lock())
+	})
+}
+
 // What the server writes to its disk is no matter of locks.
 func TestServerWithAnAppendOnlyFileIsNotWaitedForToWriteIt(t *testing.T) {
 	t.Parallel()
