@@ -25,28 +25,28 @@ const fewGoroutines = 25
 // What scripts call counts beside the EVALSHA itself, so of an uncontended pair these are all.
 func TestUncontendedPairIsTwoScriptsAndNothingElse(t *testing.T) {
 	t.Parallel()
-	r := &fixture.Fixture{T: t, Server: redistest.Start(t)}
-	client := fixture.Open(t, r.Server.URL())
-	l := rlock.New(client, fixture.LockName)
-	r.Release(r.Take(l)) // the server has the scripts now
-	r.Server.ResetStats(t)
-	const pairs = 10
-	for range pairs {
-		fixture.AwaitGrace()
-		hold, err := l.Lock(context.Background())
-		require.NoError(t, err)
-		require.NoError(t, hold.Unlock(context.Background()))
-	}
-	stats := r.Server.CommandStats(t)
-	require.EqualValues(t, 2*pairs, stats["evalsha"])
-	delete(stats, "hello") // of the connection for lone requests, which is made in the background
-	delete(stats, "ping")  // an idle connection can be tried at any time
-	for name := range stats {
-		require.Contains(t, []string{"evalsha", "exists", "hkeys", "hset", "pexpire", "del", "publish"}, name)
-	}
-	require.EqualValues(t, pairs, stats["publish"])
-	require.Empty(t, r.Server.Channels(t))
-	require.Empty(t, r.Server.Snapshot(t).Entries)
+	fixture.Virtual(t, func(t *testing.T) {
+		r := &fixture.Fixture{T: t, Server: redistest.Start(t)}
+		client := fixture.Open(t, r.Server.URL())
+		l := rlock.New(client, fixture.LockName)
+		r.Release(r.Take(l)) // the server has the scripts now
+		r.Server.ResetStats(t)
+		const pairs = 10
+		for range pairs {
+			hold, err := l.Lock(context.Background())
+			require.NoError(t, err)
+			require.NoError(t, hold.Unlock(context.Background()))
+		}
+		stats := r.Server.CommandStats(t)
+		require.EqualValues(t, 2*pairs, stats["evalsha"])
+		delete(stats, "hello") // of the connection for lone requests, which is made in the background
+		for name := range stats {
+			require.Contains(t, []string{"evalsha", "exists", "hkeys", "hset", "pexpire", "del", "publish"}, name)
+		}
+		require.EqualValues(t, pairs, stats["publish"])
+		require.Empty(t, r.Server.Channels(t))
+		require.Empty(t, r.Server.Snapshot(t).Entries)
+	})
 }
 
 func TestUncontendedCallsReadNoLine(t *testing.T) {
@@ -84,35 +84,36 @@ func TestUncontendedPairMakesFewObjects(t *testing.T) {
 // more: when the message of the round before arrives only now.
 func TestWaiterOfAHotLockCostsTwoScriptsAndNoSubscription(t *testing.T) {
 	t.Parallel()
-	r := fixture.New(t, fixture.Patient)
-	client := fixture.Open(t, r.Server.URL(), fixture.Deaf)
-	theirs := rlock.New(client, fixture.LockName)
-	round := func() {
-		fixture.AwaitGrace()
-		hold := r.Take(r.OtherLock())
-		asked := r.Server.CommandStats(t)["evalsha"]
-		waiter := r.Start(theirs)
-		r.Until(func() bool { return r.Server.CommandStats(t)["evalsha"] > asked }, "the waiter does not ask")
-		r.AwaitListener()
-		r.Release(hold)
-		r.Release(waiter.Succeeds())
-	}
-	round()
-	const rounds = 10
-	dear := 0
-	for range rounds {
-		r.Server.ResetStats(t)
-		round()
-		stats := r.Server.CommandStats(t)
-		if stats["evalsha"] > 5 { // the holder's two, the waiter's two, and its release
-			dear++
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t, fixture.Patient)
+		client := fixture.Open(t, r.Server.URL(), fixture.Deaf)
+		theirs := rlock.New(client, fixture.LockName)
+		round := func() {
+			hold := r.Take(r.OtherLock())
+			asked := r.Server.CommandStats(t)["evalsha"]
+			waiter := r.Start(theirs)
+			r.Until(func() bool { return r.Server.CommandStats(t)["evalsha"] > asked }, "the waiter does not ask")
+			r.AwaitListener()
+			r.Release(hold)
+			r.Release(waiter.Succeeds())
 		}
-		require.LessOrEqual(t, stats["evalsha"], int64(6))
-		require.Zero(t, stats["subscribe"])
-		require.Zero(t, stats["unsubscribe"])
-		require.Zero(t, stats["eval"])
-	}
-	require.Less(t, dear, rounds/2)
+		round()
+		const rounds = 10
+		dear := 0
+		for range rounds {
+			r.Server.ResetStats(t)
+			round()
+			stats := r.Server.CommandStats(t)
+			if stats["evalsha"] > 5 { // the holder's two, the waiter's two, and its release
+				dear++
+			}
+			require.LessOrEqual(t, stats["evalsha"], int64(6))
+			require.Zero(t, stats["subscribe"])
+			require.Zero(t, stats["unsubscribe"])
+			require.Zero(t, stats["eval"])
+		}
+		require.Less(t, dear, rounds/2)
+	})
 }
 
 // Neither a hold nor its renewal has a goroutine or a timer of its own.

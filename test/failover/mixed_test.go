@@ -18,20 +18,19 @@ import (
 // to wait for when it dies after a release.
 func TestReleaseOnMasterWithoutReplicasIsOverWhenItDies(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t)
-	replicated := d.elsewhere()
-	host, port, err := net.SplitHostPort(replicated.Addr())
-	require.NoError(t, err)
-	redistest.Start(t).Do(t, "REPLICAOF", host, port)
-	d.Until(func() bool { return strings.Contains(replicated.Do(t, "INFO", "replication").Text(), "state=online") }, "the replica")
-	d.Release(d.Take(rlock.New(d.Client, d.nameOn(replicated)))) // it counts the replicas
-	// The client remembers only for a second that this master has no replicas.
-	d.Until(func() bool {
-		return took(func() { d.Release(d.Take(d.Lock())) }) < time.Second/2
-	}, "a release soon after the count")
-	d.master().Kill(t)
-	<-time.After(2 * time.Second) // a guarded release would be in doubt by now
-	ctx, cancel := context.WithTimeout(t.Context(), fixture.Patience)
-	defer cancel()
-	require.NoError(t, d.Client.Shutdown(ctx))
+	fixture.Virtual(t, func(t *testing.T) {
+		d := newCluster(t)
+		replicated := d.elsewhere()
+		host, port, err := net.SplitHostPort(replicated.Addr())
+		require.NoError(t, err)
+		redistest.Start(t).Do(t, "REPLICAOF", host, port)
+		d.Until(func() bool { return strings.Contains(replicated.Do(t, "INFO", "replication").Text(), "state=online") }, "the replica")
+		d.Release(d.Take(rlock.New(d.Client, d.nameOn(replicated)))) // it counts the replicas
+		d.Release(d.Take(d.Lock()))
+		d.master().Kill(t)
+		time.Sleep(2 * time.Second) // a guarded release would be in doubt by now
+		ctx, cancel := context.WithTimeout(t.Context(), fixture.Patience)
+		defer cancel()
+		require.NoError(t, d.Client.Shutdown(ctx))
+	})
 }
