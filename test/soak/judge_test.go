@@ -89,6 +89,24 @@ func TestJudgeFindsWhatIsWrongAndExcusesWhatIsKnown(t *testing.T) {
 	}
 }
 
+func TestCallsInJavaExcuseOnlySoMuchWaiting(t *testing.T) {
+	t.Parallel()
+	const second = int64(time.Second)
+	run := func(waited, length int64) *verdict {
+		served := (5 + waited) * second
+		return judge(pointers([]record{
+			{What: mended, Call: 1, At: 2},
+			{What: refused, Worker: "java.1/0", Lock: "plain", Call: 1, At: served},
+			{What: entered, Worker: "b", Lock: "plain", Call: 5 * second, At: served, Until: served + second},
+			{What: refused, Worker: "b", Lock: "fenced", Call: length * second, At: length * second},
+		}), time.Second)
+	}
+	require.Empty(t, run(15, 60).wrong)
+	require.Contains(t, run(15, 60).String(), "excuse: 15s at most, of 16s")
+	require.Equal(t, []string{"plain: calls in Java excuse 20s of waiting beside the free lock, which is too much"}, run(20, 60).wrong)
+	require.Empty(t, run(20, 300).wrong)
+}
+
 func TestVerdictNamesTheCausesOfExcusedOverlaps(t *testing.T) {
 	t.Parallel()
 	const ms = int64(time.Millisecond)

@@ -29,6 +29,7 @@ type verdict struct {
 	at                        span                      // of all records
 	faults                    []span                    // from the beginning of each to when its effects have ended
 	calm                      int64                     // the time without them, in which waits are judged
+	unjudged                  int64                     // the most waiting beside one free lock that only Java's calls excuse
 	losses                    []loss
 	wrong                     []string
 	tooLong                   []string // those of wrong that a busy machine can cause
@@ -280,18 +281,32 @@ func (v *verdict) judgeWaits(name string, kind int, list []*section) {
 		allowed, requests = v.lease, 40
 	}
 	faults := v.faultsOf(name)
+	var waited []span
 	for _, w := range waits(list) {
 		if inJava(w.section.owner) {
 			continue
 		}
 		calm := w.outside(faults)
+		waited = append(waited, w.span)
 		v.longest[kind] = max(v.longest[kind], time.Duration(calm))
 		if calm > allowed && calm > allowed+requests*v.slowest(w.span) {
 			v.failWait("%s was free for %v while an owner waited, %v of it without a fault:\n  %s",
 				name, time.Duration(w.to-w.from), time.Duration(calm), w.section)
 		}
 	}
+	var unjudged int64
+	for _, w := range merge(waited) { // readers wait at the same time
+		unjudged += w.outside(v.faults) - w.outside(faults)
+	}
+	v.unjudged = max(v.unjudged, unjudged)
+	if unjudged > v.mostUnjudged() {
+		v.failWait("%s: calls in Java excuse %v of waiting beside the free lock, which is too much", name, time.Duration(unjudged))
+	}
 }
+
+// mostUnjudged keeps the excuse of faultsOf from hiding waiters that sleep. Redisson repeats one
+// call for up to 15 s. A long run has several such calls, but nine tenths of it must be judged.
+func (v *verdict) mostUnjudged() int64 { return max(int64(15*time.Second)+v.lease, v.calm/10) }
 
 // faultsOf is the time in which faults have effects on one lock. Redisson can repeat a call for
 // many seconds after a fault, and each try can hold the lock for a lease, unknown to its caller.
@@ -333,10 +348,12 @@ func (v *verdict) String() string {
 		"sections under a permit: %d, %d of them in Java; tickets: %d, %d of them resumed\n"+
 		"order: %d windows, %d of them not judged\n"+
 		"a process was passed over in %d turns at most, of %d that are allowed\n"+
+		"waiting beside one free lock that calls in Java excuse: %v at most, of %v that are allowed\n"+
 		"longest waits beside a free lock: %s; judged in the %v of %v that were without faults%s",
 		v.sections, v.inJava, v.refused, v.overlaps, v.excuses(), v.lateWrites, v.outdated, v.lostUpdates,
 		v.permits, v.javaPermits, len(v.tickets), v.resumed, v.windows, v.skipped,
-		v.passed, mostTurns, strings.Join(longest, ", "),
+		v.passed, mostTurns, time.Duration(v.unjudged).Round(time.Millisecond), time.Duration(v.mostUnjudged()).Round(time.Second),
+		strings.Join(longest, ", "),
 		time.Duration(v.calm).Round(time.Second), time.Duration(v.at.to-v.at.from).Round(time.Second), uses)
 }
 
