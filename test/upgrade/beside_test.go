@@ -35,9 +35,15 @@ type pair struct {
 
 func TestReleaseAndWorkingTreeShareLocks(t *testing.T) {
 	current := build(t, "../..")
+	if *newVersion != "" {
+		recordVersion(t, *newVersion, current)
+	}
 	for _, commit := range releases(t) {
+		if commit == *newVersion { // it is the working tree
+			continue
+		}
 		t.Run(commit, func(t *testing.T) {
-			tree := checkout(t, commit)
+			tree := checkout(t, commitOf(t, commit))
 			released := build(t, tree)
 			t.Run("fixtures", func(t *testing.T) { recordFixtures(t, commit, tree, released) })
 			for name, programs := range map[string][2]string{"old-to-new": {released, current}, "new-to-old": {current, released}} {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,12 +21,33 @@ import (
 // patience is far less than the hour after which a peer would ask again without a message.
 const patience = time.Minute
 
-func run(t *testing.T, dir, program string, args ...string) {
+func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s %q in %s:\n%s", program, args, dir, out)
+	return strings.TrimSpace(string(out))
+}
+
+// commitOf finds a release in the history. A version without its tag, as in a clone that has no
+// tags, is the commit that recorded it.
+func commitOf(t *testing.T, release string) string {
+	t.Helper()
+	if !strings.HasPrefix(release, "v") {
+		return release
+	}
+	if isTagged(t, release) {
+		return run(t, ".", "git", "rev-list", "-1", "refs/tags/"+release)
+	}
+	commit := run(t, ".", "git", "rev-list", "-1", "HEAD", "--", redisFixture(release))
+	require.NotEmpty(t, commit, "commit the record of %s first", release)
+	return commit
+}
+
+func isTagged(t *testing.T, version string) bool {
+	t.Helper()
+	return run(t, ".", "git", "tag", "--list", version) != ""
 }
 
 // checkout returns a folder with the files of a commit. It stays, so that Go's cache fits later.

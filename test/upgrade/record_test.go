@@ -5,6 +5,7 @@ package upgrade
 import (
 	"encoding/hex"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -21,6 +22,21 @@ import (
 
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
+
+var newVersion = flag.String("record", "", "record the working tree as this `version`")
+
+// recordVersion records the working tree. Until a version has its tag, its code can change, so an
+// earlier record of it is replaced.
+func recordVersion(t *testing.T, version, program string) {
+	require.Regexp(t, `^v\d+\.\d+\.\d+(-[0-9A-Za-z.]+)?$`, version, "a version looks like v0.1.0")
+	require.False(t, isTagged(t, version), "%s has a tag, so its record is final", version)
+	for _, file := range []string{"testdata/" + version + ".acl", redisFixture(version), countersFixture(version), sqlFixture(version)} {
+		require.NoError(t, os.RemoveAll(file))
+	}
+	recordFixtures(t, version, "../..", program)
+}
+
+func sqlFixture(commit string) string { return "../thirdparty/sqlite/testdata/" + commit + ".sql" }
 
 // recordFixtures has a release use each kind of lock and gate. For a new release, it writes down
 // what that leaves behind, and its ACL rules. A file that exists is never written again.
@@ -47,7 +63,7 @@ func recordFixtures(t *testing.T, commit, tree, program string) {
 	p.expect(t, "ok", "exec", stockTable, stockRow)
 	p.expect(t, "ok", "sql", lastToken, "apples")
 	row := p.ask(t, "query", "SELECT quote(id) || ', ' || quote(item) || ', ' || quote(fence) FROM stock")
-	writeOnce(t, "../thirdparty/sqlite/testdata/"+commit+".sql", fmt.Sprintf("%s\nINSERT INTO stock VALUES (%s);\n", stockTable, row))
+	writeOnce(t, sqlFixture(commit), fmt.Sprintf("%s\nINSERT INTO stock VALUES (%s);\n", stockTable, row))
 
 	if hasCounters(commit) {
 		recordCounters(t, commit, program)
