@@ -7,6 +7,9 @@
 #
 # The version comes from git alone. Run this on the commit that is published, and commit the result
 # on top of it: a rebase makes another commit, and then the pin names one that nobody can fetch.
+# scripts/release.sh passes the version that it is about to tag.
+#
+#   scripts/pins.sh [VERSION]
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -35,7 +38,7 @@ if ! git diff --quiet HEAD -- . ':!*/go.mod' ':!*/go.sum'; then
   exit 1
 fi
 
-pin=$(version)
+pin=${1:-$(version)}
 for file in $(git ls-files 'observe/*/go.mod' 'adapters/*/go.mod'); do
   go mod edit -require "$core@$pin" "$file"
   echo "pins: $(dirname "$file") requires $pin"
