@@ -21,8 +21,8 @@ import (
 type discoverer func(ctx context.Context) (layout.Draft, error)
 
 const (
-	// askGrace is how long the others may still answer when the answers are sufficient.
-	askGrace = 250 * time.Millisecond
+	// waitForRest is how long the others may still answer when the answers are sufficient.
+	waitForRest = 250 * time.Millisecond
 	// heardWithin is how lately a sentinel has heard from one that it is in touch with. They ping
 	// each other every second, and say every two which master they name.
 	heardWithin = 3 * time.Second
@@ -87,10 +87,10 @@ func (t *Topology) askViews(
 		return next, last, err
 	}
 	// Only now does a new client know the others. They may be out of its reach for good.
-	ctx, cancel := context.WithTimeout(ctx, askGrace)
+	ctx, cancel := context.WithTimeout(ctx, waitForRest)
 	defer cancel()
 	others := slices.DeleteFunc(t.nodesAt(next.ToAsk(), as), func(n *Node) bool { return slices.Contains(asked, n) })
-	more, _ := gather(ctx, askGrace, others, ask, func([]layout.View) bool { return false })
+	more, _ := gather(ctx, waitForRest, others, ask, func([]layout.View) bool { return false })
 	last.Answers = append(last.Answers, more...)
 	next, err = next.Next(last, t.cfg.LockWatchdogTimeout)
 	return next, last, err
@@ -110,7 +110,7 @@ func (t *Topology) askCluster(ctx context.Context) (layout.Draft, error) {
 
 // clusterView reads one node's view of the cluster.
 func (t *Topology) clusterView(ctx context.Context, n *Node) (layout.View, error) {
-	answer, err := t.ask(ctx, n, "CLUSTER", "NODES")
+	answer, err := t.command(ctx, n, "CLUSTER", "NODES")
 	var stranger *strangerError
 	switch {
 	case errors.As(err, &stranger):
@@ -167,8 +167,8 @@ func (t *Topology) readView(text, at string) (layout.View, error) {
 	return v, nil
 }
 
-// ask sends one command, within the command timeout.
-func (t *Topology) ask(ctx context.Context, n *Node, words ...string) (rueidis.RedisMessage, error) {
+// command sends one command, within the command timeout.
+func (t *Topology) command(ctx context.Context, n *Node, words ...string) (rueidis.RedisMessage, error) {
 	answers, err := t.Ask(ctx, n, words)
 	if err != nil {
 		return rueidis.RedisMessage{}, err
@@ -347,7 +347,7 @@ func hasFlag(about map[string]string, flag string) bool {
 
 // roleOf asks a server for its role.
 func (t *Topology) roleOf(ctx context.Context, n *Node) (layout.Role, error) {
-	answer, err := t.ask(ctx, n, "INFO", "replication")
+	answer, err := t.command(ctx, n, "INFO", "replication")
 	if err != nil {
 		return layout.Role{}, err
 	}

@@ -53,13 +53,13 @@ func gather[T any](
 			good = append(good, a.value)
 			if !sufficient && enough(good) {
 				sufficient = true
-				timer.Reset(askGrace)
+				timer.Reset(waitForRest)
 			}
 		case <-timer.C:
 			if len(good) > 0 {
 				return good, nil
 			}
-			timer.Reset(askGrace)
+			timer.Reset(waitForRest)
 		case <-ctx.Done():
 			return good, errors.Join(append(failures, conn.EndOf(ctx))...)
 		}

@@ -104,7 +104,7 @@ func (t *Topology) reach(address string) (*Node, error) {
 	n := t.dialled(address, asDataServer)
 	ctx, cancel := context.WithTimeout(t.life, t.cfg.ConnectTimeout)
 	defer cancel()
-	if _, err := t.ask(ctx, n, "PING"); err != nil && !reply.Of(err).CommandRefused() {
+	if _, err := t.command(ctx, n, "PING"); err != nil && !reply.Of(err).CommandRefused() {
 		n.close()
 		return nil, err
 	}

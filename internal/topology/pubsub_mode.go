@@ -87,7 +87,7 @@ func (t *Topology) tryOtherMode(ctx context.Context, master soleMaster) error {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()
 	if t.proxied { // nobody can use a proxy as a cluster if it refuses this
-		if _, err := t.ask(ctx, master.node, "CLUSTER", "NODES"); err != nil && reply.Of(err).Kind != reply.Forbidden {
+		if _, err := t.command(ctx, master.node, "CLUSTER", "NODES"); err != nil && reply.Of(err).Kind != reply.Forbidden {
 			return err
 		}
 	}

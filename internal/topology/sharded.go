@@ -40,7 +40,7 @@ func (t *Topology) sharded(ctx context.Context, masters []*Node) []bool {
 // probeSharded brings t.shards up to date.
 func (t *Topology) probeSharded(ctx context.Context, masters []*Node) {
 	maps.DeleteFunc(t.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
-	patience := askGrace
+	patience := waitForRest
 	if len(t.shards) == 0 {
 		patience = t.cfg.Timeout
 	}
@@ -57,7 +57,7 @@ func (t *Topology) probeSharded(ctx context.Context, masters []*Node) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	answers, _ := gather(ctx, patience, due, func(ctx context.Context, n *Node) (answer, error) {
-		_, err := t.ask(ctx, n, "PUBSUB", "SHARDNUMSUB")
+		_, err := t.command(ctx, n, "PUBSUB", "SHARDNUMSUB")
 		if reply.Of(err).CommandRefused() {
 			return answer{n, false}, nil
 		}
