@@ -20,6 +20,7 @@ import (
 	"github.com/redlatch/redlatch/bench/internal/jvm"
 	"github.com/redlatch/redlatch/bench/internal/libraries"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 func TestMain(m *testing.M) {
@@ -65,6 +66,7 @@ func TestIntervalHasTheTrueMedianInMostRuns(t *testing.T) {
 // libraries are left to make bench: a fault of theirs must not fail a test.
 func TestRedlatchAndTheFloorsTakeTheirTurns(t *testing.T) {
 	t.Parallel()
+	size.NotShort(t)
 	s, stop, err := launch(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, stop()) }()
@@ -114,6 +116,7 @@ func TestLibraryThatHangsFailsItsComparison(t *testing.T) {
 
 func TestFailuresCostOnlyTheirOwnResults(t *testing.T) {
 	t.Parallel()
+	size.NotShort(t)
 	servers, stop, err := launch(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, stop()) }()

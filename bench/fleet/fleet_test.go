@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 func TestMain(m *testing.M) {
@@ -143,6 +144,7 @@ func TestPageSaysWhatWasMeasured(t *testing.T) {
 }
 
 func TestRunGoesOnAfterACaseThatFails(t *testing.T) {
+	size.NotShort(t)
 	t.Setenv("JAVA_HOME", t.TempDir())
 	p := plan{length: 20 * time.Millisecond, write: t.TempDir(), cases: []benchCase{
 		{migrationGroup, "broken", usual("java:plain:1"), true}, {migrationGroup, "sound", usual("go:plain:1"), true},
@@ -200,6 +202,7 @@ func TestProxyAddsItsDelay(t *testing.T) {
 }
 
 func TestFleetInGoRuns(t *testing.T) {
+	size.NotShort(t)
 	p, err := parse(strings.Fields("-length 200ms -warm-up 0 -alone go:plain:2 go:multi:1 3xgo:plain:random:50ms go:plain:1new listener"), io.Discard)
 	require.NoError(t, err)
 	var out strings.Builder
@@ -209,6 +212,7 @@ func TestFleetInGoRuns(t *testing.T) {
 }
 
 func TestScriptsAreCountedForEachSection(t *testing.T) {
+	size.NotShort(t)
 	l := new(lab)
 	defer func() { require.NoError(t, l.close()) }()
 	require.NoError(t, l.open(t.Context()))
