@@ -2,12 +2,16 @@ package main
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
 // A change of the code can make a rule unknown, and then no rule can be taken out any more.
 func TestRulesFitTheCode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short starts no build")
+	}
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -31,5 +35,18 @@ func TestRuleThatDoesNotFitIsAnError(t *testing.T) {
 		if _, err := mutate(func(string) (string, error) { return text, nil }); err == nil || !strings.Contains(err.Error(), rules[0].name) {
 			t.Errorf("a file with the text %q: %v", text, err)
 		}
+	}
+}
+
+func TestBaselineFailsIfAnyFinderDoes(t *testing.T) {
+	of := func(program string) *finder {
+		return &finder{name: program, test: program, program: program, found: regexp.MustCompile("(FAIL)"), patience: guardPatience}
+	}
+	if err := baseline(t.Context(), []*finder{of("true"), of("true")}); err != nil {
+		t.Error(err)
+	}
+	err := baseline(t.Context(), []*finder{of("false"), of("true"), of("false")})
+	if err == nil || strings.Count(err.Error(), "a fault is found") != 1 {
+		t.Errorf("got %v, want one fault", err)
 	}
 }
