@@ -13,12 +13,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// CHANGELOG.md lists these among the changes of b544fd3. Two releases have different values for
-// them, so no value is true for both.
+// CHANGELOG.md names these defaults, which changed in b544fd3. Two releases have different values
+// for them, so no value is true for both.
 var changedDefaults = []string{
 	"const DefaultHandOffLimit untyped int = 16",
 	"const DefaultHandOffWindow time.Duration = 10000000",
 }
+
+// neverReleased was recorded by mistake, and removed before the next release. Its package has only
+// tests.
+const neverReleased = "api/test/servers.txt"
 
 // make api trusts the files in api. Only the history shows whether one was edited to make it pass.
 func TestReleaseAndWorkingTreeHaveTheSameRecordOfTheAPI(t *testing.T) {
@@ -33,7 +37,7 @@ func TestReleaseAndWorkingTreeHaveTheSameRecordOfTheAPI(t *testing.T) {
 		if name, isFile := strings.CutPrefix(line, "+++ "); isFile {
 			text, _ := os.ReadFile(filepath.Join(cmd.Dir, name)) // a file that is gone has no lines
 			file, present = name, strings.Split(string(text), "\n")
-		} else if recorded, isAdded := strings.CutPrefix(line, "+"); isAdded &&
+		} else if recorded, isAdded := strings.CutPrefix(line, "+"); isAdded && file != neverReleased &&
 			!slices.Contains(present, recorded) && !slices.Contains(changedDefaults, recorded) {
 			t.Errorf("%s has lost a line; restore it, and bring back what it names: %s", file, recorded)
 		}
