@@ -14,6 +14,7 @@
 #   PROCEDURES=… a regular expression for those of maintenance; ARGS=-redisson measures Redisson
 #   PAIRS=…    how often endurance takes and releases a lock (10000000)
 #   HOLDS=…    how many locks bench-cluster holds (100000)
+#   VERSION=…  the version that release makes, or that upgrade records, such as v0.1.0
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -29,6 +30,8 @@ TOPOLOGY ?= single
 SEED ?=
 REPLICAS ?=
 PAIRS ?= 10000000
+# Only from the command line: many environments have a VERSION of their own.
+VERSION :=
 
 # The linters and the test runner are pinned in a module of their own, so that no user of Redlatch
 # depends on them.
@@ -68,7 +71,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup bench-page test contract contract-docker other-servers check check-gofmt check-tidy check-comments \
 	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record spring upgrade linter lint-go test-root test-fleets test-all test-quick test-long random
+	api-record release spring upgrade linter lint-go test-root test-fleets test-all test-quick test-long random
 
 # The groups of make help. All other targets are long runs.
 DAILY := help setup test test-quick check lint fmt cover demo example scripts docs api mutants-check tool-views
@@ -242,9 +245,12 @@ api: ## fail if a name, flag or exit code of a release is gone or has changed
 api-record: ## for a release: add what is new to the files in api; it never removes a line
 	@go -C tools run ./api -record
 
-upgrade: ## test a program built on each release beside one built on the working tree
+upgrade: ## test a program built on each release beside one built on the working tree; VERSION=… also records that
 	@scripts/setup.sh go redis
-	@go test -count=1 -tags upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade
+	@go test -count=1 -tags upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
+
+release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
+	@scripts/release.sh "$${VERSION:-}"
 
 pins: ## make the modules in observe and adapters require the core of HEAD; commit the result
 	@scripts/pins.sh

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // smallProject has the real scripts, a remote and an earlier release. Its targets only write files,
@@ -44,6 +46,7 @@ type project string
 
 func newProject(t *testing.T) project {
 	t.Helper()
+	size.NotShort(t)
 	dir := t.TempDir()
 	project(dir).run(t, smallProject)
 	return project(filepath.Join(dir, "project"))
