@@ -199,7 +199,7 @@ test-modules:
 # Without inlining the linter compiles in half the time. The packages that do most of its work keep
 # it, and are shared with the other tools.
 linter:
-	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=-dwarf=false) \
+	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=$(findstring -dwarf=false,$(GOFLAGS))) \
 		-ldflags='-s -w' -o $(LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 # Each module is found by its go.mod, so that a new one can't be forgotten. The linter compiles all
