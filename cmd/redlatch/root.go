@@ -85,8 +85,9 @@ $` + envPassword + `.
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          noCommand,
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		RunE:          runRoot,
 	}
+	root.Flags().Bool("version", false, "say what this program was built from")
 	root.SetIn(std.in)
 	root.SetOut(std.out)
 	root.SetErr(std.err)

@@ -25,13 +25,23 @@ func newVersion(std stdio) *cobra.Command {
 		Use:   "version",
 		Short: "Say what this program was built from",
 		Args:  noArgs,
-		RunE: func(*cobra.Command, []string) error {
-			info, _ := debug.ReadBuildInfo()
-			return printVersion(std.out, buildOf(info), asJSON)
-		},
+		RunE:  func(*cobra.Command, []string) error { return printVersion(std.out, thisBuild(), asJSON) },
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	return cmd
+}
+
+// runRoot is what the tool does without a command.
+func runRoot(root *cobra.Command, _ []string) error {
+	if root.Flag("version").Value.String() == "true" {
+		return printVersion(root.OutOrStdout(), thisBuild(), false)
+	}
+	return root.Help()
+}
+
+func thisBuild() build {
+	info, _ := debug.ReadBuildInfo()
+	return buildOf(info)
 }
 
 // buildOf reads what the Go tool has written into the binary. info is nil if there is nothing.
