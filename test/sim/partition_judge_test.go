@@ -76,6 +76,7 @@ type sight struct {
 	answered map[*node]time.Time    // when it did so last, or refused a connection
 	heard    map[[2]*node]time.Time // when a master was heard last by a voter
 	warned   map[*node]*since       // somebody says that this master is being replaced, or has been
+	rival    map[*node]time.Time    // when it has said that it is promoted, if that was its last word
 	served   since                  // it reaches a backed master
 
 	// What a cluster's client must know, although it only scans now and then.
@@ -88,7 +89,7 @@ type sight struct {
 func newSight() sight {
 	return sight{
 		known: make(map[string]bool), answered: make(map[*node]time.Time), reached: make(map[*node]*since),
-		heard: make(map[[2]*node]time.Time), warned: make(map[*node]*since),
+		heard: make(map[[2]*node]time.Time), warned: make(map[*node]*since), rival: make(map[*node]time.Time),
 		scanned: make(map[string]bool), listed: make(map[*node]*since), met: make(map[[2]string]bool),
 	}
 }
@@ -103,6 +104,10 @@ func (s *site) look(v *service) {
 		}
 		if v.sees(n) || s.refused(v, n) {
 			v.answered[n] = time.Now()
+			delete(v.rival, n)
+		}
+		if v.sees(n) && slices.Contains(s.members, n) && s.warns(n, s.master) {
+			v.rival[n] = time.Now()
 		}
 		v.reached[n].note(v.sees(n))
 		if v.sees(n) && !n.loads() {
@@ -397,10 +402,8 @@ func (s *site) mustServe(v *service) bool {
 		return n != m && (n.follows != m || n.well.IsZero() || moved)
 	}
 	switch {
-	case !s.serves(m) || !v.sees(m) || !v.warned[m].IsZero() || copies < s.synced.Count():
+	case !s.serves(m) || !s.isSureOfMaster(v) || copies < s.synced.Count():
 		return false
-	case m.bus != nil && v.lastMaster != m && !v.scanned[m.address()] && v.listed[m].IsZero():
-		return false // nobody can tell the client where the new master is
 	case v.lastMaster == m && !slices.ContainsFunc(s.members, away):
 		return true // all replicas acknowledge, so no voter is needed
 	case s.voters == 0: // nobody says which of two masters is the right one
@@ -408,6 +411,17 @@ func (s *site) mustServe(v *service) bool {
 			(s.mode == config.ModeReplicated || m == s.members[0])
 	}
 	return 2*count(s.nodes, func(n *node) bool { return s.backs(v, n) }) >= s.voters
+}
+
+// isSureOfMaster says whether a client can find the master, and has no word against it.
+func (s *site) isSureOfMaster(v *service) bool {
+	m := s.master
+	if m.bus != nil && v.lastMaster != m && !v.scanned[m.address()] && v.listed[m].IsZero() {
+		return false // nobody can tell the client where the new master is
+	}
+	// A promoted replica that falls silent can still be named as the master.
+	rival := slices.ContainsFunc(s.members, func(n *node) bool { return time.Since(v.rival[n]) < silenceAwaited })
+	return v.sees(m) && v.warned[m].IsZero() && !rival
 }
 
 // backs says whether a client can find that a voter hears from the master.
