@@ -13,10 +13,25 @@ type Peer struct {
 	Announced     string // how the servers call it
 	Down          bool   // those who would promote it do not reach it
 	NeverPromoted bool   // its priority is 0
+	// Unreported says that the sentinel has no INFO from it yet, as after each failover, and so
+	// gives the default for its priority.
+	Unreported bool
+}
+
+// with adds another server's word on the same peer.
+func (p Peer) with(other Peer) Peer {
+	p.Down = p.Down && other.Down
+	switch {
+	case p.Unreported:
+		p.NeverPromoted, p.Unreported = other.NeverPromoted, other.Unreported
+	case !other.Unreported:
+		p.NeverPromoted = p.NeverPromoted && other.NeverPromoted
+	}
+	return p
 }
 
 // PeersOf returns the peers of a master by the views that name it. One is down, or never promoted,
-// if all say so. Where no view names the master, they are those of before.
+// if all say so that know. What no view knows stays as before.
 func PeersOf(master string, views []View, before []Peer) []Peer {
 	all, named := make(map[string]Peer), false
 	ownWord := make(map[string]bool) // only the peer itself has given its address so far
@@ -32,13 +47,19 @@ func PeersOf(master string, views []View, before []Peer) []Peer {
 				if v.By != master && !ownWord[id] { // the master's word fits its list of replicas
 					p.Address, p.Announced = other.Address, other.Announced
 				}
-				p.Down, p.NeverPromoted = p.Down && other.Down, p.NeverPromoted && other.NeverPromoted
+				p = p.with(other)
 			}
 			all[id], ownWord[id] = p, !known && v.By == id
 		}
 	}
 	if !named {
 		return before
+	}
+	for _, earlier := range before {
+		if p := all[earlier.Announced]; p.Unreported {
+			p.NeverPromoted = earlier.NeverPromoted
+			all[p.Announced] = p
+		}
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b Peer) int { return cmp.Compare(a.Announced, b.Announced) })
 }

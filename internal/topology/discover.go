@@ -331,8 +331,9 @@ func (t *Topology) sentinelReplicas(v layout.View, answer rueidis.RedisResult) (
 		}
 		p := layout.Peer{
 			Address: t.mapped(addressIn(about)), Announced: addressIn(about),
-			Down: hasFlag(about, "s_down") || about["master-host"] == "?", NeverPromoted: about["slave-priority"] == "0",
+			Unreported: about["master-host"] == "?", NeverPromoted: about["slave-priority"] == "0",
 		}
+		p.Down = hasFlag(about, "s_down") || p.Unreported
 		noteHeard(v, p.Address, about)
 		if !v.Names(p.Address) {
 			peers = append(peers, p)
