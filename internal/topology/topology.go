@@ -127,8 +127,12 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 		}
 		return nil
 	}
+	began := time.Now()
 	if err := t.findMasters(ctx); err != nil {
 		return err
+	}
+	if time.Since(began) > t.cfg.ScanInterval { // a master that was slow to reach may have been replaced
+		_, _ = t.refresh(ctx) // there is a layout, and the follower reports what goes on failing
 	}
 	t.follower.Go(t.follow)
 	return nil

@@ -50,6 +50,13 @@ var knownPartitions = []struct {
 				s.strand(s.members[1])
 			})
 		}},
+	{"MasterIsReplacedWhileAClientOpens", shape{mode: config.ModeSentinel, replicas: 2, voters: 1, oddity: unannounced},
+		func(s *site) {
+			late := s.addService(0)
+			s.bar([]party{late}, []party{s.master}, silently, 6*time.Second)
+			s.bar([]party{s.watchers[0]}, []party{s.members[2]}, silently, forGood)
+			s.later(time.Second, func() { s.force(0) })
+		}},
 	{"ReplicasHaveNoState", shape{mode: config.ModeReplicated, oddity: noState, watchdog: time.Minute}, (*site).promoteUnseen},
 	{"ReplicasHaveAConstantOffset", shape{mode: config.ModeReplicated, oddity: constantOffset, watchdog: time.Minute}, (*site).promoteUnseen},
 

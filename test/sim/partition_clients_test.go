@@ -43,7 +43,7 @@ type service struct {
 
 func (v *service) String() string { return v.name }
 
-func (s *site) addService() {
+func (s *site) addService(delay time.Duration) *service {
 	v := &service{s: s, number: len(s.services), sight: newSight()}
 	v.machine = &machine{name: fmt.Sprintf("client%d", v.number), hosts: s.routes}
 	v.life, v.end = context.WithCancel(context.Background())
@@ -58,12 +58,13 @@ func (s *site) addService() {
 			return s.dial(ctx, v.machine, address)
 		},
 	}
-	delay, seed := time.Duration(v.number)*s.ticksUpTo(20*time.Second), s.rnd.Uint64()
+	seed := s.rnd.Uint64()
 	s.after(delay+time.Duration(s.rnd.Int64N(int64(tick))), func() {
 		s.tell("%v starts", v)
 		v.running, cfg.Servers = true, s.serversFor(v)
 		go v.run(cfg, seed)
 	})
+	return v
 }
 
 func (s *site) serversFor(v *service) config.Servers {

@@ -126,8 +126,8 @@ func partition(seed uint64, draw func(*world) shape, plan func(*site) time.Durat
 	s.buildServers()
 	s.step()
 	s.idle(infoEvery + 2*time.Second) // until all servers know each other
-	for range s.clients {
-		s.addService()
+	for i := range s.clients {
+		s.addService(time.Duration(i) * s.ticksUpTo(20*time.Second))
 	}
 	s.changed = time.Time{}
 	s.run(plan(s), func() bool { return len(s.faults) > 0 }, s.noteTrust)
