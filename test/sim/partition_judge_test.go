@@ -23,7 +23,7 @@ import (
 // backedFor is how long it counts that a voter has heard from the master.
 const backedFor = 3 * time.Second
 
-// scanEvery is how often a client scans a cluster.
+// scanEvery is how often a client scans a cluster, and reads a master's list of replicas.
 const scanEvery = 5 * time.Second
 
 // silenceAwaited is how long a silent replica is waited for where there are no voters.
@@ -226,7 +226,11 @@ func (s *site) objection(t *trusted, until time.Time) string {
 	replicas := slices.DeleteFunc(slices.Clone(s.members), func(n *node) bool { return n == t.writer || !n.promotable() })
 	lacking := slices.DeleteFunc(slices.Clone(replicas), func(n *node) bool { return t.keptBy(n, until) || n.turned.After(t.written) })
 	copies := len(replicas) - len(lacking)
-	if len(lacking) == 0 {
+	// WAIT gives a number, so one that nobody announces can stand in until the client reads the list.
+	unknown := func(n *node) bool {
+		return n.oddity == unannounced && !slices.Contains(lacking, n) && t.by.opened.by(n.well.Time) && !n.well.by(t.written.Add(-scanEvery))
+	}
+	if len(lacking) == 0 || len(lacking) == count(replicas, unknown) && copies >= s.synced.Count() {
 		return ""
 	}
 	if s.voters == 0 || s.mayHaveAlias(t, lacking) { // nobody says which of the followers can be promoted
