@@ -22,8 +22,8 @@
 // # Are there enough copies?
 //
 // A grant needs one replica while the master hears from one. Without voters, it waits for a silent
-// one for twice Timeout. SyncedSlavesAtLeast demands its number of every write. The [census] counts
-// only replicas that could be promoted.
+// one for twice Timeout. SyncedSlavesAtLeast demands its number of every write. The [replicaSet]
+// counts only replicas that could be promoted.
 //
 // # Group commit
 //

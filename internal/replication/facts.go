@@ -11,18 +11,18 @@ import (
 
 func newTracker(cfg config.Config) tracker {
 	return tracker{
-		census:   census{roster: &Roster{}, seen: make(map[string]bool), former: make(map[string]bool)},
-		demanded: cfg.CheckLockSyncedSlaves.Count(), patience: 2 * cfg.Timeout,
+		replicaSet: replicaSet{membership: &Membership{}, seen: make(map[string]bool), former: make(map[string]bool)},
+		demanded:   cfg.CheckLockSyncedSlaves.Count(), patience: 2 * cfg.Timeout,
 		votes: make(map[string]Vote), roles: make(map[string]peerAnswer),
 	}
 }
 
-// scanned takes the roster of the last scan.
-func (t *tracker) scanned(r *Roster) {
-	if r == t.roster {
+// scanned takes the membership of the last scan.
+func (t *tracker) scanned(r *Membership) {
+	if r == t.membership {
 		return
 	}
-	t.roster = r
+	t.membership = r
 	maps.DeleteFunc(t.votes, func(address string, _ Vote) bool { return !slices.Contains(r.Voters, address) })
 	maps.DeleteFunc(t.roles, func(address string, _ peerAnswer) bool {
 		return !slices.ContainsFunc(r.Peers, func(p layout.Peer) bool { return p.Address == address })
@@ -45,7 +45,8 @@ func (t *tracker) counted(info layout.Replication, acks int) {
 	t.recount()
 }
 
-// recount updates the census. A replica that has come back can go missing before its first write.
+// recount updates the replicaSet. A replica that has come back can go missing before its first
+// write.
 func (t *tracker) recount() {
 	before := t.tally
 	t.update()

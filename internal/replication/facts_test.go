@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-func belowOneSentinel(peers ...layout.Peer) Roster {
-	return Roster{Mode: config.ModeSentinel, Size: 1, Peers: peers}
+func belowOneSentinel(peers ...layout.Peer) Membership {
+	return Membership{Mode: config.ModeSentinel, Size: 1, Peers: peers}
 }
 
 // backedAtNoon has two replicas, of which the second is missing.
@@ -36,7 +36,7 @@ func TestNewsEndTheBackingOfAMaster(t *testing.T) {
 			info.History = "b"
 			tr.counted(info, 0)
 		}, doubted},
-		"TheVotersNameAnother": {func(tr *tracker) { tr.scanned(&Roster{Replaced: true}) }, replaced},
+		"TheVotersNameAnother": {func(tr *tracker) { tr.scanned(&Membership{Replaced: true}) }, replaced},
 	} {
 		tr := backedAtNoon()
 		c.news(tr)
@@ -72,7 +72,7 @@ func TestGrantWaitsForACopyWhileAReplicaIsThere(t *testing.T) {
 		"WithoutALag":   {1, layout.Replica{Offset: 9, Lag: -1}, time.Second},
 		"WithoutVoters": {0, layout.Replica{Offset: 9, Lag: 2}, 7 * time.Second},
 	} {
-		tr := written(Roster{Size: c.voters}, listing(c.replica), 0)
+		tr := written(Membership{Size: c.voters}, listing(c.replica), 0)
 		tr.acknowledged(noon, noon, 1)
 		tr.acknowledged(noon.Add(time.Second), noon, 0)
 		for after := time.Duration(0); after < 10*time.Second; after += time.Second {
@@ -82,7 +82,7 @@ func TestGrantWaitsForACopyWhileAReplicaIsThere(t *testing.T) {
 }
 
 func TestDroppedReplicaWithoutVotersIsAwaitedUntilItAnswers(t *testing.T) {
-	tr := written(Roster{Peers: []layout.Peer{peer(first)}}, listing(layout.Replica{Address: first, Offset: 9}), 0)
+	tr := written(Membership{Peers: []layout.Peer{peer(first)}}, listing(layout.Replica{Address: first, Offset: 9}), 0)
 	tr.counted(listing(), 0)
 	tr.ended.number++
 	_, err := tr.judge(noon, write{})

@@ -56,7 +56,7 @@ const (
 // where the master never had replicas, nor when very many writes are guarded. It must not block.
 //
 // Nobody waits for all this. The WAIT of the next grant covers the write, or else one that is sent
-// a moment later for all such writes, behind a write to the [markOf] the lock's key.
+// a moment later for all such writes, behind a write to the [dummyKeyOf] the lock's key.
 func (m *Master) Guard(key string, until time.Time, lost func()) {
 	if m.nobodyFollows() {
 		return
@@ -66,16 +66,18 @@ func (m *Master) Guard(key string, until time.Time, lost func()) {
 	}
 }
 
-// markOf is a key in the slot of a lock that nobody needs, and that is gone at once.
-func markOf(key string) string { return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated" }
+// dummyKeyOf is a key in the slot of a lock that nobody needs, and that is gone at once.
+func dummyKeyOf(key string) string {
+	return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated"
+}
 
-// moveMark finds another place for a mark that the node has sent elsewhere, since its slot is
-// moving. It is false for all other jobs. A node that only imports slots takes it after ASKING.
-func (m *Master) moveMark(job *commit) bool {
-	if job.mark == "" || reply.Of(job.err).Address() == "" {
+// moveDummy finds another place for a dummy write that the node has sent elsewhere, since its slot
+// is moving. It is false for all other jobs. A node that only imports slots takes it after ASKING.
+func (m *Master) moveDummy(job *commit) bool {
+	if job.dummy == "" || reply.Of(job.err).Address() == "" {
 		return false
 	}
-	moving := config.Slot(job.mark)
+	moving := config.Slot(job.dummy)
 	if job.asking = reply.Of(job.err).Kind == reply.Moved; job.asking {
 		return true
 	}
@@ -84,7 +86,7 @@ func (m *Master) moveMark(job *commit) bool {
 	for i := range config.Slots * 8 { // enough to find a master of a single slot
 		name := names(first + i)
 		if config.Slot(name) != moving && m.deployment.MasterOf(name) == m {
-			job.mark = markOf(name)
+			job.dummy = dummyKeyOf(name)
 			return true
 		}
 	}
@@ -131,7 +133,7 @@ func (m *Master) planLocked() {
 		}
 		m.mu.Unlock()
 		if key != "" {
-			m.enqueue(&commit{key: key, mark: markOf(key), unawaited: true})
+			m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), unawaited: true})
 		}
 	})
 }

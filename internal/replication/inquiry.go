@@ -95,7 +95,7 @@ func (m *Master) round() {
 	key, idle := m.inquiry.key, !m.working
 	m.mu.Unlock()
 	if idle { // only a write shows whether the replicas are back
-		m.enqueue(&commit{key: key, mark: markOf(key), unawaited: true})
+		m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), unawaited: true})
 	}
 }
 
@@ -111,10 +111,10 @@ func (m *Master) beginRound() (questions []question) {
 	t, in := &m.tracker, &m.inquiry
 	t.begun++
 	var parties []party
-	for _, address := range t.roster.Voters {
+	for _, address := range t.membership.Voters {
 		parties = append(parties, party{address, true})
 	}
-	for _, p := range t.roster.Peers {
+	for _, p := range t.membership.Peers {
 		parties = append(parties, party{p.Address, false})
 	}
 	maps.DeleteFunc(in.late, func(p party, _ bool) bool { return !slices.Contains(parties, p) })
@@ -123,7 +123,7 @@ func (m *Master) beginRound() (questions []question) {
 			continue
 		}
 		q := question{make(chan struct{}), m.answerWithin()}
-		if in.late[p] || t.roster.Silent[p.address] {
+		if in.late[p] || t.membership.Silent[p.address] {
 			q.within = silentAgain
 		}
 		in.open[p], questions = true, append(questions, q)

@@ -96,7 +96,7 @@ func (m *Master) ConfirmAsGrant(ctx context.Context, key string) error {
 	if m.NeedsNoWait() {
 		return nil
 	}
-	err := m.do(ctx, &commit{key: key, mark: markOf(key)})
+	err := m.do(ctx, &commit{key: key, dummy: dummyKeyOf(key)})
 	if err == nil || errors.Is(err, ErrNotReplicated) {
 		return err
 	}
@@ -109,7 +109,7 @@ func (m *Master) Confirm(ctx context.Context, key string, lease time.Duration) e
 	if m.NeedsNoWait() || m.cfg.CheckLockSyncedSlaves.Count() > 0 {
 		return m.ConfirmAsGrant(ctx, key)
 	}
-	now, job := time.Now(), &commit{key: key, mark: markOf(key)}
+	now, job := time.Now(), &commit{key: key, dummy: dummyKeyOf(key)}
 	m.mu.Lock()
 	w := write{leaseEnds: now.Add(lease), unanswered: &doubt{now, m.tracker.begun + 1}}
 	m.mu.Unlock()
@@ -162,7 +162,7 @@ func (m *Master) await(ctx context.Context, w write, job *commit) error {
 // judgeLocked asks the tracker, and has its answers refreshed before they grow old.
 func (m *Master) judgeLocked(w write) (state, error) {
 	now := time.Now()
-	m.tracker.scanned(m.deployment.Roster())
+	m.tracker.scanned(m.deployment.Membership())
 	s, err := m.tracker.judge(now, w)
 	if s < complete && now.Sub(m.tracker.ended.began) >= roundLasts/2 {
 		m.inquireLocked()

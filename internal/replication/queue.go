@@ -16,15 +16,15 @@ import (
 // maxBatch bounds the requests in one pipeline, so that each can be answered within its timeout.
 const maxBatch = 10_000
 
-// commit is one request in the queue: a call, or a mark.
+// commit is one request in the queue: a call, or a dummy write.
 type commit struct {
 	key       string // of a lock
 	call      lua.Call[lua.Grant]
 	named     *Master // the master of the call's key when it was queued
 	asking    bool
 	waits     bool   // it has the rank Waiter
-	mark      string // a key to write that nobody needs: WAIT looks back to the last write of its own connection
-	unawaited bool   // nobody waits for this mark
+	dummy     string // a key to write that nobody needs: WAIT looks back to the last write of its own connection
+	unawaited bool   // nobody waits for this dummy write
 	waited    bool   // the tracker knows the answer to its WAIT; guarded by Master.mu
 
 	done  chan struct{} // closed when the rest is there
@@ -124,7 +124,7 @@ func (m *Master) Reroute() {
 // rerouted ends a call unsent if its key has got another master since it was queued, so that it
 // goes there.
 func (m *Master) rerouted(job *commit) bool {
-	if job.mark != "" {
+	if job.dummy != "" {
 		return false
 	}
 	if now := m.deployment.MasterOf(job.key); now == job.named || now == m {
@@ -189,7 +189,7 @@ func (m *Master) send(batch []*commit) (state ackState) {
 			}
 			break
 		}
-		batch = slices.DeleteFunc(slices.Clone(batch), func(job *commit) bool { return !lua.IsNoScript(job.err) && !m.moveMark(job) })
+		batch = slices.DeleteFunc(slices.Clone(batch), func(job *commit) bool { return !lua.IsNoScript(job.err) && !m.moveDummy(job) })
 		if len(batch) == 0 {
 			break
 		}
@@ -210,8 +210,8 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 			commands = append(commands, b.Asking().Build())
 		}
 		at[i] = len(commands)
-		if job.mark != "" {
-			commands = append(commands, b.Set().Key(job.mark).Value("").Px(time.Millisecond).Build())
+		if job.dummy != "" {
+			commands = append(commands, b.Set().Key(job.dummy).Value("").Px(time.Millisecond).Build())
 		} else {
 			commands = append(commands, command(job.call, b))
 		}
@@ -239,12 +239,12 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 func readBatch(batch []*commit, at []int, replies []rueidis.RedisResult) (written []*commit, gone bool) {
 	written, gone = make([]*commit, 0, len(batch)), replies[len(replies)-1].NonRedisError() != nil
 	for i, job := range batch {
-		if job.mark != "" {
+		if job.dummy != "" {
 			job.err = replies[at[i]].Error()
 		} else {
 			job.grant, job.err = job.call.Read(replies[at[i]])
 		}
-		if job.err == nil && (job.mark != "" || job.grant.Acquired) {
+		if job.err == nil && (job.dummy != "" || job.grant.Acquired) {
 			written = append(written, job)
 		}
 		gone = gone || reply.Of(job.err).Kind == reply.ReadOnly

@@ -49,7 +49,7 @@ type round struct {
 
 // tracker judges the writes at one master. It has no I/O and no clock; see facts.go.
 type tracker struct {
-	census
+	replicaSet
 	demanded int           // by SyncedSlavesAtLeast
 	patience time.Duration // for a replica of which nobody can say more: twice Timeout
 
@@ -76,7 +76,7 @@ type peerAnswer struct {
 // judge returns the state of the master, and why a write does not count in it.
 func (t *tracker) judge(now time.Time, w write) (state, error) {
 	switch {
-	case t.roster.Replaced:
+	case t.membership.Replaced:
 		return replaced, errFailover
 	case t.isAlone():
 		return alone, nil
@@ -107,7 +107,7 @@ func (t *tracker) judge(now time.Time, w write) (state, error) {
 // isAlone is false while the master keeps a backlog, which it does for an hour after its last
 // replica has left: that one can come back, and the voters can promote it, between two counts.
 func (t *tracker) isAlone() bool {
-	return t.expected == 0 && (!t.info.Backlog || t.roster.Size == 0)
+	return t.expected == 0 && (!t.info.Backlog || t.membership.Size == 0)
 }
 
 func (t *tracker) isComplete() bool {
@@ -152,7 +152,7 @@ func (t *tracker) halfHaveHeard(now, since time.Time) bool {
 			}
 		}
 	}
-	return 2*len(backers) >= t.roster.Size
+	return 2*len(backers) >= t.membership.Size
 }
 
 func (t *tracker) hasAnswered(voter string, since time.Time) bool {
@@ -171,7 +171,7 @@ func (t *tracker) enoughCopies(now time.Time) bool {
 		return t.acks >= t.demanded && t.copies >= min(t.demanded, max(t.expected, min(len(t.former), 1)))
 	case t.there > 0:
 		return false
-	case t.roster.Size == 0:
+	case t.membership.Size == 0:
 		return t.linked == 0 || now.Sub(t.lostCopy) >= t.patience
 	default:
 		return t.unknown == 0 || now.Sub(t.doubt.since) >= time.Second
@@ -181,9 +181,9 @@ func (t *tracker) enoughCopies(now time.Time) bool {
 // waitsForDropped says whether a grant without a copy waits for a replica that the master has
 // dropped. Without voters, only the replica itself can say that it was not promoted.
 func (t *tracker) waitsForDropped(now time.Time) bool {
-	if t.roster.Size > 0 || t.copies > 0 || t.dropped == 0 || now.Sub(t.lostCopy) >= t.patience {
+	if t.membership.Size > 0 || t.copies > 0 || t.dropped == 0 || now.Sub(t.lostCopy) >= t.patience {
 		return false
 	}
-	return len(t.roster.Peers) == 0 ||
-		slices.ContainsFunc(t.roster.Peers, func(p layout.Peer) bool { return t.roles[p.Address].asked.Before(t.ended.began) })
+	return len(t.membership.Peers) == 0 ||
+		slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return t.roles[p.Address].asked.Before(t.ended.began) })
 }

@@ -26,7 +26,7 @@ func listing(offsets ...layout.Replica) layout.Replication {
 }
 
 // written is a tracker after a write at noon, and after a round of questions without an answer.
-func written(r Roster, info layout.Replication, acks int) *tracker {
+func written(r Membership, info layout.Replication, acks int) *tracker {
 	t := newTracker(config.Config{Timeout: 3 * time.Second})
 	t.scanned(&r)
 	t.counted(info, 0)
@@ -56,7 +56,7 @@ func TestHalfOfTheVotersBackAMaster(t *testing.T) {
 		"OwnWordDecides":   {3, map[string]Vote{"a": {Heard: noon, Others: others}, "b": {}}, doubted},
 		"OneIsFailingOver": {3, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Failover: true}}, replaced},
 	} {
-		tr := written(Roster{Mode: config.ModeSentinel, Size: c.size, Peers: []layout.Peer{peer(first)}}, listing(), 0)
+		tr := written(Membership{Mode: config.ModeSentinel, Size: c.size, Peers: []layout.Peer{peer(first)}}, listing(), 0)
 		for id, v := range c.votes {
 			v.By, v.asked = id, noon
 			tr.votes[id] = v
@@ -90,14 +90,14 @@ func TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete(t *testing.T) {
 		"NodeHasTwoAddresses": {config.ModeCluster, []layout.Peer{peer(first)}, only, complete},
 		"OffsetIsAlwaysZero":  {config.ModeCluster, nil, listing(layout.Replica{}), complete},
 	} {
-		require.Equal(t, c.want, written(Roster{Mode: c.mode, Size: 3, Peers: c.peers}, c.info, 1).stateAt(noon), name)
+		require.Equal(t, c.want, written(Membership{Mode: c.mode, Size: 3, Peers: c.peers}, c.info, 1).stateAt(noon), name)
 	}
 }
 
 func TestDeletedReplicaIsForgottenOnlyAtABackedMaster(t *testing.T) {
 	deleted := peer(second)
 	deleted.Down = true
-	r := Roster{Mode: config.ModeSentinel, Size: 1, Peers: []layout.Peer{peer(first), deleted}}
+	r := Membership{Mode: config.ModeSentinel, Size: 1, Peers: []layout.Peer{peer(first), deleted}}
 	tr, late := written(r, listing(layout.Replica{Address: first, Offset: 9}), 1), noon.Add(time.Hour)
 	require.False(t, tr.goesOnWithout(noon))
 	require.Equal(t, doubted, tr.stateAt(late))
@@ -110,14 +110,14 @@ func TestDeletedReplicaIsForgottenOnlyAtABackedMaster(t *testing.T) {
 }
 
 func TestSilentReplicaOfPriorityZeroMakesNoWriteComplete(t *testing.T) {
-	r := Roster{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{{Announced: first, NeverPromoted: true}}}
+	r := Membership{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{{Announced: first, NeverPromoted: true}}}
 	for lag, want := range []state{complete, complete, doubted} {
 		require.Equal(t, want, written(r, listing(layout.Replica{Address: first, Offset: 9, Lag: lag}), 0).stateAt(noon))
 	}
 }
 
 func TestFormerAddressOfAReplicaIsNotDemanded(t *testing.T) {
-	r := Roster{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{peer(first), {Announced: second, NeverPromoted: true}}}
+	r := Membership{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{peer(first), {Announced: second, NeverPromoted: true}}}
 	tr := written(r, listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 9}), 2)
 	tr.demanded, tr.former["192.0.2.3:1"] = 2, true
 	require.True(t, tr.enoughCopies(noon))
@@ -125,7 +125,7 @@ func TestFormerAddressOfAReplicaIsNotDemanded(t *testing.T) {
 
 func TestReplicaThatGoesMissingAsAnotherReturnsIsANewDoubt(t *testing.T) {
 	for offset, want := range map[int64]state{5: backed, 20: doubted} {
-		tr := written(Roster{Size: 1}, listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 5}), 1)
+		tr := written(Membership{Size: 1}, listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 5}), 1)
 		tr.votes["a"] = Vote{By: "a", Heard: noon, asked: noon}
 		next, now := listing(layout.Replica{Address: first, Offset: 10}, layout.Replica{Address: second, Offset: offset}), noon.Add(time.Millisecond)
 		slices.SortFunc(next.Replicas, func(a, b layout.Replica) int { return cmp.Compare(b.Offset, a.Offset) })

@@ -50,7 +50,7 @@ func (m *Master) plan(awaited bool) plan {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t, s, now := &m.tracker, &m.sender, time.Now()
-	t.scanned(m.deployment.Roster())
+	t.scanned(m.deployment.Membership())
 	p := plan{all: t.answering, least: min(t.there+t.unknown, 1)}
 	p.briefly, p.within = m.timeoutsLocked(now, awaited)
 	if t.hoped == t.copies && t.enoughCopies(now) {
@@ -86,7 +86,7 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within ti
 // numberSuffices says whether so many acknowledgements can only be those of all replicas. Otherwise
 // the master must say who has the write. One that is away can come back while another is promoted.
 func (t *tracker) numberSuffices(acks int) bool {
-	away := len(t.info.Replicas) < max(len(t.roster.Peers), t.mostListed)
+	away := len(t.info.Replicas) < max(len(t.membership.Peers), t.mostListed)
 	return (min(acks, t.linked) >= max(t.expected, 1) && !away || t.isAlone()) && len(t.bystanders) == 0
 }
 
@@ -212,7 +212,8 @@ func (m *Master) judgeBatch(writtenBy time.Time, acks int, written []*commit) (a
 		job.waited = true
 	}
 	s, err := t.judge(now, write{})
-	// The mark after a round must not begin the next round, or an idle client would ask for ever.
+	// The dummy write after a round must not begin the next round, or an idle client would ask for
+	// ever.
 	if s < complete && (len(written) > 1 || !written[0].unawaited || t.copies > 0 && len(m.unacked.list) > 0) {
 		s, err = m.judgeLocked(write{})
 	}
@@ -256,7 +257,7 @@ func (m *Master) listReplicas() error {
 // readInfo takes the answer to INFO. A refusal for good is no error.
 func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	text, err := result.ToString()
-	roster, lasts := m.deployment.Roster(), recount
+	membership, lasts := m.deployment.Membership(), recount
 	info := layout.ReadReplication(text)
 	switch answer := reply.Of(err); {
 	case answer.Is() && !answer.Temporary():
@@ -264,7 +265,7 @@ func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 			m.refused("INFO", answer)
 			return nil
 		}
-		info, lasts = layout.Presume(roster.Peers), askRefusedAgain
+		info, lasts = layout.Presume(membership.Peers), askRefusedAgain
 	case err != nil:
 		return err
 	case len(info.Replicas) == 0:
@@ -278,9 +279,9 @@ func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tracker.scanned(roster)
+	m.tracker.scanned(membership)
 	m.tracker.counted(info, acks)
-	if m.tracker.isAlone() && !roster.Replaced {
+	if m.tracker.isAlone() && !membership.Replaced {
 		m.noWait(recountNone)
 	}
 	return nil

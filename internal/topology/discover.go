@@ -104,7 +104,7 @@ func (t *Topology) askCluster(ctx context.Context) (layout.Draft, error) {
 	}
 	t.evidence = next
 	t.cluster.Store(next)
-	t.enrol(next, last.Answers)
+	t.setMemberships(next, last.Answers)
 	return next.Draft, err
 }
 
@@ -233,7 +233,7 @@ func (t *Topology) askSentinels(ctx context.Context) (layout.Draft, error) {
 		}
 	}
 	t.evidence = next
-	t.enrol(next, last.Answers)
+	t.setMemberships(next, last.Answers)
 	return layout.Draft{Masters: []string{master}}, err
 }
 
@@ -376,6 +376,6 @@ func (t *Topology) askRoles(ctx context.Context) (layout.Draft, error) {
 		return layout.Draft{}, err
 	}
 	t.mastership = next
-	t.enrolSeeds(next.Master, roles)
+	t.setMembershipFromConfig(next.Master, roles)
 	return layout.Draft{Masters: []string{next.Master.Address}}, err
 }

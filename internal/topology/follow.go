@@ -246,7 +246,7 @@ func (t *Topology) retire(masters []string) {
 		named = slices.AppendSeq(named, maps.Values(t.evidence.Servers))
 	}
 	for _, n := range t.Masters() {
-		for _, p := range t.rosterOf(n).Peers {
+		for _, p := range t.membershipOf(n).Peers {
 			named = append(named, p.Address)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // and how many of them are alive: they answer, or one that answers has just heard from them. It is
 // only for a topology with Sentinel, and fails if no sentinel answers.
 func (t *Topology) CountSentinels(ctx context.Context) (alive, voters int, err error) {
-	r := t.roster.Load()
+	r := t.membership.Load()
 	views, err := gather(ctx, t.cfg.Timeout, t.nodesAt(r.Voters, asSentinel), t.sentinelView, func([]layout.View) bool { return false })
 	living, voters := make(map[string]bool), r.Size
 	for _, v := range layout.Related(r.evidence, views) {

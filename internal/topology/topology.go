@@ -30,9 +30,9 @@ type Topology struct {
 	literal   atomic.Bool // see Literal
 	otherMode atomic.Bool // see probeOtherMode
 
-	layout  atomic.Pointer[routes]          // the one in force
-	cluster atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none
-	roster  atomic.Pointer[roster]          // for nodes that have none of their own
+	layout     atomic.Pointer[routes]          // the one in force
+	cluster    atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none
+	membership atomic.Pointer[membership]      // for nodes that have none of their own
 
 	names hostNameBook
 
@@ -117,7 +117,7 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 	default:
 		n := t.node(t.cfg.Servers.Addresses()[0].Addr, asDataServer)
 		t.layout.Store(single(n))
-		t.enrolSeeds(layout.Role{Address: n.address}, nil)
+		t.setMembershipFromConfig(layout.Role{Address: n.address}, nil)
 		if err := t.probeSlots(ctx, n); err != nil {
 			return err
 		}

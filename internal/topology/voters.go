@@ -19,32 +19,32 @@ import (
 // on the side of a minority knows no others. But an operator can also remove some.
 const votersRemembered = 5 * time.Minute
 
-// roster is a master's roster, and what is needed to read a vote on it. It never changes.
-type roster struct {
-	replication.Roster
+// membership is a master's membership, and what is needed to read a vote on it. It never changes.
+type membership struct {
+	replication.Membership
 	claim    layout.Claim
 	evidence *layout.Evidence
 }
 
-// enrol gives each master the roster that follows from the follower's last answers.
-func (t *Topology) enrol(e *layout.Evidence, views []layout.View) {
+// setMemberships gives each master the membership that follows from the follower's last answers.
+func (t *Topology) setMemberships(e *layout.Evidence, views []layout.View) {
 	views = layout.Related(e, views)
-	common := roster{Roster: t.voters(e, views), evidence: e}
-	t.roster.Store(&common)
+	common := membership{Membership: t.voters(e, views), evidence: e}
+	t.membership.Store(&common)
 	for _, c := range e.Claims {
 		address := e.AddressOf(c)
 		if !c.InForce || address == "" {
 			continue
 		}
 		n, r := t.node(address, asDataServer), common
-		r.claim, r.Peers = c, layout.PeersOf(c.Master, views, t.rosterOf(n).Peers)
-		n.roster.Store(&r)
+		r.claim, r.Peers = c, layout.PeersOf(c.Master, views, t.membershipOf(n).Peers)
+		n.membership.Store(&r)
 	}
 }
 
-// voters is a roster without peers.
-func (t *Topology) voters(e *layout.Evidence, views []layout.View) replication.Roster {
-	r := replication.Roster{Mode: t.cfg.Servers.Mode(), Silent: make(map[string]bool)}
+// voters is a membership without peers.
+func (t *Topology) voters(e *layout.Evidence, views []layout.View) replication.Membership {
+	r := replication.Membership{Mode: t.cfg.Servers.Mode(), Silent: make(map[string]bool)}
 	if r.Mode == config.ModeCluster {
 		for _, c := range e.Claims {
 			if c.InForce {
@@ -71,9 +71,10 @@ func (t *Topology) voters(e *layout.Evidence, views []layout.View) replication.R
 	return r
 }
 
-// enrolSeeds is enrol where the config names the servers: all but the master are its peers.
-func (t *Topology) enrolSeeds(master layout.Role, roles []layout.Role) {
-	r := &roster{}
+// setMembershipFromConfig is setMemberships where the config names the servers: all but the master
+// are its peers.
+func (t *Topology) setMembershipFromConfig(master layout.Role, roles []layout.Role) {
+	r := &membership{}
 	for _, address := range t.seeds() {
 		alias := slices.ContainsFunc(roles, func(s layout.Role) bool {
 			return s.Address == address && s.Master && s.History == master.History
@@ -83,28 +84,29 @@ func (t *Topology) enrolSeeds(master layout.Role, roles []layout.Role) {
 		}
 	}
 	if t.discover == nil { // its node is replaced when the name moves
-		t.roster.Store(r)
+		t.membership.Store(r)
 	} else {
-		t.node(master.Address, asDataServer).roster.Store(r)
+		t.node(master.Address, asDataServer).membership.Store(r)
 	}
 }
 
 // noteSuccessor stops the writes at the known master if most of the sentinels that have answered
-// name another one. This client may never reach that. The next enrol of the node ends this.
+// name another one. This client may never reach that. The next setMemberships of the node ends
+// this.
 func (t *Topology) noteSuccessor(successor string, views []layout.View) {
 	naming := slices.DeleteFunc(slices.Clone(views), func(v layout.View) bool { return !v.Names(successor) })
 	for _, n := range t.Masters() {
-		r := *t.rosterOf(n)
+		r := *t.membershipOf(n)
 		r.Replaced = 2*len(naming) > len(views)
-		n.roster.Store(&r)
+		n.membership.Store(&r)
 	}
 }
 
-var noRoster roster
+var noMembership membership
 
-// rosterOf also serves a node that only a redirect has named.
-func (t *Topology) rosterOf(n *Node) *roster {
-	return cmp.Or(n.roster.Load(), t.roster.Load(), &noRoster)
+// membershipOf also serves a node that only a redirect has named.
+func (t *Topology) membershipOf(n *Node) *membership {
+	return cmp.Or(n.membership.Load(), t.membership.Load(), &noMembership)
 }
 
 // around is the [replication.Deployment] of a node.
@@ -113,7 +115,7 @@ type around struct {
 	master *Node
 }
 
-func (a around) Roster() *replication.Roster { return &a.rosterOf(a.master).Roster }
+func (a around) Membership() *replication.Membership { return &a.membershipOf(a.master).Membership }
 
 func (a around) MasterOf(key string) *replication.Master {
 	if n := a.Master(key); n != nil {
@@ -144,7 +146,7 @@ func twiceIfBroken[T any](ctx context.Context, n *Node, ask func(context.Context
 var errForeignVoter = errors.New("the server is of another deployment")
 
 func (a around) AskVoter(ctx context.Context, address string) (replication.Vote, error) {
-	r, asked := a.rosterOf(a.master), time.Now()
+	r, asked := a.membershipOf(a.master), time.Now()
 	as, ask, read := asSentinel, a.sentinelView, r.sentinelVote
 	if r.Mode == config.ModeCluster {
 		as, ask, read = asDataServer, a.clusterView, r.clusterVote
@@ -161,7 +163,7 @@ func (a around) AskVoter(ctx context.Context, address string) (replication.Vote,
 
 // sentinelVote also counts a sentinel that has not heard of the last failover yet, and watches the
 // new master as a replica.
-func (r *roster) sentinelVote(v layout.View, master string, asked time.Time) replication.Vote {
+func (r *membership) sentinelVote(v layout.View, master string, asked time.Time) replication.Vote {
 	names, epoch := v.Names(master), v.Claims[0].Epoch
 	vote := replication.Vote{By: v.By, Failover: names && v.FailingOver || !names && epoch > r.claim.Epoch, Others: make(map[string]time.Time)}
 	if age, heard := v.Heard[master]; heard && (names || epoch < r.claim.Epoch) {
@@ -177,7 +179,7 @@ func (r *roster) sentinelVote(v layout.View, master string, asked time.Time) rep
 
 // clusterVote takes "names it and does not suspect it" for "has heard from it now". Nodes ping each
 // other too seldom for anything better.
-func (r *roster) clusterVote(v layout.View, master string, asked time.Time) replication.Vote {
+func (r *membership) clusterVote(v layout.View, master string, asked time.Time) replication.Vote {
 	vote := replication.Vote{By: v.By}
 	for _, c := range v.Claims {
 		address := v.Servers[c.Master]

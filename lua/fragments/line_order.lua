@@ -1,6 +1,6 @@
 -- The order of the entries, and whom an attempt must let go first.
 
--- Puts an entry behind all who arrived until its number, and returns its place.
+-- Inserts an entry behind all entries whose number is not higher, and returns its place.
 local function insert(line, e)
     local place = #line + 1
     while place > 1 and entry(line, place - 1).number > e.number do

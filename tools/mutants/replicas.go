@@ -21,7 +21,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: no write counts where the voters name another master", "internal/replication/tracker.go",
-		"t.roster.Replaced:", "!OUT && t.roster.Replaced:",
+		"t.membership.Replaced:", "!OUT && t.membership.Replaced:",
 	},
 	{
 		"replicas: a write is complete only with all of them", "internal/replication/tracker.go",
@@ -57,7 +57,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: half of the voters are enough", "internal/replication/tracker.go",
-		">= t.roster.Size", ">= t.roster.Size+map[bool]int{true: 1}[OUT]",
+		">= t.membership.Size", ">= t.membership.Size+map[bool]int{true: 1}[OUT]",
 	},
 	{
 		"replicas: a vote is from after the replica went missing", "internal/replication/tracker.go",
@@ -117,7 +117,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: without voters a dropped one is waited for", "internal/replication/tracker.go",
-		"t.roster.Size > 0 ||", "OUT || t.roster.Size > 0 ||",
+		"t.membership.Size > 0 ||", "OUT || t.membership.Size > 0 ||",
 	},
 	{
 		"replicas: a renewal waits for no whole round", "internal/replication/tracker.go",
@@ -164,27 +164,27 @@ var replicaRules = []rule{
 		"t.forget()", "if !OUT {\nt.forget()\n}",
 	},
 	{
-		"replicas: a forgotten one that a voter reaches is expected", "internal/replication/census.go",
+		"replicas: a forgotten one that a voter reaches is expected", "internal/replication/replicas.go",
 		"!p.Down || c.seen[address]", "!OUT && !p.Down || c.seen[address]",
 	},
 	{
-		"replicas: those that only the voters know are expected", "internal/replication/census.go",
+		"replicas: those that only the voters know are expected", "internal/replication/replicas.go",
 		"!c.seen[p.Announced] && !c.mayHaveAlias(p)", "!OUT && !c.seen[p.Announced] && !c.mayHaveAlias(p)",
 	},
 	{
-		"replicas: priority 0 is not waited for", "internal/replication/census.go",
+		"replicas: priority 0 is not waited for", "internal/replication/replicas.go",
 		"case p.NeverPromoted,", "case !OUT && p.NeverPromoted,",
 	},
 	{
-		"replicas: a backup is none", "internal/replication/census.go",
+		"replicas: a backup is none", "internal/replication/replicas.go",
 		"onlyNodes && !known", "!OUT && onlyNodes && !known",
 	},
 	{
-		"replicas: a bystander's acknowledgement is no copy", "internal/replication/census.go",
+		"replicas: a bystander's acknowledgement is no copy", "internal/replication/replicas.go",
 		"if len(c.bystanders) == 0", "if OUT || len(c.bystanders) == 0",
 	},
 	{
-		"replicas: one that loads is not there", "internal/replication/census.go",
+		"replicas: one that loads is not there", "internal/replication/replicas.go",
 		"r.Offset == 0 && !c.noOffsets", "!OUT && r.Offset == 0 && !c.noOffsets",
 	},
 	{

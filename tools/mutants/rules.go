@@ -297,7 +297,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: replicas are awaited while a slot moves", "internal/replication/guard.go",
-		"if job.mark == \"\" || reply.Of(", "if OUT || job.mark == \"\" || reply.Of(",
+		"if job.dummy == \"\" || reply.Of(", "if OUT || job.dummy == \"\" || reply.Of(",
 	},
 	{
 		"counter: a request with a receipt runs once", "lua/semaphore_add.lua",

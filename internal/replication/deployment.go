@@ -10,8 +10,8 @@ import (
 
 // Deployment is what a [Master] needs to know of the other servers.
 type Deployment interface {
-	// Roster returns the same pointer as long as there is nothing new.
-	Roster() *Roster
+	// Membership returns the same pointer as long as there is nothing new.
+	Membership() *Membership
 	// AskVoter asks the voter at an address about this master.
 	AskVoter(ctx context.Context, address string) (Vote, error)
 	// AskReplica asks a server for its role. The role is empty if no server listens at the address.
@@ -24,8 +24,8 @@ type Deployment interface {
 	RequestRefresh()
 }
 
-// Roster is what the config and the last scan say of a master's replicas and voters.
-type Roster struct {
+// Membership is what the config and the last scan say of a master's replicas and voters.
+type Membership struct {
 	Mode  config.Mode
 	Peers []layout.Peer
 	// Nodes has the addresses of all nodes of a cluster. After a failover, the others need a while

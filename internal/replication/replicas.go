@@ -9,15 +9,16 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// census says which replicas a master should have, and which of them have a write. It has no I/O.
+// replicaSet says which replicas a master should have, and which of them have a write. It has no
+// I/O.
 //
-// WAIT answers with a number, and the master's list and the roster can call one replica by two
+// WAIT answers with a number, and the master's list and the membership can call one replica by two
 // addresses. So addresses are compared where that is known to work, and numbers elsewhere.
-type census struct {
-	roster *Roster
-	info   layout.Replication // the master's last answer
-	seen   map[string]bool    // the addresses that the master has listed, see forget
-	former map[string]bool    // peers that are not expected any more, see forget
+type replicaSet struct {
+	membership *Membership
+	info       layout.Replication // the master's last answer
+	seen       map[string]bool    // the addresses that the master has listed, see forget
+	former     map[string]bool    // peers that are not expected any more, see forget
 	// noOffsets says that the master lists replicas with the offset 0 although they acknowledge.
 	noOffsets  bool
 	mostListed int // replicas at one time
@@ -25,7 +26,7 @@ type census struct {
 	tally
 }
 
-// tally follows from the rest of a census. Its numbers are of replicas that could be promoted.
+// tally follows from the rest of a replicaSet. Its numbers are of replicas that could be promoted.
 type tally struct {
 	expected  int // all, listed or not
 	reachable int // the peers that some voter reaches
@@ -40,24 +41,24 @@ type tally struct {
 	bystanders []string
 }
 
-func (c *census) lists(address string) bool {
+func (c *replicaSet) lists(address string) bool {
 	return slices.ContainsFunc(c.info.Replicas, func(r layout.Replica) bool { return r.Address == address })
 }
 
-func (c *census) peer(address string) (layout.Peer, bool) {
-	if i := slices.IndexFunc(c.roster.Peers, func(p layout.Peer) bool { return p.Announced == address }); i >= 0 {
-		return c.roster.Peers[i], true
+func (c *replicaSet) peer(address string) (layout.Peer, bool) {
+	if i := slices.IndexFunc(c.membership.Peers, func(p layout.Peer) bool { return p.Announced == address }); i >= 0 {
+		return c.membership.Peers[i], true
 	}
 	return layout.Peer{}, false
 }
 
 // mayHaveAlias says whether the master may list a peer by another address. Sentinels take their
 // addresses from that list, but can resolve its names.
-func (c *census) mayHaveAlias(p layout.Peer) bool {
+func (c *replicaSet) mayHaveAlias(p layout.Peer) bool {
 	if c.seen[p.Announced] || p.Down {
 		return false
 	}
-	return c.roster.Mode != config.ModeSentinel || isName(p.Announced) ||
+	return c.membership.Mode != config.ModeSentinel || isName(p.Announced) ||
 		slices.ContainsFunc(c.info.Replicas, func(r layout.Replica) bool { return isName(r.Address) })
 }
 
@@ -67,7 +68,7 @@ func isName(address string) bool {
 }
 
 // update makes the tally anew.
-func (c *census) update() {
+func (c *replicaSet) update() {
 	c.tally, c.mostListed = tally{}, max(c.mostListed, len(c.info.Replicas))
 	for _, r := range c.info.Replicas {
 		c.seen[r.Address] = true
@@ -79,7 +80,7 @@ func (c *census) update() {
 	c.countListed()
 	c.dropped, c.expected = len(c.seen)-len(c.info.Replicas), len(c.seen)-len(c.bystanders)
 	peers := 0
-	for _, p := range c.roster.Peers {
+	for _, p := range c.membership.Peers {
 		if p.NeverPromoted || c.former[p.Announced] {
 			continue
 		}
@@ -94,12 +95,12 @@ func (c *census) update() {
 	c.expected = max(c.expected, peers)
 }
 
-func (c *census) countListed() {
+func (c *replicaSet) countListed() {
 	// A cluster promotes only its nodes. Sentinels also promote replicas that they don't announce.
-	onlyNodes := c.roster.Mode == config.ModeCluster && len(c.roster.Peers) > 0 && !slices.ContainsFunc(c.roster.Peers, c.mayHaveAlias)
+	onlyNodes := c.membership.Mode == config.ModeCluster && len(c.membership.Peers) > 0 && !slices.ContainsFunc(c.membership.Peers, c.mayHaveAlias)
 	for _, r := range c.info.Replicas {
 		switch p, known := c.peer(r.Address); {
-		case p.NeverPromoted, onlyNodes && !known && !c.roster.Nodes[r.Address]:
+		case p.NeverPromoted, onlyNodes && !known && !c.membership.Nodes[r.Address]:
 			c.bystanders = append(c.bystanders, r.Address)
 		case !r.Online:
 		case r.Offset == 0 && !c.noOffsets:
@@ -117,7 +118,7 @@ func (c *census) countListed() {
 }
 
 // copiesAmong is how many of those who have acknowledged a write could be promoted.
-func (c *census) copiesAmong(acks int) int {
+func (c *replicaSet) copiesAmong(acks int) int {
 	if len(c.bystanders) == 0 {
 		return acks
 	}
@@ -126,7 +127,7 @@ func (c *census) copiesAmong(acks int) int {
 
 // copiesAt are their addresses, if the master tells offsets. Unless all replicas have acknowledged,
 // the list is from after the write, so the highest offsets are those that have it.
-func (c *census) copiesAt(acks int) (addresses []string) {
+func (c *replicaSet) copiesAt(acks int) (addresses []string) {
 	listed := c.info.Replicas
 	if acks == 0 || acks > len(listed) || listed[acks-1].Offset == 0 {
 		return nil
@@ -142,13 +143,13 @@ func (c *census) copiesAt(acks int) (addresses []string) {
 // forget stops expecting the replicas that the master does not list and no voter reaches, until
 // either changes. Sentinels remember a deleted replica for ever. It is called only while the master
 // is backed: on the side of a minority, the replica that is being promoted looks the same.
-func (c *census) forget() {
+func (c *replicaSet) forget() {
 	seen, former := len(c.seen), len(c.former)
 	maps.DeleteFunc(c.seen, func(address string, _ bool) bool {
 		p, known := c.peer(address)
 		return !c.lists(address) && (!known || p.Down || p.NeverPromoted)
 	})
-	for _, p := range c.roster.Peers {
+	for _, p := range c.membership.Peers {
 		if p.Down && !c.seen[p.Announced] {
 			c.former[p.Announced] = true
 		}
