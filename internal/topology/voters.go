@@ -37,7 +37,11 @@ func (t *Topology) setMemberships(e *layout.Evidence, views []layout.View) {
 			continue
 		}
 		n, r := t.node(address, asDataServer), common
-		r.claim, r.Peers = c, layout.PeersOf(c.Master, views, t.membershipOf(n).Peers)
+		before := n
+		if masters := t.Masters(); r.Mode == config.ModeSentinel && len(masters) > 0 {
+			before = masters[0] // a new master takes over the replicas
+		}
+		r.claim, r.Peers = c, layout.PeersOf(c.Master, views, t.membershipOf(before).Peers)
 		n.membership.Store(&r)
 	}
 }
