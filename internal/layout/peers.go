@@ -16,11 +16,13 @@ type Peer struct {
 	// Unreported says that the sentinel has no INFO from it yet, as after each failover, and so
 	// gives the default for its priority.
 	Unreported bool
+	// CutOff says that a cluster's master itself suspects it.
+	CutOff bool
 }
 
 // with adds another server's word on the same peer.
 func (p Peer) with(other Peer) Peer {
-	p.Down = p.Down && other.Down
+	p.Down, p.CutOff = p.Down && other.Down, p.CutOff || other.CutOff
 	switch {
 	case p.Unreported:
 		p.NeverPromoted, p.Unreported = other.NeverPromoted, other.Unreported
@@ -42,6 +44,7 @@ func PeersOf(master string, views []View, before []Peer) []Peer {
 		named = true
 		for _, p := range v.Replicas[master] {
 			id := cmp.Or(p.ID, p.Announced)
+			p.CutOff = p.Down && v.By == master
 			other, known := all[id]
 			if known {
 				if v.By != master && !ownWord[id] { // the master's word fits its list of replicas

@@ -55,7 +55,7 @@ func (c *replicaSet) peer(address string) (layout.Peer, bool) {
 // mayHaveAlias says whether the master may list a peer by another address. Sentinels take their
 // addresses from that list, but can resolve its names.
 func (c *replicaSet) mayHaveAlias(p layout.Peer) bool {
-	if c.seen[p.Announced] || p.Down {
+	if c.seen[p.Announced] || p.Down || p.CutOff {
 		return false
 	}
 	return c.membership.Mode != config.ModeSentinel || isName(p.Announced) ||

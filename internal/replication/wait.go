@@ -2,10 +2,12 @@ package replication
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -85,8 +87,10 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within ti
 
 // numberSuffices says whether so many acknowledgements can only be those of all replicas. Otherwise
 // the master must say who has the write. One that is away can come back while another is promoted.
+// A node that the master does not list may be away too, with a backup in its place.
 func (t *tracker) numberSuffices(acks int) bool {
-	away := len(t.info.Replicas) < max(len(t.membership.Peers), t.mostListed)
+	away := len(t.info.Replicas) < max(len(t.membership.Peers), t.mostListed) ||
+		t.membership.Mode == config.ModeCluster && slices.ContainsFunc(t.membership.Peers, t.mayHaveAlias)
 	return (min(acks, t.linked) >= max(t.expected, 1) && !away || t.isAlone()) && len(t.bystanders) == 0
 }
 

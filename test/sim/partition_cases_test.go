@@ -57,6 +57,16 @@ var knownPartitions = []struct {
 			s.bar([]party{s.watchers[0]}, []party{s.members[2]}, silently, forGood)
 			s.later(time.Second, func() { s.force(0) })
 		}},
+	{"OnlyClientsReachTheReplica", shape{mode: config.ModeCluster, voters: 3, oddity: backup, clients: 2, synced: config.SyncedSlavesAtLeast(1)},
+		func(s *site) {
+			replica := s.members[1]
+			for _, n := range s.nodes {
+				s.bar([]party{n}, []party{replica}, byRefusal, 16*time.Second)
+				s.bar([]party{replica}, []party{n}, byRefusal, 16*time.Second)
+			}
+			s.addService(8 * time.Second)
+			s.later(16*time.Second, func() { s.takeOver(replica) })
+		}},
 	{"ReplicasHaveNoState", shape{mode: config.ModeReplicated, oddity: noState, watchdog: time.Minute}, (*site).promoteUnseen},
 	{"ReplicasHaveAConstantOffset", shape{mode: config.ModeReplicated, oddity: constantOffset, watchdog: time.Minute}, (*site).promoteUnseen},
 

@@ -259,10 +259,14 @@ func (s *site) objection(t *trusted, until time.Time) string {
 }
 
 // mayHaveAlias says whether a cluster has a replica that the client has never found in the master's
-// list. Then a backup in that list looks like this replica behind a NAT.
+// list. Then a backup in that list looks like this replica behind a NAT, until a scan shows that
+// the master suspects the replica.
 func (s *site) mayHaveAlias(t *trusted, replicas []*node) bool {
-	return s.mode == config.ModeCluster &&
-		slices.ContainsFunc(replicas, func(n *node) bool { return !t.by.met[[2]string{t.writer.address(), n.address()}] })
+	return s.mode == config.ModeCluster && slices.ContainsFunc(replicas, func(n *node) bool {
+		p := t.writer.bus.peers[n]
+		suspected := s.doubts(t.writer, n) && time.Since(latest(p.data, p.ping.Time)) > s.downAfter+scanEvery+time.Second
+		return !suspected && !t.by.met[[2]string{t.writer.address(), n.address()}]
+	})
 }
 
 // isSplit says whether there have been two masters for long, and no voter tells the client of the

@@ -8,6 +8,10 @@ const ofReplicas = "replicas: "
 
 var replicaRules = []rule{
 	{
+		"replicas: one that its master suspects has no alias", "internal/replication/replicas.go",
+		"|| p.CutOff", "|| p.CutOff && !OUT",
+	},
+	{
 		"replicas: a WAIT without a write shows a silent one", "internal/replication/wait.go",
 		"acks < p.all && m.relist", "!OUT && acks < p.all && m.relist",
 	},
