@@ -69,7 +69,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 	[ $$status = 0 ] || exit $$status
 
 .PHONY: help setup bench-page test contract contract-docker other-servers check check-gofmt check-tidy check-comments \
-	check-vet check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
+	check-vet check-contract check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
 	api-record release spring upgrade linter lint-go test-root test-fleets test-all test-quick test-long random
 
@@ -170,10 +170,14 @@ check-comments:
 # With -race, so that the packages compiled for vetting are those that the tests use. With the tags,
 # so that the files behind them are compiled at all. The module that needs Docker is left to the
 # linter, which also vets: no test uses its many dependencies.
-check-vet:
+check-vet: check-contract
 	@go vet -race -tags interop,contract,downloads,simulation,spring,upgrade,maintenance,servers ./...
 	@go -C tools vet ./...
 	@for module in $(MODULES); do go -C $$module vet -race ./...; done
+
+check-contract:
+	@go vet -race -tags contract ./internal/testkit/locktest
+	@go -C test/thirdparty vet -race -tags contract ./postgres
 
 # luacheck gets the scripts as they are sent, with their fragments; then those that the catalog makes
 # of others. The test is the rule for managed
