@@ -53,6 +53,7 @@ prepare() (
   git clone --quiet --shared . "$clone"
   cd "$clone"
   scripts/pins.sh "$version"
+  rm -f "test/upgrade/testdata/$version.jsonl" # a record from before must not pass for this one
   make --no-print-directory api-record upgrade VERSION="$version"
   [ -s "test/upgrade/testdata/$version.jsonl" ] || refuse "make upgrade has not recorded $version"
   git show HEAD:CHANGELOG.md | sed "s/^## $version\$/& - $(date -u +%F)/" >CHANGELOG.md
