@@ -61,7 +61,7 @@ func gather[T any](
 			}
 			timer.Reset(waitForRest)
 		case <-ctx.Done():
-			return good, errors.Join(append(failures, conn.EndOf(ctx))...)
+			return good, errors.Join(errors.Join(failures...), conn.EndOf(ctx))
 		}
 	}
 	if len(good) > 0 {
