@@ -95,7 +95,9 @@ test test-quick test-long test-virtual contract interop mutants: export GOMEMLIM
 test example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and the main suite; takes minutes; with PKGS=./rlock/... those tests alone
 
+# Go commands that run side by side would each compile the packages that they share.
 test-all:
+	@go list -race -export -deps ./... >/dev/null
 	@scripts/side-by-side.sh test-root test-fleets test-tools test-modules test-views
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
