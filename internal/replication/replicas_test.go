@@ -31,8 +31,10 @@ func TestBackupIsNoAliasOfASuspectedReplica(t *testing.T) {
 	}
 }
 
-func TestListIsReadWithEachWriteWhileANodeIsNotInIt(t *testing.T) {
-	cluster := Membership{Mode: config.ModeCluster, Size: 3, Peers: []layout.Peer{peer(first)}}
-	require.True(t, written(cluster, listing(layout.Replica{Address: first, Offset: 9}), 1).numberSuffices(1))
-	require.False(t, written(cluster, listing(layout.Replica{Address: second, Offset: 9}), 1).numberSuffices(1))
+func TestListIsReadWithEachWriteWhileAReplicaIsNotInIt(t *testing.T) {
+	for _, mode := range []config.Mode{config.ModeCluster, config.ModeSentinel, config.ModeMasterSlave} {
+		known := Membership{Mode: mode, Peers: []layout.Peer{peer(first)}}
+		require.True(t, written(known, listing(layout.Replica{Address: first, Offset: 9}), 1).numberSuffices(1), mode)
+		require.False(t, written(known, listing(layout.Replica{Address: second, Offset: 9}), 1).numberSuffices(1), mode)
+	}
 }

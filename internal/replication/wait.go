@@ -7,7 +7,6 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -86,11 +85,11 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within ti
 }
 
 // numberSuffices says whether so many acknowledgements can only be those of all replicas. Otherwise
-// the master must say who has the write. One that is away can come back while another is promoted.
-// A node that the master does not list may be away too, with a backup in its place.
+// the master must say who has the write. A replica that is not in its list by its own address may
+// be away, and can come back while another is promoted.
 func (t *tracker) numberSuffices(acks int) bool {
-	away := len(t.info.Replicas) < max(len(t.membership.Peers), t.mostListed) ||
-		t.membership.Mode == config.ModeCluster && slices.ContainsFunc(t.membership.Peers, t.mayHaveAlias)
+	away := len(t.info.Replicas) < t.mostListed ||
+		slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return !t.lists(p.Announced) })
 	return (min(acks, t.linked) >= max(t.expected, 1) && !away || t.isAlone()) && len(t.bystanders) == 0
 }
 
