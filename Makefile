@@ -253,7 +253,7 @@ api-record: ## for a release: add what is new to the files in api; it never remo
 
 upgrade: ## test a program built on each release beside one built on the working tree; VERSION=… also records that
 	@scripts/setup.sh go redis
-	@go test -count=1 -tags upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
+	@go test -count=1 -timeout 30m -tags upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
 
 release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
 	@scripts/release.sh "$${VERSION:-}"
