@@ -58,13 +58,26 @@ func PeersOf(master string, views []View, before []Peer) []Peer {
 	if !named {
 		return before
 	}
-	for _, earlier := range before {
-		if p := all[earlier.Announced]; p.Unreported {
-			p.NeverPromoted = earlier.NeverPromoted
-			all[p.Announced] = p
-		}
-	}
+	keepUnknown(all, before, slices.ContainsFunc(views, func(v View) bool { return v.By == master }))
 	return slices.SortedFunc(maps.Values(all), func(a, b Peer) int { return cmp.Compare(a.Announced, b.Announced) })
+}
+
+// keepUnknown gives the peers what an earlier scan has shown of them, and this one has not.
+func keepUnknown(peers map[string]Peer, before []Peer, masterAnswered bool) {
+	for _, earlier := range before {
+		id := cmp.Or(earlier.ID, earlier.Announced)
+		p, known := peers[id]
+		if !known {
+			continue
+		}
+		if p.Unreported {
+			p.NeverPromoted = earlier.NeverPromoted
+		}
+		if !masterAnswered {
+			p.CutOff = earlier.CutOff
+		}
+		peers[id] = p
+	}
 }
 
 // NodesIn returns each address by which the views call a node of their cluster.

@@ -26,3 +26,10 @@ func TestSentinelWithoutAReportHasNoWordOnThePriority(t *testing.T) {
 		require.Equal(t, c.never, PeersOf("m", views, c.before)[0].NeverPromoted, name)
 	}
 }
+
+func TestOnlyTheMasterEndsItsSuspicionOfAReplica(t *testing.T) {
+	for by, cutOff := range map[string]bool{"m": false, "r": true} {
+		v := View{By: by, Claims: []Claim{{Master: "m"}}, Replicas: map[string][]Peer{"m": {{ID: "r"}}}}
+		require.Equal(t, cutOff, PeersOf("m", []View{v}, []Peer{{ID: "r", CutOff: true}})[0].CutOff, by)
+	}
+}
