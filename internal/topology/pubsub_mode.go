@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"time"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -70,7 +71,7 @@ func (t *Topology) probeOtherMode(ctx context.Context) {
 	if master == t.otherModeOf {
 		return
 	}
-	err := t.tryOtherMode(ctx, master)
+	err := t.awaitOtherMode(ctx, master)
 	r := reply.Of(err)
 	if err != nil && (!r.Is() || r.Temporary()) {
 		return
@@ -80,6 +81,22 @@ func (t *Topology) probeOtherMode(ctx context.Context) {
 	if r.Kind == reply.Forbidden {
 		t.log.Info("the cluster has one shard, and the user's ACL does not allow both plain and sharded messages; "+
 			"so all services must use it in the same mode, as a single server or as a cluster", "server", master.node.address, "error", err)
+	}
+}
+
+// awaitOtherMode waits only briefly for a later master. If that is silent, the scan must end, so
+// that the next one can find its successor.
+func (t *Topology) awaitOtherMode(ctx context.Context, master soleMaster) error {
+	if t.otherModeOf.node == nil || t.discover == nil {
+		return t.tryOtherMode(ctx, master)
+	}
+	answer := make(chan error, 1)
+	t.follower.Go(func() { answer <- t.tryOtherMode(t.life, master) })
+	select {
+	case err := <-answer:
+		return err
+	case <-time.After(waitForRest):
+		return context.DeadlineExceeded
 	}
 }
 

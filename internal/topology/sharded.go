@@ -39,7 +39,6 @@ func (t *Topology) sharded(ctx context.Context, masters []*Node) []bool {
 
 // probeSharded brings t.shards up to date.
 func (t *Topology) probeSharded(ctx context.Context, masters []*Node) {
-	maps.DeleteFunc(t.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
 	patience := waitForRest
 	if len(t.shards) == 0 {
 		patience = t.cfg.Timeout
@@ -65,5 +64,9 @@ func (t *Topology) probeSharded(ctx context.Context, masters []*Node) {
 	}, func([]answer) bool { return true })
 	for _, a := range answers {
 		t.shards[a.node] = a.knows
+	}
+	// A former master stands in until a present one has answered, so that no scan waits long for that.
+	if slices.ContainsFunc(masters, func(n *Node) bool { _, answered := t.shards[n]; return answered }) {
+		maps.DeleteFunc(t.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
 	}
 }

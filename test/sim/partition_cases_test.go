@@ -78,6 +78,12 @@ var knownPartitions = []struct {
 			s.force(0)
 			s.later(3*time.Second, func() { s.force(0) })
 		}},
+	{"OnlyShardFailsBackFromASilentMaster", shape{mode: config.ModeCluster, voters: 1},
+		func(s *site) {
+			s.bar([]party{s.services[0]}, []party{s.members[1]}, silently, forGood)
+			s.takeOver(s.members[1])
+			s.later(time.Second, func() { s.takeOver(s.members[0]) })
+		}},
 	{"FarReplicaIsNeverPromoted", shape{mode: config.ModeSentinel, voters: 3, oddity: farReplica}, func(*site) {}},
 	{"ReplicaLoadsItsFile", shape{mode: config.ModeCluster, voters: 3, downAfter: 15 * time.Second},
 		func(s *site) { s.restart(s.members[1], comeback{after: tick, loads: forGood}) }},
