@@ -110,6 +110,10 @@ func TestWaiterIsPassedOneHoldOnly(t *testing.T) {
 	w := e.queued(t.Context(), l, freshTerms())
 
 	require.NoError(t, current.Unlock(t.Context()))
+	e.mu.Lock()
+	second := e.offerToLocked(l, old.holding, 0)
+	e.mu.Unlock()
+	require.Nil(t, second)
 	require.ErrorIs(t, old.Unlock(t.Context()), fault.ErrLost)
 	passed, err := w.run()
 	require.NoError(t, err)

@@ -605,3 +605,18 @@ func TestHoldIsRenewedWhileItsDetachWaitsForAMove(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+// A replica that has missed an extension has a shorter lease than the holder believes.
+func TestFixedLeaseIsCutToAShorterOneAtTheNewMaster(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		hold := w.Take(w.Lock(), redlatch.WithLease(time.Minute))
+		w.promote()
+		w.next.Do(t, "PEXPIRE", w.Lock().Name(), "30000")
+		w.nameAfter(time.Second)
+		time.Sleep(4 * time.Second)
+		require.NoError(t, hold.Err())
+		w.RequireTrustWithinTTL(hold)
+	})
+}

@@ -6,7 +6,8 @@
 //	mutants -check
 //
 // It runs in the folder tools, as make mutants has it, and prints a table in Markdown. It exits
-// with 1 when a rule does not fit to the code any more, and when a fault is found with all rules.
+// with 1 when a rule does not fit to the code any more, when a fault is found with all rules, and
+// when none is found without one.
 // With -check it runs no test, and only says which rules do not fit to the code.
 package main
 
@@ -34,7 +35,7 @@ func main() {
 	schedules := flag.Int("schedules", 2000, "how many schedules of the simulation to run at most")
 	partitions := flag.Int("partitions", 100, "how many random partitions to run at most; each takes as long as 20 schedules")
 	sequences := flag.Int("sequences", 300, "how many sequences of the belief test to run at most, if the simulation finds nothing")
-	only := flag.String("rule", "", "take out only the rules whose names contain this")
+	only := flag.String("rule", "", "take out only the rules whose names contain this; | stands between several texts")
 	checkOnly := flag.Bool("check", false, "only check that each rule fits to the code")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -91,8 +92,11 @@ func run(ctx context.Context, schedules, partitions, sequences int, only string,
 	if err := baseline(ctx, finders[0]); err != nil {
 		return err
 	}
-	printTable(ctx, finders[1:], only)
-	return nil
+	return printTable(ctx, finders[1:], only)
+}
+
+func (r rule) chosenBy(only string) bool {
+	return slices.ContainsFunc(strings.Split(only, "|"), func(text string) bool { return strings.Contains(r.name, text) })
 }
 
 // buildGuards returns the guard of each rule by its number, and all of them for rule 0.
@@ -100,7 +104,7 @@ func buildGuards(ctx context.Context, root, folder string, mutants overlay, only
 	finders, built := make([][]*finder, len(rules)+1), make(map[string]finder)
 	for i, r := range rules {
 		g, guarded := guards[r.name]
-		if !guarded || !strings.Contains(r.name, only) {
+		if !guarded || !r.chosenBy(only) {
 			continue
 		}
 		guard, known := built[g.folder]
@@ -141,30 +145,36 @@ func baseline(ctx context.Context, finders []*finder) error {
 	return errors.Join(faults...)
 }
 
+const notFound = "**not found**"
+
 // printTable takes out one rule after the other, on each processor.
-func printTable(ctx context.Context, finders [][]*finder, only string) {
+func printTable(ctx context.Context, finders [][]*finder, only string) (missed error) {
 	found := make([]chan string, len(rules))
 	free := make(chan struct{}, runtime.NumCPU())
 	for i, r := range rules {
-		if found[i] = make(chan string, 1); strings.Contains(r.name, only) {
+		if found[i] = make(chan string, 1); r.chosenBy(only) {
 			go func() {
 				free <- struct{}{}
-				found[i] <- cmp.Or(find(ctx, finders[i], i+1), "**not found**")
+				found[i] <- cmp.Or(find(ctx, finders[i], i+1), notFound)
 				<-free
 			}()
 		}
 	}
 	fmt.Println("| rule that is out | found by |\n| --- | --- |")
 	for i, r := range rules {
-		if !strings.Contains(r.name, only) {
+		if !r.chosenBy(only) {
 			continue
 		}
 		by := <-found[i]
 		if ctx.Err() != nil { // it was interrupted, and found nothing
-			return
+			return context.Cause(ctx)
 		}
 		fmt.Printf("| %s | %s |\n", r.name, by)
+		if by == notFound {
+			missed = errors.Join(missed, fmt.Errorf("nothing fails without the rule %q", r.name))
+		}
 	}
+	return missed
 }
 
 // find says which finder notices first that a rule is out, and when.

@@ -193,7 +193,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one that returns stands in for no other", "internal/replication/wait.go",
-		"len(t.info.Replicas) <", "!OUT && len(t.info.Replicas) <",
+		"&& !away", "&& (OUT || !away)",
 	},
 	{
 		"replicas: a release stays guarded while one may be the master", "internal/replication/wait.go",

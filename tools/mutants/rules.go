@@ -21,12 +21,13 @@ var guards = map[string]struct{ folder, test string }{
 	"a fair lock is handed to the next waiter only":               {"lua", "TestFairHandOff"},
 	"a hand-off wakes its waiter whatever came of it":             {"internal/wait", "TestHandOffThatFailsWakesItsWaiter"},
 	"a hold ends when the server has no such holder":              {"test/faults", "TestNextRenewalShowsThatTheLockIsNotTheHolders"},
+	"a waiter asks again when its subscription is confirmed":      {"pubsub", "TestAMessageWakesEveryMemberOfItsChannelOnly"},
 	"a waiter is handed one hold only":                            {"internal/engine", "TestWaiterIsPassedOneHoldOnly"},
 	"trust also ends while the machine is suspended":              {"internal/clock", "TestSuspendedMachineHasMissedNoTime"},
 	"hand-offs in a row are limited":                              {"internal/engine", "TestHandOffsInARowAreLimited"},
 	"a release is repeated on a new master that does not have it": {"test/failover", "TestReleaseMissingOnNewMasterIsRepeated"},
 
-	"planned work: a fixed lease is cut to that of the new master":       {"test/failover", "TestFixedLeaseIsTrustedNoLongerThanTheNewMasterHasIt"},
+	"planned work: a fixed lease is cut to that of the new master":       {"test/failover", "TestFixedLeaseIsCutToAShorterOneAtTheNewMaster"},
 	"planned work: an epoch that nobody repeats is forgotten":            {"internal/layout", "TestEpochThatNobodyRepeatsIsForgotten"},
 	"planned work: a queued request leaves a master that was replaced":   {"test/failover", "TestQueuedAcquisitionGoesToTheNewMasterAtOnce"},
 	"planned work: a single attempt asks for the layout before it fails": {"test/failover", "TestSingleAttemptFindsAMasterThatItsClientDoesNotKnowYet"},
@@ -260,8 +261,8 @@ var rules = []rule{
 		"case over && len(anew.homes) > 0 &&", "case !OUT && over && len(anew.homes) > 0 &&",
 	},
 	{
-		"planned work: a queued request leaves a master that was replaced", "internal/topology/run.go",
-		"return now != named && now != n", "return !OUT && now != named && now != n",
+		"planned work: a queued request leaves a master that was replaced", "internal/replication/queue.go",
+		"now == job.named || now == m", "OUT || now == job.named || now == m",
 	},
 	{
 		"planned work: a single attempt asks for the layout before it fails", "internal/topology/run.go",
