@@ -49,6 +49,8 @@ type Replication struct {
 	// one has left, or after it was a replica itself.
 	Backlog  bool
 	Replicas []Replica // the highest offset first
+	// Syncs is how often a replica has connected. It is 0 unless the reply has the section stats.
+	Syncs int64
 }
 
 // Replica is a line such as "slave0:ip=…,port=…,state=online,offset=7,lag=0".
@@ -69,6 +71,7 @@ func ReadReplication(text string) Replication {
 	r := Replication{
 		History: info.Field("master_replid"), Demoted: info.Field("role") == "slave",
 		Backlog: info.Field("repl_backlog_active") == "1",
+		Syncs:   info.Number("sync_full") + info.Number("sync_partial_ok"),
 	}
 	for key, value := range info.Fields {
 		if strings.HasPrefix(key, "slave") && strings.Contains(value, "=") && len(r.Replicas) < maxReplicas {

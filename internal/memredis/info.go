@@ -21,10 +21,13 @@ func (s *Server) SetPriority(priority int) {
 // replica has acknowledged nothing yet.
 func shown(offset int64) int64 { return offset + 1 }
 
-// info is the command INFO, with the section replication alone.
-func info(s *Server, _ []string) any {
+// info is the command INFO, with the section replication. Without a section, it also counts syncs.
+func info(s *Server, sections []string) any {
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\r\n", args...) }
+	if len(sections) == 0 {
+		line("# Stats\r\nsync_full:%d\r\n", s.syncs)
+	}
 	line("# Replication")
 	if s.replica {
 		host, port, _ := net.SplitHostPort(s.master)

@@ -54,6 +54,7 @@ func (s *Server) Attach(link Link) *Replica {
 	defer s.mu.Unlock()
 	r := &Replica{master: s, link: link, acked: -1}
 	s.replicas, s.backlog = append(s.replicas, r), 1
+	s.syncs++
 	all := make(map[string]*entry, len(s.keys))
 	for key, e := range s.keys {
 		all[key] = e.clone()

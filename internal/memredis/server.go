@@ -49,6 +49,7 @@ type Server struct {
 	replicas           []*Replica  // that copy this one
 	history, continues int64       // the ids of its data, and of the data before its promotion
 	backlog            int         // 1: it has had replicas, or was one
+	syncs              int         // how often a replica has attached
 	waiting            []*wait     // commands WAIT that are open
 }
 

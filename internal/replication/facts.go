@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -40,6 +41,9 @@ func (t *tracker) counted(info layout.Replication, acks int) {
 	}
 	if slices.ContainsFunc(before.Replicas, func(r layout.Replica) bool { return !t.lists(r.Address) }) {
 		t.doubt.round = t.begun + 1 // a replica that is promoted closes its link
+	}
+	if t.info.Syncs = cmp.Or(info.Syncs, before.Syncs); t.info.Syncs != before.Syncs {
+		t.doubt.round = t.begun + 1 // one can come back and be promoted between two lists
 	}
 	t.noOffsets = len(info.Replicas) > 0 && info.Replicas[0].Offset == 0 && (t.noOffsets || acks > 0 && len(before.Replicas) == len(info.Replicas))
 	t.recount()

@@ -11,8 +11,8 @@ const (
 	// backingLasts is for how long no automatic failover can follow after half of the voters have
 	// heard from the master. Sentinels ping it each second.
 	backingLasts = 3 * time.Second
-	// roundLasts is for how long a round of questions rules out a forced failover. A missing replica
-	// needs longer than that to come back, catch up, and be promoted.
+	// roundLasts is for how long a round of questions rules out a forced failover, unless a replica
+	// connects to the master or leaves it.
 	roundLasts = time.Second
 )
 

@@ -41,6 +41,7 @@ type plan struct {
 	all, least      int // how many acknowledgements are waited for briefly, and for the whole time
 	briefly, within time.Duration
 	info            bool
+	stats           bool // INFO has all its usual sections, for layout.Replication.Syncs
 }
 
 // plan makes the plan for a batch. awaited says that some caller waits for it.
@@ -68,6 +69,7 @@ func (m *Master) plan(awaited bool) plan {
 		p.all = max(p.all+quicker, p.least)
 	}
 	p.info = !t.numberSuffices(p.all) || !now.Before(s.listUntil)
+	p.stats = p.info && t.willLackOne(p.all)
 	return p
 }
 
@@ -83,6 +85,9 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within ti
 	}
 	return briefly, within
 }
+
+// willLackOne says whether a write that waits for so many replicas will probably lack one.
+func (t *tracker) willLackOne(awaited int) bool { return !t.isComplete() || awaited < t.expected }
 
 // numberSuffices says whether so many acknowledgements can only be those of all replicas. Otherwise
 // the master must say who has the write. A replica that is not in its list by its own address may
@@ -106,7 +111,10 @@ func (p plan) commands(b rueidis.Builder, to []rueidis.Completed) []rueidis.Comp
 	if p.least > 0 && left > 0 {
 		to = append(to, wait(p.least, left))
 	}
-	if p.info {
+	switch {
+	case p.stats: // before Redis 7, INFO takes no list of sections
+		to = append(to, b.Info().Build())
+	case p.info:
 		to = append(to, b.Info().Section("replication").Build())
 	}
 	return to
@@ -177,7 +185,7 @@ func (m *Master) relist(p plan, replies []rueidis.RedisResult, acks int) error {
 	case p.info:
 		return m.readInfo(replies[len(replies)-1], acks)
 	case acks != p.all:
-		return m.readInfo(m.askInfo(), acks)
+		return m.readInfo(m.askInfo(plan{stats: true}), acks)
 	}
 	return nil
 }
@@ -236,8 +244,8 @@ func (m *Master) judgeBatch(writtenBy time.Time, acks int, written []*commit) (a
 	}
 }
 
-func (m *Master) askInfo() rueidis.RedisResult {
-	return m.exchange(plan{info: true}.commands(m.sender.conn.B(), nil))[0]
+func (m *Master) askInfo(p plan) rueidis.RedisResult {
+	return m.exchange(p.commands(m.sender.conn.B(), nil))[0]
 }
 
 // listReplicas asks for the list of replicas when that is unknown, or was asked long ago. Where a
@@ -246,7 +254,7 @@ func (m *Master) listReplicas() error {
 	if until := m.sender.listUntil; time.Now().Before(until) || m.tracker.demanded > 0 && !until.IsZero() {
 		return nil
 	}
-	err := m.readInfo(m.askInfo(), 0)
+	err := m.readInfo(m.askInfo(plan{info: true}), 0)
 	switch {
 	case err == nil:
 		return nil

@@ -2,6 +2,7 @@ package failover_test
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -131,5 +132,23 @@ func TestDeadReplicaIsGivenUpWithOneConfiguredSentinel(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		require.LessOrEqual(t, living.CommandStats(t)["info"], int64(1), "the test's own: nobody is asked about a failover")
+	})
+}
+
+// No list of the master has the replica, since it is back for a moment only.
+func TestReplicaThatIsPromotedRightAfterItsRestartIsNoticed(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 2)
+		w.next.Kill(t)
+		w.Release(w.Take(w.Lock()))
+		time.Sleep(10 * time.Millisecond)
+		w.next.Restart(t)
+		host, port, _ := net.SplitHostPort(w.old.Addr())
+		w.next.Do(t, "REPLICAOF", host, port)
+		w.servers.WaitOK(t)
+		w.promote()
+		w.nameAfter(time.Second)
+		w.RequireSoleHolder(w.Take(w.Lock()), 1)
 	})
 }

@@ -8,6 +8,10 @@ const ofReplicas = "replicas: "
 
 var replicaRules = []rule{
 	{
+		"replicas: one that has connected is a new doubt", "internal/replication/facts.go",
+		"t.info.Syncs != before.Syncs", "!OUT && t.info.Syncs != before.Syncs",
+	},
+	{
 		"replicas: one that its master suspects has no alias", "internal/replication/replicas.go",
 		"|| p.CutOff", "|| p.CutOff && !OUT",
 	},
@@ -214,6 +218,7 @@ var replicaRules = []rule{
 }
 
 var replicaGuards = map[string]struct{ folder, test string }{
+	"replicas: one that has connected is a new doubt":                 {"test/failover", "TestReplicaThatIsPromotedRightAfterItsRestartIsNoticed"},
 	"replicas: a WAIT without a write shows a silent one":             {"internal/replication", "TestAttemptsOnABusyLockStopWaitingForASilentReplica"},
 	"replicas: a scan asks failed servers again":                      {"internal/topology", "TestServerThatIsBackIsHeardBesideASilentOne"},
 	"replicas: a node's own address counts only where it was reached": {"internal/layout", "TestNodesOwnAddressDecidesOnlyWhereItWasReached"},
