@@ -14,8 +14,8 @@ import (
 )
 
 // backedSoon is how long a write waits at a doubted master: for the sentinels' next ping, and for
-// the round of questions that shows it.
-const backedSoon = 1500 * time.Millisecond
+// the round of questions that shows it. The ping can take 1.1 s, and the round before 0.6 s.
+const backedSoon = 2 * time.Second
 
 // Master confirms the writes at one server. It is safe for concurrent use.
 type Master struct {
