@@ -100,6 +100,17 @@ func (s *simulation) excuse(h *host, lock string, which func(field string) bool)
 	for _, owner := range s.owners(h, lock) {
 		if which(owner.(string)) {
 			s.excused[thread(owner.(string))] = latest(until, s.excused[thread(owner.(string))])
+			s.excuseDetaching(lock, owner.(string), until)
+		}
+	}
+}
+
+// excuseDetaching is for a lost owner that is a ticket. Its hold lives until Detach returns.
+func (s *simulation) excuseDetaching(lock, owner string, until time.Time) {
+	client, _, ofTicket := strings.Cut(owner, ":-")
+	for _, one := range s.inside {
+		if ofTicket && one.lock == lock && strings.HasPrefix(one.thread, client) {
+			s.excused[one.thread] = latest(until, s.excused[one.thread])
 		}
 	}
 }
