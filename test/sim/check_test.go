@@ -109,7 +109,7 @@ func (s *simulation) excuse(h *host, lock string, which func(field string) bool)
 func (s *simulation) excuseDetaching(lock, owner string, until time.Time) {
 	client, _, ofTicket := strings.Cut(owner, ":-")
 	for _, one := range s.inside {
-		if ofTicket && one.lock == lock && strings.HasPrefix(one.thread, client) {
+		if ofTicket && one.lock == lock && strings.HasPrefix(one.hold.Owner().String(), client) {
 			s.excused[one.thread] = latest(until, s.excused[one.thread])
 		}
 	}
