@@ -212,3 +212,25 @@ func TestAttemptsOnABusyLockStopWaitingForASilentReplica(t *testing.T) {
 		require.Less(t, time.Since(began), 3*time.Second)
 	})
 }
+
+// An ACL or a proxy can allow INFO for one section only.
+func TestWritesAreStillConfirmedWhereOnlyInfoReplicationIsAllowed(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		servers := redistest.StartReplicated(t, 1)
+		top, line, _ := committing(t, servers.Master().Server, asIs)
+		line.OnRequest(func(cmd []string) redistest.Action {
+			if len(cmd) == 1 && cmd[0] == "INFO" {
+				return redistest.AnswerError("NOPERM this user has no permissions to run the 'info' command")
+			}
+			return redistest.Pass()
+		})
+		require.NoError(t, grant(t.Context(), top, "one"))
+		servers.Replicas()[0].Freeze(t)
+		for _, name := range []string{"two", "three"} {
+			require.ErrorIs(t, grant(t.Context(), top, name), replication.ErrNotReplicated, name)
+		}
+		servers.Replicas()[0].Thaw(t)
+		time.Sleep(time.Second)
+		require.NoError(t, grant(t.Context(), top, "four"))
+	})
+}

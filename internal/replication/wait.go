@@ -181,13 +181,20 @@ func (m *Master) readIdleWait(p plan, replies []rueidis.RedisResult) ackState {
 
 // relist takes the master's list of replicas, and asks for it if WAIT's answer is a surprise.
 func (m *Master) relist(p plan, replies []rueidis.RedisResult, acks int) error {
+	var info rueidis.RedisResult
 	switch {
 	case p.info:
-		return m.readInfo(replies[len(replies)-1], acks)
+		info = replies[len(replies)-1]
 	case acks != p.all:
-		return m.readInfo(m.askInfo(plan{stats: true}), acks)
+		p = plan{stats: true}
+		info = m.askInfo(p)
+	default:
+		return nil
 	}
-	return nil
+	if p.stats && reply.Of(info.Error()).Is() { // an ACL or a proxy may allow one section only
+		info = m.askInfo(plan{info: true})
+	}
+	return m.readInfo(info, acks)
 }
 
 // lacksCopy says whether a replica that answers the master has not acknowledged, and notes what
