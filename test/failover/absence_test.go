@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 // The other replica has been stopped for long. That says nothing of this one, which may be cut off
@@ -150,5 +151,30 @@ func TestReplicaThatIsPromotedRightAfterItsRestartIsNoticed(t *testing.T) {
 		w.promote()
 		w.nameAfter(time.Second)
 		w.RequireSoleHolder(w.Take(w.Lock()), 1)
+	})
+}
+
+// The sentinels ping the master just before the replica is missed, and again 1.1 s later. Just
+// before that, a round of questions begins that waits for the replica.
+func TestSingleAttemptOutlastsALatePingAndASlowRound(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 2)
+		ping := func() {
+			for i := range w.sentinels {
+				w.sentinels[i].lostMaster = time.Now()
+			}
+		}
+		w.Take(rlock.New(w.Client, "held")) // the check of a release would miss the replica first
+		w.next.Kill(t)
+		attempt := fixture.Go(t, func() error { _, err := w.Lock().TryLock(t.Context()); return err })
+		time.Sleep(90 * time.Millisecond) // WAIT takes 100 ms
+		w.change(ping)
+		time.AfterFunc(1100*time.Millisecond, func() { w.change(ping) })
+		time.Sleep(960 * time.Millisecond)
+		w.next.Restart(t)
+		w.next.Freeze(t)
+		defer w.next.Thaw(t)
+		require.NoError(t, attempt.Ends())
 	})
 }
