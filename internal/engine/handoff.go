@@ -124,7 +124,8 @@ func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *ac
 		target := from.target()
 		target.Lease, target.Wait = to.lease, to.aliveFor
 		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
-		answer, err = e.session.Commit(limit, e.session.Timeouts.HandOff, call)
+		within := min(e.session.Timeouts.HandOff, e.cfg.Timeout*5/6) // Unlock needs the rest to settle a failure
+		answer, err = e.session.Commit(limit, within, call)
 	})
 	granted := err == nil && answer.Acquired
 	from.concludeLocked(err, granted)

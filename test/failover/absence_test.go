@@ -178,3 +178,20 @@ func TestSingleAttemptOutlastsALatePingAndASlowRound(t *testing.T) {
 		require.NoError(t, attempt.Ends())
 	})
 }
+
+// WAIT and the wait for the voters together are as long as Timeout.
+func TestHandOffAtADoubtedMasterLeavesUnlockTimeToSettle(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w := newWatched(t, 1)
+		w.Client = w.open(func(c *config.Config) { c.HandOffWindow = time.Minute })
+		hold := w.Take(w.Lock(), redlatch.WithLease(time.Minute)) // its hand-off takes a script
+		waiter := w.Queue(w.Lock())
+		w.next.Freeze(t)
+		w.change(func() { w.sentinels[1].unreachable, w.sentinels[2].unreachable = true, true })
+		time.Sleep(1500 * time.Millisecond)
+		w.Release(hold)
+		w.next.Thaw(t)
+		w.Release(waiter.Succeeds())
+	})
+}
