@@ -15,11 +15,12 @@ import (
 // Node is one server and the connections to it, which are made when they are needed first.
 type Node struct {
 	*conn.Server
-	address    string
-	as         askedAs
-	Writes     *replication.Master
-	membership atomic.Pointer[membership] // of the follower's last answers, if it is a master
-	newHub     func(n *Node, sharded bool) *pubsub.Hub
+	address      string
+	as           askedAs
+	Writes       *replication.Master
+	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
+	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
+	newHub       func(n *Node, sharded bool) *pubsub.Hub
 
 	unseen time.Time // since when no server names it any more; zero: one does. Guarded by Topology.mu
 

@@ -84,16 +84,26 @@ func (t *Topology) probeOtherMode(ctx context.Context) {
 	}
 }
 
+// otherModeProbe is a call of tryOtherMode that can outlast its scan.
+type otherModeProbe struct {
+	master soleMaster
+	answer <-chan error
+}
+
 // awaitOtherMode waits only briefly for a later master. If that is silent, the scan must end, so
-// that the next one can find its successor.
+// that the next one can find its successor. If it is only slow, a later scan takes its answer.
 func (t *Topology) awaitOtherMode(ctx context.Context, master soleMaster) error {
 	if t.otherModeOf.node == nil || t.discover == nil {
 		return t.tryOtherMode(ctx, master)
 	}
-	answer := make(chan error, 1)
-	t.follower.Go(func() { answer <- t.tryOtherMode(t.life, master) })
+	if t.otherModeOpen.master != master {
+		answer := make(chan error, 1)
+		t.follower.Go(func() { answer <- t.tryOtherMode(t.life, master) })
+		t.otherModeOpen = otherModeProbe{master, answer}
+	}
 	select {
-	case err := <-answer:
+	case err := <-t.otherModeOpen.answer:
+		t.otherModeOpen = otherModeProbe{}
 		return err
 	case <-time.After(waitForRest):
 		return context.DeadlineExceeded

@@ -49,21 +49,21 @@ func (t *Topology) probeSharded(ctx context.Context, masters []*Node) {
 	} else {
 		t.shardsAsked = time.Now()
 	}
-	type answer struct {
-		node  *Node
-		knows bool
-	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	answers, _ := gather(ctx, patience, due, func(ctx context.Context, n *Node) (answer, error) {
+	_, _ = gather(ctx, patience, due, func(ctx context.Context, n *Node) (bool, error) {
 		_, err := t.command(ctx, n, "PUBSUB", "SHARDNUMSUB")
-		if reply.Of(err).CommandRefused() {
-			return answer{n, false}, nil
+		if err != nil && !reply.Of(err).CommandRefused() {
+			return false, err
 		}
-		return answer{n, true}, err
-	}, func([]answer) bool { return true })
-	for _, a := range answers {
-		t.shards[a.node] = a.knows
+		knows := err == nil
+		n.knowsSharded.Store(&knows) // the next scan takes an answer that is too late for this one
+		return knows, nil
+	}, func([]bool) bool { return true })
+	for _, n := range masters {
+		if knows := n.knowsSharded.Swap(nil); knows != nil {
+			t.shards[n] = *knows
+		}
 	}
 	// A former master stands in until a present one has answered, so that no scan waits long for that.
 	if slices.ContainsFunc(masters, func(n *Node) bool { _, answered := t.shards[n]; return answered }) {

@@ -50,6 +50,7 @@ type Topology struct {
 	shards        map[*Node]bool     // the masters that said whether they know sharded messages
 	shardsAsked   time.Time          // when all of them were asked last
 	otherModeOf   soleMaster         // who has answered probeOtherMode last
+	otherModeOpen otherModeProbe     // whose answer no scan has taken yet
 	sentinels     int                // the most that were seen lately,
 	sentinelsSeen time.Time          // and when
 
