@@ -124,8 +124,8 @@ func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *ac
 		target := from.target()
 		target.Lease, target.Wait = to.lease, to.aliveFor
 		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
-		within := min(e.session.Timeouts.HandOff, e.cfg.Timeout*5/6) // Unlock needs the rest to settle a failure
-		answer, err = e.session.Commit(limit, within, call)
+		t := &e.session.Timeouts // Unlock keeps half of Rest, to settle a hand-off that fails
+		answer, err = e.session.Commit(limit, min(t.HandOff, t.Command-t.Rest/2), call)
 	})
 	granted := err == nil && answer.Acquired
 	from.concludeLocked(err, granted)
