@@ -215,12 +215,21 @@ func TestAttemptsOnABusyLockStopWaitingForASilentReplica(t *testing.T) {
 
 // An ACL or a proxy can allow INFO for one section only.
 func TestWritesAreStillConfirmedWhereOnlyInfoReplicationIsAllowed(t *testing.T) {
+	confirmsThoughPlainInfoGets(t, redistest.AnswerError("NOPERM this user has no permissions to run the 'info' command"))
+}
+
+func TestWritesAreStillConfirmedWhereAProxyAnswersPlainInfoItself(t *testing.T) {
+	confirmsThoughPlainInfoGets(t, redistest.AnswerText("# Server\r\nredis_version:7.0.15\r\n"))
+}
+
+func confirmsThoughPlainInfoGets(t *testing.T, answer redistest.Action) {
+	t.Helper()
 	fixture.Virtual(t, func(t *testing.T) {
 		servers := redistest.StartReplicated(t, 1)
 		top, line, _ := committing(t, servers.Master().Server, asIs)
 		line.OnRequest(func(cmd []string) redistest.Action {
 			if len(cmd) == 1 && cmd[0] == "INFO" {
-				return redistest.AnswerError("NOPERM this user has no permissions to run the 'info' command")
+				return answer
 			}
 			return redistest.Pass()
 		})

@@ -191,10 +191,17 @@ func (m *Master) relist(p plan, replies []rueidis.RedisResult, acks int) error {
 	default:
 		return nil
 	}
-	if p.stats && reply.Of(info.Error()).Is() { // an ACL or a proxy may allow one section only
+	if p.stats && lacksReplication(info) {
 		info = m.askInfo(plan{info: true})
 	}
 	return m.readInfo(info, acks)
+}
+
+// lacksReplication says whether INFO was answered without that section. An ACL or a proxy may give
+// it only to those who ask for it by name.
+func lacksReplication(info rueidis.RedisResult) bool {
+	text, err := info.ToString()
+	return reply.Of(err).Is() || err == nil && layout.Info(text).Field("role") == ""
 }
 
 // lacksCopy says whether a replica that answers the master has not acknowledged, and notes what

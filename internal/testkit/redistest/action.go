@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,11 @@ func CutRequest() Action { return Action{kind: cutRequestKind} }
 // loading the dataset in memory".
 func AnswerError(message string) Action {
 	return Action{kind: answerKind, answer: "-" + message + "\r\n"}
+}
+
+// AnswerText does not send the command and answers it with a string.
+func AnswerText(text string) Action {
+	return Action{kind: answerKind, answer: "$" + strconv.Itoa(len(text)) + "\r\n" + text + "\r\n"}
 }
 
 // HoldReply sends the command on, and keeps its reply, and all that comes behind it, from the
