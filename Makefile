@@ -137,10 +137,12 @@ test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder
 		go -C $$folder test -short -vet=off -count=$(COUNT) -timeout 3h . || status=1; \
 	done; exit $$status
 
+# The promises about time run on the real clock here. With the race detector and four packages at
+# a time, the tests take the processors from each other, and miss their bounds.
 contract: ## test every kind of lock on every topology; make test runs some of these
 	@scripts/setup.sh go cc redis postgres
 	@$(call tested,test/thirdparty,postgres,-count=1 -tags contract ./postgres)
-	@$(call tested,.,contract,$(TESTFLAGS) -timeout 60m -tags contract -run Contract $(ARGS) \
+	@$(call tested,.,contract,$(NORACE) -p 2 -timeout 60m -tags contract -run Contract $(ARGS) \
 		./rlock ./fairlock ./rwlock ./fencedlock ./multilock ./embedded)
 
 contract-docker: ## the same on a Redis in a container; needs Docker; REDLATCH_TEST_IMAGE=… for another image
