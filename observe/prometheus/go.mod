@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redlatch/redlatch v0.0.0-20261228101012-da79ad84bc03
+	github.com/redlatch/redlatch v0.0.0-20261228105643-f789791be0a7
 	github.com/stretchr/testify v1.12.1
 )
 
