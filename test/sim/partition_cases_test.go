@@ -84,6 +84,11 @@ var knownPartitions = []struct {
 			s.takeOver(s.members[1])
 			s.later(time.Second, func() { s.takeOver(s.members[0]) })
 		}},
+	{"VotesArriveAfterATakeOver", shape{mode: config.ModeCluster, voters: 3, downAfter: 15 * time.Second, watchdog: time.Minute},
+		func(s *site) {
+			s.cutOff(repliesOnly, 2700*time.Millisecond, s.master, s.services[0])
+			s.later(2*time.Second, func() { s.takeOver(s.members[1]) })
+		}},
 	{"FarReplicaIsNeverPromoted", shape{mode: config.ModeSentinel, voters: 3, oddity: farReplica}, func(*site) {}},
 	{"ReplicaLoadsItsFile", shape{mode: config.ModeCluster, voters: 3, downAfter: 15 * time.Second},
 		func(s *site) { s.restart(s.members[1], comeback{after: tick, loads: forGood}) }},

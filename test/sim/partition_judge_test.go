@@ -75,9 +75,12 @@ type sight struct {
 	reached  map[*node]*since       // it answers
 	answered map[*node]time.Time    // when it did so last, or refused a connection
 	heard    map[[2]*node]time.Time // when a master was heard last by a voter
-	warned   map[*node]*since       // somebody says that this master is being replaced, or has been
-	rival    map[*node]time.Time    // when it has said that it is promoted, if that was its last word
-	served   since                  // it reaches a backed master
+
+	onTheWay map[*node]map[[2]*node]time.Time // the same, as each server has put it into its replies
+
+	warned map[*node]*since    // somebody says that this master is being replaced, or has been
+	rival  map[*node]time.Time // when it has said that it is promoted, if that was its last word
+	served since               // it reaches a backed master
 
 	// What a cluster's client must know, although it only scans now and then.
 
@@ -89,7 +92,8 @@ type sight struct {
 func newSight() sight {
 	return sight{
 		known: make(map[string]bool), answered: make(map[*node]time.Time), reached: make(map[*node]*since),
-		heard: make(map[[2]*node]time.Time), warned: make(map[*node]*since), rival: make(map[*node]time.Time),
+		onTheWay: make(map[*node]map[[2]*node]time.Time),
+		heard:    make(map[[2]*node]time.Time), warned: make(map[*node]*since), rival: make(map[*node]time.Time),
 		scanned: make(map[string]bool), listed: make(map[*node]*since), met: make(map[[2]string]bool),
 	}
 }
@@ -110,8 +114,11 @@ func (s *site) look(v *service) {
 			v.rival[n] = time.Now()
 		}
 		v.reached[n].note(v.sees(n))
+		if v.getsThrough(n) && !n.loads() {
+			s.noteVotes(v, n)
+		}
 		if v.sees(n) && !n.loads() {
-			s.listen(v, n)
+			v.listen(n)
 		}
 	}
 	for _, master := range s.members {
@@ -134,29 +141,50 @@ func (s *site) noteScans(v *service) {
 	}
 }
 
-// listen notes what one server says.
-func (s *site) listen(v *service, n *node) {
+// getsThrough says whether a client's requests get to a server. The replies may be held up.
+func (v *service) getsThrough(n *node) bool {
+	return v.known[n.address()] && n.runs() &&
+		!slices.ContainsFunc(v.s.barriers, func(b *barrier) bool { return b.stops(v, n) && b.manner != repliesOnly })
+}
+
+// noteVotes notes from which masters a server has heard. The client learns that when it sees the
+// server, which can be later.
+func (s *site) noteVotes(v *service, n *node) {
+	if v.onTheWay[n] == nil {
+		v.onTheWay[n] = make(map[[2]*node]time.Time)
+	}
 	heard := func(master, voter *node, at time.Time) {
-		v.heard[[2]*node{master, voter}] = latest(at, v.heard[[2]*node{master, voter}])
+		v.onTheWay[n][[2]*node{master, voter}] = latest(at, v.onTheWay[n][[2]*node{master, voter}])
 	}
 	if w := n.watch; w != nil {
 		own := w.known[w.named()].pong
 		heard(w.named(), n, own)
 		for other, r := range w.known {
-			if other.oddity != unannounced || other == w.named() {
-				v.known[other.address()] = true
-			}
 			if other.watch != nil {
 				heard(w.named(), other, earliest(own, latest(r.pong, r.hello)))
+			}
+		}
+	}
+	if b := n.bus; b != nil && n.follows == nil && !s.doubts(n, b.owners[0]) {
+		heard(b.owners[0], s.masters[n.shard], time.Now())
+	}
+}
+
+// listen notes what one server says.
+func (v *service) listen(n *node) {
+	for pair, at := range v.onTheWay[n] {
+		v.heard[pair] = latest(at, v.heard[pair])
+	}
+	if w := n.watch; w != nil {
+		for other := range w.known {
+			if other.oddity != unannounced || other == w.named() {
+				v.known[other.address()] = true
 			}
 		}
 	}
 	if b := n.bus; b != nil {
 		for _, p := range b.peers {
 			v.known[p.address] = true
-		}
-		if n.follows == nil && !s.doubts(n, b.owners[0]) {
-			heard(b.owners[0], s.masters[n.shard], time.Now())
 		}
 	}
 }
