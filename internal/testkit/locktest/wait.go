@@ -216,7 +216,17 @@ var timedWaitPromises = []promise{
 		s.GreaterOrEqual(took, lease-50*time.Millisecond, "a key is left to expire when its client closes")
 		s.inTime(took, lease+slack)
 	}},
-	{"SubscriptionOutlivesItsWaiterByItsLinger", listens, func(s *suite) {
+	{"SubscriptionEndsWithItsWaiter", func(w Wiring) bool { return listens(w) && !lingers(w) }, func(s *suite) {
+		here, there := s.process(), s.process(func(c *config.Config) { c.SubscriptionLinger = 10 * time.Minute })
+		rival := s.Take(s.rival(here))
+		waiter := s.Queue(s.lock(there))
+		s.Until(func() bool { return len(s.deployment.Channels(s.T)) > 0 })
+		waiter.GiveUp(errors.New("enough"))
+		s.Error(waiter.Fails())
+		s.Until(func() bool { return len(s.deployment.Channels(s.T)) == 0 })
+		s.Release(rival)
+	}},
+	{"SubscriptionOutlivesItsWaiterByItsLinger", both(listens, lingers), func(s *suite) {
 		linger := func(c *config.Config) { c.SubscriptionLinger = 500 * time.Millisecond }
 		here, there := s.process(), s.process(linger)
 		rival := s.Take(s.rival(here))
@@ -224,6 +234,7 @@ var timedWaitPromises = []promise{
 		s.Until(func() bool { return len(s.deployment.Channels(s.T)) > 0 })
 		waiter.GiveUp(errors.New("enough"))
 		s.Error(waiter.Fails())
+		time.Sleep(50 * time.Millisecond) // an UNSUBSCRIBE would have arrived
 		s.NotEmpty(s.deployment.Channels(s.T))
 		s.Until(func() bool { return len(s.deployment.Channels(s.T)) == 0 })
 		s.Release(rival)
