@@ -62,22 +62,20 @@ func TestUncontendedCallsReadNoLine(t *testing.T) {
 	require.Zero(t, r.Server.CommandStats(t)["zrange"])
 }
 
-// There are three objects for the hold and two for each request. The race detector adds some, since
-// it empties pools.
-//
-// On a busy machine, requests last longer and make more objects, so the best of some runs counts.
+// A slow request makes more objects, and so does a pool that the race detector has emptied. So the
+// best single pair counts.
 func TestUncontendedPairMakesFewObjects(t *testing.T) {
 	l := rlock.New(fixture.Open(t, redistest.Start(t).URL()), fixture.LockName)
 	ctx := t.Context()
 	objects := 1000.0
-	for range 20 {
-		objects = min(objects, testing.AllocsPerRun(50, func() {
+	for range 1000 {
+		objects = min(objects, testing.AllocsPerRun(1, func() {
 			hold, err := l.Lock(ctx)
 			require.NoError(t, err)
 			require.NoError(t, hold.Unlock(ctx))
 		}))
 	}
-	require.LessOrEqual(t, objects, 10.0)
+	require.LessOrEqual(t, objects, 8.0)
 }
 
 // A waiter of another process asks when it comes, and when it is woken. Now and then it asks once
