@@ -40,7 +40,7 @@ func TestCloseDuringAnAcquisitionLeavesNoLock(t *testing.T) {
 
 // A service may keep errors for long, such as the last one for a status page.
 func TestErrorOfACallDoesNotKeepTheClosedClient(t *testing.T) {
-	t.Parallel()
+	// Not parallel: beside busy tests, one garbage collection takes seconds.
 	r := fixture.New(t, fixture.Patient)
 	freed := make(chan struct{})
 	left := func() error {
