@@ -295,9 +295,9 @@ func TestGroupHasAnyNumberOfValues(t *testing.T) {
 			values[i] = "value-" + strconv.Itoa(i)
 		}
 		s := newFixture(t, conn, in.publish, "lock-")
-		forAnHour := call(func(s *fixture) request { // under Lua 5.4, the script can outlast the usual lease
+		forAnHour := func(s *fixture) request { // under Lua 5.4, the script can outlast the usual lease
 			return untyped(lua.GroupedAcquire(s.lock, s.latch, mine, strings.TrimSuffix(mine, sign)+":", time.Hour, values))
-		})
+		}
 		s.run(t, steps{
 			forAnHour, taken, groupedAcquire(theirs, values[count-1]), heldFor(time.Hour),
 			groupedRelease(mine, 0, values...), freed, groupedAcquire(theirs, values[count-1]), taken,

@@ -121,8 +121,7 @@ func persistent(c *config.Config) {
 
 // A server's name moves while many ask for locks and some sleep. Each call ends, and what sleeps is
 // woken at the new address.
-func TestNameThatMovesKeepsNobodyWaiting(t *testing.T) {
-	// Not parallel: its callers never pause, and its timeouts are short.
+func TestNameThatMovesKeepsNobodyWaiting(t *testing.T) { //nolint:tparallel // its timeouts are too short to run beside others
 	for end, leave := range map[string]func(from *redistest.Relay){
 		"Refusing": (*redistest.Relay).Down,
 		"Silent":   (*redistest.Relay).Silence,
