@@ -111,6 +111,14 @@ func Broke(err error) bool {
 	return errors.Is(err, ErrBroken) || err != nil && !reply.Of(err).Is() && !NotSent(err) && !IsTimeout(err)
 }
 
+// ClosedByServer says whether the other side has closed or reset a connection. Unlike Broke, it is
+// false for errors that are not those of a request.
+func ClosedByServer(err error) bool {
+	var op *net.OpError
+	return errors.Is(err, ErrBroken) || errors.Is(err, io.EOF) ||
+		errors.As(err, &op) && !op.Timeout() && (op.Op == "read" || op.Op == "write")
+}
+
 // IsTimeout says whether a request ended because its time was over.
 func IsTimeout(err error) bool {
 	var t interface{ Timeout() bool }

@@ -12,8 +12,17 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// connect finds the servers, and checks that locks can work there, before anybody relies on it.
+// connect finds the servers, and checks that locks can work there, before anybody relies on it. A
+// failover closes the connections of all clients, so one closed connection is no error yet.
 func (s *Session) connect(ctx context.Context, o topology.Options) (*topology.Topology, error) {
+	servers, err := s.connectOnce(ctx, o)
+	if conn.ClosedByServer(err) && ctx.Err() == nil {
+		return s.connectOnce(ctx, o)
+	}
+	return servers, err
+}
+
+func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topology.Topology, error) {
 	servers, err := topology.Open(ctx, s.Config, o)
 	if err != nil {
 		return nil, conn.Explain(err)

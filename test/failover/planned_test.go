@@ -561,6 +561,24 @@ func TestClientOpensWhileTheSentinelsNameAReplica(t *testing.T) {
 	})
 }
 
+// In a coordinated failover the sentinels also close the connections of the master's clients.
+func TestClientOpensThoughAConnectionIsClosedOnce(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"HELLO", "INFO", "EVALSHA", "SUBSCRIBE"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			fixture.Virtual(t, func(t *testing.T) {
+				w := newWatched(t, 1)
+				relay := redistest.NewRelay(t, w.old)
+				cut := relay.Next(redistest.Sends(command), redistest.CutRequest())
+				w.Client = w.open(behind(w.old, relay))
+				cut.AwaitRequest(t)
+				w.RequireSoleHolder(w.Take(w.Lock()), 1)
+			})
+		})
+	}
+}
+
 // The first request hangs with the old master, and the second one is queued behind it.
 func TestQueuedAcquisitionGoesToTheNewMasterAtOnce(t *testing.T) {
 	t.Parallel()
