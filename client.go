@@ -65,9 +65,10 @@ func WithRedis(r rueidis.Client) Option {
 }
 
 // Open connects to Redis and checks that locks can work there: address, password and permission to
-// run scripts. If anything is wrong it fails at once, and leaves nothing behind. ctx governs the
-// opening only, together with config.Config.ConnectTimeout. With config.Config.LazyOpen it checks
-// the configuration only, and connects in the background.
+// run scripts. If a server closes a connection, as in a failover, Open starts over once. If
+// anything else is wrong it fails at once, and leaves nothing behind. ctx governs the opening only,
+// together with config.Config.ConnectTimeout. With config.Config.LazyOpen it checks the
+// configuration only, and connects in the background.
 //
 // The client must be ended by Close, Drain or Shutdown.
 func Open(ctx context.Context, cfg config.Config, opts ...Option) (*Client, error) {

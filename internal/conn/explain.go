@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -111,12 +112,15 @@ func Broke(err error) bool {
 	return errors.Is(err, ErrBroken) || err != nil && !reply.Of(err).Is() && !NotSent(err) && !IsTimeout(err)
 }
 
-// ClosedByServer says whether the other side has closed or reset a connection. Unlike Broke, it is
-// false for errors that are not those of a request.
+// ClosedByServer says whether a server has closed or reset a connection. err can join the errors of
+// several servers. It is false if one of them is a timeout, a reply, or from Config.Credentials.
 func ClosedByServer(err error) bool {
-	var op *net.OpError
-	return errors.Is(err, ErrBroken) || errors.Is(err, io.EOF) ||
-		errors.As(err, &op) && !op.Timeout() && (op.Op == "read" || op.Op == "write")
+	var ours *noCredentials
+	if errors.As(err, &ours) || errors.Is(err, context.DeadlineExceeded) || reply.Of(err).Is() {
+		return false
+	}
+	ends := []error{ErrBroken, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) })
 }
 
 // IsTimeout says whether a request ended because its time was over.

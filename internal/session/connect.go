@@ -65,10 +65,10 @@ func (s *Session) check(ctx context.Context, servers *topology.Topology) error {
 	return nil
 }
 
-// connectLate repeats connect until it succeeds. It returns nil when the client was closed before.
+// connectLate repeats connectOnce until it succeeds. It returns nil if the client is closed first.
 func (s *Session) connectLate(o topology.Options) *topology.Topology {
 	for try := 0; ; try++ {
-		servers, err := s.connect(s.Life, o)
+		servers, err := s.connectOnce(s.Life, o)
 		if err == nil && try > 0 {
 			o.Log.Info("connected", "attempts", try+1)
 		}

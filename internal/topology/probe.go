@@ -202,7 +202,13 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 	for i := range keys {
 		keys[i] = probeKey(names(i))
 	}
-	err := n.renewNothing(ctx, keys...)
+	try := func(keys ...string) error { // one closed connection says nothing about slots
+		if err := n.renewNothing(ctx, keys...); !conn.ClosedByServer(err) {
+			return err
+		}
+		return n.renewNothing(ctx, keys...)
+	}
+	err := try(keys...)
 	if reply.Of(err).CommandRefused() {
 		if known := n.mastersKnown(ctx); known != "" {
 			return false, fmt.Errorf("%s is a sentinel; describe the servers by config.Sentinel. It knows these masters: %s", n.address, known)
@@ -212,7 +218,7 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 		return false, nil // the first script fails in the same way, see Probe
 	}
 	for _, key := range keys {
-		switch err := n.renewNothing(ctx, key); {
+		switch err := try(key); {
 		case reply.Of(err).Kind == reply.Moved:
 			return false, fmt.Errorf("%s %w", n.address, errPartOfCluster)
 		case err != nil:

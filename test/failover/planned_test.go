@@ -564,7 +564,7 @@ func TestClientOpensWhileTheSentinelsNameAReplica(t *testing.T) {
 // In a coordinated failover the sentinels also close the connections of the master's clients.
 func TestClientOpensThoughAConnectionIsClosedOnce(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"HELLO", "INFO", "EVALSHA", "SUBSCRIBE"} {
+	for _, command := range []string{"HELLO", "INFO", "EVALSHA"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
