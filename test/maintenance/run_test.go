@@ -237,7 +237,8 @@ func (r *run) called(needs excuse, what string, err error) bool {
 	}
 	text := fmt.Sprintf("%s %s: %v", stamp(time.Now()), what, err)
 	outage := errors.Is(err, redlatch.ErrUnavailable) || errors.Is(err, redlatch.ErrPending)
-	excused := outage && r.mayFail >= needs || r.mayFail == anyHold && errors.Is(err, redlatch.ErrLost)
+	cutOff := errors.Is(err, redlatch.ErrLost) || errors.Is(err, redlatch.ErrNotReplicated)
+	excused := outage && r.mayFail >= needs || r.mayFail == anyHold && cutOff
 	const shown = 12 // one cause can fail hundreds of calls
 	switch count := r.noteFailure(text); {
 	case excused:
