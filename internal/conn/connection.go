@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ type Conn struct {
 	borrowed  bool   // the client is the caller's, and stays open
 	login     *login // nil: the log-in never changes
 	connector *connector
+	unusedKey atomic.Pointer[string] // see WithholdScripts; nil: scripts are sent
 
 	forAny, forUrgent, forUsual chan struct{} // each element is an open request, see Rank
 	open                        atomic.Int64  // requests that have a seat, or wait for one
@@ -131,7 +133,10 @@ func (c *Conn) Do(ctx context.Context, command rueidis.Completed) rueidis.RedisR
 	if err != nil {
 		return rueidis.NewErrorResult(err)
 	}
-	result := s.conn.Client.Do(s.RequestContext, command)
+	result, withheld := s.withholds(command)
+	if !withheld {
+		result = s.conn.Client.Do(s.RequestContext, command)
+	}
 	if left := s.finish(result); left != nil {
 		return rueidis.NewErrorResult(left)
 	}
@@ -142,13 +147,14 @@ func (c *Conn) Do(ctx context.Context, command rueidis.Completed) rueidis.RedisR
 func (c *Conn) DoMulti(ctx context.Context, commands ...rueidis.Completed) []rueidis.RedisResult {
 	s, err := c.enter(ctx)
 	if err != nil {
-		results := make([]rueidis.RedisResult, len(commands))
-		for i := range results {
-			results[i] = rueidis.NewErrorResult(err)
-		}
-		return results
+		return slices.Repeat([]rueidis.RedisResult{rueidis.NewErrorResult(err)}, len(commands))
 	}
-	results := s.conn.Client.DoMulti(s.RequestContext, commands...)
+	var results []rueidis.RedisResult
+	if failure, withheld := s.withholds(commands...); withheld {
+		results = slices.Repeat([]rueidis.RedisResult{failure}, len(commands))
+	} else {
+		results = s.conn.Client.DoMulti(s.RequestContext, commands...)
+	}
 	if left := s.finish(results[len(results)-1]); left != nil {
 		for i := range results {
 			if results[i].NonRedisError() != nil {
@@ -244,6 +250,7 @@ type wire struct {
 	asked    atomic.Int64 // after born: when the first byte was sent since the last one came; 0: none was
 	ended    atomic.Bool
 	first    atomic.Pointer[string] // the first line that the server sent
+	greeting greeting
 	// refusedMore: a connection for messages to the same host has failed.
 	refusedMore atomic.Bool
 	sharedOf    atomic.Pointer[Server] // whose requests share it; nil: it has another purpose
@@ -275,6 +282,7 @@ func (w *wire) Read(b []byte) (int, error) {
 	if n > 0 {
 		w.asked.Store(0)
 		w.alive.Store(time.Now().UnixNano())
+		w.greeting.add(b[:n])
 		if w.first.Load() == nil {
 			line, _, _ := strings.Cut(string(b[:n]), "\r\n")
 			w.first.Store(&line)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/pubsub"
@@ -96,5 +97,21 @@ func (t *Topology) dial(life context.Context, network, address, host string, as 
 		to.TLS = cfg.SentinelTLS
 	}
 	to.TLS = t.acceptNames(to.TLS, address)
-	return conn.Dial(life, cfg, t.log, to)
+	link, err := conn.Dial(life, cfg, t.log, to)
+	if err == nil {
+		t.guardAgainstEmptyReplica(link)
+	}
+	return link, err
+}
+
+// guardAgainstEmptyReplica applies [conn.Conn.WithholdScripts] to a new connection. A cluster needs
+// no guard, because its replicas answer MOVED. A client that has met only replicas was opened to
+// read there, which must also work while their master is down.
+func (t *Topology) guardAgainstEmptyReplica(link *conn.Conn) {
+	switch {
+	case !link.MetReplica():
+		t.metMaster.Store(true)
+	case t.metMaster.Load() && t.cfg.Servers.Mode() != config.ModeCluster:
+		link.WithholdScripts(probeKey(t.mappedStem()))
+	}
 }

@@ -29,6 +29,7 @@ type Topology struct {
 	proxied   bool        // one address, and slots behind it; set before the first request
 	literal   atomic.Bool // see Literal
 	otherMode atomic.Bool // see probeOtherMode
+	metMaster atomic.Bool // see guardAgainstEmptyReplica
 
 	layout     atomic.Pointer[routes]          // the one in force
 	cluster    atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none

@@ -8,6 +8,10 @@ const ofReplicas = "replicas: "
 
 var replicaRules = []rule{
 	{
+		"replicas: one without data gets no scripts", "internal/conn/replica.go",
+		"if key == nil ||", "if OUT || key == nil ||",
+	},
+	{
 		"replicas: one that has connected is a new doubt", "internal/replication/facts.go",
 		"t.info.Syncs != before.Syncs", "!OUT && t.info.Syncs != before.Syncs",
 	},
@@ -218,6 +222,7 @@ var replicaRules = []rule{
 }
 
 var replicaGuards = map[string]struct{ folder, test string }{
+	"replicas: one without data gets no scripts":                      {"test/failover", "TestEmptyReplicaEndsNoHold"},
 	"replicas: one that has connected is a new doubt":                 {"test/failover", "TestReplicaThatIsPromotedRightAfterItsRestartIsNoticed"},
 	"replicas: a WAIT without a write shows a silent one":             {"internal/replication", "TestAttemptsOnABusyLockStopWaitingForASilentReplica"},
 	"replicas: a scan asks failed servers again":                      {"internal/topology", "TestServerThatIsBackIsHeardBesideASilentOne"},
