@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/redis/go-redis/v9 v9.24.0
-	github.com/redlatch/redlatch v0.0.0-20261228130558-13db4a61ebaa
+	github.com/redlatch/redlatch v0.0.0-20261228165709-24945739a47c
 	github.com/stretchr/testify v1.12.1
 )
 
