@@ -63,6 +63,7 @@ func TestEmptyReplicaEndsNoHold(t *testing.T) {
 	} {
 		for kind, lock := range kinds {
 			t.Run(name+"/"+kind, func(t *testing.T) {
+				t.Parallel()
 				fixture.Virtual(t, func(t *testing.T) {
 					w := newWatched(t, 1)
 					hold := w.Take(lock(w.Client, fixture.LockName), c.options...)
@@ -107,6 +108,7 @@ func TestRealReplicaIsReadOnceItHasDataOrIsPromoted(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			server := redistest.Start(t)
 			reader := func() func() error {
 				lock := rlock.New(fixture.Open(t, server.URL()+c.query, fixture.NoRetry), fixture.LockName)
