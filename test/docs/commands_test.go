@@ -102,9 +102,11 @@ func TestTroubleshootingQuotesWhatTheToolSays(t *testing.T) {
 		source.Write(text)
 		return err
 	}))
-	refusals, err := os.ReadFile(root + "/internal/replication/errors.go")
-	require.NoError(t, err)
-	source.Write(refusals)
+	for _, file := range []string{"replication/errors.go", "fault/fault.go", "lifetime/end.go", "engine/loss.go"} {
+		errorTexts, err := os.ReadFile(root + "/internal/" + file)
+		require.NoError(t, err)
+		source.Write(errorTexts)
+	}
 	quote := regexp.MustCompile(`"([A-Za-z][^"]+)"`)
 	for _, path := range []string{"docs/troubleshooting.md", "docs/zh-CN/troubleshooting.md"} {
 		quotes := quote.FindAllStringSubmatch(readDocument(t, path).prose(), -1)
