@@ -102,8 +102,11 @@ func TestTroubleshootingQuotesWhatTheToolSays(t *testing.T) {
 		source.Write(text)
 		return err
 	}))
-	for _, file := range []string{"replication/errors.go", "fault/fault.go", "lifetime/end.go", "engine/loss.go"} {
-		errorTexts, err := os.ReadFile(root + "/internal/" + file)
+	for _, file := range []string{
+		"internal/replication/errors.go", "internal/fault/fault.go", "internal/lifetime/end.go", "internal/engine/loss.go",
+		"internal/engine/force.go", "internal/session/eviction.go", "semaphore/hold.go",
+	} {
+		errorTexts, err := os.ReadFile(root + "/" + file)
 		require.NoError(t, err)
 		source.Write(errorTexts)
 	}
