@@ -183,7 +183,7 @@ type Config struct {
 	// may start before Redis does. Until then a call waits: for ConnectTimeout, or for its wait
 	// limit if it has one, and at most until its context ends. Then it fails with
 	// redlatch.ErrUnavailable and the reason. It fails at once if the server has refused the
-	// client, for instance its password. A single attempt, such as TryLock, and Ping wait for one
+	// client, for instance its password. Ping, and TryLock without a wait, wait for one
 	// attempt to connect only. Default: false, and Open fails if it cannot connect.
 	// YAML: lazyInitialization.
 	LazyOpen bool
