@@ -220,9 +220,4 @@ var differences = []*difference{
 		what:       "A thread that waits for n expiring permits asks again only after n messages. Go wakes it for up to 16, within 0.25 s.",
 		workaround: "For more, give permits a lease that Java can wait for, or upgrade Java.",
 	},
-	{
-		name: "kept wake-ups", untried: true, before: "3.15.6",
-		what:       "A waiter of a semaphore asks as often as a message's number says: for one of Go, at least 32 times.",
-		workaround: "Nothing, or upgrade Java.",
-	},
 }
