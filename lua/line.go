@@ -120,14 +120,14 @@ type LineTerms struct {
 	Life    time.Duration // it asks again within that time
 	Ago     time.Duration // with Released: since when
 
-	Guest     bool // it leaves others their places, but takes none
-	Last      bool // it has no time for another attempt, so it passes those who are not in the line
-	Released  bool // it has heard a release since its last attempt
-	AfterTurn bool // its own turn has just ended
-	Counts    bool // somebody has heard the release that ended it
-	Blind     bool // it is time for a pause for waiters that can't be counted
-	Bare      bool // nothing says that there will ever be enough for the others
-	Looks     bool // it reads, and beside other readers it looks for a writer that is not in the line
+	Guest     bool // not queued: the waiter leaves others their places, but takes none
+	Last      bool // the waiter has no time for another attempt, so it passes those outside the line
+	Released  bool // the waiter has heard a release since its last attempt
+	AfterTurn bool // the waiter's own turn has just ended
+	Counts    bool // somebody has heard the release that ended that turn
+	Blind     bool // a pause is due, for waiters that can't be counted
+	Bare      bool // the semaphore has no total, so there may never be enough permits for the others
+	Looks     bool // the waiter reads, and beside other readers checks for a writer outside the line
 }
 
 // ID names the entry of a waiter in the messages of the line.

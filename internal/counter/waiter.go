@@ -84,7 +84,7 @@ func (w *waiter) admitAndRun() (err error) {
 	}
 	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Terms[*waiter]{
 		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait,
-		Line: wait.Line{Want: lua.LineWant(w.Permits), Kind: c.Kind, Bare: w.Unbounded}, NoLinger: true,
+		Line: wait.Line{Want: lua.LineWant(w.Permits), Kind: c.Kind, NoTotal: w.Unbounded}, NoLinger: true,
 	})
 	defer w.waiting.End()
 	err = errPanicked // stays so when a caller's code panics

@@ -7,9 +7,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// blindAfter is how long a client keeps a lock busy before it looks for waiters that no release
+// pauseAfter is how long a client keeps a lock busy before it looks for waiters that no release
 // counts. They listen at a replica or another node, or they poll.
-const blindAfter = time.Second
+const pauseAfter = time.Second
 
 // sharedFor is how long a client remembers that somebody else has wanted a lock.
 const sharedFor = 2 * time.Second
@@ -87,7 +87,7 @@ func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shar
 	keepsPlace := terms.Number != 0 && t.side != Side{terms.Kind, terms.Variant} // the turn was not its own
 	if terms.Turn = t.length; t.fresh && !keepsPlace {
 		terms.AfterTurn, t.fresh = now-t.ended <= Grace, false
-		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now-t.busySince >= blindAfter
+		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now-t.busySince >= pauseAfter
 		polls := terms.Publish == ""
 		if terms.Blind || !terms.AfterTurn || polls && now < t.sharedTo { // there each release is a pause
 			t.busySince = now

@@ -27,7 +27,7 @@ type Line struct {
 	Want    lua.LineWant
 	Kind    string // names the entry, together with the client and the number of permits
 	Variant string // see lua.LineKey
-	Bare    bool   // see lua.LineTerms
+	NoTotal bool   // the semaphore has no total, so there may never be enough permits for a waiter
 }
 
 // place is that of a queue in the line. Messages change it on the goroutine that reads them, which
@@ -73,7 +73,7 @@ func (w *Waiter[C]) lineTerms() lua.LineTerms {
 	s, l := w.session, &w.terms.Line
 	t := lua.LineTerms{
 		Key: w.terms.Key.Name, Variant: l.Variant, Client: s.ID,
-		Kind: l.Kind, Want: l.Want, Bare: l.Bare, Life: 2 * s.Config.FallbackPoll,
+		Kind: l.Kind, Want: l.Want, Bare: l.NoTotal, Life: 2 * s.Config.FallbackPoll,
 	}
 	if w.terms.Spin == nil {
 		t.Publish = s.Servers.PublishCommands(w.terms.Key.Name)
@@ -344,12 +344,12 @@ func (w *Waiter[C]) setTimes() {
 func (w *Waiter[C]) lastAtLocked() time.Duration { return w.end - 2*w.queues.trip }
 
 func (w *Waiter[C]) hurriesLocked() bool {
-	return w.terms.Line.Bare && w.queue.heldBack && !w.askedLast && w.session.Now() >= w.lastAtLocked()
+	return w.terms.Line.NoTotal && w.queue.heldBack && !w.askedLast && w.session.Now() >= w.lastAtLocked()
 }
 
 func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
 	q := w.queue
-	begins := w.terms.Line.Bare && heldBack && !q.heldBack
+	begins := w.terms.Line.NoTotal && heldBack && !q.heldBack
 	if q.heldBack = heldBack; !begins {
 		return
 	}
@@ -363,7 +363,7 @@ func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
 
 // awaitWake sleeps behind the first waiter, until it is woken or it is time for a last attempt.
 func (w *Waiter[C]) awaitWake() error {
-	if w.terms.Line.Bare && w.end != line.Never {
+	if w.terms.Line.NoTotal && w.end != line.Never {
 		w.session.Mu.Lock()
 		left := w.lastAtLocked() - w.session.Now()
 		w.session.Mu.Unlock()

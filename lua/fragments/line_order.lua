@@ -39,9 +39,10 @@ local function dropSilent(line, me, free)
     end
 end
 
--- For how long an entry that can't be served still holds the waiter back; 0: not at all.
--- Its rounds double until one outlasts the holds, and each end lets pass who waits by then.
--- How long it has waited for permits shows how long these are held, so that is its first round.
+-- Returns for how long entry e, which can't be served yet, still holds the waiter back; 0: not at
+-- all. The entry blocks in rounds that double, such as 2 s, 4 s and 8 s, until a round outlasts the
+-- present holds. When a round ends, the waiters that have arrived by then may pass. For permits,
+-- the first round is as long as e has already waited, which shows how long permits are held.
 local function leftOfRound(me, e)
     local first, arrived = math.min(e.blocks, me.now), me.now - me.age
     local began, length = first, math.max(patience, me.ofLock and 0 or math.min(first - e.number / 1000, 30000))
