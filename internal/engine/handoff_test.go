@@ -148,6 +148,8 @@ func TestHandOffsInARowAreLimited(t *testing.T) {
 		"few":                         {kind, limit, limit - 1, window - 1, true},
 		"enough":                      {kind, limit, limit, lifetime.ShortTurn, false},
 		"many in a short time":        {kind, limit, 1000, lifetime.ShortTurn - 1, true},
+		"few in no time":              {kind, limit, limit - 1, 0, true},
+		"enough in no time":           {kind, limit, limit, 0, false},
 		"few that take long":          {kind, limit, 1, window, false},
 		"any of a fair lock":          {fair, limit, 1000, time.Hour, true},
 		"none":                        {kind, config.NoHandOff, 0, 0, false},

@@ -41,9 +41,11 @@ func RetryAfter(cfg *config.Config, failures int, left time.Duration) time.Durat
 const ShortTurn = 2 * time.Millisecond
 
 // TurnGoesOn says whether a turn may have one more hand-off. Hand-offs skip the waiters of other
-// processes, so they are bounded.
+// processes, so they are bounded. If the clock stands still, as it does for busy goroutines under
+// testing/synctest, only their number can end the turn.
 func TurnGoesOn(cfg *config.Config, lasted time.Duration, handOffs int) bool {
-	return cfg.HandOffLimit > 0 && lasted < cfg.HandOffWindow && (lasted < ShortTurn || handOffs < cfg.HandOffLimit)
+	short := 0 < lasted && lasted < ShortTurn
+	return cfg.HandOffLimit > 0 && lasted < cfg.HandOffWindow && (short || handOffs < cfg.HandOffLimit)
 }
 
 // EnoughToPass says whether a hold with so much trust left can go to a waiter without a request.
