@@ -37,7 +37,8 @@ func (c *Conn) MetReplica() bool { return c.wire != nil && c.wire.greeting.ofRep
 // A master that has restarted as a replica has no data at first. A script that finds no lock there
 // writes nothing, so the server does not refuse it, and its "not held" would be believed.
 //
-// Instead, scripts fail with the server's READONLY for a write to unused, a key that nobody needs.
+// Instead, scripts fail with the server's refusal of a write to unused, a key that nobody needs.
+// That is READONLY, unless the server has other trouble too, such as MISCONF.
 func (c *Conn) WithholdScripts(unused string) { c.unusedKey.Store(&unused) }
 
 // withholds says whether commands must not be sent, and what they fail with.
@@ -50,7 +51,8 @@ func (s seat) withholds(commands ...rueidis.Completed) (failure rueidis.RedisRes
 	answers := c.Client.DoMulti(s.RequestContext, c.B().Info().Section("replication").Build(), c.B().Del().Key(*key).Build())
 	info, _ := answers[0].ToString()
 	write := answers[1]
-	if write.NonRedisError() != nil || reply.Of(write.Error()).LayoutChanged() && !strings.Contains(info, "master_link_status:up") {
+	hasData := strings.Contains(info, "role:master") || strings.Contains(info, "master_link_status:up")
+	if write.NonRedisError() != nil || reply.Of(write.Error()).Temporary() && !hasData {
 		return write, true
 	}
 	c.unusedKey.Store(nil)

@@ -94,6 +94,26 @@ func TestEmptyReplicaOpensNoLatch(t *testing.T) {
 	})
 }
 
+// Redis answers a write with MISCONF before it looks at its role.
+func TestEmptyReplicaThatCannotSaveIsNotReadUntilItIsPromoted(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	lock := rlock.New(fixture.Open(t, server.URL(), fixture.NoRetry), fixture.LockName)
+	read := func() error { _, err := lock.Inspect(t.Context()); return err }
+	defer server.FailToSave(t)()
+	away := redistest.Start(t)
+	away.Kill(t)
+	follow(t, server, away)
+	server.KillAllClients(t)
+	fixture.Until(t, func() bool {
+		err := read()
+		require.ErrorIs(t, err, redlatch.ErrUnavailable)
+		return strings.Contains(err.Error(), "MISCONF") // at first, the connection is closed
+	})
+	server.Do(t, "REPLICAOF", "NO", "ONE")
+	fixture.Until(t, func() bool { return read() == nil })
+}
+
 func TestRealReplicaIsReadOnceItHasDataOrIsPromoted(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
