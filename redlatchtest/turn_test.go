@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -43,9 +44,10 @@ func TestCallersThatNeverSleepLetAnotherClientIn(t *testing.T) {
 					served.Store(true)
 					fixture.Release(t, hold)
 				})
-				synctest.Wait()
+				time.Sleep(time.Millisecond) // the turn has begun, and is still short
 				fixture.Release(t, first)
 				all.Wait()
+				t.Log(holds.Load(), "holds")
 				require.Less(t, holds.Load(), int64(forEver))
 			})
 		})
