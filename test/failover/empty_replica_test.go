@@ -100,7 +100,7 @@ func TestEmptyReplicaThatCannotSaveIsNotReadUntilItIsPromoted(t *testing.T) {
 	server := redistest.Start(t)
 	lock := rlock.New(fixture.Open(t, server.URL(), fixture.NoRetry), fixture.LockName)
 	read := func() error { _, err := lock.Inspect(t.Context()); return err }
-	defer server.FailToSave(t)()
+	t.Cleanup(server.FailToSave(t))
 	away := redistest.Start(t)
 	away.Kill(t)
 	follow(t, server, away)
