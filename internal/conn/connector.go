@@ -220,7 +220,7 @@ func (c *connector) connect(a *attempt) {
 		err = errNoOtherHost
 	}
 	unused := conn // what is not needed: the new connection, or the one before it
-	if err == nil && (c.closed || c.server.life.Err() != nil) {
+	if c.closed || c.server.life.Err() != nil {
 		err = ErrRetired
 	}
 	if err == nil {

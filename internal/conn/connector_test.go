@@ -397,3 +397,17 @@ func TestOnlyOwnConnectionsAreClosedWhenTheyComeTooLate(t *testing.T) {
 		require.Equal(t, !isBorrowed, client.closed)
 	}
 }
+
+// Callers would read the end of the server's context as "no answer in time", without the address.
+func TestAttemptThatCloseCutsShortSaysThatTheServerHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := serverBy(t, config.Config{}, func(life context.Context, _ string, _ bool) (*Conn, error) {
+			<-life.Done()
+			return nil, EndOf(life)
+		})
+		time.AfterFunc(time.Millisecond, n.Close)
+		_, err := n.Conn(t.Context())
+		require.ErrorIs(t, err, ErrRetired)
+		require.NotErrorIs(t, err, context.Canceled)
+	})
+}
