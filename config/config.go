@@ -242,12 +242,13 @@ type Config struct {
 	// Range: 10 ms to 1 h. 0 means the default, 10 s.
 	FallbackPoll time.Duration
 
-	// HandOffLimit is how many hand-offs there may be in a row; in the first 2 ms there may be up
-	// to 2000 in any case. A hand-off gives a lock directly to the next waiter of the same client,
-	// before the waiters of other processes. Mostly it needs no request. Then Redis still shows the
-	// owner that acquired the lock. The hand-offs in a row are one turn of the client. After it,
-	// the client releases the lock in Redis, and waits behind the other processes that want it. A
-	// fair lock keeps its order, so it has neither this limit nor HandOffWindow.
+	// HandOffLimit is how many hand-offs there may be in a row; in the first 2 ms a lock, unlike a
+	// permit, may have up to 2000 in any case. A hand-off gives a lock directly to the next waiter
+	// of the same client, before the waiters of other processes. Mostly it needs no request. Then
+	// Redis still shows the owner that acquired the lock. The hand-offs in a row are one turn of
+	// the client. After it, the client releases the lock in Redis, and waits behind the other
+	// processes that want it. A fair lock keeps its order, so it has neither this limit nor
+	// HandOffWindow.
 	// Range: 1 to 10000, or NoHandOff. 0 means the default, 128.
 	HandOffLimit int
 

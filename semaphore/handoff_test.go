@@ -25,17 +25,17 @@ func (c *handOffCount) Observe(e redlatch.Event) {
 	}
 }
 
-func TestPermitsAreHandedOffWithinTheBoundsOfLocks(t *testing.T) {
+func TestPermitsAreHandedOffWithinTheirBounds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		limit        int
 		work, margin time.Duration
 		handOffs     int32
 	}{
-		"beyond the limit in a short turn": {1, 0, 0, 4},
-		"up to the limit in a longer one":  {1, 5 * time.Millisecond, 0, 2},
-		"not with NoHandOff":               {config.NoHandOff, 0, 0, 0},
-		"not with little trust":            {1, 0, 12 * time.Second, 0},
+		"up to the limit in a short turn": {1, 0, 0, 2},
+		"up to the limit in a longer one": {1, 5 * time.Millisecond, 0, 2},
+		"not with NoHandOff":              {config.NoHandOff, 0, 0, 0},
+		"not with little trust":           {1, 0, 12 * time.Second, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			t.Cleanup(func() { time.Sleep(time.Minute) }) // for the goroutines of closed connections

@@ -146,10 +146,10 @@ func TestHandOffsInARowAreLimited(t *testing.T) {
 		may    bool
 	}{
 		"few":                         {kind, limit, limit - 1, window - 1, true},
-		"enough":                      {kind, limit, limit, lifetime.ShortTurn, false},
-		"many in a short time":        {kind, limit, 1000, lifetime.ShortTurn - 1, true},
-		"too many for a short time":   {kind, limit, lifetime.ShortTurnHandOffs, lifetime.ShortTurn - 1, false},
-		"too many in no time":         {kind, limit, lifetime.ShortTurnHandOffs, 0, false},
+		"enough":                      {kind, limit, limit, shortTurn, false},
+		"many in a short time":        {kind, limit, 1000, shortTurn - 1, true},
+		"too many for a short time":   {kind, limit, shortTurnHandOffs, shortTurn - 1, false},
+		"too many in no time":         {kind, limit, shortTurnHandOffs, 0, false},
 		"few that take long":          {kind, limit, 1, window, false},
 		"any of a fair lock":          {fair, limit, 1000, time.Hour, true},
 		"none":                        {kind, config.NoHandOff, 0, 0, false},

@@ -48,6 +48,19 @@ func (lineOrder) nextLocked(*unlockCall) (thread int64, may bool) { return 0, tr
 func (lineOrder) takesTurns() bool                                { return true }
 func (lineOrder) repeatsReleases() bool                           { return false }
 
+// shortTurn is how long a lock's hand-offs may go on beyond HandOffLimit. Other clients would
+// hardly notice the difference: a message and a request take them about as long. Permits have no
+// short turn, because a request for several of them must wait until as many turns have ended.
+const shortTurn = 2 * time.Millisecond
+
+// shortTurnHandOffs is the most hand-offs that a short turn has. A real clock hardly allows so
+// many, but that of testing/synctest stands still while goroutines are busy.
+const shortTurnHandOffs = 2000
+
 func (lineOrder) turnGoesOnLocked(e *Engine, h *holding) bool {
-	return lifetime.TurnGoesOn(e.cfg, e.now()-h.turnBegan, int(h.handOffs))
+	lasted, counted := e.now()-h.turnBegan, int(h.handOffs)
+	if lasted < shortTurn && counted < shortTurnHandOffs {
+		counted = 0
+	}
+	return lifetime.TurnGoesOn(e.cfg, lasted, counted)
 }

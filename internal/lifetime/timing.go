@@ -36,19 +36,10 @@ func RetryAfter(cfg *config.Config, failures int, left time.Duration) time.Durat
 	return min(timeout/30<<min(failures, 3), timeout/6, max(left/2, timeout/300))
 }
 
-// ShortTurn is how long hand-offs may go on beyond HandOffLimit. Other clients would hardly notice
-// the difference: a message and a request take them about as long.
-const ShortTurn = 2 * time.Millisecond
-
-// ShortTurnHandOffs is the most hand-offs that a short turn has. A real clock hardly allows so
-// many, but that of testing/synctest stands still while goroutines are busy.
-const ShortTurnHandOffs = 2000
-
 // TurnGoesOn says whether a turn may have one more hand-off. Hand-offs skip the waiters of other
 // processes, so they are bounded.
 func TurnGoesOn(cfg *config.Config, lasted time.Duration, handOffs int) bool {
-	short := lasted < ShortTurn && handOffs < ShortTurnHandOffs
-	return cfg.HandOffLimit > 0 && lasted < cfg.HandOffWindow && (short || handOffs < cfg.HandOffLimit)
+	return lasted < cfg.HandOffWindow && handOffs < cfg.HandOffLimit
 }
 
 // EnoughToPass says whether a hold with so much trust left can go to a waiter without a request.
