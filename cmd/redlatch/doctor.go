@@ -52,7 +52,8 @@ seen, and 2 if Java takes another lock. NAME can also be a semaphore or a latch.
 
 --lock has these limits:
 - It sees only the servers that you name, and can miss a lock that is taken
-  rarely and held for milliseconds. It does not compare a grouped lock's codec.
+  rarely and held for milliseconds.
+- It does not compare the kind of lock, or a grouped lock's codec.
 - It proves nothing if the server refuses CLIENT LIST, or if Java uses RESP3.
 - On a cluster with SPUBLISH it gets no messages of releases, so it can miss a
   lock under an unknown prefix. Try the likely prefix with --name-prefix.
