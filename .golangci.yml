@@ -214,6 +214,18 @@ linters:
       # A helper's parameter can be useful although all present calls give the same value.
       - path: _test\.go$
         linters: [unparam]
+      # Other packages use these through a generic interface, which the linter does not follow.
+      - path: internal/ref/ref\.go$
+        linters: [unused]
+        text: field value|inside
+      # The cancel functions are kept in a map, and called from there.
+      - path: internal/session/reconnect\.go$
+        linters: [gosec]
+        text: G118
+      # An example shows a whole configuration, but opens no client with it.
+      - path: config/example_test\.go$
+        linters: [govet]
+        text: unusedwrite
       # A test that follows several steps is easier to read in one piece.
       - path: _test\.go$
         linters: [gocyclo]

@@ -33,9 +33,6 @@ PAIRS ?= 10000000
 # Only from the command line: many environments have a VERSION of their own.
 VERSION :=
 
-# The linters and the test runner are pinned in a module of their own, so that no user of Redlatch
-# depends on them.
-LINTER = $(abspath $(BUILD))/golangci-lint
 # Modules of their own, so that users of the locks alone do not get what these depend on. The one in
 # internal/testkit needs Docker, so make test leaves it out.
 MODULES := $(patsubst %/go.mod,%,$(shell git ls-files bench/go.mod 'observe/*/go.mod' 'adapters/*/go.mod' \
@@ -71,7 +68,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup bench-page test contract contract-docker other-servers check check-gofmt check-tidy check-comments \
 	check-vet check-contract check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
 	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record release spring upgrade linter lint-go test-root test-fleets test-all test-quick test-long random
+	api-record release spring upgrade linter lint-go build-race test-root test-fleets test-all test-quick test-long random
 
 # The groups of make help. All other targets are long runs.
 DAILY := help setup test test-quick check lint fmt cover demo example scripts docs api mutants-check tool-views
@@ -96,8 +93,10 @@ test example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and the main suite; takes minutes; with PKGS=./rlock/... those tests alone
 
 # Go commands that run side by side would each compile the packages that they share.
-test-all:
+build-race:
 	@go list -race -export -deps ./... >/dev/null
+
+test-all: build-race
 	@scripts/side-by-side.sh test-root test-fleets test-tools test-modules test-views
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
@@ -204,27 +203,18 @@ test-modules:
 	@scripts/setup.sh go cc redis prometheus
 	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},$(TESTFLAGS) ./...); done
 
-# Without inlining the linter compiles in half the time. The packages that do most of its work keep
-# it, and are shared with the other tools.
 linter:
-	@go -C tools build -gcflags='all=-l -dwarf=false' $(foreach p,std golang.org/x/... honnef.co/...,-gcflags=$(p)=$(findstring -dwarf=false,$(GOFLAGS))) \
-		-ldflags='-s -w' -o $(LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	@scripts/lint.sh install
 
-# Each module is found by its go.mod, so that a new one can't be forgotten. The linter compiles all
-# packages and their tests; with -race, it finds those that the tests have compiled.
-lint-go: linter
+lint-go:
 	@scripts/setup.sh go cc
-	@status=0; export GOFLAGS="$$(go env GOFLAGS) -race"; \
-	for module in $$(find . -name '.?*' -prune -o -name go.mod -exec dirname {} \;); do \
-		echo "golangci-lint: $$module"; \
-		(cd $$module && $(LINTER) run ./...) || status=1; \
-	done; exit $$status
+	@scripts/lint.sh run
 
 lint: check lint-go ## the quick checks, golangci-lint and govulncheck; the first run takes minutes
 	@scripts/vulncheck.sh
 
-fmt: linter ## format the Go code, and group its imports
-	@$(LINTER) fmt
+fmt: ## format the Go code, and group its imports
+	@scripts/lint.sh fmt
 
 cover: ## measure the coverage; details in .build/cover.html
 	@mkdir -p $(BUILD)
