@@ -310,7 +310,7 @@ func (s *site) isSplit(v *service, old *node) bool {
 // hasOnlyRivals says whether a replica was promoted without voters, and no later master has ever
 // followed it. Then nothing tells a client which of them is meant.
 func (s *site) hasOnlyRivals(m *node) bool {
-	return s.voters == 0 && m != s.members[0] &&
+	return s.voters == 0 && !m.promoted.IsZero() &&
 		!slices.ContainsFunc(s.members, func(n *node) bool { return s.warns(n, m) && m.followers[n] })
 }
 
