@@ -149,6 +149,11 @@ func newNemesis(t *testing.T, seed uint64, topology string) *nemesis {
 		T: t, history: h, servers: startServers(t, topology, lease), resource: r, dir: dir, lease: lease,
 		random: rand.New(rand.NewPCG(seed, 0)),
 	}
+	// The judge learns from releases how busy the machine is. Sending scripts while four processes
+	// start can take half a lease, before there is any release. Faults can flush them again.
+	for _, node := range n.nodes {
+		fixture.LoadScripts(t, &node.Endpoint)
+	}
 	for i, name := range []string{"go1", "go2", "go3", "java"} {
 		p := &process{settings: settings{Dir: dir, Name: name, Java: name == "java", Seed: seed + uint64(i), Lease: lease}}
 		n.connect(t, p)
