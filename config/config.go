@@ -317,6 +317,34 @@ type Config struct {
 	// and for other kinds of lock. Default: false, and each string is redlatch.ErrWrongType.
 	WaitForStringLocks bool
 
+	// ClockTokens keeps the tokens of fenced locks growing when Redis loses data. Each token is the
+	// greater of the counter plus one and the server's time in microseconds, so it has 16 digits
+	// and needs a column of 64 bits. Once one client has used it on a name, all clients get such
+	// tokens there, Java's too. Package fencedlock says what it needs of the servers' clocks.
+	// Default: false, and tokens are counted from 1.
+	ClockTokens bool
+
+	// TokenIdleAfter lets the counter of a fenced lock expire this long after its last token, so
+	// that a name that is used once leaves no key. A counter that is ahead of the server's clock
+	// stays longer by that much. A hold that outlasts the counter keeps its token.
+	//
+	// It is an error without ClockTokens. It is safe only if everybody who takes these names has
+	// ClockTokens: Java and other clients would count from 1 again. Choose a time far above any
+	// step backwards that a server's clock can make.
+	// Range: 1 min to MaxLease, in whole milliseconds; the rest is cut off. 0, the default: the
+	// client gives no counter a TTL.
+	TokenIdleAfter time.Duration
+
+	// RestartDelay is how long a server must have run before the client takes a new lock or permit
+	// there. A server that restarts without its data has forgotten the holders, and they need this
+	// time to notice their loss and to stop. So choose at least the longest lease. Renewals,
+	// re-entries and releases go on. Java, and clients without the setting, do not wait.
+	//
+	// A call that may wait, waits for the end of the delay within its own limit. Any other call
+	// fails with redlatch.ErrUnavailable. Open fails if a server does not tell its age.
+	// Range: 1 ms to 24 h; servers tell their age in whole seconds. 0, the default: no delay.
+	RestartDelay time.Duration
+
 	file fileNotes
 }
 

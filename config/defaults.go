@@ -58,6 +58,7 @@ func (c *Config) complete() faults {
 		f = append(f, fault)
 	}
 	c.completeLocks(&f)
+	c.completeDataLoss(&f)
 	c.completeCommands(&f)
 	c.completeWaiting(&f)
 	return f
@@ -231,6 +232,21 @@ func (c *Config) completeLocks(f *faults) {
 		"above 0 and below 0.5 (0 means the default of 0.01)")
 }
 
+// minTokenIdleAfter is the least step backwards of a clock that an expired counter must tolerate.
+const minTokenIdleAfter = time.Minute
+
+func (c *Config) completeDataLoss(f *faults) {
+	if idle := c.TokenIdleAfter; idle != 0 {
+		f.check(c.ClockTokens, "TokenIdleAfter", "set without ClockTokens",
+			"0, or a time together with ClockTokens: counted tokens would begin at 1 again")
+		f.check(minTokenIdleAfter <= idle && idle <= MaxLease, "TokenIdleAfter", idle.String(),
+			fmt.Sprintf("%v to %v, or 0 to keep the counters", minTokenIdleAfter, MaxLease))
+		c.TokenIdleAfter = idle.Truncate(time.Millisecond)
+	}
+	f.check(c.RestartDelay == 0 || time.Millisecond <= c.RestartDelay && c.RestartDelay <= 24*time.Hour,
+		"RestartDelay", c.RestartDelay.String(), "1ms to 24h0m0s, or 0 for no delay")
+}
+
 func (c *Config) completeCommands(f *faults) {
 	limit(f, "Timeout", &c.Timeout, DefaultTimeout, time.Millisecond, 24*time.Hour, "")
 	limit(f, "ConnectTimeout", &c.ConnectTimeout, DefaultConnectTimeout, time.Millisecond, 24*time.Hour, "")
@@ -354,6 +370,9 @@ func (c Config) settings() []slog.Attr {
 		slog.String("ownerLabel", c.OwnerLabel),
 		slog.Bool("dialer", c.Dialer != nil),
 		slog.Bool("waitForStringLocks", c.WaitForStringLocks),
+		slog.Bool("clockTokens", c.ClockTokens),
+		slog.Duration("tokenIdleAfter", c.TokenIdleAfter),
+		slog.Duration("restartDelay", c.RestartDelay),
 	}
 }
 
