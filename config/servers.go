@@ -24,7 +24,7 @@ const (
 	ModeCluster
 	// ModeSentinel is a master and its replicas, watched by sentinels.
 	ModeSentinel
-	// ModeMasterSlave is one master and its replicas. Their roles never change.
+	// ModeMasterSlave is one master behind one address, and its replicas. Primary has this mode too.
 	ModeMasterSlave
 	// ModeReplicated is one master and its replicas. Their roles change without a sentinel, as with
 	// many hosting services.
@@ -45,8 +45,9 @@ func (m Mode) String() string {
 // discovers reports whether servers are found after the start, by host and port.
 func (m Mode) discovers() bool { return m == ModeCluster || m == ModeSentinel || m == ModeReplicated }
 
-// Servers says where Redis is and how its servers belong together. Make one with Single, Cluster,
-// Sentinel, MasterSlave, Replicated or External. Config.WithDefaults refuses the zero Servers.
+// Servers says where Redis is and how its servers belong together. Make one with Single, Primary,
+// Cluster, Sentinel, MasterSlave, Replicated or External. Config.WithDefaults refuses the zero
+// Servers.
 //
 // A Servers never changes, so you may copy and share it. It may contain a password from an address,
 // but no method and no verb of fmt shows that.
@@ -89,9 +90,37 @@ type topology struct {
 //
 // Config.WithDefaults reports a wrong address, without any part that may be a password.
 //
+// Single waits for no replica, so a failover can lose a lock. If the server has replicas, use
+// Primary.
+//
 // Redisson: singleServerConfig.address. There scheme and port are required, and the database is a
 // separate setting.
 func Single(address string) Servers { return describe(ModeSingle, "", address) }
+
+// Primary describes one address that leads to the current master: a primary endpoint, a Kubernetes
+// Service or a load balancer. The address has the forms of Single. If the client can reach
+// sentinels, prefer Sentinel.
+//
+// Grants wait for replicas as Config.CheckLockSyncedSlaves says, and the client follows the address
+// to a new master. A replica that goes missing may have been promoted. So new locks pause until
+// the replica is back, the address leads to a new master, or twice Config.Timeout has passed.
+// Renewals and releases go on meanwhile.
+//
+// Primary is MasterSlave without a list of replicas, and its Mode is ModeMasterSlave.
+func Primary(address string) Servers { return MasterSlave(address) }
+
+// AsPrimary turns a Single into a Primary with the same address, log-in and parameters. It returns
+// any other topology unchanged. Use it on the Config from a Java service's file or from an adapter:
+//
+//	cfg.Servers = cfg.Servers.AsPrimary()
+func (s Servers) AsPrimary() Servers {
+	if s.Mode() != ModeSingle {
+		return s
+	}
+	primary := *s.t
+	primary.mode = ModeMasterSlave
+	return Servers{&primary}
+}
 
 // Cluster describes a Redis Cluster by one or more of its nodes. The first node that answers
 // reports the others. Addresses have the forms of Single, except Unix sockets.
@@ -114,9 +143,9 @@ func Sentinel(masterName string, addresses ...string) Servers {
 	return describe(ModeSentinel, masterName, addresses...)
 }
 
-// MasterSlave describes a master and its replicas, in the forms of Single. The roles never change.
-// So after a failover, you must open the client again with other addresses, unless the host name of
-// the master leads to the new master (Config.DNSMonitoringInterval).
+// MasterSlave describes a master and its replicas, in the forms of Single. Locks never go to the
+// addresses of the replicas. So after a failover, the first address must lead to the new master, as
+// with Primary.
 //
 // Locks are on the master. The replicas may be left out: Config.CheckLockSyncedSlaves applies to
 // all that the master reports. But the client can ask only listed replicas whether they were
