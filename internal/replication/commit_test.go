@@ -53,7 +53,7 @@ func asIs(*config.Config) {}
 
 // grant takes a lock.
 func grant(ctx context.Context, t *topology.Topology, name string) error {
-	_, err := topology.Commit(ctx, t, lua.Acquire(nil, name, "latch:"+name, "owner", time.Minute, false))
+	_, _, err := topology.Send(ctx, t, lua.Acquire(nil, name, "latch:"+name, "owner", time.Minute, false), topology.Replicated)
 	return err
 }
 

@@ -53,7 +53,7 @@ func (r *replicated) writes(until time.Time) {
 func (r *replicated) grants(name, owner string, granted bool) {
 	r.Helper()
 	field := uuid.NewSHA1(uuid.Nil, []byte(owner)).String() + ":1" // other fields are taken for data
-	grant, err := topology.Commit(context.Background(), r.top, lua.Acquire(nil, name, "latch", field, time.Minute, true))
+	grant, _, err := topology.Send(context.Background(), r.top, lua.Acquire(nil, name, "latch", field, time.Minute, true), topology.Replicated)
 	require.NoError(r, err)
 	require.Equal(r, granted, grant.Acquired)
 }

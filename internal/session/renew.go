@@ -142,7 +142,7 @@ func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
 	ctx := Within(s.Life, s.renewalTimeout())
 	defer ctx.End()
 	ctx.rank = conn.Urgent
-	renewed, by, err := topology.RunAndNode(ctx, s.Servers, c)
+	renewed, by, err := topology.Send(ctx, s.Servers, c, topology.Direct)
 	if err == nil {
 		err = s.Confirm(s.Life, by, c.Keys[0], s.Config.LockWatchdogTimeout)
 	}

@@ -20,7 +20,7 @@ func Call[T any](limit context.Context, s *Session, c lua.Call[T]) (T, error) {
 func CallAndNode[T any](limit context.Context, s *Session, within time.Duration, c lua.Call[T]) (T, *topology.Node, error) {
 	ctx := Within(limit, within)
 	defer ctx.End()
-	v, by, err := topology.RunAndNode(ctx, s.Servers, c)
+	v, by, err := topology.Send(ctx, s.Servers, c, topology.Direct[T])
 	return v, by, s.Failed(err)
 }
 
@@ -44,7 +44,7 @@ func (s *Session) Ping(ctx context.Context) error {
 func (s *Session) Commit(limit context.Context, within time.Duration, c lua.Call[lua.Grant]) (lua.Grant, error) {
 	ctx := Within(limit, within)
 	defer ctx.End()
-	granted, err := topology.Commit(ctx, s.Servers, c)
+	granted, _, err := topology.Send(ctx, s.Servers, c, topology.Replicated)
 	err = s.Failed(err)
 	s.Outages.asked(c.Keys[0], err)
 	return granted, err

@@ -238,7 +238,7 @@ var rules = []rule{
 	},
 	{
 		"a grant counts when replicas have it (WAIT)", "internal/topology/run.go",
-		"if !t.Replicates() {\n\t\treturn Run(", "if OUT || !t.Replicates() {\n\t\treturn Run(",
+		"if !to.topology.Replicates() ||", "if OUT || !to.topology.Replicates() ||",
 	},
 	{
 		"a release is repeated on a new master that does not have it", "internal/engine/release.go",
