@@ -117,6 +117,9 @@ func lockTrials() (all []trial) {
 		{name: "fair look", given: nobody.waiting(behind), ask: func(s *fixture) request {
 			return untyped(lua.FairLook(s.fair, next, s.publish, time.Second))
 		}},
+		{name: "clock token behind its counter", given: nobody.fencedBy("9007199254740992"), ask: func(s *fixture) request {
+			return untyped(lua.Tokens{Clock: true, IdleAfter: old}.Apply(s.draws()[0]))
+		}},
 		{name: "gate", ask: func(s *fixture) request {
 			return untyped(lua.FenceSet("data", s.token, 7, 0, lua.WriteHash(map[string]string{"a": "1", "b": "2"})))
 		}},

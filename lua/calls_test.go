@@ -42,6 +42,7 @@ func typedCalls(d time.Duration) []request {
 	rw := lua.RWKeys{Lock: "lock", Channel: "channel", Marker: "marker", Latch: "latch"}
 	markers := slices.Repeat([]string{"marker"}, lua.MaxTrimMarkers)
 	holds := lua.RWRenewal{Lock: "lock", Marker: "marker", Reader: "owner", Writer: "writer"}
+	clock := lua.Tokens{Clock: true, IdleAfter: d}
 	return append(groupedCalls(d, left), []request{
 		untyped(lua.Acquire(nil, "lock", "latch", "owner", d, true)),
 		untyped(lua.Reenter("lock", "latch", "owner", d, 7, true)),
@@ -56,7 +57,7 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.RenewNotes("lock", d, false)),
 		untyped(lua.TicketExtend("lock", "owner", d)),
 		untyped(lua.TicketReturn("lock", "from", "to", d)),
-		untyped(lua.Transfer("lock", "token", "latch", "from", "to", d, true)),
+		untyped(clock.Apply(lua.Transfer("lock", "token", "latch", "from", "to", d, true))),
 		untyped(lua.Alert("lock", "channel", "publish")),
 		untyped(lua.FairAlert(fair, "publish")),
 		untyped(lua.FairAcquire(fair, "latch", "owner", d, d, true, true)),
@@ -68,10 +69,10 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.FairLook(fair, "owner", "publish", d)),
 		untyped(lua.Wake("lock", "channel", "publish", true)),
 		untyped(lua.FairForceRelease(fair, 7, "publish", true)),
-		untyped(lua.FencedAcquire("lock", "token", "latch", "owner", d, true)),
-		untyped(lua.FencedReenter("lock", "token", "latch", "owner", d, 7, true, true)),
+		untyped(clock.Apply(lua.FencedAcquire("lock", "token", "latch", "owner", d, true))),
+		untyped(clock.Apply(lua.FencedReenter("lock", "token", "latch", "owner", d, 7, true, true))),
 		untyped(lua.FencedForget("lock", "token", 7)),
-		untyped(lua.FencedHandOff("lock", "token", "latch", "from", "to", d, true)),
+		untyped(clock.Apply(lua.FencedHandOff("lock", "token", "latch", "from", "to", d, true))),
 		untyped(lua.ReadAcquire(rw, "owner", "writer", d, true, true)),
 		untyped(lua.ReadSet(rw, "owner", d, 7, true)),
 		untyped(lua.ReadRelease(rw, left)),
@@ -110,7 +111,7 @@ func TestCallsSendWhatTheHeadersName(t *testing.T) {
 	other := map[string]string{
 		"strict": "1", "writes": "1", "enqueue": "1", "fence": "1", "add": "1", "turn": "1", "count": "7", "last": "7", "fencing": "7", "latest": "7", "write": "SET",
 	}
-	times := []string{"lease", "block", "wait", "keep", "expire"}
+	times := []string{"lease", "block", "wait", "keep", "expire", "idle"}
 	for d, millis := range map[time.Duration]string{
 		30 * time.Second: "30000", time.Millisecond: "1", time.Microsecond: "1", -time.Second: "1",
 	} {

@@ -1,12 +1,13 @@
 -- Takes a fenced lock for an owner that holds nothing of it yet.
 --
 -- KEYS[1]  lock     hash of the lock
--- KEYS[2]  token    counter of the fencing tokens, which never expires
+-- KEYS[2]  token    counter of the fencing tokens
 -- KEYS[3]  latch    set when this request was settled: then it must not take effect any more
 -- ARGV[1]  lease    milliseconds until the lock expires by itself
 -- ARGV[2]  owner    field of the owner
 -- ARGV[3]  strict   1 to refuse a lock of another kind, 0 to wait for it as Redisson does
--- reply    -1 token  taken: the owner's count is 1, and this is its fencing token; from 2^53 on as text
+-- ARGV[4]  idle     only for tokens from the clock: milliseconds that the counter stays, 0 for ever
+-- reply    -1 token  taken: the owner's count is 1, and this is its fencing token, as a number or as text
 -- reply    ttl -1    taken by somebody else: remaining TTL in ms, -1 when there is none
 -- reply    error     WRONGTYPE and what the hash is instead; nothing was changed
 -- reply    error     NOTOKEN: the counter has no next token; nothing was changed
@@ -29,7 +30,7 @@ if not vacant then
         return {redis.call('pttl', KEYS[1]), -1}
     end
 end
-local fencing, refusal = nextToken()
+local fencing, refusal = nextToken(ARGV[4])
 if refusal then
     return refusal
 end

@@ -7,6 +7,7 @@
 -- ARGV[2]  to     field of the owner that acquires
 -- ARGV[3]  lease  milliseconds until the lock expires by itself
 -- ARGV[4]  strict 1: a read/write lock counts as not held; 0: no check
+-- ARGV[5]  idle   only for tokens from the clock: milliseconds that the counter stays, 0 for ever
 -- reply    -1 token  handed off: to holds the lock once, and this is its fencing token
 -- reply    0 -1      from does not hold the lock any more; nothing was changed
 -- reply    error     NOTOKEN: the counter has no next token; nothing was changed
@@ -23,7 +24,7 @@ if not found[1] or strict and found[2] or redis.call('exists', KEYS[3]) == 1 the
     return {0, -1}
 end
 beginWrite()
-local fencing, refusal = nextToken()
+local fencing, refusal = nextToken(ARGV[5])
 if refusal then
     return refusal
 end

@@ -9,6 +9,7 @@
 -- ARGV[3]  count  hold count after this entry
 -- ARGV[4]  fence  1 when this is an acquisition, 0 when only the lease is set anew
 -- ARGV[5]  strict 1: a read/write lock counts as not held; 0: no check
+-- ARGV[6]  idle   only for tokens from the clock: milliseconds that the counter stays, 0 for ever
 -- reply    -1 token  entered: the owner's count is count; token is the newest one
 -- reply    0 -1      the owner does not hold the lock any more; nothing was changed
 -- reply    error     NOTOKEN: the counter has no next token; nothing was changed
@@ -26,7 +27,7 @@ end
 local fencing, refusal
 if fence then
     beginWrite()
-    fencing, refusal = nextToken()
+    fencing, refusal = nextToken(ARGV[6])
 else
     fencing = (redis.call('get', KEYS[2]) or ''):match('^%d+$') or 0
 end

@@ -7,12 +7,14 @@
 -- ARGV[2]  to     field that nobody else uses
 -- ARGV[3]  lease  milliseconds until the lock expires by itself
 -- ARGV[4]  strict 1: a read/write lock counts as not held; 0: no check
+-- ARGV[5]  idle   only for tokens from the clock: milliseconds that the counter stays, 0 for ever
 -- reply    1 token shorter  to holds the lock; shorter is 1 if waiters may expect a later end
 -- reply    0      neither holds the lock; nothing was changed
 -- reply    error  NOTOKEN: the counter has no next token; nothing was changed
 --
 -- The key is at no time gone. If to holds the lock already, this is a repetition after a lost
 -- answer. It changes nothing then, but it writes, so that WAIT on this connection covers the first.
+-- If the counter was lost in between, the clock gives a new token.
 
 --- @include begin_write
 --- @include next_token
@@ -27,11 +29,11 @@ end
 beginWrite()
 if found[2] then
     redis.call('hset', KEYS[1], to, found[2])
-    return {1, fenced and redis.call('get', KEYS[2]) or 0, 1}
+    return {1, fenced and (redis.call('get', KEYS[2]) or ARGV[5] and nextToken(ARGV[5])) or 0, 1}
 end
 local fencing, refusal = 0, nil
 if fenced then
-    fencing, refusal = nextToken()
+    fencing, refusal = nextToken(ARGV[5])
 end
 if refusal then
     return refusal

@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // change is a request that sets the hold count and the lease of an owner in one mode. Each such
@@ -57,6 +58,7 @@ func (c *change) target() kinds.Target {
 		Key: c.lock.Key, Latch: text[:len(key)], Channel: text[len(key):len(channel)], Owner: owner,
 		Field: c.lock.Kind.Field(owner), Lease: c.lease, OneLease: c.oneLease,
 		Publish: c.lock.publish(), Wait: c.aliveFor, Strict: c.engine.strict(), Literal: c.engine.session.Servers.Literal(),
+		Tokens: lua.Tokens{Clock: c.engine.cfg.ClockTokens, IdleAfter: c.engine.cfg.TokenIdleAfter},
 	}
 }
 

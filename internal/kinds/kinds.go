@@ -154,6 +154,7 @@ type Target struct {
 	Strict  bool          // if the key is a lock of another kind, acquisitions fail, and owners hold nothing
 	Literal bool          // see topology.Topology.Literal
 	Buffer  *lua.Buffer   // can be nil
+	Tokens  lua.Tokens    // how a fenced lock draws its tokens
 
 	OneLease bool // the owner has neither entered again nor extended its hold
 }

@@ -234,5 +234,5 @@ func (w *wait) fail(reply any) {
 }
 
 func serverTime(s *Server, _ []string) any {
-	return []any{strconv.FormatInt(s.now/1000, 10), strconv.FormatInt(s.now%1000*1000, 10)}
+	return []any{strconv.FormatInt(s.micros/1e6, 10), strconv.FormatInt(s.micros%1e6, 10)}
 }

@@ -34,6 +34,7 @@ type Server struct {
 
 	mu       sync.Mutex // guards everything below, and the sessions
 	now      int64      // milliseconds since the epoch, while a command runs
+	micros   int64      // the same in microseconds, for TIME
 	keys     map[string]*entry
 	swept    int      // how many keys the last sweep has left
 	asking   bool     // the running request came behind ASKING
@@ -145,7 +146,8 @@ func (s *Server) Clear() {
 
 // execute runs a command from outside of a script.
 func (s *Server) execute(c *Session, args []string) any {
-	s.now = s.clock.Now().UnixMilli()
+	s.micros = s.clock.Now().UnixMicro()
+	s.now = s.micros / 1000
 	if c != nil {
 		s.asking, c.asking = c.asking, false
 	}

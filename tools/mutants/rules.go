@@ -133,7 +133,7 @@ var rules = []rule{
 	},
 	{
 		"a fencing token is higher than all before", "lua/fragments/next_token.lua",
-		"redis.call('incr', KEYS[2])", "tonumber(redis.call('get', KEYS[2]) or redis.call('incr', KEYS[2]))",
+		"token = redis.call('incr', KEYS[2])", "token = tonumber(redis.call('get', KEYS[2]) or redis.call('incr', KEYS[2]))",
 	},
 	{
 		"a reader has a marker", "lua/read_acquire.lua",
@@ -498,7 +498,7 @@ var rules = []rule{
 	},
 	{
 		"ticket: Resume draws a new token", "lua/transfer.lua",
-		"fencing, refusal = nextToken()", "fencing = redis.call('get', KEYS[2])",
+		"fencing, refusal = nextToken(ARGV[5])", "fencing = redis.call('get', KEYS[2])",
 	},
 	{
 		"ticket: waiters learn of a shorter lease", "internal/engine/ticket.go",

@@ -1,0 +1,113 @@
+package fencedlock_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/embedded"
+	"github.com/redlatch/redlatch/fencedlock"
+	"github.com/redlatch/redlatch/fencedlock/gate"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+func clockTokens(c *config.Config) { c.ClockTokens = true }
+
+// drawInEveryWay requires that each token is the time of its call. A token that was only counted
+// would be older.
+func drawInEveryWay(t *testing.T, client *redlatch.Client, opts ...redlatch.AcquireOption) {
+	t.Helper()
+	lock := fencedlock.New(client, name)
+	draw := func(way string, take func() *redlatch.Hold) *redlatch.Hold {
+		time.Sleep(2 * time.Millisecond) // the clock must be well ahead of the counter
+		before := time.Now().Add(-time.Millisecond)
+		hold := take()
+		token, err := lock.Token(t.Context())
+		require.NoError(t, err)
+		require.True(t, hold.Token() == token || way == "member", way) // a multi-lock has no token of its own
+		require.WithinRange(t, time.UnixMicro(token), before, time.Now().Add(time.Millisecond), way)
+		return hold
+	}
+	first := draw("grant", func() *redlatch.Hold { return fixture.Take(t, lock, opts...) })
+	fixture.Release(t, draw("re-entry", func() *redlatch.Hold { return fixture.TakeAs(t, first.Context(), lock, opts...) }))
+
+	waiter := fixture.Start(t, lock, opts...)
+	fixture.Until(t, func() bool { return client.Stats().Waiters == 1 })
+	second := draw("hand-off", func() *redlatch.Hold { fixture.Release(t, first); return waiter.Succeeds() })
+
+	ticket, err := second.Detach(t.Context(), time.Hour)
+	require.NoError(t, err)
+	fixture.Release(t, draw("ticket", func() *redlatch.Hold {
+		hold, err := lock.Resume(t.Context(), ticket, opts...)
+		require.NoError(t, err)
+		return hold
+	}))
+
+	all := draw("member", func() *redlatch.Hold { return fixture.Take(t, multilock.New(lock, rlock.New(client, "stock"))) })
+	fixture.Release(t, all)
+}
+
+func TestClockTokens_ComeWithEveryAcquisition(t *testing.T) {
+	t.Parallel()
+	_, client := fixture.StartServer(t, clockTokens, func(c *config.Config) { c.HandOffWindow = time.Minute })
+	drawInEveryWay(t, client)
+	drawInEveryWay(t, client, redlatch.WithNote("packing"))
+}
+
+func TestClockTokens_ComeFromAnEmbeddedClient(t *testing.T) {
+	t.Parallel()
+	client, err := embedded.OpenWith(t.Context(), config.Config{ClockTokens: true, TokenIdleAfter: time.Hour, HandOffWindow: time.Minute})
+	require.NoError(t, err)
+	defer client.Close()
+	drawInEveryWay(t, client)
+}
+
+func TestClockTokens_RecoverAFleetWhoseCountersAreLost(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		server, counting, _ := pair(t)
+		var orders gate.Memory
+		write := func(lock *fencedlock.Lock) error {
+			hold := fixture.Take(t, lock)
+			defer fixture.Release(t, hold)
+			return orders.Admit(name, hold.Token())
+		}
+		require.NoError(t, orders.Admit(name, 300))
+		for range 3 {
+			server.Do(t, "FLUSHALL")
+			time.Sleep(time.Millisecond)
+			require.ErrorIs(t, write(counting), gate.ErrStale)
+			require.NoError(t, write(fencedlock.New(fixture.Open(t, server.URL(), clockTokens), name)))
+			require.NoError(t, write(counting), "a client without the setting counts on from there")
+		}
+	})
+}
+
+func TestTokenIdleAfter_LeavesNoKeyAndTakesNoToken(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		server, client := fixture.StartServer(t, clockTokens, func(c *config.Config) { c.TokenIdleAfter = time.Minute })
+		lock := fencedlock.New(client, name)
+		hold := fixture.Take(t, lock)
+		token := hold.Token()
+		time.Sleep(time.Minute - time.Second)
+		require.EqualValues(t, 1, server.Do(t, "EXISTS", tokenKey).Int())
+		time.Sleep(2 * time.Second)
+		require.Equal(t, []string{name}, server.Snapshot(t).Keys())
+
+		require.NoError(t, hold.Extend(t.Context(), time.Minute))
+		require.Equal(t, token, hold.Token())
+		inner := fixture.TakeAs(t, hold.Context(), lock)
+		require.Greater(t, inner.Token(), token)
+		fixture.Release(t, inner, hold)
+
+		time.Sleep(time.Minute + time.Second)
+		require.Empty(t, server.Snapshot(t).Keys())
+		require.Greater(t, fixture.Take(t, lock).Token(), inner.Token())
+	})
+}
