@@ -74,7 +74,7 @@ func TestSettingsPageHasTheDefaultsAndRanges(t *testing.T) {
 		base := single
 		if name == "ScanInterval" {
 			base.Servers = config.Sentinel("master", "redis://127.0.0.1:26379")
-			require.Contains(t, row[3], "the default is "+config.DefaultClusterScanInterval.String())
+			require.Contains(t, row[3], config.DefaultClusterScanInterval.String())
 		}
 		complete, err := base.WithDefaults()
 		require.NoError(t, err)
@@ -137,22 +137,23 @@ func TestSettingsPageHasTheLimitsOfTheCode(t *testing.T) {
 	}
 	stated := make(map[string]string)
 	for _, row := range readDocument(t, settings).rows(t, "Limits") {
-		stated[row[0]] = row[1]
+		_, name, _ := strings.Cut(row[0], "<!-- ") // a comment names the row's constant
+		stated[strings.TrimSuffix(name, " -->")] = row[1]
 	}
 	require.Equal(t, map[string]string{
-		"bytes in a name":           strconv.Itoa(config.MaxNameLength),
-		"bytes in a note":           constant("locker.go", "MaxNoteLength"),
-		"years in a lease":          strconv.Itoa(int(config.MaxLease / year)),
-		"locks in a multi-lock":     constant("multilock/multilock.go", "maxLocks"),
-		"values in a grouped lock":  constant("multilock/grouped/values.go", "MaxValues"),
-		"permits in a hold":         constant("lua/permits.go", "MaxPermits"),
-		"permits that `Held` lists": constant("semaphore/held.go", "MaxHeld"),
-		"replicas demanded":         constant("config/types.go", "maxSyncedSlaves"),
-		"bytes in a YAML file":      constant("config/internal/javafile/text.go", "MaxSize"),
+		"MaxNameLength":   strconv.Itoa(config.MaxNameLength),
+		"MaxNoteLength":   constant("locker.go", "MaxNoteLength"),
+		"MaxLease":        strconv.Itoa(int(config.MaxLease / year)),
+		"maxLocks":        constant("multilock/multilock.go", "maxLocks"),
+		"MaxValues":       constant("multilock/grouped/values.go", "MaxValues"),
+		"MaxPermits":      constant("lua/permits.go", "MaxPermits"),
+		"MaxHeld":         constant("semaphore/held.go", "MaxHeld"),
+		"maxSyncedSlaves": constant("config/types.go", "maxSyncedSlaves"),
+		"MaxSize":         constant("config/internal/javafile/text.go", "MaxSize"),
 
-		"events queued for a slow observer":                     constant("internal/event/event.go", "maxWaitingEvents"),
-		"lost locks logged per 10 s":                            constant("internal/engine/overdue.go", "maxLogged"),
-		"unanswered acquisitions remembered beyond their lease": constant("internal/engine/overdue.go", "maxOverdue"),
-		"releases awaiting a replica, per master":               constant("internal/replication/guard.go", "maxUnackedWrites"),
+		"maxWaitingEvents": constant("internal/event/event.go", "maxWaitingEvents"),
+		"maxLogged":        constant("internal/engine/overdue.go", "maxLogged"),
+		"maxOverdue":       constant("internal/engine/overdue.go", "maxOverdue"),
+		"maxUnackedWrites": constant("internal/replication/guard.go", "maxUnackedWrites"),
 	}, stated)
 }

@@ -37,7 +37,8 @@ func TestRecommendedACLOfCountersIsEnough(t *testing.T) {
 	require.NotErrorIs(t, err, redlatch.ErrPending)
 	page, err := os.ReadFile("../../docs/operations.md")
 	require.NoError(t, err)
-	more := regexp.MustCompile("latches also need `(.*)`").FindStringSubmatch(string(page))
+	more := regexp.MustCompile("`([^`]*)`\\W*<!-- acl: counters -->").FindStringSubmatch(string(page))
+	require.NotNil(t, more, "docs/operations.md marks no rights with <!-- acl: counters -->")
 	server.Do(t, append([]string{"ACL", "SETUSER", "locks"}, strings.Fields(more[1])...)...)
 
 	require.NoError(t, seats.Release(ctx, 1))
