@@ -43,7 +43,7 @@ EVERYTHING := $(filter ./...,$(PKGS))
 # Four packages at a time: tests on real servers mostly wait, and those on the virtual clock use the
 # processors meanwhile. No cached results: the cache does not know about servers. Vetting is a step
 # of its own. The timeout is six times what the slowest package takes on two busy cores.
-NORACE := -count=1 -p 4 -timeout 30m -vet=off
+NORACE := -count=1 -p 4 -timeout 30m -vet=off -tags extras
 TESTFLAGS := -race $(NORACE)
 
 # By default each program with the race detector sleeps for a second at its end, also each one that

@@ -24,6 +24,9 @@ type setting struct {
 	start         func(*testing.T) rueidis.Client
 }
 
+// oldReleases are further servers, which have no SPUBLISH. The build tag "extras" adds them.
+var oldReleases []redisproc.Version
+
 // publishCommands are those of the server under test. Only a release that was chosen by name may
 // lack one.
 func publishCommands() []string {

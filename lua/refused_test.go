@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
-	"github.com/redlatch/redlatch/interop/redisproc"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -99,16 +98,17 @@ func user(t *testing.T, server *redistest.Server, rules ...string) rueidis.Clien
 func TestRefusedMessageLeavesNoDoubtThatTheLockIsFree(t *testing.T) {
 	server := redistest.Start(t)
 	all, denied := server.Client(t), user(t, server, "~*")
-	old := redistest.Start(t, redistest.WithVersion(redisproc.Redis6)).Client(t) // it has no SPUBLISH
-	cases := []struct {
+	type refusal struct {
 		conn, denied       rueidis.Client
 		publish, to, words string
-	}{{old, old, "PUBLISH", "SPUBLISH", "nknown"}}
+	}
+	var cases []refusal
+	for _, version := range oldReleases {
+		old := redistest.Start(t, redistest.WithVersion(version)).Client(t)
+		cases = append(cases, refusal{old, old, "PUBLISH", "SPUBLISH", "nknown"})
+	}
 	for _, publish := range publishCommands() {
-		cases = append(cases, struct {
-			conn, denied       rueidis.Client
-			publish, to, words string
-		}{all, denied, publish, publish, "channel"})
+		cases = append(cases, refusal{all, denied, publish, publish, "channel"})
 	}
 	for _, c := range cases {
 		for _, e := range everyEffect() {

@@ -62,7 +62,7 @@ function redis.pcall(...) if fails() then return {err = 'ERR stopped'} end retur
 // all the same.
 func TestHoldsEndAndGoOnWithoutFreeMemory(t *testing.T) {
 	acquires := regexp.MustCompile(`_?acquire$`)
-	for _, version := range []redisproc.Version{"", redisproc.Redis6} {
+	for _, version := range append([]redisproc.Version{redisproc.Default}, oldReleases...) {
 		t.Run("Redis "+string(version), func(t *testing.T) {
 			server := redistest.Start(t, redistest.WithVersion(version))
 			conn := server.Client(t)

@@ -141,12 +141,15 @@ func cutName(spec string) (name, path string) {
 	return "", spec
 }
 
-// compiled finds the packages in the cache of the go command. They were compiled with the race
-// detector for the other tests.
+// compiled finds the packages in the cache of the go command. make test-all has compiled them with
+// the race detector, and sets REDLATCH_RACE_BUILT to save a second build.
 func (m module) compiled(t *testing.T) importer.Lookup {
 	t.Helper()
 	size.NotShort(t)
-	list := exec.Command("go", "list", "-race", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}")
+	list := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}")
+	if os.Getenv("REDLATCH_RACE_BUILT") != "" {
+		list.Args = append(list.Args, "-race")
+	}
 	for _, path := range slices.Concat(m.packages, common) {
 		_, path = cutName(path)
 		list.Args = append(list.Args, path)

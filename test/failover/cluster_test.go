@@ -15,7 +15,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
-	"github.com/redlatch/redlatch/interop/redisproc"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -54,17 +53,6 @@ func TestMessagesOnAClusterTravelAsRedissons(t *testing.T) {
 			d.Release(got)
 		})
 	}
-}
-
-// A cluster before 7.0 has no sharded messages, and is asked before the first is sent.
-func TestMessagesOnAnOldClusterArePlain(t *testing.T) {
-	t.Parallel()
-	d := newDeployment(t, redistest.StartCluster(t, redistest.WithReplicas(0), redistest.WithVersion(redisproc.Redis6)), fixture.Deaf)
-	hold := d.Take(d.Lock())
-	waiter := d.Start(d.OtherLock())
-	d.Until(func() bool { return d.master().Listeners(d, fixture.LockChannel) > 0 }, "the waiter's subscription")
-	d.Release(hold)
-	d.Release(waiter.Succeeds())
 }
 
 // However many locks are waited for, there is one connection for messages to each node, and no

@@ -1,3 +1,5 @@
+//go:build extras
+
 package open_test
 
 import (

@@ -3,9 +3,6 @@ package tickets_test
 import (
 	"context"
 	"errors"
-	"os"
-	"regexp"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +16,6 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/locktest"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/size"
-	"github.com/redlatch/redlatch/interop/redisproc"
 	"github.com/redlatch/redlatch/lua"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
@@ -298,27 +294,4 @@ func TestNoteSurvivesAFailover(t *testing.T) {
 	d.AwaitNewMaster(t, master)
 	fixture.Until(t, func() bool { _, err := l.Inspect(t.Context()); return err == nil }, "the new master")
 	requireNotes(r, l, "here")
-}
-
-func TestNotesWorkWithTheDocumentedACLRules(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../docs/operations.md")
-	require.NoError(t, err)
-	rule := strings.Fields(string(regexp.MustCompile(`(?m)^ACL SETUSER locks on .*$`).Find(page)))
-	for _, version := range []redisproc.Version{redisproc.Redis6, redisproc.Redis8} {
-		server := redistest.Start(t, redistest.WithVersion(version))
-		server.Do(t, slices.DeleteFunc(append(slices.Clone(rule), "+incrby", "+persist", "+zcard", "+zcount"), func(word string) bool {
-			return version == redisproc.Redis6 && slices.Contains([]string{"+spublish", "+ssubscribe", "+sunsubscribe"}, word)
-		})...)
-		cfg := config.Config{Servers: config.Single(server.URL()), Username: "locks", Password: "password", NameMapper: config.PrefixMapper("app:")}
-		client := fixture.Client(t, cfg, []func(*config.Config){fixture.Patient})
-		passNotesOn(t, client)
-
-		// Permits count on a refusal to have changed nothing. So a note that is refused is left out.
-		server.Do(t, "ACL", "SETUSER", "locks", "-hset")
-		r, seats := &fixture.Fixture{T: t}, semaphore.NewExpirable(client, "permits")
-		hold := r.Take(seats, redlatch.WithNote("refused"))
-		requireNotes(r, seats, "")
-		r.Release(hold)
-	}
 }

@@ -215,7 +215,7 @@ func (f *finder) build(ctx context.Context, root, tested string, o overlay, fold
 	if err := write(path, string(text)); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", path, "-o", f.program, ".") //nolint:gosec // paths of ours
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-tags=extras", "-vet=off", "-ldflags=-s", "-overlay", path, "-o", f.program, ".") //nolint:gosec // paths of ours
 	cmd.Dir = f.folder
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the tests of %s: %w\n%s", tested, err, output)
