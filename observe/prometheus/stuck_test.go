@@ -1,3 +1,5 @@
+//go:build extras
+
 package prometheus_test
 
 import (
