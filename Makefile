@@ -1,20 +1,9 @@
-# Builds, tests, measures and shows everything. `make help` lists the targets.
+# Builds, tests, measures and shows everything. `make help` lists the main targets, and
+# `make help-all` the rest. The long runs, the benchmarks and the release are in scripts/long.mk.
 #
-#   PKGS=…     the packages of test, test-quick and cover (./...)
+#   PKGS=…     the packages of test, test-all, test-quick and cover (./...)
 #   ARGS=…     further arguments of demo, scripts, matrix, mutants and the benchmarks;
 #              flags of go test for contract and interop
-#   COUNT=…    how often test-virtual runs each test (50)
-#   SECONDS=…  how long simulate, soak and each test of fuzz run, and, if given, each run of
-#              bench-cluster
-#   TOPOLOGY=… the servers of soak: single, sentinel or cluster
-#   SEED=…     repeats the faults of a run of soak, or the input of random and spring
-#   REPLICAS=… how many replicas must have each lock of Go in soak; default: as in Redisson
-#   PLANNED=1  the servers of soak get planned work alone, after which no overlap is excused
-#   SERVERS=…  the releases of maintenance (7.0.15,8.8.0,valkey-9.1.0)
-#   PROCEDURES=… a regular expression for those of maintenance; ARGS=-redisson measures Redisson
-#   PAIRS=…    how often endurance takes and releases a lock (10000000)
-#   HOLDS=…    how many locks bench-cluster holds (100000)
-#   VERSION=…  the version that release makes, or that upgrade records, such as v0.1.0
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -24,25 +13,18 @@ SHELL := bash
 
 PKGS ?= ./...
 ARGS ?=
-COUNT ?= 50
-SECONDS ?= 30
-TOPOLOGY ?= single
-SEED ?=
-REPLICAS ?=
-PAIRS ?= 10000000
-# Only from the command line: many environments have a VERSION of their own.
-VERSION :=
 
 # Modules of their own, so that users of the locks alone do not get what these depend on. The one in
-# internal/testkit needs Docker, so make test leaves it out.
-MODULES := $(patsubst %/go.mod,%,$(shell git ls-files bench/go.mod 'observe/*/go.mod' 'adapters/*/go.mod' \
+# internal/testkit needs Docker, so make test-all leaves it out.
+MODULES = $(patsubst %/go.mod,%,$(shell git ls-files bench/go.mod 'observe/*/go.mod' 'adapters/*/go.mod' \
 	test/thirdparty/go.mod 'examples/*/go.mod'))
 BUILD := .build
 EVERYTHING := $(filter ./...,$(PKGS))
 
-# Four packages at a time: tests on real servers mostly wait, and those on the virtual clock use the
-# processors meanwhile. No cached results: the cache does not know about servers. Vetting is a step
-# of its own. The timeout is six times what the slowest package takes on two busy cores.
+# Four packages at a time, so that others use the processors while one waits for its servers. No
+# cached results: the cache does not know about servers. Vetting is a step of its own. The timeout is
+# six times what the slowest package takes on two busy cores. The tag adds the tests that need other
+# releases of Redis or further programs. A later -tags replaces it, and so must repeat it.
 NORACE := -count=1 -p 4 -timeout 30m -vet=off -tags extras
 TESTFLAGS := -race $(NORACE)
 
@@ -65,95 +47,61 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 	go -C tools run ./testaudit $$record || status=$$?; \
 	[ $$status = 0 ] || exit $$status
 
-.PHONY: help setup bench-page test contract contract-docker other-servers check check-gofmt check-tidy check-comments \
-	check-vet check-contract check-lua test-tools test-modules test-views test-virtual tool-views tool-scan api pins docs lint fmt cover demo example scripts \
-	interop matrix maintenance soak endurance simulate mutants mutants-check fuzz bench bench-quick bench-guard bench-cluster bench-fleet \
-	api-record release spring upgrade linter lint-go build-race test-root test-fleets test-all test-quick test-long random
+.PHONY: help setup test test-all test-smoke build-race test-rest test-quick test-root \
+	test-fleets check check-gofmt check-tidy check-comments check-vet check-contract check-lua \
+	test-tools test-modules linter lint-go lint fmt cover demo tool-views test-views api docs \
+	example scripts help-all
 
-# The groups of make help. All other targets are long runs.
-DAILY := help setup test test-quick check lint fmt cover demo example scripts docs api mutants-check tool-views
-FOR_RELEASE := release test-long api-record upgrade pins matrix bench bench-fleet bench-cluster bench-page
-DESCRIBED = $(shell sed -n 's/^\([a-z-]*\):.* [\#][\#] .*/\1/p' Makefile)
-group = printf '%s:\n' '$(1)'; awk -F ':.*\#\# ' 'NF > 1 && index(" $(2) ", " " $$1 " ") { printf "  %-15s %s\n", $$1, $$2 }' Makefile
+MAIN := demo test test-quick test-all lint fmt docs help-all
 
-help: ## list the targets
-	@$(call group,Daily,$(DAILY))
-	@$(call group,Long,$(filter-out $(DAILY) $(FOR_RELEASE),$(DESCRIBED)))
-	@$(call group,Release,$(FOR_RELEASE))
+# $(call described,FILE,MAIN) lists the file's main targets if MAIN is 1, and its others if it is 0.
+described = awk -F ':.*\#\# ' '/^[a-z-]+:/ && NF > 1 && (index(" $(MAIN) ", " " $$1 " ") > 0) == $(2) \
+	{ printf "  %-15s %s\n", $$1, $$2 }' $(1)
 
-setup: ## check what building and testing needs; install what is missing (as root on Debian)
+help:
+	@$(call described,Makefile,1)
+
+setup: ## check what test-all needs; install what is missing (as root on Debian)
 	@scripts/setup.sh
 
 # Property tests get the same input each time; make random draws another. The compiler, the linker
 # and the tests collect their garbage less often, as long as they stay small.
-test test-quick test-long: export RAPID_SEED ?= 1
-test test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
-test test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
-test example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
-test: $(if $(EVERYTHING),setup check example test-all,test-root) ## the quick checks and the main suite; takes minutes; with PKGS=./rlock/... those tests alone
+test test-all test-rest test-quick test-long: export RAPID_SEED ?= 1
+test test-all test-rest test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
+test test-all test-rest test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
+test test-rest example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
+
+test: $(if $(EVERYTHING),test-smoke,test-root) ## unit tests, and every lock on real servers and beside Java; PKGS=./rlock/... runs all tests of these packages
+
+test-all: $(if $(EVERYTHING),setup test test-rest,test-root) ## that, the quick checks, and all other tests with the race detector; needs what make setup lists
+
+test-smoke:
+	@scripts/test.sh
 
 # Go commands that run side by side would each compile the packages that they share.
 build-race:
 	@go list -race -export -deps ./... >/dev/null
 
-test-all: build-race
+test-rest: check example build-race
 	@scripts/side-by-side.sh test-root test-fleets test-tools test-modules test-views
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
 # are left out have little else, or have a target of their own.
-QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd|interop|test/(docs|maintenance|sim|soak|upgrade))(/|$$)')
+QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd|interop|test/(docs|maintenance|sim|smoke|soak|upgrade))(/|$$)')
 test-quick: ## the library's tests that need only Go; one to two minutes
 	@go test -short $(NORACE) $(if $(EVERYTHING),$(QUICK),$(PKGS))
 
-# The longest packages begin first, or one of them would run alone in the end.
+# The longest packages begin first, or one of them would run alone in the end. make test has run
+# test/smoke.
 test-root:
-	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list ./... | grep -vxF "$$(go list $(WITHOUT_RACE))"),$(PKGS)))
+	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) ./test/smoke)"),$(PKGS)))
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
 # that it sees in other tests, and the others test Lua and text.
 WITHOUT_RACE := ./test/turns ./test/sim ./lua ./test/docs
+test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
 	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))
-
-test-long: export REDLATCH_LONG = 1
-test-long: ## what make test shortens, at its full size and all with the race detector
-	@scripts/setup.sh go cc redis
-	@$(call tested,.,long,$(TESTFLAGS) $(filter-out ./test/docs,$(WITHOUT_RACE)) $$(scripts/packages-with.sh 'size[.]Of'))
-	@$(call tested,test/thirdparty,long-miniredis,$(TESTFLAGS) ./miniredis)
-
-random: ## run the tests that draw their input with a new seed, or with SEED=n
-	@scripts/setup.sh go cc redis java maven
-	@seed=$(or $(SEED),$$((RANDOM * 32768 + RANDOM + 1))); echo "random: SEED=$$seed repeats this input"; \
-	export REDLATCH_SEED=$$seed RAPID_SEED=$$seed; \
-	$(call tested,.,random,$(TESTFLAGS) $$(scripts/packages-with.sh 'rapid[.]Check|seed[.]Of'))
-
-# The folders, in all modules, with tests on the virtual clock. Such a test can still fail by chance,
-# since the order of goroutines differs from run to run. make simulate repeats test/sim.
-VIRTUAL = $(sort $(dir $(shell git grep -lE 'synctest[.]Test|fixture[.](Virtual|EachFault)|locktest[.]Run' -- '*_test.go' \
-	':!test/sim' ':!test/servers' ':!test/thirdparty' ':!internal/testkit/container')))
-test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder for one package
-	@status=0; for folder in $(or $(ARGS),$(VIRTUAL)); do \
-		go -C $$folder test -short -vet=off -count=$(COUNT) -timeout 3h . || status=1; \
-	done; exit $$status
-
-# The promises about time run on the real clock here. With the race detector and four packages at
-# a time, the tests take the processors from each other, and miss their bounds.
-contract: ## test every kind of lock on every topology; make test runs some of these
-	@scripts/setup.sh go cc redis postgres
-	@$(call tested,test/thirdparty,postgres,-count=1 -tags contract ./postgres)
-	@$(call tested,.,contract,$(NORACE) -p 2 -timeout 60m -tags contract -run Contract $(ARGS) \
-		./rlock ./fairlock ./rwlock ./fencedlock ./multilock ./embedded)
-
-contract-docker: ## the same on a Redis in a container; needs Docker; REDLATCH_TEST_IMAGE=… for another image
-	@go -C internal/testkit/container test -race -count=1 -timeout 60m $(ARGS) .
-
-other-servers: export REDLATCH_KVROCKS = $(abspath $(BUILD))/other-servers/bin/kvrocks
-other-servers: export REDLATCH_LUA54 = $(abspath $(BUILD))/other-servers/bin/lua
-other-servers: ## the contract on Kvrocks, and every script under Lua 5.4
-	@scripts/setup.sh go redis conda
-	@[ -x "$$REDLATCH_KVROCKS" ] || "$$(command -v micromamba || command -v mamba || command -v conda)" create --yes --quiet \
-		--prefix $(abspath $(BUILD))/other-servers --override-channels --channel conda-forge kvrocks=2.14 lua=5.4
-	@go test -count=1 -p 1 -vet=off -timeout 60m -tags servers $(ARGS) ./test/servers ./lua
 
 check: check-gofmt check-tidy check-comments check-vet check-lua ## the quick checks: gofmt, go mod tidy, width of comments, go vet, luacheck
 
@@ -174,13 +122,13 @@ check-comments:
 # so that the files behind them are compiled at all. The module that needs Docker is left to the
 # linter, which also vets: no test uses its many dependencies.
 check-vet: check-contract
-	@go vet -race -tags interop,contract,downloads,simulation,spring,upgrade,maintenance,servers ./...
+	@go vet -race -tags extras,interop,contract,downloads,simulation,spring,upgrade,maintenance,servers ./...
 	@go -C tools vet ./...
-	@for module in $(MODULES); do go -C $$module vet -race ./...; done
+	@for module in $(MODULES); do go -C $$module vet -race -tags extras ./...; done
 
 check-contract:
-	@go vet -race -tags contract ./internal/testkit/locktest
-	@go -C test/thirdparty vet -race -tags contract ./postgres
+	@go vet -race -tags extras,contract ./internal/testkit/locktest
+	@go -C test/thirdparty vet -race -tags extras,contract ./postgres
 
 # luacheck gets the scripts as they are sent, with their fragments; then those that the catalog makes
 # of others. The test is the rule for managed
@@ -216,6 +164,7 @@ lint: check lint-go ## the quick checks, golangci-lint and govulncheck; the firs
 fmt: ## format the Go code, and group its imports
 	@scripts/lint.sh fmt
 
+cover: export REDLATCH_RACE_BUILT = 1
 cover: ## measure the coverage; details in .build/cover.html
 	@mkdir -p $(BUILD)
 	@go test $(TESTFLAGS) -coverpkg=./... -coverprofile=$(BUILD)/cover.out $(PKGS)
@@ -233,106 +182,24 @@ test-views:
 	@scripts/setup.sh go redis tmux
 	@scripts/tool-views.sh
 
-tool-scan: ## find 10 000 locks among 1 000 000 keys, and show what that costs the server
-	@scripts/setup.sh go redis
-	@REDLATCH_KEYS=1000000 go test -count=1 -v -run ManyKeys ./cmd/redlatch
-
 api: ## fail if a name, flag or exit code of a release is gone or has changed
 	@go -C tools run ./api
-
-api-record: ## for a release: add what is new to the files in api; it never removes a line
-	@go -C tools run ./api -record
-
-upgrade: ## test a program built on each release beside one built on the working tree; VERSION=… also records that
-	@scripts/setup.sh go redis
-	@go test -count=1 -timeout 30m -tags upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
-
-release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
-	@scripts/release.sh "$${VERSION:-}"
-
-pins: ## make the modules in observe and adapters require the core of HEAD; commit the result
-	@scripts/pins.sh
 
 docs: ## build the documentation as a web site in .build/site
 	@scripts/setup.sh site
 	@scripts/site.sh
 
-example: ## run a Go service and a Java service on one lock; the other examples run in make test
+example: ## run a Go service and a Java service on one lock; the other examples run in make test-all
 	@scripts/setup.sh go redis java maven
 	@examples/java/run.sh
 
 scripts: ## list the Lua scripts that Redlatch runs on the server
 	@go run ./cmd/redlatch scripts $(ARGS)
 
-interop: ## test Go and a real Redisson on one Redis, on a cluster and with Sentinel
-	@scripts/setup.sh go cc redis java maven
-	@$(call tested,.,interop,$(TESTFLAGS) -timeout 90m -tags interop $(ARGS) ./interop/...)
+help-all: help ## list all targets, with the long runs, the benchmarks and the release
+	@echo 'Further daily work:'
+	@$(call described,Makefile,0)
+	@echo 'Long runs, benchmarks and the release:'
+	@$(call described,scripts/long.mk,0)
 
-spring: ## compare the reading of files with Spring Boot 2.7 to 4.1; ARGS="-services n" for each release
-	@scripts/setup.sh go java maven
-	@REDLATCH_SEED=$(SEED) nice go test -count=1 -v -timeout 60m -tags spring ./interop/spring $(ARGS)
-
-matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; 15 minutes; ARGS=-all for the whole grid
-	@scripts/setup.sh go cc redis java maven
-	@mkdir -p $(BUILD)
-	@go -C tools run ./matrix -out ../docs/compatibility.md $(ARGS)
-
-simulate: ## run random schedules of the simulation for SECONDS=n, with a virtual clock
-	@scripts/simulate.sh "$(SECONDS)"
-
-mutants: ## take out one safety rule after the other, and print which test finds it; ARGS="-rule latch" for some
-	@scripts/setup.sh go cc redis
-	@scripts/simulation-std.sh
-	@go -C tools run ./mutants $(ARGS)
-
-mutants-check: ## check that each rule of mutants still fits to the code; takes seconds
-	@go -C tools run ./mutants -check
-
-soak: ## Go and Java while things break, for SECONDS=n on TOPOLOGY=single, sentinel or cluster
-	@scripts/setup.sh go redis java maven
-	@mkdir -p $(BUILD) && rm -rf $(BUILD)/_artifacts
-	@REDLATCH_SOAK_SECONDS=$(SECONDS) REDLATCH_SOAK_TOPOLOGY=$(TOPOLOGY) REDLATCH_SEED=$(SEED) REDLATCH_SOAK_REPLICAS=$(REPLICAS) \
-		REDLATCH_SOAK_PLANNED=$(PLANNED) \
-		go test -count=1 -v -timeout $$((2 * $(SECONDS) + 600))s -run ThroughFaults \
-		-artifacts -outputdir $(abspath $(BUILD)) ./test/soak
-
-# The procedures mostly wait for their servers, so many run side by side.
-maintenance: ## failovers, restarts and reshards under load; 10 minutes, or less with SERVERS=… PROCEDURES=…
-	@scripts/setup.sh go redis conda $(if $(findstring -redisson,$(ARGS)),java maven)
-	@rm -rf $(BUILD)/maintenance
-	@go -C test/maintenance test -count=1 -tags maintenance -timeout 60m -parallel 16 -run EachProcedure \
-		-logs $(abspath $(BUILD))/maintenance $(if $(SERVERS),-servers '$(SERVERS)') -procedures '$(PROCEDURES)' $(ARGS)
-
-endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual clock, 10000 waiters: nothing may grow
-	@scripts/setup.sh go redis
-	@REDLATCH_ENDURANCE_PAIRS=$(PAIRS) go test -count=1 -v -timeout 4h -run 'NothingGrows|ThousandsOfWaiters|LargestHolds' ./test/cost ./embedded
-
-fuzz: ## run every fuzz test for SECONDS=n each
-	@scripts/fuzz.sh "$(SECONDS)"
-
-bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 12 minutes
-	@scripts/setup.sh go redis java maven
-	@go -C bench run ./compare -write ../docs $(ARGS)
-
-bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS=-h for flags
-	@scripts/setup.sh go redis java maven
-	@go -C bench run ./compare -rounds 3 -warm-up 4s -short $(ARGS)
-
-bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.md, beside the raw scripts
-	@scripts/setup.sh go redis
-	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
-
-bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 7 minutes
-	@scripts/setup.sh go redis java maven
-	@status=0; go -C bench run ./fleet $(or $(ARGS),-write ../docs) || status=$$?; \
-	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write ../docs || status=$$?;) \
-	exit $$status
-
-CLUSTER_ARGS = $(strip $(if $(HOLDS),-holds $(HOLDS)) $(if $(filter-out file,$(origin SECONDS)),-seconds $(SECONDS)) $(ARGS))
-bench-cluster: ## compare with Redisson on clusters; writes to docs/benchmarks.md unless there are HOLDS=n, SECONDS=n or ARGS; 8 minutes
-	@scripts/setup.sh go redis java maven
-	@go -C bench run ./cluster $(or $(CLUSTER_ARGS),-write ../docs)
-
-bench-page: ## write docs/benchmarks.md again from the raw results; measures nothing
-	@for program in compare fleet cluster; do go -C bench run ./$$program -render ../docs; done
-	@[ ! -f docs/benchmarks/fleet-sharded.json ] || go -C bench run ./fleet -cluster sharded -render ../docs
+include scripts/long.mk

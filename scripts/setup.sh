@@ -6,12 +6,12 @@
 #                                                                 (default: all of these)
 #   scripts/setup.sh site      what the documentation site needs
 #   scripts/setup.sh postgres  the database for the tests of transactions
+#   scripts/setup.sh haproxy   the load balancer for make maintenance
 #
 # As root on Debian and similar systems, it installs missing packages with apt-get. Otherwise it
-# lists the packages to install and exits 1. redis-server is an exception for other users: the tests
-# install one from conda-forge into the user's cache folder (interop/redisproc). Go is never
-# installed, because a distribution's Go is older than what go.mod needs. Nor is micromamba, which
-# Debian 12 does not have.
+# prints the commands for apt and for Homebrew, and exits 1. Go is never installed, because a
+# distribution's Go is older than what go.mod needs. Nor is micromamba, which Debian 12 does not
+# have. The checks must work with macOS's bash 3.2.
 #
 # No server keeps running. The packages' services neither start nor stay enabled, and the tests
 # start their own servers.
@@ -20,12 +20,19 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly min_java=17
-packages=()
+packages=() # as Debian names them
+formulae=() # as Homebrew names them
 faults=()
 
 has() { command -v "$1" >/dev/null 2>&1; }
 is_root() { [ "$(id -u)" -eq 0 ]; }
-need() { packages+=("$@"); }
+
+# need FORMULA PACKAGE… notes something that is missing.
+need() {
+  formulae+=("$1")
+  shift
+  packages+=("$@")
+}
 
 # at_least HAVE WANT compares versions.
 at_least() { [ "$(printf '%s\n' "$1" "$2" | sort -V | head -n 1)" = "$2" ]; }
@@ -45,7 +52,7 @@ check_cc() {
   local cc=gcc
   if has go; then cc=$(go env CC); fi
   if ! has "${cc%% *}" || ! printf '#include <stdlib.h>\nint main(void){return 0;}\n' | $cc -x c -fsyntax-only - 2>/dev/null; then
-    need gcc libc6-dev
+    need gcc gcc libc6-dev
   fi
 }
 
@@ -56,20 +63,17 @@ check_conda() {
   has_conda || faults+=("micromamba, mamba or conda is needed for the servers of conda-forge: see https://mamba.readthedocs.io")
 }
 
+# The variables choose another server (interop/redisproc). A sentinel is the same program.
 check_redis() {
-  if ! is_root; then
-    has redis-server || has_conda || need redis-server
-    return
-  fi
-  has redis-server || need redis-server
-  has redis-sentinel || need redis-sentinel
+  [ -n "${REDLATCH_REDIS_SERVER:-}${REDLATCH_REDIS_VERSION:-}" ] || has redis-server || has valkey-server ||
+    need redis redis-server
 }
 
 check_java() {
   local javac=javac major
   if [ -n "${JAVA_HOME:-}" ]; then javac=$JAVA_HOME/bin/javac; fi
-  if ! has "$javac"; then
-    need openjdk-17-jdk-headless
+  if ! "$javac" -version >/dev/null 2>&1; then # macOS has a javac even without a JDK
+    need openjdk openjdk-17-jdk-headless
     return
   fi
   # "javac 17.0.15", but "javac 1.8.0_402" before 9; an old one also writes to stderr.
@@ -79,16 +83,18 @@ check_java() {
   fi
 }
 
-check_maven() { has mvn || need maven; }
-check_luacheck() { has luacheck || need lua-check; }
-check_tmux() { has tmux || need tmux; }
-check_prometheus() { has promtool || need prometheus; } # promtool checks the alerts
+check_maven() { has mvn || need maven maven; }
+check_luacheck() { has luacheck || need luacheck lua-check; }
+check_tmux() { has tmux || need tmux tmux; }
+check_prometheus() { has promtool || need prometheus prometheus; } # promtool checks the alerts
 
-check_postgres() { has initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need postgresql; }
+check_postgres() { has initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need postgresql postgresql; }
+
+check_haproxy() { has haproxy || [ -x /usr/sbin/haproxy ] || need haproxy haproxy; }
 
 check_site() {
-  python3 -c 'import ensurepip, venv' 2>/dev/null || need python3-venv
-  has npm || need npm
+  python3 -c 'import ensurepip, venv' 2>/dev/null || need python python3-venv
+  has npm || need node npm
 }
 
 # without_services runs a command while Debian's packages can't start their services. If the machine
@@ -112,7 +118,7 @@ without_services() {
 disable_services() {
   local package
   for package in "${packages[@]}"; do
-    case $package in redis-server | redis-sentinel | prometheus | postgresql) ;; *) continue ;; esac
+    case $package in redis-server | prometheus | postgresql | haproxy) ;; *) continue ;; esac
     if has update-rc.d && [ -e "/etc/init.d/$package" ]; then update-rc.d "$package" disable; fi
     if [ -d /run/systemd/system ]; then
       systemctl disable --now "$package.service"
@@ -146,12 +152,22 @@ install_packages() {
   disable_services
 }
 
+explain_missing() {
+  if has apt-cache; then choose_jdk; fi
+  faults+=("missing: ${formulae[*]}")
+  faults+=("  with apt:      sudo apt-get install ${packages[*]}")
+  faults+=("  with Homebrew: brew install ${formulae[*]}")
+  case " ${formulae[*]} " in *" openjdk "*)
+    faults+=("                 export JAVA_HOME=\$(brew --prefix openjdk)") ;;
+  esac
+}
+
 main() {
   local part all=(go cc redis conda java maven luacheck tmux prometheus)
   if [ $# -eq 0 ]; then set -- "${all[@]}"; fi
   for part; do
     if ! declare -F "check_$part" >/dev/null; then
-      echo "setup: unknown part \"$part\"; known are ${all[*]} site postgres" >&2
+      echo "setup: unknown part \"$part\"; known are ${all[*]} site postgres haproxy" >&2
       exit 2
     fi
     "check_$part"
@@ -160,7 +176,7 @@ main() {
     if is_root && has apt-get; then
       install_packages
     else
-      faults+=("missing: install these packages (names as in Debian): ${packages[*]}")
+      explain_missing
     fi
   fi
   if [ ${#faults[@]} -gt 0 ]; then

@@ -42,10 +42,9 @@ func TestCommandsInTheDocsAreUnderstood(t *testing.T) {
 	size.NotShort(t)
 	tool, err := buildTool()
 	require.NoError(t, err)
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	require.NoError(t, err)
+	makefiles := readDocument(t, "Makefile").text + readDocument(t, "scripts/long.mk").text
 	var targets []string
-	for _, match := range target.FindAllStringSubmatch(string(makefile), -1) {
+	for _, match := range target.FindAllStringSubmatch(makefiles, -1) {
 		targets = append(targets, match[1])
 	}
 	checked := 0

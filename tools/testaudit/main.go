@@ -2,6 +2,7 @@
 // --jsonfile` wrote.
 //
 //	testaudit RECORD
+//	go test -json | testaudit -follow
 //
 // It exits 1 when
 //
@@ -13,21 +14,28 @@
 //   - no test ran at all.
 //
 // Testaudit prints nothing when all is well, so that the runner's own summary stays the last thing
-// on the screen.
+// on the screen. With -follow it shows the progress itself, accepts the skips of -short, and ends
+// with a count of the tests.
 package main
 
 import (
 	"fmt"
-	"io"
 	"os"
+	"strings"
 
 	"github.com/redlatch/redlatch/tools/internal/events"
 )
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: testaudit RECORD")
+		fmt.Fprintln(os.Stderr, "usage: testaudit RECORD|-follow")
 		os.Exit(2)
+	}
+	if os.Args[1] == "-follow" {
+		if !follow(os.Stdin, os.Stdout) {
+			os.Exit(1)
+		}
+		return
 	}
 	faults, err := audit(os.Args[1])
 	if err != nil {
@@ -50,40 +58,51 @@ func audit(record string) ([]string, error) {
 		return nil, fmt.Errorf("open the record of the run: %w", err)
 	}
 	defer file.Close()
-	return judge(file)
+	v := verdict{written: map[string]excerpt{}}
+	err = events.Read(file, v.add)
+	return v.finish(), err
 }
 
-func judge(record io.Reader) ([]string, error) {
-	var faults []string
-	ran := 0
-	written := map[string]excerpt{} // of the tests that have not ended
-	err := events.Read(record, func(e events.Event) {
-		if e.Test == "" {
-			if e.Action == events.Fail {
-				faults = append(faults, failedPackage(e.Package, written))
-			}
-			return // a package without tests "skips" as well
+// verdict collects the outcomes of a run.
+type verdict struct {
+	short          bool // tests may skip because of -short
+	passed, failed int
+	faults         []string
+	written        map[string]excerpt // of the tests that have not ended
+}
+
+func (v *verdict) add(e events.Event) {
+	if e.Test == "" {
+		if e.Action == events.Fail {
+			v.faults = append(v.faults, failedPackage(e.Package, v.written))
 		}
-		test := e.Package + " " + e.Test
-		output := written[test]
-		switch e.Action {
-		case events.Output:
-			output.add(e.Output)
-			written[test] = output
-		case events.Pass:
-			ran++
-		case events.Fail:
-			ran++
-			faults = append(faults, test+" failed"+output.String())
-		case events.Skip:
-			faults = append(faults, test+" was skipped; a test that cannot run must fail")
-		}
-		if e.Outcome() {
-			delete(written, test)
-		}
-	})
-	if ran == 0 {
-		faults = append(faults, "no test ran")
+		return // a package without tests "skips" as well
 	}
-	return faults, err
+	test := e.Package + " " + e.Test
+	output := v.written[test]
+	switch e.Action {
+	case events.Output:
+		output.add(e.Output)
+		v.written[test] = output
+	case events.Pass:
+		v.passed++
+	case events.Fail:
+		v.failed++
+		v.faults = append(v.faults, test+" failed"+output.String())
+	case events.Skip:
+		if !v.short || !strings.Contains(output.String(), shortSkip) {
+			v.faults = append(v.faults, test+" was skipped; a test that cannot run must fail")
+		}
+	}
+	if e.Outcome() {
+		delete(v.written, test)
+	}
+}
+
+// finish returns the faults, once the last event has been added.
+func (v *verdict) finish() []string {
+	if v.passed+v.failed == 0 {
+		v.faults = append(v.faults, "no test ran")
+	}
+	return v.faults
 }

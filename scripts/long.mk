@@ -1,0 +1,157 @@
+# The long runs, the benchmarks and the release. The Makefile includes this file.
+#
+#   COUNT=…    how often test-virtual runs each test (50)
+#   SECONDS=…  how long simulate, soak and each test of fuzz run, and, if given, each run of
+#              bench-cluster
+#   TOPOLOGY=… the servers of soak: single, sentinel or cluster
+#   SEED=…     repeats the faults of a run of soak, or the input of random and spring
+#   REPLICAS=… how many replicas must have each lock of Go in soak; default: as in Redisson
+#   PLANNED=1  the servers of soak get planned work alone, after which no overlap is excused
+#   SERVERS=…  the releases of maintenance (7.0.15,8.8.0,valkey-9.1.0)
+#   PROCEDURES=… a regular expression for those of maintenance; ARGS=-redisson measures Redisson
+#   PAIRS=…    how often endurance takes and releases a lock (10000000)
+#   HOLDS=…    how many locks bench-cluster holds (100000)
+#   VERSION=…  the version that release makes, or that upgrade records, such as v0.1.0
+
+COUNT ?= 50
+SECONDS ?= 30
+TOPOLOGY ?= single
+SEED ?=
+REPLICAS ?=
+PAIRS ?= 10000000
+# Only from the command line: many environments have a VERSION of their own.
+VERSION :=
+
+.PHONY: test-long random test-virtual contract contract-docker other-servers tool-scan \
+	interop spring matrix simulate mutants mutants-check soak maintenance endurance fuzz bench \
+	bench-quick bench-guard bench-fleet bench-cluster bench-page api-record upgrade release pins
+
+test-long: export REDLATCH_LONG = 1
+test-long: ## what make test-all shortens, at its full size and all with the race detector
+	@scripts/setup.sh go cc redis conda
+	@$(call tested,.,long,$(TESTFLAGS) $(filter-out ./test/docs,$(WITHOUT_RACE)) $$(scripts/packages-with.sh 'size[.]Of'))
+	@$(call tested,test/thirdparty,long-miniredis,$(TESTFLAGS) ./miniredis)
+
+random: ## run the tests that draw their input with a new seed, or with SEED=n
+	@scripts/setup.sh go cc redis conda java maven
+	@seed=$(or $(SEED),$$((RANDOM * 32768 + RANDOM + 1))); echo "random: SEED=$$seed repeats this input"; \
+	export REDLATCH_SEED=$$seed RAPID_SEED=$$seed; \
+	$(call tested,.,random,$(TESTFLAGS) $$(scripts/packages-with.sh 'rapid[.]Check|seed[.]Of'))
+
+# The folders, in all modules, with tests on the virtual clock. Such a test can still fail by chance,
+# since the order of goroutines differs from run to run. make simulate repeats test/sim.
+VIRTUAL = $(sort $(dir $(shell git grep -lE 'synctest[.]Test|fixture[.](Virtual|EachFault)|locktest[.]Run' -- '*_test.go' \
+	':!test/sim' ':!test/smoke' ':!test/servers' ':!test/thirdparty' ':!internal/testkit/container')))
+test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder for one package
+	@status=0; for folder in $(or $(ARGS),$(VIRTUAL)); do \
+		go -C $$folder test -short -tags extras -vet=off -count=$(COUNT) -timeout 3h . || status=1; \
+	done; exit $$status
+
+# The promises about time run on the real clock here. With the race detector and four packages at
+# a time, the tests take the processors from each other, and miss their bounds.
+contract: ## test every kind of lock on every topology; make test-all runs some of these
+	@scripts/setup.sh go cc redis postgres
+	@$(call tested,test/thirdparty,postgres,-count=1 -tags extras,contract ./postgres)
+	@$(call tested,.,contract,$(NORACE) -p 2 -timeout 60m -tags extras,contract -run Contract $(ARGS) \
+		./rlock ./fairlock ./rwlock ./fencedlock ./multilock ./embedded)
+
+contract-docker: ## the same on a Redis in a container; needs Docker; REDLATCH_TEST_IMAGE=… for another image
+	@go -C internal/testkit/container test -race -count=1 -timeout 60m $(ARGS) .
+
+other-servers: export REDLATCH_KVROCKS = $(abspath $(BUILD))/other-servers/bin/kvrocks
+other-servers: export REDLATCH_LUA54 = $(abspath $(BUILD))/other-servers/bin/lua
+other-servers: ## the contract on Kvrocks, and every script under Lua 5.4
+	@scripts/setup.sh go redis conda
+	@[ -x "$$REDLATCH_KVROCKS" ] || "$$(command -v micromamba || command -v mamba || command -v conda)" create --yes --quiet \
+		--prefix $(abspath $(BUILD))/other-servers --override-channels --channel conda-forge kvrocks=2.14 lua=5.4
+	@go test -count=1 -p 1 -vet=off -timeout 60m -tags extras,servers $(ARGS) ./test/servers ./lua
+
+tool-scan: ## find 10 000 locks among 1 000 000 keys, and show what that costs the server
+	@scripts/setup.sh go redis
+	@REDLATCH_KEYS=1000000 go test -count=1 -v -run ManyKeys ./cmd/redlatch
+
+interop: ## test Go and a real Redisson on one Redis, on a cluster and with Sentinel
+	@scripts/setup.sh go cc redis java maven
+	@$(call tested,.,interop,$(TESTFLAGS) -timeout 90m -tags extras,interop $(ARGS) ./interop/...)
+
+spring: ## compare the reading of files with Spring Boot 2.7 to 4.1; ARGS="-services n" for each release
+	@scripts/setup.sh go java maven
+	@REDLATCH_SEED=$(SEED) nice go test -count=1 -v -timeout 60m -tags extras,spring ./interop/spring $(ARGS)
+
+matrix: ## test many releases of Redisson and servers; writes docs/compatibility.md; 15 minutes; ARGS=-all for the whole grid
+	@scripts/setup.sh go cc redis java maven
+	@mkdir -p $(BUILD)
+	@go -C tools run ./matrix -out ../docs/compatibility.md $(ARGS)
+
+simulate: ## run random schedules of the simulation for SECONDS=n, with a virtual clock
+	@scripts/simulate.sh "$(SECONDS)"
+
+mutants: ## take out one safety rule after the other, and print which test finds it; ARGS="-rule latch" for some
+	@scripts/setup.sh go cc redis
+	@scripts/simulation-std.sh
+	@go -C tools run ./mutants $(ARGS)
+
+mutants-check: ## check that each rule of mutants still fits to the code; takes seconds
+	@go -C tools run ./mutants -check
+
+soak: ## Go and Java while things break, for SECONDS=n on TOPOLOGY=single, sentinel or cluster
+	@scripts/setup.sh go redis java maven
+	@mkdir -p $(BUILD) && rm -rf $(BUILD)/_artifacts
+	@REDLATCH_SOAK_SECONDS=$(SECONDS) REDLATCH_SOAK_TOPOLOGY=$(TOPOLOGY) REDLATCH_SEED=$(SEED) REDLATCH_SOAK_REPLICAS=$(REPLICAS) \
+		REDLATCH_SOAK_PLANNED=$(PLANNED) \
+		go test -count=1 -v -timeout $$((2 * $(SECONDS) + 600))s -run ThroughFaults \
+		-artifacts -outputdir $(abspath $(BUILD)) ./test/soak
+
+# The procedures mostly wait for their servers, so many run side by side.
+maintenance: ## failovers, restarts and reshards under load; 10 minutes, or less with SERVERS=… PROCEDURES=…
+	@scripts/setup.sh go redis conda haproxy $(if $(findstring -redisson,$(ARGS)),java maven)
+	@rm -rf $(BUILD)/maintenance
+	@go -C test/maintenance test -count=1 -tags extras,maintenance -timeout 60m -parallel 16 -run EachProcedure \
+		-logs $(abspath $(BUILD))/maintenance $(if $(SERVERS),-servers '$(SERVERS)') -procedures '$(PROCEDURES)' $(ARGS)
+
+endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual clock, 10000 waiters: nothing may grow
+	@scripts/setup.sh go redis
+	@REDLATCH_ENDURANCE_PAIRS=$(PAIRS) go test -count=1 -v -timeout 4h -run 'NothingGrows|ThousandsOfWaiters|LargestHolds' ./test/cost ./embedded
+
+fuzz: ## run every fuzz test for SECONDS=n each
+	@scripts/fuzz.sh "$(SECONDS)"
+
+bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 12 minutes
+	@scripts/setup.sh go redis java maven
+	@go -C bench run ./compare -write ../docs $(ARGS)
+
+bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS=-h for flags
+	@scripts/setup.sh go redis java maven
+	@go -C bench run ./compare -rounds 3 -warm-up 4s -short $(ARGS)
+
+bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.md, beside the raw scripts
+	@scripts/setup.sh go redis
+	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
+
+bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 7 minutes
+	@scripts/setup.sh go redis java maven
+	@status=0; go -C bench run ./fleet $(or $(ARGS),-write ../docs) || status=$$?; \
+	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write ../docs || status=$$?;) \
+	exit $$status
+
+CLUSTER_ARGS = $(strip $(if $(HOLDS),-holds $(HOLDS)) $(if $(filter-out file,$(origin SECONDS)),-seconds $(SECONDS)) $(ARGS))
+bench-cluster: ## compare with Redisson on clusters; writes to docs/benchmarks.md unless there are HOLDS=n, SECONDS=n or ARGS; 8 minutes
+	@scripts/setup.sh go redis java maven
+	@go -C bench run ./cluster $(or $(CLUSTER_ARGS),-write ../docs)
+
+bench-page: ## write docs/benchmarks.md again from the raw results; measures nothing
+	@for program in compare fleet cluster; do go -C bench run ./$$program -render ../docs; done
+	@[ ! -f docs/benchmarks/fleet-sharded.json ] || go -C bench run ./fleet -cluster sharded -render ../docs
+
+api-record: ## for a release: add what is new to the files in api; it never removes a line
+	@go -C tools run ./api -record
+
+upgrade: ## test a program built on each release beside one built on the working tree; VERSION=… also records that
+	@scripts/setup.sh go redis
+	@go test -count=1 -timeout 30m -tags extras,upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
+
+release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
+	@scripts/release.sh "$${VERSION:-}"
+
+pins: ## make the modules in observe and adapters require the core of HEAD; commit the result
+	@scripts/pins.sh

@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# Runs the tests of `make test`, which need only Go, redis-server, a JDK and Maven. It uses no race
+# detector and no other module, so that it can reuse what `go run ./cmd/redlatch demo` has compiled.
+# The whole output of the tests goes to .build/smoke.json. It must work with macOS's bash 3.2.
+
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+readonly no_unit_tests='/redlatch/(cmd|examples|interop|test|internal/testkit)(/|$)'
+readonly topics=': (exclusion( at 3 permits)?|values in common exclude.*|a waiter is woken by the (message|release)|the last count wakes all waiters)$'
+readonly failover='^TestInteropFailover$/^sentinel$/^both$'
+
+# No cached results: the cache does not know about servers.
+go_test() { go test -json -count=1 -vet=off -timeout 30m "$@"; }
+
+# All steps run even after a failure, so that the count is complete.
+steps() {
+  local status=0 units
+  echo "[1/3] The library's unit tests"
+  units=$(go list ./... | grep -vE "$no_unit_tests")
+  # shellcheck disable=SC2086 # one word for each package
+  go_test -short $units || status=1
+  echo "[2/3] Every kind of lock, and permits, on a server, on a cluster and with Sentinel"
+  go_test ./test/smoke || status=1
+  echo "[3/3] Every kind beside Redisson in a JVM, and a failover (Maven downloads Redisson once)"
+  REDLATCH_TOPICS=$topics go_test -run "^TestInterop\$|$failover" ./interop || status=1
+  return "$status"
+}
+
+if ! scripts/setup.sh go redis java maven; then
+  echo "setup: \"make test-quick\" runs the tests that need only Go" >&2
+  exit 1
+fi
+mkdir -p .build
+go -C tools build -o ../.build/testaudit ./testaudit
+steps | tee .build/smoke.json | .build/testaudit -follow
