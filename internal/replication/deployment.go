@@ -35,6 +35,8 @@ type Membership struct {
 	Silent map[string]bool // those of them that have not answered the scan
 	// Size is how many voters there are, also those that nobody can ask.
 	Size int
+	// Forgettable is how many of them are silent sentinels that SENTINEL RESET would take off.
+	Forgettable int
 	// Replaced says that the voters name another master, which this client can't reach.
 	Replaced bool
 }

@@ -26,10 +26,12 @@ type unreplicatedError struct {
 var (
 	errFailover error = &unreplicatedError{"a failover is under way", true}
 	errPromoted error = &unreplicatedError{"a replica has become a master", true}
-	errUnbacked error = &unreplicatedError{why: "a replica does not answer, and no majority confirms the master " +
-		"(sentinels that were removed count until SENTINEL RESET)"}
-	errSilent error = &unreplicatedError{why: "the master has lost its replica, which does not say what has become of it"}
+	errUnbacked error = &unreplicatedError{why: "a replica does not answer, and no majority confirms the master"}
+	errSilent   error = &unreplicatedError{why: "the master has lost its replica, which does not say what has become of it"}
 )
+
+// errOutnumbered is errUnbacked where the sentinels that are alive would be enough by themselves.
+var errOutnumbered = fmt.Errorf("%w (sentinels that were removed count until SENTINEL RESET)", errUnbacked)
 
 func (e *unreplicatedError) Error() string { return ErrNotReplicated.Error() + ": " + e.why }
 func (e *unreplicatedError) Unwrap() error { return ErrNotReplicated }

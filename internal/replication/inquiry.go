@@ -123,7 +123,7 @@ func (m *Master) beginRound() (questions []question) {
 			continue
 		}
 		q := question{make(chan struct{}), m.answerWithin()}
-		if in.late[p] || t.membership.Silent[p.address] {
+		if in.late[p] || t.membership.Silent[p.address] || !p.voter && t.isLongGone(p.address) {
 			q.within = silentAgain
 		}
 		in.open[p], questions = true, append(questions, q)

@@ -62,6 +62,15 @@ func (c *replicaSet) mayHaveAlias(p layout.Peer) bool {
 		slices.ContainsFunc(c.info.Replicas, func(r layout.Replica) bool { return isName(r.Address) })
 }
 
+// isLongGone says whether the peer at an address is only a memory of the sentinels: all of them
+// take it for down, and the master has not listed it. Its answer is not worth a wait. It is still
+// expected until the master is backed, see forget.
+func (c *replicaSet) isLongGone(address string) bool {
+	return c.membership.Mode == config.ModeSentinel && !slices.ContainsFunc(c.membership.Peers, func(p layout.Peer) bool {
+		return p.Address == address && (!p.Down || c.seen[p.Announced])
+	})
+}
+
 func isName(address string) bool {
 	_, err := netip.ParseAddrPort(address)
 	return err != nil

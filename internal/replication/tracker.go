@@ -96,7 +96,7 @@ func (t *tracker) judge(now time.Time, w write) (state, error) {
 	}
 	switch {
 	case last.number < d.round, now.Sub(last.began) >= roundLasts, !t.halfHaveHeard(now, d.since):
-		return doubted, errUnbacked
+		return doubted, t.whyUnbacked(now)
 	case w.leaseEnds.IsZero() && t.waitsForDropped(now):
 		return backed, errSilent
 	default:
@@ -136,9 +136,22 @@ func (t *tracker) failover(now time.Time, w write) error {
 	return nil
 }
 
-// halfHaveHeard says whether half of the voters have heard from the master lately, and since a
-// time. One that does not answer this client counts if such a voter has heard from it.
+// whyUnbacked names SENTINEL RESET only if that command would let writes count.
+func (t *tracker) whyUnbacked(now time.Time) error {
+	enoughFor := 2 * t.countBackers(now, time.Time{})
+	if m := t.membership; enoughFor < m.Size && enoughFor >= m.Size-m.Forgettable {
+		return errOutnumbered
+	}
+	return errUnbacked
+}
+
 func (t *tracker) halfHaveHeard(now, since time.Time) bool {
+	return 2*t.countBackers(now, since) >= t.membership.Size
+}
+
+// countBackers counts the voters that have heard from the master lately, and since a time. A voter
+// that does not answer this client counts if such a voter has heard from it.
+func (t *tracker) countBackers(now, since time.Time) int {
 	since = later(since, now.Add(-backingLasts))
 	backers := make(map[string]bool)
 	for _, v := range t.votes {
@@ -152,7 +165,7 @@ func (t *tracker) halfHaveHeard(now, since time.Time) bool {
 			}
 		}
 	}
-	return 2*len(backers) >= t.membership.Size
+	return len(backers)
 }
 
 func (t *tracker) hasAnswered(voter string, since time.Time) bool {

@@ -12,14 +12,5 @@ import (
 func (t *Topology) CountSentinels(ctx context.Context) (alive, voters int, err error) {
 	r := t.membership.Load()
 	views, err := gather(ctx, t.cfg.Timeout, t.nodesAt(r.Voters, asSentinel), t.sentinelView, func([]layout.View) bool { return false })
-	living, voters := make(map[string]bool), r.Size
-	for _, v := range layout.Related(r.evidence, views) {
-		living[v.By], voters = true, max(voters, len(v.Servers))
-		for id := range v.Servers {
-			if _, heard := v.Heard[id]; heard {
-				living[id] = true
-			}
-		}
-	}
-	return min(len(living), voters), voters, err
+	return min(len(layout.LivingSentinels(layout.Related(r.evidence, views))), r.Size), r.Size, err
 }

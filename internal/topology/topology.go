@@ -52,8 +52,8 @@ type Topology struct {
 	shardsAsked   time.Time          // when all of them were asked last
 	otherModeOf   soleMaster         // who has answered probeOtherMode last
 	otherModeOpen otherModeProbe     // whose answer no scan has taken yet
-	sentinels     int                // the most that were seen lately,
-	sentinelsSeen time.Time          // and when
+
+	sentinels layout.SentinelCount
 
 	// mu guards the rest. It is never held over network I/O.
 	mu          sync.Mutex

@@ -15,10 +15,6 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// votersRemembered is for how long the largest number of sentinels counts. One that has restarted
-// on the side of a minority knows no others. But an operator can also remove some.
-const votersRemembered = 5 * time.Minute
-
 // membership is a master's membership, and what is needed to read a vote on it. It never changes.
 type membership struct {
 	replication.Membership
@@ -61,14 +57,14 @@ func (t *Topology) voters(e *layout.Evidence, views []layout.View) replication.M
 	}
 	seeds := slices.Compact(slices.Sorted(slices.Values(t.seeds())))
 	r.Voters = slices.Concat(seeds, slices.Sorted(maps.Values(e.Servers)))
-	size := len(seeds)
-	for _, v := range views {
-		size = max(size, len(v.Servers))
+	t.sentinels = t.sentinels.Next(time.Now(), views, len(seeds))
+	r.Size, r.Forgettable = t.sentinels.Voters, t.sentinels.Forgettable
+	for _, address := range e.Servers {
+		r.Silent[address] = true
 	}
-	if size >= t.sentinels || len(views) > 0 && time.Since(t.sentinelsSeen) > votersRemembered {
-		t.sentinels, t.sentinelsSeen = size, time.Now()
+	for id := range layout.LivingSentinels(views) { // it can have the address of a dead sentinel
+		delete(r.Silent, e.Servers[id])
 	}
-	r.Size = t.sentinels
 	for _, address := range seeds {
 		r.Silent[address] = !slices.ContainsFunc(views, func(v layout.View) bool { return v.At == address })
 	}

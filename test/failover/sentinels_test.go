@@ -41,6 +41,8 @@ type scriptedSentinel struct {
 	unreachable bool      // for clients and for the other sentinels
 	firewalled  bool      // new connections of clients hang
 	lostMaster  time.Time // when it heard from its master last; zero: it still does
+
+	deleted map[string][]any // further entries of SENTINELS and REPLICAS
 }
 
 // silence is how many milliseconds ago the master answered. A sentinel pings it every second.
@@ -114,7 +116,7 @@ func (w *watched) answer(self int, addresses [3]string, subcommand string) any {
 		host, port, _ := net.SplitHostPort(address)
 		return append([]any{"ip", host, "port", port}, more...)
 	}
-	described, flags, list := s.master, "master", []any{}
+	described, flags, list := s.master, "master", append([]any{}, s.deleted[subcommand]...)
 	if s.leads {
 		described, flags = w.old, "master,failover_in_progress"
 	}

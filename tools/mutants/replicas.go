@@ -65,7 +65,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: half of the voters are needed", "internal/replication/tracker.go",
-		"2*len(backers)", "OUT || 2*len(backers)",
+		"2*t.countBackers(now, since)", "OUT || 2*t.countBackers(now, since)",
 	},
 	{
 		"replicas: half of the voters are enough", "internal/replication/tracker.go",
@@ -73,7 +73,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a vote is from after the replica went missing", "internal/replication/tracker.go",
-		"since time.Time) bool {\n\tsince =", "since time.Time) bool {\nif OUT {\nsince = time.Time{}\n}\nsince =",
+		"since time.Time) int {\n\tsince =", "since time.Time) int {\nif OUT {\nsince = time.Time{}\n}\nsince =",
 	},
 	{
 		"replicas: a vote grows old", "internal/replication/tracker.go",
@@ -216,8 +216,16 @@ var replicaRules = []rule{
 		"!s.Servers.Replicates() {", "OUT || !s.Servers.Replicates() {",
 	},
 	{
-		"replicas: each configured sentinel is a voter", "internal/topology/voters.go",
-		"size := len(seeds)", "size := len(seeds)\nif OUT {\nsize = 1\n}",
+		"replicas: each configured sentinel is a voter", "internal/layout/sentinels.go",
+		"if len(views) == 0 {", "if OUT {\nconfigured = 1\n}\nif len(views) == 0 {",
+	},
+	{
+		"replicas: the number of sentinels outlasts a reset", "internal/layout/sentinels.go",
+		"case c.confirmed.IsZero(),", "case OUT, c.confirmed.IsZero(),",
+	},
+	{
+		"replicas: a silent sentinel is a voter", "internal/layout/sentinels.go",
+		"switch anew :=", "if OUT {\nsmallest = 0\n}\nswitch anew :=",
 	},
 }
 
@@ -236,6 +244,8 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a round grows old":                                     {"internal/replication", "TestHalfOfTheVotersBackAMaster"},
 	"replicas: half of the voters are enough":                         {"internal/replication", "TestHalfOfTheVotersBackAMaster"},
 	"replicas: a vote is from after the replica went missing":         {"internal/replication", "TestHalfOfTheVotersBackAMaster"},
+	"replicas: the number of sentinels outlasts a reset":              {"internal/layout", "TestSentinelCount_FollowsTheLivingSentinels"},
+	"replicas: a silent sentinel is a voter":                          {"internal/layout", "TestSentinelCount_FollowsTheLivingSentinels"},
 	"replicas: a vote grows old":                                      {"internal/replication", "TestHalfOfTheVotersBackAMaster"},
 	"replicas: a voter speaks for those that it hears":                {"internal/replication", "TestHalfOfTheVotersBackAMaster"},
 	"replicas: a voter's own word goes first":                         {"internal/replication", "TestHalfOfTheVotersBackAMaster"},
