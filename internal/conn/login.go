@@ -132,13 +132,8 @@ func (l *login) planLocked(expires time.Time) {
 // expires, and the next attempt follows soon.
 func (l *login) repeat() {
 	c, err := l.ask()
-	l.mu.Lock()
-	conns := slices.Collect(maps.Keys(l.conns))
-	l.mu.Unlock()
-	for _, conn := range conns {
-		if err == nil {
-			err = l.authenticate(conn, c)
-		}
+	if err == nil {
+		err = l.authenticateAll(c)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,6 +148,26 @@ func (l *login) repeat() {
 	}
 	l.expires = time.Time{}
 	l.planLocked(expires)
+}
+
+// authenticateAll returns the refusal of the connection for requests. A subscribed connection gets
+// one attempt only, because some servers refuse each AUTH there. If the server closes such a
+// connection when its log-in expires, the subscriber connects again with new credentials.
+func (l *login) authenticateAll(c config.Credentials) error {
+	l.mu.Lock()
+	conns := slices.Collect(maps.Keys(l.conns))
+	l.mu.Unlock()
+	for _, conn := range conns {
+		err := l.authenticate(conn, c)
+		if err == nil {
+			continue
+		}
+		if _, forRequests := conn.(rueidis.Client); forRequests {
+			return err
+		}
+		l.log.Debug("a subscribed connection keeps its old log-in", "server", l.server.Address, "error", err)
+	}
+	return nil
 }
 
 func (l *login) authenticate(conn loggedIn, c config.Credentials) error {
