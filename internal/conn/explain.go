@@ -31,6 +31,10 @@ func Explain(err error) error {
 	return err
 }
 
+// schemeAdvice is for TLS at one side only. A server then closes the connection, stays silent, or
+// sends bytes that the client can't read.
+const schemeAdvice = "if the port expects TLS, use rediss://, and if it does not, use redis://"
+
 func explainReply(err error) error {
 	r := reply.Of(err)
 	switch r.Kind {
@@ -55,16 +59,16 @@ func explainReply(err error) error {
 	case explainTLS(err) != nil:
 		return explainTLS(err)
 	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):
-		return fmt.Errorf("no answer in time; is this a Redis server, with TLS as configured?: %w", err)
+		return fmt.Errorf("no answer in time; check that this is a Redis server; %s: %w", schemeAdvice, err)
 	case NotSent(err), r.Is(), errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, io.EOF), errors.As(err, &op): // it broke
-		return fmt.Errorf("the connection was closed without an answer of a Redis server; if this is a proxy, check that a server "+
-			"is up behind it, and that it knows HELLO and SUBSCRIBE; else TLS may be on at one side only, "+
-			"or the server demands a client certificate; check TLS.Certificates: %w", err)
+		return fmt.Errorf("the connection was closed without an answer of a Redis server; %s; "+
+			"if this is a proxy, check that a server is up behind it, and that it knows HELLO and SUBSCRIBE; "+
+			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice, err)
 	default:
-		return fmt.Errorf("the answer is not that of a Redis server (or TLS is on at one side only, "+
-			"or the server demands a client certificate; check TLS.Certificates): %w", err)
+		return fmt.Errorf("the answer is not that of a Redis server; %s; "+
+			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice, err)
 	}
 }
 

@@ -47,3 +47,11 @@ func TestTLSWithClientCertificates(t *testing.T) {
 		require.ErrorContains(t, fixture.OpenRefused(t, with(refusal.change)), refusal.says, name)
 	}
 }
+
+func TestTLS_AtOneSideOnlySuggestsTheOtherScheme(t *testing.T) {
+	t.Parallel()
+	encrypted, plain := redistest.Start(t, redistest.WithTLS()), redistest.Start(t)
+	cfg := config.Config{Servers: config.Single("redis://" + encrypted.Addr())}
+	require.ErrorContains(t, fixture.OpenRefused(t, cfg), "if the port expects TLS, use rediss://")
+	require.ErrorContains(t, fixture.OpenRefused(t, impatient("rediss://"+plain.Addr())), "if it does not, use redis://")
+}
