@@ -33,6 +33,17 @@ var (
 	certReqs  = map[string]string{"none": no, "optional": yes, "required": yes}
 )
 
+// WithRESP2 returns the same servers as if their addresses had protocol=2: the client speaks RESP2,
+// and does not try RESP3. It has no effect on External and on the zero Servers.
+func (s Servers) WithRESP2() Servers {
+	if s.t == nil || s.t.mode == ModeExternal {
+		return s
+	}
+	t := *s.t
+	t.said.protocol = "2"
+	return Servers{&t}
+}
+
 // setQuery reads what follows the "?". Its errors show no value. Nor do they show a name after a
 // password, which could be the rest of a password with an "&".
 func (e *endpoint) setQuery(text string) *FieldError {

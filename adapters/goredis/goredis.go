@@ -37,8 +37,8 @@ type Source interface {
 // *redis.Ring, which moves keys to another server while one is down.
 //
 // Config takes over addresses, TLS, Dialer, user, password, the functions that return these,
-// AuthEmptyPassword, and the database. All other settings have Redlatch's defaults. As in go-redis,
-// a Dialer must do the TLS itself: TLSConfig has no effect beside one.
+// AuthEmptyPassword, Protocol, and the database. All other settings have Redlatch's defaults. As in
+// go-redis, a Dialer must do the TLS itself: TLSConfig has no effect beside one.
 //
 // OnConnect, NewClient and ClusterSlots are errors, because such a function can lead to another
 // server, database or user, and so to other locks. If yours does not, pass a copy of the options
@@ -102,7 +102,7 @@ func single(o *redis.Options) (config.Config, error) {
 	}
 	return login{
 		o.Username, o.Password, o.AuthEmptyPassword, o.CredentialsProvider, o.CredentialsProviderContext, o.StreamingCredentialsProvider, o.TLSConfig,
-	}.config(config.Config{Servers: config.Single(address), Database: o.DB, Dialer: o.Dialer})
+	}.config(config.Config{Servers: speaking(o.Protocol, config.Single(address)), Database: o.DB, Dialer: o.Dialer})
 }
 
 func cluster(o *redis.ClusterOptions) (config.Config, error) {
@@ -118,18 +118,27 @@ func cluster(o *redis.ClusterOptions) (config.Config, error) {
 	}
 	return login{
 		o.Username, o.Password, o.AuthEmptyPassword, o.CredentialsProvider, o.CredentialsProviderContext, o.StreamingCredentialsProvider, o.TLSConfig,
-	}.config(config.Config{Servers: config.Cluster(local(o.Addrs...)...), Dialer: o.Dialer})
+	}.config(config.Config{Servers: speaking(o.Protocol, config.Cluster(local(o.Addrs...)...)), Dialer: o.Dialer})
 }
 
 func failover(o *redis.FailoverOptions) (config.Config, error) {
 	if o.OnConnect != nil {
 		return config.Config{}, refusedHook("OnConnect")
 	}
-	cfg := config.Config{Servers: config.Sentinel(o.MasterName, local(o.SentinelAddrs...)...), Database: o.DB, Dialer: o.Dialer}
+	servers := speaking(o.Protocol, config.Sentinel(o.MasterName, local(o.SentinelAddrs...)...))
+	cfg := config.Config{Servers: servers, Database: o.DB, Dialer: o.Dialer}
 	cfg.SentinelUsername, cfg.SentinelPassword = sentUser(o.SentinelUsername, o.SentinelPassword, o.SentinelAuthEmptyPassword), o.SentinelPassword
 	return login{
 		o.Username, o.Password, o.AuthEmptyPassword, o.CredentialsProvider, o.CredentialsProviderContext, o.StreamingCredentialsProvider, o.TLSConfig,
 	}.config(cfg)
+}
+
+// speaking keeps Protocol 2, which programs set for servers and proxies that fail with RESP3.
+func speaking(protocol int, servers config.Servers) config.Servers {
+	if protocol == 2 {
+		return servers.WithRESP2()
+	}
+	return servers
 }
 
 // fileOf is the source file of a function. Closures can't be compared, and their names and

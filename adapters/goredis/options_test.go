@@ -20,12 +20,12 @@ import (
 // neither which server has a key nor who logs in there.
 const (
 	followed = `Network Addr Addrs IsClusterMode MasterName SentinelAddrs DB Dialer TLSConfig Username Password AuthEmptyPassword
-		CredentialsProvider CredentialsProviderContext SentinelUsername SentinelPassword SentinelAuthEmptyPassword`
+		CredentialsProvider CredentialsProviderContext SentinelUsername SentinelPassword SentinelAuthEmptyPassword Protocol`
 	refused   = `OnConnect NewClient ClusterSlots StreamingCredentialsProvider`
 	unrelated = `ReadOnly ReplicaOnly UseDisconnectedReplicas RouteByLatency RouteByLatencyTolerance RouteRandomly
 		MaxRedirects DisableRoutingPolicies ShardPicker ClusterStateReloadInterval CommandMetadata FailingTimeoutSeconds
 		NodeAddress MaintNotificationsConfig PushNotificationProcessor OTelRecorder Limiter
-		ClientName DisableIndentity DisableIdentity IdentitySuffix Protocol UnstableResp3
+		ClientName DisableIndentity DisableIdentity IdentitySuffix UnstableResp3
 		MaxRetries MinRetryBackoff MaxRetryBackoff DialTimeout DialerRetries DialerRetryTimeout DialerRetryBackoff
 		ReadTimeout WriteTimeout ContextTimeoutEnabled ReadBufferSize WriteBufferSize AutoPipelineOptions
 		PipelineReadBufferSize PipelineWriteBufferSize PipelinePoolSize PipelineMinIdleConns
@@ -100,4 +100,21 @@ func TestAUserWithoutAPasswordLogsInOnlyWithAuthEmptyPassword(t *testing.T) {
 		o.SentinelAddrs = append(o.SentinelAddrs, sentinel.Addr())
 	}
 	works(t, o)
+}
+
+func TestProtocol_IsTakenOver(t *testing.T) {
+	t.Parallel()
+	addresses := []string{"127.0.0.1:1", "127.0.0.1:2"}
+	for _, protocol := range []int{0, 2, 3} {
+		for _, o := range []any{
+			&redis.Options{Protocol: protocol},
+			&redis.ClusterOptions{Protocol: protocol, Addrs: addresses},
+			&redis.FailoverOptions{Protocol: protocol, MasterName: "orders", SentinelAddrs: addresses},
+			&redis.UniversalOptions{Protocol: protocol, Addrs: addresses},
+		} {
+			cfg, err := goredis.Config(o)
+			require.NoError(t, err)
+			require.Equal(t, protocol == 2, cfg.Servers.RESP2(), "%T with %d", o, protocol)
+		}
+	}
 }

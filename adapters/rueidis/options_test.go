@@ -18,13 +18,13 @@ import (
 // mode, and ShuffleInit in the order of the addresses. The unrelated ones change neither which
 // server has a key nor who logs in there.
 const (
-	followed = `InitAddress TLSConfig Username Password AuthCredentialsFn SelectDB ForceSingleClient ShuffleInit
+	followed = `InitAddress TLSConfig Username Password AuthCredentialsFn SelectDB ForceSingleClient ShuffleInit AlwaysRESP2
 		Sentinel.MasterSet Sentinel.TLSConfig Sentinel.Username Sentinel.Password`
 	refused = `DialFn DialCtxFn Dialer.Resolver Dialer.LocalAddr Sentinel.Dialer.Resolver Sentinel.Dialer.LocalAddr
 		Standalone.EnableRedirect`
 	unrelated = `SendToReplicas ReplicaSelector ReadNodeSelector ReplicaOnly Standalone.ReplicaAddress EnableReplicaAZInfo AZFromInfo
 		NewCacheStoreFn OnInvalidations ClientTrackingOptions CacheSizeEachConn DisableCache
-		ClientName ClientSetInfo ClientNoTouch ClientNoEvict AlwaysRESP2 Sentinel.ClientName Sentinel.TopologyRefreshInterval
+		ClientName ClientSetInfo ClientNoTouch ClientNoEvict Sentinel.ClientName Sentinel.TopologyRefreshInterval
 		RetryDelay DisableRetry RingScaleEachConn ReadBufferEachConn WriteBufferEachConn BlockingPoolCleanup BlockingPoolMinSize
 		BlockingPoolSize BlockingPipeline PipelineMultiplex ConnWriteTimeout ConnLifetime MaxFlushDelay DisableTCPNoDelay
 		DisableAutoPipelining AlwaysPipelining ClusterOption.ShardsRefreshInterval ClusterOption.MaxMovedRedirections

@@ -19,9 +19,10 @@ import (
 )
 
 // Config returns the settings for the servers of a client, which was made with these options. It
-// takes over addresses, TLS, user, password, AuthCredentialsFn, and the database. All other
-// settings have Redlatch's defaults. Options that change where connections lead, or where they come
-// from, are errors: DialFn, DialCtxFn, the Resolver or LocalAddr of a Dialer, and EnableRedirect.
+// takes over addresses, TLS, user, password, AuthCredentialsFn, AlwaysRESP2, and the database. All
+// other settings have Redlatch's defaults. Options that change where connections lead, or where
+// they come from, are errors: DialFn, DialCtxFn, the Resolver or LocalAddr of a Dialer, and
+// EnableRedirect.
 func Config(client rueidis.Client, o rueidis.ClientOption) (config.Config, error) {
 	if err := refuse(o); err != nil {
 		return config.Config{}, err
@@ -48,6 +49,9 @@ func Config(client rueidis.Client, o rueidis.ClientOption) (config.Config, error
 		cfg.Servers = config.Single(addresses[0])
 	default:
 		return config.Config{}, fmt.Errorf("rueidis: a client in mode %q can't be taken over; write a config.Config", mode)
+	}
+	if o.AlwaysRESP2 {
+		cfg.Servers = cfg.Servers.WithRESP2()
 	}
 	setCredentials(&cfg, o.AuthCredentialsFn)
 	_, err := cfg.WithDefaults()

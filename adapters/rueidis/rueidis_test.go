@@ -93,3 +93,11 @@ func TestClusterKeepsItsDatabase(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 3, cfg.Database)
 }
+
+func TestAlwaysRESP2_IsTakenOver(t *testing.T) {
+	t.Parallel()
+	addresses := []string{redistest.Start(t).Addr()}
+	for _, resp2 := range []bool{false, true} {
+		require.Equal(t, resp2, works(t, client.ClientOption{InitAddress: addresses, AlwaysRESP2: resp2}).Servers.RESP2())
+	}
+}
