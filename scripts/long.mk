@@ -22,6 +22,9 @@ PAIRS ?= 10000000
 # Only from the command line: many environments have a VERSION of their own.
 VERSION :=
 
+# A plain comma would end an argument of $(call).
+comma := ,
+
 .PHONY: test-long random test-virtual contract contract-docker other-servers tool-scan \
 	interop spring matrix simulate mutants mutants-check soak maintenance endurance fuzz bench \
 	bench-quick bench-guard bench-fleet bench-cluster bench-page api-record upgrade release pins
@@ -51,8 +54,8 @@ test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder
 # a time, the tests take the processors from each other, and miss their bounds.
 contract: ## test every kind of lock on every topology; make test-all runs some of these
 	@scripts/setup.sh go cc redis postgres
-	@$(call tested,test/thirdparty,postgres,-count=1 -tags extras,contract ./postgres)
-	@$(call tested,.,contract,$(NORACE) -p 2 -timeout 60m -tags extras,contract -run Contract $(ARGS) \
+	@$(call tested,test/thirdparty,postgres,-count=1 -tags extras$(comma)contract ./postgres)
+	@$(call tested,.,contract,$(NORACE) -p 2 -timeout 60m -tags extras$(comma)contract -run Contract $(ARGS) \
 		./rlock ./fairlock ./rwlock ./fencedlock ./multilock ./embedded)
 
 contract-docker: ## the same on a Redis in a container; needs Docker; REDLATCH_TEST_IMAGE=… for another image
@@ -72,7 +75,7 @@ tool-scan: ## find 10 000 locks among 1 000 000 keys, and show what that costs t
 
 interop: ## test Go and a real Redisson on one Redis, on a cluster and with Sentinel
 	@scripts/setup.sh go cc redis java maven
-	@$(call tested,.,interop,$(TESTFLAGS) -timeout 90m -tags extras,interop $(ARGS) ./interop/...)
+	@$(call tested,.,interop,$(TESTFLAGS) -timeout 90m -tags extras$(comma)interop $(ARGS) ./interop/...)
 
 spring: ## compare the reading of files with Spring Boot 2.7 to 4.1; ARGS="-services n" for each release
 	@scripts/setup.sh go java maven
