@@ -51,6 +51,7 @@ func counterCallsOn(k lua.CounterKeys, now time.Time, publish string) []request 
 		untyped(lua.PermitsReleaseAll(k, r, permitOut, now, publish)),
 		untyped(lua.PermitsMove(k, r, lua.Move{From: permitOut, To: permitNew, Lease: time.Minute}, now, publish)),
 		untyped(lua.PermitsLease(k, permitOut, now)),
+		untyped(lua.PermitsCheck(k, []string{permitOut}, now)),
 		untyped(lua.PermitsHeld(k, 9, now)),
 		untyped(lua.PermitsRenew(k, []string{permitOut}, time.Minute, now)),
 	}

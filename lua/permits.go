@@ -27,6 +27,7 @@ var (
 	permitsReleaseIDs = named("permits_release_ids")
 	permitsMove       = named("permits_move")
 	permitsLease      = named("permits_lease")
+	permitsCheck      = named("permits_check")
 	permitsHeld       = named("permits_held")
 	permitsRenew      = named("permits_renew")
 )
@@ -89,6 +90,26 @@ func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string
 // PermitsLease reads what is left of the lease of one permit, as Grant.TTL: -1 ms if it never ends.
 func PermitsLease(k CounterKeys, id string, now time.Time) Call[Grant] {
 	return Call[Grant]{permitsLease, []string{k.Counter, k.Permits}, []string{id, epochMillis(now)}, readCount}
+}
+
+// PermitsCheck reads the remaining lease of each hold, which is given by its ids: the time until
+// its first permit ends, or 0 if a permit is gone.
+func PermitsCheck(k CounterKeys, holds []string, now time.Time) Call[[]time.Duration] {
+	read := func(m rueidis.RedisMessage) ([]time.Duration, error) {
+		numbers, err := m.AsIntSlice()
+		if err != nil {
+			return nil, err
+		}
+		if len(numbers) != len(holds) {
+			return nil, fmt.Errorf("the server replied %d leases for %d holds", len(numbers), len(holds))
+		}
+		leases := make([]time.Duration, len(numbers))
+		for i, ms := range numbers {
+			leases[i] = duration(max(ms, 0))
+		}
+		return leases, nil
+	}
+	return Call[[]time.Duration]{permitsCheck, []string{k.Counter, k.Permits}, append([]string{epochMillis(now)}, holds...), read}
 }
 
 // PermitsRenew renews the ids of each hold that has all its permits. A lease of 0 only looks.

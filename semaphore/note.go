@@ -39,7 +39,7 @@ func (w *watchdog) noteRenewals(batches []*batch, apart bool) (calls []lua.Call[
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	for _, b := range batches {
-		if b.lease > 0 && slices.ContainsFunc(b.holds, func(h *hold) bool { return h.noted }) {
+		if slices.ContainsFunc(b.holds, func(h *hold) bool { return h.noted }) {
 			calls = append(calls, lua.RenewNotes(b.keys.Counter, b.lease, apart))
 		}
 	}

@@ -27,7 +27,7 @@ type batch struct {
 // target is what the holds of a batch have in common.
 type target struct {
 	keys   lua.CounterKeys
-	lease  time.Duration // 0: they are only looked for
+	lease  time.Duration // 0: the holds are checked, and not renewed
 	beside time.Duration // see renewal
 }
 
@@ -37,7 +37,7 @@ type target struct {
 // in that request is old by then, so the lease begins by the server's clock alone. If the server is
 // 2 s behind, a JVM with the client's clock ends the permit 2 s early.
 func (t target) lag() time.Duration {
-	if t.beside == forEver || t.lease == 0 {
+	if t.beside == forEver {
 		return -1
 	}
 	return t.beside / 10
@@ -53,22 +53,30 @@ func (t target) trustLocked(h *hold) time.Duration {
 	return trust
 }
 
-// renewAll renews holds in the background. Each lane has a goroutine of its own.
+// renewAll renews or checks holds in the background. Each lane has a goroutine of its own.
 func (w *watchdog) renewAll(due []*hold) {
 	s := w.session
-	filling, lanes := make(map[target]*batch), make(map[*topology.Node][]*batch)
+	type laneKey struct {
+		master *topology.Node
+		checks bool
+	}
+	filling, lanes := make(map[target]*batch), make(map[laneKey][]*batch)
 	for _, h := range due {
 		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease, beside: h.renewal.beside}
 		b := filling[to]
 		if b == nil || b.permits+h.permits() > permitsAtOnce {
-			lane := s.Servers.Master(to.keys.Counter)
+			lane := laneKey{s.Servers.Master(to.keys.Counter), to.lease == 0}
 			b = &batch{target: to}
 			filling[to], lanes[lane] = b, append(lanes[lane], b)
 		}
 		b.holds, b.permits = append(b.holds, h), b.permits+h.permits()
 	}
 	for _, batches := range lanes {
-		s.Go(func() { w.renewOn(batches) })
+		if batches[0].lease == 0 {
+			s.Go(func() { w.checkOn(batches) })
+		} else {
+			s.Go(func() { w.renewOn(batches) })
+		}
 	}
 }
 
@@ -150,20 +158,23 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 		switch {
 		case h.errLocked(now) != nil: // an answer that comes too late changes nothing
 		case err != nil:
-			h.renewal.lastErr = failure
-			w.renewByLocked(h, now+lifetime.RetryAfter(&s.Config, h.renewal.failures, h.trustEnd-now))
-			h.renewal.failures++
-			w.reportLocked(h, event.RenewalFailed, now-sent)
+			w.retryLocked(h, sent, failure)
 		case !held:
 			h.endLocked(errGone)
-		case b.lease == 0:
-			h.renewal.check = h.renewal.due != forEver // another master again
-			w.scheduleLocked(h)
 		default:
 			w.leaseSetLocked(h, sent, max(b.lease, h.leaseSet+h.lease-sent), max(h.trustEnd, sent+b.trustLocked(h)))
 			w.reportLocked(h, event.Renewed, now-sent)
 		}
 	}
+}
+
+// retryLocked reports a failed renewal or check, and plans the next try with back-off.
+func (w *watchdog) retryLocked(h *hold, sent time.Duration, failure error) {
+	now := w.session.Now()
+	h.renewal.lastErr = failure
+	w.renewByLocked(h, now+lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.trustEnd-now))
+	h.renewal.failures++
+	w.reportLocked(h, event.RenewalFailed, now-sent)
 }
 
 // reportLocked reports a renewal, and a hold that has become older than the config's LongHold.

@@ -30,6 +30,7 @@ type renewal struct {
 	failures int           // since the last success
 	sending  bool          // one is under way
 	check    bool          // a hold that is not renewed is looked for instead: a new master may lack it
+	outdated bool          // an Extend was confirmed since the request was sent
 	longHeld bool          // the hold was reported as older than the config's LongHold
 	lastErr  error         // why the last one has failed
 }
@@ -75,7 +76,7 @@ func (w *watchdog) removeLocked(h *hold) {
 // leaseSetLocked applies a lease that the server has confirmed.
 func (w *watchdog) leaseSetLocked(h *hold, sent, lease, trustEnd time.Duration) {
 	h.leaseSet, h.lease, h.trustEnd = sent, lease, trustEnd
-	h.renewal.lastErr, h.renewal.failures, h.renewal.check = nil, 0, false
+	h.renewal.lastErr, h.renewal.failures, h.renewal.check, h.renewal.outdated = nil, 0, false, true
 	h.renewal.due = sent + lifetime.RenewAfter(&w.session.Config, lease, trustEnd-sent)
 	if sent < w.moved { // the answer can be that of the former master
 		w.checkSoonLocked(h)
@@ -158,12 +159,14 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 // and it would lengthen the lease of a ticket.
 func (h *hold) beginRenewalLocked(now time.Duration) {
 	r := &h.renewal
-	r.sending, r.lease, r.most = true, 0, forEver
+	r.sending, r.outdated, r.lease, r.most = true, false, 0, forEver
 	if h.changing != nil {
 		r.most = h.changeTo
 	}
-	if r.beside = r.most; h.watchedAt(now) {
-		r.lease = min(h.session().Config.LockWatchdogTimeout, r.most)
+	// A renewal is no check of a lease that Extend has made longer than the watchdog's.
+	timeout := h.session().Config.LockWatchdogTimeout
+	if r.beside = r.most; h.watchedAt(now) && (!r.check || h.trustEnd-now <= timeout) {
+		r.lease = min(timeout, r.most)
 	}
 }
 

@@ -43,7 +43,7 @@ func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
 	switch r := &h.renewal; {
 	case r.awaitsAnswer(): // the renewal is the check, and can still fail
 		return true
-	case !r.hasPlan(): // the check is over, or checkFixed repeats it by itself
+	case !r.hasPlan(): // the check is over, or checkLeases repeats it by itself
 		return false
 	case sent < r.due-lifetime.CheckDelay: // the request may be older than the reason for the check
 		return true
@@ -52,10 +52,10 @@ func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
 	}
 }
 
-// checkFixed ends holds with a fixed lease that the server does not have, and trusts the others no
-// longer than it has them. A renewal would change their lease. It tries again when there is no
-// answer, or another request can have changed it.
-func (e *Engine) checkFixed(all []*holding) {
+// checkLeases ends the holds that the server does not have, and keeps the validity of the others
+// within their lease there. The check is repeated if it gets no reply, or if another request may
+// have changed the lease meanwhile.
+func (e *Engine) checkLeases(all []*holding) {
 	for some := range slices.Chunk(all, locksAtOnce) {
 		calls := make([]lua.Call[lua.State], len(some))
 		epochs := make([]uint32, len(some))
@@ -79,6 +79,9 @@ func (e *Engine) checkFixed(all []*holding) {
 				e.loseLocked(h, errHolderGone)
 			case answer.Value.TTL >= 0:
 				h.record.Limit(e.trustEnd(sent, min(answer.Value.TTL, config.MaxLease)))
+				if h.watchedLocked(sent) { // the next renewal was planned for the longer lease
+					e.renewSoonLocked(h)
+				}
 				e.scheduleLocked(h)
 			}
 			e.mu.Unlock()

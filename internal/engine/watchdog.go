@@ -82,7 +82,7 @@ func (e *Engine) watch() {
 			e.session.Go(func() { e.renewAll(batches) })
 		}
 		if len(todo.check) > 0 {
-			e.session.Go(func() { e.checkFixed(todo.check) })
+			e.session.Go(func() { e.checkLeases(todo.check) })
 		}
 		e.mu.Lock()
 		now = e.now() // the work above takes long with many holds
@@ -124,25 +124,32 @@ func (e *Engine) groupOfLocked(h *holding) group {
 // dueWork is what the watchdog has to do now.
 type dueWork struct {
 	renew map[group][]*holding
-	check []*holding // holds with a fixed lease, which may be somebody else's
+	check []*holding // their leases on the server must be read
+}
+
+// checkIfExtendedLocked is for a renewal that serves as a check. That renewal proves only the
+// watchdog's lease, so a longer lease must be read as well.
+func (todo *dueWork) checkIfExtendedLocked(h *holding, now time.Duration) {
+	extended := func(hold *Hold) bool { return h.record.Until(hold.mode())-now > h.lock.Engine.cfg.LockWatchdogTimeout }
+	if h.renewal.purpose == asCheck && slices.ContainsFunc(h.holds, extended) {
+		todo.check = append(todo.check, h)
+	}
 }
 
 // dueNow ends the holds whose time is over, and marks the holdings that must be renewed now.
 func (e *Engine) dueNow(now time.Duration) dueWork {
-	due := make(map[group][]*holding)
-	todo := dueWork{renew: due}
+	todo := dueWork{renew: make(map[group][]*holding)}
 	for more := true; more; {
 		e.mu.Lock()
 		more = e.eventsLocked(now, &todo)
 		e.mu.Unlock()
 	}
-	for g, same := range due {
+	for g := range todo.renew {
 		for from, more := 0, true; more; from += holdingsAtOnce {
 			e.mu.Lock()
-			same, more = e.addNearbyLocked(now, g, same, from)
+			more = e.addNearbyLocked(now, g, &todo, from)
 			e.mu.Unlock()
 		}
-		due[g] = same
 	}
 	return todo
 }
@@ -170,6 +177,7 @@ func (e *Engine) eventsLocked(now time.Duration, todo *dueWork) (more bool) {
 			r.step(stepSend)
 			g := e.groupOfLocked(h)
 			todo.renew[g] = append(todo.renew[g], h)
+			todo.checkIfExtendedLocked(h, now)
 		}
 		e.scheduleLocked(h)
 	}
@@ -182,7 +190,7 @@ func (e *Engine) eventsLocked(now time.Duration, todo *dueWork) (more bool) {
 // Otherwise, a hundred thousand holds would cost about as many scripts: a script is for one slot.
 //
 // It looks at some holdings, from an index on. There may be more.
-func (e *Engine) addNearbyLocked(now time.Duration, g group, due []*holding, from int) (all []*holding, more bool) {
+func (e *Engine) addNearbyLocked(now time.Duration, g group, todo *dueWork, from int) (more bool) {
 	soon := now + e.cfg.LockWatchdogTimeout/6
 	inSlot := e.hashSlots[g.hashSlot]
 	to := min(from+holdingsAtOnce, len(inSlot))
@@ -191,9 +199,10 @@ func (e *Engine) addNearbyLocked(now time.Duration, g group, due []*holding, fro
 		waits := r.state == planned && r.failures == 0 // after a failure it has a back-off of its own
 		if waits && r.due < soon && h.watchedLocked(now) && e.groupOfLocked(h) == g {
 			r.step(stepSend)
-			due = append(due, h)
+			todo.renew[g] = append(todo.renew[g], h)
+			todo.checkIfExtendedLocked(h, now)
 			e.scheduleLocked(h)
 		}
 	}
-	return due, to < len(inSlot)
+	return to < len(inSlot)
 }

@@ -52,6 +52,8 @@ var guards = map[string]struct{ folder, test string }{
 	"counter: nothing is repeated after the life of its receipt":                {"semaphore", "TestRequestInDoubtIsNotRepeatedAfterItsReceiptHasEnded"},
 	"counter: a release wakes the waiters":                                      {"semaphore", "TestOneReleaseServesAllWaitersThatItCan"},
 	"counter: a latch that opens wakes the waiters":                             {"countdown", "TestAllWaitersGoOnWhenTheLatchOpens"},
+	"permits: a lease is cut to that of the server":                             {"semaphore", "TestContract"},
+	"an extended hold is cut to the lease of the server":                        {"rlock", "TestContract"},
 	"permits: a release blocks a late acquisition":                              {"semaphore", "TestPermitWhoseAnswerIsLostIsTakenOnce"},
 	"permits: a call that fails gives back what it has got":                     {"semaphore", "TestCallThatGivesUpHasTakenNothing"},
 	"permits: trust ends a margin before the lease, for the clock of a JVM":     {"semaphore", "TestContextEndsAMarginBeforeTheLease"},
@@ -398,7 +400,7 @@ var rules = []rule{
 	},
 	{
 		"permits: a renewal beside an Extend in doubt needs the server's clock", "semaphore/renew.go",
-		"if t.beside == forEver ||", "if OUT || t.beside == forEver ||",
+		"if t.beside == forEver {", "if OUT || t.beside == forEver {",
 	},
 	{
 		"permits: a renewal lengthens a lease only", "lua/permits_renew.lua",
@@ -431,6 +433,14 @@ var rules = []rule{
 	{
 		"permits: a release that the ACL refuses changes nothing", "lua/permits_release.lua",
 		"redis.call('zrem', KEYS[4], '')\n", "",
+	},
+	{
+		"permits: a lease is cut to that of the server", "semaphore/check.go",
+		"case h.renewal.outdated:", "case OUT, h.renewal.outdated:",
+	},
+	{
+		"an extended hold is cut to the lease of the server", "internal/engine/watchdog.go",
+		"if h.renewal.purpose == asCheck &&", "if !OUT && h.renewal.purpose == asCheck &&",
 	},
 	{
 		"permits: a hold ends when its permit is gone", "semaphore/renew.go",

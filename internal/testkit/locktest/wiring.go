@@ -165,7 +165,7 @@ func Run(t *testing.T, w Wiring, on ...Topology) {
 			t.Parallel()
 			w := w
 			w.Topology = relayed
-			run(t, w, answerPromises())
+			run(t, w, slices.Concat(answerPromises(), reconnectPromises))
 		})
 		for _, topology := range append(inMemory(), on...) {
 			t.Run(topology.Name, func(t *testing.T) {

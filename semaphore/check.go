@@ -1,0 +1,68 @@
+package semaphore
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// checkOn reads the leases of the batches of one master. After a failover or a restart the server
+// may lack a permit, or have a shorter lease for it than the client has asked for.
+func (w *watchdog) checkOn(batches []*batch) {
+	s := w.session
+	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
+		sent, calls := s.Now(), make([]lua.Call[[]time.Duration], len(some))
+		for i, b := range some {
+			calls[i] = lua.PermitsCheck(b.keys, b.ids(), s.Wall())
+		}
+		for i, result := range session.All(s, calls) {
+			if topology.Unsettled(result.Err) { // the hash slot moves, and the next master may be slow
+				s.Go(func() { w.checked(some[i], sent, w.checkApart(some[i])) })
+			} else {
+				w.checked(some[i], sent, result)
+			}
+		}
+	}
+}
+
+// checkApart checks a batch whose two keys can be on two nodes. It reads the sorted set alone.
+func (w *watchdog) checkApart(b *batch) (result lua.Result[[]time.Duration]) {
+	s, keys := w.session, b.keys
+	keys.Counter = keys.Permits
+	result.Value, result.Err = session.Call(s.Life, s, lua.PermitsCheck(keys, b.ids(), s.Wall()))
+	return result
+}
+
+// checked applies the reply to the check of one batch.
+func (w *watchdog) checked(b *batch, sent time.Duration, result lua.Result[[]time.Duration]) {
+	s := w.session
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	now, failure := s.Now(), fault.Describe(result.Err)
+	for i, h := range b.holds {
+		h.renewal.sending = false
+		switch {
+		case h.errLocked(now) != nil:
+		case failure != nil:
+			w.retryLocked(h, sent, failure)
+		case result.Value[i] == 0:
+			h.endLocked(errGone)
+		case h.renewal.outdated:
+			w.scheduleLocked(h)
+		default:
+			w.limitLocked(h, sent, min(result.Value[i], config.MaxLease))
+		}
+	}
+}
+
+// limitLocked keeps a hold's validity within the lease that the server had left at the time sent.
+func (w *watchdog) limitLocked(h *hold, sent, left time.Duration) {
+	h.trustEnd = min(h.trustEnd, sent+h.semaphore.trust(left))
+	h.renewal.check = h.renewal.due != forEver // the master has changed again during the check
+	w.renewByLocked(h, sent+lifetime.RenewAfter(&w.session.Config, left, h.trustEnd-sent))
+}
