@@ -53,7 +53,7 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.Renew(many, lua.Fields{Prefix: "prefix", Rests: "rests"}, d, true)),
 		untyped(lua.HandOff("lock", "latch", "from", "to", d, true)),
 		untyped(lua.Keep("lock", "channel", "latch", "to", kept)),
-		untyped(lua.InspectNotes(lua.Inspect("lock", "beside"))),
+		untyped(inspectWithEveryParameter()),
 		untyped(lua.RenewNotes("lock", d, false)),
 		untyped(lua.TicketExtend("lock", "owner", d)),
 		untyped(lua.TicketReturn("lock", "from", "to", d)),
@@ -147,4 +147,10 @@ func TestCallsSendWhatTheHeadersName(t *testing.T) {
 	}
 	forever := lua.FenceSet("data", "newest", 7, 0, lua.WriteString("part", 0))
 	require.Equal(t, []string{"7", "0", "SET", "0", "part"}, forever.Args, "no time at all is for ever")
+}
+
+func inspectWithEveryParameter() lua.Call[lua.State] {
+	call := lua.InspectNotes(lua.Inspect("lock", "beside"))
+	call.Args = lua.InspectFields(call, "owner").Args
+	return call
 }

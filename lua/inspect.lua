@@ -3,6 +3,7 @@
 -- KEYS[1]  lock    key of the lock
 -- KEYS[2]  beside  queue (a list) or fencing token (a string); the lock again if it has neither
 -- KEYS[3]  notes   hash of the notes of its holders; the lock again if they are not wanted
+-- ARGV[1..] owner  the only fields to read; without any, the whole hash is read
 -- reply    list    type; TTL in ms (-1 none, -2 no key); fields and values in turn; queue; token; if there are any, fields and notes in turn
 --
 -- A hash that is no lock has words that say so as its type.
@@ -10,7 +11,15 @@
 --- @include of_lock
 local what = redis.call('type', KEYS[1]).ok
 local fields = {}
-if what == 'hash' then
+if what == 'hash' and #ARGV > 0 then
+    for _, field in ipairs(ARGV) do
+        local count = redis.call('hget', KEYS[1], field)
+        if count then
+            fields[#fields + 1] = field
+            fields[#fields + 1] = count
+        end
+    end
+elseif what == 'hash' then
     fields = redis.call('hgetall', KEYS[1])
     what = ofLock(fields) and what or 'hash with other data'
 end

@@ -149,3 +149,12 @@ func InspectNotes(call Call[State]) Call[State] {
 	}
 	return call
 }
+
+// InspectFields narrows a call of Inspect to the TTL and some fields of the hash, so that its cost
+// does not grow with the lock's readers or waiters. It returns any other call unchanged.
+func InspectFields(call Call[State], fields ...string) Call[State] {
+	if call.Script == inspect {
+		call.Keys, call.Args = []string{call.Keys[0], call.Keys[0], call.Keys[0]}, fields
+	}
+	return call
+}

@@ -61,7 +61,7 @@ func (e *Engine) checkLeases(all []*holding) {
 		epochs := make([]uint32, len(some))
 		e.mu.Lock()
 		for i, h := range some {
-			calls[i], epochs[i] = h.lock.Kind.Inspect(h.lock.Key), h.record.Epoch()
+			calls[i], epochs[i] = h.inspectCallLocked(), h.record.Epoch()
 		}
 		e.mu.Unlock()
 		sent := e.now()
@@ -87,6 +87,18 @@ func (e *Engine) checkLeases(all []*holding) {
 			e.mu.Unlock()
 		}
 	}
+}
+
+// inspectCallLocked reads the owner's own fields only. If each reader of a lock read the whole
+// hash, the check after a reconnection would take quadratic time.
+func (h *holding) inspectCallLocked() lua.Call[lua.State] {
+	fields := []string{h.lock.Field(h.owner())}
+	for _, hold := range h.holds {
+		if field := hold.lock.Field(h.owner()); !slices.Contains(fields, field) {
+			fields = append(fields, field)
+		}
+	}
+	return lua.InspectFields(h.lock.Kind.Inspect(h.lock.Key), fields...)
 }
 
 // missingInLocked says whether the server's state lacks one of the holds, in whichever mode.
