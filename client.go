@@ -121,6 +121,8 @@ func (c *Client) NewOwner() Owner {
 // context.DeadlineExceeded, as if Drain had waited.
 //
 // ctx bounds the waiting. When it ends, holds end as by Close, and the error says what was left.
+// It names the three locks that were held longest.
+//
 // Drain returns at most 0.1 s later, also when a server does not answer. The rest of the closing
 // goes on in the background then, and Close waits for it. So call Close before the process ends:
 // the locks of functions that return in time are released then.

@@ -3,8 +3,12 @@ package session
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
@@ -116,11 +120,12 @@ func (s *Session) Drain(ctx context.Context, least Standing) error {
 		return s.state == Closed || s.drainedLocked(left, mayGiveUp)
 	})
 	gaveUp := left.InDoubt > 0 && !s.Refuses(Reentry)
+	held := s.Holds() // the closing ends them
 	s.beginToClose()
 	done := s.awaitCleanUp(ctx)
 	switch {
 	case !drained, gaveUp && !done:
-		return left.abandoned(fault.EndOf(ctx))
+		return withLockNames(left.abandoned(fault.EndOf(ctx)), held)
 	case gaveUp && s.left.InDoubt > 0:
 		// Programs know an incomplete drain by the error of its deadline.
 		return s.left.abandoned(fault.Marked(fault.ErrUnavailable, context.DeadlineExceeded))
@@ -138,6 +143,26 @@ func (s *Session) drainedLocked(left Counts, mayGiveUp bool) bool {
 
 func (c Counts) abandoned(why error) error {
 	return fmt.Errorf("closed with %d holds and %d requests in doubt left, which expire by themselves: %w", c.Holds, c.InDoubt, why)
+}
+
+// withLockNames adds the names of a few held locks to the error of a drain. The oldest holds come
+// first, because they most likely lack an Unlock.
+func withLockNames(err error, held []Live) error {
+	const most = 3
+	if len(held) == 0 {
+		return err
+	}
+	var names []string
+	for len(held) > 0 && len(names) < most {
+		oldest := slices.MinFunc(held, func(a, b Live) int { return a.Since.Compare(b.Since) }).Name
+		names = append(names, strconv.Quote(clip.Text(oldest)))
+		held = slices.DeleteFunc(held, func(h Live) bool { return h.Name == oldest })
+	}
+	list := strings.Join(names, ", ")
+	if len(held) > 0 {
+		list += " and others"
+	}
+	return fmt.Errorf("%w; still held: %s", err, list)
 }
 
 // awaitCleanUp returns at most Overrun after the end of ctx.
