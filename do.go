@@ -40,7 +40,9 @@ func Do(ctx context.Context, l Locker, fn func(context.Context) error, opts ...A
 // notStarted adds ErrNotStarted to an error. An *Error stays one, for callers that assert its type.
 func notStarted(err error) error {
 	if e, ok := err.(*Error); ok { //nolint:errorlint // what wraps it must not be dropped
-		return wrap(e.Op, e.Name, fault.Marked(e.Err, ErrNotStarted))
+		marked := *e
+		marked.Err = fault.Marked(e.Err, ErrNotStarted)
+		return &marked
 	}
 	return fault.Marked(err, ErrNotStarted)
 }

@@ -3,6 +3,7 @@ package redlatch
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -73,10 +74,18 @@ type Error struct {
 	Op   string // such as "lock" or "unlock"
 	Name string // the lock's name, as it was given to the constructor
 	Err  error  // the cause, for errors.Is and errors.As
+
+	// Wait is the wait limit of a call that has ended with ErrNotAcquired, from WithWait or the
+	// config's MaxWait. It is 0 for a single attempt, and with any other error.
+	Wait time.Duration
 }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("redlatch: %s %q: %v", e.Op, clip.Text(e.Name), e.Err)
+	text := fmt.Sprintf("redlatch: %s %q: %v", e.Op, clip.Text(e.Name), e.Err)
+	if e.Wait > 0 {
+		text += fmt.Sprintf(" (wait limit %v)", e.Wait)
+	}
+	return text
 }
 
 // Unwrap returns Err.

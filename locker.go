@@ -160,9 +160,13 @@ func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opt
 		hold, err = h.lock().Engine.Acquire(ctx, h.lock(), request)
 	}
 	if err != nil {
-		return nil, wrap(op, h.Name(), err)
+		return nil, h.acquireError(op, &request, err)
 	}
 	return ref.New[Hold, ref.Holder](hold), nil
+}
+
+func (h *Handle) acquireError(op string, request *acquire.Terms, err error) error {
+	return &Error{Op: op, Name: h.Name(), Err: err, Wait: h.lock().Resolve(*request).LimitOf(err)}
 }
 
 // resolve fills in the terms of a call. It is apart from acquire, whose frame each waiter keeps.

@@ -211,7 +211,7 @@ func (l *Lock) acquire(ctx context.Context, op string, limit time.Duration, opts
 	}
 	h, err := a.run()
 	if err != nil {
-		return nil, l.wrap(op, err)
+		return nil, &redlatch.Error{Op: op, Name: l.name, Err: err, Wait: terms.LimitOf(err)}
 	}
 	return ref.New[redlatch.Hold, ref.Holder](h), nil
 }

@@ -33,12 +33,12 @@ func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait ti
 	}
 	wanted := s.waitTerms(permits, terms)
 	h, err := s.newHold(ctx, wanted, terms)
-	if err == nil {
-		wanted.Taker = &acquisition{hold: h, note: terms.Note}
-		err = s.counter().Await(ctx, wanted)
-	}
 	if err != nil {
 		return nil, s.wrap(op, err)
+	}
+	wanted.Taker = &acquisition{hold: h, note: terms.Note}
+	if err = s.await(ctx, op, wanted, terms); err != nil {
+		return nil, err
 	}
 	return ref.New[redlatch.Hold, ref.Holder](h), nil
 }

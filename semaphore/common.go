@@ -155,6 +155,16 @@ func (s *common) waitTerms(permits int, terms acquire.Terms) counter.Terms {
 	return wanted
 }
 
+// await waits for the wanted permits, and makes the error of the operation op.
+func (s *common) await(ctx context.Context, op string, wanted counter.Terms, terms acquire.Terms) error {
+	err := s.counter().Await(ctx, wanted)
+	if err == nil {
+		return nil
+	}
+	terms.Wait = wanted.Wait
+	return &redlatch.Error{Op: op, Name: s.Name(), Err: err, Wait: terms.LimitOf(err)}
+}
+
 func (s *common) wrap(op string, err error) error {
 	if err == nil {
 		return nil

@@ -44,23 +44,23 @@ func (s *Semaphore) TrySetPermitsFor(ctx context.Context, permits int, ttl time.
 // until ctx ends, or returns redlatch.ErrNotAcquired after redlatch.WithWait or the config's
 // MaxWait. It takes no other option.
 func (s *Semaphore) Acquire(ctx context.Context, permits int, opts ...redlatch.AcquireOption) error {
-	return s.wrap("acquire", s.acquire(ctx, permits, acquire.NoLimit, opts))
+	return s.acquire(ctx, "acquire", permits, acquire.NoLimit, opts)
 }
 
 // TryAcquire makes one attempt, and returns redlatch.ErrNotAcquired if too few permits are free.
 // With redlatch.WithWait it waits that long.
 func (s *Semaphore) TryAcquire(ctx context.Context, permits int, opts ...redlatch.AcquireOption) error {
-	return s.wrap("try acquire", s.acquire(ctx, permits, 0, opts))
+	return s.acquire(ctx, "try acquire", permits, 0, opts)
 }
 
-func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration, opts []redlatch.AcquireOption) error {
+func (s *Semaphore) acquire(ctx context.Context, op string, permits int, wait time.Duration, opts []redlatch.AcquireOption) error {
 	c := s.counter()
 	terms, err := acquire.Resolve(opts, wait)
 	if terms.Lease != 0 || terms.MaxHold != 0 || terms.MinHold != 0 || terms.Note != "" {
 		err = errors.Join(err, errors.New("these permits have no lease and no hold; use semaphore.NewExpirable for that"))
 	}
 	if err = errors.Join(err, checkRange(permits, 0, math.MaxInt32), c.Invalid()); err != nil || permits == 0 {
-		return err
+		return s.wrap(op, err)
 	}
 	t := &counted{}
 	t.Request = c.Begin(counter.Change{Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
@@ -68,7 +68,7 @@ func (s *Semaphore) acquire(ctx context.Context, permits int, wait time.Duration
 	}})
 	wanted := s.waitTerms(permits, terms)
 	wanted.Taker, wanted.Unbounded = t, true
-	if err = c.Await(ctx, wanted); err == nil && t.left > math.MaxInt32-int64(permits) {
+	if err = s.await(ctx, op, wanted, terms); err == nil && t.left > math.MaxInt32-int64(permits) {
 		s.beyondInt.Store(true)
 	}
 	return err

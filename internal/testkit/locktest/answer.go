@@ -17,6 +17,7 @@ var answersOfARunningServer = []promise{
 	{"WaiterThatCannotSubscribeGetsTheFreeLock", nil, waiterThatCannotSubscribe},
 	{"UnconfirmedReleaseIsNoOtherOwner", nil, unconfirmedReleaseIsNoOtherOwner},
 	{"SingleAttemptOfALazyClientConnectsOnce", nil, singleAttemptOfALazyClient},
+	{"NotAcquired_NamesTheWaitLimit", nil, notAcquiredNamesTheWaitLimit},
 	{"RefusalIsToldFromAnOutage", nil, refusalIsToldFromAnOutage},
 }
 
