@@ -150,10 +150,13 @@ func (h *holds) worstMoment() {
 		h.calls.Go(func() { h.end(l, h.outage+grace) })
 	}
 	h.early = nil
-	name, servers := fmt.Sprint("moment", h.moments), h.servers()
+	name, servers, promoted := fmt.Sprint("moment", h.moments), h.servers(), h.promoted
 	h.calls.Go(func() { h.countDown(h.rare) })
 	h.calls.Go(func() { h.takeAndKeep(h.rare, nameIn(name+"-rare", 0)) })
 	h.calls.Go(func() {
+		if h.front != "" && promoted != nil { // a client that has only met the old master can't know
+			h.ok(noCall, "the address", eventually(patience, func() error { return leadsTo(h.front, promoted) }))
+		}
 		c, err := h.open(name, config.Config{Servers: servers})
 		if err != nil && h.noOpen {
 			h.noteFailure(err.Error())

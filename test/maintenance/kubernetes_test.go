@@ -21,6 +21,7 @@ const (
 )
 
 var onKubernetes = []procedure{
+	{name: "kubernetes/sentinel-three-rolling-restarts", setUp: inPods(watched(2)), work: rollThreeTimes},
 	{
 		name: "kubernetes/sentinel-cut-off-master", setUp: inPods(watched(2)), work: cutOffMaster,
 		outage: defaultDownAfter + 5*time.Second, mayFail: anyHold, noOpen: true,
@@ -148,14 +149,46 @@ func deleteHotMaster(r *run) {
 // drainWatchedMaster empties the machine of the master and a sentinel, after the preStop hook.
 func drainWatchedMaster(r *run) {
 	old, sentinel := r.master(), r.sentinels[0]
+	next := r.preStop(old)
+	r.evict(old, sentinel)
+	old.reschedule(next.asMaster())
+	sentinel.reschedule()
+}
+
+// preStop is the hook of a master's pod. It returns the new master.
+func (r *run) preStop(old *server) *server {
 	old.do("CLIENT PAUSE 22000 WRITE")
 	next := r.failOver()
 	for _, n := range r.sentinels {
 		r.await("the sentinels to name the new master", func() error { return n.names(next) })
 	}
-	r.evict(old, sentinel)
-	old.reschedule(next.asMaster())
-	sentinel.reschedule()
+	return next
+}
+
+// rollThreeTimes replaces pods that have a server and a sentinel, and no volume. So each sentinel
+// comes back with a new id, and the others remember the former id too.
+func rollThreeTimes(r *run) {
+	for round := range 3 {
+		master := r.master()
+		for _, n := range append(r.replicasOf(master), master) {
+			sentinel := r.sentinels[slices.Index(r.nodes, n)]
+			r.drop(sentinel) // another sentinel must lead the failover
+			if n == master {
+				master = r.preStop(n)
+			}
+			r.drop(n)
+			n.deletePod("NOW")
+			sentinel.deletePod()
+			if round == 2 { // earlier ones would use up mostMoments
+				r.worstMoment()
+			}
+			r.pause(scheduling)
+			r.addNode(master.asMaster())
+			r.await("the new replica", r.replicate)
+			r.addSentinel()
+			r.settle()
+		}
+	}
 }
 
 // drainHotMaster empties the machine of a master and of another shard's replica. In the end the
@@ -217,11 +250,12 @@ func cutOffMaster(r *run) {
 	require.Error(r.t, err, "the replaced master has granted a lock")
 }
 
-// listedReplicas is how many of the present servers a sentinel knows as replicas. Nobody resets it
-// in Kubernetes, so it also lists each address that a pod once had.
-func (n *server) listedReplicas() (count int) {
-	for _, replica := range n.Do(n.site.t, "SENTINEL", "REPLICAS", masterName).List() {
-		if slices.ContainsFunc(n.site.nodes, func(node *server) bool { return node.address() == replica.Map()["name"] }) {
+// listed is how many of the present servers a sentinel has in a table. Nobody resets it in
+// Kubernetes, so it also lists each address that a pod once had.
+func (n *server) listed(table string, present []*server) (count int) {
+	for _, entry := range n.Do(n.site.t, "SENTINEL", table, masterName).List() {
+		about := entry.Map()
+		if slices.ContainsFunc(present, func(s *server) bool { return s.ip == about["ip"] && s.port == about["port"] }) {
 			count++
 		}
 	}

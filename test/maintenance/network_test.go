@@ -76,6 +76,10 @@ func (n *network) silence(from, to string, established bool) context.Context {
 func (n *network) expose(ip, port string) {
 	listener, err := redisproc.Listen(net.JoinHostPort(ip, port))
 	require.NoError(n.t, err)
+	n.serve(listener, func(conn net.Conn) { n.forward(conn, ip, port) })
+}
+
+func (n *network) serve(listener net.Listener, handle func(net.Conn)) {
 	closeAfter(n.ctx, listener)
 	n.running.Go(func() {
 		for {
@@ -83,7 +87,7 @@ func (n *network) expose(ip, port string) {
 			if err != nil {
 				return
 			}
-			n.running.Go(func() { n.forward(conn, ip, port) })
+			n.running.Go(func() { handle(conn) })
 		}
 	})
 }

@@ -73,5 +73,8 @@ func (s *site) redissonYAML() string {
 		config.ModeCluster:    "clusterServersConfig: {nodeAddresses: " + list + "}",
 		config.ModeSentinel:   "sentinelServersConfig: {masterName: " + masterName + ", sentinelAddresses: " + list + "}",
 	}
+	if s.front != "" {
+		servers[s.mode] = "singleServerConfig: {address: 'redis://" + s.front + "'}"
+	}
 	return servers[s.mode] + "\nthreads: 4\nnettyThreads: 4\n"
 }

@@ -10,7 +10,7 @@
 //
 //   - A site is the servers of one run (site_test.go). The procedures are in sentinel_test.go,
 //     cluster_test.go, replicated_test.go and kubernetes_test.go, whose pods have a network
-//     (network_test.go).
+//     (network_test.go). Those of address_test.go have HAProxy or a Service before the servers.
 //   - Three busy services use every kind of lock, permits, tickets and a latch (load_test.go). What
 //     these protect notes overlaps, tokens and stalls (resource_test.go).
 //   - Beside them are long holds with their waiters, quiet clients, and clients that open or
@@ -71,7 +71,7 @@ const (
 )
 
 // The longest procedures come first, or they would run alone in the end.
-var procedures = slices.Concat(onKubernetes, onSentinel, onCluster, onReplicated)
+var procedures = slices.Concat(onKubernetes, onSentinel, onCluster, behindOneAddress, onReplicated)
 
 func isValkey(v redisproc.Version) bool { return strings.HasPrefix(string(v), "valkey") }
 

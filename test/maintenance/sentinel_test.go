@@ -79,7 +79,8 @@ func (s *site) sentinelsDisagree() error {
 		}
 		seen := reply.Map()
 		if s.network != nil {
-			seen["num-slaves"] = strconv.Itoa(n.listedReplicas())
+			seen["num-slaves"] = strconv.Itoa(n.listed("REPLICAS", s.nodes))
+			seen["num-other-sentinels"] = strconv.Itoa(n.listed("SENTINELS", s.sentinels))
 		}
 		have := []string{seen["port"], seen["flags"], seen["num-slaves"], seen["num-other-sentinels"]}
 		want := []string{masters[0].port, "master", strconv.Itoa(len(s.nodes) - 1), strconv.Itoa(len(s.sentinels) - 1)}
@@ -91,16 +92,16 @@ func (s *site) sentinelsDisagree() error {
 }
 
 // failOver returns just after the promotion, while the old master goes on.
-func (r *run) failOver(options ...string) (promoted *server) {
+func (r *run) failOver(options ...string) *server {
 	replicas := r.replicasOf(r.master())
 	r.await("the sentinel to know a good replica", func() error {
 		_, err := r.sentinels[0].TryDo(append([]string{"SENTINEL", "FAILOVER", masterName}, options...)...)
 		return err
 	})
 	r.note("%s: SENTINEL FAILOVER %v", r.sentinels[0].port, options)
-	promoted = r.awaitPromotion(replicas...)
+	r.promoted = r.awaitPromotion(replicas...)
 	r.worstMoment()
-	return promoted
+	return r.promoted
 }
 
 // pauseAndFailOver is what the preStop hook of Helm charts does.

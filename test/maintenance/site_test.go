@@ -33,10 +33,12 @@ type site struct {
 	quick   bool     // the servers are hurried, and nothing is given up for being slow
 	dir     string   // for the logs
 	network *network // nil unless the servers are pods
+	front   string   // the one address that clients have; empty: they reach the servers
 
 	mode      config.Mode
 	nodes     []*server // that have data and belong to the site
 	sentinels []*server
+	promoted  *server      // by the last SENTINEL FAILOVER
 	disagree  func() error // what the servers do not agree on yet, besides replication; may be nil
 }
 
@@ -151,6 +153,9 @@ func (s *site) addresses() (urls []string) {
 }
 
 func (s *site) servers() config.Servers {
+	if s.front != "" {
+		return config.Primary("redis://" + s.front)
+	}
 	switch urls := s.addresses(); s.mode {
 	case config.ModeSentinel:
 		return config.Sentinel(masterName, urls...)
