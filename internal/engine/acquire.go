@@ -14,30 +14,32 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// acquisition is one call of Lock or TryLock. Its waiter decides when it asks, see wait.Call.
+// acquisition is one call of Lock or TryLock. Its waiter decides when the next attempt is made.
 type acquisition struct {
-	engine  *Engine
-	lock    *Lock
-	terms   acquire.Terms
-	caller  context.Context // after its end a grant is not wanted any more
-	began   time.Time
-	holding *holding
-	waiter  wait.Waiter[*acquisition]
-	buffer  lua.Buffer
-	hold    *Hold         // what an attempt that is Done has brought
-	answer  time.Duration // how long the server took for the grant; 0 after a hand-off
-	head    string        // of a fair queue, if the last refusal asks this call to look at it
-	crowded bool          // the server asks this call to look for dead readers
+	engine    *Engine
+	lock      *Lock
+	terms     acquire.Terms
+	caller    context.Context // a grant that arrives after this context has ended is released
+	began     time.Time
+	holding   *holding
+	waiter    wait.Waiter[*acquisition]
+	buffer    lua.Buffer
+	hold      *Hold         // set by the attempt that succeeds
+	roundTrip time.Duration // of the request that was granted; 0 after a hand-off
+	head      string        // the first waiter of a fair queue, if this call must check that it is alive
+	crowded   bool          // the last reply tells this call to remove dead readers
 
-	handedOff *Hold // guarded by engine.mu: what a hand-off has brought, while the waiter is Served
+	handedOff *Hold // the result of a hand-off, until the call collects it; guarded by engine.mu
 }
 
-// Acquire takes the lock, or returns why not. After an error nothing is held. What may still be on
-// the server is released, before Acquire returns if that takes a moment only, and otherwise in the
-// background. ctx governs the waiting, and the hold's context descends from it.
-func (e *Engine) Acquire(ctx context.Context, l *Lock, r acquire.Terms) (*Hold, error) {
+// Acquire takes the lock. After an error the caller holds nothing. If the server may have granted
+// the lock all the same, the resolver releases it; Acquire waits session.Overrun for that. ctx
+// governs the waiting, and the hold's context descends from ctx.
+func (e *Engine) Acquire(ctx context.Context, l *Lock, r acquire.Terms) (hold *Hold, err error) {
 	a := &acquisition{engine: e, lock: l, terms: r, caller: ctx, began: time.Now()}
-	hold, err := a.admitAndRun()
+	if err = a.admit(); err == nil {
+		hold, err = a.run()
+	}
 	switch {
 	case err == nil:
 		a.report(event.Acquired, nil)
@@ -47,8 +49,9 @@ func (e *Engine) Acquire(ctx context.Context, l *Lock, r acquire.Terms) (*Hold, 
 	return hold, err
 }
 
-// admit resolves the terms, and finds the holding. Its copies of the terms must not be in a frame
-// that stays while the call waits: with more than 3 KB of those, the stack of each waiter doubles.
+// admit applies the client's defaults, and registers the call with its owner's holding. It is apart
+// from run, so that its copies of the terms are off the stack while the call waits: with more than
+// 3 KB of frames, the stack of each waiter doubles.
 func (a *acquisition) admit() (err error) {
 	a.terms = a.lock.Resolve(a.terms)
 	if err = a.lock.checkTerms(a.caller, a.terms); err == nil {
@@ -57,22 +60,34 @@ func (a *acquisition) admit() (err error) {
 	return err
 }
 
-func (a *acquisition) admitAndRun() (hold *Hold, err error) {
-	if err = a.admit(); err != nil {
-		return nil, err
-	}
+// run makes the attempts of an admitted call. Its clean-ups are deferred, because the caller's code
+// (a context or a back-off) can panic.
+func (a *acquisition) run() (hold *Hold, err error) {
 	defer a.engine.finish(a.holding)
-	if a.terms.Wait > 0 { // a part of it may have passed until the client was connected
-		a.terms.Wait = max(min(a.terms.Wait, config.MaxLease)-time.Since(a.began), 1) // with more, times overflow
-	}
 	a.begin()
 	defer a.waiter.End()
-	hold, err = a.run()
-	return hold, fault.Describe(err)
+	defer func() {
+		if hold == nil {
+			a.cleanUp()
+			err = a.describe(err)
+		}
+	}()
+	if a.terms.Wait == 0 {
+		err = a.waiter.TryOnce()
+		return a.hold, err
+	}
+	panicked := true
+	defer func() { hold, err = a.stopWaiting(hold, err, panicked) }()
+	err = a.waiter.Wait()
+	panicked = false
+	return a.hold, err
 }
 
-// begin makes the waiter.
+// begin starts the wait limit, and tells the waiter how this kind of lock waits.
 func (a *acquisition) begin() {
+	if a.terms.Wait > 0 { // connecting may have used a part of the wait limit
+		a.terms.Wait = max(min(a.terms.Wait, config.MaxLease)-time.Since(a.began), 1) // with more, times overflow
+	}
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Terms[*acquisition]{
 		Key: a.lock.waitKey(a.holding.thread), Owner: &a.holding.waiters,
 		Wait: a.terms.Wait, AskEvery: a.lock.order().askEvery(a), Spin: a.lock.Spin,
@@ -90,44 +105,32 @@ func (l *Lock) waitKey(thread int64) wait.Key {
 	return key
 }
 
-func (a *acquisition) run() (hold *Hold, err error) {
-	defer func() { // also when a caller's code panics
-		if hold == nil {
-			a.cleanUp()
-		}
-		if fault.FromServer(err) {
-			if end := a.waiter.Ended(); end != nil {
-				err = fault.EndedBecauseOf(end, err)
-			}
-		}
-	}()
-	if a.terms.Wait != 0 {
-		return a.wait()
+// stopWaiting leaves the wait queue, and returns the final result of the call. A hand-off can
+// deliver the lock at this moment. If only the wait limit is over, the caller still gets that hold.
+// Otherwise the hold is released. A hand-off that is slower than Waiter.Leave releases the lock by
+// itself: see handOffRelocking.
+func (a *acquisition) stopWaiting(hold *Hold, err error, panicked bool) (*Hold, error) {
+	if !a.waiter.Queued() {
+		return hold, err
 	}
-	err = a.waiter.TryOnce()
-	return a.hold, err
+	if late := a.leave(err); late != nil {
+		if !panicked && hold == nil && a.waiter.Unwanted() == nil {
+			return late, nil
+		}
+		a.discard(late)
+	}
+	return hold, err
 }
 
-// wait takes the lock as a waiter. A hand-off can bring the lock while the call ends. If only the
-// wait limit is over, the caller still gets that hold. If its context has ended, the hold is given
-// back. A hand-off that takes longer than Leave waits gives the lock back by itself, see
-// handOffRelocking.
-func (a *acquisition) wait() (hold *Hold, err error) {
-	returned := false // stays so when a caller's code panics
-	defer func() {
-		if !a.waiter.Queued() {
-			return
+// describe makes the error for the caller. If a request has failed and the call has ended too, the
+// error names both causes.
+func (a *acquisition) describe(err error) error {
+	if fault.FromServer(err) {
+		if end := a.waiter.Ended(); end != nil {
+			err = fault.EndedBecauseOf(end, err)
 		}
-		late := a.leave(err)
-		if returned && hold == nil && late != nil && a.waiter.Unwanted() == nil {
-			hold, err = late, nil
-		} else if late != nil {
-			a.discard(late)
-		}
-	}()
-	err = a.waiter.Wait()
-	returned = true
-	return a.hold, err
+	}
+	return fault.Describe(err)
 }
 
 // leave leaves the wait queue, and returns the hold that a hand-off has brought meanwhile.
@@ -138,8 +141,8 @@ func (a *acquisition) leave(err error) (late *Hold) {
 	return a.collectLocked()
 }
 
-// discard releases a hold that no caller has got. If the lock was passed on, the hold is not in the
-// call's own holding. The call waits for the release there.
+// discard releases a hold that no caller will get. A lock that was passed on without a request
+// stays in its former owner's holding, so cleanUp must wait for the release there.
 func (a *acquisition) discard(hold *Hold) {
 	a.engine.mu.Lock()
 	defer a.engine.mu.Unlock()
@@ -149,7 +152,8 @@ func (a *acquisition) discard(hold *Hold) {
 	}
 }
 
-// cleanUp is for a call without a hold. It waits a moment until nothing of the owner is in doubt.
+// cleanUp follows a failed call. It gives the resolver session.Overrun to release an orphaned grant
+// and to leave the fair queue, so that most failed calls leave nothing in Redis when they return.
 func (a *acquisition) cleanUp() {
 	leaves := a.engine.leaveFairQueueLater(a.holding, a.lock)
 	moment := session.Within(&a.waiter.Limit, session.Overrun)
@@ -169,7 +173,7 @@ func (a *acquisition) report(k event.Kind, err error) {
 		owner.Client = e.session.ID
 		e.session.Events.Report(event.Event{
 			Kind: k, Context: a.caller, Lock: a.lock.Name, LockKind: a.lock.Kind.Name, Owner: owner,
-			Took: time.Since(a.began), RoundTrip: a.answer, Err: err,
+			Took: time.Since(a.began), RoundTrip: a.roundTrip, Err: err,
 		})
 	}
 }
@@ -177,7 +181,7 @@ func (a *acquisition) report(k event.Kind, err error) {
 // Report is part of wait.Call.
 func (a *acquisition) Report(k event.Kind) { a.report(k, nil) }
 
-// Channel is part of wait.Call.
+// Channel is part of wait.Call. The waiter subscribes to this channel.
 func (a *acquisition) Channel() string {
 	return a.lock.Kind.Channel(a.lock.Key, a.lock.Kind.Field(a.holding.owner().String()))
 }
@@ -191,8 +195,8 @@ func (a *acquisition) ExpectsOfferLocked() <-chan struct{} {
 }
 
 // RightLocked is part of wait.Call. A named owner can hold a value of a grouped lock in another
-// group, which only the server knows. So it asks once before it waits behind others: they could
-// wait for the same value.
+// group, which only the server knows. So its call makes one attempt before it queues behind other
+// calls, which could be waiting for that same value.
 func (a *acquisition) RightLocked() wait.Right {
 	switch {
 	case len(a.holding.holds) > 0:
@@ -204,7 +208,7 @@ func (a *acquisition) RightLocked() wait.Right {
 	}
 }
 
-// Standing is part of wait.Call.
+// Standing is part of wait.Call. It decides whether a drain rejects the call.
 func (a *acquisition) Standing() session.Standing {
 	e, outer := a.engine, ownership.HeldLocks(a.caller)
 	e.mu.Lock()

@@ -13,75 +13,144 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Attempt is part of wait.Call. It asks the server for the lock at most once.
-func (a *acquisition) Attempt() (o wait.Outcome) {
-	err := a.engine.withSettledSlot(a.waiter.Context(), a.holding, func() {
-		var ready bool
-		if o, ready = a.readyLocked(); ready { // a waiter behind others needs no stack for a request
-			o = a.askRelocking()
-		}
-	})
-	if err != nil {
-		return wait.Failure(a.whyNoSlot(err))
-	}
-	if a.crowded {
+// Attempt is part of wait.Call. It sends at most one request for the lock.
+func (a *acquisition) Attempt() wait.Outcome {
+	o, noSlot := a.tryAcquire()
+	switch {
+	case noSlot != nil:
+		return wait.Failure(a.whyNoSlot(noSlot))
+	case a.crowded:
 		a.crowded = false
 		return a.afterSweep(o)
+	default:
+		return o
 	}
-	return o
 }
 
-// whyNoSlot is the error of a call that did not get the slot. If the call has ended, the request
-// before it still gets a moment: one that was only just sent is no outage.
+// tryAcquire is the part of an attempt that has the owner's request slot. If the reply to an
+// earlier attempt was lost, it first waits until the resolver has undone that attempt.
+func (a *acquisition) tryAcquire() (o wait.Outcome, noSlot error) {
+	e, h := a.engine, a.holding
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := h.acquireSlotRelocking(a.waiter.Context()); err != nil {
+		return o, err
+	}
+	defer h.releaseSlotLocked()
+	o, ready := a.readyLocked()
+	if !ready { // so a waiter behind others never needs the stack of a request
+		return o, nil
+	}
+	if blocking, reason := a.blockedByLocked(); blocking != nil {
+		return a.checkReentryRelocking(blocking, reason), nil
+	}
+	return a.requestRelocking(), nil
+}
+
+// requestRelocking sends the request for the lock, and applies the reply. It needs the request
+// slot.
+//
+// If the reply is lost, the attempt fails, and concludeLocked marks the owner as in doubt. The
+// resolver then keeps the request from running late, and releases the lock if it was granted.
+func (a *acquisition) requestRelocking() wait.Outcome {
+	nested := len(a.holding.holds) > 0
+	c := a.beginEntryLocked()
+	grant, unwanted, err := a.sendRelocking(&c, nested)
+	grant, err = a.lock.busyIfString(grant, err, nested)
+	granted := err == nil && grant.Acquired
+	c.concludeLocked(err, granted)
+	switch {
+	case granted:
+		return a.grantLocked(&c, grant, unwanted)
+	case err != nil:
+		return wait.Failure(err)
+	case nested: // the server would not turn a holder away, so the owner's holds are gone
+		a.engine.loseLocked(a.holding, errHolderGone)
+		return wait.Outcome{Result: wait.Again}
+	default:
+		a.head, a.crowded = grant.Next, grant.Crowded
+		return wait.Outcome{Result: wait.Busy, TTL: grant.TTL, Sent: c.sent, Place: grant.Place}
+	}
+}
+
+// sendRelocking runs the script that takes or re-enters the lock, without the mutex. nested says
+// that the owner has holds in some mode. unwanted is set if the lock was granted after the caller's
+// context had ended, or after the client had begun to close.
+func (a *acquisition) sendRelocking(c *change, nested bool) (grant lua.Grant, unwanted, err error) {
+	var line lua.LineTerms
+	if !nested {
+		line = a.waiter.InLineLocked(c.sent)
+	}
+	s := a.engine.session
+	defer s.Mu.Lock()
+	s.Mu.Unlock()
+	grant, err = s.Commit(&a.waiter.Limit, s.Timeouts.Grant, a.acquireCall(c, nested, &line))
+	if err == nil && grant.Acquired {
+		unwanted = a.waiter.Unwanted() // calls the caller's context, which may need the mutex
+	}
+	return grant, unwanted, err
+}
+
+// acquireCall builds the script call for a first hold or a re-entry.
+func (a *acquisition) acquireCall(c *change, nested bool, line *lua.LineTerms) lua.Call[lua.Grant] {
+	target := c.target()
+	target.Enqueue, target.Nested, target.Buffer = a.waiter.Queued(), nested, &a.buffer
+	if c.count > 1 {
+		return noted(c, a.lock.Kind.Reenter(target, c.count, true))
+	}
+	if line.Channel = target.Channel; a.lock.Kind.HasReaders {
+		line.Channel = a.Channel()
+	}
+	return noted(c, lua.InLine(&a.buffer, a.lock.Kind.Acquire(target), line))
+}
+
+// whyNoSlot returns the error of a call that did not get the request slot. If the call has ended,
+// the owner's earlier request still gets session.Overrun for its reply: a request that was only
+// just sent is no sign of an outage.
 func (a *acquisition) whyNoSlot(outage error) error {
-	if a.waiter.Context().Err() == nil || a.engine.withSettledSlot(&a.waiter.Limit, a.holding, func() {}) != nil {
+	if a.waiter.Context().Err() == nil || !a.slotBecomesFree() {
 		return outage
 	}
 	return a.waiter.Ended()
 }
 
-// askRelocking needs the slot.
-func (a *acquisition) askRelocking() wait.Outcome {
-	if blocking, reason := a.blockedByLocked(); blocking != nil {
-		var err error
-		a.engine.mu.Without(func() { err = a.checkReentry(blocking, reason) })
-		if err != nil {
-			return wait.Failure(err)
-		}
-		return wait.Outcome{Result: wait.Again}
+func (a *acquisition) slotBecomesFree() bool {
+	a.engine.mu.Lock()
+	defer a.engine.mu.Unlock()
+	if a.holding.acquireSlotRelocking(&a.waiter.Limit) != nil {
+		return false
 	}
-	held, c := a.beginEntryLocked()
-	return a.requestRelocking(&c, held)
+	a.holding.releaseSlotLocked()
+	return true
 }
 
-// readyLocked says whether the call must ask the server now. If not, o is the outcome.
+// readyLocked reports whether the call must send a request now. If not, o is the attempt's outcome.
 func (a *acquisition) readyLocked() (o wait.Outcome, ready bool) {
-	if a.hold = a.collectLocked(); a.hold != nil { // the hand-off had the slot
+	if a.hold = a.collectLocked(); a.hold != nil { // a hand-off has delivered the lock meanwhile
 		return wait.Outcome{Result: wait.Done}, false
 	}
-	if a.holding.inDoubt() { // the hand-off brought a hold that was lost, which must be settled first
+	if a.holding.inDoubt() { // a hand-off delivered a hold that was lost; the resolver releases it first
 		return wait.Outcome{Result: wait.Again}, false
 	}
 	return a.waiter.AdmitLocked()
 }
 
-// checkReentry returns fault.ErrReentry if the owner's own hold prevents this acquisition, because
-// then the call would wait for ever. It asks the server first, since that hold may be gone. Needs
-// the slot.
-func (a *acquisition) checkReentry(blocking *Hold, reason string) error {
-	e, h := a.engine, a.holding
-	state, err := session.Call(&a.waiter.Limit, e.session, blocking.lock.Kind.Inspect(h.lock.Key))
+// checkReentryRelocking fails with fault.ErrReentry if the owner's own hold blocks this
+// acquisition, because the call would wait for ever. It reads the lock first, since the server may
+// have lost that hold. It needs the request slot.
+func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.Outcome {
+	e, h, kind := a.engine, a.holding, blocking.lock.Kind
+	var state lua.State
+	var err error
+	e.mu.Without(func() { state, err = session.Call(&a.waiter.Limit, e.session, kind.Inspect(h.lock.Key)) })
 	if err != nil {
-		return err
+		return wait.Failure(err)
 	}
-	kind, owner := blocking.lock.Kind, h.owner().String()
-	if kind.Count(state, kind.Field(owner)) > 0 && e.checkKind(blocking.lock, state) == nil {
-		return fmt.Errorf("%w: owner %s %s", fault.ErrReentry, owner, reason)
+	if owner := h.owner().String(); kind.Count(state, kind.Field(owner)) > 0 && e.checkKind(blocking.lock, state) == nil {
+		return wait.Failure(fmt.Errorf("%w: owner %s %s", fault.ErrReentry, owner, reason))
 	}
-	e.mu.Lock()
 	e.loseLocked(h, errHolderGone)
-	e.mu.Unlock()
-	return nil
+	return wait.Outcome{Result: wait.Again}
 }
 
 // blockedByLocked is a hold of the owner that prevents this acquisition: any hold, if the lock is
@@ -105,17 +174,15 @@ func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
 	}
 }
 
-// beginEntryLocked begins the request that takes or enters the lock. held is how many holds there
-// are.
-func (a *acquisition) beginEntryLocked() (held int, c change) {
+// beginEntryLocked begins the request that raises the owner's hold count by one.
+func (a *acquisition) beginEntryLocked() change {
 	h, kind := a.holding, a.lock.Kind
 	now := a.engine.now()
-	held = h.countLocked(kind.Mode)
-	c = a.beginGrantLocked(now, held+1, h.leaseAfterEntryLocked(now, kind, a.lease()))
+	c := a.beginGrantLocked(now, h.countLocked(kind.Mode)+1, h.leaseAfterEntryLocked(now, kind, a.lease()))
 	if a.waiter.Queued() && c.aliveFor > 0 {
 		h.aliveFor = c.aliveFor
 	}
-	return held, c
+	return c
 }
 
 // beginGrantLocked begins the request that can bring the call its hold. A minimum hold is part of
@@ -128,8 +195,8 @@ func (a *acquisition) beginGrantLocked(now time.Duration, count int, lease time.
 	return c
 }
 
-// leaseAfterEntryLocked is the lease that an acquisition must set when it asks for the lease own.
-// It can be longer than that, because of the owner's other holds.
+// leaseAfterEntryLocked returns the lease that an acquisition must set, if its caller wants the
+// lease own. The owner's other holds can need a longer lease.
 func (h *holding) leaseAfterEntryLocked(now time.Duration, kind *kinds.Kind, own time.Duration) time.Duration {
 	switch {
 	case kind.Mode == belief.Shared:
@@ -147,59 +214,13 @@ func (h *holding) leaseAfterEntryLocked(now time.Duration, kind *kinds.Kind, own
 	}
 }
 
-// requestRelocking sends the request that has begun, and applies its answer. If the owner has holds
-// in some mode, a refusal means that they are gone.
-func (a *acquisition) requestRelocking(c *change, held int) wait.Outcome {
-	e, nested := a.engine, len(a.holding.holds) > 0
-	var answer lua.Grant
-	var err, unwanted error
-	var terms lua.LineTerms
-	if !nested {
-		terms = a.waiter.InLineLocked(c.sent)
-	}
-	e.mu.Without(func() {
-		answer, err = a.sendAcquire(c, held, nested, &terms)
-		if err == nil && answer.Acquired {
-			unwanted = a.waiter.Unwanted()
-		}
-	})
-	answer, err = a.lock.busyIfString(answer, err, nested)
-	granted := err == nil && answer.Acquired
-	c.concludeLocked(err, granted)
-	switch {
-	case granted:
-		return a.grantLocked(c, answer, unwanted)
-	case err != nil:
-		return wait.Failure(err)
-	case nested:
-		e.loseLocked(a.holding, errHolderGone)
-		return wait.Outcome{Result: wait.Again}
-	default:
-		a.head, a.crowded = answer.Next, answer.Crowded
-		return wait.Outcome{Result: wait.Busy, TTL: answer.TTL, Sent: c.sent, Place: answer.Place}
-	}
-}
-
-// sendAcquire takes a lock that the owner does not hold, or enters it once more.
-func (a *acquisition) sendAcquire(c *change, held int, nested bool, terms *lua.LineTerms) (lua.Grant, error) {
-	s, target := a.engine.session, c.target()
-	target.Enqueue, target.Nested, target.Buffer = a.waiter.Queued(), nested, &a.buffer
-	if terms.Channel = target.Channel; a.lock.Kind.HasReaders {
-		terms.Channel = a.Channel()
-	}
-	if held > 0 {
-		return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, a.lock.Kind.Reenter(target, held+1, true)))
-	}
-	call := lua.InLine(&a.buffer, a.lock.Kind.Acquire(target), terms)
-	return s.Commit(&a.waiter.Limit, s.Timeouts.Grant, noted(c, call))
-}
-
-// grantLocked makes the hold of a grant, or gives the grant back if it is not wanted.
-func (a *acquisition) grantLocked(c *change, answer lua.Grant, unwanted error) wait.Outcome {
+// grantLocked turns a grant into a live hold. If the grant is unwanted or has come after its
+// validity, the resolver releases the lock instead.
+func (a *acquisition) grantLocked(c *change, grant lua.Grant, unwanted error) wait.Outcome {
 	e, h := a.engine, a.holding
-	hold := a.newHold(c.sent, answer)
+	hold := a.newHold(c.sent, grant)
 	now := e.now() // last, since the caller's context and the mutex can take long
-	a.answer, h.aliveFor = now-c.sent, 0
+	a.roundTrip, h.aliveFor = now-c.sent, 0
 	a.waiter.GrantedLocked()
 	if unwanted == nil {
 		if len(h.holds) == 0 {
@@ -216,11 +237,11 @@ func (a *acquisition) grantLocked(c *change, answer lua.Grant, unwanted error) w
 	return wait.Outcome{Result: wait.Done}
 }
 
-func (a *acquisition) newHold(sent time.Duration, answer lua.Grant) *Hold {
-	return a.holding.newHold(a.caller, a.lock, &a.terms, sent, answer)
+func (a *acquisition) newHold(sent time.Duration, grant lua.Grant) *Hold {
+	return a.holding.newHold(a.caller, a.lock, &a.terms, sent, grant)
 }
 
-// addHoldLocked is Engine.addHoldLocked for a waiter.
+// addHoldLocked makes a hold live, and tells the wait queue that this client has the lock.
 func (a *acquisition) addHoldLocked(hold *Hold, now time.Duration) error {
 	if err := a.engine.addHoldLocked(hold, &a.terms, now); err != nil {
 		return err

@@ -18,10 +18,10 @@ type change struct {
 	engine   *Engine
 	holding  *holding
 	lock     *Lock
-	count    int           // what the request sets
-	lease    time.Duration // what the request sets
+	count    int           // the hold count that the request sets
+	lease    time.Duration // the lease that the request sets
 	keep     bool          // a release that keeps the lock for the lease; see Terms.MinHold
-	unsure   bool          // a release that the next master may lack, and that must not lengthen the trust
+	unsure   bool          // a release that the next master may lack, and that must not lengthen the validity
 	oneLease bool          // see kinds.Target
 	noted    bool          // the request sets the note, too
 	note     string
@@ -45,7 +45,7 @@ func (e *Engine) beginChangeLocked(now time.Duration, h *holding, l *Lock, count
 	c.lease = max(lease, h.keepUntil-c.sent)
 	h.lastLeaseEnd = max(h.lastLeaseEnd, c.sent+c.lease)
 	h.record.Begin(l.Kind.Mode, count, e.trustEnd(c.sent, c.lease))
-	e.scheduleLocked(h) // the trust may end sooner now
+	e.scheduleLocked(h) // the validity may end sooner now
 	return c
 }
 
@@ -62,10 +62,13 @@ func (c *change) target() kinds.Target {
 	}
 }
 
-// concludeLocked makes the record follow the outcome of the request. After an error the request has
-// no effect, or the owner is in doubt: then the resolver releases what the server has beyond the
-// holds of this client. fault.ErrNotReplicated is a grant that must not count, and is released in
-// the same way.
+// concludeLocked updates the owner's record with the outcome of the request. took says that the
+// server has applied it.
+//
+// If the reply was lost, the request may have run or may still run, so the owner is in doubt. The
+// resolver then blocks the request, and lowers the hold count on the server to the live holds of
+// this client: see resolver.round. A grant that no replica has acknowledged is released in the same
+// way.
 func (c *change) concludeLocked(err error, took bool) {
 	e, record := c.engine, &c.holding.record
 	switch {
@@ -75,7 +78,7 @@ func (c *change) concludeLocked(err error, took bool) {
 		record.TookEffect()
 	case err == nil, fault.RanNothing(err):
 		record.HadNoEffect()
-		if fault.IsOtherThing(err) { // the holds are gone, unless it is about a key beside the lock's
+		if fault.IsOtherThing(err) { // the holds are gone, unless the error is about a side key
 			e.checkHoldsLocked(c.holding)
 		}
 	case errors.Is(err, fault.ErrNotReplicated):
@@ -84,7 +87,7 @@ func (c *change) concludeLocked(err error, took bool) {
 	default:
 		c.mayHaveEffectLocked()
 		var late *conn.UnansweredError
-		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, it hardly still comes
+		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, a reply hardly still comes
 		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, request: c.request, awaited: awaited, keeps: c.keep}, err)
 		if awaited {
 			h, request := c.holding, c.request // c itself must not escape to the heap
@@ -94,7 +97,8 @@ func (c *change) concludeLocked(err error, took bool) {
 	e.scheduleLocked(c.holding)
 }
 
-// mayHaveEffectLocked concludes a request without an answer. Nobody has waited for its replicas.
+// mayHaveEffectLocked records a request whose reply was lost. The replicas may lack its effect,
+// because nobody has waited for them.
 func (c *change) mayHaveEffectLocked() {
 	if c.engine.session.Servers.Replicates() {
 		c.holding.record.MayHaveEffectAtMaster()

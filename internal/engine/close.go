@@ -23,8 +23,9 @@ func (e *Engine) EndHoldsLocked() {
 	}
 }
 
-// mayStillWorkLocked says whether the closing has ended holds of a mode that nobody has unlocked
-// since. No release may be sent then: it would set the count of the live holds, which is 0.
+// mayStillWorkLocked reports whether Close has cancelled a hold of this mode that is not unlocked
+// yet. Its caller may still be working, so the lock must stay. A release would free the lock,
+// because it sets the count of the live holds, which is 0.
 func (h *holding) mayStillWorkLocked(mode belief.Mode) bool {
 	return h.lock.Engine.stopping[stoppingKey{h.key(), mode}] > 0
 }

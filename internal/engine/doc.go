@@ -1,22 +1,22 @@
 // Package engine has the locks of a client, of all kinds: their holds, one watchdog, and one way to
 // settle requests in doubt. A [kinds.Kind] has what is different between the kinds, and order.go
 // what the fair lock does differently. Package session has the servers and the life of the client.
-// Package wait decides when a call asks.
+// Package wait decides when a call makes an attempt.
 //
 // # Where to start
 //
-//   - Lock: [Engine.Acquire] → run → wait.Waiter.Wait → Attempt → askRelocking →
-//     requestRelocking, which sends the kind's Acquire; grantLocked makes the hold
+//   - Lock: [Engine.Acquire] → run → wait.Waiter.Wait → Attempt → tryAcquire → requestRelocking →
+//     sendRelocking, which sends the kind's Acquire; grantLocked makes the hold
 //   - a renewal: watch → renewAll → renewBatches, which sends the kind's Renew; renewed applies the
 //     answer
-//   - Unlock: [Hold.Unlock] → run → onServer → releaseOrHandOffRelocking → sendRelocking, which
+//   - Unlock: [Hold.Unlock] → run → releaseOrHandOff → requestRelocking → sendRelocking, which
 //     sends the kind's Release with the hold count that is left
 //   - Resume: [Engine.Resume] → run → takeRelocking → transferRelocking, which sends the kind's
 //     Transfer; it has no waiter
 //
 // A script goes through package session, which gives it a time limit, to package topology, which
 // finds its master. There it takes one of three connections of a conn.Server: the exclusive one if
-// it is a grant that replicas must acknowledge (topology.Commit), the lone one if no other request
+// it is a grant that replicas must acknowledge (topology.Replicated), the lone one if no other request
 // is open, and else the shared one.
 //
 // Only scripts delete a lock's key, and Redis itself when the lease is over. The release script
@@ -54,24 +54,32 @@
 //
 // Requests that set an owner's count run one after the other: each needs the request slot of its
 // holding. So the count after each of them is known, and the scripts set it instead of adding to
-// it: a request that runs twice counts once. A call has the slot within useRelocking.
+// it: a request that runs twice counts once. A call has the request slot from acquireSlotRelocking
+// to its deferred releaseSlotLocked.
 //
-// Renewals do not need the slot. The record has an epoch, which grows with each change. If it has
-// grown since a renewal was sent, the answer to the renewal is ignored, and a new one is sent soon.
+// Renewals need no request slot. The record has an epoch, which grows with each change. If the
+// epoch has grown since a renewal was sent, the reply is ignored, and the renewal is repeated soon.
 //
 // # In doubt
 //
-// Every request that sets a count names a request key of its own. If that key exists, the request
-// has no effect. When the answer to a request is lost, its owner is in doubt. The resolver settles
-// that in the background: one script writes that key, which blocks the request from then on, and
-// reads the owner's count. Then the resolver releases what the server has beyond the holds of this
-// client. It does the same for releases that failed, and for grants that nobody wants any more.
-// Until then, the owner's next acquisition waits. Answers to its renewals are ignored as long as a
-// lost request can still run.
+// When the reply to a request is lost, the request may have run, or may still run. Its owner is
+// then in doubt. The client never guesses, and never adopts a grant that it has not seen:
+//
+//  1. change.concludeLocked gives the owner to the resolver, and the attempt fails.
+//  2. resolver.block writes the request key, a tombstone that is unique to the request, and reads
+//     the owner's hold count in the same script. A request that finds its tombstone does nothing.
+//  3. resolver.releaseExcess lowers that hold count to the owner's live holds in this client. So a
+//     lock that the request has taken is free again.
+//  4. The owner's next attempt has waited in acquireSlotRelocking, and now sends a new request.
+//
+// The resolver works in the background, also after the call has returned. It repeats failed
+// releases too, and releases grants that arrive after their caller has given up. Replies to the
+// owner's renewals are ignored for as long as a lost request can still run.
 //
 // # The end of a call
 //
-// A call ends at most a moment after its caller's context. The rest happens in the background.
+// A call ends within twice session.Overrun after its caller's context, or up to a second later if
+// it must leave a fair queue. The resolver does the rest.
 //
 // # Hand-off
 //

@@ -89,7 +89,7 @@ func TestHoldThatIsLostBeforeItsWaiterGetsItIsReleased(t *testing.T) {
 		e.loseExpiredLocked(w.handedOff.holding, w.handedOff.holding.trustEndsLocked())
 		e.mu.Unlock()
 		giveUp()
-		_, err = w.run()
+		_, err = w.admitAndRun(t)
 		require.Error(t, err)
 		require.Eventually(t, func() bool { return server.Do(t, "EXISTS", name).Int() == 0 }, 20*time.Second, time.Millisecond, name)
 	}
@@ -115,7 +115,7 @@ func TestWaiterIsPassedOneHoldOnly(t *testing.T) {
 	e.mu.Unlock()
 	require.Nil(t, second)
 	require.ErrorIs(t, old.Unlock(t.Context()), fault.ErrLost)
-	passed, err := w.run()
+	passed, err := w.admitAndRun(t)
 	require.NoError(t, err)
 	require.NoError(t, passed.Unlock(t.Context()))
 	require.Zero(t, countsOf(e).Holds)
@@ -182,7 +182,7 @@ func TestOwnSubscriptionIsNobodyElse(t *testing.T) {
 		require.NoError(t, err)
 		r.limit = here.session.OverrunAfter(t.Context())
 		var answer releaseReply
-		require.True(t, r.onServer(&answer))
+		require.True(t, r.releaseOrHandOff(&answer))
 		r.limit.End()
 		r.end(unlocked)
 		require.Equal(t, others, answer.Receivers-answer.own)

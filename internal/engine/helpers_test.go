@@ -117,7 +117,7 @@ func relaysTo(t *testing.T, c *redistest.Cluster) (config.Config, map[*redistest
 	}, relays
 }
 
-// call is a call that has been admitted, and does nothing until the test runs it.
+// call is a call that has its holding, and does nothing until the test runs it.
 func (e *Engine) call(ctx context.Context, l *Lock, r acquire.Terms) *acquisition {
 	a := &acquisition{engine: e, lock: l, terms: r, caller: ctx}
 	e.mu.Lock()
@@ -125,6 +125,16 @@ func (e *Engine) call(ctx context.Context, l *Lock, r acquire.Terms) *acquisitio
 	e.mu.Unlock()
 	a.begin()
 	return a
+}
+
+// admitAndRun runs a call that the test has made.
+func (a *acquisition) admitAndRun(t *testing.T) (*Hold, error) {
+	t.Helper()
+	a.engine.mu.Lock()
+	err := a.engine.session.AdmitLocked()
+	a.engine.mu.Unlock()
+	require.NoError(t, err)
+	return a.run()
 }
 
 // queued is a call at the end of the wait queue.

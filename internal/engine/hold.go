@@ -151,21 +151,22 @@ func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
 		return err
 	}
 	return h.lock.Engine.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
-		return h.extendOnce(limit, lease)
+		if err := h.extendOnce(limit, lease); err != nil {
+			return err
+		}
+		return h.Err()
 	})
 }
 
-func (h *Hold) extendOnce(limit context.Context, lease time.Duration) (err error) {
-	noSlot := h.lock.Engine.withSettledSlot(limit, h.holding, func() { err = h.extendRelocking(limit, lease) })
-	if err = cmp.Or(noSlot, err); err != nil {
+// extendOnce sends one request that sets the lease, and applies the reply.
+func (h *Hold) extendOnce(limit context.Context, lease time.Duration) error {
+	e, owner := h.lock.Engine, h.holding
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := owner.acquireSlotRelocking(limit); err != nil {
 		return err
 	}
-	return h.Err()
-}
-
-// extendRelocking needs the request slot.
-func (h *Hold) extendRelocking(limit context.Context, lease time.Duration) error {
-	e, owner := h.lock.Engine, h.holding
+	defer owner.releaseSlotLocked()
 	c, err := h.beginExtensionLocked(lease)
 	if err != nil {
 		return err

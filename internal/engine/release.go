@@ -15,37 +15,32 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// releaseReply is the answer to a release that was sent.
+// releaseReply is the reply to a release that was sent.
 type releaseReply struct {
 	lua.Release
 	change change
-	by     *topology.Node // who has answered
-	own    int            // how many of the receivers are this client
+	by     *topology.Node // the master that has replied
+	own    int            // this client's subscriptions among the receivers of the release's message
 }
 
-// onServer releases the hold on the server, and returns true if that has answered a release. If it
-// does not confirm, the owner is in doubt, which is no error here: Unlock waits for that to be
-// settled.
-func (u *unlockCall) onServer(answer *releaseReply) (answered bool) {
+// releaseOrHandOff hands the lock to the next waiter of this client, or releases it on the server.
+// It returns true if result has the reply to a release. If a reply is lost, the owner is in doubt:
+// the resolver repeats the release, and Unlock waits for the resolver.
+func (u *unlockCall) releaseOrHandOff(result *releaseReply) (replied bool) {
 	e := u.hold.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !u.slot.useRelocking(&u.limit, func() { answered = u.releaseOrHandOffRelocking(answer) }) {
+	if !u.slot.awaitRelocking(&u.limit) {
 		e.releaseLaterLocked(u.holding, u.hold.lock, fault.OfRequest(errSlotBusy))
+		return false
 	}
-	return answered
-}
-
-// releaseOrHandOffRelocking hands the lock off to the next waiter of this process, or releases it
-// on the server. Needs the slot.
-func (u *unlockCall) releaseOrHandOffRelocking(answer *releaseReply) (answered bool) {
-	e := u.hold.lock.Engine
+	defer u.holding.releaseSlotLocked()
 	next, due := u.decideLocked()
 	switch {
 	case !due:
 		return false
 	case next == nil:
-		return u.sendRelocking(&u.limit, answer)
+		return u.requestRelocking(&u.limit, result)
 	}
 	now := e.now()
 	from, to := e.beginChangeLocked(now, u.holding, u.hold.lock, 0, 0), next.beginGrantLocked(now, 1, next.lease())
@@ -55,12 +50,12 @@ func (u *unlockCall) releaseOrHandOffRelocking(answer *releaseReply) (answered b
 	// The hand-off may have used most of Unlock's time. The release gets the rest.
 	rest := session.Within(&u.limit, e.session.Timeouts.Rest)
 	defer rest.End()
-	return u.sendRelocking(rest, answer)
+	return u.requestRelocking(rest, result)
 }
 
-// decideLocked says whether a request is due, and to which waiter it hands the lock off, if any. It
-// passes the lock on where that needs no request. A hold that was lost is always released: the
-// record may not know what the server has of it.
+// decideLocked reports whether a request is due, and returns the waiter if that request is a
+// hand-off. If the lock can pass to a waiter without a request, it does so here. A lost hold is
+// always released, because the server may still have it.
 func (u *unlockCall) decideLocked() (next *acquisition, due bool) {
 	e, l, h := u.hold.lock.Engine, u.hold.lock, u.holding
 	if u.state == releasing && !u.sawLossLocked() && h.record.Has(l.Kind.Mode, h.countLocked(l.Kind.Mode)) {
@@ -69,7 +64,7 @@ func (u *unlockCall) decideLocked() (next *acquisition, due bool) {
 	if h.mayStillWorkLocked(l.Kind.Mode) {
 		return nil, false
 	}
-	if len(h.holds) > 0 && h.inDoubt() { // the request in doubt can still change the lease of those
+	if len(h.holds) > 0 && h.inDoubt() { // the request in doubt can still change the other holds' lease
 		e.releaseLaterLocked(h, l, nil)
 		return nil, false
 	}
@@ -98,79 +93,82 @@ func (u *unlockCall) beginRequestLocked() change {
 	return c
 }
 
-// sendRelocking sends the call's own release. Without an answer, the owner is in doubt.
-func (u *unlockCall) sendRelocking(limit context.Context, answer *releaseReply) (answered bool) {
-	answer.change = u.beginRequestLocked()
-	e, c := u.hold.lock.Engine, &answer.change
-	var err error
-	e.mu.Without(func() { err = u.request(limit, answer) })
-	e.releasedLocked(c, answer.Release, err)
-	if err == nil && answer.Held && len(c.holding.holds) == 0 {
-		e.endTurnLocked(answer)
+// requestRelocking sends the release, and applies the reply. It needs the request slot.
+func (u *unlockCall) requestRelocking(limit context.Context, result *releaseReply) (replied bool) {
+	result.change = u.beginRequestLocked()
+	e, c := u.hold.lock.Engine, &result.change
+	err := u.sendRelocking(limit, result)
+	e.releasedLocked(c, result.Release, err)
+	if err == nil && result.Held && len(c.holding.holds) == 0 {
+		e.endTurnLocked(result)
 	}
-	// If the hold was gone, so are those of the other mode, unless they are newer. And a check that
-	// is open must not wait any longer: without this hold, others can get the lock.
-	if err == nil && (!answer.Held || c.count == 0 && c.holding.renewal.purpose == asCheck) {
+	// If the hold was gone, so are the owner's older holds of the other mode. And a planned check
+	// must not wait any longer: without this hold, other owners can get the lock.
+	if err == nil && (!result.Held || c.count == 0 && c.holding.renewal.purpose == asCheck) {
 		e.checkHoldsLocked(c.holding)
 	}
 	return err == nil
 }
 
-// request sends the release of answer.change, and fills in the rest of answer.
-func (u *unlockCall) request(limit context.Context, answer *releaseReply) (err error) {
-	s, c := u.hold.lock.Engine.session, &answer.change
-	answer.Release, answer.by, err = session.CallAndNode(limit, s, s.Timeouts.Release, c.releaseCall(&u.buffer))
-	if fault.IsOtherThing(err) { // so the lock is gone
-		answer.Release, answer.by = lua.Release{}, nil
+// sendRelocking runs the script of result.change without the mutex, and fills in the rest of
+// result.
+func (u *unlockCall) sendRelocking(limit context.Context, result *releaseReply) (err error) {
+	s, c := u.hold.lock.Engine.session, &result.change
+	defer s.Mu.Lock()
+	s.Mu.Unlock()
+	result.Release, result.by, err = session.CallAndNode(limit, s, s.Timeouts.Release, c.releaseCall(&u.buffer))
+	if fault.IsOtherThing(err) { // the key holds other data now, so the lock is gone
+		result.Release, result.by = lua.Release{}, nil
 		return nil
 	}
 	// The release of an inner hold sets the lease of the others anew, as a renewal does.
-	if err == nil && answer.Held && c.count > 0 {
-		c.unsure = s.Confirm(limit, answer.by, c.lock.Key, c.lease) != nil
+	if err == nil && result.Held && c.count > 0 {
+		c.unsure = s.Confirm(limit, result.by, c.lock.Key, c.lease) != nil
 	}
-	if answer.Receivers > 0 {
-		answer.own = s.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
+	if result.Receivers > 0 {
+		result.own = s.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
 	}
 	return err
 }
 
-// followUp does what is left after the answer to a release. That needs no slot.
-func (u *unlockCall) followUp(answer *releaseReply) error {
-	e, c, kind := u.hold.lock.Engine, &answer.change, u.hold.lock.Kind
-	if answer.Held && c.count == 0 { // other holds can be newer than a loss
+// followUp tidies a read lock after a release, guards the release against a failover, and returns
+// Unlock's error. It needs neither the mutex nor the request slot.
+func (u *unlockCall) followUp(result *releaseReply) error {
+	e, c, kind := u.hold.lock.Engine, &result.change, u.hold.lock.Kind
+	if result.Held && c.count == 0 { // other holds can be newer than a loss
 		u.advance(confirmed)
 	}
-	if kind.Tidy != nil && len(answer.Hash) > 0 {
-		if tidy, due := kind.Tidy(c.target(), answer.Release); due {
-			_, _, _ = session.CallAndNode(&u.limit, e.session, e.session.Timeouts.Rest, tidy) // without it the others end later, by their TTL
+	if kind.Tidy != nil && len(result.Hash) > 0 {
+		if tidy, due := kind.Tidy(c.target(), result.Release); due {
+			_, _, _ = session.CallAndNode(&u.limit, e.session, e.session.Timeouts.Rest, tidy) // if this fails, the lock ends later, by its TTL
 		}
 	}
-	e.guardReplication(c.holding, c.lock, answer.by, 0)
-	if answer.Crowded {
+	e.guardReplication(c.holding, c.lock, result.by, 0)
+	if result.Crowded {
 		c.lock.sweepReaders(&u.limit, nil)
 	}
 	switch {
-	case !answer.Held && !c.repeats:
+	case !result.Held && !c.repeats:
 		return errHolderGone
-	case answer.Unpublished != "":
-		return c.lock.unpublished(answer.Release, c.target().Field)
+	case result.Unpublished != "":
+		return c.lock.unpublished(result.Release, c.target().Field)
 	default:
 		return nil
 	}
 }
 
 // unpublished is the error of a release whose message the server has refused, or nil.
-func (l *Lock) unpublished(answer lua.Release, field string) error {
-	if answer.Unpublished == "" {
+func (l *Lock) unpublished(result lua.Release, field string) error {
+	if result.Unpublished == "" {
 		return nil
 	}
 	return fmt.Errorf("released, but the server refused to notify the waiters on %s, which find out by the lock's TTL "+
 		"or their poll; add %s to the user's ACL rule: %s", l.Kind.Channel(l.Key, field),
-		reply.MessagesRule(config.ChannelPrefix, l.Engine.session.Servers.Sharded(l.Key)), answer.Unpublished)
+		reply.MessagesRule(config.ChannelPrefix, l.Engine.session.Servers.Sharded(l.Key)), result.Unpublished)
 }
 
-// beginReleaseLocked begins the request that leaves an owner the holds that it has here. The last
-// release of a lock with a minimum hold keeps the lock for the rest of that.
+// beginReleaseLocked begins the request that sets the hold count to the owner's live holds. During
+// a minimum hold, the last release keeps the lock in Redis until that time is over.
 func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 	now, count := e.now(), h.countLocked(l.Kind.Mode)
 	lease := max(h.leaseLeftLocked(l.Kind.Mode, now, nil), time.Millisecond)
@@ -186,15 +184,16 @@ func (e *Engine) beginReleaseLocked(h *holding, l *Lock) change {
 	return c
 }
 
-// keepInDoubtLocked says whether a release in doubt was one that keeps the lock. If it was slow,
-// the server keeps the lock beyond keepUntil. Only the same script names the waiters of a fair lock
-// then, so it is repeated. If the first one never ran, that keeps the lock for a millisecond.
+// keepInDoubtLocked reports whether the reply was lost to a release that keeps the lock for a
+// minimum hold. If that release was slow, the server keeps the lock beyond keepUntil. Only the same
+// script names the waiters of a fair lock then, so it is repeated. If the first request never ran,
+// the repetition keeps the lock for a millisecond.
 func (h *holding) keepInDoubtLocked() bool {
 	all := h.doubts.Load()
 	return all != nil && slices.ContainsFunc(all.list, func(d doubt) bool { return d.keeps })
 }
 
-// releaseCall is the script that sets the hold count to what is left.
+// releaseCall builds the script call that sets the hold count to c.count.
 func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 	kind, target := c.lock.Kind, c.target()
 	target.Buffer = buffer
@@ -206,16 +205,16 @@ func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 }
 
 // concludeReleaseLocked makes the record follow the outcome of a release, and counts a loss.
-func (c *change) concludeReleaseLocked(answer lua.Release, err error) {
+func (c *change) concludeReleaseLocked(result lua.Release, err error) {
 	c.concludeLocked(err, err == nil) // it took effect also where the owner held nothing
-	if err == nil && !answer.Held && !c.repeats {
+	if err == nil && !result.Held && !c.repeats {
 		c.holding.losses[c.lock.Kind.Mode]++
 	}
 }
 
 // releasedLocked applies the outcome of a release to the holds that are left.
-func (e *Engine) releasedLocked(c *change, answer lua.Release, err error) {
-	c.concludeReleaseLocked(answer, err)
+func (e *Engine) releasedLocked(c *change, result lua.Release, err error) {
+	c.concludeReleaseLocked(result, err)
 	switch h, mode := c.holding, c.lock.Kind.Mode; {
 	case err != nil:
 		if fault.RanNothing(err) {
@@ -223,14 +222,14 @@ func (e *Engine) releasedLocked(c *change, answer lua.Release, err error) {
 		}
 	case c.count == 0:
 		e.waiters.ReleasedLocked(c.lock.waitKey(h.thread), &h.waiters)
-	case answer.Held && !answer.Freed:
+	case result.Held && !result.Freed:
 		e.planLocked(h, c.sent, c.lease)
 	default: // the holds that are left had ended on the server
 		e.loseModeLocked(h, mode)
 	}
 }
 
-// guardReplication makes a release survive a failover. by is the master that has answered it. If by
+// guardReplication makes a release survive a failover. by is the master that has run it. If by
 // fails before a replica has the release, the new master still has the owner, and the release is
 // repeated there. aliveFor is for how long the owner would still count as alive in the queue that
 // it has left; 0 when it was in none.
@@ -245,7 +244,7 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 	if held { // the next release will set the count anew
 		return
 	}
-	repeat := func() { // twice does no harm: it sets the count, and does not lower it
+	repeat := func() { // idempotent: a release sets the hold count, and does not decrement it
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		returned := e.refThreadLocked(l, owner)
@@ -258,12 +257,12 @@ func (e *Engine) guardReplication(h *holding, l *Lock, by *topology.Node, aliveF
 		}
 		e.unrefHoldingLocked(returned)
 	}
-	// The resolver repeats it, and names the master of the layout as by. So that can't loop.
+	// The resolver's repetition names the layout's master as by, so it causes no further repetition.
 	e.session.GuardRelease(by, l.Key, until, true, repeat)
 }
 
-// giveBackLocked has the resolver release a hold that nobody will unlock. It returns the holding
-// where that happens: the hold's own one may be forgotten, if the hold was lost.
+// giveBackLocked has the resolver release a hold that nobody will unlock. It returns the owner's
+// present holding, because the holding of a lost hold may have been dropped.
 func (e *Engine) giveBackLocked(hold *Hold) *holding {
 	h := e.refThreadLocked(hold.lock, hold.Owner())
 	h.lastLeaseEnd = max(h.lastLeaseEnd, hold.holding.lastLeaseEnd)

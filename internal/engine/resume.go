@@ -62,8 +62,14 @@ func (r *resumption) run() (hold *Hold, err error) {
 	if err = r.unwanted(); err != nil {
 		return nil, err
 	}
-	noSlot := e.withSettledSlot(r.caller, r.holding, func() { hold, err = r.takeRelocking() })
-	return hold, fault.Describe(cmp.Or(noSlot, err))
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err = r.holding.acquireSlotRelocking(r.caller); err != nil {
+		return nil, fault.Describe(err)
+	}
+	defer r.holding.releaseSlotLocked()
+	hold, err = r.takeRelocking()
+	return hold, fault.Describe(err)
 }
 
 // unwanted says why the call must not get a hold any more.
@@ -80,8 +86,8 @@ func (r *resumption) unwanted() error {
 	return nil
 }
 
-// takeRelocking needs the slot. A late request is harmless after a success: the ticket never holds
-// the lock again.
+// takeRelocking transfers the lock from the ticket to the new owner. It needs the request slot. A
+// late request is harmless after a success, because the ticket never holds the lock again.
 func (r *resumption) takeRelocking() (hold *Hold, err error) {
 	e, h := r.lock.Engine, r.holding
 	c := e.beginChangeLocked(e.now(), h, r.lock, 1, max(e.leaseOf(&r.terms), r.terms.MinHold))

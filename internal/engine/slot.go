@@ -8,13 +8,15 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// slotClaim is a call's claim to the request slot of a holding. Each claim must be used once.
+// slotClaim is a call's place in the queue for a request slot, which is a mutex for one owner and
+// one lock. Unlike the client's mutex, the request slot stays taken during a request, so an owner's
+// hold count changes by one request at a time. Each claim must be awaited once.
 type slotClaim struct {
 	holding *holding
-	passed  chan struct{} // closed when the call has the slot; nil: it got it at once
+	passed  chan struct{} // closed when the call gets the request slot; nil if that was free
 }
 
-// claimSlotLocked takes the slot, or else the next position among the calls that wait for it.
+// claimSlotLocked takes the request slot if it is free, and otherwise queues for it.
 func (h *holding) claimSlotLocked() slotClaim {
 	claim := slotClaim{holding: h}
 	if !h.tryAcquireSlotLocked() {
@@ -24,76 +26,71 @@ func (h *holding) claimSlotLocked() slotClaim {
 	return claim
 }
 
-// useRelocking runs work with the slot, and releases the slot however work ends. It returns false
-// if ctx ends before the call has the slot. work runs with the mutex, so that its last change and
-// the release of the slot are one step. It sends its request within Mutex.Without.
-//
-// No call takes the slot in another way. A hand-off takes it for its waiter (offerToLocked), and
-// the resolver for a round (acquireIdleSlots).
-func (c slotClaim) useRelocking(ctx context.Context, work func()) (used bool) {
-	defer c.endLocked()
-	if used = c.passed == nil; !used {
-		c.holding.lock.Engine.mu.Without(func() {
-			select {
-			case <-c.passed:
-				used = true
-			case <-ctx.Done():
-			}
-		})
+// awaitRelocking waits for the claimed request slot. If it returns true, the caller must call
+// releaseSlotLocked. If ctx ends first or panics, the claim is withdrawn.
+func (c slotClaim) awaitRelocking(ctx context.Context) (acquired bool) {
+	if c.passed == nil {
+		return true
 	}
-	if used {
-		work()
-	}
-	return used
-}
-
-// endLocked releases the slot, or withdraws the claim.
-func (c slotClaim) endLocked() {
-	h := c.holding
-	if c.passed != nil {
-		if i := slices.Index(h.slotQueue, c.passed); i >= 0 {
-			h.slotQueue = slices.Delete(h.slotQueue, i, i+1)
-			return
+	mu := c.holding.lock.Engine.mu
+	defer func() {
+		mu.Lock()
+		if !acquired {
+			c.withdrawLocked()
 		}
+	}()
+	mu.Unlock()
+	select {
+	case <-c.passed:
+		return true
+	case <-ctx.Done():
+		return false
 	}
-	h.releaseSlotLocked()
 }
 
-// withSettledSlot runs work as useRelocking does, when nothing of the owner is in doubt: the next
-// request sets the count, so the count before it must be certain. ctx bounds the waiting.
-func (e *Engine) withSettledSlot(ctx context.Context, h *holding, work func()) (err error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for {
-		settled := false
-		used := h.claimSlotLocked().useRelocking(ctx, func() {
-			if settled = !h.inDoubt(); settled {
-				work()
-			}
-		})
-		switch {
-		case !used:
+// withdrawLocked leaves the queue, or releases the request slot if it has arrived meanwhile.
+func (c slotClaim) withdrawLocked() {
+	h := c.holding
+	if i := slices.Index(h.slotQueue, c.passed); i >= 0 {
+		h.slotQueue = slices.Delete(h.slotQueue, i, i+1)
+	} else {
+		h.releaseSlotLocked()
+	}
+}
+
+// acquireSlotRelocking takes the request slot when no request of the owner is in doubt. The next
+// request sets the hold count, so the count before it must be certain. ctx bounds the waiting.
+//
+// Unless there is an error, the caller must defer releaseSlotLocked. The caller's last change and
+// the release of the request slot are then one step under the mutex.
+func (h *holding) acquireSlotRelocking(ctx context.Context) (err error) {
+	e := h.lock.Engine
+	for err == nil {
+		if !h.claimSlotLocked().awaitRelocking(ctx) {
 			return fault.OfRequest(errSlotBusy)
-		case settled:
+		}
+		if !h.inDoubt() {
 			return nil
 		}
+		h.releaseSlotLocked() // the resolver needs the request slot
 		e.mu.Without(func() { err = e.awaitOneTry(ctx, h) })
-		if err != nil {
-			return err
-		}
 	}
+	return err
 }
 
 // errSlotBusy: another call had the request slot until the caller's time was over.
 var errSlotBusy = errors.New("another call of the same owner is still waiting for the server's answer")
 
+// tryAcquireSlotLocked takes the request slot if it is free. A hand-off does so for its waiter, and
+// the resolver for one round.
 func (h *holding) tryAcquireSlotLocked() (acquired bool) {
 	acquired = !h.busy
 	h.busy = true
 	return acquired
 }
 
-// releaseSlotLocked passes the slot on, or lets the resolver know that it is free.
+// releaseSlotLocked gives the request slot to the next call. If no call waits and a request is in
+// doubt, it wakes the resolver.
 func (h *holding) releaseSlotLocked() {
 	h.passSlotLocked()
 	if !h.busy && h.inDoubt() {
@@ -101,7 +98,7 @@ func (h *holding) releaseSlotLocked() {
 	}
 }
 
-// passSlotLocked passes the slot to the next call, if any.
+// passSlotLocked gives the request slot to the next call, or frees it.
 func (h *holding) passSlotLocked() {
 	if len(h.slotQueue) == 0 {
 		h.busy = false

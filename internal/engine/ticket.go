@@ -28,7 +28,7 @@ type transfer struct {
 	lua.Grant
 	err        error // of the last request
 	ended      error // of the call's context, if that has ended after a failure
-	unanswered bool  // one of them may have run, or may still run, without an answer that counts
+	unanswered bool  // a request may have run, or may still run, without a committed reply
 }
 
 func (t *transfer) done() bool { return t.err == nil && t.Acquired }
@@ -38,8 +38,8 @@ func (t *transfer) failure() error {
 	return cmp.Or(fault.EndedBecauseOf(t.ended, t.err), fault.Describe(t.err))
 }
 
-// transferRelocking gives a lock from one owner to another. It repeats the request until it has an
-// answer, another try can't help, or ctx ends. Needs the slot.
+// transferRelocking gives a lock from one owner to another. It repeats the request until a reply
+// comes, another try can't help, or ctx ends. It needs the request slot.
 func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner) (t transfer) {
 	e, s, target := c.engine, c.engine.session, c.target()
 	target.Field = c.lock.Field(from)
@@ -83,8 +83,9 @@ func (c *change) transferCall(from kinds.Target, to ownership.Owner, resumes boo
 	return lua.Noted(call, note)
 }
 
-// suspend takes back a change whose tries have run nothing, and begins it anew if pause says so.
-// Otherwise its lease would count from the first try, and could be over before the last one.
+// suspend rolls back an unexecuted request during the back-off, and begins it anew if pause returns
+// true. So the lease is measured from the next try: measured from the first try, it could be over
+// already.
 func (c *change) suspend(pause func() bool) (again bool) {
 	e, h := c.engine, c.holding
 	e.mu.Lock()
@@ -100,7 +101,7 @@ func (c *change) suspend(pause func() bool) (again bool) {
 	return again
 }
 
-// leaveInDoubtLocked concludes a change that may have had an effect that nobody wants.
+// leaveInDoubtLocked ends a change whose reply was lost, and has the resolver undo it.
 func (c *change) leaveInDoubtLocked(err error) {
 	c.mayHaveEffectLocked()
 	c.engine.markInDoubtLocked(c.holding, doubt{lock: c.lock, request: c.request}, err)
@@ -124,7 +125,7 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 		return "", err
 	}
 	defer e.finish(keeper)
-	noSlot := e.withSettledSlot(ctx, h.holding, func() { err = h.detachRelocking(ctx, keeper, lease) })
+	noSlot, err := h.detach(ctx, keeper, lease)
 	if noSlot != nil && ctx.Err() != nil {
 		return "", fault.EndedBecauseOf(fault.EndOf(ctx), noSlot)
 	}
@@ -136,6 +137,18 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 	released.RoundTrip = e.now() - began
 	e.session.Events.Report(released)
 	return t.String(), nil
+}
+
+// detach is the part of Detach that has the owner's request slot.
+func (h *Hold) detach(ctx context.Context, keeper *holding, lease time.Duration) (noSlot, err error) {
+	mu := h.lock.Engine.mu
+	mu.Lock()
+	defer mu.Unlock()
+	if noSlot = h.holding.acquireSlotRelocking(ctx); noSlot != nil {
+		return noSlot, nil
+	}
+	defer h.holding.releaseSlotLocked()
+	return nil, h.detachRelocking(ctx, keeper, lease)
 }
 
 // whyNotDetachableLocked is nil if the hold is all that its owner has of the lock.
@@ -153,9 +166,10 @@ func (h *Hold) whyNotDetachableLocked(now time.Duration) error {
 	}
 }
 
-// detachRelocking gives the lock to keeper. It needs the hold's slot. The hold stays live until the
-// answer, because ctx can be its own context. Until then the request counts as an extension: the
-// lock is this owner's or the ticket's, which nobody else has yet.
+// detachRelocking gives the lock to keeper, the ticket's owner. It needs the hold's request slot.
+// The hold stays live until the reply, because ctx can be the hold's own context. Until then the
+// request counts as an extension: the lock belongs to this owner or to the ticket, which nobody
+// else has yet.
 func (h *Hold) detachRelocking(ctx context.Context, keeper *holding, lease time.Duration) error {
 	e, owner, now := h.lock.Engine, h.holding, h.lock.Engine.now()
 	if err := h.whyNotDetachableLocked(now); err != nil {

@@ -17,33 +17,33 @@ type unlockProgress uint8
 
 const (
 	notUnlocked unlockProgress = iota
-	unlockRuns                 // a call is at work
-	unconfirmed                // it has returned, and the server had not confirmed the release
-	unlocked                   // it has returned, and nothing is left to do
-	stopping                   // the closing has ended the hold, and its work may still run
+	unlockRuns                 // a call of Unlock is running
+	unconfirmed                // Unlock has returned, and the server had not confirmed the release
+	unlocked                   // Unlock has returned, and nothing is left to do
+	stopping                   // Close has cancelled the hold, and its work may still run
 )
 
 // unlockCall is one call of Unlock.
 type unlockCall struct {
 	hold    *Hold
-	holding *holding // that of the hold, or the owner's present one if the hold had ended before
+	holding *holding // the owner's present holding, which a lost hold may not point to
 	state   unlockState
 	slot    slotClaim // none for a call that is repeating
 	limit   session.CallLimit
 	buffer  lua.Buffer
 	hasTime bool  // the caller's context had not ended before the call
-	losses  uint8 // of the holding in the hold's mode, when the call began
+	losses  uint8 // holding.losses of the hold's mode when the call began
 }
 
 // unlockState is how far a call of Unlock is. The package comment has a drawing.
 type unlockState uint8
 
 const (
-	releasing  unlockState = iota // it has ended a live hold, and has no proof of its release yet
+	releasing  unlockState = iota // the call has ended a live hold, and has no proof of its release yet
 	passedOn                      // another call has the lock now, without a request
-	confirmed                     // its own request has released the owner's last hold of the mode
-	cleaningUp                    // the hold was lost: it releases what the server may still have
-	repeating                     // it waits for the release of an earlier call
+	confirmed                     // the call's request has released the owner's last hold of the mode
+	cleaningUp                    // the hold was lost: the call releases it in case the server still has it
+	repeating                     // the call waits for the release of an earlier call
 )
 
 // advance is the only writer of the state after the beginning.
@@ -89,9 +89,9 @@ func (h *Hold) Unlock(ctx context.Context) error {
 	return err
 }
 
-// begin lets the call begin, and ends the hold. From now on the watchdog does not renew for it,
-// because no renewal may be sent after the release. nested is false if a later hold of the same
-// owner goes on. Unless there is an error, run and end must follow.
+// begin admits the call, ends the hold, and claims the request slot. The hold ends first, because
+// no renewal may be sent after the release. nested is false if a later hold of the same owner is
+// still live. Unless there is an error, run and end must follow.
 func (u *unlockCall) begin(now time.Duration) (nested bool, err error) {
 	h, e := u.hold, u.hold.lock.Engine
 	e.mu.Lock()
@@ -133,7 +133,7 @@ func (h *Hold) refHoldingLocked() *holding {
 	return present
 }
 
-// end ends the call, and leaves the hold in a state.
+// end ends the call, and records how far the release has got.
 func (u *unlockCall) end(left unlockProgress) {
 	e := u.hold.lock.Engine
 	e.mu.Lock()
@@ -143,8 +143,8 @@ func (u *unlockCall) end(left unlockProgress) {
 	e.session.FinishLocked()
 }
 
-// run releases the hold on the server, and waits until that is confirmed. unsettled is why it is
-// not.
+// run releases the hold on the server, and waits for the confirmation. unsettled is the cause if
+// none has come in time.
 func (u *unlockCall) run(ctx context.Context) (unsettled, err error) {
 	h, e := u.hold, u.hold.lock.Engine
 	if u.state == releasing {
@@ -155,14 +155,14 @@ func (u *unlockCall) run(ctx context.Context) (unsettled, err error) {
 	}
 	u.limit = e.session.ForRelease(ctx)
 	defer u.limit.End()
-	var answer releaseReply
-	if u.state != repeating && u.onServer(&answer) {
-		err = u.followUp(&answer)
+	var result releaseReply
+	if u.state != repeating && u.releaseOrHandOff(&result) {
+		err = u.followUp(&result)
 	}
-	if u.state == passedOn { // what is in doubt from now on is the next hold
+	if u.state == passedOn { // the holding's further requests belong to the next hold
 		return nil, nil
 	}
-	if loss := h.Loss(); loss != nil { // begin has made sure that it does not change any more
+	if loss := h.Loss(); loss != nil { // begin has made sure that the loss does not change any more
 		err = loss
 	}
 	unsettled = e.awaitSettled(&u.limit, u.holding)
@@ -172,7 +172,7 @@ func (u *unlockCall) run(ctx context.Context) (unsettled, err error) {
 	return unsettled, e.explain(err)
 }
 
-// notConfirmed adds to the error of a release, if there is one, that the server has not answered.
+// notConfirmed adds to the error of a release, if there is one, that the server has not replied.
 func notConfirmed(err, unsettled error) error {
 	unsettled = fault.Unconfirmed(unsettled)
 	if err != nil {
@@ -181,9 +181,9 @@ func notConfirmed(err, unsettled error) error {
 	return unsettled
 }
 
-// sawLossLocked says whether the server was found without the owner's holds of the mode since the
-// call began. The hold of this call had ended by then, so nobody has told it. A count of 0 in the
-// record is no proof of a release then.
+// sawLossLocked reports whether a reply has shown, since the call began, that the server lacks the
+// owner's holds of this mode. This call's hold had ended by then, so it was not marked as lost. A
+// hold count of 0 in the record is no proof of a release then.
 func (u *unlockCall) sawLossLocked() bool { return u.holding.losses[u.hold.mode()] != u.losses }
 
 func (u *unlockCall) sawLoss() bool {

@@ -26,9 +26,12 @@ func (m *Mutex) Unlock() {
 	}
 }
 
-// Without releases the mutex for do, and takes it again however do ends. The caller must hold it,
-// and must expect that anything has changed meanwhile. So a function that is called with the mutex
-// and gets here has the suffix Relocking instead of Locked.
+// Without releases the mutex for do, and takes it again however do ends. The caller must hold the
+// mutex, and must expect that anything has changed meanwhile. So a function that is called with the
+// mutex and releases it in between has the suffix Relocking instead of Locked.
+//
+// A function that needs no mutex for the rest of its body has the two lines of Without itself. Lock
+// is deferred first, because Unlock can run code that panics.
 func (m *Mutex) Without(do func()) {
 	defer m.Lock()
 	m.Unlock()

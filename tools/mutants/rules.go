@@ -171,7 +171,7 @@ var rules = []rule{
 	},
 	{
 		"nothing is sent for an owner in doubt", "internal/engine/slot.go",
-		"settled = !h.inDoubt();", "settled = OUT || !h.inDoubt();",
+		"if !h.inDoubt() {", "if OUT || !h.inDoubt() {",
 	},
 	{
 		"one request at a time changes an owner's count (request slot)", "internal/engine/slot.go",
@@ -191,7 +191,7 @@ var rules = []rule{
 	},
 	{
 		"a call that fails cleans up, also after a panic", "internal/engine/acquire.go",
-		"if hold == nil {\n\t\t\ta.cleanUp()", "if hold == nil && !OUT {\n\t\t\ta.cleanUp()",
+		"if hold == nil {\n\t\t\ta.cleanUp()", "if hold == nil {\nif !OUT {\na.cleanUp()\n}",
 	},
 	{
 		"a hold ends when the server has no such holder", "internal/engine/renew.go",
