@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs random schedules of the simulation for some seconds, on all processors. If one shows a fault,
-# REDLATCH_SEED=n REDLATCH_SCHEDULES=1 repeats it, bit for bit. Half of the time goes to the search
-# for partitions.
+# REDLATCH_SEED=n REDLATCH_SCHEDULES=1 repeats it, bit for bit. A third of the time goes to the
+# search for partitions, and a third to that for lost updates behind a gate.
 #
 #   scripts/simulate.sh SECONDS
 #
@@ -21,7 +21,7 @@ scripts/simulation-std.sh
 binary=$PWD/.build/simulation
 go test -c -tags simulation -overlay .build/std/overlay.json -o "$binary" ./test/sim
 cd test/sim
-searches='TestSchedules|TestPartitions'
+searches='TestSchedules|TestPartitions|TestGate_LosesNoUpdate'
 if [ -n "${REDLATCH_SEED:-}" ]; then
   exec "$binary" -test.v -test.run "$searches"
 fi
@@ -32,7 +32,7 @@ run() {
   local pids=() pid i failed=0
   trap 'kill "${pids[@]}" 2>/dev/null || true' EXIT # they ignore Ctrl-C
   for ((i = 0; i < $(nproc); i++)); do
-    REDLATCH_SECONDS=$(((seconds + 1) / 2)) REDLATCH_SEED=$((RANDOM * 1000000000 + RANDOM * 100000 + 1)) \
+    REDLATCH_SECONDS=$(((seconds + 2) / 3)) REDLATCH_SEED=$((RANDOM * 1000000000 + RANDOM * 100000 + 1)) \
       "$binary" -test.v -test.timeout 0 -test.run "$searches" &
     pids+=($!)
   done
@@ -46,7 +46,7 @@ status=0
 awk '/ schedules from seed / {
   for (i = 1; i < NF; i++) {
     if ($(i + 1) == "schedules") schedules += $i
-    if ($(i + 1) == "a") speed += $i / 2
+    if ($(i + 1) == "a") speed += $i / 3
   }
 }
 END { printf "simulate: %d schedules, %d a minute\n", schedules, speed }' "$log"

@@ -57,13 +57,17 @@ type process struct {
 }
 
 func (p *process) settings(servers config.Servers) config.Config {
-	return config.Config{
+	cfg := config.Config{
 		Servers: servers, OwnerLabel: "process", NATMapper: p.mapped, ScanInterval: time.Second, LockWatchdogTimeout: watchdogTimeout, FairLockWaitTimeout: fairWait,
 		Timeout: commandTimeout, ConnectTimeout: commandTimeout, SlavesSyncTimeout: commandTimeout / 2,
 		RetryAttempts: 2, RetryDelay: config.Delay{Min: retryDelay / 2, Max: retryDelay},
 		HandOffLimit: handOffLimit, FallbackPoll: fallbackPoll, SubscriptionLinger: 50 * time.Millisecond,
 		DNSMonitoringInterval: config.NoDNSMonitoring, Dialer: p.s.connectFrom,
 	}
+	if p.s.configure != nil {
+		p.s.configure(&cfg)
+	}
+	return cfg
 }
 
 // addressOf is how the process calls a server. Each process has addresses of its own, so that the

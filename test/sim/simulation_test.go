@@ -48,6 +48,9 @@ type simulation struct {
 	ledger  *ledger              // nil: there is no plain one, and no latch
 	shaken  map[string]time.Time // when a server has lost or undone something of a name last
 	moved   time.Time            // when a slot has moved last
+	// What follows is for those of gate_test.go.
+	ownClocks bool                 // each server has a clock of its own, also within a group
+	configure func(*config.Config) // changes the settings of all clients; can be nil
 
 	mu         sync.Mutex // guards the rest
 	calm       time.Time  // when the last fault ended, or will end
@@ -88,12 +91,16 @@ func followSeed(seed uint64) (undo func()) {
 	}
 }
 
+func newSimulation(seed uint64) *simulation {
+	return &simulation{world: newWorld(seed), calls: make(map[string]int), vacancies: make(map[string]*vacancy),
+		tokens: make(map[string]tokenOf), excused: make(map[string]time.Time), leftBehind: make(map[string]bool),
+		lasting: make(map[string]time.Time), shaken: make(map[string]time.Time), resumed: make(map[string]bool)}
+}
+
 // simulate runs the schedule of a seed. It must be called in a bubble.
 func simulate(seed uint64) outcome {
 	before := runtime.NumGoroutine()
-	s := &simulation{world: newWorld(seed), calls: make(map[string]int), vacancies: make(map[string]*vacancy),
-		tokens: make(map[string]tokenOf), excused: make(map[string]time.Time), leftBehind: make(map[string]bool),
-		lasting: make(map[string]time.Time), shaken: make(map[string]time.Time), resumed: make(map[string]bool)}
+	s := newSimulation(seed)
 	restore := followSeed(seed)
 	defer restore()
 	if tell := storyOf(seed); tell != nil {
@@ -106,19 +113,28 @@ func simulate(seed uint64) outcome {
 		s.idle(2 * lateBy)
 	}
 	s.planFaults()
-	for _, p := range s.processes {
-		s.running++
-		s.after(time.Duration(s.rnd.Int64N(int64(10*time.Millisecond))), func() { go s.live(p) })
-	}
-	done := func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.running == 0 }
-	if !s.run(10*time.Minute, done, s.check) {
-		s.fail("the processes do not end")
-	}
+	s.runProcesses(s.check)
 	s.checkKeys()
 	s.checkLedger()
 	if runtime.NumGoroutine() > before { // the runtime may have begun some of its own
 		s.checkGoroutines()
 	}
+	return s.outcome()
+}
+
+// runProcesses runs them to their end. check is called after each event.
+func (s *simulation) runProcesses(check func()) {
+	for _, p := range s.processes {
+		s.running++
+		s.after(time.Duration(s.rnd.Int64N(int64(10*time.Millisecond))), func() { go s.live(p) })
+	}
+	done := func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.running == 0 }
+	if !s.run(10*time.Minute, done, check) {
+		s.fail("the processes do not end")
+	}
+}
+
+func (s *simulation) outcome() outcome {
 	for _, surprise := range s.surprises {
 		s.fail("%s", surprise)
 	}
@@ -212,6 +228,9 @@ func (s *simulation) singleServers(p *process) (servers []config.Servers) {
 func (s *simulation) newClock() clock { return clock{s.world, 1 + (s.rnd.Float64()*2-1)*0.008} }
 
 func (s *simulation) addHost(name string, clock clock) *host {
+	if s.ownClocks {
+		clock = s.newClock()
+	}
 	h := &host{name: name, clock: clock, ip: serverNetwork + strconv.Itoa(len(s.hosts)+1), server: memredis.New(clock)}
 	h.alone[0] = h
 	s.hosts = append(s.hosts, h)
