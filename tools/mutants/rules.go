@@ -13,6 +13,9 @@ var guards = map[string]struct{ folder, test string }{
 	"a sweep removes no live reader":                              {"lua", "TestReadSweep"},
 	"a waiter that listens keeps its place":                       {"lua", "TestFairLookCallsAHeadDeadOnEvidenceOnly"},
 	"only a lock is changed, and no data":                         {"lua", "TestNoScriptChangesDataUnderTheNameOfALock"},
+	"a clock token is above its counter":                          {"lua", "TestClockTokens_AreExactOnAStoppedClock"},
+	"a counter stays until the clock has passed it":               {"lua", "TestClockTokens_AreTheGreaterOfClockAndCounter"},
+	"a hand-off draws from the clock":                             {"fencedlock", "TestClockTokens_ComeWithEveryAcquisition"},
 	"a fencing token is exact":                                    {"fencedlock", "TestTokensAreExactUpToTheLargest"},
 	"a renewal counts only in its epoch":                          {"internal/belief", "TestRenewalFromBeforeALateAnswerCountsForNothing"},
 	"a renewal lengthens a lease only":                            {"lua", "TestRenew"},
@@ -112,6 +115,18 @@ var rules = []rule{
 	{
 		"only a lock is changed, and no data", "lua/fragments/of_lock.lua",
 		"if not known then", "if false then",
+	},
+	{
+		"a clock token is above its counter", "lua/fragments/next_token.lua",
+		"last >= now", "last > now",
+	},
+	{
+		"a counter stays until the clock has passed it", "lua/fragments/next_token.lua",
+		"token, 'px', life", "token, 'px', idle",
+	},
+	{
+		"a hand-off draws from the clock", "lua/fenced_hand_off.lua",
+		"nextToken(ARGV[5])", "nextToken()",
 	},
 	{
 		"a fencing token is exact", "lua/fragments/next_token.lua",
