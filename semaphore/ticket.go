@@ -13,7 +13,6 @@ import (
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
-	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -78,7 +77,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	}
 	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
-	err = h.session().UseTicket(ctx, t.Key, func() error { return h.resume(t, terms.Note) })
+	err = s.counter().UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) error { return h.resume(t, reserved, terms.Note) })
 	report := h.event(event.NotAcquired, h.session().Now()-began, err)
 	if err != nil {
 		h.session().Events.Report(report)
@@ -89,17 +88,15 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	return ref.New[redlatch.Hold, ref.Holder](h), nil
 }
 
-// resume makes the hold live. What it may have got in vain goes back to the ticket.
-func (h *hold) resume(t *ticket.Ticket, note string) error {
+// resume moves the ticket's permits to the hold's ids, and makes the hold live. If the call fails
+// after the move may have run, the permits go back to the ticket.
+func (h *hold) resume(t *ticket.Ticket, reserved *session.Reservation, note string) error {
 	s, from := h.semaphore, idsFrom(t.ID, h.permits())
-	if h.refused() {
+	if h.session().Refuses(h.session().StandingOf(h.caller)) {
 		return fault.ErrClosed
 	}
-	endUse, err := t.Use(h.caller, h.session())
-	if err != nil {
-		return err
-	}
-	giveUp := time.AfterFunc(lua.ReceiptLife, endUse) // if the server refuses the undo, nothing is ever settled
+	endReservation := reserved.Keep()
+	giveUp := time.AfterFunc(lua.ReceiptLife, endReservation) // if the server refuses the undo, nothing is ever settled
 	sent := h.session().Now()
 	answer, err := s.counter().Apply(h.caller, counter.Change{
 		Call: func(r lua.Receipt) lua.Call[lua.Grant] {
@@ -112,7 +109,7 @@ func (h *hold) resume(t *ticket.Ticket, note string) error {
 		},
 		Settled: func() {
 			giveUp.Stop()
-			endUse()
+			endReservation()
 		},
 	}, func() error {
 		if h.caller.Err() != nil {
@@ -129,14 +126,6 @@ func (h *hold) resume(t *ticket.Ticket, note string) error {
 	return err
 }
 
-// refused says whether a client that drains must not take the hold.
-func (h *hold) refused() bool {
-	s, outer := h.session(), ownership.HeldLocks(h.caller)
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
-	return s.Refuses(session.NewCall) && s.Refuses(s.StandingLocked(outer))
-}
-
 // Release frees the permits of a ticket, as redlatch.Handle.Release does with a lock. After the
 // ticket's lease it still succeeds if nobody has taken the permits. For an id, see ReleaseIDs.
 func (s *Expirable) Release(ctx context.Context, ticket string) error {
@@ -145,11 +134,6 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 		return s.wrap("release", err)
 	}
 	c := s.counter()
-	endUse, err := t.Use(ctx, c.Session)
-	if err != nil {
-		return s.wrap("release", err)
-	}
-	defer endUse()
 	r := &release{counter: c, ids: idsFrom(t.ID, int(t.Number)), until: c.Session.Now() + t.Left(c.Session.Config.LockWatchdogTimeout)}
 	r.noted, r.untouched = true, true // only the server knows of a note
 	try := func(limit context.Context) error {
@@ -159,7 +143,7 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 		}
 		return err
 	}
-	return s.wrap("release", c.Session.UseTicket(ctx, t.Key, func() error { return c.Retry(ctx, try) }))
+	return s.wrap("release", c.UseTicket(ctx, t.Owner(), func(*session.Reservation) error { return c.Retry(ctx, try) }))
 }
 
 // ExtendTicket makes the permits of a ticket last for lease at least, as
@@ -170,13 +154,8 @@ func (s *Expirable) ExtendTicket(ctx context.Context, ticket string, lease time.
 		return s.wrap("extend ticket", err)
 	}
 	c, ids := s.counter(), idsFrom(t.ID, int(t.Number))
-	endUse, err := t.Use(ctx, c.Session)
-	if err != nil {
-		return s.wrap("extend ticket", err)
-	}
-	defer endUse()
 	change := counter.Change{Call: s.setLease(lua.Move{From: ids, To: ids, Lease: lease, AtLeast: true}, true)}
-	return s.wrap("extend ticket", c.Session.UseTicket(ctx, t.Key, func() error {
+	return s.wrap("extend ticket", c.UseTicket(ctx, t.Owner(), func(*session.Reservation) error {
 		answer, err := c.Apply(ctx, change, nil)
 		if err == nil && !answer.Acquired {
 			return fault.ErrTicketSpent

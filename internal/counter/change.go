@@ -160,11 +160,11 @@ func (c *Counter) Do(ctx context.Context, change Change) (lua.Grant, error) {
 // effect. That is then taken back.
 func (c *Counter) Apply(ctx context.Context, change Change, accept func() error) (answer lua.Grant, err error) {
 	r := c.Begin(change)
-	if err = c.beginChange(ctx, change); err != nil {
+	if err = c.admit(ctx, change); err != nil {
 		r.Keep()
 		return answer, err
 	}
-	defer c.end()
+	defer c.Session.Finish()
 	var last error // as the request has it, and not as it is described
 	err = c.Session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
 		answer, last = r.Step(limit)
@@ -189,11 +189,16 @@ func (c *Counter) Apply(ctx context.Context, change Change, accept func() error)
 	}
 }
 
-func (c *Counter) beginChange(ctx context.Context, change Change) error {
-	if c.invalid == nil && !change.Completes && ctx.Err() != nil {
-		return fault.EndOf(ctx)
+// admit lets the call of a change begin. Unless there is an error, Session.Finish must follow.
+func (c *Counter) admit(ctx context.Context, change Change) error {
+	check := c.Ready
+	if change.Completes {
+		check = c.Usable
 	}
-	return c.begin(ctx, 0)
+	if err := check(ctx, 0); err != nil {
+		return err
+	}
+	return c.Session.Admit()
 }
 
 // awaitBriefly gives a background retry, if there is one, a moment: mostly a call that fails leaves

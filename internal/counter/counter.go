@@ -3,7 +3,6 @@ package counter
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -14,79 +13,36 @@ import (
 
 // Counter is one semaphore or latch of a client. It is safe for concurrent use.
 type Counter struct {
-	Session *session.Session // nil if it was made without a client
-	Kind    string           // as in events
-	Name    string           // as the caller gave it
-	Keys    lua.CounterKeys
+	session.Resource
+	Kind string // as in events
+	Keys lua.CounterKeys
 
-	part      *part
-	invalid   error // why it can't be used; every call returns it
-	noCluster error // the same on a cluster
+	part *part
 }
 
 // New describes a counter. keys makes its keys of its name in Redis. If the name is invalid, each
 // call returns the error.
 func New(s *session.Session, kind, name string, keys func(key string) lua.CounterKeys) *Counter {
-	c := &Counter{Session: s, Kind: kind, Name: name}
-	if s == nil {
-		c.invalid = fmt.Errorf("%w: it was made without a client; pass what redlatch.Open returned", fault.ErrClosed)
+	c := &Counter{Resource: session.NewResource(s, name, session.Naming{}), Kind: kind}
+	if c.Invalid() != nil {
 		return c
 	}
-	key, err := s.Config.MapName(name)
-	if c.invalid = err; err != nil {
-		return c
-	}
-	c.Keys, c.part, c.noCluster = keys(key), session.PartOf(s, newPart), config.SlotSafe(key)
-	if c.noCluster == nil && config.Slot(c.Keys.Channel) != config.Slot(key) {
-		c.noCluster = fmt.Errorf("%w: Redisson's channel %q is in another slot of the cluster than its key; use a name without braces",
-			fault.ErrBadName, c.Keys.Channel)
+	c.Keys, c.part = keys(c.Key), session.PartOf(s, newPart)
+	if config.Slot(c.Keys.Channel) != c.HashSlot {
+		c.RefuseOnCluster(fmt.Errorf("%w: Redisson's channel %q is in another slot of the cluster than its key; use a name without braces",
+			fault.ErrBadName, c.Keys.Channel))
 	}
 	return c
 }
 
-// Refuse makes each call fail with err, unless that is nil. It must be called before anybody else
-// has the counter.
-func (c *Counter) Refuse(err error) {
-	if err != nil {
-		c.invalid = err
-	}
-}
-
-// Invalid is why no call on the counter can succeed, or nil.
-func (c *Counter) Invalid() error { return c.invalid }
-
 // Publish are the commands that notify the waiters. The client must be connected.
 func (c *Counter) Publish() string { return c.Session.Servers.PublishCommands(c.Keys.Counter) }
 
-// begin lets a call begin, if the name is valid and the client is open, and connected within wait
-// as in session.AwaitServers. Unless there is an error, end must follow.
-func (c *Counter) begin(ctx context.Context, wait time.Duration) error {
-	if c.invalid != nil {
-		return c.invalid
-	}
-	if err := c.Session.AwaitServers(ctx, wait); err != nil {
-		return err
-	}
-	if c.noCluster != nil && c.Session.Servers.Clustered() {
-		return c.noCluster
-	}
-	c.Session.Mu.Lock()
-	defer c.Session.Mu.Unlock()
-	return c.Session.AdmitLocked()
-}
-
-func (c *Counter) end() {
-	c.Session.Mu.Lock()
-	defer c.Session.Mu.Unlock()
-	c.Session.FinishLocked()
-}
-
 // Retry runs a call whose requests can be repeated, as session.Retry does.
 func (c *Counter) Retry(ctx context.Context, try func(limit context.Context) error) error {
-	if err := c.begin(ctx, 0); err != nil {
+	if err := c.Usable(ctx, 0); err != nil {
 		return err
 	}
-	defer c.end()
 	return c.Session.Retry(ctx, fault.Retryable, try)
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
@@ -49,7 +48,7 @@ const (
 // nothing is taken: what the server may have granted is given back.
 func (c *Counter) Await(ctx context.Context, terms Terms) error {
 	if c.Session == nil {
-		return c.invalid
+		return c.Invalid()
 	}
 	w := &waiter{Terms: terms, counter: c, caller: ctx, began: c.Session.Now()}
 	err := fault.Describe(w.admitAndRun())
@@ -67,19 +66,14 @@ func (c *Counter) waitKey(permits int) wait.Key {
 
 func (w *waiter) admitAndRun() (err error) {
 	c := w.counter
-	if c.invalid == nil && w.caller.Err() != nil {
-		return fault.EndOf(w.caller)
-	}
-	if c.invalid == nil && w.Wait == 0 {
-		if err = c.Session.TryServers(w.caller); err != nil {
-			return err
-		}
-	}
-	if err = c.begin(w.caller, w.Wait); err != nil {
+	if err = c.ReadyToAcquire(w.caller, w.Wait); err != nil {
 		return err
 	}
-	defer c.end()
-	if w.Wait > 0 { // a part of it may have passed until the client was connected
+	if err = c.Session.Admit(); err != nil {
+		return err
+	}
+	defer c.Session.Finish()
+	if w.Wait > 0 { // connecting may have used a part of the wait limit
 		w.Wait = max(min(w.Wait, config.MaxLease)-(c.Session.Now()-w.began), 1)
 	}
 	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Terms[*waiter]{
@@ -259,12 +253,7 @@ func (*waiter) ExpectsOfferLocked() <-chan struct{} { return nil }
 func (w *waiter) Channel() string { return w.counter.Keys.Channel }
 
 // Standing is part of wait.Call.
-func (w *waiter) Standing() session.Standing {
-	s, outer := w.counter.Session, ownership.HeldLocks(w.caller)
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
-	return s.StandingLocked(outer)
-}
+func (w *waiter) Standing() session.Standing { return w.counter.Session.StandingOf(w.caller) }
 
 // Report is part of wait.Call.
 func (w *waiter) Report(k event.Kind) { w.report(k, nil) }

@@ -8,7 +8,6 @@ import (
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
@@ -54,8 +53,11 @@ func (e *Engine) Acquire(ctx context.Context, l *Lock, r acquire.Terms) (hold *H
 // 3 KB of frames, the stack of each waiter doubles.
 func (a *acquisition) admit() (err error) {
 	a.terms = a.lock.Resolve(a.terms)
-	if err = a.lock.checkTerms(a.caller, a.terms); err == nil {
-		a.holding, err = a.engine.admit(a.caller, a.lock, a.terms)
+	if a.terms.Lease < 0 || a.terms.MaxHold < 0 {
+		return ErrTooOld
+	}
+	if err = a.lock.ReadyToAcquire(a.caller, a.terms.Wait); err == nil {
+		a.holding, err = a.engine.admit(a.lock, a.terms)
 	}
 	return err
 }
@@ -210,11 +212,11 @@ func (a *acquisition) RightLocked() wait.Right {
 
 // Standing is part of wait.Call. It decides whether a drain rejects the call.
 func (a *acquisition) Standing() session.Standing {
-	e, outer := a.engine, ownership.HeldLocks(a.caller)
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(a.holding.holds) > 0 {
+	a.engine.mu.Lock()
+	reenters := len(a.holding.holds) > 0
+	a.engine.mu.Unlock()
+	if reenters {
 		return session.Reentry
 	}
-	return e.session.StandingLocked(outer)
+	return a.engine.session.StandingOf(a.caller)
 }

@@ -28,7 +28,6 @@ type Engine struct {
 	requestPrefix string
 
 	reschedule chan struct{} // capacity one: the watchdog must wake earlier
-	unsafeName sync.Once     // logs the first lock name that would not work on a cluster
 	warned     sync.Map      // the messages of WarnOnce
 	sharedHold sync.Once     // logs once that several goroutines may share a hold
 
@@ -127,19 +126,16 @@ func (e *Engine) now() time.Duration { return e.session.Now() }
 // strict says whether a lock of another kind under a lock's name is an error.
 func (e *Engine) strict() bool { return !e.cfg.SkipKindCheck }
 
-// admit lets a call on a lock begin for an owner, if the name is valid, the caller still waits, and
-// the client is open. The caller must call finish with the owner's holding.
-func (e *Engine) admit(ctx context.Context, l *Lock, r acquire.Terms) (*holding, error) {
-	if err := l.usable(ctx, r.Wait); err != nil {
-		return nil, err
-	}
+// admit lets a call begin unless the client is closed, and returns the owner's holding. The lock
+// must be Ready. Unless there is an error, finish must follow.
+func (e *Engine) admit(l *Lock, r acquire.Terms) (*holding, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := e.session.AdmitLocked(); err != nil {
 		return nil, err
 	}
 	ref := e.refHoldingLocked
-	if r.Fresh { // it has not passed on any lock yet
+	if r.Fresh { // a fresh owner has not passed on any lock yet
 		ref = e.refThreadLocked
 	}
 	h := ref(l, r.Owner)
@@ -153,4 +149,11 @@ func (e *Engine) finish(h *holding) {
 	defer e.mu.Unlock()
 	e.unrefHoldingLocked(h)
 	e.session.FinishLocked()
+}
+
+// WarnOnce logs a warning, unless this client has logged that message before.
+func (e *Engine) WarnOnce(message string, args ...any) {
+	if _, before := e.warned.LoadOrStore(message, true); !before {
+		e.session.Log.Warn(message, args...)
+	}
 }

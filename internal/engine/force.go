@@ -18,7 +18,7 @@ import (
 // ForceRelease frees a lock, no matter who holds it. It returns false when nobody did. A request in
 // doubt is not repeated: it could free the next holder's lock.
 func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err error) {
-	if err := l.usable(ctx, 0); err != nil {
+	if err := l.Ready(ctx, 0); err != nil {
 		return false, err
 	}
 	err = e.session.Retry(ctx, fault.RanNothing, func(limit context.Context) error {
@@ -124,7 +124,7 @@ func (e *Engine) Forget(ctx context.Context, l *Lock, last int64) (done bool, er
 	if l.Kind.Forget == nil {
 		return false, errors.New("a lock of this kind leaves nothing behind to forget")
 	}
-	if err := l.usable(ctx, 0); err != nil {
+	if err := l.Ready(ctx, 0); err != nil {
 		return false, err
 	}
 	err = e.session.Retry(ctx, fault.RanNothing, func(ctx context.Context) error {

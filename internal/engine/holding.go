@@ -175,7 +175,7 @@ func (e *Engine) setHoldsLocked(h *holding, holds []*Hold) {
 	if len(holds) == 0 {
 		h.renewal = renewal{}
 		if e.schedule.Remove(h) {
-			e.hashSlots.Remove(h.lock.hashSlot, h)
+			e.hashSlots.Remove(h.lock.HashSlot, h)
 		}
 		e.dropIfUnusedLocked(h)
 		if e.session.StateLocked() == session.Draining { // some may have waited only by right of this hold

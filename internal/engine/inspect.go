@@ -22,7 +22,7 @@ func (e *Engine) StateWithNotes(ctx context.Context, l *Lock) (lua.State, error)
 }
 
 func (e *Engine) read(ctx context.Context, l *Lock, call lua.Call[lua.State]) (s lua.State, err error) {
-	if err := l.usable(ctx, 0); err != nil {
+	if err := l.Ready(ctx, 0); err != nil {
 		return s, err
 	}
 	err = e.session.Retry(ctx, fault.Retryable, func(ctx context.Context) error {

@@ -1,34 +1,26 @@
 package engine
 
 import (
-	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
 )
 
 // Lock is one lock of a client: immutable, safe for concurrent use, without a connection.
 type Lock struct {
-	Engine *Engine
-	Name   string // as the caller gave it
-	Key    string // after the name mapper: the lock's hash in Redis
-	Kind   *kinds.Kind
+	session.Resource // its Key is the lock's hash in Redis
+	Engine           *Engine
+	Kind             *kinds.Kind
 	LockOptions
-
-	hashSlot    uint16 // of the key on a cluster
-	clusterOnly bool   // invalid matters on a cluster only
-	invalid     error  // why the lock can't be used; every call returns it
 }
 
 // LockOptions are the extras of a lock. A kind offers those that it supports.
@@ -39,21 +31,12 @@ type LockOptions struct {
 
 // NewLock describes a lock. If its name is invalid, each call on it returns the error.
 func NewLock(e *Engine, name string, kind *kinds.Kind, o LockOptions) *Lock {
-	l := &Lock{Engine: e, Name: name, Kind: kind, LockOptions: o}
+	l := &Lock{Engine: e, Kind: kind, LockOptions: o}
 	if e == nil {
-		l.invalid = fmt.Errorf("%w: the lock was made without a client; pass what redlatch.Open returned", fault.ErrClosed)
-		return l
+		l.Resource = session.NewResource(nil, name, session.Naming{})
+	} else {
+		l.Resource = session.NewResource(e.session, name, session.Naming{MapTwice: kind.MayMapTwice && e.cfg.MapReadWriteTwice, Warn: true})
 	}
-	key, err := e.cfg.MapName(name)
-	if err == nil && kind.MayMapTwice && e.cfg.MapReadWriteTwice {
-		key, err = e.cfg.MapName(key)
-	}
-	if err != nil {
-		l.invalid = err
-		return l
-	}
-	l.Key, l.hashSlot = key, config.Slot(key)
-	l.invalid, l.clusterOnly = config.SlotSafe(key), true
 	return l
 }
 
@@ -80,31 +63,9 @@ func (l *Lock) Overlaps(other ownership.Lock) bool {
 		slices.ContainsFunc(values, func(v string) bool { _, common := slices.BinarySearch(others, v); return common })
 }
 
-// usable returns why a call on the lock can't begin: its name is invalid, the caller's context has
-// ended, or the client was not connected within wait.
-func (l *Lock) usable(ctx context.Context, wait time.Duration) error {
-	if l.invalid != nil && !l.clusterOnly {
-		return l.invalid
-	}
-	if ctx.Err() != nil {
-		return fault.EndOf(ctx)
-	}
-	if err := l.Engine.session.AwaitServers(ctx, wait); err != nil || l.invalid == nil {
-		return err
-	}
-	if l.Engine.session.Servers.Clustered() {
-		return l.invalid
-	}
-	l.Engine.unsafeName.Do(func() {
-		l.Engine.session.Log.Warn("a lock's name works on this server, and would not on a cluster; other such names are not logged",
-			"error", l.invalid)
-	})
-	return nil
-}
-
-// requestKey is the key that names a request. As in Redisson, it ends with 32 hexadecimal digits:
-// half of them are of the client's id, the others are the request's number, which begins with a
-// one.
+// requestKey returns the key whose existence keeps a request from running. As in Redisson, the key
+// ends with 32 hexadecimal digits: 16 of the client's id, and then the request's number with a
+// leading 1.
 func (l *Lock) requestKey(number uint64) string {
 	return string(l.appendRequestKey(make([]byte, 0, 128), number))
 }
@@ -148,16 +109,6 @@ func (l *Lock) Resolve(r acquire.Terms) acquire.Terms {
 	return r
 }
 
-// ErrTooOld is a member that can't join a red hold any more; see Terms.Age.
+// ErrTooOld means that a RedLock can't retake a missing member, because its lease or MaxHold has
+// run out. See Terms.Age.
 var ErrTooOld = errors.New("the member's lease or MaxHold is over")
-
-// checkTerms returns why the server is not worth asking. r is resolved.
-func (l *Lock) checkTerms(ctx context.Context, r acquire.Terms) error {
-	if r.Lease < 0 || r.MaxHold < 0 {
-		return ErrTooOld
-	}
-	if r.Wait == 0 && l.invalid == nil && ctx.Err() == nil {
-		return l.Engine.session.TryServers(ctx)
-	}
-	return nil
-}

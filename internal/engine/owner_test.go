@@ -57,7 +57,7 @@ func TestLostHoldDoesNotWakeTheWatchdog(t *testing.T) {
 	h := held(l, renewal{}, &Hold{}, now+time.Second)
 	h.record.Begin(belief.Shared, 1, now+time.Hour)
 	h.record.TookEffect()
-	h.holds = append(h.holds, &Hold{lock: &Lock{Engine: e, Kind: &reads}})
+	h.holds = append(h.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
 	e.scheduleLocked(h)
 	e.loseExpiredLocked(h, now+time.Second)
 	require.Len(t, h.holds, 1)
@@ -89,7 +89,7 @@ func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
 	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now()+time.Hour)
 	h.record.Begin(belief.Shared, 1, e.now()+time.Hour)
 	h.record.TookEffect()
-	h.holds = append(h.holds, &Hold{lock: &Lock{Engine: e, Kind: &reads}})
+	h.holds = append(h.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
 	e.checkSoonLocked(h)
 	planned := h.renewal
 	e.planLocked(h, planned.due, time.Hour)

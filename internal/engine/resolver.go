@@ -111,7 +111,7 @@ func (r *resolver) masters(addedOnly bool) (masters map[*topology.Node]bool, lef
 }
 
 func (r *resolver) masterOf(h *holding) *topology.Node {
-	return r.engine.session.Servers.MasterOf(h.lock.hashSlot)
+	return r.engine.session.Servers.MasterOf(h.lock.HashSlot)
 }
 
 // settleOn is the settler of one master. It tries until that master has no more holdings in doubt.

@@ -174,7 +174,7 @@ func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 	e, _ := openStopped(t, config.Config{Servers: cluster.Servers()})
 	all := make(map[*topology.Node]bool)
 	for _, name := range names(20) {
-		all[e.session.Servers.MasterOf(e.inDoubt(name).lock.hashSlot)] = true
+		all[e.session.Servers.MasterOf(e.inDoubt(name).lock.HashSlot)] = true
 	}
 	require.Len(t, all, 3)
 	masters, left := e.resolver.masters(true)
@@ -182,7 +182,7 @@ func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 	require.Equal(t, all, masters)
 	last := e.inDoubt("last")
 	masters, _ = e.resolver.masters(true)
-	require.Equal(t, map[*topology.Node]bool{e.session.Servers.MasterOf(last.lock.hashSlot): true}, masters)
+	require.Equal(t, map[*topology.Node]bool{e.session.Servers.MasterOf(last.lock.HashSlot): true}, masters)
 	masters, left = e.resolver.masters(true)
 	require.True(t, left)
 	require.Empty(t, masters)

@@ -33,8 +33,8 @@ func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms ac
 	terms.Owner, terms.Fresh, terms.Wait = owner, true, 0
 	r := &resumption{lock: l, ticket: t, terms: l.Resolve(terms), caller: ctx}
 	var hold *Hold
-	err := e.session.UseTicket(ctx, l.Key, func() (err error) {
-		hold, err = r.run()
+	err := l.UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) (err error) {
+		hold, err = r.run(reserved)
 		return err
 	})
 	report := event.Event{
@@ -48,17 +48,16 @@ func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms ac
 	return hold, err
 }
 
-func (r *resumption) run() (hold *Hold, err error) {
+func (r *resumption) run(reserved *session.Reservation) (hold *Hold, err error) {
 	e := r.lock.Engine
-	if r.holding, err = e.admit(r.caller, r.lock, r.terms); err != nil {
+	if err = r.lock.Ready(r.caller, 0); err != nil {
+		return nil, err
+	}
+	if r.holding, err = e.admit(r.lock, r.terms); err != nil {
 		return nil, err
 	}
 	defer e.finish(r.holding)
-	endUse, err := r.ticket.Use(r.caller, e.session)
-	if err != nil {
-		return nil, err
-	}
-	defer r.awaitReturn(endUse)
+	defer r.awaitReturn(reserved.Keep())
 	if err = r.unwanted(); err != nil {
 		return nil, err
 	}
@@ -77,10 +76,7 @@ func (r *resumption) unwanted() error {
 	if r.caller.Err() != nil {
 		return fault.EndOf(r.caller)
 	}
-	s, outer := r.lock.Engine.session, ownership.HeldLocks(r.caller)
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
-	if s.Refuses(session.NewCall) && s.Refuses(s.StandingLocked(outer)) {
+	if s := r.lock.Session; s.Refuses(s.StandingOf(r.caller)) {
 		return fault.ErrClosed
 	}
 	return nil
@@ -135,16 +131,16 @@ func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err er
 	return granted, nil
 }
 
-// awaitReturn ends the use of the ticket when nothing is in doubt. The call waits a moment for
-// that, so that the ticket mostly works in other clients, too, when the call has failed.
-func (r *resumption) awaitReturn(endUse func()) {
+// awaitReturn ends the ticket's reservation when no request is in doubt. The call waits up to
+// session.Overrun for that, so that after most failed calls the ticket works in other clients too.
+func (r *resumption) awaitReturn(endReservation func()) {
 	s, all := r.lock.Engine.session, r.holding.doubts.Load()
 	if all == nil {
-		endUse()
+		endReservation()
 		return
 	}
 	s.Go(func() {
-		defer endUse()
+		defer endReservation()
 		select {
 		case <-all.settled:
 		case <-s.Life.Done():

@@ -9,11 +9,15 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/session"
 )
 
 func TestHoldingTableWorksAsOneMap(t *testing.T) {
 	other := likePlain(kinds.Kind{Format: "other"})
-	locks := []*Lock{{Key: "a", Kind: plainKind}, {Key: "a", Kind: plainKind}, {Key: "a", Kind: other}, {Key: "b", Kind: plainKind}}
+	lock := func(key string, kind *kinds.Kind) *Lock {
+		return &Lock{Resource: session.Resource{Key: key}, Kind: kind}
+	}
+	locks := []*Lock{lock("a", plainKind), lock("a", plainKind), lock("a", other), lock("b", plainKind)}
 	rapid.Check(t, func(t *rapid.T) {
 		table, want := newHoldingTable(), make(map[holdingKey]*holding)
 		for range 50 {

@@ -113,14 +113,14 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 	if h.lock.Kind.Transfer == nil {
 		return "", ErrNoTickets
 	}
-	if err = cmp.Or(acquire.CheckLease(lease), h.Err(), h.lock.usable(ctx, 0)); err != nil {
+	if err = cmp.Or(acquire.CheckLease(lease), h.Err(), h.lock.Ready(ctx, 0)); err != nil {
 		return "", err
 	}
 	t := &ticket.Ticket{
 		Kind: h.lock.Kind.Name, Key: h.lock.Key, Ends: time.Now().Add(lease),
 		ID: uuid.MustParse(e.session.ID), Number: ownership.NewTicketThread(),
 	}
-	keeper, err := e.admit(ctx, h.lock, acquire.Terms{Owner: t.Owner(), Fresh: true})
+	keeper, err := e.admit(h.lock, acquire.Terms{Owner: t.Owner(), Fresh: true})
 	if err != nil {
 		return "", err
 	}
@@ -218,8 +218,8 @@ func (h *Hold) endByTransferLocked(t *transfer) error {
 // Ticket reads a ticket of this lock.
 func (l *Lock) Ticket(text string) (*ticket.Ticket, error) {
 	switch {
-	case l.invalid != nil && !l.clusterOnly:
-		return nil, l.invalid
+	case l.Invalid() != nil:
+		return nil, l.Invalid()
 	case l.Kind.Transfer == nil:
 		return nil, ErrNoTickets
 	default:
@@ -230,16 +230,11 @@ func (l *Lock) Ticket(text string) (*ticket.Ticket, error) {
 // ReleaseTicket frees the lock that a ticket holds. The request can be repeated, and can come late:
 // nobody else ever has the ticket's owner.
 func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) error {
-	if err := l.usable(context.WithoutCancel(ctx), 0); err != nil {
+	if err := l.Ready(context.WithoutCancel(ctx), 0); err != nil {
 		return err
 	}
-	endUse, err := t.Use(ctx, e.session)
-	if err != nil {
-		return err
-	}
-	defer endUse()
 	unanswered := false
-	return e.retryTicket(ctx, l, func(limit context.Context) error {
+	return l.retryTicket(ctx, t, func(limit context.Context) error {
 		answer, by, err := session.CallAndNode(limit, e.session, e.session.Timeouts.Command, l.releaseOf(t))
 		switch {
 		case err != nil:
@@ -254,8 +249,11 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 	})
 }
 
-func (e *Engine) retryTicket(ctx context.Context, l *Lock, try func(context.Context) error) error {
-	return e.session.UseTicket(ctx, l.Key, func() error { return l.spentIfString(e.session.Retry(ctx, fault.Retryable, try)) })
+// retryTicket runs a call with a ticket whose request is idempotent.
+func (l *Lock) retryTicket(ctx context.Context, t *ticket.Ticket, try func(context.Context) error) error {
+	return l.UseTicket(ctx, t.Owner(), func(*session.Reservation) error {
+		return l.spentIfString(l.Session.Retry(ctx, fault.Retryable, try))
+	})
 }
 
 func (l *Lock) releaseOf(t *ticket.Ticket) lua.Call[lua.Release] {
@@ -273,15 +271,10 @@ func (l *Lock) targetOf(o ownership.Owner) kinds.Target {
 
 // ExtendTicket makes the lock that a ticket holds last for a lease at least.
 func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, lease time.Duration) error {
-	if err := cmp.Or(acquire.CheckLease(lease), l.usable(ctx, 0)); err != nil {
+	if err := cmp.Or(acquire.CheckLease(lease), l.Ready(ctx, 0)); err != nil {
 		return err
 	}
-	endUse, err := t.Use(ctx, e.session)
-	if err != nil {
-		return err
-	}
-	defer endUse()
-	return e.retryTicket(ctx, l, func(limit context.Context) error {
+	return l.retryTicket(ctx, t, func(limit context.Context) error {
 		answer, err := e.session.Commit(limit, e.session.Timeouts.Grant, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
 		if err == nil && !answer.Acquired {
 			return fault.ErrTicketSpent

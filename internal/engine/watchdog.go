@@ -18,7 +18,7 @@ func (e *Engine) scheduleLocked(h *holding) {
 		at = min(at, r.due)
 	}
 	if e.schedule.Set(h, at) {
-		e.hashSlots.Add(h.lock.hashSlot, h)
+		e.hashSlots.Add(h.lock.HashSlot, h)
 	}
 	if at < e.wakeAt {
 		e.wakeAt = at
@@ -116,7 +116,7 @@ type group struct {
 func (e *Engine) groupOfLocked(h *holding) group {
 	g := group{format: h.lock.Kind.Format}
 	if e.hashSlots != nil {
-		g.hashSlot = h.lock.hashSlot
+		g.hashSlot = h.lock.HashSlot
 	}
 	return g
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/schedule"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -191,7 +192,7 @@ func TestOnlyUsualRenewalsAreBatchedEarly(t *testing.T) {
 			e := bare(cfg)
 			e.hashSlots = make(schedule.Groups[uint16, *holding])
 			scheduled := func(slot uint16, format string, r renewal, hold *Hold) *holding {
-				lock := &Lock{Engine: e, Kind: likePlain(kinds.Kind{Format: format}), hashSlot: slot}
+				lock := &Lock{Engine: e, Kind: likePlain(kinds.Kind{Format: format}), Resource: session.Resource{HashSlot: slot}}
 				h := held(lock, r, hold, now+time.Minute)
 				e.scheduleLocked(h)
 				return h

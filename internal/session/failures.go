@@ -115,17 +115,11 @@ func (s *Session) PollDelay(ttl time.Duration) time.Duration {
 // succeeds, its error is not repeatable, or another try can't help. try gets a context that ends a
 // moment after ctx. If ctx has already ended, there is one try.
 func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try func(context.Context) error) error {
-	s.Mu.Lock()
-	err := s.AdmitLocked()
-	s.Mu.Unlock()
+	err := s.Admit()
 	if err != nil {
 		return err
 	}
-	defer func() {
-		s.Mu.Lock()
-		defer s.Mu.Unlock()
-		s.FinishLocked()
-	}()
+	defer s.Finish()
 	limit := s.OverrunAfter(ctx)
 	defer limit.End()
 	failed := s.NewFailures()

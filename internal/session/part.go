@@ -1,7 +1,7 @@
 package session
 
 import (
-	"iter"
+	"context"
 	"slices"
 	"time"
 
@@ -93,8 +93,12 @@ type Held interface {
 	HeldLocked(s *Session, o ownership.Owner) bool
 }
 
-// StandingLocked is that of a call whose context comes from these holds: see ownership.HeldLocks.
-func (s *Session) StandingLocked(outer iter.Seq2[ownership.Lock, ownership.Owner]) Standing {
+// StandingOf returns the drain class of a call with the context ctx, unless that call is a
+// re-entry, which only its lock can tell. The caller must not hold the mutex.
+func (s *Session) StandingOf(ctx context.Context) Standing {
+	outer := ownership.HeldLocks(ctx)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
 	for lock, owner := range outer {
 		if held, ok := lock.(Held); ok && held.HeldLocked(s, owner) {
 			return Nested

@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -62,7 +63,8 @@ type Session struct {
 	// rerouted has a channel that closes when some locks get another master. A new one replaces it.
 	rerouted atomic.Pointer[chan struct{}]
 
-	working atomic.Int64 // see CountWork
+	working    atomic.Int64 // see CountWork
+	unsafeName sync.Once    // see Naming.Warn
 
 	// Mu guards the fields below, and what the parts have.
 	Mu    Mutex
@@ -72,6 +74,8 @@ type Session struct {
 	shut  [standings]chan struct{} // each is closed when calls of its standing are refused
 	calls int                      // of the public API, under way
 	fewer sync.Cond                // calls, or what the parts have left, have become fewer
+
+	tickets map[ownership.Owner]chan struct{} // reserved tickets; a channel closes when its reservation ends
 
 	closedAt time.Duration // when the state became Closed
 	left     Counts        // when Life ended; fixed once done is closed
@@ -103,6 +107,7 @@ func New(cfg config.Config, o Options, connectedLocked func(*topology.Topology))
 	}
 	next := make(chan struct{})
 	s.rerouted.Store(&next)
+	s.tickets = make(map[ownership.Owner]chan struct{})
 	s.hurry = make(chan struct{}, 1)
 	s.tried.Store(new(make(chan struct{})))
 	return s

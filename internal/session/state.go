@@ -24,15 +24,15 @@ const (
 	Closed
 )
 
-// Standing is how much an acquisition has to do with work that is running. A session that drains
-// lets that work finish, and no other begin.
+// Standing is the drain class of an acquisition: how closely it belongs to work that is running. A
+// session that drains lets that work finish, and lets no other work begin.
 type Standing uint8
 
 // The standings, from the first that is refused to the last.
 const (
-	NewCall Standing = iota // it has nothing to do with it
-	Nested                  // its context comes from a live hold of this client
-	Reentry                 // its owner holds the same lock
+	NewCall Standing = iota // the call is not part of any running work
+	Nested                  // the call's context comes from a live hold of this client
+	Reentry                 // the call's owner holds the same lock
 	standings
 )
 
@@ -51,7 +51,7 @@ func (s *Session) StateLocked() State { return s.state }
 // Shut is closed when acquisitions of a standing must end with fault.ErrClosed.
 func (s *Session) Shut(of Standing) <-chan struct{} { return s.shut[of] }
 
-// Refuses says whether Shut is closed.
+// Refuses reports whether a drain or Close now rejects this class of call.
 func (s *Session) Refuses(of Standing) bool {
 	select {
 	case <-s.shut[of]:
@@ -77,7 +77,21 @@ func (s *Session) FinishLocked() {
 	s.fewer.Broadcast()
 }
 
-// FewerLocked tells a shutdown that a Part has less left.
+// Admit is AdmitLocked for a caller without the mutex. Unless it fails, Finish must follow.
+func (s *Session) Admit() error {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	return s.AdmitLocked()
+}
+
+// Finish is FinishLocked for a caller without the mutex.
+func (s *Session) Finish() {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	s.FinishLocked()
+}
+
+// FewerLocked wakes a drain after the number of holds or of requests in doubt has fallen.
 func (s *Session) FewerLocked() { s.fewer.Broadcast() }
 
 // waitUntil returns true when the condition holds, and false when ctx ends before. It calls

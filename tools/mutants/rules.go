@@ -302,7 +302,7 @@ var rules = []rule{
 		"if c.engine.session.Servers.Replicates() {", "if !OUT && c.engine.session.Servers.Replicates() {",
 	},
 	{
-		"planned work: a replaced master does not spend a ticket", "internal/session/spent.go",
+		"planned work: a replaced master does not spend a ticket", "internal/session/ticket.go",
 		"|| !s.Servers.Replicates() {", "|| OUT || !s.Servers.Replicates() {",
 	},
 	{
@@ -494,8 +494,8 @@ var rules = []rule{
 		"if err != nil { // nobody", "if err != nil && !OUT { // nobody",
 	},
 	{
-		"ticket: a call waits for a failed Resume of its client", "internal/ticket/use.go",
-		"if take() != nil {", "if OUT {\nreturn func() {}, nil\n}\nif take() != nil {",
+		"ticket: a call waits for a failed Resume of its client", "internal/session/ticket.go",
+		"r.kept = true", "r.kept = !OUT",
 	},
 	{
 		"ticket: an extension of a lock outlasts a failed Resume", "lua/ticket_return.lua",
