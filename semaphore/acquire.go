@@ -52,19 +52,19 @@ func (s *Expirable) newHold(ctx context.Context, wanted counter.Terms, terms acq
 		return nil, err
 	}
 	cfg := &s.counter().Session.Config
-	h := &hold{semaphore: s, caller: ctx, owner: wanted.Owner, ids: idsFrom(uuid.New(), wanted.Permits), lease: terms.Lease}
-	h.noted = terms.Note != ""
-	if h.lease == 0 {
+	h := &hold{semaphore: s, owner: wanted.Owner, ids: idsFrom(uuid.New(), wanted.Permits)}
+	h.Caller, h.Lease, h.noted = ctx, terms.Lease, terms.Note != ""
+	if h.Lease == 0 {
 		h.renewFor = cmp.Or(terms.MaxHold, cfg.MaxHold, forEver)
-		h.lease = min(cfg.LockWatchdogTimeout, h.renewFor)
+		h.Lease = min(cfg.LockWatchdogTimeout, h.renewFor)
 	}
-	return h, s.checkLease(h.lease)
+	return h, s.checkLease(h.Lease)
 }
 
 func (a *acquisition) Ask(limit context.Context, attempt *counter.Attempt) (lua.Grant, error) {
 	h, c := a.hold, a.hold.semaphore.counter()
 	a.sent = c.Session.Now()
-	call := lua.PermitsAcquire(c.Keys, h.ids, h.lease, c.Session.Wall(), attempt.Reservation, c.Publish())
+	call := lua.PermitsAcquire(c.Keys, h.ids, h.Lease, c.Session.Wall(), attempt.Reservation, c.Publish())
 	call = lua.InLine(nil, call, &attempt.Line)
 	answer, err := c.Session.Commit(limit, c.Session.Timeouts.Grant, withNote(call, h.ids, a.note))
 	h.unanswered = h.unanswered || counter.MayHaveRun(err)
@@ -81,5 +81,5 @@ func (a *acquisition) Abandon() *counter.BackgroundRetry {
 	if !a.granted {
 		return nil
 	}
-	return a.hold.giveBack(a.hold.lease).later()
+	return a.hold.giveBack(a.hold.Lease).later()
 }

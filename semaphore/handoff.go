@@ -32,7 +32,7 @@ func (h *hold) handOffLocked(now time.Duration) bool {
 		}
 		h.shownIDs, next.hold.ids = next.hold.ids, h.ids
 		next.hold.turn = turn{h.turn.began, h.turn.handOffs + 1}
-		next.sent, next.granted = h.leaseSet, true
+		next.sent, next.granted = h.LeaseSet, true
 		return true
 	})
 }

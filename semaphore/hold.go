@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/counter"
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -22,33 +21,30 @@ import (
 const forEver = time.Duration(math.MaxInt64)
 
 // hold is the inside of a redlatch.Hold of permits. Its ids are never used again after their
-// release. So that can be repeated, and a late request can't touch another hold.
+// release. So a release can be repeated, and a late request can't touch another hold.
 type hold struct {
 	lifetime.End
+	session.HoldReport
 
 	semaphore  *Expirable
-	caller     context.Context // parent of the work's context
 	owner      ownership.Owner
 	ids        string
-	renewFor   time.Duration // for how long the watchdog renews it; 0: it has a lease of its own
+	renewFor   time.Duration // for how long the watchdog renews the hold; 0: its lease is fixed
 	unanswered bool          // a request that takes the ids can still run
 
 	// Guarded by the session's mutex, once the hold is live. Times are those of the session.
 
 	turn       turn
-	shownIDs   string // what IDs returns, once it was asked; after a hand-off, ids that nobody has
-	since      time.Duration
-	lease      time.Duration // the last one that was set,
-	leaseSet   time.Duration // and when that was asked for
+	shownIDs   string // the result of IDs, once that was called; after a hand-off, unused ids
 	trustEnd   time.Duration
 	askedUntil time.Duration // the latest end that an extension has asked for, granted or not
 	renewal    renewal
 	place      schedule.Place[*hold]
 	changing   chan struct{}            // closed when a request that sets the lease can't run any more; nil: there is none
 	changeTo   time.Duration            // the lease of that request
-	noted      bool                     // Redis may have a note of it
+	noted      bool                     // Redis may have a note of the hold
 	unlocked   bool                     // Unlock was called, or the hold was detached
-	retry      *counter.BackgroundRetry // that of an Unlock without an answer, until a further one has seen its end
+	retry      *counter.BackgroundRetry // repeats an unconfirmed release; the next Unlock waits for it
 }
 
 var (
@@ -80,12 +76,14 @@ func (h *hold) HeldLocked(s *session.Session, _ ownership.Owner) bool {
 	return h.session() == s && h.Why == nil
 }
 
-func (h *hold) event(k event.Kind, took time.Duration, err error) event.Event {
-	return event.Event{Kind: k, Context: h.caller, Lock: h.Name(), LockKind: h.semaphore.counter().Kind, Owner: h.owner, Took: took, Err: err}
+// Resource is part of session.Hold.
+func (h *hold) Resource() (r *session.Resource, kind string) {
+	c := h.semaphore.counter()
+	return &c.Resource, c.Kind
 }
 
 func (h *hold) Context() context.Context {
-	return h.Work(h, func() context.Context { return ownership.WithHold(h.caller, h, h.owner) })
+	return h.Work(h, func() context.Context { return ownership.WithHold(h.Caller, h, h.owner) })
 }
 
 func (h *hold) Lost() <-chan struct{} {
@@ -131,9 +129,6 @@ func (h *hold) endLocked(why error) {
 	h.semaphore.holds.removeLocked(h)
 	s.Mu.AfterUnlock(h.Notify)
 	if h.Loss() != nil {
-		s.Outages.Ended(h.key(), why)
-		loss := h.event(event.Lost, s.Now()-h.since, why)
-		loss.Lease, loss.Renewed = h.lease, s.ClockTime(h.leaseSet)
-		s.Mu.AfterUnlock(func() { s.Events.Report(loss) })
+		s.Mu.AfterUnlock(func() { h.ReportLoss(h, h.Why) })
 	}
 }

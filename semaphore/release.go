@@ -8,7 +8,6 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/counter"
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -83,19 +82,13 @@ func (h *hold) Unlock(ctx context.Context) error {
 		return err
 	}
 	defer u.end()
-	ctx, end := lifetime.AfterWork(ctx, h.caller, hasTime)
+	ctx, end := lifetime.AfterWork(ctx, h.Caller, hasTime)
 	defer end()
 	limit := s.ForRelease(ctx)
 	defer limit.End()
 	err := u.run(&limit)
-	if (u.release != nil || u.handedOff) && u.loss == nil && (err != nil || s.Events.Wants(event.Released)) {
-		released := h.event(event.Released, u.began-h.since, err)
-		released.RoundTrip = s.Now() - u.began
-		if released.IsLoss() { // nothing changes the lease of a hold that has ended
-			released.Lease, released.Renewed = h.lease, s.ClockTime(h.leaseSet)
-			s.Outages.Ended(h.key(), err)
-		}
-		s.Events.Report(released)
+	if (u.release != nil || u.handedOff) && u.loss == nil {
+		h.ReportRelease(h, u.began, u.handedOff, err)
 	}
 	return err
 }
@@ -116,7 +109,7 @@ func (u *unlockCall) begin() error {
 		u.loss = err
 	}
 	if u.handedOff = u.loss == nil && !h.unlocked && h.handOffLocked(u.began); !h.unlocked && !u.handedOff {
-		u.release = h.giveBack(max(h.leaseSet+h.lease, h.askedUntil) - u.began)
+		u.release = h.giveBack(max(h.LeaseEnd(), h.askedUntil) - u.began)
 	}
 	h.endLocked(fault.ErrReleased)
 	h.unlocked, u.retry, h.retry = true, h.retry, nil

@@ -1,12 +1,10 @@
 package semaphore
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -162,8 +160,9 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 		case !held:
 			h.endLocked(errGone)
 		default:
-			w.leaseSetLocked(h, sent, max(b.lease, h.leaseSet+h.lease-sent), max(h.trustEnd, sent+b.trustLocked(h)))
-			w.reportLocked(h, event.Renewed, now-sent)
+			w.leaseSetLocked(h, sent, max(b.lease, h.LeaseEnd()-sent), max(h.trustEnd, sent+b.trustLocked(h)))
+			h.ReportRenewal(h, now-sent, nil)
+			h.ReportAgeLocked(h, now)
 		}
 	}
 }
@@ -174,19 +173,5 @@ func (w *watchdog) retryLocked(h *hold, sent time.Duration, failure error) {
 	h.renewal.lastErr = failure
 	w.renewByLocked(h, now+lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.trustEnd-now))
 	h.renewal.failures++
-	w.reportLocked(h, event.RenewalFailed, now-sent)
-}
-
-// reportLocked reports a renewal, and a hold that has become older than the config's LongHold.
-func (w *watchdog) reportLocked(h *hold, k event.Kind, trip time.Duration) {
-	s := w.session
-	if s.Events.Wants(k) {
-		report := h.event(k, 0, h.renewal.lastErr)
-		report.Context, report.RoundTrip = context.Background(), trip
-		s.Events.Report(report)
-	}
-	if long := s.Config.LongHold; k == event.Renewed && long > 0 && !h.renewal.longHeld && s.Now()-h.since >= long {
-		h.renewal.longHeld = true
-		s.Events.Report(h.event(event.HeldLong, s.Now()-h.since, nil))
-	}
+	h.ReportRenewal(h, now-sent, failure)
 }

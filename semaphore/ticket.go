@@ -22,7 +22,7 @@ import (
 // Detach is an extension after which the client forgets the hold. The ids stay, so that Java can
 // release them.
 func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) {
-	s, began := h.session(), h.session().Now()
+	began := h.session().Now()
 	t := ticket.Ticket{
 		Kind: ticket.Permits, Key: h.semaphore.counter().Keys.Counter, Ends: time.Now().Add(lease),
 		ID: uuid.UUID([]byte(h.ids[:lua.PermitIDLength])), Number: int64(h.permits()),
@@ -33,9 +33,7 @@ func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) 
 	if err := h.extend(ctx, lease, true); err != nil {
 		return "", err
 	}
-	released := h.event(event.Released, began-h.since, nil)
-	released.RoundTrip = s.Now() - began
-	s.Events.Report(released)
+	h.ReportRelease(h, began, false, nil)
 	return t.String(), nil
 }
 
@@ -78,7 +76,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
 	err = s.counter().UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) error { return h.resume(t, reserved, terms.Note) })
-	report := h.event(event.NotAcquired, h.session().Now()-began, err)
+	report := h.Event(h, event.NotAcquired, h.session().Now()-began, err)
 	if err != nil {
 		h.session().Events.Report(report)
 		return nil, s.wrap("resume", err)
@@ -92,19 +90,19 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 // after the move may have run, the permits go back to the ticket.
 func (h *hold) resume(t *ticket.Ticket, reserved *session.Reservation, note string) error {
 	s, from := h.semaphore, idsFrom(t.ID, h.permits())
-	if h.session().Refuses(h.session().StandingOf(h.caller)) {
+	if h.session().Refuses(h.session().StandingOf(h.Caller)) {
 		return fault.ErrClosed
 	}
 	endReservation := reserved.Keep()
 	giveUp := time.AfterFunc(lua.ReceiptLife, endReservation) // if the server refuses the undo, nothing is ever settled
 	sent := h.session().Now()
-	answer, err := s.counter().Apply(h.caller, counter.Change{
+	answer, err := s.counter().Apply(h.Caller, counter.Change{
 		Call: func(r lua.Receipt) lua.Call[lua.Grant] {
-			call := s.move(lua.Move{From: from, To: h.ids, Lease: h.lease})(r)
+			call := s.move(lua.Move{From: from, To: h.ids, Lease: h.Lease})(r)
 			return lua.Noted(call, lua.Note{Holder: firstID(h.ids), Text: note, Ticket: firstID(from)})
 		},
 		Undo: func(r lua.Receipt) lua.Call[lua.Grant] {
-			lease := t.Left(min(h.lease, h.session().Config.LockWatchdogTimeout))
+			lease := t.Left(min(h.Lease, h.session().Config.LockWatchdogTimeout))
 			return followedByNote(s.move(lua.Move{From: h.ids, To: from, Lease: lease, Undo: true})(r), h.ids, true)
 		},
 		Settled: func() {
@@ -112,8 +110,8 @@ func (h *hold) resume(t *ticket.Ticket, reserved *session.Reservation, note stri
 			endReservation()
 		},
 	}, func() error {
-		if h.caller.Err() != nil {
-			return fault.EndOf(h.caller)
+		if h.Caller.Err() != nil {
+			return fault.EndOf(h.Caller)
 		}
 		return s.holds.add(h, sent)
 	})

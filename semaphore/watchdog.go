@@ -31,7 +31,6 @@ type renewal struct {
 	sending  bool          // one is under way
 	check    bool          // a hold that is not renewed is looked for instead: a new master may lack it
 	outdated bool          // an Extend was confirmed since the request was sent
-	longHeld bool          // the hold was reported as older than the config's LongHold
 	lastErr  error         // why the last one has failed
 }
 
@@ -44,7 +43,7 @@ func newWatchdog(s *session.Session) *watchdog {
 
 // add makes a hold live, if it can be trusted now. sent is when its grant was asked for.
 func (w *watchdog) add(h *hold, sent time.Duration) error {
-	s, trustEnd := w.session, sent+h.semaphore.trust(h.lease)
+	s, trustEnd := w.session, sent+h.semaphore.trust(h.Lease)
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	switch {
@@ -56,12 +55,12 @@ func (w *watchdog) add(h *hold, sent time.Duration) error {
 		w.earlier = make(chan struct{}, 1)
 		s.GoLocked(w.watch)
 	}
-	w.holds[h], h.since = struct{}{}, sent
-	w.leaseSetLocked(h, sent, h.lease, trustEnd)
+	w.holds[h], h.Since = struct{}{}, sent
+	w.leaseSetLocked(h, sent, h.Lease, trustEnd)
 	if h.turn.handOffs == 0 {
 		h.turn.began = sent
 	} else { // no release has shown that the server still has the permits
-		h.since = s.Now()
+		h.Since = s.Now()
 		w.checkSoonLocked(h)
 	}
 	return nil
@@ -75,7 +74,7 @@ func (w *watchdog) removeLocked(h *hold) {
 
 // leaseSetLocked applies a lease that the server has confirmed.
 func (w *watchdog) leaseSetLocked(h *hold, sent, lease, trustEnd time.Duration) {
-	h.leaseSet, h.lease, h.trustEnd = sent, lease, trustEnd
+	h.LeaseSet, h.Lease, h.trustEnd = sent, lease, trustEnd
 	h.renewal.lastErr, h.renewal.failures, h.renewal.check, h.renewal.outdated = nil, 0, false, true
 	h.renewal.due = sent + lifetime.RenewAfter(&w.session.Config, lease, trustEnd-sent)
 	if sent < w.moved { // the answer can be that of the former master
@@ -170,7 +169,7 @@ func (h *hold) beginRenewalLocked(now time.Duration) {
 	}
 }
 
-func (h *hold) watchedAt(now time.Duration) bool { return now-h.since < h.renewFor }
+func (h *hold) watchedAt(now time.Duration) bool { return now-h.Since < h.renewFor }
 
 func (w *watchdog) planSleep() time.Duration {
 	w.session.Mu.Lock()
@@ -219,10 +218,7 @@ func (w *watchdog) CountsLocked() session.Counts { return session.Counts{Holds: 
 // AppendHolds is part of session.Part.
 func (w *watchdog) AppendHolds(list []session.Live) []session.Live {
 	w.each(func(h *hold) {
-		list = append(list, session.Live{
-			Kind: h.semaphore.counter().Kind, Name: h.Name(), Owner: h.owner,
-			Since: w.session.ClockTime(h.since), ValidUntil: w.session.ClockTime(h.trustEnd),
-		})
+		list = append(list, h.Live(h, 0, h.trustEnd))
 	})
 	return list
 }

@@ -53,7 +53,7 @@ func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
 	}
 	hold := to.newHold(now, lua.Grant{})
 	hold.holding, hold.passes = h, h.passes+1
-	hold.leaseSet, hold.leaseEnd = last.leaseSet, last.leaseEnd
+	hold.LeaseSet, hold.Lease = last.LeaseSet, last.Lease
 	if !to.acceptLocked(hold, now) {
 		return false
 	}
@@ -87,7 +87,7 @@ func (a *acquisition) acceptLocked(hold *Hold, now time.Duration) bool {
 		return false
 	}
 	a.handedOff = hold
-	a.engine.session.Events.Report(hold.event(event.HandedOff, time.Since(a.began), nil))
+	a.engine.session.Events.Report(hold.Event(hold, event.HandedOff, time.Since(a.began), nil))
 	return true
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -19,25 +18,19 @@ import (
 // Hold is one acquisition. It is safe for concurrent use.
 type Hold struct {
 	lifetime.End
+	session.HoldReport // has this hold's own lease; the validity is in the holding's record
 
 	holding *holding
 	lock    *Lock
 	token   int64
 	note    *string // nil: none; a pointer takes half of the memory
-	since   time.Duration
-	caller  context.Context // parent of the work's context
 
-	passes     uint32        // of the holding when it got the hold, see passLocked
-	watched    bool          // the watchdog renews it
-	renewUntil time.Duration // when the watchdog stops renewing it; 0: never
-	next       int64         // the thread that was next when it got a fair lock, or elsewhere; 0: nobody waited
+	renewUntil time.Duration // when the watchdog stops renewing the hold; 0: never
+	next       int64         // the next thread in the fair queue at the grant, or elsewhere; 0: nobody waited
+	passes     uint32        // holding.passes when the hold began, see passLocked
+	watched    bool          // the watchdog renews the hold
 
-	// Guarded by engine.mu.
-
-	leaseSet time.Duration // when its lease was set last
-	leaseEnd time.Duration // when its own lease ends, for the lease of shared holds; the record says what to trust
-	unlock   unlockProgress
-	reported bool // it is older than the config's LongHold
+	unlock unlockProgress // guarded by engine.mu
 }
 
 // leaseOf is the lease that a call asks for.
@@ -52,8 +45,9 @@ func (e *Engine) leaseOf(terms *acquire.Terms) time.Duration {
 // newHold makes the hold of a grant. It is not live yet.
 func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms, sent time.Duration, answer lua.Grant) *Hold {
 	hold := &Hold{
-		holding: h, passes: h.passes, lock: l, token: answer.Token, since: sent, next: l.Engine.threadOf(answer.Next),
-		caller: caller, leaseSet: sent, leaseEnd: sent + l.Engine.leaseOf(terms), watched: terms.Lease == 0,
+		holding: h, passes: h.passes, lock: l, token: answer.Token, next: l.Engine.threadOf(answer.Next),
+		HoldReport: session.HoldReport{Caller: caller, Since: sent, LeaseSet: sent, Lease: l.Engine.leaseOf(terms)},
+		watched:    terms.Lease == 0,
 	}
 	if terms.MaxHold > 0 {
 		hold.renewUntil = sent + terms.MaxHold
@@ -64,8 +58,8 @@ func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms,
 	return hold
 }
 
-// addHoldLocked makes a hold live, if it can be trusted now. The record must have its grant
-// already.
+// addHoldLocked makes a hold live, unless its validity is already over or the client is closed. The
+// record must have the grant already.
 func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Duration) error {
 	h := hold.holding
 	switch {
@@ -75,19 +69,19 @@ func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Durati
 		return fault.ErrLate
 	}
 	h.holds = append(h.holds, hold)
-	if terms.MinHold > 0 { // counted from the answer, so not from before the server's grant
+	if terms.MinHold > 0 { // counted from the reply, so not from before the server's grant
 		h.keepUntil = max(h.keepUntil, now+terms.MinHold)
 	}
 	if hold.mode() == belief.Exclusive {
-		h.lease = hold.leaseEnd - hold.leaseSet
+		h.lease = hold.Lease
 	}
 	if hold.note != nil {
 		h.addNoteLocked()
 	}
 	e.held++
 	hold.lock.order().heldLocked(h)
-	e.planLocked(h, hold.leaseSet, hold.leaseEnd-hold.leaseSet)
-	if hold.leaseSet < e.moved { // the answer can be that of the former master
+	e.planLocked(h, hold.LeaseSet, hold.Lease)
+	if hold.LeaseSet < e.moved { // the grant may come from the former master
 		e.checkSoonLocked(h)
 	}
 	e.addHolderLocked(hold)
@@ -96,13 +90,14 @@ func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Durati
 
 func (h *Hold) mode() belief.Mode { return h.lock.Kind.Mode }
 
-func (h *Hold) event(k event.Kind, took time.Duration, err error) event.Event {
-	return event.Event{Kind: k, Context: h.caller, Lock: h.lock.Name, LockKind: h.lock.Kind.Name, Owner: h.Owner(), Took: took, Err: err}
+// Resource is part of session.Hold.
+func (h *Hold) Resource() (r *session.Resource, kind string) {
+	return &h.lock.Resource, h.lock.Kind.Name
 }
 
 // Context is the context of the work done under the lock. Calls with it can enter the lock again.
 func (h *Hold) Context() context.Context {
-	return h.Work(h, func() context.Context { return ownership.WithHold(h.caller, h.lock, h.Owner()) })
+	return h.Work(h, func() context.Context { return ownership.WithHold(h.Caller, h.lock, h.Owner()) })
 }
 
 // Lost is closed when the hold was lost before its release.
@@ -123,7 +118,7 @@ func (h *Hold) Owner() ownership.Owner {
 // Token is the fencing token, or 0.
 func (h *Hold) Token() int64 { return h.token }
 
-// Err is nil while the hold can be trusted.
+// Err is nil while the hold is valid.
 func (h *Hold) Err() error {
 	e := h.lock.Engine
 	e.mu.Lock()
@@ -133,7 +128,7 @@ func (h *Hold) Err() error {
 	return err
 }
 
-// ValidUntil is when the trust ends unless it is renewed; zero when it has ended.
+// ValidUntil is when the hold's validity ends without a renewal; zero after the hold has ended.
 func (h *Hold) ValidUntil() time.Time {
 	e := h.lock.Engine
 	e.mu.Lock()
@@ -180,7 +175,7 @@ func (h *Hold) extendOnce(limit context.Context, lease time.Duration) error {
 	switch {
 	case err != nil:
 	case answer.Acquired:
-		h.leaseSet, h.leaseEnd = c.sent, c.sent+lease
+		h.LeaseSet, h.Lease = c.sent, lease
 		if h.mode() == belief.Exclusive {
 			owner.lease = lease
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -68,7 +69,7 @@ func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 	owner := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
 	c := e.beginChangeLocked(e.now(), owner, l, 1, lease)
 	c.concludeLocked(nil, true)
-	hold := &Hold{holding: owner, lock: l, leaseEnd: c.sent + lease}
+	hold := &Hold{holding: owner, lock: l, HoldReport: session.HoldReport{LeaseSet: c.sent, Lease: lease}}
 	require.NoError(t, (&acquisition{engine: e, lock: l, holding: owner}).addHoldLocked(hold, e.now()))
 	e.unrefHoldingLocked(owner)
 	e.loseLocked(owner, fault.ErrLost)
@@ -100,7 +101,7 @@ func TestExtensionFindsAnotherHoldLost(t *testing.T) {
 		}
 		write, read := take(plainKind, time.Hour), take(&reads, 100*time.Millisecond)
 		lost := read.Lost()
-		time.Sleep(time.Until(e.session.ClockTime(read.leaseEnd)))
+		time.Sleep(time.Until(e.session.ClockTime(read.LeaseEnd())))
 		require.NoError(t, write.Extend(t.Context(), time.Hour))
 		<-lost
 		require.ErrorIs(t, read.Err(), fault.ErrLost)

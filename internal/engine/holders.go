@@ -75,7 +75,7 @@ func (e *Engine) displaceLocked(other *holding, granted *Hold) {
 	if other.thread == granted.holding.thread || !other.lock.Overlaps(granted.lock) {
 		return
 	}
-	if slices.ContainsFunc(other.holds, func(hold *Hold) bool { return hold.since > granted.since }) {
+	if slices.ContainsFunc(other.holds, func(hold *Hold) bool { return hold.Since > granted.Since }) {
 		e.checkHoldsLocked(other)
 	} else {
 		e.loseLocked(other, errGrantedAgain)

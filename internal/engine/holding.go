@@ -138,7 +138,7 @@ func (h *holding) leaseLeftLocked(m belief.Mode, now time.Duration, without *Hol
 	var longest time.Duration
 	for _, hold := range h.holds {
 		if hold.mode() == m && hold != without {
-			longest = max(longest, hold.leaseEnd-now)
+			longest = max(longest, hold.LeaseEnd()-now)
 			if hold.watchedAt(now) { // a longer lease may have postponed its renewal
 				longest = max(longest, h.lock.Engine.cfg.LockWatchdogTimeout)
 			}

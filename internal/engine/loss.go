@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/belief"
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 )
@@ -68,28 +67,17 @@ func (e *Engine) loseSomeLocked(h *holding, why error, which func(*Hold) bool) {
 	e.setHoldsLocked(h, rest)
 	for _, hold := range lost {
 		e.removeHolderLocked(hold)
-		e.session.Outages.Ended(h.lock.Key, why)
 	}
-	e.mu.AfterUnlock(func() { e.notifyLost(lost) })
+	e.mu.AfterUnlock(func() { notifyLost(lost) })
 }
 
 // notifyLost runs without the mutex, because the end of a context calls a caller's code.
-func (e *Engine) notifyLost(lost []*Hold) {
+func notifyLost(lost []*Hold) {
 	for _, hold := range lost {
 		hold.EndWork()
 	}
 	for _, hold := range lost {
 		hold.Notify()
-		loss := hold.event(event.Lost, e.now()-hold.since, hold.Why)
-		loss.Lease, loss.Renewed = hold.lastLease()
-		e.session.Events.Report(loss)
+		hold.ReportLoss(hold, hold.Why)
 	}
-}
-
-// lastLease is for the report of a loss: the lease, and when it was asked for.
-func (h *Hold) lastLease() (time.Duration, time.Time) {
-	e := h.lock.Engine
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return h.leaseEnd - h.leaseSet, e.session.ClockTime(h.leaseSet)
 }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -197,41 +196,23 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 	return held
 }
 
-// renewed applies the answer to one batch.
+// renewed applies the reply to one batch.
 func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result[[]bool]) {
 	now := e.now()
-	var events []event.Event
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	for i, r := range batch {
 		held, err := session.Renewed(result, i)
-		what := e.renewedLocked(r, now, sent, held, err)
-		if h := r.holding; what != 0 && e.session.Events.Wants(what) {
-			report := h.holds[0].event(what, 0, h.renewal.lastErr)
-			report.Context, report.RoundTrip = context.Background(), now-sent
-			events = append(events, report)
+		outcome, h := e.renewedLocked(r, now, sent, held, err), r.holding
+		if outcome != 0 { // one event for all holds of the owner
+			h.holds[0].ReportRenewal(h.holds[0], now-sent, h.renewal.lastErr)
 		}
-		if what == event.Renewed {
-			events = e.longHoldsLocked(r.holding, now, events)
-		}
-	}
-	e.mu.Unlock()
-	for _, one := range events {
-		e.session.Events.Report(one)
-	}
-}
-
-// longHoldsLocked adds an event for each hold that has become older than the config's LongHold.
-func (e *Engine) longHoldsLocked(h *holding, now time.Duration, events []event.Event) []event.Event {
-	if e.cfg.LongHold == 0 {
-		return events
-	}
-	for _, hold := range h.holds {
-		if age := now - hold.since; age >= e.cfg.LongHold && !hold.reported {
-			hold.reported = true
-			events = append(events, hold.event(event.HeldLong, age, nil))
+		if outcome == event.Renewed {
+			for _, hold := range h.holds {
+				hold.ReportAgeLocked(hold, now)
+			}
 		}
 	}
-	return events
 }
 
 // renewedLocked applies the answer about one holding: an error, or whether the server knows the
@@ -265,7 +246,7 @@ func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, e
 	}
 	h.record.Renewed(r.epoch, e.trustEnd(sent, e.cfg.LockWatchdogTimeout))
 	for _, hold := range h.holds {
-		hold.leaseSet, hold.leaseEnd = sent, max(hold.leaseEnd, sent+e.cfg.LockWatchdogTimeout)
+		hold.LeaseSet, hold.Lease = sent, max(hold.LeaseEnd()-sent, e.cfg.LockWatchdogTimeout)
 	}
 	if h.record.Unchanged(r.epoch) {
 		e.planLocked(h, sent, e.cfg.LockWatchdogTimeout)

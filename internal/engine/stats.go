@@ -9,10 +9,7 @@ import (
 func (e *Engine) AppendHolds(list []session.Live) []session.Live {
 	e.eachHolding(func(h *holding) {
 		for _, hold := range h.holds {
-			list = append(list, session.Live{
-				Kind: hold.lock.Kind.Name, Name: hold.Name(), Owner: hold.Owner(), Token: hold.token,
-				Since: e.session.ClockTime(hold.since), ValidUntil: e.session.ClockTime(h.record.Until(hold.mode())),
-			})
+			list = append(list, hold.Live(hold, hold.token, h.record.Until(hold.mode())))
 		}
 	})
 	return list

@@ -11,7 +11,6 @@ import (
 
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -133,9 +132,7 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 		return "", err
 	}
 	h.EndWork()
-	released := h.event(event.Released, began-h.since, nil)
-	released.RoundTrip = e.now() - began
-	e.session.Events.Report(released)
+	h.ReportRelease(h, began, false, nil)
 	return t.String(), nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -75,16 +74,8 @@ func (h *Hold) Unlock(ctx context.Context) error {
 				"redlatch.WithoutOwner; other such cases are not logged", "lock", h.lock.Name, "owner", h.Owner())
 		})
 	}
-	if live && (err != nil || e.session.Events.Wants(event.Released)) {
-		released := h.event(event.Released, began-h.since, err)
-		if u.state != passedOn {
-			released.RoundTrip = e.now() - began
-		}
-		if released.IsLoss() {
-			released.Lease, released.Renewed = h.lastLease()
-			e.session.Outages.Ended(h.lock.Key, err)
-		}
-		e.session.Events.Report(released)
+	if live {
+		h.ReportRelease(h, began, u.state == passedOn, err)
 	}
 	return err
 }
@@ -149,7 +140,7 @@ func (u *unlockCall) run(ctx context.Context) (unsettled, err error) {
 	h, e := u.hold, u.hold.lock.Engine
 	if u.state == releasing {
 		h.EndWork()
-		after, end := lifetime.AfterWork(ctx, h.caller, u.hasTime)
+		after, end := lifetime.AfterWork(ctx, h.Caller, u.hasTime)
 		defer end()
 		ctx = after
 	}

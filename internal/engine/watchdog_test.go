@@ -135,7 +135,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 			if clustered {
 				e.hashSlots = make(schedule.Groups[uint16, *holding])
 			}
-			lock := &Lock{Engine: e, Kind: plainKind}
+			lock := &Lock{Resource: session.Resource{Session: e.session}, Engine: e, Kind: plainKind}
 			for i := range number {
 				r := renewal{state: planned, due: now}
 				if clustered && i > 0 {

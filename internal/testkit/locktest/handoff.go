@@ -141,6 +141,25 @@ var timedHandOffPromises = []promise{
 	}},
 }
 
+// handOffWithoutARequest needs the real clock: on the virtual clock, no time passes without a
+// request. It looks for one such hand-off, because a waiter that is just sending gets none.
+var handOffWithoutARequest = promise{"HandOff_WithoutARequestHasNoRoundTrip", passesOn, func(s *suite) {
+	seen := make(fixture.Events, 1000)
+	lock := s.lock(s.observed(seen, fixture.Deaf, unrenewed, patient(10_000)))
+	hold := s.Take(lock)
+	s.Until(func() bool {
+		waiter := s.Queue(lock)
+		s.IsHeld(lock)
+		s.Release(hold)
+		hold = waiter.Succeeds()
+		return seen.Await(s.T, redlatch.EventReleased).RoundTrip == 0
+	}, "each release has reported a round trip")
+	s.Release(hold)
+	s.Positive(seen.Await(s.T, redlatch.EventReleased).RoundTrip, "the last release goes to the server")
+}}
+
+func passesOn(w Wiring) bool { return w.Name == Plain.Name || w.Permits }
+
 // patient makes hand-offs end by their number alone.
 func patient(limit int) func(*config.Config) {
 	return func(c *config.Config) { c.HandOffLimit, c.HandOffWindow = limit, time.Minute }

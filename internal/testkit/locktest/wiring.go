@@ -246,6 +246,7 @@ func contract(w Wiring) []promise {
 		timed = slices.Concat(timedClosePromises, timedContextPromises, timedDoPromises, timedExtendPromises, timedUnlockPromises, timedLeasePromises)
 		untimed = slices.Concat(unlockPromises, leasePromises, extendPromises, doPromises, closePromises, contextPromises)
 	}
+	untimed = append(untimed, handOffWithoutARequest)
 	switch {
 	case w.Topology.virtual:
 		return append(timed, uncontendedPair)

@@ -1,0 +1,108 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/ownership"
+)
+
+// HoldReport has the facts that the events of a hold show, and reports these events. The holds of
+// locks and of permits embed it. Times are those of Session.Now.
+type HoldReport struct {
+	Caller context.Context // of the acquisition, and the parent of the work's context
+	Since  time.Duration   // when the hold began
+
+	// Guarded by the session's mutex, once the hold is live.
+
+	Lease    time.Duration // the last lease that the server has confirmed
+	LeaseSet time.Duration // when the request for that lease was sent
+	heldLong bool          // event.HeldLong was reported
+}
+
+// Hold names the hold of a HoldReport. The report has no copy of the name and the owner, because a
+// client can have a million holds.
+type Hold interface {
+	// Resource returns the lock or the semaphore, and its kind as events name it.
+	Resource() (r *Resource, kind string)
+	Owner() ownership.Owner
+}
+
+func sessionOf(h Hold) *Session {
+	r, _ := h.Resource()
+	return r.Session
+}
+
+// LeaseEnd is when the last lease ends. The hold's validity ends earlier.
+func (r *HoldReport) LeaseEnd() time.Duration { return r.LeaseSet + r.Lease }
+
+// Event makes an event of the hold.
+func (r *HoldReport) Event(h Hold, k event.Kind, took time.Duration, err error) event.Event {
+	resource, kind := h.Resource()
+	return event.Event{Kind: k, Context: r.Caller, Lock: resource.Name, LockKind: kind, Owner: h.Owner(), Took: took, Err: err}
+}
+
+// Live describes the hold for Session.Holds.
+func (r *HoldReport) Live(h Hold, token int64, validUntil time.Duration) Live {
+	resource, kind := h.Resource()
+	s := resource.Session
+	return Live{Kind: kind, Name: resource.Name, Owner: h.Owner(), Token: token, Since: s.ClockTime(r.Since), ValidUntil: s.ClockTime(validUntil)}
+}
+
+// ReportRelease reports the result of an Unlock or a Detach that began with a live hold. passedOn
+// says that a waiter got the lock without a request. The caller must not hold the mutex.
+func (r *HoldReport) ReportRelease(h Hold, began time.Duration, passedOn bool, err error) {
+	s := sessionOf(h)
+	if err == nil && !s.Events.Wants(event.Released) {
+		return
+	}
+	released := r.Event(h, event.Released, began-r.Since, err)
+	if !passedOn {
+		released.RoundTrip = s.Now() - began
+	}
+	if released.IsLoss() {
+		r.reportWithLease(h, &released)
+	} else {
+		s.Events.Report(released)
+	}
+}
+
+// ReportLoss reports a hold that has ended before its release. The caller must not hold the mutex.
+func (r *HoldReport) ReportLoss(h Hold, cause error) {
+	loss := r.Event(h, event.Lost, sessionOf(h).Now()-r.Since, cause)
+	r.reportWithLease(h, &loss)
+}
+
+// reportWithLease adds the last lease to the event of a loss, and counts the loss for an outage.
+func (r *HoldReport) reportWithLease(h Hold, loss *event.Event) {
+	resource, _ := h.Resource()
+	s := resource.Session
+	s.Mu.Lock()
+	loss.Lease, loss.Renewed = r.Lease, s.ClockTime(r.LeaseSet)
+	s.Mu.Unlock()
+	s.Outages.Ended(resource.Key, loss.Err)
+	s.Events.Report(*loss)
+}
+
+// ReportRenewal reports a renewal, which has failed unless err is nil.
+func (r *HoldReport) ReportRenewal(h Hold, roundTrip time.Duration, err error) {
+	k := event.Renewed
+	if err != nil {
+		k = event.RenewalFailed
+	}
+	if s := sessionOf(h); s.Events.Wants(k) {
+		renewal := r.Event(h, k, 0, err)
+		renewal.Context, renewal.RoundTrip = context.Background(), roundTrip
+		s.Events.Report(renewal)
+	}
+}
+
+// ReportAgeLocked reports once that the hold has become older than the config's LongHold.
+func (r *HoldReport) ReportAgeLocked(h Hold, now time.Duration) {
+	s := sessionOf(h)
+	if age, long := now-r.Since, s.Config.LongHold; long > 0 && age >= long && !r.heldLong {
+		r.heldLong = true
+		s.Events.Report(r.Event(h, event.HeldLong, age, nil))
+	}
+}
