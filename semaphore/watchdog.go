@@ -1,47 +1,42 @@
 package semaphore
 
 import (
-	"runtime"
+	"maps"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
-	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// watchdog has the live holds of permits of one client. It ends those whose trust is over, and
-// starts the renewals. It is a session.Part, and the session's mutex guards it.
+// watchdog has the live holds of permits of one client. It ends the holds whose validity is over,
+// and starts the renewals. It is a session.Part, and the session's mutex guards it.
 type watchdog struct {
-	session  *session.Session
-	holds    map[*hold]struct{}
-	schedule schedule.Queue[*hold] // by the next event: a renewal, or the end of the trust
-	earlier  chan struct{}         // capacity one: its goroutine must wake before wakeAt; nil before the first hold
-	wakeAt   time.Duration
-	moved    time.Duration // when some keys have got another master or connection last
+	session *session.Session
+	holds   map[*hold]struct{}
+	loop    *session.Watchdog[*hold]
+	started bool // the loop's goroutine starts with the first hold
 }
 
-// renewal is the next or the present one of a hold.
+// renewal is the state of a hold's next renewal or check, or of the request in flight.
 type renewal struct {
-	due      time.Duration // forEver: none is planned
-	lease    time.Duration // of the one under way; 0: the permits are only looked for
-	beside   time.Duration // the lease of the change that was under way when it began, or forEver
-	most     time.Duration // the shortest lease that a change can set after it
+	due      time.Duration // forEver: no request is planned
+	lease    time.Duration // that the request in flight sets; 0: the request is a check
+	beside   time.Duration // the lease of an Extend that was open when the request began, or forEver
+	most     time.Duration // the shortest lease that an Extend can set after the request
 	failures int           // since the last success
-	sending  bool          // one is under way
-	check    bool          // a hold that is not renewed is looked for instead: a new master may lack it
-	outdated bool          // an Extend was confirmed since the request was sent
-	lastErr  error         // why the last one has failed
+	sending  bool          // a request is in flight
+	check    bool          // the server may lack the hold, so a request is due even with a fixed lease
+	outdated bool          // an Extend was confirmed since the request began
+	lastErr  error         // why the last request has failed
 }
-
-// holdsAtOnce bounds how many holds are looked at before other calls get the mutex.
-const holdsAtOnce = 500
 
 func newWatchdog(s *session.Session) *watchdog {
-	return &watchdog{session: s, holds: make(map[*hold]struct{})}
+	return &watchdog{session: s, holds: make(map[*hold]struct{}), loop: session.NewWatchdog[*hold](s)}
 }
 
-// add makes a hold live, if it can be trusted now. sent is when its grant was asked for.
+// add makes a hold live, unless its validity is already over or the client is closed. sent is when
+// the request for the permits was sent.
 func (w *watchdog) add(h *hold, sent time.Duration) error {
 	s, trustEnd := w.session, sent+h.semaphore.trust(h.Lease)
 	s.Mu.Lock()
@@ -51,9 +46,9 @@ func (w *watchdog) add(h *hold, sent time.Duration) error {
 		return fault.ErrClosed
 	case s.Now() >= trustEnd:
 		return fault.ErrLate
-	case w.earlier == nil:
-		w.earlier = make(chan struct{}, 1)
-		s.GoLocked(w.watch)
+	case !w.started:
+		w.started = true
+		s.GoLocked(func() { w.loop.Run(w.handleDue) })
 	}
 	w.holds[h], h.Since = struct{}{}, sent
 	w.leaseSetLocked(h, sent, h.Lease, trustEnd)
@@ -68,7 +63,7 @@ func (w *watchdog) add(h *hold, sent time.Duration) error {
 
 func (w *watchdog) removeLocked(h *hold) {
 	delete(w.holds, h)
-	w.schedule.Remove(h)
+	w.loop.RemoveLocked(h)
 	w.session.FewerLocked()
 }
 
@@ -77,7 +72,7 @@ func (w *watchdog) leaseSetLocked(h *hold, sent, lease, trustEnd time.Duration) 
 	h.LeaseSet, h.Lease, h.trustEnd = sent, lease, trustEnd
 	h.renewal.lastErr, h.renewal.failures, h.renewal.check, h.renewal.outdated = nil, 0, false, true
 	h.renewal.due = sent + lifetime.RenewAfter(&w.session.Config, lease, trustEnd-sent)
-	if sent < w.moved { // the answer can be that of the former master
+	if w.loop.MovedSinceLocked(sent) {
 		w.checkSoonLocked(h)
 	}
 	w.scheduleLocked(h)
@@ -99,45 +94,30 @@ func (w *watchdog) scheduleLocked(h *hold) {
 	if !h.renewal.sending {
 		at = min(at, h.renewal.due)
 	}
-	w.schedule.Set(h, at)
-	if at < w.wakeAt {
-		w.wakeAt = at
-		session.Notify(w.earlier)
-	}
+	w.loop.ScheduleLocked(h, at)
 }
 
-// watch never waits for a server, so that a slow one does not delay the end of a hold. It wakes
-// every second: timers stand still while the machine is suspended, and leases do not.
-func (w *watchdog) watch() {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-timer.C:
-		case <-w.earlier:
-		case <-w.session.Life.Done():
-			return
-		}
-		var due []*hold
-		for more := true; more; {
-			due, more = w.takeDue(due)
-		}
-		w.renewAll(due)
-		timer.Reset(w.planSleep())
+// handleDue ends the holds whose validity is over, and starts the due renewals and checks.
+func (w *watchdog) handleDue() {
+	var due []*hold
+	for more := true; more; {
+		due, more = w.takeDue(due)
 	}
+	w.renewAll(due)
 }
 
-// takeDue ends some holds whose trust is over, and appends some that must be renewed. It takes
-// those that are due soon too, so that holds acquired one after the other share a script.
+// takeDue visits a bounded number of holds. It ends the expired holds, and appends the holds that
+// need a request. It includes renewals that are due soon, so that holds acquired one after the
+// other share a script.
 func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now := w.session.Now()
-	for range holdsAtOnce {
-		if w.schedule.Len() == 0 {
+	for range session.HoldsAtOnce {
+		h, _, found := w.loop.FirstLocked()
+		if !found {
 			return due, false
 		}
-		h, _ := w.schedule.First()
 		r := &h.renewal
 		if h.errLocked(now) != nil {
 			continue
@@ -154,8 +134,9 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 	return due, true
 }
 
-// beginRenewalLocked asks for no more than a change under way does: the hold could not trust it,
-// and it would lengthen the lease of a ticket.
+// beginRenewalLocked chooses the lease of the next request. That lease is never longer than the
+// lease of an open Extend or Detach: the hold could not rely on more, and the renewal would
+// lengthen a ticket's lease.
 func (h *hold) beginRenewalLocked(now time.Duration) {
 	r := &h.renewal
 	r.sending, r.outdated, r.lease, r.most = true, false, 0, forEver
@@ -171,41 +152,13 @@ func (h *hold) beginRenewalLocked(now time.Duration) {
 
 func (h *hold) watchedAt(now time.Duration) bool { return now-h.Since < h.renewFor }
 
-func (w *watchdog) planSleep() time.Duration {
-	w.session.Mu.Lock()
-	defer w.session.Mu.Unlock()
-	now := w.session.Now()
-	w.wakeAt = now + time.Second
-	if w.schedule.Len() > 0 {
-		_, at := w.schedule.First()
-		w.wakeAt = min(w.wakeAt, at)
-	}
-	return w.wakeAt - now
-}
-
-// each visits the live holds with the mutex, which others get in between.
-func (w *watchdog) each(visitLocked func(*hold)) {
-	w.session.Mu.Lock()
-	defer w.session.Mu.Unlock()
-	visited := 0
-	for h := range w.holds {
-		visitLocked(h)
-		visited++
-		if visited%holdsAtOnce == 0 {
-			w.session.Mu.Without(runtime.Gosched)
-		}
-	}
-}
-
 // Rerouted is part of session.Part.
 func (w *watchdog) Rerouted(moved func(key string) bool) { w.CheckHolds(moved) }
 
 // CheckHolds is session.Checker.
 func (w *watchdog) CheckHolds(of func(key string) bool) {
-	w.session.Mu.Lock()
-	w.moved = w.session.Now()
-	w.session.Mu.Unlock()
-	w.each(func(h *hold) {
+	w.loop.Moved()
+	session.VisitHolds(w.session, maps.Keys(w.holds), func(h *hold) {
 		if of(h.key()) {
 			w.checkSoonLocked(h)
 		}
@@ -217,7 +170,7 @@ func (w *watchdog) CountsLocked() session.Counts { return session.Counts{Holds: 
 
 // AppendHolds is part of session.Part.
 func (w *watchdog) AppendHolds(list []session.Live) []session.Live {
-	w.each(func(h *hold) {
+	session.VisitHolds(w.session, maps.Keys(w.holds), func(h *hold) {
 		list = append(list, h.Live(h, 0, h.trustEnd))
 	})
 	return list

@@ -7,8 +7,8 @@
 //
 //   - Lock: [Engine.Acquire] → run → wait.Waiter.Wait → Attempt → tryAcquire → requestRelocking →
 //     sendRelocking, which sends the kind's Acquire; grantLocked makes the hold
-//   - a renewal: watch → renewAll → renewBatches, which sends the kind's Renew; renewed applies the
-//     answer
+//   - a renewal: session.Watchdog.Run → handleDue → renewAll → renewBatches, which sends the kind's
+//     Renew; renewed applies the reply
 //   - Unlock: [Hold.Unlock] → run → releaseOrHandOff → requestRelocking → sendRelocking, which
 //     sends the kind's Release with the hold count that is left
 //   - Resume: [Engine.Resume] → run → takeRelocking → transferRelocking, which sends the kind's
@@ -26,7 +26,7 @@
 //
 // The session's mutex guards everything. A holding is all that the client knows about one owner and
 // one lock: the owner's holds, the request slot, and a record of what the server has and until when
-// that can be trusted (package belief). The schedule has the holdings by the time of their next
+// that can be trusted (package belief). The watchdog has the holdings by the time of their next
 // event. The mutex is held for a short time, never during a request, nor while a callback runs.
 // Whoever looks at many holdings gives it to others in between. Holds are lost in loseSomeLocked
 // only, and their holders are notified when the mutex is released.

@@ -24,12 +24,11 @@ type Engine struct {
 	// observers have weak pointers to it.
 	Client any
 
-	requests      atomic.Uint64 // the number of the last one
+	requests      atomic.Uint64 // the number of the last request
 	requestPrefix string
 
-	reschedule chan struct{} // capacity one: the watchdog must wake earlier
-	warned     sync.Map      // the messages of WarnOnce
-	sharedHold sync.Once     // logs once that several goroutines may share a hold
+	warned     sync.Map  // the messages of WarnOnce
+	sharedHold sync.Once // logs once that several goroutines may share a hold
 
 	// mu is the session's mutex. It guards everything below, and the fields of holdings, holds and
 	// acquisitions that are marked so.
@@ -39,12 +38,10 @@ type Engine struct {
 	waiters   *wait.Queues[*acquisition]
 	fairHeld  fairLocks
 	resolver  resolver
-	schedule  schedule.Queue[*holding]          // by the next event: a renewal, or the end of the trust
-	hashSlots schedule.Groups[uint16, *holding] // those in the schedule; nil without a cluster
-	wakeAt    time.Duration                     // when the watchdog wakes by itself
-	moved     time.Duration                     // when some locks have got another master or connection last
+	watchdog  *session.Watchdog[*holding]
+	hashSlots schedule.Groups[uint16, *holding] // the watchdog's holdings by hash slot; nil without a cluster
 	held      int                               // live holds
-	stopping  map[stoppingKey]int               // holds that the closing has ended, until their Unlock
+	stopping  map[stoppingKey]int               // holds that Close has cancelled, until their Unlock
 	usesNotes bool                              // a hold has had a note
 }
 
@@ -58,17 +55,18 @@ func Open(ctx context.Context, cfg config.Config, o session.Options) (*Engine, e
 	if err := e.session.Open(ctx); err != nil {
 		return nil, err
 	}
-	e.session.Go(e.watch)
+	e.session.Go(func() { e.watchdog.Run(e.handleDue) })
 	e.session.Go(e.resolver.run)
 	return e, nil
 }
 
 func newEngine(cfg config.Config, o session.Options) *Engine {
-	e := &Engine{reschedule: make(chan struct{}, 1), holdings: newHoldingTable(), holders: newHolders(), fairHeld: make(fairLocks)}
+	e := &Engine{holdings: newHoldingTable(), holders: newHolders(), fairHeld: make(fairLocks)}
 	e.session = session.New(cfg, o, e.connectedLocked)
 	session.PartOf(e.session, func(*session.Session) *Engine { return e })
 	e.cfg, e.mu, e.waiters = &e.session.Config, &e.session.Mu, wait.NewQueues[*acquisition](e.session)
 	e.requestPrefix = strings.ReplaceAll(e.session.ID, "-", "")[:16]
+	e.watchdog = session.NewWatchdog[*holding](e.session)
 	e.resolver.init(e)
 	return e
 }
@@ -94,7 +92,7 @@ func (e *Engine) connectedLocked(servers *topology.Topology) {
 }
 
 // Rerouted is part of session.Part. It wakes the waiters of locks that have another master, which
-// then ask and listen there. Holds are renewed: the new master may not have them.
+// then retry and subscribe there. Holds are renewed: the new master may not have them.
 func (e *Engine) Rerouted(moved func(key string) bool) {
 	e.mu.Lock()
 	e.waiters.WakeLocked(moved)
@@ -104,9 +102,7 @@ func (e *Engine) Rerouted(moved func(key string) bool) {
 
 // CheckHolds is session.Checker.
 func (e *Engine) CheckHolds(of func(key string) bool) {
-	e.mu.Lock()
-	e.moved = e.now()
-	e.mu.Unlock()
+	e.watchdog.Moved()
 	e.eachHolding(func(h *holding) {
 		if len(h.holds) > 0 && of(h.lock.Key) {
 			e.checkSoonLocked(h)

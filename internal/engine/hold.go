@@ -81,7 +81,7 @@ func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Durati
 	e.held++
 	hold.lock.order().heldLocked(h)
 	e.planLocked(h, hold.LeaseSet, hold.Lease)
-	if hold.LeaseSet < e.moved { // the grant may come from the former master
+	if e.watchdog.MovedSinceLocked(hold.LeaseSet) { // the grant may come from the former master
 		e.checkSoonLocked(h)
 	}
 	e.addHolderLocked(hold)

@@ -58,7 +58,7 @@ type holding struct {
 	record   belief.Record
 	renewal  renewal
 	doubts   atomic.Pointer[doubts]   // nil when nothing is in doubt, which can be read without the mutex
-	place    schedule.Place[*holding] // in Engine.schedule and Engine.hashSlots
+	place    schedule.Place[*holding] // in Engine.watchdog and Engine.hashSlots
 }
 
 // refHoldingLocked finds or makes the holding of an owner. The caller must call unrefHoldingLocked.
@@ -174,7 +174,7 @@ func (e *Engine) setHoldsLocked(h *holding, holds []*Hold) {
 	h.holds = holds
 	if len(holds) == 0 {
 		h.renewal = renewal{}
-		if e.schedule.Remove(h) {
+		if e.watchdog.RemoveLocked(h) {
 			e.hashSlots.Remove(h.lock.HashSlot, h)
 		}
 		e.dropIfUnusedLocked(h)

@@ -61,7 +61,7 @@ func TestLostHoldDoesNotWakeTheWatchdog(t *testing.T) {
 	e.scheduleLocked(h)
 	e.loseExpiredLocked(h, now+time.Second)
 	require.Len(t, h.holds, 1)
-	_, at := e.schedule.First()
+	_, at, _ := e.watchdog.FirstLocked()
 	require.Equal(t, now+time.Hour, at)
 }
 

@@ -1,6 +1,10 @@
 package engine
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/redlatch/redlatch/internal/session"
+)
 
 // holdingTable has all holdings of a client. Nearly every owner is made for one lock, so its thread
 // id alone finds the holding. That takes less than half of the memory of a whole key.
@@ -56,17 +60,7 @@ func (t holdingTable) all() iter.Seq[*holding] {
 	}
 }
 
-// eachHolding calls look with the mutex, which other calls get in between.
-func (e *Engine) eachHolding(look func(*holding)) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	looks := 0
-	for h := range e.holdings.all() {
-		look(h)
-		looks++
-		if looks%holdingsAtOnce == 0 {
-			e.mu.Unlock()
-			e.mu.Lock()
-		}
-	}
+// eachHolding visits all holdings; see session.VisitHolds.
+func (e *Engine) eachHolding(visitLocked func(*holding)) {
+	session.VisitHolds(e.session, e.holdings.all(), visitLocked)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// scheduleLocked puts a holding at the time of its next event, for which it wakes the watchdog.
+// scheduleLocked tells the watchdog the time of a holding's next event: its renewal, or the end of
+// its validity.
 func (e *Engine) scheduleLocked(h *holding) {
 	if len(h.holds) == 0 {
 		return
@@ -17,12 +18,8 @@ func (e *Engine) scheduleLocked(h *holding) {
 	if r := &h.renewal; r.state == planned {
 		at = min(at, r.due)
 	}
-	if e.schedule.Set(h, at) {
+	if e.watchdog.ScheduleLocked(h, at) {
 		e.hashSlots.Add(h.lock.HashSlot, h)
-	}
-	if at < e.wakeAt {
-		e.wakeAt = at
-		session.Notify(e.reschedule)
 	}
 }
 
@@ -48,7 +45,7 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 	e.scheduleLocked(h)
 }
 
-// renewSoonLocked schedules a renewal soon, with back-off. If it was a check, it stays one.
+// renewSoonLocked plans another try of a renewal or a check, with back-off.
 func (e *Engine) renewSoonLocked(h *holding) {
 	r, now := &h.renewal, e.now()
 	pause := lifetime.RetryAfter(e.cfg, int(r.failures), h.trustEndsLocked()-now)
@@ -67,45 +64,17 @@ func (h *Hold) watchedAt(now time.Duration) bool {
 	return h.watched && (h.renewUntil == 0 || now < h.renewUntil)
 }
 
-// watch is the watchdog's goroutine. It never waits for a server: renewals run in goroutines of
-// their own, so that a slow one does not delay the notice that a hold has ended. It wakes every
-// second: timers stand still while the machine is suspended, and leases do not. A new hold is
-// seldom due before that, so it need not wake the watchdog.
-func (e *Engine) watch() {
-	idle := min(e.cfg.LockWatchdogTimeout/3, time.Second)
-	timer := time.NewTimer(idle)
-	defer timer.Stop()
-	for {
-		now := e.now()
-		todo := e.dueNow(now)
-		for _, batches := range e.batches(todo.renew) {
-			e.session.Go(func() { e.renewAll(batches) })
-		}
-		if len(todo.check) > 0 {
-			e.session.Go(func() { e.checkLeases(todo.check) })
-		}
-		e.mu.Lock()
-		now = e.now() // the work above takes long with many holds
-		next := idle
-		if e.schedule.Len() > 0 {
-			_, at := e.schedule.First()
-			next = min(next, at-now)
-		}
-		e.wakeAt = now + next
-		e.mu.Unlock()
-		timer.Reset(next)
-		select {
-		case <-timer.C:
-		case <-e.reschedule:
-		case <-e.session.Life.Done():
-			return
-		}
+// handleDue ends the holds whose validity is over, and starts the due renewals and checks in
+// goroutines of their own.
+func (e *Engine) handleDue() {
+	todo := e.dueNow(e.now())
+	for _, batches := range e.batches(todo.renew) {
+		e.session.Go(func() { e.renewAll(batches) })
+	}
+	if len(todo.check) > 0 {
+		e.session.Go(func() { e.checkLeases(todo.check) })
 	}
 }
-
-// holdingsAtOnce bounds how many holdings are looked at before other calls get the mutex. A client
-// can have a million of them, and many are due at the same time.
-const holdingsAtOnce = 200
 
 // group is what one script can renew: locks of one format, and on a cluster of one hash slot.
 type group struct {
@@ -145,7 +114,7 @@ func (e *Engine) dueNow(now time.Duration) dueWork {
 		e.mu.Unlock()
 	}
 	for g := range todo.renew {
-		for from, more := 0, true; more; from += holdingsAtOnce {
+		for from, more := 0, true; more; from += session.HoldsAtOnce {
 			e.mu.Lock()
 			more = e.addNearbyLocked(now, g, &todo, from)
 			e.mu.Unlock()
@@ -154,15 +123,16 @@ func (e *Engine) dueNow(now time.Duration) dueWork {
 	return todo
 }
 
-// eventsLocked adds the next events to the work. It takes those that are due soon too, so that
-// holds acquired one after the other share a script. There may be more.
+// eventsLocked adds a bounded number of due holdings to todo, and reports whether more may be due.
+// It includes renewals that are due soon, so that holds acquired one after the other share a
+// script.
 func (e *Engine) eventsLocked(now time.Duration, todo *dueWork) (more bool) {
 	soon := now + e.cfg.LockWatchdogTimeout/60
-	for range holdingsAtOnce {
-		if e.schedule.Len() == 0 {
+	for range session.HoldsAtOnce {
+		h, _, found := e.watchdog.FirstLocked()
+		if !found {
 			return false
 		}
-		h, _ := e.schedule.First()
 		switch r := &h.renewal; {
 		case now >= h.trustEndsLocked():
 			e.loseExpiredLocked(h, now)
@@ -184,16 +154,16 @@ func (e *Engine) eventsLocked(now time.Duration, todo *dueWork) (more bool) {
 	return true
 }
 
-// addNearbyLocked adds to the due holdings of a hash slot those that have waited for half of their
-// usual time: a script goes to that slot in any case. So the holds of a slot come together,
-// whenever they were acquired, and each slot costs one script in a third of the watchdog timeout.
-// Otherwise, a hundred thousand holds would cost about as many scripts: a script is for one slot.
+// addNearbyLocked renews further holdings of a hash slot early, because a script goes to that hash
+// slot in any case. It takes the holdings that have waited for half of their usual time. So each
+// hash slot costs one script in a third of the watchdog timeout, whenever its locks were acquired.
+// Otherwise a hundred thousand holds would cost about as many scripts.
 //
-// It looks at some holdings, from an index on. There may be more.
+// It visits a bounded number of holdings from the index from, and reports whether more are left.
 func (e *Engine) addNearbyLocked(now time.Duration, g group, todo *dueWork, from int) (more bool) {
 	soon := now + e.cfg.LockWatchdogTimeout/6
 	inSlot := e.hashSlots[g.hashSlot]
-	to := min(from+holdingsAtOnce, len(inSlot))
+	to := min(from+session.HoldsAtOnce, len(inSlot))
 	for _, h := range inSlot[min(from, to):to] {
 		r := &h.renewal
 		waits := r.state == planned && r.failures == 0 // after a failure it has a back-off of its own

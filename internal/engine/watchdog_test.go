@@ -127,7 +127,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
-	const number, now = 3*holdingsAtOnce + 1, time.Minute
+	const number, now = 3*session.HoldsAtOnce + 1, time.Minute
 	for name, clustered := range map[string]bool{"OneServer": false, "OneSlotOfACluster": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -146,9 +146,9 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 				e.scheduleLocked(h)
 			}
 			var due map[group][]*holding
-			require.GreaterOrEqual(t, e.unlocksIn(func() { due = e.dueNow(now).renew }), number/holdingsAtOnce+1)
+			require.GreaterOrEqual(t, e.unlocksIn(func() { due = e.dueNow(now).renew }), number/session.HoldsAtOnce+1)
 			require.Len(t, due[group{format: plainKind.Format}], number)
-			require.GreaterOrEqual(t, e.unlocksIn(func() { require.Len(t, e.session.Holds(), number) }), number/holdingsAtOnce+1)
+			require.GreaterOrEqual(t, e.unlocksIn(func() { require.Len(t, e.session.Holds(), number) }), number/session.HoldsAtOnce+1)
 		})
 	}
 }

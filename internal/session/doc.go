@@ -2,6 +2,9 @@
 // their retries, the admission of calls, and the shutdown. It knows no locks. What the client holds
 // belongs to its parts, which share the session's mutex: see [Part].
 //
+// Locks and permits share the code around a hold: [Resource] checks a name and uses tickets,
+// [HoldReport] makes the events, and [Watchdog] times the renewals.
+//
 // # States
 //
 //	            the servers answer         Drain, Shutdown
