@@ -34,6 +34,8 @@ type hold struct {
 
 	// Guarded by the session's mutex, once the hold is live. Times are those of the session.
 
+	noted      bool // Redis may have a note of the hold
+	unlocked   bool // Unlock was called, or the hold was detached
 	turn       turn
 	shownIDs   string // the result of IDs, once that was called; after a hand-off, unused ids
 	trustEnd   time.Duration
@@ -42,8 +44,6 @@ type hold struct {
 	place      schedule.Place[*hold]
 	changing   chan struct{}            // closed when a request that sets the lease can't run any more; nil: there is none
 	changeTo   time.Duration            // the lease of that request
-	noted      bool                     // Redis may have a note of the hold
-	unlocked   bool                     // Unlock was called, or the hold was detached
 	retry      *counter.BackgroundRetry // repeats an unconfirmed release; the next Unlock waits for it
 }
 
