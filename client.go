@@ -99,7 +99,7 @@ func Open(ctx context.Context, cfg config.Config, opts ...Option) (*Client, erro
 	return c, nil
 }
 
-// ID is the random UUID in the owner fields of this client's locks (wire-protocol.md §1).
+// ID is the random UUID in the owner fields of this client's locks: see [Owner.String].
 func (c *Client) ID() string {
 	return c.engine().ID()
 }

@@ -17,7 +17,8 @@ import (
 // Do returns the error of Lock, after which fn did not run, or the errors of fn and Unlock joined.
 // Test for these first, because they can come together with ErrUnavailable:
 //
-//   - ErrNotStarted: fn has not run. That of a Do within fn is not passed on, only its cause.
+//   - ErrNotStarted: fn has not run. If fn returns the ErrNotStarted of a nested Do, the result of
+//     this Do matches the cause of that error, but not ErrNotStarted, because fn itself has run.
 //   - ErrLost: fn has run, and its work was not protected to its end, also because of Close.
 //   - ErrUnreleased: fn has returned nil under the lock. Only the release has failed.
 //

@@ -44,8 +44,9 @@
 // # Data in Redis
 //
 // The lock's name, after the name mapper, is a hash. Its field is "<client id>:<thread id>", its
-// value is the hold count, and the lease is the key's TTL (wire-protocol.md §1, §3). A message
-// only makes waiters try again; exclusion never depends on it.
+// value is the hold count, and the lease is the key's TTL. A message only makes waiters try again;
+// exclusion never depends on it. The repository's docs/contributing/wire-protocol.md has the
+// details.
 //
 // # Owners
 //
@@ -67,7 +68,8 @@
 // Re-entry covers both sides of a read/write lock, and all members of a multi-lock.
 //
 // Two goroutines with the context of one hold share that hold: if both lock its name, both get in.
-// If they must exclude each other, use a further lock.
+// To exclude each other while the hold lasts, they need a lock of another name. A goroutine that
+// must wait until the hold is released gets a context from [WithoutOwner].
 //
 // [WithOwner] and [WithThreadID] set the owner for all names. That is dangerous: all goroutines
 // that get this context are one owner, and enter each other's locks. [WithoutOwner] opts out.
@@ -94,9 +96,9 @@
 // If a reply is lost, one script finds out whether the request ran, and blocks it from running
 // later. Then its effect is kept or undone, at once or in the background. It never counts twice.
 //
-// A call returns a moment after its context or wait limit has ended, also when the server is
-// frozen. That is at most 0.1 s, and 0.25 s for a multi-lock. What is left to do then goes on in
-// the background.
+// A call returns at most 0.1 s after its context or wait limit has ended, also when the server is
+// frozen. A multi-lock can take 0.25 s, and the waiter of a fair lock up to 1 s more, to leave its
+// queue. The remaining clean-up goes on in the background.
 //
 // docs/guarantees.md says how long Lock takes to report an outage if it has no deadline.
 package redlatch

@@ -61,8 +61,8 @@ func WithLease(d time.Duration) AcquireOption {
 
 // WithWait bounds the waiting: after d the call returns ErrNotAcquired, or ErrUnavailable if the
 // server did not answer by then. 0 is a single attempt, and negative values are an error. An
-// attempt that is under way when d is over has another moment, and the call takes what it is
-// granted.
+// attempt that is under way when d is over gets 50 ms more for its reply. If that reply grants the
+// lock, the call succeeds.
 func WithWait(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
 		if d < 0 {

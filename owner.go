@@ -12,7 +12,7 @@ import (
 // are values and can be compared with ==. The zero Owner owns nothing.
 type Owner struct{ id ownership.Owner }
 
-// String is the owner as in Redis: "<client id>:<thread id>" (wire-protocol.md §1).
+// String is the owner as in Redis: "<client id>:<thread id>".
 func (o Owner) String() string { return o.id.String() }
 
 // ThreadID is the number within the client.
@@ -29,8 +29,10 @@ func parseOwner(field string) (o Owner, ok bool) {
 
 // WithOwner makes calls with ctx act for that owner, on all locks, so that they can enter again
 // what it holds. It is dangerous: all goroutines that get ctx are one owner then, and do not
-// exclude each other. Client.NewOwner makes an owner, and a Hold has one. With another client it
-// means the owner of that client with the same number, which no other owner there has.
+// exclude each other. Client.NewOwner makes an owner, and a Hold has one.
+//
+// The context also works for the locks of another client. Such a call uses that client's id with
+// the thread id of o. Generated thread ids are unique in the process, so no other owner has it.
 func WithOwner(ctx context.Context, o Owner) context.Context {
 	var err error
 	if o == (Owner{}) {
