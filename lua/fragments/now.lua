@@ -9,6 +9,8 @@ else
     -- command for that runs once before, so that a refusal changes nothing.
     local far, before = '99999999999999', redis.call('pttl', KEYS[1])
     if before == -2 then
+        -- Once the key exists, its release needs PEXPIREAT. A user without it must get no grant.
+        redis.call('pexpireat', KEYS[1], far)
         redis.call('del', KEYS[1])
         redis.call('set', KEYS[1], '', 'pxat', far)
     else

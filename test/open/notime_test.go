@@ -34,3 +34,23 @@ func TestEveryKindWorksWhereScriptsMayNotCallTime(t *testing.T) {
 	in := func(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
 	require.EqualValues(t, 1, server.Do(t, "ZCOUNT", "{app:permit}:timeout", in(59*time.Minute), in(61*time.Minute)).Int())
 }
+
+func TestNoClock_NoKindIsGrantedThatCannotBeReleased(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	setUser(t, &server.Endpoint, "-time", "-pexpireat", "-persist")
+	client := fixture.Client(t, config.Config{Servers: config.Single(server.URL()), Username: "locks", Password: secret}, patient)
+	var refused []string
+	for kind, makeLock := range fixture.EveryKind() {
+		name := "app:" + kind
+		hold, err := makeLock(client, name).TryLock(t.Context())
+		if err != nil {
+			require.NotErrorIs(t, err, redlatch.ErrNotAcquired, kind)
+			refused = append(refused, kind)
+		} else {
+			require.NoError(t, hold.Unlock(t.Context()), kind)
+		}
+		require.Zero(t, server.Do(t, "EXISTS", name).Int(), kind)
+	}
+	require.Equal(t, []string{"grouped"}, refused)
+}
