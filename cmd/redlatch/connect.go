@@ -35,7 +35,7 @@ const (
 // everybody on the machine can read a command line.
 type connection struct {
 	redis                            []string // each element has one or more addresses, separated by commas
-	cluster                          bool
+	cluster, primary                 bool
 	sentinel                         string // the name of the master
 	database                         int
 	username, passwordFile, ca, file string
@@ -58,6 +58,7 @@ func (c *connection) register(cmd *cobra.Command, redisUsage string) {
 	flags.StringArrayVar(&c.redis, "redis", nil, redisUsage+"; for --cluster or --sentinel several, separated by commas")
 	flags.BoolVar(&c.cluster, "cluster", false, "the servers are a cluster; --redis needs only some of its nodes")
 	flags.StringVar(&c.sentinel, "sentinel", "", "use the master with this `name`; --redis has the addresses of the sentinels")
+	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; locks wait for the replicas")
 	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis")
 	flags.StringVar(&c.username, "username", "", "user `name`; needs a password")
 	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default $"+envPassword+")")
@@ -136,6 +137,11 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 	cfg, err := read()
 	if err != nil {
 		return config.Config{}, err
+	}
+	if c.primary {
+		if cfg.Servers = cfg.Servers.AsPrimary(); cfg.Servers.Mode() != config.ModeMasterSlave {
+			return config.Config{}, usagef("--primary is for one address that leads to the master; leave it out with a %v topology", cfg.Servers.Mode())
+		}
 	}
 	if mapper != nil {
 		cfg.NameMapper = mapper

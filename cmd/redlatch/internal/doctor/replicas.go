@@ -12,10 +12,14 @@ import (
 const silentReplica = 2
 
 func checkReplicas(v vitals) (Finding, bool) {
-	if !v.replicated {
-		return Finding{}, false
-	}
 	replicas := layout.ReadReplication(string(v.Info)).Replicas
+	if !v.replicated {
+		_, isReplica := v.ReplicaOf() // checkVersion reports that
+		return Finding{
+			Level: Warning, Text: "The master has a replica, but is configured as a single server. Locks wait for no replica, so a failover can lose them.",
+			Advice: "Use the sentinels if there are any. Otherwise use config.Primary in Go, and --primary with this tool.",
+		}, len(replicas) > 0 && !isReplica
+	}
 	if len(replicas) == 0 {
 		return Finding{
 			Level: Warning, Text: "The master has no replica. If it fails, nobody takes over.", Advice: "Add a replica.",
