@@ -87,6 +87,9 @@ func (f *acquireFlags) run(ctx context.Context, std stdio, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := f.completeConfig(&cfg); err != nil {
+		return err
+	}
 	signals := make(chan os.Signal, 16)
 	r := &taker{takeFlags: &f.takeFlags, std: std, signals: signals, instead: "the ticket was handed out"}
 	if r.name, err = f.lockName(f.flags, cfg, name, f.kindName); err != nil {

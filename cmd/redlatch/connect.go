@@ -294,6 +294,7 @@ var flagOf = map[string]string{
 	"Servers": "--redis", "Username": "--username", "Password": "--password-file or " + envPassword, "TLS": "--tls-ca", "OwnerLabel": "--label",
 	"LockWatchdogTimeout": "--watchdog-timeout", "Database": "the database of --redis or --database",
 	"SentinelUsername": "the user in --redis", "SentinelPassword": "the password in --redis",
+	"TokenIdleAfter": "--token-idle-after", "RestartDelay": "--restart-delay",
 }
 
 // checked validates a configuration. Its errors name the flags instead of the fields.

@@ -254,7 +254,7 @@ func (f *runFlags) run(ctx context.Context, std stdio, name string, argv []strin
 	if err := f.complete(); err != nil {
 		return err
 	}
-	if err := f.checked(cfg); err != nil {
+	if err := f.completeConfig(&cfg); err != nil {
 		return err
 	}
 	if r.name, err = f.lockName(f.flags, cfg, name, f.kindName); err != nil {

@@ -31,6 +31,7 @@ const (
 type takeFlags struct {
 	connection
 	mapFlags
+	dataLoss                dataLossFlags
 	wait, outage, watchdog  time.Duration
 	kindName, label, note   string
 	noWait, verbose, resize bool
@@ -46,6 +47,7 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	f.registerMap(cmd)
 	f.registerNames(cmd)
 	flags := cmd.Flags()
+	f.dataLoss.register(flags)
 	flags.DurationVar(&f.wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
 	flags.DurationVar(&f.outage, "outage", 0, "go on waiting for the lock while the server fails, for up to this time at each outage (default: some seconds; then exit code 69)")
 	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "do not wait for the lock, as --wait 0")
@@ -80,6 +82,14 @@ func (f *takeFlags) complete() (err error) {
 		return usagef("--outage is a part of the wait for the lock, so it has no effect with -n or --wait 0; leave one of them out")
 	}
 	return f.completePermits()
+}
+
+// completeConfig adds the flags for lost data to cfg, and checks the result.
+func (f *takeFlags) completeConfig(cfg *config.Config) error {
+	if err := f.dataLoss.apply(cfg, f.kindName); err != nil {
+		return err
+	}
+	return f.checked(*cfg)
 }
 
 // taker acquires one lock or permit, and says what happens to it.

@@ -1,0 +1,51 @@
+//go:build unix
+
+package main
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+)
+
+func TestClockTokensFlag_TokensGrowThroughAFlush(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	flags := "job --kind fenced --clock-tokens --redis " + server.URL()
+	code, stdout, stderr := here(t, strings.Fields("acquire --json --lease 1h "+flags)...)
+	require.Zero(t, code, stderr)
+	var first struct{ Token int64 }
+	require.NoError(t, json.Unmarshal([]byte(stdout), &first))
+	require.EqualValues(t, -1, server.Do(t, "PTTL", "redisson_lock_token:{job}").Int())
+
+	server.Do(t, "FLUSHALL")
+	code, stdout, stderr = here(t, strings.Fields("run --token-idle-after 1h "+flags+" -- printenv "+envToken)...)
+	require.Zero(t, code, stderr)
+	second, err := strconv.ParseInt(strings.TrimSpace(stdout), 10, 64)
+	require.NoError(t, err)
+	require.Greater(t, second, first.Token)
+	require.Positive(t, server.Do(t, "PTTL", "redisson_lock_token:{job}").Int())
+}
+
+func TestDataLossFlags_AreRefusedByName(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	for flags, words := range map[string]string{
+		"--clock-tokens":                                     "--clock-tokens needs --kind fenced",
+		"--kind fenced --token-idle-after 1h":                "--token-idle-after needs --clock-tokens",
+		"--kind fenced --clock-tokens --token-idle-after 1s": "--token-idle-after is 1s; allowed is 1m0s",
+		"--restart-delay -1s":                                "--restart-delay is -1s; allowed is",
+	} {
+		flags += " --redis " + server.URL()
+		for _, line := range []string{"acquire job --lease 1m " + flags, "run job " + flags + " -- true"} {
+			code, _, stderr := here(t, strings.Fields(line)...)
+			require.Equal(t, exitUsage, code, line)
+			require.Contains(t, stderr, words, line)
+		}
+	}
+}
