@@ -94,3 +94,14 @@ func TestToolWorksWithTheRecommendedRules(t *testing.T) {
 		require.NotContains(t, out, "error", command)
 	}
 }
+
+func TestInspect_ShowsTheLastTokenOfAFreeLock(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	server.Do(t, "SET", "redisson_lock_token:{invoice}", "1798536050123456")
+	code, stdout, stderr := here(t, "inspect", "--redis", server.URL(), "invoice")
+	require.Equal(t, exitFailed, code, stderr)
+	require.Regexp(t, `kind +free\n +token +1798536050123456\n`, stdout)
+	_, stdout, _ = here(t, "inspect", "--json", "--redis", server.URL(), "invoice")
+	require.Regexp(t, `"token": ?1798536050123456`, stdout)
+}

@@ -6,7 +6,8 @@ be absent. A name that ends in Ms has milliseconds, and -1 there means never.
 "redlatch demo --help" has the fields of the demo.
 
 ls prints one line for each lock:
-  name, kind, ttlMs, token?, server
+  name, kind, ttlMs, server
+  token?       the last token of a fenced lock; inspect has it for a free one too
   nameBase64?  the name, if it is not UTF-8
   owners       how many owners hold the lock
   holders      owner, count, writer?, ticket?, note?, notConnected?, and client?

@@ -67,6 +67,8 @@ func (s *state) lock() Lock {
 		l.Kind = Fair
 	case err == nil && l.Kind == Plain:
 		l.Kind, l.Token = Fenced, token
+	case err == nil && l.Kind == Free:
+		l.Token = token
 	}
 	return l
 }
