@@ -63,3 +63,9 @@ func TestSentinelsGetAWarningUnlessMostAreAlive(t *testing.T) {
 		require.Contains(t, found.Text, want)
 	}
 }
+
+func TestDisk_OnlyClockTokensAreOfferedInPlaceOfPersistence(t *testing.T) {
+	found, _ := checkDisk(vitals{Info: "aof_enabled:0"})
+	require.Contains(t, found.Text, "counted fencing tokens are given out again")
+	require.Contains(t, found.Advice, "fenced locks with ClockTokens")
+}
