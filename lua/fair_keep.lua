@@ -17,7 +17,7 @@
 
 --- @include live_head
 --- @include pass_hold
---- @include now
+--- @include now_or_zero
 local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
 
 if redis.call('exists', KEYS[4]) == 1 then
@@ -26,7 +26,7 @@ end
 local found = redis.call('hmget', KEYS[1], from, 'mode')
 local outcome = -1
 if found[1] and not (strict and found[2]) then
-    liveHead(now) -- drops the dead ones
+    liveHead(nowOrZero()) -- drops the dead ones
     passHold(from, to, lease)
     outcome = 0
 end

@@ -17,5 +17,5 @@
 --- @include live_head
 --- @include set_hold
 --- @include fair_lower
---- @include now
-return {fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')}
+--- @include now_or_zero
+return {fairLower(nowOrZero(), ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')}

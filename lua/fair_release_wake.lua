@@ -31,7 +31,8 @@ end
 --- @include live_head
 --- @include set_hold
 --- @include fair_lower
---- @include now
+--- @include now_or_zero
+local now = nowOrZero()
 local done, waiter = fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
 local refusal, listeners = nil, 0
 local function publish(next, message)
@@ -47,7 +48,7 @@ end
 if done == 1 and waiter ~= '' and listeners == 0 then -- its time runs from now, also if nobody asks
     --- @include fair_note
     local death = tonumber(redis.call('zscore', KEYS[3], waiter))
-    if death and not select(2, readNote()) then
+    if death and now > 0 and not select(2, readNote()) then
         writeNote({since = now, looked = now, called = 0, death = death, head = waiter}, now)
     end
 end
