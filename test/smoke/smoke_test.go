@@ -15,6 +15,9 @@ func TestMain(m *testing.M) { locktest.Main(m, 12) }
 func TestLocks_KeepTheContractOnRealServers(t *testing.T) {
 	t.Parallel()
 	for _, wiring := range locktest.Wirings() {
+		// On a busy machine, the polls of a spin lock get into the count of a hand-off's scripts.
+		// Package rlock counts them on a single server, where that takes less time.
+		wiring.HandsOff = wiring.HandsOff && wiring.Listens
 		locktest.Repeat(t, wiring, topologies...)
 	}
 }
