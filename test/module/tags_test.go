@@ -25,7 +25,9 @@ func TestBuildTags_KeepFurtherProgramsOutOfPlainGoTest(t *testing.T) {
 	const root = "../.."
 	tree, tagged := os.DirFS(root), 0
 	require.NoError(t, fs.WalkDir(tree, ".", func(path string, _ fs.DirEntry, err error) error {
-		if path == ".build" || path == "interop/redisproc" { // whose tests have fakes of the releases
+		// redisproc has fakes of the releases. In maintenance, only a test with a tag runs the
+		// procedures that need HAProxy.
+		if path == ".build" || path == "interop/redisproc" || path == "test/maintenance" {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
