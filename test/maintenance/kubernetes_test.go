@@ -174,6 +174,8 @@ func rollThreeTimes(r *run) {
 			sentinel := r.sentinels[slices.Index(r.nodes, n)]
 			r.drop(sentinel) // another sentinel must lead the failover
 			if n == master {
+				// A deleted replica must not use up the only turn to follow the new master.
+				r.sentinels[0].do("SENTINEL SET", masterName, "parallel-syncs", "10")
 				master = r.preStop(n)
 			}
 			r.drop(n)
