@@ -2,6 +2,7 @@ package interop
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -48,6 +49,34 @@ func tokensGrow(t *testing.T, p pair) {
 		release(t, java)
 	}
 	require.EqualValues(t, -1, p.server.Do(t, "PTTL", "redisson_lock_token:{"+p.name+"}").Int(), "tokens could start again")
+}
+
+// countsOnFromClockTokens: Redisson adds exactly one to such a token, and keeps the counter's TTL.
+func countsOnFromClockTokens(t *testing.T, p pair) {
+	cfg := p.cfg
+	cfg.ClockTokens, cfg.TokenIdleAfter = true, time.Hour
+	client, err := redlatch.Open(t.Context(), cfg)
+	require.NoError(t, err)
+	defer client.Close()
+	lock, java := fencedlock.New(client, p.name), p.javaOwner(t, fenced, p.name)
+	began := time.Now().UnixMicro()
+	var last int64
+	for turn := range 10 {
+		if (turn%2 == 0) == p.goFirst {
+			hold, err := lock.Lock(bounded(t))
+			require.NoError(t, err)
+			require.Greater(t, hold.Token(), max(last, began))
+			require.NoError(t, hold.Unlock(bounded(t)))
+			last = hold.Token()
+			continue
+		}
+		token, err := java.thread.LockAndGetToken(bounded(t), java.of)
+		require.NoError(t, err)
+		require.Equal(t, last+1, token)
+		release(t, java)
+		last = token
+	}
+	require.Positive(t, p.server.Do(t, "PTTL", "redisson_lock_token:{"+p.name+"}").Int())
 }
 
 // entersInOrder: waiters of both languages stand in one queue.
