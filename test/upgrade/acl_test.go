@@ -83,6 +83,12 @@ func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
 						useAllCalls(t, cfg, lock, "app:"+commit+":"+kind, kind == "read")
 					})
 				}
+				t.Run(commit+"/clock tokens", func(t *testing.T) {
+					t.Parallel()
+					clocked := cfg
+					clocked.ClockTokens, clocked.TokenIdleAfter = true, time.Hour
+					useAllCalls(t, clocked, fixture.EveryKind()["fenced"], "app:"+commit+":clock", false)
+				})
 				if hasCounters(commit) {
 					counting := cfg
 					counting.Username = grant(t, d.nodes, commit, "locks", counterCommands...)

@@ -46,6 +46,7 @@ func TestReleaseAndWorkingTreeShareLocks(t *testing.T) {
 			tree := checkout(t, commitOf(t, commit))
 			released := build(t, tree)
 			t.Run("fixtures", func(t *testing.T) { recordFixtures(t, commit, tree, released) })
+			t.Run("clock tokens", func(t *testing.T) { countsOnFromClockTokens(t, released) })
 			for name, programs := range map[string][2]string{"old-to-new": {released, current}, "new-to-old": {current, released}} {
 				t.Run(name, func(t *testing.T) {
 					beside(t, programs[0], programs[1])
