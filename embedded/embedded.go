@@ -14,12 +14,13 @@
 //
 // All embedded clients of a process share their locks. As with a server, what a closed client has
 // held stays until its lease ends. Everything ends with the process, also tickets and the counters
-// of fencing tokens, which begin at 1 again.
+// of fencing tokens, which begin at 1 again unless config.Config.ClockTokens is set.
 //
 // # Memory
 //
 // A lock that was released or has expired leaves nothing. What stays in Redis stays here too: one
-// counter for each name of a fenced lock or a semaphore, until it is deleted.
+// counter for each name of a fenced lock or a semaphore, until it is deleted. Those of fenced locks
+// expire with config.Config.TokenIdleAfter.
 //
 // For tests with faults, or with testing/synctest, use package redlatchtest.
 package embedded

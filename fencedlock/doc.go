@@ -8,10 +8,16 @@
 // lock and writes, and then the first one continues and writes too. Only the resource can refuse
 // that write. It does so by the token:
 //
+//	cfg.ClockTokens = true // tokens keep growing when Redis loses data
+//	client, err := redlatch.Open(ctx, cfg)
+//	…
 //	lock := fencedlock.New(client, "order:1001")
 //	hold, err := lock.Lock(ctx)
 //	…
 //	err = orders.Update(hold.Context(), db, 1001, hold.Token(), sqlgate.Values{"state": "shipped"})
+//	if err != nil {
+//		return err // after gate.ErrStale nothing was written
+//	}
 //
 // where orders is a gate of package gate/sqlgate. Redisson has methods of their own for this
 // (lockAndGetToken, tryLockAndGetToken). Here each call gives a hold with a token, with a lease, a
@@ -31,22 +37,35 @@
 // A token protects nothing by itself: the resource has to check it. An extension and a renewal keep
 // the token of the hold.
 //
-// The counter is one key in Redis, and tokens are as safe as that key. If a master is lost before a
-// replica has its last acquisition, the new master gives the same token to another holder: a gate
-// then admits both. So use a fenced lock with config.Config.CheckLockSyncedSlaves as it is by
-// default or stricter, and with persistence on a single server.
+// By default tokens are counted, and are as safe as the counter, which is one key in Redis. If a
+// master is lost before a replica has its last acquisition, the new master gives the same token to
+// another holder: a gate then admits both. Tokens restart at 1 after a loss of all data, or when
+// the counter is deleted, as Redisson's delete() does. A gate then admits a late holder, and
+// refuses the new ones until their tokens pass the old ones.
 //
-// Tokens restart at 1 after a loss of all data, or when the counter is deleted, as Redisson's
-// delete() does. A gate can't tell such a holder from a late one, so it refuses the new tokens
-// until they pass the old ones. Reset the gates together with the counter.
+// # When Redis loses data
+//
+// With config.Config.ClockTokens, a token is the greater of the counter plus one and the server's
+// time in microseconds. It stays below 2^53 until the year 2255. Tokens then also grow through a
+// restart, an old snapshot, a flush, an eviction and a failover. Two owners can still hold the lock
+// after such a loss, but a gate that checks each read and write loses no update. Turning the
+// setting on also ends the refusals after counters were lost.
+//
+// This needs the server's clock to have passed the last token that was lost: the clock must not be
+// behind the earlier server's by more than the time between the two grants. Otherwise gates refuse
+// rightful holders until the clock has caught up. While a counter is ahead of the clock, tokens are
+// only counted, so a loss in that time can repeat one. The clocks of clients do not matter.
+//
+// Java, and clients without the setting, add one to the same counter. After a loss their tokens are
+// unsafe until a client with the setting has taken that lock.
 //
 // # Data in Redis
 //
 // The raw name is a hash as in package rlock, with the same channel. redisson_lock_token:{name} is
 // the counter: a string, whose value is the token of the last acquisition (wire-protocol.md §7). It
-// has no TTL and stays for ever when the lock is released: it must not expire while a holder with
-// an older token may be alive. Token and Inspect read it. When a name is used no more, and no
-// holder of it can be late any more, ForgetToken deletes it. Nothing else here does.
+// stays when the lock is released, and Token and Inspect read it. By default it has no TTL, and
+// only ForgetToken deletes it. If everybody who takes the name has ClockTokens, let it expire with
+// config.Config.TokenIdleAfter.
 //
 // Redisson's plain lock uses the same hash and leaves the counter alone: a holder by a plain lock
 // has no token. Give each name to one kind. Package rlock says what happens with locks of other
@@ -73,5 +92,6 @@
 // # Failure handling
 //
 // As described in package redlatch. A holder that a gate refuses (gate.ErrStale) has lost its lock,
-// whatever its hold says. It gives up the work, undoes what it can, and releases.
+// whatever its hold says. It gives up the work, undoes what it can, and releases. If a gate refuses
+// every holder, Redis has lost the counter; see above.
 package fencedlock

@@ -22,13 +22,13 @@ func server() (*memredis.Listener, string) {
 	return m, "redis://" + m.Addr()
 }
 
-// A lock passes on while its first holder is paused. The resource refuses the late write of that
-// holder.
+// Redis loses its data while a holder is paused, so the lock passes on. The resource refuses the
+// late write of that holder.
 func Example() {
 	redis, url := server()
 	defer redis.Close()
 	ctx := context.Background()
-	client, err := redlatch.Open(ctx, config.Config{Servers: config.Single(url)})
+	client, err := redlatch.Open(ctx, config.Config{Servers: config.Single(url), ClockTokens: true})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -42,20 +42,21 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	_, _ = redis.Do("PEXPIRE", "order:1001", "0") // its lease ends in Redis
+	time.Sleep(20 * time.Millisecond)
+	_, _ = redis.Do("FLUSHALL") // the lock is gone, and so is its counter
 
 	next, err := lock.Lock(ctx)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	fmt.Println("tokens:", paused.Token(), next.Token())
+	fmt.Println("the next token is greater:", next.Token() > paused.Token())
 	fmt.Println("the next one writes:", orders.Admit("order:1001", next.Token()))
 	fmt.Println("the late one is refused:", errors.Is(orders.Admit("order:1001", paused.Token()), gate.ErrStale))
 	fmt.Println("its lock is lost:", errors.Is(paused.Unlock(ctx), redlatch.ErrLost))
 	fmt.Println("the next one's is not:", next.Unlock(ctx))
 	// Output:
-	// tokens: 1 2
+	// the next token is greater: true
 	// the next one writes: <nil>
 	// the late one is refused: true
 	// its lock is lost: true
@@ -68,7 +69,7 @@ func ExampleLock_Token() {
 	redis, url := server()
 	defer redis.Close()
 	ctx := context.Background()
-	client, err := redlatch.Open(ctx, config.Config{Servers: config.Single(url)})
+	client, err := redlatch.Open(ctx, config.Config{Servers: config.Single(url), ClockTokens: true})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -77,14 +78,16 @@ func ExampleLock_Token() {
 	lock := fencedlock.New(client, "order:1001")
 
 	fmt.Println(lock.Token(ctx))
-	for range 3 {
-		if err := redlatch.Do(ctx, lock, func(context.Context) error { return nil }); err != nil {
-			fmt.Println(err)
-			return
-		}
+	hold, err := lock.Lock(ctx)
+	if err != nil {
+		fmt.Println(err)
+		return
 	}
-	fmt.Println(lock.Token(ctx))
+	fmt.Println(hold.Unlock(ctx))
+	newest, err := lock.Token(ctx)
+	fmt.Println(newest == hold.Token(), err)
 	// Output:
 	// 0 <nil>
-	// 3 <nil>
+	// <nil>
+	// true <nil>
 }

@@ -23,7 +23,8 @@ func New(client *redlatch.Client, name string) *Lock {
 	return &Lock{ref.New[redlatch.Handle](engine.NewLock(ref.Get(client), name, kind, engine.LockOptions{}))}
 }
 
-// Token is the token of the last acquisition by anybody; 0 when there was none. It takes nothing.
+// Token is the token of the last acquisition by anybody; 0 when there was none, or the counter has
+// expired. It takes nothing.
 func (l *Lock) Token(ctx context.Context) (int64, error) {
 	seen, err := l.Inspect(ctx)
 	return seen.Token, err
@@ -38,7 +39,8 @@ func (l *Lock) Token(ctx context.Context) (int64, error) {
 // It is dangerous: the next token is 1. A gate that knows greater tokens refuses the next holders
 // until it is reset. Once it is reset, a late holder with an old, great token would pass it, and
 // all later holders would be refused. Only the caller can know that there is no such holder, in
-// Java either. If in doubt keep the counter: it is one small key.
+// Java either. If in doubt keep the counter: it is one small key. If everybody has
+// config.Config.ClockTokens, the next token comes from the clock, and TokenIdleAfter does this job.
 //
 // ctx is looked at between requests. After an error that is not a refusal by the server, the
 // counter may have been deleted.

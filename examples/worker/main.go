@@ -35,7 +35,11 @@ func run(ctx context.Context, orders []string, ship shipper) error {
 		return err
 	}
 	defer jobs.redis.Close()
-	client, err := redlatch.Open(ctx, config.Config{Servers: config.Single(url)})
+	client, err := redlatch.Open(ctx, config.Config{
+		Servers:        config.Single(url),
+		ClockTokens:    true,           // tokens keep growing when Redis loses its data
+		TokenIdleAfter: 24 * time.Hour, // or each order would leave a key for ever
+	})
 	if err != nil {
 		return err
 	}
@@ -51,7 +55,8 @@ func run(ctx context.Context, orders []string, ship shipper) error {
 }
 
 // shipper does the work for one order. It must stop when ctx ends: the lock or the permit is lost
-// then. The data store should refuse a write with an older token than it has seen.
+// then. The data store should refuse a write with an older token than it has seen, and the
+// shipper must return that refusal as an error.
 type shipper func(ctx context.Context, order string, token int64) error
 
 func ship(ctx context.Context, order string, token int64) error {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,8 +34,9 @@ func TestWorkersStopWaitingAtSIGTERMButFinishTheirWork(t *testing.T) {
 		}
 		return ctx.Err()
 	}
+	started := time.Now().UnixMicro()
 	first := fixture.Go(t, func() error { return run(t.Context(), nil, ship) })
-	require.Equal(t, []int64{2, 2}, []int64{<-begun, <-begun}, "the front had the token 1")
+	require.Greater(t, min(<-begun, <-begun), started, "workers draw tokens of their own")
 	fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{shipping}") > 0 }, "the third waits for a permit")
 
 	require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGTERM))

@@ -5,9 +5,12 @@
 //
 //	stock := redisgate.New(client) // any rueidis client, also of another Redis than the lock's
 //	err := stock.Set(ctx, "stock:1001", hold.Token(), "12", 0)
-//	if errors.Is(err, gate.ErrStale) {
-//		return err // the lock has passed to another holder: give up
+//	if err != nil {
+//		return err // gate.ErrStale: the lock has passed to another holder, and nothing was written
 //	}
+//
+// Open the lock's client with config.Config.ClockTokens, so that tokens keep growing when its Redis
+// loses data.
 //
 // # What is guaranteed
 //

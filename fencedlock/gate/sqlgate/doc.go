@@ -13,9 +13,12 @@
 //	orders, err := sqlgate.New(sqlgate.Table{Dialect: sqlgate.Postgres, Name: "orders"})
 //	…
 //	err = orders.Update(ctx, db, 1001, hold.Token(), sqlgate.Values{"state": "shipped"})
-//	if errors.Is(err, gate.ErrStale) {
-//		return err // the lock has passed to another holder: give up
+//	if err != nil {
+//		return err // gate.ErrStale: the lock has passed to another holder, and nothing was written
 //	}
+//
+// Open the lock's client with config.Config.ClockTokens, so that tokens keep growing when its Redis
+// loses data.
 //
 // It works on a *sql.DB, a *sql.Conn and within a *sql.Tx. What Values can't express (balance =
 // balance - 10, several tables, a DELETE) goes into a transaction that begins with Admit. Admit
