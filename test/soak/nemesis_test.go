@@ -37,6 +37,7 @@ func (n *nemesis) run(topology string, length time.Duration) {
 	calm := (aftermath + 5) * n.lease
 	until := time.Now().Add(length)
 	for round := 1; time.Now().Before(until); round++ {
+		loseGatedKeys(&n.masterOf(n.T, gatedLock).Endpoint, n.lease)
 		n.breakSome(topology)
 		if round%3 == 0 && time.Until(until) > calm {
 			time.Sleep(calm)

@@ -26,6 +26,9 @@
 // history has a fault that can lose data, between the two acquisitions. A lost update is excused
 // only after such a fault, or if one of the writers wrote after the end of its trust. Then the
 // resource must have refused the write if the lock is fenced. Planned work excuses nothing.
+//
+// One more counter is updated under a fenced lock with ClockTokens (gate_test.go). There no fault
+// excuses a lost update, or a token that does not grow.
 package soak
 
 import (
@@ -96,7 +99,9 @@ func soak(t *testing.T, seed uint64, topology string, length time.Duration) {
 	for _, p := range n.processes {
 		fixture.WithinLimit(t, 2*endTimeout, p.begun, "the start of "+p.Name)
 	}
+	judgeGate := n.startGate()
 	n.run(topology, length)
+	judgeGate()
 	for _, p := range n.processes {
 		p.stop()
 	}

@@ -104,7 +104,7 @@ func use() *usage {
 
 func openGo(s *settings) (*client, error) { return openGoWith(s, func(*config.Config) {}) }
 
-func openGoWith(s *settings, change func(*config.Config)) (*client, error) {
+func openClient(s *settings, change func(*config.Config)) (*redlatch.Client, error) {
 	cfg, _, err := config.ReadRedissonYAML(strings.NewReader(s.YAML))
 	if err != nil {
 		return nil, err
@@ -126,6 +126,11 @@ func openGoWith(s *settings, change func(*config.Config)) (*client, error) {
 			break
 		}
 	}
+	return c, err
+}
+
+func openGoWith(s *settings, change func(*config.Config)) (*client, error) {
+	c, err := openClient(s, change)
 	if err != nil {
 		return nil, err
 	}
