@@ -15,9 +15,9 @@
 //     Transfer; it has no waiter
 //
 // A script goes through package session, which gives it a time limit, to package topology, which
-// finds its master. There it takes one of three connections of a conn.Server: the exclusive one if
-// it is a grant that replicas must acknowledge (topology.Replicated), the lone one if no other request
-// is open, and else the shared one.
+// finds its master. A conn.Server has three connections. A grant that replicas must acknowledge
+// takes the WAIT ("exclusive") connection. Any other request takes the synchronous ("lone")
+// connection if no request is in flight, and otherwise the shared connection.
 //
 // Only scripts delete a lock's key, and Redis itself when the lease is over. The release script
 // deletes it when the count is 0: see lua/release.lua for the plain lock.
