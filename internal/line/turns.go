@@ -95,3 +95,11 @@ func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shar
 	}
 	return now < t.sharedTo
 }
+
+// SinceLast is how long ago the client's last turn at a lock without variants ended, or Never.
+func (ts *Turns) SinceLast(name string, now time.Duration) time.Duration {
+	if t := ts.of(name, "", now, false); t != nil && t.ended > 0 {
+		return now - t.ended
+	}
+	return Never
+}

@@ -17,8 +17,10 @@ import (
 const longestTrip = 10 * line.Grace
 
 // A waiter that polls takes a place after pollsAsGuest, unless its pauses exceed longestPoll.
+// The place holds back other Go pollers, but not Java's, which then find the lock free more often.
+// So pollsAsGuest is longer than the usual wait for a busy lock: a place is for a starving poller.
 const (
-	pollsAsGuest = 200 * time.Millisecond
+	pollsAsGuest = 300 * time.Millisecond
 	longestPoll  = time.Second
 )
 
@@ -92,7 +94,7 @@ func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
 	t.Guest, t.Last = w.queue == nil || w.queue.first != w, now >= w.lastAtLocked()
 	t.Age, t.Trip = now-w.began, w.queues.trip
 	if w.terms.Spin != nil {
-		w.asPollerLocked(&t)
+		w.asPollerLocked(now, &t)
 	}
 	w.inLine, w.askedLast = !t.Guest, t.Last
 	if w.inLine {
@@ -116,9 +118,11 @@ func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
 }
 
 // asPollerLocked completes the terms of one that can't be called. Its place keeps the lock free
-// until its next poll, so it takes one only after a while. Its next pause can be twice the last.
-func (w *Waiter[C]) asPollerLocked(t *lua.LineTerms) {
-	t.Guest = t.Guest || !w.hasEntryLocked() && (t.Age < pollsAsGuest || w.polled > longestPoll)
+// until its next poll, so it takes one only when its whole process has had no turn for a while. Its
+// next pause can be twice the last.
+func (w *Waiter[C]) asPollerLocked(now time.Duration, t *lua.LineTerms) {
+	starved := min(t.Age, w.queues.turns.SinceLast(t.Key, now))
+	t.Guest = t.Guest || !w.hasEntryLocked() && (starved < pollsAsGuest || w.polled > longestPoll)
 	t.Trip += 2 * w.polled
 }
 

@@ -146,6 +146,48 @@ func TestPollerGetsASpinLockThatAnotherProcessKeepsBusy(t *testing.T) {
 	require.Greater(t, inUse(got, 2*length), 0.65)
 }
 
+// Java's pollers ignore a place. If each usual wait took one, Go would leave its share to them.
+func TestPoller_HoldsBackOtherPollersOnlyAfterALongWait(t *testing.T) {
+	t.Parallel()
+	for age, holdsBack := range map[time.Duration]bool{230 * ms: false, 430 * ms: true} {
+		virtual(t, func(t *testing.T, n *network) {
+			spins := func() redlatch.Locker {
+				return rlock.New(n.open(config.Config{}, usual), name, rlock.Spin(rlock.ConstantSpin(100*ms)))
+			}
+			early, late, hold := spins(), spins(), redlatchtest.Hold(t, spins())
+			defer background(t, 1, func(ctx context.Context, _ int) {
+				_ = redlatch.Do(ctx, early, nothing)
+				<-ctx.Done()
+			})()
+			time.Sleep(age)
+			require.NoError(t, hold.Unlock(t.Context()))
+			require.Equal(t, holdsBack, waited(t, late) > 30*ms, "after %v", age)
+		})
+	}
+}
+
+func TestPoller_GetsNoPlaceForWaitingBehindItsOwnProcess(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		spins := func(trip time.Duration) redlatch.Locker {
+			return rlock.New(n.open(config.Config{HandOffLimit: config.NoHandOff}, trip), name, rlock.Spin(rlock.ConstantSpin(100*ms)))
+		}
+		busy, near := spins(20*ms), spins(ms)
+		require.NoError(t, redlatch.Do(t.Context(), near, nothing)) // loads the scripts
+		hold := redlatchtest.Hold(t, busy)
+		defer background(t, 1, func(ctx context.Context, _ int) {
+			_ = redlatch.Do(ctx, busy, nothing)
+			<-ctx.Done()
+		})()
+		time.Sleep(time.Second)
+		require.NoError(t, hold.Unlock(t.Context()))
+		hold = redlatchtest.Hold(t, near) // before the next attempt of busy arrives
+		time.Sleep(30 * ms)
+		require.NoError(t, hold.Unlock(t.Context()))
+		require.Less(t, waited(t, near), 30*ms)
+	})
+}
+
 func TestPollerWhosePausesGrowLongDoesNotWaitBehindItself(t *testing.T) {
 	t.Parallel()
 	virtual(t, func(t *testing.T, n *network) {
