@@ -125,6 +125,7 @@ func bringOldMasterBack(r *run) {
 	old.shutDown()
 	next.do("REPLICAOF NO ONE")
 	r.worstMoment()
+	r.pause(1500 * time.Millisecond) // the old master is back within HAProxy's usual retries
 	r.await("the address to move", func() error { return leadsTo(r.front, next) })
 	old.start()
 	for range 4 {
