@@ -163,6 +163,9 @@ func (r *run) operate() (began time.Time) {
 	r.note("the work begins")
 	r.work(r)
 	r.settle()
+	if r.front != "" {
+		r.await("the address to move", func() error { return leadsTo(r.front, r.master()) })
+	}
 	r.note("the servers agree")
 	return began
 }
