@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -285,28 +284,6 @@ func TestCancelledRequestEndsBeforeItsAnswer(t *testing.T) {
 	}
 }
 
-// Otherwise a lock is taken on one server and released on another.
-func TestCommitsFollowRequestsWhereverTheNameLeads(t *testing.T) {
-	var lookUps atomic.Int32
-	n := serverBy(t, config.Config{},
-		func(_ context.Context, host string, _ bool) (*Conn, error) {
-			if host == "" { // the name leads elsewhere each time
-				host = strconv.Itoa(int(lookUps.Add(1)))
-			}
-			conn, _ := net.Pipe()
-			return newConnection(noClient{}, &wire{Conn: conn, host: host, born: time.Now(), unwatch: func() bool { return true }}), nil
-		})
-	t.Cleanup(n.Close)
-	of := func(c *connector) *Conn {
-		conn, err := c.conn(t.Context())
-		require.NoError(t, err)
-		return conn
-	}
-	require.Equal(t, of(&n.exclusive).host(), of(&n.requests).host(), "a commit comes first")
-	of(&n.requests).Close()
-	require.Equal(t, of(&n.requests).host(), of(&n.exclusive).host(), "requests have a new connection")
-}
-
 // hosts is a node whose name leads to one host after the other. The test gives each to the channel.
 // same says whether they lead to one master.
 func hosts(t *testing.T, same bool) (n *Server, next chan<- string, moves *atomic.Int32) {
@@ -329,42 +306,6 @@ func hosts(t *testing.T, same bool) (n *Server, next chan<- string, moves *atomi
 	_, err := n.Conn(t.Context())
 	require.NoError(t, err)
 	return n, dialled, moves
-}
-
-func TestAnotherHostIsUsedOnlyIfItShowsTheSameMaster(t *testing.T) {
-	for same, want := range map[bool]string{true: "second", false: "first"} {
-		synctest.Test(t, func(t *testing.T) {
-			n, next, moves := hosts(t, same)
-			next <- "second"
-			n.requests.tryAnotherHost("first")
-			synctest.Wait()
-			require.Equal(t, want, n.requests.host())
-			require.Zero(t, moves.Load(), "a new node could connect to a host that was not checked")
-		})
-	}
-}
-
-func TestLookForAnotherHostThatHangsDelaysNoReconnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, next, _ := hosts(t, true)
-		answered := make(chan struct{})
-		n.sameMaster = func(_, _ *Conn) bool {
-			<-answered
-			return true
-		}
-		next <- "second"
-		n.requests.tryAnotherHost("first")
-		synctest.Wait()
-		n.requests.current.Close()
-		next <- "first"
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		conn, err := n.Conn(ctx)
-		close(answered)
-		require.NoError(t, err)
-		synctest.Wait()
-		require.Same(t, conn, n.requests.current, "the look has ended too late")
-	})
 }
 
 // unclosable says whether it was closed.

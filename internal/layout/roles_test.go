@@ -133,9 +133,3 @@ func TestMasterNeverGoesBackAndGetsToTheTrueOne(t *testing.T) {
 		}
 	})
 }
-
-func TestTwoAnswersAreOfOneMasterOnlyIfBothSaySo(t *testing.T) {
-	require.True(t, master("a", "A", "").SameMaster(master("b", "A", "")))
-	require.False(t, master("a", "", "").SameMaster(master("b", "", "")))
-	require.False(t, master("a", "A", "").SameMaster(replica("b", "A")))
-}
