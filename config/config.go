@@ -100,13 +100,12 @@ type Config struct {
 	ScanInterval time.Duration
 
 	// DNSMonitoringInterval is the time between two lookups of the server's host name. It applies
-	// to Single and MasterSlave, where the address is fixed, unless that is an IP address or a
-	// socket.
+	// to Single, Primary, the master of MasterSlave and each address of Replicated.
 	//
 	// The client moves to the new hosts when two lookups in a row return none of the old ones, and
-	// a server answers there. It does so even if the old server still works, because Redisson's
+	// another master answers there. It does so even if the old server still works, because Redisson's
 	// clients move too: a lock on the old server would no longer exclude them. A hold that the new
-	// server does not know is lost at its next renewal.
+	// server does not know is lost.
 	// Range: 1 ms to 24 h, or NoDNSMonitoring. 0 means the default, 5 s.
 	// YAML: dnsMonitoringInterval.
 	DNSMonitoringInterval time.Duration
@@ -361,7 +360,7 @@ const (
 	DefaultRetryDelayMax         = 2 * time.Second
 	DefaultScanInterval          = time.Second     // with Sentinel and Replicated
 	DefaultClusterScanInterval   = 5 * time.Second // with Cluster
-	DefaultDNSMonitoringInterval = 5 * time.Second // with Single and MasterSlave
+	DefaultDNSMonitoringInterval = 5 * time.Second // except with Cluster and Sentinel
 	DefaultSubscriptionLinger    = 10 * time.Second
 	DefaultFallbackPoll          = 10 * time.Second
 	DefaultHandOffLimit          = 128

@@ -73,7 +73,7 @@ func TestZeroValueMeansRedissonsDefaults(t *testing.T) {
 	}{
 		{config.Cluster(local), 5 * time.Second, 0},
 		{config.Sentinel("m", local), time.Second, 0},
-		{config.Replicated(local), time.Second, 0},
+		{config.Replicated(local), time.Second, 5 * time.Second},
 		{config.MasterSlave(local), 0, 5 * time.Second},
 	} {
 		got := complete(t, config.Config{Servers: c.servers})

@@ -116,7 +116,7 @@ var intervals = map[Mode]struct{ scan, dns time.Duration }{
 	ModeMasterSlave: {dns: DefaultDNSMonitoringInterval},
 	ModeCluster:     {scan: DefaultClusterScanInterval},
 	ModeSentinel:    {scan: DefaultScanInterval},
-	ModeReplicated:  {scan: DefaultScanInterval},
+	ModeReplicated:  {dns: DefaultDNSMonitoringInterval, scan: DefaultScanInterval},
 }
 
 func (c *Config) completeTopology(f *faults) {

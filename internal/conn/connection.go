@@ -205,8 +205,8 @@ func (c *Conn) isReplaced() bool {
 	}
 }
 
-// host is the number of the host that it leads to; empty when it has none, as a socket.
-func (c *Conn) host() string {
+// Host is the IP address that the connection leads to. It is empty for a socket, and with a Dialer.
+func (c *Conn) Host() string {
 	if c.wire == nil {
 		return ""
 	}
@@ -243,7 +243,7 @@ type wire struct {
 	// alone: it has one request at a time, which reads its reply by itself. That saves two switches
 	// between goroutines, a third of the time on a fast network. Otherwise many requests share it.
 	alone    bool
-	host     string // see [Conn.host]
+	host     string // see [Conn.Host]
 	protocol protocol
 	unwatch  func() bool // ends the watch that closes it with the node
 	born     time.Time
@@ -251,9 +251,7 @@ type wire struct {
 	ended    atomic.Bool
 	first    atomic.Pointer[string] // the first line that the server sent
 	greeting greeting
-	// refusedMore: a connection for messages to the same host has failed.
-	refusedMore atomic.Bool
-	sharedOf    atomic.Pointer[Server] // whose requests share it; nil: it has another purpose
+	sharedOf atomic.Pointer[Server] // whose requests share it; nil: it has another purpose
 
 	// alive is when the connection was last known to work, and used when the last request began. Both
 	// are in Unix nanoseconds. See idle.go.

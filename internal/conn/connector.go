@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -26,15 +25,12 @@ const (
 // ErrSilent is what requests fail with at once while a server is silent.
 var ErrSilent = errors.New("the server does not answer")
 
-// errNoOtherHost ends an attempt of [connector.tryAnotherHost] that found nothing better.
-var errNoOtherHost = errors.New("the server has refused a connection, and no other host of its name leads to it")
-
 // connector keeps one connection to a server. When that one falls silent, a second one is made
 // beside it, and takes its place as soon as the server answers there.
 type connector struct {
 	server     *Server
 	dial       DialFunc
-	leader     *connector     // this one connects to the same host as that; nil: to where the name leads
+	leader     *connector     // connects first, and so chooses the server; nil for the leader itself
 	alone      bool           // as in wire
 	maxSilence time.Duration  // for how long a server that was asked may be silent
 	work       sync.WaitGroup // its goroutines, which end with the node's life
@@ -55,70 +51,36 @@ type attempt struct {
 	began    time.Time
 	failFast bool          // nobody waits for long, since the one before got no answer
 	wanted   bool          // a request has waited for it, and not only Reach; guarded by connector.mu
-	leaving  *Conn         // the current one, if only another host of the same master is wanted
 	done     chan struct{} // closed when conn or err is there
 	conn     *Conn
 	err      error
 }
 
-// DialFunc makes a connection, which ends with life. host is the one to connect to when the node's
-// name may lead elsewhere; empty: any. alone is as in [wire].
-type DialFunc func(life context.Context, host string, alone bool) (*Conn, error)
+// DialFunc makes a connection, which ends with life. alone is as in [wire], and is false only for
+// the connection that requests share. The function must see to it that all connections reach the
+// same server.
+type DialFunc func(life context.Context, alone bool) (*Conn, error)
 
 func (c *connector) init(s *Server, dial DialFunc, alone bool, maxSilence time.Duration) {
 	c.server, c.dial, c.alone, c.maxSilence = s, dial, alone, maxSilence
 }
 
-// host is where the open connection leads to; empty: there is none, or it has no address.
-func (c *connector) host() string {
-	if c == nil {
-		return ""
-	}
+// isOpen reports whether there is a connection that has not ended.
+func (c *connector) isOpen() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current == nil || c.current.Ended() {
-		return ""
-	}
-	return c.current.host()
+	return c.current != nil && !c.current.Ended()
 }
 
-// onTheRightHost is false when the leader has gone to another host since.
-func (c *connector) onTheRightHost(conn *Conn) bool {
-	host := c.leader.host()
-	return host == "" || host == conn.host()
-}
-
-// dialTheRightHost lets the leader connect first, so that only one of them asks for the
-// name. Two answers could differ.
-func (c *connector) dialTheRightHost() (*Conn, error) {
-	host := c.leader.host()
-	if c.leader != nil && host == "" {
-		first, err := c.leader.conn(urgent{c.server.life})
-		if err != nil {
+// dialAfterLeader lets the leader connect first, so that a new connection can be compared with the
+// leader's.
+func (c *connector) dialAfterLeader() (*Conn, error) {
+	if c.leader != nil && !c.leader.isOpen() {
+		if _, err := c.leader.conn(urgent{c.server.life}); err != nil {
 			return nil, errors.Unwrap(err) // the caller makes it a NotSentError again
 		}
-		host = first.host()
 	}
-	conn, err := c.dial(c.server.life, host, c.alone)
-	if err != nil && c.leader != nil && c != &c.server.lone { // a lone request can use the shared connection
-		c.leader.tryAnotherHost(host)
-	}
-	return conn, err
-}
-
-// tryAnotherHost is called when a further connection to a host has failed: a proxy refuses them
-// while it is being stopped. If the name has another host that leads to the same master, the
-// connector moves there. Until then, the current connection is used. It needs no pauses, because
-// its callers make them between their own attempts.
-func (c *connector) tryAnotherHost(host string) {
-	if name, _, _ := net.SplitHostPort(c.server.address); host == "" || IsIP(name) {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.closed && c.attempt == nil && c.current.host() == host {
-		c.startLocked(&attempt{leaving: c.current})
-	}
+	return c.dial(c.server.life, c.alone)
 }
 
 // conn gives the connection, and makes one where there is none that answers. ctx bounds the wait
@@ -163,7 +125,7 @@ func (c *connector) currentOr(err error) (*Conn, error) {
 }
 
 func (c *connector) usableLocked() bool {
-	return !c.closed && c.current != nil && c.current.answers(c.maxSilence) && c.onTheRightHost(c.current)
+	return !c.closed && c.current != nil && c.current.answers(c.maxSilence)
 }
 
 // begin returns the connection, if it answers, or why there is none now, or an attempt to wait for.
@@ -177,11 +139,11 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 		return nil, c.current, nil
 	case ctx.Err() != nil:
 		return nil, nil, c.server.NotSent(EndOf(ctx))
-	case c.attempt != nil && c.attempt.leaving == nil: // a look for another host can hang
+	case c.attempt != nil:
 	case c.failed != nil && (time.Now().Before(c.again) || RankOf(ctx) != Urgent && time.Now().Before(c.later)):
 		return nil, nil, c.failed
 	default:
-		c.startLocked(new(attempt))
+		c.startLocked()
 	}
 	if _, probe := ctx.(probing); !probe {
 		c.attempt.wanted = true
@@ -189,8 +151,8 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 	return c.attempt, nil, nil
 }
 
-func (c *connector) startLocked(a *attempt) {
-	a.began, a.failFast, a.done = time.Now(), c.took >= answerSoon, make(chan struct{})
+func (c *connector) startLocked() {
+	a := &attempt{began: time.Now(), failFast: c.took >= answerSoon, done: make(chan struct{})}
 	c.attempt = a
 	lost := c.leader == nil && c.current != nil && c.failed == nil
 	c.work.Go(func() {
@@ -201,35 +163,17 @@ func (c *connector) startLocked(a *attempt) {
 	})
 }
 
-// dialFor can return a connection together with an error. The caller must close that one.
-func (c *connector) dialFor(a *attempt) (*Conn, error) {
-	conn, err := c.dialTheRightHost()
-	if err == nil && a.leaving != nil && (conn.host() == a.leaving.host() || !c.server.sameMaster(a.leaving, conn)) {
-		err = errNoOtherHost
-	}
-	return conn, err
-}
-
 func (c *connector) connect(a *attempt) {
 	defer close(a.done)
-	conn, err := c.dialFor(a)
+	conn, err := c.dialAfterLeader()
 	c.mu.Lock()
-	if c.attempt == a {
-		c.attempt = nil
-	} else if err == nil { // a look for another host, which a needed attempt has replaced
-		err = errNoOtherHost
-	}
+	c.attempt = nil
 	unused := conn // what is not needed: the new connection, or the one before it
 	if c.closed || c.server.life.Err() != nil {
 		err = ErrRetired
 	}
 	if err == nil {
 		conn.connector = c
-		// After a look for another host, the master is known to be the same. A new node would ask for
-		// the name again, and could get any server.
-		if c.leader == nil && a.leaving == nil && c.current != nil && c.current.host() != conn.host() {
-			c.work.Go(c.server.moved)
-		}
 		a.conn, unused, c.current = conn, c.current, conn
 		c.retired = slices.DeleteFunc(c.retired, (*Conn).Ended)
 		if unused != nil {

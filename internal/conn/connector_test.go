@@ -36,7 +36,7 @@ func newFakeServer(t *testing.T, latency time.Duration) *fakeServer {
 	s := &fakeServer{}
 	s.latency.Store(int64(latency))
 	n := serverBy(t, config.Config{Timeout: time.Second},
-		func(context.Context, string, bool) (*Conn, error) {
+		func(context.Context, bool) (*Conn, error) {
 			s.dials.Add(1)
 			s.most.Store(max(s.most.Load(), s.atOnce.Add(1)))
 			defer s.atOnce.Add(-1)
@@ -151,14 +151,14 @@ func settings(t *testing.T, cfg config.Config) config.Config {
 
 // serverBy is a server whose connections a function makes.
 func serverBy(t *testing.T, cfg config.Config, dial DialFunc) *Server {
-	return NewServer(settings(t, cfg), ServerOptions{Address: "a:1", Dial: dial, Moved: func() {}})
+	return NewServer(settings(t, cfg), ServerOptions{Address: "a:1", Dial: dial})
 }
 
 // serverAt is a server that ends with the test.
 func serverAt(t *testing.T, address string, cfg config.Config) *Server {
 	cfg = settings(t, cfg)
-	s := serverBy(t, cfg, func(life context.Context, host string, alone bool) (*Conn, error) {
-		return Dial(life, cfg, nil, Target{Network: "tcp", Address: address, Host: host, Alone: alone})
+	s := serverBy(t, cfg, func(life context.Context, alone bool) (*Conn, error) {
+		return Dial(life, cfg, nil, Target{Network: "tcp", Address: address, Alone: alone})
 	})
 	t.Cleanup(s.Close)
 	return s
@@ -284,30 +284,7 @@ func TestCancelledRequestEndsBeforeItsAnswer(t *testing.T) {
 	}
 }
 
-// hosts is a node whose name leads to one host after the other. The test gives each to the channel.
-// same says whether they lead to one master.
-func hosts(t *testing.T, same bool) (n *Server, next chan<- string, moves *atomic.Int32) {
-	t.Helper()
-	dialled, moves := make(chan string, 1), new(atomic.Int32)
-	n = serverBy(t, config.Config{},
-		func(life context.Context, _ string, _ bool) (*Conn, error) {
-			select {
-			case host := <-dialled:
-				conn, _ := net.Pipe()
-				return newConnection(noClient{}, &wire{Conn: conn, host: host, born: time.Now(), unwatch: func() bool { return true }}), nil
-			case <-life.Done():
-				return nil, life.Err()
-			}
-		})
-	n.moved = func() { moves.Add(1) }
-	n.sameMaster = func(_, _ *Conn) bool { return same }
-	t.Cleanup(n.Close)
-	dialled <- "first"
-	_, err := n.Conn(t.Context())
-	require.NoError(t, err)
-	return n, dialled, moves
-}
-
+// Otherwise a lock is taken on one server and released on another.
 // unclosable says whether it was closed.
 type unclosable struct {
 	rueidis.Client
@@ -319,7 +296,7 @@ func (c *unclosable) Close() { c.closed = true }
 func TestOnlyOwnConnectionsAreClosedWhenTheyComeTooLate(t *testing.T) {
 	for _, isBorrowed := range []bool{true, false} {
 		client, started := &unclosable{}, make(chan struct{})
-		n := serverBy(t, config.Config{}, func(life context.Context, _ string, _ bool) (*Conn, error) {
+		n := serverBy(t, config.Config{}, func(life context.Context, _ bool) (*Conn, error) {
 			close(started)
 			<-life.Done() // the node is being closed
 			if isBorrowed {
@@ -342,7 +319,7 @@ func TestOnlyOwnConnectionsAreClosedWhenTheyComeTooLate(t *testing.T) {
 // Callers would read the end of the server's context as "no answer in time", without the address.
 func TestAttemptThatCloseCutsShortSaysThatTheServerHasLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := serverBy(t, config.Config{}, func(life context.Context, _ string, _ bool) (*Conn, error) {
+		n := serverBy(t, config.Config{}, func(life context.Context, _ bool) (*Conn, error) {
 			<-life.Done()
 			return nil, EndOf(life)
 		})

@@ -40,13 +40,22 @@ type Target struct {
 	Sentinel         bool   // it has a log-in of its own
 	Alone            bool   // as in [wire]
 	Reload           Reload // nil: the config does not change
+	Messages         Route  // nil: the connections for messages use Host too
+}
+
+// Route leads the connections for messages, which rueidis makes later, to the right host.
+type Route interface {
+	// Host is as in [Target].
+	Host() string
+	// HostFailed reports that the host has not accepted a connection. It must not block.
+	HostFailed()
 }
 
 // Dial makes a connection. ConnectTimeout bounds the connecting, with TLS, and the shorter of it
 // and Timeout the log-in after it. It, and all that its client makes later, end with life, also
 // while they shake hands.
 func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) (*Conn, error) {
-	d := &dialer{network: to.Network, host: to.Host, alone: to.Alone, life: life, own: cfg.Dialer}
+	d := &dialer{network: to.Network, host: to.Host, messages: to.Messages, alone: to.Alone, life: life, own: cfg.Dialer}
 	o := rueidis.ClientOption{
 		InitAddress:        []string{to.Address},
 		Username:           cfg.Username,
@@ -144,12 +153,13 @@ func askForLess(o *rueidis.ClientOption, err error) bool {
 // dialer makes the connections of one rueidis client: first the one that requests share, and then
 // those for messages.
 type dialer struct {
-	network string
-	host    string // in place of the address's; empty: that
-	alone   bool   // as in wire
-	life    context.Context
-	shared  *wire
-	own     dialFunc // config.Config.Dialer
+	network  string
+	host     string // in place of the address's; empty: that
+	alone    bool   // as in wire
+	life     context.Context
+	shared   *wire
+	messages Route
+	own      dialFunc // config.Config.Dialer
 }
 
 // MayConnect marks the context of requests that try a channel. With RESP2, rueidis makes a second
@@ -170,10 +180,14 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 	defer cancel()
 	unwatch := context.AfterFunc(d.life, cancel)
 	defer unwatch()
-	conn, err := d.connect(ctx, address, nd, t)
+	host, routed := d.host, d.shared != nil && d.messages != nil
+	if routed {
+		host = d.messages.Host()
+	}
+	conn, err := d.connect(ctx, address, host, nd, t)
 	if err != nil {
-		if d.shared != nil {
-			d.shared.refusedMore.Store(true)
+		if routed {
+			d.messages.HostFailed()
 		}
 		return nil, err
 	}
@@ -181,7 +195,7 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 	w.suspectAfter = suspectAfter(nd.KeepAlive)
 	w.used.Store(w.born.UnixNano())
 	if d.shared == nil {
-		d.shared, d.host = w, w.host // the name may lead elsewhere when the next one is made
+		d.shared = w
 	}
 	return w, nil
 }
@@ -205,12 +219,12 @@ func (d *dialer) open(ctx context.Context, nd *net.Dialer, address string) (net.
 }
 
 // connect makes the connection within the dialer's timeout, with TLS.
-func (d *dialer) connect(ctx context.Context, address string, nd *net.Dialer, t *tls.Config) (net.Conn, error) {
+func (d *dialer) connect(ctx context.Context, address, host string, nd *net.Dialer, t *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, nd.Timeout)
 	defer cancel()
 	name, port, _ := net.SplitHostPort(address) // a socket has none
-	if d.host != "" {
-		address = net.JoinHostPort(d.host, port)
+	if host != "" {
+		address = net.JoinHostPort(host, port)
 	}
 	conn, err := d.open(ctx, nd, address)
 	if err != nil || t == nil {

@@ -5,10 +5,8 @@
 // for what replicas must acknowledge. A server that is slow or dead delays only those who ask for
 // its own slots.
 //
-// All of them lead to the host that the connection for requests has reached, also when the server's
-// name has moved since: a lock must not be taken on one server and released on another. When that
-// connection is made anew, and the name leads elsewhere, the others follow it. With a fixed
-// address, a new Server takes the place of the old one.
+// All of them must lead to one server process, since a lock must not be taken on one server and
+// released on another. The [DialFunc] sees to that.
 //
 // One connection can die without a word while its server is well. So when a server that was asked
 // is silent for a while, a second connection is made beside the first, and takes its place

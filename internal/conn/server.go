@@ -27,9 +27,7 @@ type Server struct {
 
 	dismissal atomic.Pointer[dismissal] // the next one
 
-	moved      func()
-	vanished   func()
-	sameMaster func(a, b *Conn) bool
+	vanished func()
 
 	life context.Context // ends with Close
 	end  context.CancelFunc
@@ -40,18 +38,14 @@ type ServerOptions struct {
 	Address  string
 	Sentinel bool
 	Dial     DialFunc
-	// Moved is called when the name of the address has led a new connection to another host.
-	Moved func()
 	// Vanished is called when a connection has failed, and the first new one gets no answer soon. It
 	// must not block, and may be nil.
 	Vanished func()
-	// SameMaster says whether two connections lead to one master.
-	SameMaster func(a, b *Conn) bool
 }
 
 // NewServer makes no connection yet. cfg has its defaults filled in.
 func NewServer(cfg config.Config, o ServerOptions) *Server {
-	s := &Server{address: o.Address, sentinel: o.Sentinel, moved: o.Moved, vanished: o.Vanished, sameMaster: o.SameMaster}
+	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished}
 	s.doubts = make(chan struct{}, 1)
 	s.dismissal.Store(&dismissal{done: make(chan struct{})})
 	s.life, s.end = context.WithCancel(context.Background())
@@ -65,8 +59,12 @@ func NewServer(cfg config.Config, o ServerOptions) *Server {
 // Address is where the server is dialled.
 func (s *Server) Address() string { return s.address }
 
-// Host is the IP address to which the open connection for requests leads; empty: there is none.
-func (s *Server) Host() string { return s.requests.host() }
+// Current returns the connection for requests, or nil if that is broken or silent. Unlike Conn, it
+// never connects.
+func (s *Server) Current() *Conn {
+	conn, _ := s.requests.currentOr(nil)
+	return conn
+}
 
 // Life ends with Close.
 func (s *Server) Life() context.Context { return s.life }
@@ -155,9 +153,6 @@ func (s *Server) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(),
 		return nil, nil, err
 	}
 	dedicated, release := conn.Client.Dedicate()
-	if conn.wire != nil && conn.wire.refusedMore.Swap(false) {
-		s.requests.tryAnotherHost(conn.host())
-	}
 	leave := conn.login.join(dedicated)
 	return dedicated, func() { leave(); release() }, nil
 }

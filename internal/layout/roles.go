@@ -131,11 +131,6 @@ func mostFollowed(all []Role) (best Role, followers int) {
 	return best, followers
 }
 
-// SameMaster says whether two answers come from one master. It is false if one does not say.
-func (s Role) SameMaster(other Role) bool {
-	return s.Master && other.Master && s.History != "" && s.History == other.History
-}
-
 // Replaces says whether a server continues the data of a history, as a master or behind one. Some
 // services name no history, so there each master does.
 func (s Role) Replaces(history string) bool {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // defaultPriority is the default of the setting replica-priority.
@@ -21,8 +22,20 @@ func (s *Server) SetPriority(priority int) {
 // replica has acknowledged nothing yet.
 func shown(offset int64) int64 { return offset + 1 }
 
-// info is the command INFO, with the section replication. Without a section, it also counts syncs.
+// SetStarted sets the time from which the uptime counts. By default that is 1970, so RestartDelay
+// never waits for a server that starts together with all its clients.
+func (s *Server) SetStarted(at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.started = at.Unix()
+}
+
+// info is the command INFO, with the section server or replication. Without a section, it has
+// replication and counts syncs.
 func info(s *Server, sections []string) any {
+	if len(sections) == 1 && strings.EqualFold(sections[0], "server") {
+		return fmt.Sprintf("# Server\r\nrun_id:%040x\r\nuptime_in_seconds:%d\r\n", s.runID, s.clock.Now().Unix()-s.started)
+	}
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\r\n", args...) }
 	if len(sections) == 0 {

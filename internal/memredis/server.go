@@ -29,12 +29,14 @@ func (System) AfterFunc(d time.Duration, f func()) func() bool { return time.Aft
 // Server is one server. It is safe for concurrent use.
 type Server struct {
 	clock     Clock
+	runID     int64
 	intercept func(args []string) (reply any, answered bool)
 	place     func(slot uint16) Place // nil: the server is no node of a cluster
 
 	mu       sync.Mutex // guards everything below, and the sessions
 	now      int64      // milliseconds since the epoch, while a command runs
 	micros   int64      // the same in microseconds, for TIME
+	started  int64      // seconds since the epoch
 	keys     map[string]*entry
 	swept    int      // how many keys the last sweep has left
 	asking   bool     // the running request came behind ASKING
@@ -58,7 +60,7 @@ type Server struct {
 func New(clock Clock) *Server {
 	return &Server{
 		clock: clock, history: histories.Add(1), keys: make(map[string]*entry), scripts: make(map[string]string),
-		priority: defaultPriority,
+		priority: defaultPriority, runID: histories.Add(1),
 		channels: [2]map[string][]*Session{make(map[string][]*Session), make(map[string][]*Session)},
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -135,17 +136,20 @@ func TestServerThatRefusesToTellOfItsReplicasIsAskedAgainOnlyWhenThatCanPass(t *
 				master, _ := two(t)
 				top, line, logs := committing(t, master, asIs)
 				asked := make(chan []string, 100)
+				var connections atomic.Int32 // each new connection asks for two sections of INFO
 				line.OnRequest(func(cmd []string) redistest.Action {
 					if !redistest.Sends(c.command)(cmd) {
 						return redistest.Pass()
 					}
-					asked <- cmd
+					if asked <- cmd; redistest.Sends("INFO", "server")(cmd) {
+						connections.Add(1)
+					}
 					return redistest.AnswerError(c.words)
 				})
 				for _, name := range []string{"one", "two", "three"} {
 					require.NoError(t, grant(t.Context(), top, name))
 				}
-				require.Len(t, asked, 1)
+				require.Len(t, asked, 1+2*int(connections.Load()))
 				require.Equal(t, 1, strings.Count(logs.text.String(), "refuses "+c.command))
 				time.Sleep(59 * time.Second)
 				require.True(t, top.Masters()[0].Writes.NeedsNoWait())

@@ -20,7 +20,7 @@ type Deployment interface {
 	MasterOf(key string) *Master
 	// UnusedNames numbers names of locks that nobody uses, and that the user may touch.
 	UnusedNames() func(i int) string
-	// RequestRefresh says that the layout may be out of date.
+	// RequestRefresh says that the master may have been replaced. It must not block.
 	RequestRefresh()
 }
 

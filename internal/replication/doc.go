@@ -18,6 +18,8 @@
 // The voters are the sentinels, or the masters of a cluster. An automatic failover needs a majority
 // of them that reach each other, so it can't happen out of sight of a backing half. The replicas
 // are asked too, but only to find a forced promotion. Without voters, that is all there is to ask.
+// Behind one address nobody can be asked, so grants pause for twice Timeout after any replica has
+// gone missing, while the client checks where the address leads.
 //
 // # Are there enough copies?
 //

@@ -27,7 +27,7 @@ var (
 	errFailover error = &unreplicatedError{"a failover is under way", true}
 	errPromoted error = &unreplicatedError{"a replica has become a master", true}
 	errUnbacked error = &unreplicatedError{why: "a replica does not answer, and no majority confirms the master"}
-	errSilent   error = &unreplicatedError{why: "the master has lost its replica, which does not say what has become of it"}
+	errSilent   error = &unreplicatedError{why: "the master has lost a replica, which does not say what has become of it"}
 )
 
 // errOutnumbered is errUnbacked where the sentinels that are alive would be enough by themselves.

@@ -14,7 +14,7 @@ func newTracker(cfg config.Config) tracker {
 	return tracker{
 		replicaSet: replicaSet{membership: &Membership{}, seen: make(map[string]bool), former: make(map[string]bool)},
 		demanded:   cfg.CheckLockSyncedSlaves.Count(), patience: 2 * cfg.Timeout,
-		votes: make(map[string]Vote), roles: make(map[string]peerAnswer),
+		votes: make(map[string]Vote), roles: make(map[string]peerAnswer), missing: make(map[string]time.Time),
 	}
 }
 

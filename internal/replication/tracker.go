@@ -58,6 +58,7 @@ type tracker struct {
 	hoped        int       // with fewer copies of the next write, a replica has gone missing
 	lostCopy     time.Time // when that was noticed last
 	doubt        doubt
+	missing      map[string]time.Time // since when, by address; see noteMissing
 
 	begun   int                   // rounds of questions
 	ended   round                 // the last one that has had its time
@@ -97,7 +98,7 @@ func (t *tracker) judge(now time.Time, w write) (state, error) {
 	switch {
 	case last.number < d.round, now.Sub(last.began) >= roundLasts, !t.halfHaveHeard(now, d.since):
 		return doubted, t.whyUnbacked(now)
-	case w.leaseEnds.IsZero() && t.waitsForDropped(now):
+	case w.leaseEnds.IsZero() && (t.waitsForMissing(now) || t.waitsForDropped(now)):
 		return backed, errSilent
 	default:
 		return backed, nil
@@ -192,11 +193,10 @@ func (t *tracker) enoughCopies(now time.Time) bool {
 }
 
 // waitsForDropped says whether a grant without a copy waits for a replica that the master has
-// dropped. Without voters, only the replica itself can say that it was not promoted.
+// dropped. Without voters, only the configured replicas can say that they were not promoted.
 func (t *tracker) waitsForDropped(now time.Time) bool {
 	if t.membership.Size > 0 || t.copies > 0 || t.dropped == 0 || now.Sub(t.lostCopy) >= t.patience {
 		return false
 	}
-	return len(t.membership.Peers) == 0 ||
-		slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return t.roles[p.Address].asked.Before(t.ended.began) })
+	return slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return t.roles[p.Address].asked.Before(t.ended.began) })
 }

@@ -83,6 +83,9 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within ti
 	if state, _ := t.judge(now, write{}); state == doubted && m.inquiry.running && t.copies > 0 && t.there == t.answering {
 		briefly = roundLasts // writes wait anyway, and a distant replica can end the doubt
 	}
+	if t.hasHiddenReplicas() && t.answering > 1 && (t.hoped >= t.answering || t.waitsForMissing(now)) {
+		briefly = within // a replica that is only distant must not count as missing
+	}
 	return briefly, within
 }
 
@@ -305,6 +308,9 @@ func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tracker.scanned(membership)
+	if m.tracker.noteMissing(time.Now(), info) || info.Demoted && !m.tracker.info.Demoted {
+		m.deployment.RequestRefresh()
+	}
 	m.tracker.counted(info, acks)
 	if m.tracker.isAlone() && !membership.Replaced {
 		m.noWait(recountNone)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -36,7 +37,24 @@ func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topolog
 		servers.Close()
 		return nil, err
 	}
+	s.warnOfReplicas(servers)
 	return servers, nil
+}
+
+// warnOfReplicas logs if config.Single describes a server that takes part in replication.
+func (s *Session) warnOfReplicas(servers *topology.Topology) {
+	if s.Config.Servers.Mode() != config.ModeSingle {
+		return
+	}
+	server := servers.Master("")
+	switch id := server.Identity(); {
+	case id.Replica:
+		s.Log.Warn("the server is a replica and grants no lock; use config.Primary with the address of its master",
+			"server", server.Address())
+	case id.Replicas > 0:
+		s.Log.Warn("the server has a replica, and config.Single waits for none, so a failover can lose a lock; "+
+			"use config.Sentinel or config.Primary", "server", server.Address(), "replicas", id.Replicas)
+	}
 }
 
 // check tries on every master what locks need. One answer is enough: others may be unreachable now.

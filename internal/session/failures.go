@@ -52,7 +52,7 @@ func (f *Failures) worthRetrying(err error) bool {
 	if f.count < s.Config.Retries() {
 		return true
 	}
-	changes := s.Servers.Discovers() || reply.Of(err).Kind == reply.ReadOnly
+	changes := s.Servers.MayFailOver() || reply.Of(err).Kind == reply.ReadOnly
 	return changes && fault.RanNothing(err) && f.patient()
 }
 

@@ -138,7 +138,7 @@ const successorWithin = 10 * time.Second
 // masterIsGoneLocked says whether a shutdown should give up on some master.
 func (s *Session) masterIsGoneLocked() bool {
 	patience := s.Config.Timeout
-	if s.Servers != nil && s.Servers.Discovers() {
+	if s.Servers != nil && s.Servers.MayFailOver() {
 		patience = max(patience, successorWithin)
 	}
 	return len(s.Outages.unreachable(patience)) > 0

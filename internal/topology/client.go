@@ -16,7 +16,7 @@ func (t *Topology) Client(ctx context.Context, key string) (rueidis.Client, erro
 		t.RequestRefresh()
 		return nil, conn.ErrNoMaster
 	}
-	return n.Conn(ctx)
+	return t.connAt(ctx, n)
 }
 
 // Addresses are those of all masters.

@@ -183,7 +183,7 @@ func (t *Topology) command(ctx context.Context, n *Node, words ...string) (rueid
 // Ask sends commands in one pipeline, within the command timeout. The error is that of the
 // connecting; each result has its own.
 func (t *Topology) Ask(ctx context.Context, n *Node, commands ...[]string) ([]rueidis.RedisResult, error) {
-	link, err := n.Conn(ctx)
+	link, err := t.connAt(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -374,6 +374,11 @@ func (t *Topology) askRoles(ctx context.Context) (layout.Draft, error) {
 	})
 	if next == nil {
 		return layout.Draft{}, err
+	}
+	if errors.Is(err, layout.ErrNoMasterThere) {
+		for _, n := range nodes {
+			n.doubtAddress()
+		}
 	}
 	t.mastership = next
 	t.setMembershipFromConfig(next.Master, roles)

@@ -13,11 +13,20 @@
 // and at short intervals for a while after a request met trouble. A request of which nothing ran
 // waits for its next answer, and goes on if that names another master. So does one that was queued.
 //
-// # Fixed address
+// # One address
 //
-// A single server and a master/slave pair have one address. Nobody is asked for the layout. The
-// client connects anew when the server refuses to write, since the address may lead to another one
-// by then. The name is looked up again now and then, see watchName.
+// A [Node] is one server process, and an address is only the way to ask who the master is. Single,
+// Primary, MasterSlave and each address of Replicated follow the same three rules:
+//
+//  1. Each new connection learns whom it has reached (identify). A node uses only connections to
+//     its own process (admit).
+//  2. On any doubt, a new connection asks the address again (checkAddress). Doubts are a write that
+//     is refused for the server's state, a missing replica, a broken or silent connection, a name
+//     that resolves elsewhere, and no master among the nodes.
+//  3. Another master that answers there replaces the whole node (succeed), unless that master is
+//     the predecessor. [layout.Encounter.Judge] decides that without I/O.
+//
+// The servers of sentinels and of a cluster follow rule 1, and are known by their hosts.
 //
 // # Messages
 //

@@ -22,9 +22,6 @@ const (
 	// troubleLasts is how long the follower keeps asking at short intervals after the last request
 	// that met trouble: a failover takes its time, and waiters need the new master at once.
 	troubleLasts = 20 * time.Second
-	// redialGap is the first pause, give or take a half, before a server that still refuses to
-	// write is connected to once more.
-	redialGap = time.Second
 	// retireAfter is how long a server that nobody names any more keeps its connections.
 	retireAfter = 30 * time.Second
 )
@@ -64,11 +61,8 @@ func (t *Topology) awaitRefresh(ctx context.Context, troubled time.Time, stop <-
 // key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
 // a Timeout at most, and not after stop is closed.
 func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop <-chan struct{}) bool {
-	if t.discover == nil {
-		return false
-	}
 	former := func() bool { now := t.Master(key); return now != nil && now != n }
-	if !former() {
+	if t.discover != nil && !former() {
 		t.awaitRefresh(ctx, time.Now(), stop)
 	}
 	return former()
@@ -145,28 +139,14 @@ func (t *Topology) refresh(ctx context.Context) (changed bool, err error) {
 	if d.Masters == nil && d.Slots == nil {
 		return false, err
 	}
-	next := &routes{slots: d.Slots}
+	next := routes{slots: d.Slots}
 	for _, address := range d.Masters {
 		next.masters = append(next.masters, t.node(address, asDataServer))
 	}
 	next.sharded = t.sharded(ctx, next.masters)
-	before := t.layout.Load()
-	if changed = !before.same(next); changed {
-		t.layout.Store(next)
-		if len(before.masters) > 0 || before.slots != nil { // else it is the first one
-			t.log.Info("the masters have changed", "masters", d.Masters)
-			t.changed(func(key string) bool {
-				slot := config.Slot(key)
-				return before.master(slot) != next.master(slot) || before.shards(slot) != next.shards(slot)
-			})
-		}
-		for _, n := range before.masters {
-			n.Writes.Reroute()
-			if !slices.Contains(next.masters, n) {
-				n.Dismiss(replication.ErrRerouted)
-			}
-		}
-	}
+	t.routing.Lock()
+	changed = t.installLocked(next)
+	t.routing.Unlock()
 	t.retire(d.Masters)
 	if t.Clustered() {
 		t.probeOtherMode(ctx)
@@ -174,68 +154,32 @@ func (t *Topology) refresh(ctx context.Context) (changed bool, err error) {
 	return changed, err
 }
 
-// move replaces the server behind a fixed address by the one that its name leads to now.
-type move struct {
-	from *Node
-	to   *Node // it has answered; nil: it is still to be connected to
-}
-
-// replace has a node replaced whose name has led a new connection to another host. Its others, such
-// as that for messages, can still lead to the old one.
-func (t *Topology) replace(n *Node) {
-	if t.discover != nil { // the servers say where the masters are, so both hosts lead to the same one
-		return
+// installLocked puts a layout in force, with the present node of each master's address, and reports
+// whether that changes anything. It needs Topology.routing.
+func (t *Topology) installLocked(next routes) (changed bool) {
+	next.masters = slices.Clone(next.masters)
+	for i, n := range next.masters {
+		next.masters[i] = t.node(n.address, n.as)
 	}
-	select {
-	case t.moved <- move{from: n}:
-	case <-n.Life().Done():
+	before := t.layout.Load()
+	if before.same(&next) {
+		return false
 	}
-}
-
-// redial is the follower's goroutine where the address is fixed. It connects anew when the server
-// refuses to write, since the address may lead to another one by now; as long as that does not
-// help, less and less often. It also puts the new server in place when the name has moved.
-func (t *Topology) redial() {
-	pace := backoff.NewExponentialBackOff(backoff.WithInitialInterval(redialGap), backoff.WithMaxInterval(4*redialGap), backoff.WithMaxElapsedTime(0))
-	var last time.Time
-	for {
-		var old, newMaster *Node
-		why := "it refuses to write"
-		select {
-		case <-t.life.Done():
-			return
-		case old = <-t.demoted:
-		case m := <-t.moved:
-			old, newMaster, why = m.from, m.to, "its name leads elsewhere"
-		}
-		if old != t.Master("") {
-			if newMaster != nil {
-				newMaster.close()
-			}
-			continue
-		}
-		if time.Since(last) > troubleLasts {
-			pace.Reset()
-		}
-		last = time.Now()
-		t.log.Info("a server is left, and its address connected to anew", "server", old.address, "why", why)
-		if newMaster == nil {
-			newMaster = t.dialled(old.address, old.as) // it connects when it is needed
-		}
-		t.mu.Lock()
-		t.nodes[nodeKey{old.address, old.as}] = newMaster
-		t.mu.Unlock()
-		next := single(newMaster)
-		t.layout.Store(next)
-		t.changed(func(string) bool { return true })
-		old.Writes.Reroute()
-		old.Dismiss(replication.ErrRerouted)
-		live := conn.Sleep(t.life, pace.NextBackOff())
-		old.close() // what was on its way has its answer, and is not in doubt
-		if !live {
-			return
+	t.layout.Store(&next)
+	if len(before.masters) > 0 || before.slots != nil { // else it is the first layout
+		t.log.Info("the masters have changed", "masters", t.Addresses())
+		t.changed(func(key string) bool {
+			slot := config.Slot(key)
+			return before.master(slot) != next.master(slot) || before.shards(slot) != next.shards(slot)
+		})
+	}
+	for _, n := range before.masters {
+		n.Writes.Reroute()
+		if !slices.Contains(next.masters, n) {
+			n.Dismiss(replication.ErrRerouted)
 		}
 	}
+	return true
 }
 
 // retire closes the connections of servers that nobody has named for a while. Those that the config

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -130,86 +129,4 @@ func verify(state tls.ConnectionState, roots *x509.CertPool, names []string) (er
 		}
 	}
 	return err
-}
-
-// dialMaster connects to a fixed address. If its name has several hosts, it takes the one that is a
-// master: in Kubernetes, a service can be one name for a master and its replicas. Where none says
-// that it is a master, the first one that answers counts.
-func (t *Topology) dialMaster(life context.Context, network, address string, alone bool) (*conn.Conn, error) {
-	hosts := t.severalHosts(life)
-	if len(hosts) == 0 {
-		return t.dial(life, network, address, "", asDataServer, alone)
-	}
-	type answer struct {
-		conn   *conn.Conn
-		master bool
-		err    error
-	}
-	answers := make(chan answer, len(hosts))
-	for _, host := range hosts {
-		go func() {
-			link, err := t.dial(life, network, address, host.String(), asDataServer, alone)
-			answers <- answer{link, err == nil && t.roleOn(life, link).Master, err}
-		}()
-	}
-	var first *conn.Conn
-	var failure error
-	for left := len(hosts) - 1; left >= 0; left-- {
-		a := <-answers
-		switch {
-		case a.err != nil:
-			failure = a.err
-		case a.master:
-			go func() { // a host that is slow keeps nobody waiting
-				for range left {
-					if late := <-answers; late.conn != nil {
-						late.conn.Close()
-					}
-				}
-			}()
-			if first != nil {
-				first.Close()
-			}
-			return a.conn, nil
-		case first == nil:
-			first = a.conn
-		default:
-			a.conn.Close()
-		}
-	}
-	if first != nil {
-		return first, nil
-	}
-	return nil, failure
-}
-
-// roleOn asks the server of a connection for its role. It is empty if the server does not say.
-func (t *Topology) roleOn(ctx context.Context, link *conn.Conn) layout.Role {
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
-	defer cancel()
-	text, _ := link.Client.Do(ctx, link.Client.B().Info().Section("replication").Build()).ToString()
-	return layout.ReadRole(text)
-}
-
-// severalHosts returns the hosts of the fixed address if they are different ones. One host can have
-// an IPv4 and an IPv6 address.
-func (t *Topology) severalHosts(ctx context.Context) []netip.Addr {
-	name := t.hostName()
-	if name == "" || t.cfg.Dialer != nil { // the name can mean other hosts beyond a tunnel
-		return nil
-	}
-	var v4, v6 []netip.Addr
-	for _, a := range t.hostsOf(ctx, name) {
-		if a.Is4() {
-			v4 = append(v4, a)
-		} else {
-			v6 = append(v6, a)
-		}
-	}
-	for _, hosts := range [][]netip.Addr{v4, v6} {
-		if len(hosts) > 1 {
-			return hosts
-		}
-	}
-	return nil
 }

@@ -2,41 +2,162 @@ package topology
 
 import (
 	"context"
-	"fmt"
+	"slices"
+	"time"
 
+	"github.com/google/uuid"
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// strangerError says that a server of another cluster answers at an address. It has what that
-// server says of the layout, since no connection to it is left that the follower could ask on.
-type strangerError struct{ view layout.View }
+// failbackAfter is for how long an address must lead only to the former master until the client
+// returns there, as new clients do. Sentinels leave a former master alone for about 10 s.
+const failbackAfter = 30 * time.Second
 
-func (e *strangerError) Error() string {
-	return fmt.Sprintf("a node of another cluster, %s, answers at %s", e.view.By, e.view.At)
+// process is what a node knows of its server. Node.mu guards it.
+type process struct {
+	layout.Identity
+	// bound is set by the node's first connection. Before that, Identity is zero, or is that of the
+	// server for which the node was made.
+	bound bool
+	// wentBack is since when new connections have reached only the predecessor; zero: they have not.
+	wentBack time.Time
 }
 
-// identify asks on a new connection to a cluster's node which cluster that belongs to. An address
-// can be given to another server, and that one would grant every lock.
-func (t *Topology) identify(ctx context.Context, client rueidis.Client, address string) error {
-	known := t.cluster.Load()
-	if known == nil {
-		return nil
+// purpose says why a connection was made.
+type purpose uint8
+
+const (
+	forRequests  purpose = iota
+	asLastResort         // for requests, after several tries that met no master
+	forSideWork          // for messages, WAIT or lone requests
+	forCheck             // only to see where the address leads
+)
+
+// Identity is what the node's server has last said about itself on a new connection.
+func (n *Node) Identity() layout.Identity {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.process.Identity
+}
+
+// asksIdentity reports whether new connections ask for INFO. Sentinels and a cluster name their
+// servers, so there the host is enough, unless the server's age matters.
+func (n *Node) asksIdentity() bool {
+	return n.followsAddress() || n.as == asDataServer && n.topology.cfg.RestartDelay > 0
+}
+
+// identify asks the server of a connection who it is. A lasting refusal of INFO is no error, and
+// leaves a part of the identity empty.
+func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Identity, error) {
+	if !n.asksIdentity() {
+		return layout.Identity{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 	defer cancel()
-	text, err := client.Do(ctx, client.B().ClusterNodes().Build()).ToString()
-	if reply.Of(err).CommandRefused() {
-		return nil // it can't be known
+	var sections [2]string // before Redis 7, INFO takes one section
+	for i, result := range c.DoMulti(ctx, c.B().Info().Section("server").Build(), c.B().Info().Section("replication").Build()) {
+		if err := result.Error(); result.NonRedisError() != nil || reply.Of(err).Temporary() {
+			return layout.Identity{}, err
+		}
+		sections[i], _ = result.ToString()
 	}
-	if err != nil {
-		return err
+	return layout.ReadIdentity(sections[0], sections[1], time.Now()), nil
+}
+
+// admit returns nil if a new connection has reached the node's own process. If the connection has
+// reached a successor, admit replaces the node and returns [replication.ErrRerouted]. For any other
+// server it returns errOtherServer.
+func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) error {
+	if n.isReplaced() {
+		return replication.ErrRerouted
 	}
-	v, err := t.readView(text, address)
-	if err != nil || v.BelongsTo(known) {
-		return err
+	if met.Replicated {
+		n.topology.metReplication.Store(true)
 	}
-	return &strangerError{v}
+	verdict := n.record(n.judge(c, met, why), met, why)
+	if verdict == layout.Move {
+		n.topology.succeed(n, met)
+		return replication.ErrRerouted
+	}
+	demoted := met.Replica && n.followsAddress() && n.isMaster() && n.topology.metMaster.Load()
+	if why != forCheck && (verdict != layout.Same || demoted) {
+		n.doubtAddress()
+	}
+	if verdict != layout.Same {
+		return errOtherServer
+	}
+	return nil
+}
+
+// judge collects the facts for [layout.Encounter.Judge]. Mostly the ids match, and nothing is sent.
+func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) layout.Verdict {
+	n.mu.Lock()
+	known := n.process
+	n.mu.Unlock()
+	current := n.Current()
+	e := layout.Encounter{
+		Known: known.Identity, Met: met, Connected: current != nil, Doubted: why == forCheck,
+		LastResort: why == asLastResort || known == process{},
+		WentBack:   !known.wentBack.IsZero() && time.Since(known.wentBack) >= failbackAfter,
+	}
+	if verdict := e.Judge(); verdict == layout.Same || verdict == layout.Move && !known.Replica || current == nil {
+		return verdict
+	}
+	ctx, cancel := context.WithTimeout(n.Life(), n.topology.cfg.Timeout/2)
+	defer cancel()
+	fresh, err := n.identify(conn.AsUrgent(ctx), current) // its role and replication ids can have changed
+	if e.Connected = err == nil; e.Connected {
+		e.Known, e.Known.Host = fresh, known.Host
+	}
+	if e.Judge() == layout.NeedsTest {
+		e.Test = n.testWrite(ctx, c, current)
+		e.BothListed = met.Host != known.Host && slices.Contains(n.hosts(ctx), known.Host)
+	}
+	return e.Judge()
+}
+
+// testWrite makes a [layout.WriteTest]. The key goes from the new connection to the known one,
+// against the direction in which a tool for migrations would copy it.
+func (n *Node) testWrite(ctx context.Context, c rueidis.CommandClient, known *conn.Conn) layout.WriteTest {
+	t := n.topology
+	name := t.mappedStem()
+	if n.isMaster() {
+		name = t.nameAt(n)
+	}
+	key := probeKey(name) + ":" + uuid.NewString()
+	if c.Do(ctx, c.B().Set().Key(key).Value("").Px(t.cfg.Timeout).Build()).Error() != nil {
+		return layout.NewRefuses
+	}
+	switch deleted, err := known.Do(conn.AsUrgent(ctx), known.B().Del().Key(key).Build()).AsBool(); {
+	case err != nil:
+		return layout.KnownRefuses
+	case deleted:
+		return layout.SameKeys
+	default:
+		return layout.OtherKeys
+	}
+}
+
+// record keeps what a verdict has shown, and returns the final verdict: a node that has never had a
+// connection need not be replaced, and takes the server of its first one.
+func (n *Node) record(verdict layout.Verdict, met layout.Identity, why purpose) layout.Verdict {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p, used := &n.process, why != forCheck
+	switch {
+	case verdict == layout.Same, verdict == layout.Move && used && !p.bound:
+		if p.SameProcess(met) && p.RunID != "" && p.Started.Before(met.Started) {
+			met.Started = p.Started
+		}
+		*p = process{Identity: met, bound: p.bound || used}
+		return layout.Same
+	case verdict == layout.Predecessor && p.wentBack.IsZero():
+		p.wentBack = time.Now()
+	}
+	return verdict
 }

@@ -8,22 +8,48 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/conn"
-	"github.com/redlatch/redlatch/internal/reply"
 )
 
 // lookTwice is after how long a name that leads elsewhere is looked up again, so that one odd
 // answer moves nobody.
 const lookTwice = time.Second
 
-// hostName is the name behind which the server with the fixed address stands; empty for a number or
-// a socket.
-func (t *Topology) hostName() string {
-	at := t.cfg.Servers.Addresses()[0]
-	host, _, err := net.SplitHostPort(at.Addr)
-	if err != nil || at.Network == "unix" || conn.IsIP(host) {
+// hostName is the host name in the node's address; empty for an IP address or a socket.
+func (n *Node) hostName() string {
+	host, _, err := net.SplitHostPort(n.address)
+	if err != nil || n.topology.cfg.Servers.Addresses()[0].Network == "unix" || conn.IsIP(host) {
 		return ""
 	}
 	return host
+}
+
+// Host is the IP address at which the node's process was last reached. Further connections go
+// there, because the name may lead elsewhere by now.
+func (n *Node) Host() string { return n.Identity().Host }
+
+// HostFailed looks for another way to the node's process. A proxy that is being stopped keeps its
+// connections, and refuses new ones.
+func (n *Node) HostFailed() {
+	if n.hostName() != "" {
+		n.doubtAddress()
+	}
+}
+
+// hosts returns the hosts of the node's name if it has several. Otherwise it returns only "", which
+// leaves the choice to the dialer. An IPv4 and an IPv6 address count as one host.
+func (n *Node) hosts(ctx context.Context) []string {
+	byFamily := make(map[bool][]string)
+	if name := n.hostName(); name != "" && n.topology.cfg.Dialer == nil { // beyond a tunnel, the name can mean other hosts
+		for _, a := range n.topology.hostsOf(ctx, name) {
+			byFamily[a.Is4()] = append(byFamily[a.Is4()], a.String())
+		}
+	}
+	for _, v4 := range []bool{true, false} {
+		if len(byFamily[v4]) > 1 {
+			return byFamily[v4]
+		}
+	}
+	return []string{""}
 }
 
 // nameWatch tells from one answer to the next whether a name has left the server that it led to.
@@ -45,42 +71,32 @@ func (w *nameWatch) moved(hosts []netip.Addr) bool {
 	return before && w.left
 }
 
-// watchName is a goroutine that looks up the name of the server with the fixed address. When the
-// name has moved, and a server answers at the new place, that one replaces the old one, which may
-// go on: Redisson's clients go there as well (dnsMonitoringInterval, Redisson 4.7.0), and a client
-// that stayed would hold locks that exclude nobody any more.
-func (t *Topology) watchName(name string) {
-	server, watch, warned := t.Master(""), nameWatch{known: t.hostsOf(t.life, name)}, false
+// monitorName is the goroutine that looks up the host name of a configured address, and checks the
+// address when the name has moved. The old server may go on, but new clients and Redisson's go to
+// the new host, and a lock at the old server would not exclude them.
+func (t *Topology) monitorName(n *Node) {
+	watch, warned := nameWatch{known: t.hostsOf(t.life, n.hostName())}, false
 	for pause := t.cfg.DNSMonitoringInterval; conn.Sleep(t.life, pause); {
 		pause = t.cfg.DNSMonitoringInterval
-		hosts := t.hostsOf(t.life, name)
-		if now := t.Master(""); now != server { // connected to anew meanwhile
-			server, watch = now, nameWatch{known: hosts}
+		hosts := t.hostsOf(t.life, n.hostName())
+		n = t.node(n.address, n.as)
+		if at, err := netip.ParseAddr(n.Host()); err == nil {
+			watch.known = []netip.Addr{at} // the name's other hosts can be other servers, such as replicas
 		}
-		if at, err := netip.ParseAddr(server.Host()); err == nil {
-			watch.known = []netip.Addr{at} // its other hosts can be other servers, such as replicas
-		}
-		if !watch.moved(hosts) {
-			if watch.left {
-				pause = min(pause, lookTwice)
-			} else {
-				warned = false
+		switch {
+		case watch.moved(hosts):
+			_, err := n.checkAddress(t.cfg.ConnectTimeout)
+			if err == nil {
+				watch = nameWatch{known: hosts}
+			} else if !warned && n.isMaster() && t.life.Err() == nil {
+				t.log.Warn("a server's name leads elsewhere now, where none answers as its successor; the old server stays in use",
+					"server", n.address, "error", err)
 			}
-			continue
-		}
-		newMaster, err := t.reach(server.address)
-		if err != nil {
-			if !warned && t.life.Err() == nil {
-				t.log.Warn("a server's name leads elsewhere now, where none answers; the old one is used on", "server", server.address, "error", err)
-			}
-			warned = true
-			continue
-		}
-		select {
-		case t.moved <- move{server, newMaster}:
-			server, watch = newMaster, nameWatch{known: hosts}
-		case <-t.life.Done():
-			newMaster.close()
+			warned = err != nil
+		case watch.left:
+			pause = min(pause, lookTwice)
+		default:
+			warned = false
 		}
 	}
 }
@@ -97,16 +113,4 @@ func (t *Topology) hostsOf(ctx context.Context, name string) []netip.Addr {
 		found[i] = a.Unmap()
 	}
 	return found
-}
-
-// reach connects to an address anew, and fails where no server answers that lets this client in.
-func (t *Topology) reach(address string) (*Node, error) {
-	n := t.dialled(address, asDataServer)
-	ctx, cancel := context.WithTimeout(t.life, t.cfg.ConnectTimeout)
-	defer cancel()
-	if _, err := t.command(ctx, n, "PING"); err != nil && !reply.Of(err).CommandRefused() {
-		n.close()
-		return nil, err
-	}
-	return n, nil
 }

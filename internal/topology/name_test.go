@@ -19,7 +19,8 @@ func TestOnlyNamesAreLookedUpAgain(t *testing.T) {
 		"redis+uds:///run/redis:1":   "",
 	} {
 		top := &Topology{cfg: config.Config{Servers: config.Single(address)}}
-		require.Equal(t, want, top.hostName(), address)
+		n := &Node{topology: top, address: top.seeds()[0]}
+		require.Equal(t, want, n.hostName(), address)
 	}
 }
 

@@ -1,52 +1,72 @@
 package topology
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// Node is one server and the connections to it, which are made when they are needed first.
+// Node is one server process and the connections to it, which are made when they are needed first.
+// When its address leads to another process, a new Node takes its place.
 type Node struct {
 	*conn.Server
+	topology     *Topology
 	address      string
 	as           askedAs
 	Writes       *replication.Master
 	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
-	newHub       func(n *Node, sharded bool) *pubsub.Hub
+	doubts       chan struct{}              // capacity one: the address may lead to another server
+	checking     sync.Once                  // starts the goroutine that reads doubts
+	warnedYoung  sync.Once                  // see FirstGrant
+	replaced     chan struct{}              // closed when another node has taken the address
+	work         sync.WaitGroup             // of its goroutines
 
 	unseen time.Time // since when no server names it any more; zero: one does. Guarded by Topology.mu
 
-	mu     sync.Mutex           // guards the rest
-	hubs   map[bool]*pubsub.Hub // true for sharded channels; each is made when somebody waits
-	closed bool
+	mu        sync.Mutex           // guards the rest
+	hubs      map[bool]*pubsub.Hub // true for sharded channels; each is made when somebody waits
+	closed    bool
+	process   process
+	nextCheck chan struct{} // closed after the next check of the address; nil: nobody waits
 }
 
+// newNode makes no connection yet. dial is nil, except for a connection that the caller brings.
 func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node {
-	n := &Node{address: address, as: as, newHub: t.newHub, hubs: make(map[bool]*pubsub.Hub)}
-	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{
-		Address: address, Sentinel: as == asSentinel, Dial: dial,
-		Moved:      func() { t.replace(n) },
-		Vanished:   func() { t.vanished(n) },
-		SameMaster: func(a, b *conn.Conn) bool { return t.roleOn(n.Life(), a).SameMaster(t.roleOn(n.Life(), b)) },
-	})
+	n := &Node{
+		topology: t, address: address, as: as, hubs: make(map[bool]*pubsub.Hub),
+		doubts: make(chan struct{}, 1), replaced: make(chan struct{}),
+	}
+	if dial == nil {
+		dial = n.connect
+	}
+	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
 	n.Writes = replication.New(n.Server, around{t, n}, t.cfg, t.log)
 	return n
 }
 
 // vanished looks for a master's successor before a request has failed. That would take all of its
 // time where nobody refuses a connection, as at the address of a deleted pod.
-func (t *Topology) vanished(n *Node) {
-	if slices.Contains(t.Masters(), n) {
-		t.RequestRefresh()
+func (n *Node) vanished() {
+	if n.isMaster() && n.topology.MayFailOver() {
+		n.doubtMaster()
+	}
+}
+
+// isMaster reports whether the layout sends requests to the node.
+func (n *Node) isMaster() bool { return slices.Contains(n.topology.Masters(), n) }
+
+// spawn runs work in a goroutine that close waits for. After close, it does nothing.
+func (n *Node) spawn(work func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.closed {
+		n.work.Go(work)
 	}
 }
 
@@ -56,7 +76,7 @@ func (n *Node) hub(sharded bool) *pubsub.Hub {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.hubs[sharded] == nil && !n.closed {
-		n.hubs[sharded] = n.newHub(n, sharded)
+		n.hubs[sharded] = n.topology.newHub(n, sharded)
 	}
 	return n.hubs[sharded]
 }
@@ -79,6 +99,7 @@ func (n *Node) close() {
 	}
 	n.Server.Close()
 	n.Writes.Close()
+	n.work.Wait()
 }
 
 // askedAs is what a server is asked as, which decides who logs in.
@@ -88,30 +109,3 @@ const (
 	asDataServer askedAs = iota
 	asSentinel
 )
-
-// dial makes a connection to a server, see [conn.Dial].
-func (t *Topology) dial(life context.Context, network, address, host string, as askedAs, alone bool) (*conn.Conn, error) {
-	cfg := t.reload.Apply(t.cfg)
-	to := conn.Target{Network: network, Address: address, Host: host, Sentinel: as == asSentinel, Alone: alone, TLS: cfg.TLS, Reload: t.reload}
-	if to.Sentinel {
-		to.TLS = cfg.SentinelTLS
-	}
-	to.TLS = t.acceptNames(to.TLS, address)
-	link, err := conn.Dial(life, cfg, t.log, to)
-	if err == nil {
-		t.guardAgainstEmptyReplica(link)
-	}
-	return link, err
-}
-
-// guardAgainstEmptyReplica applies [conn.Conn.WithholdScripts] to a new connection. A cluster needs
-// no guard, because its replicas answer MOVED. A client that has met only replicas was opened to
-// read there, which must also work while their master is down.
-func (t *Topology) guardAgainstEmptyReplica(link *conn.Conn) {
-	switch {
-	case !link.MetReplica():
-		t.metMaster.Store(true)
-	case t.metMaster.Load() && t.cfg.Servers.Mode() != config.ModeCluster:
-		link.WithholdScripts(probeKey(t.mappedStem()))
-	}
-}

@@ -38,7 +38,7 @@ func bare(t *testing.T, cfg config.Config) *Topology {
 
 // adopt makes a node whose connections a function makes.
 func (t *Topology) adopt(address string, dial func(context.Context) (rueidis.Client, error)) *Node {
-	n := t.newNode(address, asDataServer, func(life context.Context, _ string, _ bool) (*conn.Conn, error) {
+	n := t.newNode(address, asDataServer, func(life context.Context, _ bool) (*conn.Conn, error) {
 		client, err := dial(life)
 		if err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -77,6 +78,9 @@ func (r *round[T]) send(ctx context.Context, n *Node, of []int) {
 			continue
 		}
 		target, asking := r.topology.redirected(n, result.Err)
+		if now := r.topology.Master(r.calls[i].Keys[0]); now != n && errors.Is(result.Err, replication.ErrRerouted) {
+			target = now
+		}
 		if target == nil || asking || r.hop == maxHops {
 			result.Err = r.topology.noticed(n, result.Err)
 			if r.hop > 0 {

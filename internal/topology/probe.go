@@ -49,6 +49,9 @@ func Ping(ctx context.Context, t *Topology) error {
 			if conn.Broke(err) && ctx.Err() == nil {
 				err = t.ping(ctx, n)
 			}
+			if now := t.node(n.address, n.as); err != nil && now != n { // connecting has met another process
+				n, err = now, t.ping(ctx, now)
+			}
 			if err = t.noticed(n, err); err != nil && !strings.Contains(err.Error(), n.address) {
 				err = fmt.Errorf("%s: %w", n.address, err)
 			}

@@ -128,7 +128,7 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 	if t.Master(key) != named {
 		return ctx.Err() == nil
 	}
-	if t.discover == nil || replication.AwaitsReplicas(err) && !replication.FailingOver(err) {
+	if replication.AwaitsReplicas(err) && !replication.FailingOver(err) {
 		return false
 	}
 	if limit, ok := ctx.Deadline(); ok {
@@ -136,7 +136,15 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 		ctx, cancel = context.WithDeadline(ctx, limit.Add(-timeForReply))
 		defer cancel()
 	}
-	return t.awaitRefresh(ctx, troubled, nil) && (t.Master(key) != named || replication.FailingOver(err))
+	demoted := reply.Of(err).Kind == reply.ReadOnly || errors.Is(err, replication.ErrRerouted) || replication.FailingOver(err)
+	if demoted && named.followsAddress() {
+		brief, cancel := context.WithDeadline(ctx, troubled.Add(t.cfg.Timeout/2))
+		defer cancel()
+		if named.awaitCheck(brief); t.Master(key) != named {
+			return ctx.Err() == nil
+		}
+	}
+	return t.discover != nil && t.awaitRefresh(ctx, troubled, nil) && (t.Master(key) != named || replication.FailingOver(err))
 }
 
 // redirected gives the node that an answer sends a request to, nil when it does not.
@@ -198,11 +206,8 @@ func (t *Topology) noticed(n *Node, err error) error {
 		}
 		return err
 	}
-	if t.discover == nil && r.Kind == reply.ReadOnly {
-		select {
-		case t.demoted <- n:
-		default:
-		}
+	if r.RefusesWrites() && n.followsAddress() {
+		n.doubtAddress()
 	}
 	if r.LayoutChanged() {
 		t.RequestRefresh()

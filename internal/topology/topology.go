@@ -20,17 +20,19 @@ import (
 
 // Topology is the servers behind a client. It is safe for concurrent use.
 type Topology struct {
-	cfg       config.Config
-	reload    conn.Reload
-	log       *slog.Logger
-	changed   func(moved func(key string) bool)
-	listens   func(server string, lost error, after time.Duration)
-	discover  discoverer  // nil where the addresses are fixed
-	proxied   bool        // one address, and slots behind it; set before the first request
-	literal   atomic.Bool // see Literal
-	otherMode atomic.Bool // see probeOtherMode
-	metMaster atomic.Bool // see guardAgainstEmptyReplica
+	cfg            config.Config
+	reload         conn.Reload
+	log            *slog.Logger
+	changed        func(moved func(key string) bool)
+	listens        func(server string, lost error, after time.Duration)
+	discover       discoverer  // nil where the addresses are fixed
+	proxied        bool        // one address, and slots behind it; set before the first request
+	literal        atomic.Bool // see Literal
+	otherMode      atomic.Bool // see probeOtherMode
+	metMaster      atomic.Bool // see guardAgainstEmptyReplica
+	metReplication atomic.Bool // see MayFailOver
 
+	routing    sync.Mutex                      // orders the changes of layout; it is taken before mu
 	layout     atomic.Pointer[routes]          // the one in force
 	cluster    atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none
 	membership atomic.Pointer[membership]      // for nodes that have none of their own
@@ -40,8 +42,6 @@ type Topology struct {
 	life             context.Context
 	end              context.CancelFunc
 	refreshRequested chan struct{} // capacity one: the layout may be out of date
-	demoted          chan *Node    // capacity one: a server that refused to write, where the address is fixed
-	moved            chan move     // without capacity, so that nobody's node is left in it: its name leads to another server
 	follower         sync.WaitGroup
 
 	// What the follower knows; Open uses it before that begins.
@@ -87,8 +87,8 @@ type Options struct {
 func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) {
 	t := &Topology{
 		cfg: cfg, reload: o.Reload, log: o.Log, changed: o.Changed, listens: o.Listening,
-		refreshRequested: make(chan struct{}, 1), demoted: make(chan *Node, 1), moved: make(chan move),
-		nodes: make(map[nodeKey]*Node), shards: make(map[*Node]bool),
+		refreshRequested: make(chan struct{}, 1),
+		nodes:            make(map[nodeKey]*Node), shards: make(map[*Node]bool),
 	}
 	if t.changed == nil {
 		t.changed = func(func(string) bool) {}
@@ -102,7 +102,23 @@ func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) 
 		t.Close()
 		return nil, err
 	}
+	t.followAddresses()
 	return t, nil
+}
+
+// followAddresses starts the goroutines that notice a move of the configured addresses.
+func (t *Topology) followAddresses() {
+	if master := t.Master(""); master == nil || !master.followsAddress() {
+		return
+	}
+	for _, n := range t.nodesAt(t.seeds(), asDataServer) {
+		if n.followsAddress() && n.hostName() != "" && t.cfg.DNSMonitoringInterval > 0 {
+			t.follower.Go(func() { t.monitorName(n) })
+		}
+	}
+	if t.Replicates() {
+		t.follower.Go(t.surveyReplicas)
+	}
 }
 
 func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
@@ -120,14 +136,7 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 		n := t.node(t.cfg.Servers.Addresses()[0].Addr, asDataServer)
 		t.layout.Store(single(n))
 		t.setMembershipFromConfig(layout.Role{Address: n.address}, nil)
-		if err := t.probeSlots(ctx, n); err != nil {
-			return err
-		}
-		t.follower.Go(t.redial)
-		if name := t.hostName(); name != "" && t.cfg.DNSMonitoringInterval > 0 {
-			t.follower.Go(func() { t.watchName(name) })
-		}
-		return nil
+		return t.probeSlots(ctx, n)
 	}
 	began := time.Now()
 	if err := t.findMasters(ctx); err != nil {
@@ -158,7 +167,7 @@ func (t *Topology) borrow(ctx context.Context, client rueidis.Client) error {
 	if client.Mode() == rueidis.ClientModeCluster {
 		return errors.New("the rueidis client is that of a cluster; give its addresses by config.Cluster instead, so that slots can be followed")
 	}
-	n := t.newNode("the given client", asDataServer, func(context.Context, string, bool) (*conn.Conn, error) { return conn.Borrowed(client), nil })
+	n := t.newNode("the given client", asDataServer, func(context.Context, bool) (*conn.Conn, error) { return conn.Borrowed(client), nil })
 	t.nodes[nodeKey{n.address, asDataServer}] = n
 	t.layout.Store(single(n))
 	return t.probeSlots(ctx, n)
@@ -171,32 +180,13 @@ func (t *Topology) node(address string, as askedAs) *Node {
 	key := nodeKey{address, as}
 	n := t.nodes[key]
 	if n == nil {
-		n = t.dialled(address, as)
+		n = t.newNode(address, as, nil)
 		t.nodes[key] = n
 		if t.life.Err() != nil { // after Close nobody would close it
 			n.close()
 		}
 	}
 	return n
-}
-
-// dialled makes a node that connects to an address.
-func (t *Topology) dialled(address string, as askedAs) *Node {
-	network := t.cfg.Servers.Addresses()[0].Network
-	return t.newNode(address, as, func(life context.Context, host string, alone bool) (*conn.Conn, error) {
-		if t.discover == nil && host == "" {
-			return t.dialMaster(life, network, address, alone)
-		}
-		link, err := t.dial(life, network, address, host, as, alone)
-		if err != nil || as != asDataServer || t.discover == nil {
-			return link, err
-		}
-		if err := t.identify(life, link.Client, address); err != nil {
-			link.Close()
-			return nil, err
-		}
-		return link, nil
-	})
 }
 
 func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
@@ -223,8 +213,11 @@ func (t *Topology) Literal() bool { return t.literal.Load() }
 // servers.
 func (t *Topology) MayRouteByFirstKey() bool { return t.discover == nil && !t.proxied }
 
-// Discovers says whether masters can change.
-func (t *Topology) Discovers() bool { return t.discover != nil }
+// MayFailOver reports whether another master can take over. Behind a single address that is assumed
+// only after the client has seen replication there.
+func (t *Topology) MayFailOver() bool {
+	return t.discover != nil || t.metReplication.Load() || t.Master("").Writes.HadReplicas()
+}
 
 // Replicates says whether there can be replicas that an acquisition should wait for
 // (wire-protocol.md §12).
@@ -247,7 +240,9 @@ func (t *Topology) Masters() []*Node { return t.layout.Load().masters }
 
 // Close ends all connections, and the follower. What is on its way fails.
 func (t *Topology) Close() {
+	t.routing.Lock() // succeed must not start a goroutine during Wait
 	t.end()
+	t.routing.Unlock()
 	t.follower.Wait()
 	t.mu.Lock()
 	nodes := slices.Collect(maps.Values(t.nodes))

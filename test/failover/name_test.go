@@ -98,6 +98,7 @@ func onFixedAddresses(t *testing.T, test func(t *testing.T, describe func(addres
 	for mode, describe := range map[string]func(address string) config.Servers{
 		"Single":      config.Single,
 		"MasterSlave": func(address string) config.Servers { return config.MasterSlave(address) },
+		"Replicated":  func(address string) config.Servers { return config.Replicated(address) },
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()

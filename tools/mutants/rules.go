@@ -30,6 +30,10 @@ var guards = map[string]struct{ folder, test string }{
 	"hand-offs in a row are limited":                              {"internal/engine", "TestHandOffsInARowAreLimited"},
 	"a release is repeated on a new master that does not have it": {"test/failover", "TestReleaseMissingOnNewMasterIsRepeated"},
 
+	"one address: a grant waits for a missing replica": {"test/failover", "TestOneAddress_NothingCountsAtAnOldMasterThatGoesOn"},
+	"one address: WAIT shows a silent replica":         {"test/failover", "TestOneAddress_SilentReplicaOfTwoPausesGrantsOnce"},
+	"one address: the predecessor is refused":          {"test/failover", "TestOneAddress_AllConnectionsReachOneOfTwoMasters"},
+
 	"planned work: a fixed lease is cut to that of the new master":       {"test/failover", "TestFixedLeaseIsCutToAShorterOneAtTheNewMaster"},
 	"planned work: an epoch that nobody repeats is forgotten":            {"internal/layout", "TestEpochThatNobodyRepeatsIsForgotten"},
 	"planned work: a queued request leaves a master that was replaced":   {"test/failover", "TestQueuedAcquisitionGoesToTheNewMasterAtOnce"},
@@ -283,7 +287,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a single attempt asks for the layout before it fails", "internal/topology/run.go",
-		"if t.discover == nil || replication.", "if OUT || t.discover == nil || replication.",
+		"if replication.AwaitsReplicas(err) &&", "if OUT || replication.AwaitsReplicas(err) &&",
 	},
 	{
 		"planned work: a call waits until a replica is accounted for", "internal/session/failures.go",
@@ -504,6 +508,18 @@ var rules = []rule{
 	{
 		"ticket: an extension of permits outlasts a failed Resume", "lua/permits_move.lua",
 		"if undo and receiptNumber == number then", "if false then",
+	},
+	{
+		"one address: a grant waits for a missing replica", "internal/replication/tracker.go",
+		"(t.waitsForMissing(now) ||", "(!OUT && t.waitsForMissing(now) ||",
+	},
+	{
+		"one address: WAIT shows a silent replica", "internal/replication/missing.go",
+		"lately := t.hasHiddenReplicas()", "lately := !OUT && t.hasHiddenReplicas()",
+	},
+	{
+		"one address: the predecessor is refused", "internal/layout/identity.go",
+		"case !met.Replica && known.Succeeds(met)", "case !OUT && !met.Replica && known.Succeeds(met)",
 	},
 	{
 		"ticket: it extends its own hold only", "lua/ticket_extend.lua",

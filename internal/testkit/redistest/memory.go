@@ -91,6 +91,7 @@ func (p *memoryProcess) Restart(context.Context) error {
 		clients: make(map[int]*memoryClient), calls: make(map[string]int64),
 	}
 	r.changed.L = &r.mu
+	r.redis.SetStarted(time.Now())
 	r.redis.Intercept(r.see)
 	r.serving.Go(r.accept)
 	p.run.Store(r)

@@ -21,8 +21,7 @@ import (
 // while the server is unreachable is closed at once.
 type Relay struct {
 	Line
-	target string
-	addr   string
+	addr string
 
 	hookMu    sync.Mutex                // held during hooks, so that they need no lock of their own
 	onRequest func(cmd []string) Action // guarded by hookMu
@@ -30,6 +29,7 @@ type Relay struct {
 	onMessage atomic.Pointer[func(Message) bool]
 
 	mu       sync.Mutex   // guards the rest
+	targets  []string     // of new connections, in turn
 	listener net.Listener // nil while down
 	conns    map[*Connection]struct{}
 	serving  sync.WaitGroup // the accept loop and one count for each connection
@@ -60,7 +60,7 @@ func NewRelayAt(t testing.TB, addr string, server interface{ Addr() string }) *R
 // launchRelay is NewRelayAt without a test. An empty address means a port that stays the relay's
 // own over Down and Up.
 func launchRelay(addr, target string) (*Relay, error) {
-	r := &Relay{target: target, addr: addr, conns: make(map[*Connection]struct{})}
+	r := &Relay{targets: []string{target}, addr: addr, conns: make(map[*Connection]struct{})}
 	if addr != "" {
 		return r, r.listen()
 	}
@@ -96,6 +96,22 @@ func (r *Relay) Addr() string { return r.addr }
 
 // URL is redis:// and Addr.
 func (r *Relay) URL() string { return "redis://" + r.addr }
+
+// LeadTo sends new connections to other servers, in turn if there are several. Open connections
+// stay where they are, as with a Kubernetes Service.
+func (r *Relay) LeadTo(addresses ...string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.targets = slices.Clone(addresses)
+}
+
+func (r *Relay) nextTarget() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := r.targets[0]
+	r.targets = append(r.targets[1:], next)
+	return next
+}
 
 // OnRequest sets what is asked about each command that no Trap takes; nil passes everything. Calls
 // of the hook are one at a time, over all connections, in the order of arrival on each. It must not
@@ -221,7 +237,7 @@ func (r *Relay) accept(l net.Listener) {
 			time.Sleep(time.Millisecond) // no descriptors are left until others close theirs
 			continue
 		}
-		server, err := dialTCPOrMemory(context.Background(), r.target)
+		server, err := dialTCPOrMemory(context.Background(), r.nextTarget())
 		if err != nil {
 			_ = client.Close()
 			continue

@@ -1,0 +1,185 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/replication"
+)
+
+const (
+	// doubtLasts is for how long an address is checked after the last doubt, less and less often,
+	// unless a check settles the doubt. An address can move long after the promotion.
+	doubtLasts = 5 * time.Minute
+	// checkPatience is for how long a check that gets no answer delays the next check.
+	checkPatience = time.Second
+	// lastReplies is for how long a replaced node keeps its connections, so that requests in flight
+	// get their replies.
+	lastReplies = time.Second
+)
+
+// followsAddress reports whether the node's address is the client's only way to find a master.
+func (n *Node) followsAddress() bool {
+	switch servers := n.topology.cfg.Servers; servers.Mode() {
+	case config.ModeSingle, config.ModeMasterSlave:
+		return n.address == servers.Addresses()[0].Addr
+	default:
+		return servers.Mode() == config.ModeReplicated
+	}
+}
+
+// doubtMaster says that the node may not be the master any more. It never blocks.
+func (n *Node) doubtMaster() {
+	n.topology.RequestRefresh()
+	if n.followsAddress() {
+		n.doubtAddress()
+	}
+}
+
+// doubtAddress has the node's address checked soon. It never blocks.
+func (n *Node) doubtAddress() {
+	n.checking.Do(func() { n.spawn(n.checkOnDoubts) })
+	select {
+	case n.doubts <- struct{}{}:
+	default:
+	}
+}
+
+// checkOnDoubts is the goroutine that checks the node's address. The pauses grow to maxGap while
+// doubts keep coming, and beyond that after the last doubt.
+func (n *Node) checkOnDoubts() {
+	var first, last time.Time // of the doubts
+	var again <-chan time.Time
+	for {
+		select {
+		case <-n.doubts:
+			if time.Since(last) > troubleLasts {
+				first = time.Now()
+			}
+			last = time.Now()
+		case <-again:
+		case <-n.Life().Done():
+			return
+		}
+		if !conn.Sleep(n.Life(), min(max(time.Since(first)/4, minGap), maxGap)) || n.isReplaced() {
+			return
+		}
+		met, err := n.checkAddress(checkPatience)
+		settled := !n.isMaster() || err == nil && !met.Replica && !n.Writes.MissesReplica()
+		if again = nil; !settled && time.Since(last) < doubtLasts {
+			again = time.After(time.Since(last)/8 - maxGap)
+		}
+	}
+}
+
+// checkAddress makes a new connection to each host of the node's address, and lets admit judge the
+// server there. It succeeds if a host leads to the node's own process, or to a successor.
+// Connections that take longer than patience are still judged afterwards.
+func (n *Node) checkAddress(patience time.Duration) (layout.Identity, error) {
+	n.mu.Lock()
+	if n.nextCheck != nil {
+		defer close(n.nextCheck)
+		n.nextCheck = nil
+	}
+	n.mu.Unlock()
+	ctx, cancel := context.WithTimeout(n.Life(), patience)
+	defer cancel()
+	hosts := n.hosts(ctx)
+	results := make(chan dialled, len(hosts))
+	for _, host := range hosts {
+		n.spawn(func() {
+			d := n.dialHost(n.Life(), host, true)
+			if d.err == nil {
+				defer d.link.Close()
+				d.err = n.admit(d.link.Client, d.identity, forCheck)
+			}
+			results <- d
+		})
+	}
+	best := dialled{err: conn.ErrSilent}
+	for range hosts {
+		select {
+		case d := <-results:
+			if errors.Is(d.err, replication.ErrRerouted) {
+				return d.identity, nil
+			}
+			if best.err != nil {
+				best = d
+			}
+		case <-ctx.Done():
+		}
+	}
+	return best.identity, best.err
+}
+
+// awaitCheck has the node's address checked, and waits for that until ctx ends.
+func (n *Node) awaitCheck(ctx context.Context) {
+	n.mu.Lock()
+	if n.nextCheck == nil {
+		n.nextCheck = make(chan struct{})
+	}
+	done := n.nextCheck
+	n.mu.Unlock()
+	n.doubtAddress()
+	select {
+	case <-done:
+	case <-n.replaced:
+	case <-n.Life().Done():
+	case <-ctx.Done():
+	}
+}
+
+func (n *Node) isReplaced() bool {
+	select {
+	case <-n.replaced:
+		return true
+	default:
+		return false
+	}
+}
+
+// succeed gives the address of old to a new node, for the server that a connection has met there.
+// If old is a master, that is a failover like any other.
+func (t *Topology) succeed(old *Node, met layout.Identity) {
+	t.routing.Lock()
+	defer t.routing.Unlock()
+	key := nodeKey{old.address, old.as}
+	t.mu.Lock()
+	if t.nodes[key] != old || t.life.Err() != nil {
+		t.mu.Unlock()
+		return
+	}
+	next := t.newNode(old.address, old.as, nil)
+	next.process.Identity = met
+	next.membership.Store(old.membership.Load())
+	t.nodes[key] = next
+	t.mu.Unlock()
+	if old.isMaster() {
+		t.log.Info("the address leads to another server; reconnecting", "server", old.address, "run_id", met.RunID)
+		t.installLocked(*t.layout.Load())
+	}
+	close(old.replaced)
+	t.follower.Go(func() {
+		conn.Sleep(t.life, lastReplies)
+		old.close()
+	})
+}
+
+// surveyReplicas is the goroutine that keeps the master's list of replicas current where no voters
+// tell of them. Otherwise a replica could join and be promoted between two locks, and the old
+// master would look like a server that never had a replica.
+func (t *Topology) surveyReplicas() {
+	for pause := time.Duration(0); conn.Sleep(t.life, pause); {
+		t.Master("").Writes.Survey()
+		if pause = 5 * time.Second; t.MayFailOver() {
+			pause = time.Second
+		}
+	}
+}
+
+// RequestRefresh is part of [replication.Deployment].
+func (a around) RequestRefresh() { a.master.doubtMaster() }

@@ -1,0 +1,166 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/replication"
+)
+
+// A balancer can offer several servers in turn. So a connection that reaches the wrong server is
+// made again, up to dialTries times in all, after dialPause.
+const (
+	dialTries = 8
+	dialPause = 10 * time.Millisecond
+)
+
+var errOtherServer = errors.New("the address leads to a replica or a former master")
+
+// connect is the node's [conn.DialFunc]. It returns only connections to the node's own process.
+func (n *Node) connect(life context.Context, alone bool) (*conn.Conn, error) {
+	for try := 1; ; try++ {
+		d, why := dialled{}, forRequests
+		if alone {
+			d, why = n.dialHost(life, n.Host(), true), forSideWork
+		} else if d = n.dialName(life); try == dialTries {
+			why = asLastResort
+		}
+		switch {
+		case d.err != nil && alone:
+			n.HostFailed()
+			return nil, d.err
+		case d.err != nil:
+			if n.followsAddress() {
+				n.vanished()
+			}
+			return nil, d.err
+		case n.as == asSentinel:
+			return d.link, nil
+		}
+		err := n.admit(d.link.Client, d.identity, why)
+		if err == nil {
+			return d.link, nil
+		}
+		d.link.Close()
+		if !errors.Is(err, errOtherServer) || try == dialTries || !conn.Sleep(life, dialPause) {
+			return nil, err
+		}
+	}
+}
+
+// Dedicate opens a connection to the node's own process, for messages. The caller must close the
+// client, and then call the function.
+func (n *Node) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
+	client, release, err := n.Server.Dedicate(ctx)
+	if err != nil || !n.asksIdentity() {
+		return client, release, err
+	}
+	met, err := n.identify(ctx, client)
+	if met.Host = n.Host(); err == nil {
+		err = n.admit(client, met, forSideWork)
+	}
+	if err != nil {
+		client.Close()
+		release()
+		return nil, nil, n.NotSent(err)
+	}
+	return client, release, nil
+}
+
+// connAt returns the connection for requests to a node's address, also if connecting replaces the
+// node. It is for questions that concern the address, and no lock.
+func (t *Topology) connAt(ctx context.Context, n *Node) (*conn.Conn, error) {
+	link, err := n.Conn(ctx)
+	if errors.Is(err, replication.ErrRerouted) {
+		if now := t.node(n.address, n.as); now != n {
+			return now.Conn(ctx)
+		}
+	}
+	return link, err
+}
+
+// dialled is a new connection with the identity of its server, or an error.
+type dialled struct {
+	link     *conn.Conn
+	identity layout.Identity
+	err      error
+}
+
+func (d dialled) close() {
+	if d.err == nil {
+		d.link.Close()
+	}
+}
+
+// dialHost connects to one host of the node's address, or with "" to any, and asks who is there.
+func (n *Node) dialHost(life context.Context, host string, alone bool) (d dialled) {
+	t := n.topology
+	cfg := t.reload.Apply(t.cfg)
+	to := conn.Target{
+		Network: t.cfg.Servers.Addresses()[0].Network, Address: n.address, Host: host, Messages: n,
+		Sentinel: n.as == asSentinel, Alone: alone, TLS: cfg.TLS, Reload: t.reload,
+	}
+	if to.Sentinel {
+		to.TLS = cfg.SentinelTLS
+	}
+	to.TLS = t.acceptNames(to.TLS, n.address)
+	if d.link, d.err = conn.Dial(life, cfg, t.log, to); d.err != nil {
+		return d
+	}
+	t.guardAgainstEmptyReplica(d.link)
+	if d.err = t.checkCluster(life, d.link.Client, n.address); d.err == nil {
+		d.identity, d.err = n.identify(life, d.link.Client)
+	}
+	if d.err != nil {
+		d.link.Close()
+	}
+	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() { // INFO is hidden
+		d.identity.Replica = true
+	}
+	return d
+}
+
+// dialName connects to where the node's address leads now. Of several hosts it takes the first
+// master: in Kubernetes, one name can stand for a master and its replicas. Without a master, it
+// takes the first host that answers.
+func (n *Node) dialName(life context.Context) dialled {
+	if !n.followsAddress() {
+		return n.dialHost(life, "", false)
+	}
+	hosts, known := n.hosts(life), n.Identity()
+	results := make(chan dialled, len(hosts))
+	for _, host := range hosts {
+		go func() { results <- n.dialHost(life, host, false) }()
+	}
+	isMaster := func(d dialled) bool { return d.err == nil && !d.identity.Replica && !known.Succeeds(d.identity) }
+	best, left := <-results, len(hosts)-1
+	for ; left > 0 && !isMaster(best); left-- {
+		other := <-results
+		if best.err != nil || isMaster(other) {
+			best, other = other, best
+		}
+		other.close()
+	}
+	for range left { // a slow host keeps nobody waiting
+		go func() { (<-results).close() }()
+	}
+	return best
+}
+
+// guardAgainstEmptyReplica applies [conn.Conn.WithholdScripts] to a new connection. A cluster needs
+// no guard, because its replicas answer MOVED. A client that has met only replicas was opened to
+// read there, which must also work while their master is down.
+func (t *Topology) guardAgainstEmptyReplica(link *conn.Conn) {
+	switch {
+	case !link.MetReplica():
+		t.metMaster.Store(true)
+	case t.metMaster.Load() && t.cfg.Servers.Mode() != config.ModeCluster:
+		link.WithholdScripts(probeKey(t.mappedStem()))
+	}
+}
