@@ -110,6 +110,31 @@ var knownPartitions = []struct {
 		func(s *site) { s.freeze(s.members[1], forGood) }},
 	{"UnannouncedReplicaHangs", shape{mode: config.ModeSentinel, voters: 3, oddity: unannounced},
 		func(s *site) { s.freeze(s.members[1], forGood) }},
+
+	{"AddressLeavesADemotedMaster", shape{mode: config.ModeReplicated, front: keeping, frontLag: time.Second},
+		func(s *site) { s.force(0) }},
+	{"AddressLeavesAMasterThatKeepsAReplica", shape{mode: config.ModeMasterSlave, replicas: 2, front: keeping, frontLag: 3 * time.Second},
+		func(s *site) { s.force(forGood) }},
+	{"AddressCutsItsConnections", shape{mode: config.ModeMasterSlave, replicas: 2, front: cutting, frontLag: 3 * time.Second},
+		func(s *site) { s.force(forGood) }},
+	{"AddressLeavesASilentMaster", shape{mode: config.ModeMasterSlave, front: keeping, frontLag: 3 * time.Second},
+		func(s *site) {
+			s.freeze(s.master, forGood)
+			s.force(forGood)
+		}},
+	{"AddressLeadsToAReplicaThatWasCutOff", shape{mode: config.ModeMasterSlave, replicas: 2, front: keeping, frontLag: 3 * time.Second},
+		func(s *site) {
+			next := s.members[1]
+			s.bar([]party{next}, []party{s.master}, silently, forGood)
+			s.promote(next)
+			s.crown(next)
+		}},
+	{"AddressMovesThreeTimes", shape{mode: config.ModeMasterSlave, front: keeping, frontLag: time.Second},
+		func(s *site) {
+			for i := range 3 {
+				s.later(time.Duration(i)*4*time.Second, func() { s.force(2 * time.Second) })
+			}
+		}},
 }
 
 // strand cuts off the master and the clients, with some others.
@@ -135,7 +160,8 @@ func TestKnownPartitionsBreakNoRule(t *testing.T) {
 			o := runSeed(t, setting(t, "REDLATCH_SEED", 1), func(seed uint64) outcome {
 				return partition(seed, func(*world) shape { return sh }, func(s *site) time.Duration {
 					s.later(2*time.Second, func() { known.fault(s) })
-					if sh.quiet || sh.clients > 1 { // until a lease has ended, or the other client has opened
+					// Until a lease has ended, the other client has opened, or locks must work again.
+					if sh.quiet || sh.clients > 1 || sh.front != "" {
 						return 24 * time.Second
 					}
 					return 12 * time.Second

@@ -68,6 +68,12 @@ func (s *site) addService(delay time.Duration) *service {
 }
 
 func (s *site) serversFor(v *service) config.Servers {
+	switch {
+	case s.front != "" && s.mode == config.ModeReplicated:
+		return config.Replicated("redis://" + frontAddress)
+	case s.front != "":
+		return config.Primary("redis://" + frontAddress)
+	}
 	var urls []string
 	for _, n := range s.nodes {
 		if (n.watch != nil) == (s.mode == config.ModeSentinel) && n.oddity != backup {

@@ -232,7 +232,7 @@ func (s *site) drawFaults() (end time.Duration) {
 		s.later(at, s.drawFailover)
 		end = max(end, at+min(s.watchdog, 10*time.Second)+2*time.Second)
 	}
-	return end + s.longestStall() + 2*time.Second
+	return end + s.frontLag + s.longestStall() + 2*time.Second
 }
 
 // drawFailover forces one, or leaves the first client with the master and a minority of the voters.

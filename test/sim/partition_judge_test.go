@@ -102,6 +102,9 @@ func (v *service) sees(n *node) bool { return v.known[n.address()] && v.s.reache
 
 // look brings a client's sight up to date.
 func (s *site) look(v *service) {
+	if s.front != "" {
+		s.lookThroughFront(v)
+	}
 	for _, n := range s.nodes {
 		if v.reached[n] == nil {
 			v.reached[n], v.warned[n], v.listed[n] = new(since), new(since), new(since)
@@ -216,7 +219,8 @@ func (s *site) noteWrite(n *node, key string) {
 		if t.key == key && n.follows == nil {
 			t.writer, t.written = n, time.Now()
 			for _, r := range s.members {
-				if r.follows == n && r.linked() {
+				// Behind one address, only the master's list tells of a new replica.
+				if r.follows == n && r.linked() && (s.front == "" || r.well.lasts(scanEvery)) {
 					t.by.met[[2]string{n.address(), r.address()}] = true
 				}
 			}
@@ -256,7 +260,8 @@ func (s *site) objection(t *trusted, until time.Time) string {
 	copies := len(replicas) - len(lacking)
 	// WAIT gives a number, so one that nobody announces can stand in until the client reads the list.
 	unknown := func(n *node) bool {
-		return n.oddity == unannounced && !slices.Contains(lacking, n) && t.by.opened.by(n.well.Time) && !n.well.by(t.written.Add(-scanEvery))
+		hidden := n.oddity == unannounced && t.by.opened.by(n.well.Time) || s.front != ""
+		return hidden && !slices.Contains(lacking, n) && !n.well.by(t.written.Add(-scanEvery))
 	}
 	if len(lacking) == 0 || len(lacking) == count(replicas, unknown) && copies >= s.synced.Count() {
 		return ""
@@ -276,6 +281,8 @@ func (s *site) objection(t *trusted, until time.Time) string {
 		return fmt.Sprintf("only %d replicas had it", copies)
 	case bare && slices.ContainsFunc(lacking, there):
 		return "no replica had the grant, and one was there"
+	case s.front != "":
+		return s.objectionBehindFront(t, lacking)
 	case s.wasWarned(t) && !s.isSplit(t.by, t.writer) && !s.hasOnlyRivals(t.writer):
 		return "the client reached somebody who knew of the failover"
 	case s.voters == 0 && bare && slices.ContainsFunc(lacking, func(n *node) bool { return t.writer.followers[n] && s.isAwaited(t.by, n) }):
@@ -411,6 +418,10 @@ func (s *site) judgeProgress(v *service) {
 		s.fail("locks stop: at %v, %v has had none since %v, and has reached a backed master since %v: %v",
 			time.Since(s.began), v, latest(v.lastLock, s.began).Sub(s.began), v.served.Sub(s.began), v.lastErr)
 	}
+	if s.front != "" && !s.quiet && v.lastMaster != nil && v.lastMaster != s.master {
+		s.fail("old master: at %v, %v still locks at %v, and the address has led to %v since %v",
+			time.Since(s.began), v, v.lastMaster, s.master, v.served.Sub(s.began))
+	}
 	if s.changed.IsZero() && v.lastTook >= 2*farAway {
 		s.fail("slow lock: %v has waited %v although all is well", v, v.lastTook)
 	}
@@ -442,6 +453,8 @@ func (s *site) mustServe(v *service) bool {
 		return false
 	case v.lastMaster == m && !slices.ContainsFunc(s.members, away):
 		return true // all replicas acknowledge, so no voter is needed
+	case s.front != "":
+		return s.mustFollowFront(v)
 	case s.voters == 0: // nobody says which of two masters is the right one
 		return count(s.members, func(n *node) bool { return n.follows == nil }) == 1 &&
 			(s.mode == config.ModeReplicated || m == s.members[0])

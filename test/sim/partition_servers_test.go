@@ -65,6 +65,10 @@ func (n *node) distance() time.Duration {
 func (s *site) buildServers() {
 	s.master = s.addServer(0, nil, "")
 	s.masters = []*node{s.master}
+	if s.front != "" {
+		s.tell("clients have %s", s.front)
+		s.routes[frontAddress] = s.master.host
+	}
 	for range s.replicas {
 		s.addServer(0, s.master, "")
 	}
@@ -260,6 +264,9 @@ func (s *site) promote(n *node) {
 	n.follows, n.promoted, n.wasMissing = nil, time.Now(), !n.missing.IsZero() || n.follows != s.master
 	n.server.Promote()
 	clear(n.followers)
+	if s.front != "" {
+		s.forgetReplicasOf(n)
+	}
 }
 
 func (s *site) follow(n, master *node) {
@@ -278,6 +285,9 @@ func (s *site) crown(n *node) int {
 	if n.shard == 0 {
 		s.change("%v is the master of epoch %d", n, s.epoch)
 		s.master = n
+	}
+	if s.front != "" {
+		s.later(s.frontLag, func() { s.moveFront(n) })
 	}
 	return s.epoch
 }

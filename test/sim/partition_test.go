@@ -18,11 +18,16 @@ import (
 )
 
 func TestPartitionsBreakNoRule(t *testing.T) {
-	const usual = 4
+	const usual = frontEvery
 	runSchedules(t, usual, randomPartition)
 }
 
-func randomPartition(seed uint64) outcome { return partition(seed, drawShape, (*site).drawFaults) }
+func randomPartition(seed uint64) outcome {
+	if seed%frontEvery == 0 {
+		return partition(seed, drawShapeWithFront, (*site).drawFaults)
+	}
+	return partition(seed, drawShape, (*site).drawFaults)
+}
 
 // shape is how servers and clients are set up.
 type shape struct {
@@ -33,6 +38,8 @@ type shape struct {
 	downAfter time.Duration // or the cluster's node timeout
 	dropAfter time.Duration // repl-timeout
 	oddity    oddity
+	front     front         // empty: clients reach each server
+	frontLag  time.Duration // from a promotion until the address moves
 
 	clients  int  // all but the first open at a random time
 	oneSeed  bool // the configuration has the first voter only
