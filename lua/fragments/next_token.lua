@@ -22,7 +22,7 @@ local function nextToken(idle)
         now = now[1] .. ('00000' .. now[2]):sub(-6) -- as text, which is cheaper than to format a number
     else
         -- Scripts may not call TIME here, so a TTL tells the clock, as in the fragment now. The
-        -- counter serves for that, because it is set anew below. If PTTL is refused, that shows first.
+        -- counter serves for that, because it is set anew below. A refusal of PTTL shows first.
         local far = '99999999999999'
         redis.call('pttl', KEYS[2])
         redis.call('set', KEYS[2], last, 'pxat', far)
