@@ -340,7 +340,8 @@ type Config struct {
 	// re-entries and releases go on. Java, and clients without the setting, do not wait.
 	//
 	// A call that may wait, waits for the end of the delay within its own limit. Any other call
-	// fails with redlatch.ErrUnavailable. Open fails if a server does not tell its age.
+	// fails with redlatch.ErrUnavailable. Open fails if a server does not tell its age, and with
+	// External.
 	// Range: 1 ms to 24 h; servers tell their age in whole seconds. 0, the default: no delay.
 	RestartDelay time.Duration
 

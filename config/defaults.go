@@ -159,6 +159,7 @@ func (c *Config) checkExternal(f *faults) {
 		f.check(!field.set, field.name, "set",
 			"nothing with External: set it in the client that you provide")
 	}
+	f.check(c.RestartDelay == 0, "RestartDelay", "set", "0 with External, whose client reconnects without telling of a restart")
 }
 
 // mergeAddresses takes over what the addresses say, and refuses fields that say something else. The

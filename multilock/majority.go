@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/conn"
 )
 
 const (
@@ -66,7 +67,7 @@ func (a *acquisition) takeMajority() ([]member, error) {
 		}
 		a.giveBack(m.held())
 		why, err := m.failure()
-		if a.outage = why != contended; !a.outage {
+		if a.outage = why != contended; m.count(answer.isDown) <= a.lock.spare() { // RestartDelay is waited out
 			short = 0
 		}
 		if a.panicked != nil || a.terms.Wait == 0 || why == final || short == maxLate || !a.pause() {
@@ -281,6 +282,7 @@ func (a answer) isMissing() bool   { return a.hold == nil }
 func (a answer) isContended() bool { return a.hold == nil && a.outcome() == contended }
 func (a answer) isBusy() bool      { return a.isContended() && !a.unknown }
 func (a answer) isBroken() bool    { return a.hold == nil && a.outcome() != contended }
+func (a answer) isDown() bool      { return a.isBroken() && conn.Young(a.err) == nil }
 func (a answer) isRefused() bool   { return errors.Is(a.err, redlatch.ErrRefused) }
 func (a answer) isAbandoned() bool { return a.hold == nil && a.abandoned }
 

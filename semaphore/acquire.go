@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -66,7 +67,7 @@ func (a *acquisition) Ask(limit context.Context, attempt *counter.Attempt) (lua.
 	a.sent = c.Session.Now()
 	call := lua.PermitsAcquire(c.Keys, h.ids, h.Lease, c.Session.Wall(), attempt.Reservation, c.Publish())
 	call = lua.InLine(nil, call, &attempt.Line)
-	answer, err := c.Session.Commit(limit, c.Session.Timeouts.Grant, withNote(call, h.ids, a.note))
+	answer, err := c.Session.Commit(limit, c.Session.Timeouts.Grant, session.NewGrant, withNote(call, h.ids, a.note))
 	h.unanswered = h.unanswered || counter.MayHaveRun(err)
 	a.granted = a.granted || h.unanswered || answer.Acquired
 	if total := answer.Count.Value + answer.Count.Permits; err == nil && !answer.Acquired && total > 0 && total < int64(h.permits()) {

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/counter"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -63,7 +64,7 @@ func (s *Semaphore) acquire(ctx context.Context, op string, permits int, wait ti
 		return s.wrap(op, err)
 	}
 	t := &counted{}
-	t.Request = c.Begin(counter.Change{Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
+	t.Request = c.Begin(counter.Change{Write: session.NewGrant, Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
 		return lua.InLine(nil, lua.SemaphoreAcquire(c.Keys, r, permits, t.attempt.Reservation), &t.attempt.Line)
 	}})
 	wanted := s.waitTerms(permits, terms)
@@ -129,7 +130,7 @@ func (s *Semaphore) release(ctx context.Context, permits int, existing bool) (bo
 // it also sets a negative number to 0 and returns that, and it removes the semaphore's TTL.
 func (s *Semaphore) DrainPermits(ctx context.Context) (int, error) {
 	c := s.counter()
-	answer, err := c.Do(ctx, counter.Change{Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
+	answer, err := c.Do(ctx, counter.Change{Write: session.NewGrant, Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
 		return lua.SemaphoreDrain(c.Keys, r)
 	}})
 	return int(answer.Count.Value), s.wrap("drain permits", err)

@@ -49,3 +49,12 @@ func TestDataLossFlags_AreRefusedByName(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartDelayFlag_KeepsAJobFromAYoungServer(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	for flags, want := range map[string]int{"1h -n": exitUnavailable, "1h --wait 1s": exitUnavailable, "2s": 0} {
+		code, _, stderr := here(t, strings.Fields("run job --redis "+server.URL()+" --restart-delay "+flags+" -- true")...)
+		require.Equal(t, want, code, "%s: %s", flags, stderr)
+	}
+}

@@ -16,6 +16,8 @@ import (
 type Change struct {
 	// Call makes a request.
 	Call func(lua.Receipt) lua.Call[lua.Grant]
+	// Write is session.NewGrant for a change that takes permits.
+	Write session.Write
 
 	// What becomes of a change whose call fails. Without these two, a request in doubt is blocked,
 	// and may have taken effect before.
@@ -69,7 +71,7 @@ func (r *Request) Step(limit context.Context) (lua.Grant, error) {
 	}
 	r.receipt.Number++
 	r.sent = s.Now()
-	answer, err := s.Commit(limit, s.Timeouts.Grant, r.Call(r.receipt))
+	answer, err := s.Commit(limit, s.Timeouts.Grant, r.Write, r.Call(r.receipt))
 	switch {
 	case err == nil && answer.Acquired:
 		r.state = done
@@ -88,7 +90,7 @@ func MayHaveRun(err error) bool {
 
 func (r *Request) settle(limit context.Context) (lua.Grant, error) {
 	s := r.counter.Session
-	answer, err := s.Commit(limit, s.Timeouts.Grant, lua.CounterSettle(r.counter.Keys, r.receipt))
+	answer, err := s.Commit(limit, s.Timeouts.Grant, session.Update, lua.CounterSettle(r.counter.Keys, r.receipt))
 	switch {
 	case err != nil:
 	case answer.Acquired:
@@ -129,7 +131,7 @@ func (r *Request) Abandon() *BackgroundRetry {
 		call = func() lua.Call[lua.Grant] { return r.Undo(r.receipt) }
 	}
 	return r.later("taking back a request whose call has failed", func(limit context.Context) error {
-		_, err := s.Commit(limit, s.Timeouts.Grant, call())
+		_, err := s.Commit(limit, s.Timeouts.Grant, session.Update, call())
 		if err == nil && r.Undo != nil && r.counter.Keys.Permits == "" && r.forgotten() { // permits with ids need no receipt
 			return errForgotten
 		}

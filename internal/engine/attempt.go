@@ -78,13 +78,14 @@ func (a *acquisition) requestRelocking() wait.Outcome {
 // context had ended, or after the client had begun to close.
 func (a *acquisition) sendRelocking(c *change, nested bool) (grant lua.Grant, unwanted, err error) {
 	var line lua.LineTerms
+	write := session.Update
 	if !nested {
-		line = a.waiter.InLineLocked(c.sent)
+		write, line = session.NewGrant, a.waiter.InLineLocked(c.sent)
 	}
 	s := a.engine.session
 	defer s.Mu.Lock()
 	s.Mu.Unlock()
-	grant, err = s.Commit(&a.waiter.Limit, s.Timeouts.Grant, a.acquireCall(c, nested, &line))
+	grant, err = s.Commit(&a.waiter.Limit, s.Timeouts.Grant, write, a.acquireCall(c, nested, &line))
 	if err == nil && grant.Acquired {
 		unwanted = a.waiter.Unwanted() // calls the caller's context, which may need the mutex
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -125,7 +126,7 @@ func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *ac
 		target.Lease, target.Wait = to.lease, to.aliveFor
 		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
 		t := &e.session.Timeouts // Unlock keeps half of Rest, to settle a hand-off that fails
-		answer, err = e.session.Commit(limit, min(t.HandOff, t.Command-t.Rest/2), call)
+		answer, err = e.session.Commit(limit, min(t.HandOff, t.Command-t.Rest/2), session.Update, call)
 	})
 	granted := err == nil && answer.Acquired
 	from.concludeLocked(err, granted)

@@ -168,7 +168,7 @@ func (h *Hold) extendOnce(limit context.Context, lease time.Duration) error {
 	}
 	var answer lua.Grant
 	e.mu.Without(func() {
-		answer, err = e.session.Commit(limit, e.session.Timeouts.Grant, noted(&c, h.lock.Kind.Reenter(c.target(), c.count, false)))
+		answer, err = e.session.Commit(limit, e.session.Timeouts.Grant, session.Update, noted(&c, h.lock.Kind.Reenter(c.target(), c.count, false)))
 	})
 	answer, err = h.lock.busyIfString(answer, err, true)
 	c.concludeLocked(err, err == nil && answer.Acquired)

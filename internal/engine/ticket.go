@@ -47,7 +47,7 @@ func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner
 		limit, failed := s.OverrunAfter(ctx), s.NewFailures()
 		defer limit.End()
 		for again := true; again; {
-			if t.Grant, t.err = s.Commit(&limit, s.Timeouts.Grant, call); t.err == nil {
+			if t.Grant, t.err = s.Commit(&limit, s.Timeouts.Grant, session.Update, call); t.err == nil {
 				break
 			}
 			pause := func() bool { return failed.Pause(ctx, t.err, nil, s.Shut(session.Reentry)) }
@@ -272,7 +272,7 @@ func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, le
 		return err
 	}
 	return l.retryTicket(ctx, t, func(limit context.Context) error {
-		answer, err := e.session.Commit(limit, e.session.Timeouts.Grant, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
+		answer, err := e.session.Commit(limit, e.session.Timeouts.Grant, session.Update, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
 		if err == nil && !answer.Acquired {
 			return fault.ErrTicketSpent
 		}

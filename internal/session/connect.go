@@ -80,7 +80,7 @@ func (s *Session) check(ctx context.Context, servers *topology.Topology) error {
 	if !answered {
 		return conn.Explain(unreachable)
 	}
-	return nil
+	return servers.RequireAges()
 }
 
 // connectLate repeats connectOnce until it succeeds. It returns nil if the client is closed first.

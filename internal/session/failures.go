@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -28,7 +29,9 @@ const replicasPause = 100 * time.Millisecond
 
 // delay says whether a failed request is made again, and after which pause.
 func (f *Failures) delay(ctx context.Context, err error) (d time.Duration, again bool) {
-	switch {
+	switch young := conn.Young(err); {
+	case young != nil:
+		return time.Until(young.Until), true
 	case replication.AwaitsReplicas(err):
 		return min(replicasPause, f.session.Config.RetryDelay.Max), f.worthAwaitingReplicas(ctx, err)
 	case f.count == 0 && fault.ConnectionBroke(err):
@@ -95,7 +98,10 @@ func (f *Failures) Pause(ctx context.Context, err error, awake, shut <-chan stru
 		}
 		f.rerouted = f.session.LayoutChanged()
 	}
-	if !replication.AwaitsReplicas(err) { // these are bounded by time alone
+	switch {
+	case conn.Young(err) != nil: // the server has answered, which ends the row of failures
+		f.count, f.began = 0, time.Time{}
+	case !replication.AwaitsReplicas(err): // these are bounded by time alone
 		f.count++
 	}
 	return true
@@ -113,7 +119,7 @@ func (s *Session) PollDelay(ttl time.Duration) time.Duration {
 
 // Retry runs a whole call that is neither an acquisition nor Unlock. It repeats try until that
 // succeeds, its error is not repeatable, or another try can't help. try gets a context that ends a
-// moment after ctx. If ctx has already ended, there is one try.
+// moment after ctx. If ctx has already ended, there is one try. RestartDelay is not waited for.
 func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try func(context.Context) error) error {
 	err := s.Admit()
 	if err != nil {
@@ -123,7 +129,7 @@ func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try fu
 	limit := s.OverrunAfter(ctx)
 	defer limit.End()
 	failed := s.NewFailures()
-	for err = try(&limit); err != nil && repeatable(err) && failed.Pause(ctx, err, nil, s.Life.Done()); {
+	for err = try(&limit); err != nil && repeatable(err) && conn.Young(err) == nil && failed.Pause(ctx, err, nil, s.Life.Done()); {
 		err = try(&limit)
 	}
 	if ctx.Err() != nil && fault.FromServer(err) {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -89,7 +90,7 @@ func (a *Outages) Renewed(key, what string, failed int, err error) {
 // caller gets that error.
 func (a *Outages) asked(key string, err error) {
 	switch {
-	case err == nil:
+	case err == nil, conn.Young(err) != nil: // the delay has a log line of its own
 		a.worked(key)
 	case errors.Is(err, context.Canceled), !fault.WaitingHelps(fault.Describe(err)):
 	case fault.ConnectionBroke(err): // the next connection shows whether it is an outage

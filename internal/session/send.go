@@ -39,12 +39,25 @@ func (s *Session) Ping(ctx context.Context) error {
 	})
 }
 
+// Write says whether RestartDelay applies to a request.
+type Write uint8
+
+// The kinds of writes.
+const (
+	Update   Write = iota // changes, passes on or releases something that is held already
+	NewGrant              // takes a lock or permits anew, which a young server must not grant
+)
+
 // Commit sends a request that grants a lock, and waits until replicas have it, where there are any.
 // After ErrNotReplicated the lock was granted, and must be given back.
-func (s *Session) Commit(limit context.Context, within time.Duration, c lua.Call[lua.Grant]) (lua.Grant, error) {
+func (s *Session) Commit(limit context.Context, within time.Duration, w Write, c lua.Call[lua.Grant]) (lua.Grant, error) {
 	ctx := Within(limit, within)
 	defer ctx.End()
-	granted, _, err := topology.Send(ctx, s.Servers, c, topology.Replicated)
+	send := topology.Replicated
+	if w == NewGrant && s.Config.RestartDelay > 0 {
+		send = topology.NewGrant
+	}
+	granted, _, err := topology.Send(ctx, s.Servers, c, send)
 	err = s.Failed(err)
 	s.Outages.asked(c.Keys[0], err)
 	return granted, err

@@ -23,7 +23,7 @@ type Node struct {
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
 	doubts       chan struct{}              // capacity one: the address may lead to another server
 	checking     sync.Once                  // starts the goroutine that reads doubts
-	warnedYoung  sync.Once                  // see FirstGrant
+	warnedYoung  sync.Once                  // see checkAge
 	replaced     chan struct{}              // closed when another node has taken the address
 	work         sync.WaitGroup             // of its goroutines
 

@@ -128,7 +128,7 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 	if t.Master(key) != named {
 		return ctx.Err() == nil
 	}
-	if replication.AwaitsReplicas(err) && !replication.FailingOver(err) {
+	if replication.AwaitsReplicas(err) && !replication.FailingOver(err) || conn.Young(err) != nil {
 		return false
 	}
 	if limit, ok := ctx.Deadline(); ok {
@@ -195,7 +195,7 @@ func sleepTillKeysMoved(ctx context.Context, try int) bool {
 
 // noticed looks at a node's failure for what it says of the layout, and returns it.
 func (t *Topology) noticed(n *Node, err error) error {
-	if err == nil || errors.Is(err, replication.ErrNotReplicated) {
+	if err == nil || errors.Is(err, replication.ErrNotReplicated) || conn.Young(err) != nil {
 		return err
 	}
 	r := reply.Of(err)

@@ -34,6 +34,8 @@ var guards = map[string]struct{ folder, test string }{
 	"one address: WAIT shows a silent replica":         {"test/failover", "TestOneAddress_SilentReplicaOfTwoPausesGrantsOnce"},
 	"one address: the predecessor is refused":          {"test/failover", "TestOneAddress_AllConnectionsReachOneOfTwoMasters"},
 
+	"restart: a young server grants nothing": {"test/failover", "TestRestartDelay_KeepsEachKindFromAYoungServer"},
+
 	"planned work: a fixed lease is cut to that of the new master":       {"test/failover", "TestFixedLeaseIsCutToAShorterOneAtTheNewMaster"},
 	"planned work: an epoch that nobody repeats is forgotten":            {"internal/layout", "TestEpochThatNobodyRepeatsIsForgotten"},
 	"planned work: a queued request leaves a master that was replaced":   {"test/failover", "TestQueuedAcquisitionGoesToTheNewMasterAtOnce"},
@@ -520,6 +522,10 @@ var rules = []rule{
 	{
 		"one address: the predecessor is refused", "internal/layout/identity.go",
 		"case !met.Replica && known.Succeeds(met)", "case !OUT && !met.Replica && known.Succeeds(met)",
+	},
+	{
+		"restart: a young server grants nothing", "internal/topology/young.go",
+		"if left <= 0 {", "if OUT || left <= 0 {",
 	},
 	{
 		"ticket: it extends its own hold only", "lua/ticket_extend.lua",
