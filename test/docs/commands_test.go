@@ -103,7 +103,8 @@ func TestTroubleshootingQuotesWhatTheToolSays(t *testing.T) {
 	}))
 	for _, file := range []string{
 		"internal/replication/errors.go", "internal/fault/fault.go", "internal/lifetime/end.go", "internal/engine/loss.go",
-		"internal/engine/force.go", "internal/session/eviction.go", "semaphore/hold.go",
+		"internal/engine/force.go", "internal/session/eviction.go", "semaphore/hold.go", "fencedlock/gate/gate.go",
+		"internal/conn/explain.go", "internal/topology/dial.go",
 	} {
 		errorTexts, err := os.ReadFile(root + "/" + file)
 		require.NoError(t, err)
