@@ -79,7 +79,9 @@ func (e *Engine) checkLeases(all []*holding) {
 				e.loseLocked(h, errHolderGone)
 			case answer.Value.TTL >= 0:
 				h.record.Limit(e.trustEnd(sent, min(answer.Value.TTL, config.MaxLease)))
-				if h.watchedLocked(sent) { // the next renewal was planned for the longer lease
+				// The next renewal may be too late for a short lease. A long lease needs no early
+				// renewal, which would bring another check, and so on without an end.
+				if h.watchedLocked(sent) && answer.Value.TTL <= e.cfg.LockWatchdogTimeout {
 					e.renewSoonLocked(h)
 				}
 				e.scheduleLocked(h)

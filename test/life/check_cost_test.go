@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/rwlock"
 )
 
@@ -53,4 +54,35 @@ func TestReconnection_CheckOfAReaderDoesNotReadTheOtherReaders(t *testing.T) {
 		require.NoError(t, hold.Err())
 	}
 	require.Less(t, received.Load(), int64(1000*readers), "the whole hash has 70 bytes for each reader")
+}
+
+// With replicas, a renewal is confirmed after the check that was sent with it. NOSCRIPT costs the
+// renewal the same further round trip.
+func TestReconnection_ExtendedHoldIsCheckedOnce(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		relay := redistest.NewRelay(t, redistest.Start(t))
+		relay.RoundTrip(time.Millisecond)
+		hold := fixture.Take(t, rlock.New(fixture.Open(t, relay.URL()), "doc"))
+		require.NoError(t, hold.Extend(t.Context(), time.Hour))
+		var checks atomic.Int64
+		isCheck := fixture.RunsScript("inspect")
+		relay.OnRequest(func(cmd []string) redistest.Action {
+			switch {
+			case cmd[0] != "EVALSHA":
+			case isCheck(cmd):
+				checks.Add(1)
+			default:
+				return redistest.AnswerError("NOSCRIPT No matching script")
+			}
+			return redistest.Pass()
+		})
+		for range 3 {
+			relay.Cut()
+			time.Sleep(time.Minute)
+			require.EqualValues(t, 1, checks.Swap(0))
+		}
+		require.Greater(t, time.Until(hold.ValidUntil()), 50*time.Minute)
+		fixture.Release(t, hold)
+	})
 }
