@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,4 +58,18 @@ func TestRestartDelayFlag_KeepsAJobFromAYoungServer(t *testing.T) {
 		code, _, stderr := here(t, strings.Fields("run job --redis "+server.URL()+" --restart-delay "+flags+" -- true")...)
 		require.Equal(t, want, code, "%s: %s", flags, stderr)
 	}
+}
+
+func TestRestartDelayFlag_IsNoPartOfAnOutage(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	line := append(strings.Fields("run -v --outage 20s --restart-delay 1h job"), quickFile(t, server.URL())...)
+	server.Kill(t)
+	// With --permits, the first attempt fails without a wait for the connection.
+	standby := launch(t, append(append(line, "--permits", "1"), child("print")...)...)
+	standby.notesThat("until the server works")
+	server.Restart(t)
+	standby.notesThat("the server works again")
+	standby.signal(syscall.SIGTERM)
+	require.Equal(t, 128+int(syscall.SIGTERM), standby.ends())
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
@@ -16,9 +17,14 @@ const outagePause = 500 * time.Millisecond
 // attempt asks for the lock, and waits for it that long, or with noWaitLimit until ctx ends.
 type attempt func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error)
 
+// mustWait reports whether the server works, and has only turned an attempt away for now.
+func mustWait(err error) bool {
+	return errors.Is(err, redlatch.ErrNotAcquired) || conn.Young(err) != nil
+}
+
 // isOutage says whether an attempt has failed because of a state of the servers that can pass.
 func isOutage(err error) bool {
-	return fault.WaitingHelps(err) && !errors.Is(err, redlatch.ErrNotAcquired)
+	return fault.WaitingHelps(err) && !mustWait(err)
 }
 
 // waitLeft is the rest of --wait.
@@ -39,7 +45,7 @@ func (r *taker) throughOutages(ctx context.Context, try attempt) (*redlatch.Hold
 		if r.watched() {
 			r.report(fmt.Sprintf("waiting for up to %v until the server works: %v", r.outage, trimmed(err)))
 		}
-		if hold, err = r.sitOut(ctx, try, err); !errors.Is(err, redlatch.ErrNotAcquired) {
+		if hold, err = r.sitOut(ctx, try, err); !mustWait(err) {
 			return hold, err
 		}
 		r.verbosef("the server works again")
