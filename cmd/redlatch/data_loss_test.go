@@ -73,3 +73,12 @@ func TestRestartDelayFlag_IsNoPartOfAnOutage(t *testing.T) {
 	standby.signal(syscall.SIGTERM)
 	require.Equal(t, 128+int(syscall.SIGTERM), standby.ends())
 }
+
+func TestRestartDelayFlag_IsNamedAsTheReasonOfAWait(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	launch(t, with(server, []string{"-v", "--restart-delay", "1h"}, child("print"))...).notesThat("waiting; the server has just started")
+
+	launch(t, with(server, []string{"--restart-delay", "1ms"}, child("print"))...).says("job")
+	launch(t, with(server, []string{"-v", "--restart-delay", "1ms"}, child("print"))...).notesThat("holds it, for")
+}

@@ -162,7 +162,7 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 	opts = append(opts, redlatch.WithNote(r.note))
 	r.verbosef("waiting for the %s", r.wanted())
 	began := time.Now()
-	stopAnnouncing := r.announce(ctx, cfg, lock)
+	stopAnnouncing := r.announce(ctx, cfg, client, lock)
 	hold, err := r.throughOutages(ctx, r.attempt(client, lock, opts))
 	announced := stopAnnouncing()
 	if err != nil {

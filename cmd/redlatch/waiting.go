@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/semaphore"
 )
@@ -30,7 +31,7 @@ func (r *taker) watched() bool {
 }
 
 // announce says for whom run waits, if that takes a while. stop returns whether it has said it.
-func (r *taker) announce(ctx context.Context, cfg config.Config, lock redlatch.Locker) (stop func() bool) {
+func (r *taker) announce(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) (stop func() bool) {
 	if !r.watched() || r.wait == 0 || r.ticket != nil {
 		return func() bool { return false }
 	}
@@ -43,15 +44,26 @@ func (r *taker) announce(ctx context.Context, cfg config.Config, lock redlatch.L
 			return
 		case <-time.After(quietWait):
 		}
-		who, err := r.holder(ctx, cfg, lock)
-		if err != nil {
-			who = fmt.Sprintf("the server does not say who holds it: %v", trimmed(err))
-		}
+		why := r.whyWaiting(ctx, cfg, client, lock)
 		if said = ctx.Err() == nil; said {
-			r.report("waiting; " + who)
+			r.report("waiting; " + why)
 		}
 	})
 	return func() bool { cancel(); announcer.Wait(); return said }
+}
+
+// whyWaiting names the holder, or the rest of --restart-delay.
+func (r *taker) whyWaiting(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) string {
+	who, err := r.holder(ctx, cfg, lock)
+	if err != nil {
+		return fmt.Sprintf("the server does not say who holds it: %v", trimmed(err))
+	}
+	// The server has answered, so the name is valid and the client is connected.
+	key, _ := cfg.MapName(r.name)
+	if young := ref.SessionOf(client).Servers.Young(key); young != nil {
+		return young.Error()
+	}
+	return who
 }
 
 // explain adds the exit code to an error of Lock, and says who holds the lock.

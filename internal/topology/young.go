@@ -25,7 +25,7 @@ func (n *Node) checkAge(ctx context.Context) error {
 	if _, err := n.Conn(ctx); err != nil { // the age comes with the connection
 		return err
 	}
-	until := n.Identity().Started.Add(n.topology.cfg.RestartDelay)
+	until := n.grantsFrom()
 	left := time.Until(until)
 	if left <= 0 {
 		return nil
@@ -35,6 +35,16 @@ func (n *Node) checkAge(ctx context.Context) error {
 			"server", n.address, "left", left.Round(time.Millisecond))
 	})
 	return n.NotSent(&conn.YoungError{Until: until})
+}
+
+func (n *Node) grantsFrom() time.Time { return n.Identity().Started.Add(n.topology.cfg.RestartDelay) }
+
+// Young returns nil, unless the master of a key is known to have run for less than RestartDelay.
+func (t *Topology) Young(key string) *conn.YoungError {
+	if n := t.Master(key); n != nil && time.Now().Before(n.grantsFrom()) {
+		return &conn.YoungError{Until: n.grantsFrom()}
+	}
+	return nil
 }
 
 // RequireAges fails if RestartDelay is set, and a connected master has not told its age. A server
