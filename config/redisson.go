@@ -185,7 +185,7 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // one; each is a *FieldError whose Field is the key with its line. Warnings are returned with an
 // error too.
 //
-// # As in Redisson 4.7
+// # As in Redisson
 //
 //   - User and password come from the address, else from the top level, else from the section. A
 //     single word before the "@" is a password, and a "+" there is a space.

@@ -84,9 +84,8 @@ func routes(client *redlatch.Client, metrics *lockmetrics.Metrics, work func(con
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("POST /orders/{id}/ship", func(w http.ResponseWriter, r *http.Request) {
-		id, started := r.PathValue("id"), false
+		id := r.PathValue("id")
 		err := redlatch.Do(r.Context(), rlock.New(client, "order:"+id), func(ctx context.Context) error {
-			started = true
 			ctx, cancel := context.WithTimeout(ctx, workLimit)
 			defer cancel()
 			return work(ctx, id)
@@ -94,16 +93,16 @@ func routes(client *redlatch.Client, metrics *lockmetrics.Metrics, work func(con
 		if err != nil {
 			slog.Warn("shipping", "error", err)
 		}
-		w.WriteHeader(status(err, started))
+		w.WriteHeader(status(err))
 	})
 	return mux
 }
 
-func status(err error, started bool) int {
+func status(err error) int {
 	switch {
 	case err == nil, errors.Is(err, redlatch.ErrUnreleased):
 		return http.StatusNoContent // shipped; the client finishes the release
-	case started:
+	case !errors.Is(err, redlatch.ErrNotStarted):
 		return http.StatusInternalServerError // failed, timed out or ErrLost: check the order
 	case errors.Is(err, redlatch.ErrNotAcquired):
 		return http.StatusConflict // the order is busy

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// CHANGELOG.md names these defaults, which changed in b544fd3. Two releases have different values
+// upgrading.md names these defaults, which changed in b544fd3. Two releases have different values
 // for them, so no value is true for both.
 var changedDefaults = []string{
 	"const DefaultHandOffLimit untyped int = 16",
