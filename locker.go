@@ -196,8 +196,8 @@ func (h *Handle) HoldCount(ctx context.Context, o Owner) (int, error) {
 	return h.count(ctx, "hold count", o.id)
 }
 
-// IsHeldBy says whether an owner holds the lock. As in WithOwner, an owner of another client means
-// the owner with the same number of this lock's client. In HoldCount it means itself.
+// IsHeldBy says whether an owner holds the lock. As WithOwner does, it combines the thread id of o
+// with the id of this lock's client. HoldCount uses the client id of o instead.
 func (h *Handle) IsHeldBy(ctx context.Context, o Owner) (bool, error) {
 	o.id.Client = h.lock().Engine.ID()
 	count, err := h.count(ctx, "is held by", o.id)

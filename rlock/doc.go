@@ -14,7 +14,7 @@
 //
 // The raw name is a hash with one field, the owner, whose value is the hold count. Its TTL is the
 // lease. Messages go to redisson_lock__channel:{name}: "0" when the lock becomes free
-// (wire-protocol.md §1, §3).
+// (see §1 and §3 of the repository's docs/contributing/wire-protocol.md).
 //
 // Redisson's fenced and fair locks use the same hash: give each name to one kind. These kinds keep
 // each other out. A read/write lock or a grouped multi-lock under the name is redlatch.ErrWrongType
