@@ -72,6 +72,7 @@ type Encounter struct {
 	Connected  bool // the known server has just replied on an older connection
 	Doubted    bool // the new connection was made because the address may have moved
 	LastResort bool // requests need the new connection, and several tries have met no master
+	Repeated   bool // several new connections in a row have met a [Rival]
 	// BothListed says that the two servers are at different hosts, and the host name has both.
 	BothListed bool
 	// WentBack says that the address has led only to the predecessor for longer than a failover takes.
@@ -86,6 +87,7 @@ type Verdict uint8
 const (
 	Stay        Verdict = iota // another server, and no reason to leave the known server
 	Predecessor                // as Stay, for the master that the known server has replaced
+	Rival                      // as Stay, for a master that a balancer may offer beside the known server
 	Same                       // the connection leads to the known server
 	Move                       // another server, which replaces the known server
 	NeedsTest                  // only a [WriteTest] can tell
@@ -123,6 +125,8 @@ func (e Encounter) judgeByTest() Verdict {
 		return NeedsTest
 	case e.Met.Replica, e.Test == NewRefuses, e.Test == OtherKeys && e.BothListed:
 		return Stay
+	case e.Test == OtherKeys && e.Met.Host == e.Known.Host && !e.Repeated && !e.WentBack:
+		return Rival // an old master that has restarted has lost the ids of a predecessor
 	default:
 		return Move
 	}

@@ -91,14 +91,7 @@ func (n *Node) checkAddress(patience time.Duration) (layout.Identity, error) {
 	hosts := n.hosts(ctx)
 	results := make(chan dialled, len(hosts))
 	for _, host := range hosts {
-		n.spawn(func() {
-			d := n.dialHost(n.Life(), host, true)
-			if d.err == nil {
-				defer d.link.Close()
-				d.err = n.admit(d.link.Client, d.identity, forCheck)
-			}
-			results <- d
-		})
+		n.spawn(func() { results <- n.checkHost(host) })
 	}
 	best := dialled{err: conn.ErrSilent}
 	for range hosts {
@@ -114,6 +107,41 @@ func (n *Node) checkAddress(patience time.Duration) (layout.Identity, error) {
 		}
 	}
 	return best.identity, best.err
+}
+
+// checkHost is checkAddress for one host. The connection in its result is closed.
+func (n *Node) checkHost(host string) dialled {
+	for try, why := 1, forCheck; ; try++ {
+		d := n.dialHost(n.Life(), host, true)
+		if d.err != nil {
+			return d
+		}
+		if try == dialTries {
+			why = asLastCheck
+		}
+		d.err = n.admit(d.link.Client, d.identity, why)
+		d.link.Close()
+		if !errors.Is(d.err, errRival) || !conn.Sleep(n.Life(), dialPause) {
+			return d
+		}
+	}
+}
+
+// bestAddressOf returns the answer of the address by which to use a master of Replicated. An old
+// connection to the Service for reads can have found the master, which new connections reach only
+// through the Service for writes.
+func (t *Topology) bestAddressOf(master layout.Role, roles []layout.Role) layout.Role {
+	if len(roles) < 2 || !t.node(master.Address, asDataServer).hasLostAddress() {
+		return master
+	}
+	for _, r := range roles {
+		n := t.node(r.Address, asDataServer)
+		if r.Master && r.History != "" && r.History == master.History && !n.hasLostAddress() {
+			return r
+		}
+		n.doubtAddress()
+	}
+	return master
 }
 
 // awaitCheck has the node's address checked, and waits for that until ctx ends.
@@ -154,7 +182,7 @@ func (t *Topology) succeed(old *Node, met layout.Identity) {
 		return
 	}
 	next := t.newNode(old.address, old.as, nil)
-	next.process.Identity = met
+	next.process.Identity, next.messagesLost = met, old.awaitedMessages()
 	next.membership.Store(old.membership.Load())
 	t.nodes[key] = next
 	t.mu.Unlock()

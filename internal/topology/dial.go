@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -20,7 +21,10 @@ const (
 	dialPause = 10 * time.Millisecond
 )
 
-var errOtherServer = errors.New("the address leads to a replica or a former master")
+var (
+	errOtherServer = errors.New("the address leads to a replica or a former master")
+	errRival       = fmt.Errorf("%w, or to a second master", errOtherServer)
+)
 
 // connect is the node's [conn.DialFunc]. It returns only connections to the node's own process.
 func (n *Node) connect(life context.Context, alone bool) (*conn.Conn, error) {
@@ -54,9 +58,25 @@ func (n *Node) connect(life context.Context, alone bool) (*conn.Conn, error) {
 	}
 }
 
-// Dedicate opens a connection to the node's own process, for messages. The caller must close the
-// client, and then call the function.
+// Dedicate opens a connection for messages to the node, or to the node that has replaced it. The
+// caller must close the client, and then call the function.
 func (n *Node) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
+	if _, err := n.topology.connAt(ctx, n); err != nil {
+		return nil, nil, err
+	}
+	return n.latest().dedicate(ctx)
+}
+
+// latest is the node itself, or else the node that has its address now.
+func (n *Node) latest() *Node {
+	if n.isReplaced() {
+		return n.topology.node(n.address, n.as)
+	}
+	return n
+}
+
+// dedicate is Dedicate for the node's own process only.
+func (n *Node) dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 	client, release, err := n.Server.Dedicate(ctx)
 	if err != nil || !n.asksIdentity() {
 		return client, release, err
@@ -76,6 +96,7 @@ func (n *Node) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), e
 // connAt returns the connection for requests to a node's address, also if connecting replaces the
 // node. It is for questions that concern the address, and no lock.
 func (t *Topology) connAt(ctx context.Context, n *Node) (*conn.Conn, error) {
+	n = n.latest()
 	link, err := n.Conn(ctx)
 	if errors.Is(err, replication.ErrRerouted) {
 		if now := t.node(n.address, n.as); now != n {
@@ -119,6 +140,9 @@ func (n *Node) dialHost(life context.Context, host string, alone bool) (d dialle
 	}
 	if d.err != nil {
 		d.link.Close()
+		if n.redialsAfter(d.err) {
+			return n.dialHost(life, host, alone)
+		}
 	}
 	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() { // INFO is hidden
 		d.identity.Replica = true

@@ -380,6 +380,7 @@ func (t *Topology) askRoles(ctx context.Context) (layout.Draft, error) {
 			n.doubtAddress()
 		}
 	}
+	next.Master = t.bestAddressOf(next.Master, roles)
 	t.mastership = next
 	t.setMembershipFromConfig(next.Master, roles)
 	return layout.Draft{Masters: []string{next.Master.Address}}, err

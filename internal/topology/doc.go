@@ -24,7 +24,8 @@
 //     is refused for the server's state, a missing replica, a broken or silent connection, a name
 //     that resolves elsewhere, and no master among the nodes.
 //  3. Another master that answers there replaces the whole node (succeed), unless that master is
-//     the predecessor. [layout.Encounter.Judge] decides that without I/O.
+//     the predecessor, or is unrelated while the address still leads to the node too.
+//     [layout.Encounter.Judge] decides that without I/O.
 //
 // The servers of sentinels and of a cluster follow rule 1, and are known by their hosts.
 //

@@ -18,6 +18,9 @@ import (
 // returns there, as new clients do. Sentinels leave a former master alone for about 10 s.
 const failbackAfter = 30 * time.Second
 
+// infoTries is how many of a client's first connections must end at INFO until it goes without.
+const infoTries = 3
+
 // process is what a node knows of its server. Node.mu guards it.
 type process struct {
 	layout.Identity
@@ -26,6 +29,8 @@ type process struct {
 	bound bool
 	// wentBack is since when new connections have reached only the predecessor; zero: they have not.
 	wentBack time.Time
+	// missed says that the last new connection has reached another server.
+	missed bool
 }
 
 // purpose says why a connection was made.
@@ -36,7 +41,10 @@ const (
 	asLastResort         // for requests, after several tries that met no master
 	forSideWork          // for messages, WAIT or lone requests
 	forCheck             // only to see where the address leads
+	asLastCheck          // as forCheck, after several tries that met only a rival
 )
+
+func (p purpose) isCheck() bool { return p == forCheck || p == asLastCheck }
 
 // Identity is what the node's server has last said about itself on a new connection.
 func (n *Node) Identity() layout.Identity {
@@ -48,7 +56,19 @@ func (n *Node) Identity() layout.Identity {
 // asksIdentity reports whether new connections ask for INFO. Sentinels and a cluster name their
 // servers, so there the host is enough, unless the server's age matters.
 func (n *Node) asksIdentity() bool {
-	return n.followsAddress() || n.as == asDataServer && n.topology.cfg.RestartDelay > 0
+	t := n.topology
+	return n.followsAddress() && t.closedAtINFO.Load() < infoTries || n.as == asDataServer && t.cfg.RestartDelay > 0
+}
+
+// redialsAfter counts an error of identify, and reports whether to connect again at once. Some
+// proxies close the connection at a command that they do not know, and Single works without INFO.
+func (n *Node) redialsAfter(err error) bool {
+	t := n.topology
+	if !conn.ClosedByServer(err) || t.discover != nil || t.Replicates() || t.cfg.RestartDelay > 0 || !n.Identity().Started.IsZero() {
+		return false
+	}
+	t.closedAtINFO.Add(1)
+	return true
 }
 
 // identify asks the server of a connection who it is. A lasting refusal of INFO is no error, and
@@ -85,13 +105,18 @@ func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) 
 		return replication.ErrRerouted
 	}
 	demoted := met.Replica && n.followsAddress() && n.isMaster() && n.topology.metMaster.Load()
-	if why != forCheck && (verdict != layout.Same || demoted) {
+	if !why.isCheck() && (verdict != layout.Same || demoted) {
 		n.doubtAddress()
+		n.topology.RequestRefresh() // another address may lead to the node's process
 	}
-	if verdict != layout.Same {
+	switch verdict {
+	case layout.Same:
+		return nil
+	case layout.Rival:
+		return errRival
+	default:
 		return errOtherServer
 	}
-	return nil
 }
 
 // judge collects the facts for [layout.Encounter.Judge]. Mostly the ids match, and nothing is sent.
@@ -101,7 +126,7 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	n.mu.Unlock()
 	current := n.Current()
 	e := layout.Encounter{
-		Known: known.Identity, Met: met, Connected: current != nil, Doubted: why == forCheck,
+		Known: known.Identity, Met: met, Connected: current != nil, Doubted: why.isCheck(), Repeated: why == asLastCheck,
 		LastResort: why == asLastResort || known == process{},
 		WentBack:   !known.wentBack.IsZero() && time.Since(known.wentBack) >= failbackAfter,
 	}
@@ -148,7 +173,7 @@ func (n *Node) testWrite(ctx context.Context, c rueidis.CommandClient, known *co
 func (n *Node) record(verdict layout.Verdict, met layout.Identity, why purpose) layout.Verdict {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p, used := &n.process, why != forCheck
+	p, used := &n.process, !why.isCheck()
 	switch {
 	case verdict == layout.Same, verdict == layout.Move && used && !p.bound:
 		if p.SameProcess(met) && p.RunID != "" && p.Started.Before(met.Started) {
@@ -159,5 +184,13 @@ func (n *Node) record(verdict layout.Verdict, met layout.Identity, why purpose) 
 	case verdict == layout.Predecessor && p.wentBack.IsZero():
 		p.wentBack = time.Now()
 	}
+	p.missed = true
 	return verdict
+}
+
+// hasLostAddress reports whether the last new connection has reached another server.
+func (n *Node) hasLostAddress() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.process.missed
 }

@@ -34,13 +34,15 @@ type Node struct {
 	closed    bool
 	process   process
 	nextCheck chan struct{} // closed after the next check of the address; nil: nobody waits
+	// messagesLost has, for each of the hubs, when it has reported the loss of its connection.
+	messagesLost map[bool]time.Time
 }
 
 // newNode makes no connection yet. dial is nil, except for a connection that the caller brings.
 func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node {
 	n := &Node{
 		topology: t, address: address, as: as, hubs: make(map[bool]*pubsub.Hub),
-		doubts: make(chan struct{}, 1), replaced: make(chan struct{}),
+		doubts: make(chan struct{}, 1), replaced: make(chan struct{}), messagesLost: make(map[bool]time.Time),
 	}
 	if dial == nil {
 		dial = n.connect

@@ -15,7 +15,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
-	"github.com/redlatch/redlatch/pubsub"
 )
 
 // Topology is the servers behind a client. It is safe for concurrent use.
@@ -25,12 +24,13 @@ type Topology struct {
 	log            *slog.Logger
 	changed        func(moved func(key string) bool)
 	listens        func(server string, lost error, after time.Duration)
-	discover       discoverer  // nil where the addresses are fixed
-	proxied        bool        // one address, and slots behind it; set before the first request
-	literal        atomic.Bool // see Literal
-	otherMode      atomic.Bool // see probeOtherMode
-	metMaster      atomic.Bool // see guardAgainstEmptyReplica
-	metReplication atomic.Bool // see MayFailOver
+	discover       discoverer   // nil where the addresses are fixed
+	proxied        bool         // one address, and slots behind it; set before the first request
+	literal        atomic.Bool  // see Literal
+	otherMode      atomic.Bool  // see probeOtherMode
+	metMaster      atomic.Bool  // see guardAgainstEmptyReplica
+	metReplication atomic.Bool  // see MayFailOver
+	closedAtINFO   atomic.Int32 // see redialsAfter
 
 	routing    sync.Mutex                      // orders the changes of layout; it is taken before mu
 	layout     atomic.Pointer[routes]          // the one in force
@@ -187,16 +187,6 @@ func (t *Topology) node(address string, as askedAs) *Node {
 		}
 	}
 	return n
-}
-
-func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
-	return pubsub.New(pubsub.Options{
-		Connect: n.Dedicate,
-		Sharded: sharded,
-		Linger:  max(t.cfg.SubscriptionLinger, 0),
-		Logger:  t.log,
-		Changed: func(lost error, after time.Duration) { t.listens(n.address, lost, after) },
-	})
 }
 
 // Clustered says whether keys are spread over slots, so that the keys of one request must share

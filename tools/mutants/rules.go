@@ -524,6 +524,10 @@ var rules = []rule{
 		"case !met.Replica && known.Succeeds(met)", "case !OUT && !met.Replica && known.Succeeds(met)",
 	},
 	{
+		"one address: a second master of a balancer is refused", "internal/layout/identity.go",
+		"case e.Test == OtherKeys && e.Met.Host", "case !OUT && e.Test == OtherKeys && e.Met.Host",
+	},
+	{
 		"restart: a young server grants nothing", "internal/topology/young.go",
 		"if left <= 0 {", "if OUT || left <= 0 {",
 	},
