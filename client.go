@@ -66,8 +66,8 @@ func WithRedis(r rueidis.Client) Option {
 
 // Open connects to Redis and checks that locks can work there: address, password and permission to
 // run scripts. If a server closes a connection, as in a failover, Open starts over once. If
-// anything else is wrong it fails at once, and leaves nothing behind. A replica at the address of
-// config.Single is only logged, because locks can be inspected there. ctx governs the opening only,
+// anything else is wrong it fails at once, and leaves nothing behind. A replica at the configured
+// address is only logged, because locks can be inspected there. ctx governs the opening only,
 // together with config.Config.ConnectTimeout. With config.Config.LazyOpen it checks the
 // configuration only, and connects in the background.
 //

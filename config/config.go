@@ -20,7 +20,7 @@ import (
 // field of another struct, so do not print such a struct with %+v.
 type Config struct {
 	// Servers says where Redis is. It has no default, and zero is an error. See Single, Cluster,
-	// Sentinel, MasterSlave and Replicated.
+	// Sentinel, Primary, MasterSlave and Replicated.
 	Servers Servers
 
 	// Username and Password log in with AUTH on every connection. Both empty, the default: no AUTH

@@ -49,6 +49,7 @@ var wrongArguments = map[string]string{
 	"run --tls-ca /none job -- ls":              "--tls-ca can't be read",
 	"run --tls-ca EMPTY job -- ls":              "has no certificate",
 	"run --redis a:1,b:2 j -- ls":               "--redis names 2 servers; add --cluster or --sentinel NAME",
+	"ls --primary --redis a:1,b:2":              "--primary takes only the address",
 	"run --redis a:1 --redis b:2 j -- ls":       "--redis names 2 servers",
 	"run --redis redis://:1,2@h j -- ls":        "--redis has a comma in an address; write %2C",
 	"run --kind x job -- ls":                    "the kinds are: plain, fair, read, write, fenced",

@@ -206,6 +206,8 @@ func (c *connection) fromFlags() (config.Config, error) {
 		cfg.Servers = config.Sentinel(c.sentinel, addresses...)
 	case c.cluster:
 		cfg.Servers = config.Cluster(addresses...)
+	case len(addresses) > 1 && c.primary:
+		return config.Config{}, usagef("--redis names %d servers; --primary takes only the address that leads to the master", len(addresses))
 	case len(addresses) > 1:
 		return config.Config{}, usagef("--redis names %d servers; add --cluster or --sentinel NAME, "+
 			"or use --config FILE for other topologies", len(addresses))

@@ -38,3 +38,12 @@ func TestPrimaryFlag_IsRefusedForOtherTopologies(t *testing.T) {
 		require.Contains(t, stderr, "--primary is for one address")
 	}
 }
+
+func TestPrimaryFlag_DoctorAdvisesNoReplicaForAReplica(t *testing.T) {
+	t.Parallel()
+	replica := redistest.StartReplicated(t, 1, redistest.Steady()).Replicas()[0]
+	code, stdout, _ := here(t, "doctor", "--no-trial", "--primary", "--redis", replica.URL())
+	require.Equal(t, exitFaulty, code)
+	require.Contains(t, stdout, "replica of")
+	require.NotContains(t, stdout, "Add a replica")
+}

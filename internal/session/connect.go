@@ -41,9 +41,10 @@ func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topolog
 	return servers, nil
 }
 
-// warnOfReplicas logs if config.Single describes a server that takes part in replication.
+// warnOfReplicas logs if the configured master is a replica, or if config.Single ignores a replica.
 func (s *Session) warnOfReplicas(servers *topology.Topology) {
-	if s.Config.Servers.Mode() != config.ModeSingle {
+	mode := s.Config.Servers.Mode()
+	if mode != config.ModeSingle && mode != config.ModeMasterSlave {
 		return
 	}
 	server := servers.Master("")
@@ -51,7 +52,7 @@ func (s *Session) warnOfReplicas(servers *topology.Topology) {
 	case id.Replica:
 		s.Log.Warn("the server is a replica and grants no lock; use config.Primary with the address of its master",
 			"server", server.Address())
-	case id.Replicas > 0:
+	case id.Replicas > 0 && mode == config.ModeSingle:
 		s.Log.Warn("the server has a replica, and config.Single waits for none, so a failover can lose a lock; "+
 			"use config.Sentinel or config.Primary", "server", server.Address(), "replicas", id.Replicas)
 	}

@@ -333,6 +333,8 @@ func TestOneAddress_OpenWarnsOfReplicationOnlyWithSingle(t *testing.T) {
 	}
 	behindOneAddress(t, "Single", 1, func(f *fronted) {
 		require.Equal(f, 1, warnings(f, "the server has a replica"))
+	})
+	behindOneAddress(t, "Single Primary", 1, func(f *fronted) {
 		f.front.LeadTo(f.servers.Replicas()[0].Addr())
 		require.Equal(f, 1, warnings(f, "the server is a replica"))
 	})

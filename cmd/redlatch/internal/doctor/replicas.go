@@ -13,12 +13,14 @@ const silentReplica = 2
 
 func checkReplicas(v vitals) (Finding, bool) {
 	replicas := layout.ReadReplication(string(v.Info)).Replicas
+	if _, isReplica := v.ReplicaOf(); isReplica { // checkVersion reports that
+		return Finding{}, false
+	}
 	if !v.replicated {
-		_, isReplica := v.ReplicaOf() // checkVersion reports that
 		return Finding{
 			Level: Warning, Text: "The master has a replica, but is configured as a single server. Locks wait for no replica, so a failover can lose them.",
 			Advice: "Use the sentinels if there are any. Otherwise use config.Primary in Go, and --primary with this tool.",
-		}, len(replicas) > 0 && !isReplica
+		}, len(replicas) > 0
 	}
 	if len(replicas) == 0 {
 		return Finding{
