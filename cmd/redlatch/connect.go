@@ -292,7 +292,7 @@ func (c *connection) password() (string, error) {
 }
 
 // flagOf has the flags for the fields of config.Config.
-var flagOf = map[string]string{
+var flagOf = map[string]string{ //nolint:gosec // names of flags, and no secrets
 	"Servers": "--redis", "Username": "--username", "Password": "--password-file or " + envPassword, "TLS": "--tls-ca", "OwnerLabel": "--label",
 	"LockWatchdogTimeout": "--watchdog-timeout", "Database": "the database of --redis or --database",
 	"SentinelUsername": "the user in --redis", "SentinelPassword": "the password in --redis",

@@ -141,7 +141,8 @@ func TestServerThatRefusesToTellOfItsReplicasIsAskedAgainOnlyWhenThatCanPass(t *
 					if !redistest.Sends(c.command)(cmd) {
 						return redistest.Pass()
 					}
-					if asked <- cmd; redistest.Sends("INFO", "server")(cmd) {
+					asked <- cmd
+					if redistest.Sends("INFO", "server")(cmd) {
 						connections.Add(1)
 					}
 					return redistest.AnswerError(c.words)

@@ -16,7 +16,8 @@ func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
 	changed := func(lost error, after time.Duration) {
 		inherited = time.Time{}
 		n.mu.Lock()
-		if delete(n.messagesLost, sharded); lost != nil {
+		delete(n.messagesLost, sharded)
+		if lost != nil {
 			n.messagesLost[sharded] = time.Now()
 		}
 		n.mu.Unlock()

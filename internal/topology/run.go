@@ -140,7 +140,8 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 	if demoted && named.followsAddress() {
 		brief, cancel := context.WithDeadline(ctx, troubled.Add(t.cfg.Timeout/2))
 		defer cancel()
-		if named.awaitCheck(brief); t.Master(key) != named {
+		named.awaitCheck(brief)
+		if t.Master(key) != named {
 			return ctx.Err() == nil
 		}
 	}

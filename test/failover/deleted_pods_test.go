@@ -74,7 +74,7 @@ func TestDeletedPods_DoNotDelayTheFirstLock(t *testing.T) {
 func TestDeletedPods_AreBlamedOnlyIfAResetWouldHelp(t *testing.T) {
 	t.Parallel()
 	for _, helps := range []bool{true, false} {
-		virtually(t, fmt.Sprint(helps), func(t *testing.T) {
+		virtually(t, fmt.Sprint("helps=", helps), func(t *testing.T) {
 			w := newWatched(t, 2)
 			for range 4 {
 				w.remember(0, 1, 2)

@@ -224,8 +224,8 @@ func TestOneAddress_DistantReplicaIsNotMissing(t *testing.T) {
 	t.Parallel()
 	behindOneAddress(t, modesThatWait, 2, func(f *fronted) {
 		f.open()
-		for _, delay := range []time.Duration{300, 0, 300, 300, 0, 300} {
-			f.servers.Replicas()[1].DelayAcks(delay * time.Millisecond)
+		for _, ms := range []int{300, 0, 300, 300, 0, 300} {
+			f.servers.Replicas()[1].DelayAcks(time.Duration(ms) * time.Millisecond)
 			hold, err := f.Lock().TryLock(f.Context())
 			require.NoError(f, err)
 			f.Release(hold)

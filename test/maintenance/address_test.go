@@ -57,7 +57,7 @@ func behindHAProxy(setUp func(*site)) func(*site) {
 		log, err := os.Create(filepath.Join(s.dir, "haproxy.log"))
 		require.NoError(s.t, err)
 		defer log.Close()
-		cmd := exec.Command("haproxy", "-db", "-n", "400", "-f", file) //nolint:noctx // it must outlive the clients
+		cmd := exec.Command("haproxy", "-db", "-n", "400", "-f", file) // without a context, because HAProxy must outlive the clients
 		cmd.Stdout, cmd.Stderr = log, log
 		require.NoError(s.t, cmd.Start())
 		s.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })

@@ -54,7 +54,8 @@ func TestGate_LosesUpdatesWithCountedTokens(t *testing.T) {
 
 func simulateGate(seed uint64, clockTokens bool, losses ...string) outcome {
 	s := newSimulation(seed)
-	defer followSeed(seed)()
+	restore := followSeed(seed)
+	defer restore()
 	s.ownClocks, s.names = true, []string{gatedLock}
 	servers := s.open(gatedLock)
 	s.peaceful, s.planned = false, false
@@ -69,7 +70,7 @@ func simulateGate(seed uint64, clockTokens bool, losses ...string) outcome {
 	var counter gated.Counter
 	part := repeats(func(w *worker, ctx context.Context) { w.updateBehindGate(ctx, &counter) })
 	for range 3 {
-		s.troupe(servers, part, part)
+		s.troupe(servers, part, part) //nolint:gocritic // two workers, so that the lock is also handed off
 	}
 	// The clocks drift apart, but by less than a failover takes: ClockTokens needs that. A slot moves
 	// in no time, so none moves here.

@@ -51,7 +51,8 @@ func (p progress) add(e events.Event) {
 		if e.Action != events.Pass && e.Action != events.Fail {
 			return
 		}
-		if p.ended[name]++; p.ended[name]%testsPerLine == 0 {
+		p.ended[name]++
+		if p.ended[name]%testsPerLine == 0 {
 			fmt.Fprintf(p.out, "      %s: %d tests so far\n", name, p.ended[name])
 		}
 	case e.Action == events.Output:

@@ -20,7 +20,8 @@ import (
 func OnVirtualClock() bool { return time.Now().Year() < 2020 }
 
 // Announce tells lock clients how to connect to an address in memory. Package fixture sets it: the
-// package that connects has tests that import this one.
+// package that connects has tests that import this one. A test with a lock client and a server in
+// memory must import fixture, or the client dials the made-up address in the real network.
 var Announce = func(string, func(context.Context) (net.Conn, error)) {}
 
 // memoryNet begins each address in memory. The range is for documentation, so no real server has
