@@ -44,6 +44,6 @@ func TestPrimaryFlag_DoctorAdvisesNoReplicaForAReplica(t *testing.T) {
 	replica := redistest.StartReplicated(t, 1, redistest.Steady()).Replicas()[0]
 	code, stdout, _ := here(t, "doctor", "--no-trial", "--primary", "--redis", replica.URL())
 	require.Equal(t, exitFaulty, code)
-	require.Contains(t, stdout, "replica of")
+	require.Contains(t, stdout, "is a replica")
 	require.NotContains(t, stdout, "Add a replica")
 }
