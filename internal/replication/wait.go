@@ -268,6 +268,9 @@ func (m *Master) askInfo(p plan) rueidis.RedisResult {
 // listReplicas asks for the list of replicas when that is unknown, or was asked long ago. Where a
 // number is demanded, INFO can travel with the next batch.
 func (m *Master) listReplicas() error {
+	if m.NeedsNoWait() { // Survey has found that out while the batch was queued
+		return nil
+	}
 	if until := m.sender.listUntil; time.Now().Before(until) || m.tracker.demanded > 0 && !until.IsZero() {
 		return nil
 	}
