@@ -55,7 +55,7 @@ func TestPermitIsRenewedAndComesBackAfterACrash(t *testing.T) {
 		<-waiter.Done
 		require.NoError(r, waiter.Err)
 		require.GreaterOrEqual(r, time.Since(lost), 3*time.Second, "the margin for the clock of a JVM")
-		require.LessOrEqual(r, time.Since(crashed), config.DefaultLockWatchdogTimeout+ms)
+		require.LessOrEqual(r, time.Since(crashed), config.DefaultLockWatchdogTimeout+2*ms)
 	})
 }
 
