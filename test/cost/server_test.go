@@ -40,7 +40,7 @@ func callsOf(t *testing.T, server *redistest.Server, do func()) (calls int64) {
 	server.ResetStats(t)
 	do()
 	for name, count := range server.CommandStats(t) {
-		if name != "evalsha" && name != "eval" && name != "hello" && name != "ping" {
+		if name != "evalsha" && name != "eval" && name != "hello" && name != "info" && name != "ping" {
 			calls += count
 		}
 	}
