@@ -158,6 +158,9 @@ func (s *suite) sendsNothing(f func()) {
 		delete(sent, "wait")
 		delete(sent, "info") // before these, if the replicas were counted some seconds ago
 	}
+	if sent["info"] <= 2 { // the second connection asks whom it has reached
+		delete(sent, "info")
+	}
 	s.Empty(sent, "commands were sent")
 }
 

@@ -78,7 +78,6 @@ var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, fu
 	p := s.process()
 	s.Release(s.Take(s.lock(p))) // the server has both scripts now
 	var stats map[string]int64
-	var asked int64
 	s.Until(func() bool { // on the real clock, the counting can begin between a SET and its WAIT
 		fixture.AwaitGrace()
 		stats = s.sends(func() {
@@ -87,17 +86,17 @@ var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, fu
 			s.NoError(hold.Unlock(context.Background()))
 		})
 		s.EqualValues(2, stats["evalsha"])
-		asked = stats["set"] // a moment after a release its client asks whether a replica has it, with a SET and a WAIT
+		asked := stats["set"] // a moment after a release its client asks whether a replica has it, with a SET and a WAIT
 		if s.wiring.Shared {
 			asked-- // a reader's own
 		}
 		if s.wiring.Topology.virtual {
 			s.Equal(s.acknowledgements(), stats["wait"], "one WAIT for the acquisition, and none for the release")
 		}
-		return stats["wait"] <= s.acknowledgements()+asked
+		// A count can also meet the INFO of the second connection, which is made in the background.
+		return stats["wait"] <= s.acknowledgements()+asked && stats["info"] <= s.acknowledgements()*(1+asked)
 	}, "replicas are to acknowledge the acquisition, and nothing else")
 	s.GreaterOrEqual(stats["wait"], s.acknowledgements())
-	s.LessOrEqual(stats["info"], s.acknowledgements()*(1+asked))
 	for _, name := range []string{"eval", "script|load", "subscribe", "ssubscribe", "unsubscribe", "multi"} {
 		s.Zero(stats[name], name)
 	}
