@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
 func multiTopics() []topic {
@@ -73,16 +75,20 @@ func leasesMembers(t *testing.T, p pair) {
 		release(t, p.first)
 	}
 
-	// While a member is waited for, the others have twice the wait limit at most.
+	// While a member is waited for, the others have twice the wait limit at most. Go gives them back
+	// after a few milliseconds, so polling for the key can miss the lease.
 	acquire(t, p.second)
+	monitor := p.masterOf("a").Monitor(t)
 	acquired := make(chan error, 1)
 	ctx := bounded(t)
 	go func() {
 		_, err := p.first.tryLock(ctx, patience, lease)
 		acquired <- err
 	}()
-	var first time.Duration
-	require.Eventually(t, func() bool { first = ttl("a"); return first > 0 }, patience, lookEvery)
+	leased := monitor.Await(t, func(c redistest.Command) bool { return c.Name() == "PEXPIRE" && c.Args[1] == "a" })
+	first, err := time.ParseDuration(leased.Args[2] + "ms")
+	require.NoError(t, err)
+	require.Positive(t, first)
 	require.LessOrEqual(t, first, 2*patience)
 	release(t, p.second)
 	require.NoError(t, <-acquired)
