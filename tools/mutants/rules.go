@@ -30,9 +30,10 @@ var guards = map[string]struct{ folder, test string }{
 	"hand-offs in a row are limited":                              {"internal/engine", "TestHandOffsInARowAreLimited"},
 	"a release is repeated on a new master that does not have it": {"test/failover", "TestReleaseMissingOnNewMasterIsRepeated"},
 
-	"one address: a grant waits for a missing replica": {"test/failover", "TestOneAddress_NothingCountsAtAnOldMasterThatGoesOn"},
-	"one address: WAIT shows a silent replica":         {"test/failover", "TestOneAddress_SilentReplicaOfTwoPausesGrantsOnce"},
-	"one address: the predecessor is refused":          {"test/failover", "TestOneAddress_AllConnectionsReachOneOfTwoMasters"},
+	"one address: a grant waits for a missing replica":      {"test/failover", "TestOneAddress_NothingCountsAtAnOldMasterThatGoesOn"},
+	"one address: WAIT shows a silent replica":              {"test/failover", "TestOneAddress_SilentReplicaOfTwoPausesGrantsOnce"},
+	"one address: the predecessor is refused":               {"test/failover", "TestOneAddress_PredecessorIsTakenOnlyWhenTheAddressStaysThere"},
+	"one address: a second master of a balancer is refused": {"test/failover", "TestOneAddress_UnrelatedMasterIsTakenOnlyIfTheAddressLeadsNowhereElse"},
 
 	"restart: a young server grants nothing": {"test/failover", "TestRestartDelay_KeepsEachKindFromAYoungServer"},
 
