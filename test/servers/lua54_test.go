@@ -189,4 +189,7 @@ func rareScriptsOfCounters(t *testing.T, server *redistest.Endpoint) {
 	id := strings.Repeat("a", lua.PermitIDLength)
 	must(lua.Run(t.Context(), conn, lua.PermitsAcquire(k, id, time.Minute, time.Now(), lua.Reservation{}, publish)))
 	require.Equal(t, []bool{true}, must(lua.Run(t.Context(), conn, lua.PermitsRenew(k, []string{id}, hour, time.Now()))))
+	left := must(lua.Run(t.Context(), conn, lua.PermitsCheck(k, []string{id, strings.Repeat("b", lua.PermitIDLength)}, time.Now())))
+	require.InDelta(t, hour, left[0], float64(time.Minute))
+	require.Zero(t, left[1])
 }
