@@ -2,6 +2,7 @@ package lua
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -50,6 +51,17 @@ type Released struct {
 // ReleaseAll frees plain locks of one owner (wire-protocol.md §10). keys has three for each lock:
 // its hash, its channel, and the request's latch. publish and strict are as in [Remaining].
 func ReleaseAll(keys []string, owner, publish string, strict bool) Call[[]Released] {
+	var withLines []string
+	for lock := range slices.Chunk(keys, 3) {
+		withLines = append(withLines, lock...)
+		withLines = append(withLines, lock[0]) // stands for no line
+	}
+	return ReleaseAllWithLines(withLines, owner, publish, strict)
+}
+
+// ReleaseAllWithLines is [ReleaseAll] with a fourth key for each lock, its [LineKey]. Receivers is
+// 0 if the message has reached only Redlatch clients that no longer wait for the lock.
+func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call[[]Released] {
 	args := []string{owner, "0", "1", publish, flag(strict)}
 	if publish == "PUBLISH" && strict { // the script's defaults
 		args = args[:1]
@@ -59,8 +71,8 @@ func ReleaseAll(keys []string, owner, publish string, strict bool) Call[[]Releas
 		if err != nil {
 			return nil, err
 		}
-		if len(replies) != len(keys)/3 {
-			return nil, fmt.Errorf("the server gave %d answers for the release of %d locks", len(replies), len(keys)/3)
+		if len(replies) != len(keys)/4 {
+			return nil, fmt.Errorf("the server gave %d answers for the release of %d locks", len(replies), len(keys)/4)
 		}
 		all := make([]Released, len(replies))
 		for i, one := range replies {

@@ -186,3 +186,25 @@ func TestReleaseAllDoesToEachLockWhatItsOwnReleaseWould(t *testing.T) {
 		}
 	})
 }
+
+// The fixtures listen for releases, as Java does. Only with PUBLISH they hear the line, too.
+func TestReleaseAllCountsOnlyListenersThatMayWait(t *testing.T) {
+	forEachSetting(t, func(t *testing.T, conn rueidis.Client, in setting) {
+		all := threeLocks(t, conn, in.publish, 0)
+		var keys []string
+		for _, s := range all {
+			s.set(t, hadOnce)
+			keys = append(keys, s.lock, s.channel, s.latch, lua.LineKey(s.lock, ""))
+		}
+		const notes = "notes 0 0 0 0 0 1 0 0 0 0 0 0"
+		all[1].do(t, "ZADD", lua.LineKey(all[1].lock, ""), "0", notes)
+		all[2].do(t, "ZADD", lua.LineKey(all[2].lock, ""), "0", notes, "5", "5 client:plain w 0 0 0 0")
+		got, err := lua.Run(t.Context(), conn, lua.ReleaseAllWithLines(keys, own, in.publish, true))
+		require.NoError(t, err)
+		likeJava := in.publish == "SPUBLISH"
+		for i, counted := range []bool{likeJava, likeJava, true} {
+			require.True(t, got[i].Freed)
+			require.Equal(t, counted, got[i].Receivers > 0, "lock %d", i)
+		}
+	})
+}

@@ -48,7 +48,7 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.Reenter("lock", "latch", "owner", d, 7, true)),
 		untyped(lua.ReleaseTo(nil, "lock", "channel", "latch", left)),
 		untyped(lua.AcquireAll([]string{"lock", "latch", "line", "channel"}, "owner", d, true, "publish")),
-		untyped(lua.ReleaseAll([]string{"lock", "channel", "latch"}, "owner", "publish", true)),
+		untyped(lua.ReleaseAllWithLines([]string{"lock", "channel", "latch", "line"}, "owner", "publish", true)),
 		untyped(lua.Settle("lock", "latch", "owner", d)),
 		untyped(lua.ForceRelease("lock", "channel", 7, "publish", true)),
 		untyped(lua.Renew(one, lua.Fields{Prefix: "prefix", Rests: "rest"}, d, true)),

@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -281,7 +282,11 @@ func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []m
 // askNext is ask with a lease that suffices until all members are held, also if the patience has to
 // double before.
 func (a *acquisition) askNext(i int, wait time.Duration) answer {
+	cutOff := a.cutOff()
 	got := a.ask(newMemberContext(a.caller), i, wait, a.firstLease(2*a.patience))
+	if errors.Is(cutOff, errWaitOver) && a.over() && fault.Unanswered(got.err) {
+		got.err = atMember(i, cutOff) // the member does not know that other owners have used up the wait
+	}
 	a.terms.Waited = 0 // only the first member's events count it
 	if got.panicked != nil {
 		a.panicked = got.panicked

@@ -13,8 +13,8 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/lifetime"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -56,8 +56,9 @@ type allAcquisition struct {
 }
 
 // AcquireAll takes locks for one owner by one script: all of them, or none. A call that may wait
-// tries again for a moment, while it holds nothing. If the script does not apply, or that moment is
-// over, the error is ErrInTurn. Any other error ends the call, and is about the lock at the index.
+// polls for up to pollFor, while it holds nothing. The error is ErrInTurn if the script does not
+// apply, or if the call has no locks yet and has time left. Any other error ends the call, and is
+// about the lock at the index.
 //
 // terms.Fresh says that the caller has made the owner for this call. The holds' contexts do not end
 // with ctx. All else is as in Acquire.
@@ -102,7 +103,7 @@ func (e *Engine) isOpen() bool {
 // fitOneScript says whether these are plain locks of this client, whose keys one script can see.
 func (e *Engine) fitOneScript(locks []*Lock) bool {
 	servers := e.session.Servers
-	if len(locks) < 2 || len(locks) > MostAtOnce || servers.Literal() {
+	if len(locks) < 2 || len(locks) > MostAtOnce {
 		return false
 	}
 	clustered := servers.Clustered()
@@ -111,9 +112,7 @@ func (e *Engine) fitOneScript(locks []*Lock) bool {
 			return false
 		}
 	}
-	// A proxy that splits keys would write all locks to the server of the first one, where their
-	// other users do not look. It has no one replication id to show, although it may have a run id.
-	return !servers.MayRouteByFirstKey() || servers.Master(locks[0].Key).Identity().History != ""
+	return servers.AllowsMultiLockScript(locks[0].Key)
 }
 
 // admit registers the call with its owner's holdings. If it returns true, finish must follow.
@@ -139,52 +138,52 @@ func (a *allAcquisition) finish() {
 	for _, h := range a.holdings {
 		e.unrefHoldingLocked(h)
 	}
-	if a.awaited != nil {
-		e.polling--
-	}
+	e.pollers.remove(a)
 	e.session.FinishLocked()
 }
 
-// run makes the attempts.
+// run polls until the locks are granted, or until the call must end or go on in turn.
 func (a *allAcquisition) run() error {
-	for {
-		switch err := a.attempt(); {
-		case err == nil, errors.Is(err, ErrInTurn):
-			return err
-		case !errors.Is(err, errBusy):
-			return a.afterFailure(err)
-		case a.terms.Wait == 0:
-			return fault.ErrNotAcquired
-		case a.pause():
-		case a.caller.Err() != nil:
-			return a.engine.session.EndOf(a.caller)
-		case a.waiting.Err() != nil:
-			return fault.ErrNotAcquired
-		default:
-			return ErrInTurn
+	err := a.attempt()
+	for errors.Is(err, errBusy) && a.terms.Wait != 0 {
+		if !a.awaitNextPoll() {
+			break
 		}
+		err = a.attempt()
+	}
+	switch {
+	case err == nil, errors.Is(err, ErrInTurn):
+		return err
+	case a.continuesInTurn(err):
+		return ErrInTurn
+	case errors.Is(err, errBusy):
+		return a.endOfWait()
+	default:
+		return a.fail(err)
 	}
 }
 
-// pause follows a refusal. It returns false if there is no time for another attempt.
-func (a *allAcquisition) pause() (again bool) {
+// awaitNextPoll sleeps after a refusal. It returns false if the call must stop polling.
+func (a *allAcquisition) awaitNextPoll() bool {
 	e := a.engine
 	if a.awaited == nil {
 		a.awaited = a.locks[a.obstacle]
 		a.limit.GiveWay()
-		e.mu.Lock()
-		e.polling++
-		e.mu.Unlock()
 	}
-	waited, budget := e.now()-a.began, pollFor
+	waited := e.now() - a.began
+	budget := pollFor
 	if end, limited := a.waiting.Deadline(); limited {
 		budget = min(budget, (waited+time.Until(end))/4)
 	}
 	mean := max(a.roundTrip, shortestPause, waited/16)
 	d := mean/2 + rand.N(mean) // callers that were refused together must not come back together
-	if end, limited := a.waiting.Deadline(); limited && time.Until(end) < a.roundTrip {
-		d = time.Until(end) + pollFor // no further reply would come in time, so this refusal stands
-	} else if waited+d+a.roundTrip > budget {
+	if waited+d+a.roundTrip > budget {
+		return false
+	}
+	e.mu.Lock()
+	admitted := e.pollers.add(a, a.locks[a.obstacle].Key)
+	e.mu.Unlock()
+	if !admitted {
 		return false
 	}
 	timer := time.NewTimer(d)
@@ -198,35 +197,38 @@ func (a *allAcquisition) pause() (again bool) {
 	return false
 }
 
-// afterFailure leaves further tries to Acquire, if a single lock's call would make one now. That
-// is also so if the server may have refused only this script.
-func (a *allAcquisition) afterFailure(err error) error {
-	s, refusal := a.engine.session, reply.Of(err)
-	switch failures := s.NewFailures(); {
-	case a.waiting.Err() != nil:
-	case refusal.KeysRefused(), refusal.Kind == reply.Forbidden, fault.ConnectionBroke(err):
-		return ErrInTurn
-	case a.terms.Wait != 0 && failures.Pause(a.waiting, err, nil, s.Shut(session.NewCall)):
-		return ErrInTurn
-	case s.Refuses(session.NewCall) && !errors.Is(err, fault.ErrClosed): // a drain lets a nested call go on
-		return ErrInTurn
+// continuesInTurn reports whether Acquire takes over after the last attempt. Acquire has the rules
+// for retries, so a waiting call leaves every error to it. A single attempt is repeated only if its
+// error says nothing about the locks or the server's health.
+func (a *allAcquisition) continuesInTurn(err error) bool {
+	if a.waiting.Err() != nil {
+		return false
 	}
+	return a.terms.Wait != 0 || topology.RefusesScript(err) || fault.ConnectionBroke(err)
+}
+
+// endOfWait returns the error of a call that may wait no longer for another owner.
+func (a *allAcquisition) endOfWait() error {
+	if a.caller.Err() != nil {
+		return a.engine.session.EndOf(a.caller)
+	}
+	return fault.ErrNotAcquired
+}
+
+// fail returns the error of a call that ends with a failed request.
+func (a *allAcquisition) fail(err error) error {
 	moment := session.Within(&a.limit, session.Overrun) // see acquisition.cleanUp
 	defer moment.End()
 	for _, h := range a.holdings {
 		_ = a.engine.awaitSettled(moment, h)
 	}
-	if fault.FromServer(err) && a.waiting.Err() != nil {
-		end := fault.ErrNotAcquired // the wait limit
-		if a.caller.Err() != nil {
-			end = s.EndOf(a.caller)
-		}
-		if a.awaited != nil && a.limit.Err() != nil && a.roundTrip < wait.SlowAnswer {
-			return end // the refusal before this request still counts
-		}
-		err = fault.EndedBecauseOf(end, err)
+	if !fault.FromServer(err) || a.waiting.Err() == nil {
+		return fault.Describe(err)
 	}
-	return fault.Describe(err)
+	if a.awaited != nil && a.limit.Err() != nil && a.roundTrip < wait.SlowAnswer {
+		return a.endOfWait() // the refusal before this request still counts
+	}
+	return fault.EndedBecauseOf(a.endOfWait(), err)
 }
 
 // attempt sends at most one request. It has the request slots of all locks meanwhile.
@@ -324,7 +326,9 @@ func (a *allAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwan
 	call := lua.AcquireAll(keys, a.holdings[0].owner().String(), changes[0].lease, waits, publish)
 	grant, err = s.Commit(&a.limit, s.Timeouts.Grant, session.NewGrant, call)
 	switch {
-	case err != nil, grant.Singly:
+	case err != nil:
+		s.Servers.NoteMultiLockError(keys[0], err)
+	case grant.Singly:
 	case !grant.Acquired:
 		wait.ContentionOf(a.caller).Note()
 	case a.caller.Err() != nil:

@@ -42,7 +42,7 @@ type Engine struct {
 	watchdog  *session.Watchdog[*holding]
 	hashSlots schedule.Groups[uint16, *holding] // the watchdog's holdings by hash slot; nil without a cluster
 	held      int                               // live holds
-	polling   int                               // calls of AcquireAll that wait
+	pollers   pollers
 	java      besideJava
 	stopping  map[stoppingKey]int // holds that Close has cancelled, until their Unlock
 	usesNotes bool                // a hold has had a note
@@ -117,7 +117,7 @@ func (e *Engine) CheckHolds(of func(key string) bool) {
 // CountsLocked is part of session.Part.
 func (e *Engine) CountsLocked() session.Counts {
 	inDoubt := len(e.resolver.all)
-	return session.Counts{Holds: e.held, Waiters: e.waiters.WaitersLocked() + e.polling, InDoubt: inDoubt, Expiring: inDoubt - len(e.resolver.overdue)}
+	return session.Counts{Holds: e.held, Waiters: e.waiters.WaitersLocked() + e.pollers.len(), InDoubt: inDoubt, Expiring: inDoubt - len(e.resolver.overdue)}
 }
 
 // now is the session's time. All times in this package are of this kind.

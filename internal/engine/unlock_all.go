@@ -128,21 +128,22 @@ func (u *allUnlock) release() {
 
 // send runs the script, and fills in the results of the parts.
 func (u *allUnlock) send() (replies []lua.Released, err error) {
-	s, keys := u.engine.session, make([]string, 0, 3*len(u.parts))
+	s, keys := u.engine.session, make([]string, 0, 4*len(u.parts))
 	for i := range u.parts {
 		c := &u.parts[i].result.change
-		keys = append(keys, c.lock.Key, kinds.Channel(c.lock.Key), c.lock.requestKey(c.request))
+		keys = append(keys, c.lock.Key, kinds.Channel(c.lock.Key), c.lock.requestKey(c.request), lua.LineKey(c.lock.Key, ""))
 	}
 	first := &u.parts[0].result.change
-	call := lua.ReleaseAll(keys, first.holding.owner().String(), first.lock.publish(), u.engine.strict())
+	call := lua.ReleaseAllWithLines(keys, first.holding.owner().String(), first.lock.publish(), u.engine.strict())
 	var by *topology.Node
 	if replies, by, err = session.CallAndNode(&u.limit, s, s.Timeouts.Release, call); err != nil {
+		s.Servers.NoteMultiLockError(keys[0], err)
 		return nil, err
 	}
 	for i, reply := range replies {
 		result := &u.parts[i].result
 		if result.Release, result.by = reply.Release, by; reply.Receivers > 0 {
-			result.own = s.Servers.Subscribed(keys[3*i+1])
+			result.own = s.Servers.Subscribed(keys[4*i+1])
 		}
 	}
 	return replies, nil

@@ -118,6 +118,12 @@ func IsEndOfContext(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
+// Unanswered reports whether a caller's error is about a request whose time ran out before a reply.
+func Unanswered(err error) bool {
+	var failed *unavailable
+	return errors.As(err, &failed) && IsEndOfContext(failed.err)
+}
+
 // UseAnotherName is what to do about a name under which there is a lock of another kind.
 const UseAnotherName = "the name is in use by a lock of another kind; choose another name"
 

@@ -19,6 +19,7 @@ type Node struct {
 	address      string
 	as           askedAs
 	Writes       *replication.Master
+	multiLocks   multiLockSupport
 	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
 	doubts       chan struct{}              // capacity one: the address may lead to another server

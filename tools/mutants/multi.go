@@ -46,8 +46,8 @@ var multiRules = []rule{
 		"if waited+d+a.roundTrip > budget {", "if !OUT && waited+d+a.roundTrip > budget {",
 	},
 	{
-		"at once: no script spans the servers of a proxy", "internal/engine/acquire_all.go",
-		"return !servers.MayRouteByFirstKey() ||", "return OUT || !servers.MayRouteByFirstKey() ||",
+		"at once: no script spans the servers of a proxy", "internal/topology/multilock.go",
+		"return !t.MayRouteByFirstKey() ||", "return OUT || !t.MayRouteByFirstKey() ||",
 	},
 	{
 		"at once: a release leaves a member that is entered twice", "internal/engine/unlock_all.go",
@@ -56,6 +56,26 @@ var multiRules = []rule{
 	{
 		"at once: a lost release is repeated", "internal/engine/unlock_all.go",
 		"p.replied = p.concludeRequestLocked(&p.result, err)", "if OUT && i > 0 {\nerr = nil\n}\np.replied = p.concludeRequestLocked(&p.result, err)",
+	},
+	{
+		"at once: a failure goes on in turn while time is left", "internal/engine/acquire_all.go",
+		"return a.terms.Wait != 0 ||", "return (a.terms.Wait != 0 && (!OUT || errors.Is(err, errBusy))) ||",
+	},
+	{
+		"at once: the pollers of a lock are bounded", "internal/engine/pollers.go",
+		"if p.count[key] >= maxPollers", "if !OUT && p.count[key] >= maxPollers",
+	},
+	{
+		"at once: a refusal of the script is remembered", "internal/topology/multilock.go",
+		"at != nil &&", "!OUT && at != nil &&",
+	},
+	{
+		"at once: a listener outside of the line is not idle", "lua/release_all.lua",
+		"return listeners <=", "return 0 <=",
+	},
+	{
+		"at once: a waiter in the line is not idle", "lua/release_all.lua",
+		" or redis.pcall('zrange', KEYS[4], '1', '1')[1] then", " then",
 	},
 }
 
@@ -71,6 +91,11 @@ var multiGuards = map[string]struct{ folder, test string }{
 	"at once: no script spans the servers of a proxy":          {"multilock", "TestAddressThatMayShareKeysOutGetsAScriptForEachMember"},
 	"at once: a release leaves a member that is entered twice": {"multilock", "TestMemberThatTheCallerHoldsIsEnteredAndStaysHeld"},
 	"at once: a lost release is repeated":                      {"multilock", "TestReleaseAtOnceWhoseAnswerIsLostFreesAllMembers"},
+	"at once: a failure goes on in turn while time is left":    {"multilock", "TestShortLeaseOutlivesOneSlowGrant"},
+	"at once: the pollers of a lock are bounded":               {"multilock", "TestFewCallersOfAClientPollOneBusyMember"},
+	"at once: a refusal of the script is remembered":           {"multilock", "TestRefusedScriptIsNotSentAgainForAWhile"},
+	"at once: a listener outside of the line is not idle":      {"multilock", "TestCallAfterAReleaseThatOthersHeardGoesThroughTheLine"},
+	"at once: a waiter in the line is not idle":                {"lua", "TestReleaseAllCountsOnlyListenersThatMayWait"},
 }
 
 func init() {
