@@ -117,9 +117,30 @@ func (h *Hold) Owner() Owner {
 	return Owner{h.held().Owner()}
 }
 
-// Token is the fencing token of this hold; 0 unless the lock is a fenced one.
+// Token is the fencing token of this hold; 0 unless the lock is a fenced one. For a multi-lock,
+// use [Hold.Tokens].
 func (h *Hold) Token() int64 {
 	return h.held().Token()
+}
+
+// Tokens returns the fencing token of each fenced lock of this hold, by the lock's Name, to which
+// no NameMapper is applied. A single fenced lock has one entry. A multi-lock has an entry for each
+// fenced member, also for nested and wrapped members. Pass the map to AdmitAll of an SQL gate.
+//
+// The members of a RedLock have no entry, nor has a name that is held on several servers, because
+// each server counts on its own. A gate does not protect a lock that has no entry.
+//
+// Tokens sends nothing, and also works after the hold has ended. Each call returns a new map, or
+// nil if there is no token.
+func (h *Hold) Tokens() map[string]int64 {
+	hold := h.held()
+	if set, ok := hold.(ref.TokenSet); ok {
+		return set.Tokens()
+	}
+	if hold.Token() == 0 {
+		return nil
+	}
+	return map[string]int64{hold.Name(): hold.Token()}
 }
 
 // nothing is what a Hold has that was never acquired.

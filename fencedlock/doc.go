@@ -86,8 +86,11 @@
 //  4. Draw the token once, at the outermost acquisition, and pass it to the code that writes. A
 //     re-entry draws a token of its own, as in Redisson. Once that has been used, the resource
 //     refuses the outer hold's token, which is smaller.
-//  5. Never use Token for a write. It is the newest token, which may belong to another holder. A
-//     late writer would pass the gate with it.
+//  5. Never use [Lock.Token] for a write. It is the newest token, which may belong to another
+//     holder. A late writer would pass the gate with it.
+//  6. Take several fenced locks as one multi-lock, and use [redlatch.Hold.Tokens]. In nested calls
+//     of Run, redlatch.HoldOf has only the innermost lock's token. HoldOf never finds a hold that
+//     Lock has returned, not even in that hold's context.
 //
 // # Failure handling
 //

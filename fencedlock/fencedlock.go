@@ -34,6 +34,9 @@ func New(client *redlatch.Client, name string) *Lock {
 
 // Token is the token of the last acquisition by anybody; 0 when there was none, or the counter has
 // expired. It takes nothing.
+//
+// Never pass this token to a gate: it may belong to the next holder, so a holder that has lost the
+// lock would be admitted. Use [redlatch.Hold.Token] or [redlatch.Hold.Tokens].
 func (l *Lock) Token(ctx context.Context) (int64, error) {
 	seen, err := l.Inspect(ctx)
 	return seen.Token, err

@@ -43,7 +43,7 @@
 // majority. Keep such a server away for the longest lease before it comes back, or let it write to
 // disk each time. A holder that is paused for longer than its lease (a suspended machine, a long
 // garbage collection) does not notice in time, whatever the lock is. If a late write does harm, let
-// the data refuse it by a fencing token, which a multi-lock does not have. One good server with
+// the data refuse it by a fencing token, which a RedLock does not have. One good server with
 // replicas and a fenced lock is often better.
 //
 // A single TryLock of NewRed can fail for all of several callers that come at the same moment, if

@@ -29,6 +29,7 @@ type Lock struct {
 	order   []int // the indexes of members, in the order that all callers have
 	size    int   // how many locks it has, also in nested multi-locks
 	need    int   // how many members must be held
+	red     bool  // made by NewRed; need does not tell, since a majority of two is both
 	// plain are the locks behind the members, in that order, if one script may take them; else nil.
 	plain []*engine.Lock
 	// patience is how long a call waits for a member while it holds others; see acquisition.
@@ -61,6 +62,7 @@ func New(members ...redlatch.Locker) *Lock {
 // get in than each server has permits.
 func NewRed(members ...redlatch.Locker) *Lock {
 	l := newLock(members, len(members)/2+1, redPatience)
+	l.red = true
 	if l.invalid == nil && slices.ContainsFunc(appendLocks(nil, l), func(m redlatch.Locker) bool { return ref.HasPermits(m) }) {
 		l.invalid = errors.New("a red lock of semaphores would let more owners in than they have permits; use one semaphore")
 	}

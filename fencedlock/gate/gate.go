@@ -9,10 +9,11 @@ var (
 	// ErrStale means that a greater token has been admitted for the resource: the lock has passed
 	// to another holder. Nothing was written. Trying again can't help; give the work up, or begin
 	// it anew under a new acquisition. It comes in a *StaleError. If new acquisitions are refused
-	// too, Redis has lost the counter: see config.Config.ClockTokens.
+	// too, the resource has got another lock's token, or Redis has lost the counter: see
+	// config.Config.ClockTokens.
 	ErrStale = errors.New("the fencing token is stale")
 	// ErrNoToken means that the number is no fencing token. Most often it is the 0 of a hold whose
-	// lock is not fenced.
+	// lock is not fenced, or is a multi-lock: redlatch.Hold.Tokens has the tokens of its members.
 	ErrNoToken = errors.New("no fencing token")
 )
 
@@ -43,5 +44,5 @@ func CheckToken(token int64) error {
 		return nil
 	}
 	return fmt.Errorf("gate: %w: %d, and tokens are 1 or more; take it from a hold of a fencedlock, "+
-		"since those of other kinds have 0", ErrNoToken, token)
+		"or from Hold.Tokens for the fenced members of a multi-lock; HoldOf finds a hold only within Run or Do", ErrNoToken, token)
 }
