@@ -26,7 +26,8 @@
 //
 // [Server.Lose] deletes locks as a failover or an operator does. [Server.Delay], [Server.Freeze]
 // and [Server.Down] are for a slow network, a silent server and no server. To let a holder crash,
-// close its client: its locks stay until their leases end.
+// call [Server.Down], close the holder's client, and call [Server.Up]: its locks stay until their
+// leases end. Without Down, redlatch.Run would release its lock while the client closes.
 //
 // # Limits
 //
@@ -37,4 +38,5 @@
 // # Without a server
 //
 // [Locker] is a lock for code that takes a redlatch.Locker and needs no exclusion in its test.
+// [NewFencedLocker] makes a Locker whose holds have fencing tokens.
 package redlatchtest

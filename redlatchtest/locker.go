@@ -20,6 +20,8 @@ import (
 type Locker struct {
 	mu      sync.Mutex // guards the rest
 	name    string
+	fenced  bool
+	token   int64 // of the last hold
 	err     error
 	holds   map[*hold]struct{}
 	tickets map[int64]time.Time // the end of each one that is not spent, by its number
@@ -29,6 +31,11 @@ var _ redlatch.Locker = (*Locker)(nil)
 
 // NewLocker makes a Locker with a name.
 func NewLocker(name string) *Locker { return &Locker{name: name} }
+
+// NewFencedLocker makes a Locker whose holds have the fencing tokens 1, 2, 3 and so on, for code
+// that writes through a gate. As with a real fenced lock, Resume draws a new token. Each Locker
+// counts on its own, so use one Locker for each name.
+func NewFencedLocker(name string) *Locker { return &Locker{name: name, fenced: true} }
 
 // Fail makes the next calls return an error, such as redlatch.ErrNotAcquired. Nil ends that.
 func (l *Locker) Fail(err error) {
@@ -76,6 +83,10 @@ func (l *Locker) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*red
 
 func (l *Locker) holdLocked(ctx context.Context, lease time.Duration) *redlatch.Hold {
 	h := &hold{locker: l, owner: ownership.Owner{Client: "redlatchtest", Thread: threads.Add(1)}, lost: make(chan struct{})}
+	if l.fenced {
+		l.token++
+		h.token = l.token
+	}
 	h.extend(lease)
 	h.work = lifetime.NewWorkContext(ctx, h)
 	if l.holds == nil {
@@ -94,6 +105,7 @@ func (l *Locker) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*
 type hold struct {
 	locker *Locker
 	owner  ownership.Owner
+	token  int64
 	work   lifetime.WorkContext
 	lost   chan struct{}
 	links  lifetime.Links
@@ -159,4 +171,4 @@ func (h *hold) Context() context.Context { return &h.work }
 func (h *hold) Lost() <-chan struct{}    { return h.lost }
 func (h *hold) Owner() ownership.Owner   { return h.owner }
 func (h *hold) Links() *lifetime.Links   { return &h.links }
-func (*hold) Token() int64               { return 0 }
+func (h *hold) Token() int64             { return h.token }

@@ -3,10 +3,12 @@ package redlatchtest_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
 )
 
@@ -40,4 +42,20 @@ func TestALockerNeedsNoServer(t *testing.T) {
 	require.NoError(t, hold.Unlock(t.Context()))
 	require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrNotHeld)
 	require.ErrorIs(t, hold.Err(), redlatch.ErrNotHeld)
+}
+
+func TestFencedLockerGivesGrowingTokens(t *testing.T) {
+	t.Parallel()
+	lock := redlatchtest.NewFencedLocker("a")
+	first := redlatchtest.Hold(t, lock)
+	lock.Lose()
+	second := redlatchtest.Hold(t, lock)
+	ticket, err := second.Detach(t.Context(), time.Hour)
+	require.NoError(t, err)
+	resumed := redlatchtest.Hold(t, lock.Ticket(ticket))
+	require.Equal(t, []int64{1, 2, 3}, []int64{first.Token(), second.Token(), resumed.Token()})
+
+	all := redlatchtest.Hold(t, multilock.New(lock, redlatchtest.NewFencedLocker("b"), redlatchtest.NewLocker("plain")))
+	require.Equal(t, map[string]int64{"a": 4, "b": 1}, all.Tokens())
+	require.NoError(t, all.Unlock(t.Context()))
 }

@@ -102,7 +102,8 @@ func Hold(t testing.TB, l redlatch.Locker, opts ...redlatch.AcquireOption) *redl
 func (s *Server) Advance(d time.Duration) { s.ahead.Add(int64(d)) }
 
 // Lose deletes keys without a message, as a failover, an eviction or an operator can do. Without
-// names it deletes everything. Holders notice it at their next renewal.
+// names it deletes everything. Holders notice it at their next renewal. With a NameMapper, pass the
+// mapped names, as [Server.Keys] lists them.
 func (s *Server) Lose(names ...string) {
 	if len(names) == 0 {
 		s.redis.Clear()
