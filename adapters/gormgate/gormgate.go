@@ -15,13 +15,24 @@
 // # Models
 //
 // Save writes all fields of a model, so a model that was read before Admit would lower the fence.
-// Leave the fence out of the model, or make its field read-only. AutoMigrate still adds the column:
+// Make the field read-only. AutoMigrate then adds the column, and Create stores 0 in it, so call
+// Admit after Create if the new row needs the token:
 //
 //	Fence int64 `gorm:"->;not null;default:0"`
 //
-// The gate sends its statements straight to the connection of the *gorm.DB. Conditions, hooks,
-// plugins and the logger do not apply to them. So Update sets no UpdatedAt, also finds rows that
-// are soft-deleted, and takes no gorm.Expr. For these, write with GORM after Admit.
+// A model can also leave the fence out, but then you must add the column yourself.
+//
+// Create a table of fences with the statement in package sqlgate, not with AutoMigrate. On MySQL,
+// the key that AutoMigrate makes for a string ignores case, so different locks would share a fence.
+//
+// # What applies to the gate's statements
+//
+// Hooks, soft deletion and the logger do not apply. So Update sets no UpdatedAt, also finds rows
+// that are soft-deleted, and takes no gorm.Expr. For these, write with GORM after Admit. The Key
+// must be unique among soft-deleted rows too; otherwise use a table of fences.
+//
+// [Gate.Update] follows the conditions and the routing of its *gorm.DB. Admit, AdmitOrInsert and
+// AdmitAll use only its transaction, and ignore its conditions.
 package gormgate
 
 import (
@@ -37,15 +48,19 @@ import (
 
 // Gate refuses late writers of one table's rows. It holds no connection and is safe for concurrent
 // use.
-type Gate struct{ gate *sqlgate.Gate }
+type Gate struct {
+	gate  *sqlgate.Gate
+	table string
+}
 
-// New describes the gate of a table, as sqlgate.New does.
+// New describes the gate of a table, as sqlgate.New does. New sees no *gorm.DB, so the Dialect must
+// be given, and the Name must include GORM's TablePrefix.
 func New(t sqlgate.Table) (*Gate, error) {
 	g, err := sqlgate.New(t)
 	if err != nil {
 		return nil, err
 	}
-	return &Gate{g}, nil
+	return &Gate{gate: g, table: t.Name}, nil
 }
 
 // Admit checks the token against the row, sets the row's fence to it, and keeps the row locked
@@ -70,37 +85,61 @@ func (g *Gate) AdmitOrInsert(ctx context.Context, tx *gorm.DB, key any, token in
 	return g.gate.AdmitOrInsertWith(ctx, conn, key, token)
 }
 
-// Update checks the token and sets columns of the row in one statement, within a transaction or
-// outside; see [sqlgate.Gate.Update]. ctx governs the statements, in place of the context of db.
-func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, set sqlgate.Values) error {
-	conn, err := connectionOf(db)
+// AdmitAll is AdmitOrInsert for each lock's name in tokens, the result of redlatch.Hold.Tokens.
+// Call it before the transaction reads anything; see [sqlgate.Gate.AdmitAll].
+func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int64) error {
+	conn, err := transactionOf(tx)
 	if err != nil {
 		return err
 	}
-	return g.gate.UpdateWith(ctx, conn, key, token, set)
+	return g.gate.AdmitAllWith(ctx, conn, tokens)
+}
+
+// Update checks the token and sets columns of the row in one statement, within a transaction or
+// outside; see [sqlgate.Gate.Update]. ctx governs the statements, in place of the context of db.
+//
+// The row must also meet the conditions of db: those of Where, Not, Or, Scopes and plugins, and the
+// primary key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. The
+// statements go to the database that a plugin such as dbresolver chooses for an update. To learn
+// all this, Update runs GORM's update callbacks once with DryRun, without the values.
+//
+// Update sends nothing and returns errors.ErrUnsupported if db has a part that it can't apply:
+//
+//   - a Table or Model other than the gate's table, whose schema db may leave out;
+//   - a Select or Omit that leaves out a column of set;
+//   - Joins, Raw, Offset, Limit(0), or one of the clauses From, Returning, Set and Update.
+func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, set sqlgate.Values) error {
+	if err := checkUsable(db); err != nil {
+		return err
+	}
+	target, err := g.targetOf(ctx, db, set)
+	if err != nil {
+		return err
+	}
+	return g.gate.UpdateWhereWith(ctx, connection{target.statement.ConnPool}, key, token, set, target.condition())
 }
 
 // connection is the sqlgate.Driver of GORM.
 type connection struct{ pool gorm.ConnPool }
 
-func connectionOf(db *gorm.DB) (connection, error) {
+func checkUsable(db *gorm.DB) error {
 	switch {
 	case db == nil || db.Statement == nil:
-		return connection{}, fmt.Errorf("gormgate: %w", gorm.ErrInvalidDB)
+		return fmt.Errorf("gormgate: %w", gorm.ErrInvalidDB)
 	case db.Error != nil: // such as that of a Begin that has failed
-		return connection{}, fmt.Errorf("gormgate: the *gorm.DB has an earlier error: %w", db.Error)
+		return fmt.Errorf("gormgate: the *gorm.DB has an earlier error: %w", db.Error)
 	case db.DryRun:
-		return connection{}, fmt.Errorf("gormgate: %w", gorm.ErrDryRunModeUnsupported)
+		return fmt.Errorf("gormgate: %w", gorm.ErrDryRunModeUnsupported)
 	}
-	// Only the statement knows the transaction: db.ConnPool is always the pool.
-	return connection{db.Statement.ConnPool}, nil
+	return nil
 }
 
 func transactionOf(tx *gorm.DB) (connection, error) {
-	conn, err := connectionOf(tx)
-	if err != nil {
-		return conn, err
+	if err := checkUsable(tx); err != nil {
+		return connection{}, err
 	}
+	// Only the statement knows the transaction: tx.ConnPool is always the pool.
+	conn := connection{tx.Statement.ConnPool}
 	if _, ok := conn.pool.(gorm.TxCommitter); !ok {
 		return conn, fmt.Errorf("gormgate: %w: pass the *gorm.DB of Transaction or Begin", sqlgate.ErrNoTransaction)
 	}

@@ -68,6 +68,15 @@ func (g *Gate) AdmitOrInsert(ctx context.Context, tx pgx.Tx, key any, token int6
 	return g.gate.AdmitOrInsertWith(ctx, connection{tx}, key, token)
 }
 
+// AdmitAll is AdmitOrInsert for each lock's name in tokens, the result of redlatch.Hold.Tokens.
+// Call it before the transaction reads anything; see [sqlgate.Gate.AdmitAll].
+func (g *Gate) AdmitAll(ctx context.Context, tx pgx.Tx, tokens map[string]int64) error {
+	if tx == nil {
+		return errNilTx
+	}
+	return g.gate.AdmitAllWith(ctx, connection{tx}, tokens)
+}
+
 // Update checks the token and sets columns of the row in one statement, within a transaction or
 // outside; see [sqlgate.Gate.Update]. ctx governs the statements.
 func (g *Gate) Update(ctx context.Context, db DB, key any, token int64, set sqlgate.Values) error {

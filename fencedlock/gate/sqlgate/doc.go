@@ -28,9 +28,9 @@
 //
 // # A table of fences
 //
-// If a lock guards several rows, or rows that come and go, keep the fences in a table of their own,
-// with a row for each lock. Begin each transaction with AdmitOrInsert on that table, with the
-// lock's name as the key:
+// If a lock guards several rows, rows that come and go, or rows with a composite key, keep the
+// fences in a table of their own, with a row for each lock. Begin each transaction with AdmitAll on
+// that table, or for one lock with AdmitOrInsert. The lock's name is the key:
 //
 //	CREATE TABLE fences (id TEXT NOT NULL PRIMARY KEY, fence BIGINT NOT NULL DEFAULT 0) -- SQLite
 //	CREATE TABLE fences (id TEXT PRIMARY KEY, fence BIGINT NOT NULL DEFAULT 0) -- Postgres
@@ -42,8 +42,10 @@
 //
 // Holders of different names do not fail each other. MySQL has one exception: if the transaction
 // that has inserted a name rolls back, the transactions that wait for that name lock the gap around
-// it. New names in that gap wait for them, and two such waiters can deadlock. They exist only after
-// a holder has lost its lock.
+// it. New names in that gap wait for them, and two such waiters can deadlock, also if they have
+// waited for different names of one AdmitAll. MySQL then rolls one waiter back, which can begin
+// anew. Such waiters exist only after a holder has lost its lock. To rule this out, insert the row
+// with fence 0 beforehand, for example together with the account.
 //
 // # What is guaranteed
 //
@@ -60,7 +62,11 @@
 // # What is not
 //
 // Update does not protect a read before it: the write of an earlier holder can arrive between the
-// two. If the new values depend on the old ones, call Admit before the read.
+// two. If the new values depend on the old ones, call Admit before the read. With several locks,
+// admit all of them before the first read; see [Gate.AdmitAll].
+//
+// A rollback to a savepoint undoes the admissions since that savepoint, and the transaction goes on
+// unprotected. The nested transactions of GORM and pgx are savepoints, so admit in the outermost.
 //
 // A new row has no fence yet. Insert it with the token in its fence column, or with 0 where the
 // insertion needs no lock; a unique key decides between two inserters. A deleted row has no fence

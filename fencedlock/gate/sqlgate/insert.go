@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/redlatch/redlatch/fencedlock/gate"
 )
@@ -12,7 +14,8 @@ import (
 // AdmitOrInsert is Admit for a table of fences, in which a key may have no row yet. It inserts that
 // row with the token as its fence. The row stays locked until the end of the transaction. The
 // package comment defines the table. The key must have the type of its column: MySQL locks all rows
-// to compare a number with texts.
+// to compare a number with texts. Do not use it on a table of business data, where an unknown key
+// would get an empty row.
 //
 // tx is a *sql.Tx, or a wrapper that has its Commit and Rollback. A *sql.DB or *sql.Conn gets
 // ErrNoTransaction, because the row would be free again before the caller's work. The other errors
@@ -59,6 +62,44 @@ func (g *Gate) AdmitOrInsertWith(ctx context.Context, tx Driver, key any, token 
 	if fence.Int64 != token {
 		return fmt.Errorf("sqlgate: the fence of %s is %d after token %d was written; the column %q must be a 64-bit integer",
 			g.row(key), fence.Int64, token, g.table.Fence)
+	}
+	return nil
+}
+
+// AdmitAll is AdmitOrInsert for each lock's name in tokens, the result of redlatch.Hold.Tokens.
+// Call it once, before the transaction reads anything. On MySQL and MariaDB the first read fixes
+// the snapshot, so later reads would miss the commit for which an admission has waited.
+//
+// The names are admitted in the order of their bytes, so calls with common names wait for each
+// other and do not deadlock. The package comment has MySQL's exception for a rolled-back insert.
+//
+// An empty map or a token below 1 gets gate.ErrNoToken, and nothing is sent. The other errors are
+// those of AdmitOrInsert, and name the lock. Earlier names have been admitted then, so the caller
+// rolls back its transaction. ctx governs the statements.
+func (g *Gate) AdmitAll(ctx context.Context, tx DB, tokens map[string]int64) error {
+	if _, ok := tx.(driver.Tx); !ok {
+		return fmt.Errorf("sqlgate: %w: AdmitAll got a %T; pass the *sql.Tx of BeginTx", ErrNoTransaction, tx)
+	}
+	return g.AdmitAllWith(ctx, standard{tx}, tokens)
+}
+
+// AdmitAllWith is AdmitAll for adapters. The adapter must make sure that tx sends the statements
+// within a transaction.
+func (g *Gate) AdmitAllWith(ctx context.Context, tx Driver, tokens map[string]int64) error {
+	if len(tokens) == 0 {
+		return fmt.Errorf("sqlgate: %w: AdmitAll got an empty map; Hold.Tokens has entries only for "+
+			"fenced locks outside a RedLock, and HoldOf finds a hold only within Run or Do", gate.ErrNoToken)
+	}
+	names := slices.Sorted(maps.Keys(tokens))
+	for _, name := range names {
+		if err := gate.CheckToken(tokens[name]); err != nil {
+			return fmt.Errorf("admit the lock %q: %w", name, err)
+		}
+	}
+	for _, name := range names {
+		if err := g.AdmitOrInsertWith(ctx, tx, name, tokens[name]); err != nil {
+			return fmt.Errorf("admit the lock %q: %w", name, err)
+		}
 	}
 	return nil
 }

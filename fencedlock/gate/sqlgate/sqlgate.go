@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -14,7 +15,9 @@ import (
 )
 
 var (
-	// ErrNoRow means that there is no row with that key. Nothing was written.
+	// ErrNoRow means that there is no row with that key, or that the row does not meet the
+	// conditions of a GORM handle. Nothing was written. It does not match sql.ErrNoRows,
+	// pgx.ErrNoRows or gorm.ErrRecordNotFound.
 	ErrNoRow = errors.New("no such row")
 	// ErrNoTransaction means that a call that protects the statements after it was made outside a
 	// transaction. Nothing was sent.
@@ -61,6 +64,12 @@ func (g *Gate) Update(ctx context.Context, db DB, key any, token int64, set Valu
 
 // UpdateWith is Update for adapters. Without values it is Admit.
 func (g *Gate) UpdateWith(ctx context.Context, db Driver, key any, token int64, set Values) error {
+	return g.UpdateWhereWith(ctx, db, key, token, set, nil)
+}
+
+// UpdateWhereWith is UpdateWith for an adapter that has a further condition, or nil. A row that
+// does not meet the condition gets ErrNoRow, whatever its fence is.
+func (g *Gate) UpdateWhereWith(ctx context.Context, db Driver, key any, token int64, set Values, where Condition) error {
 	if err := gate.CheckToken(token); err != nil {
 		return err
 	}
@@ -74,7 +83,11 @@ func (g *Gate) UpdateWith(ctx context.Context, db Driver, key any, token int64, 
 	for _, column := range columns {
 		args = append(args, set[column])
 	}
-	return g.run(ctx, db, query, append(args, key, token), key, token)
+	query, args, err = where.appendTo(query, append(args, key, token))
+	if err != nil {
+		return err
+	}
+	return g.run(ctx, db, query, args, key, token, where)
 }
 
 // Statement is the statement that Update sends, for callers that do not use database/sql. Its
@@ -103,7 +116,7 @@ func (g *Gate) Statement(columns ...string) (string, error) {
 // token.
 const maxTries = 3
 
-func (g *Gate) run(ctx context.Context, db Driver, query string, args []any, key any, token int64) error {
+func (g *Gate) run(ctx context.Context, db Driver, query string, args []any, key any, token int64, where Condition) error {
 	var seen int64
 	for range maxTries {
 		affected, err := db.Exec(ctx, query, args)
@@ -114,10 +127,11 @@ func (g *Gate) run(ctx context.Context, db Driver, query string, args []any, key
 			return nil
 		}
 		if affected > 1 {
-			return fmt.Errorf("sqlgate: %d rows were written as %s; the column Key must be unique", affected, g.row(key))
+			return fmt.Errorf("sqlgate: %d rows were written as %s; the column Key must be unique, "+
+				"also among soft-deleted rows", affected, g.row(key))
 		}
 		before := seen
-		if seen, err = g.refusal(ctx, db, key, token); err != nil {
+		if seen, err = g.refusal(ctx, db, key, token, where); err != nil {
 			return err
 		}
 		// By default MySQL counts the rows changed, and equal values are no change. The row had
@@ -132,10 +146,16 @@ func (g *Gate) run(ctx context.Context, db Driver, query string, args []any, key
 
 // refusal finds out why the statement changed no row. Without an error the row exists, and its
 // fence, which is returned, would admit the token.
-func (g *Gate) refusal(ctx context.Context, db Driver, key any, token int64) (int64, error) {
+func (g *Gate) refusal(ctx context.Context, db Driver, key any, token int64, where Condition) (int64, error) {
+	query, args, err := g.table.fence(key, where)
+	if err != nil {
+		return 0, err
+	}
 	var fence sql.NullInt64
-	err := db.Scan(ctx, g.table.fence(), []any{key}, &fence)
+	err = db.Scan(ctx, query, args, &fence)
 	switch {
+	case errors.Is(err, sql.ErrNoRows) && where != nil:
+		return 0, fmt.Errorf("sqlgate: %s with the given conditions: %w", g.row(key), ErrNoRow)
 	case errors.Is(err, sql.ErrNoRows):
 		return 0, fmt.Errorf("sqlgate: %s: %w", g.row(key), ErrNoRow)
 	case err != nil:
@@ -149,7 +169,7 @@ func (g *Gate) checkFence(key any, token int64, fence sql.NullInt64) error {
 	switch {
 	case !fence.Valid:
 		return fmt.Errorf("sqlgate: the fence of %s is null, which compares with nothing; "+
-			"make the column %q not null with default 0", g.row(key), g.table.Fence)
+			"set the null fences to 0, and then make the column %q not null with default 0", g.row(key), g.table.Fence)
 	case fence.Int64 > token:
 		return &gate.StaleError{Resource: g.row(key), Token: token, Newest: fence.Int64}
 	}
@@ -159,6 +179,10 @@ func (g *Gate) checkFence(key any, token int64, fence sql.NullInt64) error {
 // row names a row in errors.
 func (g *Gate) row(key any) string {
 	const limit = 96
+	_, printsItself := key.(fmt.Stringer)
+	if value := reflect.ValueOf(key); !printsItself && value.Kind() == reflect.Pointer && !value.IsNil() {
+		key = value.Elem().Interface()
+	}
 	text := fmt.Sprint(key)
 	if raw, isBytes := key.([]byte); isBytes {
 		text = hex.EncodeToString(raw)

@@ -37,7 +37,8 @@ type Table struct {
 	Dialect Dialect
 	// Name must be given: "orders", or with its schema or database "shop.orders".
 	Name string
-	// Key is the column by which a row is found, which must be unique; "" is "id".
+	// Key is the column by which a row is found, which must be unique; "" is "id". Rows with a
+	// composite key need a table of fences.
 	Key string
 	// Fence is the column that holds the token of the last writer, a 64-bit integer, not null; ""
 	// is "fence".
@@ -74,7 +75,13 @@ func (t Table) check() (Table, error) {
 	} else {
 		errs = append(errs, checkName("Name", t.Name))
 	}
-	errs = append(errs, checkName("the column Key", t.Key), checkName("the column Fence", t.Fence))
+	if strings.Contains(t.Key, ",") {
+		errs = append(errs, fmt.Errorf("sqlgate: Key %q must be one column; for a composite key, "+
+			"use a table of fences with AdmitOrInsert", t.Key))
+	} else {
+		errs = append(errs, checkName("the column Key", t.Key))
+	}
+	errs = append(errs, checkName("the column Fence", t.Fence))
 	if strings.EqualFold(t.Key, t.Fence) {
 		errs = append(errs, fmt.Errorf("sqlgate: Key and Fence are both %q; the token needs a column of its own", t.Key))
 	}
@@ -135,20 +142,28 @@ func (t Table) upsert(key any, token int64) (query string, args []any) {
 		fence + " = excluded." + fence + " WHERE stored." + fence + " <= excluded." + fence, []any{key, token}
 }
 
-// fence is the statement that reads a row's current fence.
-func (t Table) fence() string { return t.read(t.Dialect.quote(t.Fence)) }
+// fence is the statement that reads a row's current fence, with its arguments.
+func (t Table) fence(key any, where Condition) (query string, args []any, err error) {
+	query, args, err = where.appendTo(t.read(t.Dialect.quote(t.Fence)), []any{key})
+	return t.Dialect.latest(query), args, err
+}
 
 // rowsAndFence is the statement that counts the rows with a key, and reads their greatest fence.
 func (t Table) rowsAndFence() string {
-	return t.read("COUNT(*), MAX(" + t.Dialect.quote(t.Fence) + ")")
+	return t.Dialect.latest(t.read("COUNT(*), MAX(" + t.Dialect.quote(t.Fence) + ")"))
 }
 
-// read is a query by the key. MySQL shows a transaction an old state unless it locks the row.
+// read is a query by the key.
 func (t Table) read(columns string) string {
 	d := t.Dialect
-	query := "SELECT " + columns + " FROM " + d.quote(t.Name) + " WHERE " + d.quote(t.Key) + " = " + d.placeholder(1)
+	return "SELECT " + columns + " FROM " + d.quote(t.Name) + " WHERE " + d.quote(t.Key) + " = " + d.placeholder(1)
+}
+
+// latest makes a query see the last commit. MySQL shows a transaction an old state unless it locks
+// the row.
+func (d Dialect) latest(query string) string {
 	if d == MySQL {
-		query += " FOR UPDATE"
+		return query + " FOR UPDATE"
 	}
 	return query
 }

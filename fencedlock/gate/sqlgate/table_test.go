@@ -76,3 +76,9 @@ func orders(t *testing.T) *sqlgate.Gate {
 	require.NoError(t, err)
 	return g
 }
+
+func TestErrorForACompositeKeyAdvisesATableOfFences(t *testing.T) {
+	t.Parallel()
+	_, err := sqlgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "stock", Key: "shop, item"})
+	require.ErrorContains(t, err, "table of fences")
+}

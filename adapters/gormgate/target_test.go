@@ -1,0 +1,131 @@
+package gormgate_test
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"gorm.io/gorm"
+	"gorm.io/gorm/clause"
+	"gorm.io/gorm/utils/tests"
+
+	"github.com/redlatch/redlatch/adapters/gormgate"
+	"github.com/redlatch/redlatch/fencedlock/gate/sqlgate"
+)
+
+// These tests run with the oldest GORM that the adapter supports, which go.mod names.
+
+type order struct {
+	gorm.Model
+	State string
+	Items []item
+}
+
+func (*order) BeforeUpdate(*gorm.DB) error { return errors.New("a hook has run") }
+
+type item struct {
+	gorm.Model
+	OrderID uint
+}
+
+// recorder is a connection that lists its statements.
+type recorder struct {
+	gorm.ConnPool
+	statements []string
+}
+
+func (r *recorder) ExecContext(_ context.Context, query string, args ...any) (sql.Result, error) {
+	r.statements = append(r.statements, tests.DummyDialector{}.Explain(query, args...))
+	return driver.RowsAffected(1), nil
+}
+
+func openRecorder(t *testing.T) (*gorm.DB, *recorder) {
+	sent := &recorder{}
+	db, err := gorm.Open(tests.DummyDialector{}, &gorm.Config{ConnPool: sent})
+	require.NoError(t, err)
+	return db, sent
+}
+
+const shipment = "UPDATE `orders` SET `fence` = 34, `state` = \"shipped\" WHERE `id` = 7 AND `fence` <= 34"
+
+func ship(t *testing.T, db *gorm.DB) error {
+	orders, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "orders"})
+	require.NoError(t, err)
+	return orders.Update(t.Context(), db, 7, 34, sqlgate.Values{"state": "shipped"})
+}
+
+func TestUpdateAddsTheConditionsOfItsHandleAndNothingElse(t *testing.T) {
+	db, sent := openRecorder(t)
+	scope := func(db *gorm.DB) *gorm.DB { return db.Where("a = ?", 1) }
+	model := order{Model: gorm.Model{ID: 8}, Items: []item{{}}}
+	for name, c := range map[string]struct {
+		db        *gorm.DB
+		condition string
+	}{
+		"none":           {db, ""},
+		"Or":             {db.Where("a = ?", 1).Or("b = ?", 2), " AND (a = 1 OR b = 2)"},
+		"scope":          {db.Scopes(scope), " AND (a = 1)"},
+		"nested scope":   {db.Scopes(func(db *gorm.DB) *gorm.DB { return db.Scopes(scope) }), " AND (a = 1)"},
+		"scoped session": {db.Scopes(func(db *gorm.DB) *gorm.DB { return scope(db).WithContext(t.Context()) }), " AND (a = 1)"},
+		"NewDB":          {scope(db).Session(&gorm.Session{NewDB: true}), ""},
+		"primary key":    {db.Model(&model), " AND (`id` = 8)"},
+		"Select":         {db.Model(&model).Select("State"), " AND (`id` = 8)"},
+		"soft deletion":  {db.Model(&order{}), ""},
+		"without effect": {db.Table("orders").Omit("total").Order("id").Limit(1).Clauses(clause.Locking{Strength: "UPDATE"}), ""},
+	} {
+		for range 3 { // the handle stays as it was
+			sent.statements = nil
+			require.NoError(t, ship(t, c.db), name)
+			require.Equal(t, []string{shipment + c.condition}, sent.statements, name)
+		}
+	}
+	require.Equal(t, order{Model: gorm.Model{ID: 8}, Items: []item{{}}}, model)
+}
+
+func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
+	db, sent := openRecorder(t)
+	for words, handle := range map[string]*gorm.DB{
+		"`archive`":        db.Table("archive"),
+		"other":            db.Table("other.orders"),
+		"orders AS o":      db.Table("orders AS o"),
+		"`items`":          db.Model(&item{}),
+		"`orders_2`":       db.Scopes(func(db *gorm.DB) *gorm.DB { return db.Table("orders_2") }),
+		"Select":           db.Select("total"),
+		"Omit":             db.Model(&order{}).Omit("State"),
+		"Joins":            db.Joins("JOIN items ON order_id = orders.id"),
+		"Raw":              db.Raw("SELECT 1"),
+		"Offset":           db.Offset(1),
+		"Limit(0)":         db.Limit(0),
+		"clause.From":      db.Clauses(clause.From{Tables: []clause.Table{{Name: "items"}}}),
+		"clause.Returning": db.Clauses(clause.Returning{}),
+		"clause.Set":       db.Clauses(clause.Assignments(map[string]any{"total": 1})),
+		"clause.Update":    db.Clauses(clause.Update{Table: clause.Table{Name: "archive"}}),
+	} {
+		err := ship(t, handle)
+		require.ErrorIs(t, err, errors.ErrUnsupported, words)
+		require.ErrorContains(t, err, words)
+	}
+	require.Empty(t, sent.statements)
+	require.NoError(t, ship(t, db))
+}
+
+func TestUpdateFollowsAPlugin(t *testing.T) {
+	db, sent := openRecorder(t)
+	source := &recorder{}
+	errNoTenant := errors.New("no tenant")
+	require.NoError(t, db.Callback().Update().Before("gorm:update").Register("tenant", func(db *gorm.DB) {
+		db.Statement.ConnPool = source
+		if tenant, ok := db.Get("tenant"); !ok {
+			_ = db.AddError(errNoTenant)
+		} else if !db.Statement.Unscoped {
+			db.Where("tenant = ?", tenant)
+		}
+	}))
+	require.ErrorIs(t, ship(t, db), errNoTenant)
+	require.NoError(t, ship(t, db.Set("tenant", 5)))
+	require.Equal(t, []string{shipment + " AND (tenant = 5)"}, source.statements)
+	require.Empty(t, sent.statements)
+}
