@@ -7,12 +7,12 @@ replace github.com/redlatch/redlatch => ../..
 require (
 	github.com/redlatch/redlatch v0.0.0-20261230095448-0976f7a3db2c
 	github.com/stretchr/testify v1.12.1
-	gorm.io/gorm v1.31.2
+	// The oldest release that passes the tests of the gate, so that users need not upgrade.
+	gorm.io/gorm v1.24.3
 )
 
 require (
 	github.com/jinzhu/inflection v1.0.0 // indirect
 	github.com/jinzhu/now v1.1.5 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
-	golang.org/x/text v0.44.0 // indirect
 )
