@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/redlatch/redlatch => ../..
 
 require (
-	github.com/redlatch/redlatch v0.0.0-20261230095448-0976f7a3db2c
+	github.com/redlatch/redlatch v0.0.0-20261230142752-46be21bd9f08
 	github.com/stretchr/testify v1.12.1
 	// The oldest release that passes the tests of the gate, so that users need not upgrade.
 	gorm.io/gorm v1.24.3

@@ -7,7 +7,7 @@ replace github.com/redlatch/redlatch => ../..
 require (
 	// The oldest release without a known vulnerability: it fixes GHSA-w9rp-vfrh-q8vv.
 	github.com/jackc/pgx/v5 v5.13.0
-	github.com/redlatch/redlatch v0.0.0-20261230095448-0976f7a3db2c
+	github.com/redlatch/redlatch v0.0.0-20261230142752-46be21bd9f08
 	github.com/stretchr/testify v1.12.1
 )
 

@@ -8,7 +8,7 @@ replace github.com/redlatch/redlatch/observe/prometheus => ../../observe/prometh
 
 require (
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redlatch/redlatch v0.0.0-20261230095448-0976f7a3db2c
+	github.com/redlatch/redlatch v0.0.0-20261230142752-46be21bd9f08
 	github.com/redlatch/redlatch/observe/prometheus v0.0.0
 	github.com/stretchr/testify v1.12.1
 )
