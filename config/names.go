@@ -88,15 +88,15 @@ const Slots = 16384
 // (XMODEM) of the hash tag, modulo Slots.
 func Slot(key string) uint16 {
 	var crc uint16
-	for _, b := range []byte(hashTag(key)) {
+	for _, b := range []byte(HashTag(key)) {
 		crc = crc<<8 ^ crc16[byte(crc>>8)^b]
 	}
 	return crc % Slots
 }
 
-// hashTag returns the part of a key that a cluster hashes: the bytes between the first "{" and the
+// HashTag returns the part of a key that a cluster hashes: the bytes between the first "{" and the
 // next "}". If there is no such pair, or nothing is inside, it is the whole key.
-func hashTag(key string) string {
+func HashTag(key string) string {
 	_, after, opened := strings.Cut(key, "{")
 	tag, _, closed := strings.Cut(after, "}")
 	if !opened || !closed || tag == "" {
@@ -153,7 +153,7 @@ func SlotSafe(name string) error {
 func slotFault(name string) string {
 	open, shut := strings.IndexByte(name, '{'), strings.IndexByte(name, '}')
 	switch {
-	case open < 0 && shut < 0, hashTag(name) != name:
+	case open < 0 && shut < 0, HashTag(name) != name:
 		return ""
 	case open < 0:
 		return `its "}" ends the tag that is put around it too early`

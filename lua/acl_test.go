@@ -115,6 +115,7 @@ func lockTrials() (all []trial) {
 		}},
 		{name: "acquire all", ask: func(s *fixture) request { return untyped(several{s}.acquire(true)) }},
 		{name: "release all", given: hadOnce, ask: func(s *fixture) request { return untyped(several{s}.release()) }},
+		{name: "mark keys", ask: func(s *fixture) request { return untyped(lua.MarkKeys([]string{s.latch}, lease)) }},
 		{name: "read mark", given: read, ask: func(s *fixture) request { return untyped(lua.ReadMark(s.rwKeys(own).Marker, 2*old)) }},
 		{name: "fair look", given: nobody.waiting(behind), ask: func(s *fixture) request {
 			return untyped(lua.FairLook(s.fair, next, s.publish, time.Second))

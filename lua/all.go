@@ -11,6 +11,7 @@ import (
 var (
 	acquireAll = named("acquire_all")
 	releaseAll = named("release_all")
+	markKeys   = named("mark_keys")
 )
 
 // AcquireAll takes plain locks for an owner without holds: all, or none (wire-protocol.md §10).
@@ -84,4 +85,11 @@ func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call
 		}
 		return all, nil
 	}}
+}
+
+// MarkKeys sets each key to an empty string that expires after ttl. The keys must be unused. If a
+// later command for a single key misses that key, the address splits keys among servers, and
+// [AcquireAll] is not safe there.
+func MarkKeys(keys []string, ttl time.Duration) Call[struct{}] {
+	return Call[struct{}]{markKeys, keys, []string{millis(ttl)}, func(rueidis.RedisMessage) (struct{}, error) { return struct{}{}, nil }}
 }

@@ -49,6 +49,7 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.ReleaseTo(nil, "lock", "channel", "latch", left)),
 		untyped(lua.AcquireAll([]string{"lock", "latch", "line", "channel"}, "owner", d, true, "publish")),
 		untyped(lua.ReleaseAllWithLines([]string{"lock", "channel", "latch", "line"}, "owner", "publish", true)),
+		untyped(lua.MarkKeys([]string{"mark", "mark2"}, d)),
 		untyped(lua.Settle("lock", "latch", "owner", d)),
 		untyped(lua.ForceRelease("lock", "channel", 7, "publish", true)),
 		untyped(lua.Renew(one, lua.Fields{Prefix: "prefix", Rests: "rest"}, d, true)),

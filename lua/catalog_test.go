@@ -80,7 +80,7 @@ func TestHeaderNamesWhatTheScriptReads(t *testing.T) {
 func TestScriptsPassWhereKeysMustBeLiterals(t *testing.T) {
 	instead := map[string]string{
 		"renew": "renew_one", "rw_renew": "rw_renew_one", "grouped_renew": "grouped_renew_one", "fair_release_wake": "fair_release",
-		"acquire_all": "acquire",
+		"acquire_all": "acquire", "mark_keys": "acquire", // mark_keys only prepares for acquire_all
 	}
 	passes := make(map[string]bool)
 	for _, script := range lua.Catalog() {

@@ -39,11 +39,15 @@ func count(relay *redistest.Relay) *sent {
 	return s
 }
 
-// virtually runs a test with a fixture on the virtual clock.
+// virtually runs a test with a fixture on the virtual clock. Its Client may take any names at once.
 func virtually(t *testing.T, test func(r *fixture.Fixture)) {
 	t.Helper()
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) { test(fixture.New(t)) })
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t)
+		fixture.AwaitColocation(t, r.Client)
+		test(r)
+	})
 }
 
 func items(n int) (names []string) {
@@ -58,6 +62,7 @@ func TestFreeMembersCostOneRequestEachWay(t *testing.T) {
 	for _, start := range []func(*testing.T, ...func(*config.Config)) *fixture.Fixture{fixture.New, fixture.NewReplicated} {
 		fixture.Virtual(t, func(t *testing.T) {
 			r := start(t)
+			fixture.AwaitColocation(t, r.Client)
 			for _, names := range [][]string{items(2), items(100)} {
 				for _, opts := range append(waits, []redlatch.AcquireOption{redlatch.WithLease(time.Hour)}) {
 					s := count(r.Relay)
@@ -275,6 +280,7 @@ func TestSingleAttemptSaysWhatIsWrongWithWhichMember(t *testing.T) {
 func TestAcquisitionAtOnceWhoseAnswerIsLostCountsOnce(t *testing.T) {
 	t.Parallel()
 	fixture.EachFaultOf(t, fixture.RecoverableFaults, acquiresAll, func(r *fixture.Fixture, _ fixture.Fault, late func()) {
+		fixture.AwaitColocation(r, r.Client)
 		time.AfterFunc(fixture.CommandTimeout()*3/2, late)
 		hold := r.Take(all(r.Client, "a", fixture.LockName))
 		late()
@@ -310,6 +316,7 @@ func TestCallerThatGivesUpLeavesNoMemberToALateRequest(t *testing.T) {
 func TestReleaseAtOnceWhoseAnswerIsLostFreesAllMembers(t *testing.T) {
 	t.Parallel()
 	fixture.EachFaultOf(t, fixture.RecoverableFaults, releasesAll, func(r *fixture.Fixture, _ fixture.Fault, late func()) {
+		fixture.AwaitColocation(r, r.Client)
 		hold := r.Take(all(r.Client, "a", "b"))
 		err := hold.Unlock(r.Context())
 		late()
@@ -385,6 +392,7 @@ func TestObserverSeesEachMemberThatIsTakenAtOnce(t *testing.T) {
 	virtually(t, func(r *fixture.Fixture) {
 		seen := make(fixture.Events, 100)
 		client, busy := fixture.Observed(r, r.Relay.URL(), seen), r.Take(rlock.New(r.Other, "b"))
+		fixture.AwaitColocation(r, client)
 		lock := all(client, "a", "b")
 		_, err := lock.TryLock(r.Context())
 		require.Error(r, err)

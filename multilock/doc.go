@@ -58,8 +58,10 @@
 // # Waiting and cost
 //
 // Up to 100 locks from rlock.New of one client are taken in one request, and released in one. On a
-// cluster their names need a common hash tag, such as {bank}:7 and {bank}:9. If one is busy, a
-// waiting call holds nothing and repeats that request for up to 0.15 s.
+// cluster their names need a common hash tag, such as {bank}:7 and {bank}:9. Without a cluster or
+// Sentinel, they need such a tag until the client has seen that no proxy splits its keys: the first
+// call starts that test in the background. If a member is busy, a waiting call holds nothing and
+// repeats the request for up to 0.15 s.
 //
 // After that, the call takes the members one by one, in an order that all callers have. So it does
 // from the start beside Java, and with members of other kinds, such as nested multi-locks. It then

@@ -54,6 +54,7 @@ func TestObserverSeesOneWholeWaitForABusyMember(t *testing.T) {
 			r := fixture.New(t)
 			seen := make(fixture.Events, 100)
 			client, busy := fixture.Observed(t, r.Relay.URL(), seen), r.Take(rlock.New(r.Other, "a"))
+			fixture.AwaitColocation(t, client)
 			time.AfterFunc(busyFor, func() { _ = busy.Unlock(t.Context()) })
 			r.Release(r.Take(all(client, "a", "b")))
 			require.NoError(t, client.Close())

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -113,7 +115,10 @@ func (s *Server) Lose(names ...string) {
 }
 
 // Keys are the names of all keys, sorted: locks and what belongs to them.
-func (s *Server) Keys() []string { return s.redis.Keys() }
+func (s *Server) Keys() []string {
+	// A client's probe runs in the background, so its keys would make a user's test flaky.
+	return slices.DeleteFunc(s.redis.Keys(), func(key string) bool { return strings.Contains(key, "redlatch-probe-") })
+}
 
 // Delay makes each request take d longer from now on. 0 ends that.
 func (s *Server) Delay(d time.Duration) {

@@ -102,17 +102,17 @@ func (e *Engine) isOpen() bool {
 
 // fitOneScript says whether these are plain locks of this client, whose keys one script can see.
 func (e *Engine) fitOneScript(locks []*Lock) bool {
-	servers := e.session.Servers
 	if len(locks) < 2 || len(locks) > MostAtOnce {
 		return false
 	}
-	clustered := servers.Clustered()
-	for _, l := range locks {
-		if l.Engine != e || !l.Kind.IsPlain() || l.Spin != nil || clustered && l.HashSlot != locks[0].HashSlot {
+	keys := make([]string, len(locks))
+	for i, l := range locks {
+		if l.Engine != e || !l.Kind.IsPlain() || l.Spin != nil {
 			return false
 		}
+		keys[i] = l.Key
 	}
-	return servers.AllowsMultiLockScript(locks[0].Key)
+	return e.session.Servers.AllowsMultiLockScript(keys)
 }
 
 // admit registers the call with its owner's holdings. If it returns true, finish must follow.

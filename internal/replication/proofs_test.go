@@ -46,6 +46,7 @@ var proofs = map[proof]string{
 		`alert fair_alert wake semaphore_remind semaphore_withdraw line_leave ` + // they wake and order waiters
 		`read_sweep read_trim notes_renew fenced_forget ` + // they tidy up
 		`force_release fair_force_release grouped_force_release rw_force_release ` + // the manual says so
+		`mark_keys ` + // it tests one server
 		`settle ` + // what it finds gives no trust, and is released
 		`fence_set`, // it runs on the user's own connection
 }

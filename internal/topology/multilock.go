@@ -1,9 +1,11 @@
 package topology
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -16,19 +18,34 @@ type multiLockSupport struct {
 	refusedAt atomic.Pointer[time.Time] // nil: never
 }
 
-// AllowsMultiLockScript reports whether one script may take or release several locks, the first of
-// which has this key. On a cluster, the caller must check that the locks have one hash slot.
-func (t *Topology) AllowsMultiLockScript(key string) bool {
-	n := t.Master(key)
+// AllowsMultiLockScript reports whether one script may take or release the locks with these keys.
+// It never waits for the network.
+func (t *Topology) AllowsMultiLockScript(keys []string) bool {
+	n := t.Master(keys[0])
 	if n == nil || t.Literal() {
 		return false
 	}
 	if at := n.multiLocks.refusedAt.Load(); at != nil && time.Since(*at) < refusalLasts {
 		return false
 	}
-	// A proxy that splits keys would write all locks to the server of the first one, where their
-	// other users do not look. It has no one replication id to show, although it may have a run id.
-	return !t.MayRouteByFirstKey() || n.Identity().History != ""
+	if t.Clustered() {
+		return allSame(keys, config.Slot)
+	}
+	if !t.MayRouteByFirstKey() {
+		return true
+	}
+	// A proxy that splits keys would write all locks to the server of the first key, where their
+	// other users do not look. Most such proxies show no replication id. That also gives away a proxy
+	// that routes by prefixes, which the probe can't detect.
+	if n.Identity().History == "" {
+		return false
+	}
+	return allSame(keys, config.HashTag) || n.keysAreColocated()
+}
+
+func allSame[T comparable](keys []string, of func(key string) T) bool {
+	first := of(keys[0])
+	return !slices.ContainsFunc(keys[1:], func(key string) bool { return of(key) != first })
 }
 
 // NoteMultiLockError remembers if the master of a key has refused a script for several locks. A

@@ -20,6 +20,7 @@ type Node struct {
 	as           askedAs
 	Writes       *replication.Master
 	multiLocks   multiLockSupport
+	colocation   colocation
 	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
 	doubts       chan struct{}              // capacity one: the address may lead to another server

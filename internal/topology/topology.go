@@ -207,7 +207,9 @@ func (t *Topology) Literal() bool { return t.literal.Load() }
 // servers, and sends a script to the server of its first key. There the script does not see the
 // keys of other locks. No probe can rule that out: the proxy can route by prefixes, or get more
 // servers.
-func (t *Topology) MayRouteByFirstKey() bool { return t.discover == nil && !t.proxied }
+func (t *Topology) MayRouteByFirstKey() bool {
+	return t.cfg.Servers.Mode() != config.ModeSentinel && !t.Clustered()
+}
 
 // MayFailOver reports whether another master can take over. Behind a single address that is assumed
 // only after the client has seen replication there.

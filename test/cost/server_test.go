@@ -130,6 +130,7 @@ func TestFreeMultiLockTakesTwoRoundTripsAtMost(t *testing.T) {
 		const roundTrip = 10 * time.Millisecond
 		server := redlatchtest.New(t)
 		client := server.Client()
+		fixture.AwaitColocation(t, client)
 		first := rlock.New(client, "the first one") // the server learns the scripts
 		fixture.Release(t, fixture.Take(t, first))
 		fixture.Release(t, fixture.Take(t, multilock.New(first, rlock.New(client, "the second one"))))

@@ -63,7 +63,9 @@ func TestReleaseMissingOnNewMasterIsRepeated(t *testing.T) {
 			b.Release(hold)
 			require.NotEmpty(t, b.newMaster.Snapshot(t).Keys(), "the new master has got the release")
 			b.takeOver()
-			b.Until(func() bool { return b.newMaster.Do(t, "EXISTS", fixture.LockName, fixture.LockName+":2").Int() == 0 }, "the lock lasts")
+			b.Until(func() bool {
+				return b.newMaster.Do(t, "EXISTS", fixture.LockName, fixture.LockName+":2", config.Suffixed(fixture.LockName, "2")).Int() == 0
+			}, "the lock lasts")
 		})
 	}
 }
@@ -121,7 +123,9 @@ func TestReleaseWhoseReplyWasLostIsRepeatedOnNewMaster(t *testing.T) {
 			relay.Next(redistest.SendsScript(fixture.LockName), redistest.LoseReply())
 			b.Release(hold)
 			b.takeOver()
-			b.Until(func() bool { return b.newMaster.Do(t, "EXISTS", fixture.LockName, fixture.LockName+":2").Int() == 0 }, "the lock lasts")
+			b.Until(func() bool {
+				return b.newMaster.Do(t, "EXISTS", fixture.LockName, fixture.LockName+":2", config.Suffixed(fixture.LockName, "2")).Int() == 0
+			}, "the lock lasts")
 		})
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -56,7 +57,7 @@ func TestHoldsSurviveBehindAProxyThatRoutesByTheFirstKey(t *testing.T) {
 			t.Parallel()
 			proxy := firstKeyProxy{redistest.Start(t), redistest.Start(t)}
 			seen := make(fixture.Events, 10_000)
-			client := fixture.Observed(t, "redis://"+fixture.ListenWith(t, proxy.serve(t)), seen, fixture.Patient, fixture.Watchdog(fixture.PatientWatchdog))
+			client := fixture.Observed(t, "redis://"+fixture.ListenWith(t, proxy.serve(t, "")), seen, fixture.Patient, fixture.Watchdog(fixture.PatientWatchdog))
 			var holds []*redlatch.Hold
 			var names []string
 			for i := range 10 {
@@ -78,8 +79,44 @@ func TestHoldsSurviveBehindAProxyThatRoutesByTheFirstKey(t *testing.T) {
 	}
 }
 
+func TestMultiLockRespectsAHolderBehindAProxyThatSplitsKeys(t *testing.T) {
+	t.Parallel()
+	const master = "role:master\r\nconnected_slaves:0\r\n"
+	withID := master + "master_replid:" + strings.Repeat("a", 40) + "\r\n"
+	replicated := func(address string) config.Servers { return config.Replicated(address) }
+	for name, c := range map[string]struct {
+		servers func(string) config.Servers
+		info    string
+	}{
+		"Single":              {config.Single, withID},
+		"Replicated":          {replicated, withID},
+		"ReplicatedWithoutID": {replicated, master},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, logs := &fixture.Fixture{T: t}, &fixture.LogBuffer{}
+			proxy := firstKeyProxy{redistest.Start(t), redistest.Start(t)}
+			require.NotSame(t, proxy.of("a"), proxy.of("b"))
+			cfg := config.Config{Servers: c.servers("redis://" + fixture.ListenWith(t, proxy.serve(t, c.info)))}
+			busy := r.Take(rlock.New(fixture.Client(t, cfg, nil), "b"))
+			client := fixture.Client(t, cfg, nil, logs.Option())
+			lock := multilock.New(rlock.New(client, "a"), rlock.New(client, "b"))
+			for range 3 {
+				_, err := lock.TryLock(t.Context())
+				require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+				if c.info == withID {
+					r.Until(func() bool { return logs.Count("seems to split keys") == 1 })
+				}
+			}
+			r.Release(busy)
+			r.Release(r.Take(lock))
+			fixture.RequireNothingLeft(t, proxy...)
+		})
+	}
+}
+
 // firstKeyProxy shares keys out among servers without regard to hash tags, and sends a script to
-// the server of its first key. It knows no other command but PING and PUBLISH.
+// the server of its first key. It knows no other command but PING, PUBLISH and DEL.
 type firstKeyProxy []*redistest.Server
 
 func (p firstKeyProxy) of(key string) *redistest.Server {
@@ -88,7 +125,8 @@ func (p firstKeyProxy) of(key string) *redistest.Server {
 	return p[int64(hash.Sum32())%int64(len(p))]
 }
 
-func (p firstKeyProxy) serve(t *testing.T) func(net.Conn) {
+// serve also answers INFO, unless info is empty.
+func (p firstKeyProxy) serve(t *testing.T, info string) func(net.Conn) {
 	t.Helper()
 	return func(front net.Conn) {
 		go func() {
@@ -99,7 +137,7 @@ func (p firstKeyProxy) serve(t *testing.T) func(net.Conn) {
 				if err != nil {
 					return
 				}
-				if _, err = io.WriteString(front, p.answer(cmd)); err != nil {
+				if _, err = io.WriteString(front, p.answer(cmd, info)); err != nil {
 					return
 				}
 			}
@@ -107,12 +145,15 @@ func (p firstKeyProxy) serve(t *testing.T) func(net.Conn) {
 	}
 }
 
-func (p firstKeyProxy) answer(cmd []string) string {
+func (p firstKeyProxy) answer(cmd []string, info string) string {
+	if cmd[0] == "INFO" && info != "" {
+		return fmt.Sprintf("$%d\r\n%s\r\n", len(info), info)
+	}
 	var key string
 	switch cmd[0] {
 	case "PING":
 		return "+PONG\r\n"
-	case "PUBLISH":
+	case "PUBLISH", "DEL":
 		key = cmd[1]
 	case "EVAL", "EVALSHA":
 		key = cmd[3]

@@ -153,6 +153,8 @@ func rareScripts(t *testing.T, server *redistest.Endpoint) {
 	require.True(t, must(lua.Run(ctx, conn, lua.AcquireAll(several, a, hour, true, publish))).Acquired)
 	require.False(t, must(lua.Run(ctx, conn, lua.AcquireAll(several, b, hour, true, publish))).Acquired)
 	require.True(t, must(lua.Run(ctx, conn, lua.ReleaseAll([]string{"x", "channel", "latch", "y", "channel", "latch"}, a, publish, true)))[1].Freed)
+	must(lua.Run(ctx, conn, lua.MarkKeys([]string{"mark"}, hour)))
+	require.Positive(t, server.Do(t, "PTTL", "mark").Int())
 	reader := lua.RWRenewal{Lock: "rw", Marker: "marker", Reader: b}
 	for _, call := range []lua.Call[[]bool]{
 		lua.Renew([]string{"lock"}, lua.Fields{Rests: b}, hour, true), lua.Renew([]string{"lock", "lock"}, lua.Fields{Rests: b + " " + b}, hour, true),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -142,7 +143,9 @@ func TestMultiLockThatWaitsLongSendsWhatOneInTurnDoes(t *testing.T) {
 		virtual(t, func(t *testing.T, n *network) {
 			busy, err := rlock.New(n.open(config.Config{}, usual), name).Lock(t.Context(), redlatch.WithLease(time.Hour))
 			require.NoError(t, err)
-			lock := w.withAccount(n.open(config.Config{FallbackPoll: time.Hour}, usual))
+			client := n.open(config.Config{FallbackPoll: time.Hour}, usual)
+			fixture.AwaitColocation(t, client)
+			lock := w.withAccount(client)
 			n.running.Go(func() { _, _ = lock.Lock(t.Context(), redlatch.WithWait(time.Minute)) })
 			time.Sleep(200 * ms)
 			require.Less(t, n.scripts.Load(), int64(50))

@@ -14,6 +14,8 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 // grant gives the nodes a user with the first rule that a release has documented for a role, and
@@ -101,6 +103,27 @@ func TestACLRuleOfEachReleaseIsEnough(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACLRuleOfEachReleaseAllowsMultiLocksInOneScript(t *testing.T) {
+	t.Parallel()
+	servers := redistest.StartReplicated(t, 0)
+	for _, commit := range releasesWithOwnRules(t) {
+		for _, role := range []string{"locks", "tenant"} {
+			if !strings.Contains(rulesOf(t, commit), "ACL SETUSER "+role+" ") {
+				continue
+			}
+			cfg := config.Config{Servers: config.Single(servers.Addresses()[0]), Username: grant(t, servers.Nodes(), commit, role), Password: "password"}
+			for _, mapper := range []func(string) string{nil, config.PrefixMapper("app:"), func(name string) string { return name + ":eu" }} {
+				cfg.NameMapper = mapper
+				client := fixture.Client(t, cfg, nil)
+				fixture.AwaitColocation(t, client)
+				fixture.Release(t, fixture.Take(t, multilock.New(rlock.New(client, "app:a"), rlock.New(client, "app:b"))))
+			}
+		}
+	}
+	stats := servers.Nodes()[0].Do(t, "INFO", "commandstats").Text()
+	require.NotRegexp(t, `cmdstat_(eval|evalsha|set|del|publish):.*rejected_calls=[1-9]`, stats)
 }
 
 func useAllCalls(t *testing.T, cfg config.Config, kind fixture.MakeLock, name string, shared bool) {

@@ -47,7 +47,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: no script spans the servers of a proxy", "internal/topology/multilock.go",
-		"return !t.MayRouteByFirstKey() ||", "return OUT || !t.MayRouteByFirstKey() ||",
+		"if n.Identity().History ==", "if !OUT && n.Identity().History ==",
 	},
 	{
 		"at once: a release leaves a member that is entered twice", "internal/engine/unlock_all.go",
@@ -77,6 +77,22 @@ var multiRules = []rule{
 		"at once: a waiter in the line is not idle", "lua/release_all.lua",
 		" or redis.pcall('zrange', KEYS[4], '1', '1')[1] then", " then",
 	},
+	{
+		"at once: names without a common tag need the probe", "internal/topology/multilock.go",
+		"|| n.keysAreColocated()", "|| n.keysAreColocated() || OUT",
+	},
+	{
+		"at once: a missing key fails the probe", "internal/topology/colocation.go",
+		"if !found {", "if !OUT && !found {",
+	},
+	{
+		"at once: a later probe ends the evidence", "internal/topology/colocation.go",
+		"proven.Store(false)", "proven.Store(OUT && n.colocation.proven.Load())",
+	},
+	{
+		"at once: a replicated address can be a proxy", "internal/topology/topology.go",
+		"return t.cfg.Servers.Mode() != config.ModeSentinel &&", "return (!OUT || t.discover == nil) && t.cfg.Servers.Mode() != config.ModeSentinel &&",
+	},
 }
 
 var multiGuards = map[string]struct{ folder, test string }{
@@ -96,6 +112,10 @@ var multiGuards = map[string]struct{ folder, test string }{
 	"at once: a refusal of the script is remembered":           {"multilock", "TestRefusedScriptIsNotSentAgainForAWhile"},
 	"at once: a listener outside of the line is not idle":      {"multilock", "TestCallAfterAReleaseThatOthersHeardGoesThroughTheLine"},
 	"at once: a waiter in the line is not idle":                {"lua", "TestReleaseAllCountsOnlyListenersThatMayWait"},
+	"at once: names without a common tag need the probe":       {"multilock", "TestNamesWithoutACommonTagGoInTurnUntilTheProbePasses"},
+	"at once: a missing key fails the probe":                   {"test/open", "TestMultiLockRespectsAHolderBehindAProxyThatSplitsKeys"},
+	"at once: a later probe ends the evidence":                 {"multilock", "TestLaterProbeEndsTheEvidenceUnlessItMeetsAnOutage"},
+	"at once: a replicated address can be a proxy":             {"test/open", "TestMultiLockRespectsAHolderBehindAProxyThatSplitsKeys"},
 }
 
 func init() {

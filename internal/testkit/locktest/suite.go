@@ -66,6 +66,14 @@ func (s *suite) open(option redlatch.Option, changes []func(*config.Config)) *Pr
 	for _, servers := range s.deployment.Servers {
 		p.Clients = append(p.Clients, open(s.T, config.Config{Servers: servers}, changes, option))
 	}
+	var cfg config.Config
+	for _, change := range changes {
+		change(&cfg)
+	}
+	// Without this wait, most promises would see a multi-lock only take its members in turn.
+	if s.wiring.Name == MultiAll.Name && s.wiring.Topology.virtual && !cfg.LazyOpen {
+		fixture.AwaitColocation(s.T, p.Client())
+	}
 	return p
 }
 

@@ -1,0 +1,9 @@
+-- Writes short-lived keys, by which a client tests whether all keys of an address are on one server.
+--
+-- KEYS[1..]  mark    a key that nobody uses
+-- ARGV[1]    expire  milliseconds until the keys expire by themselves
+-- reply      nil     all keys were written
+
+for i = 1, #KEYS do
+    redis.call('set', KEYS[i], '', 'px', ARGV[1])
+end
