@@ -59,14 +59,14 @@ func (r *service) leftOut(profile string) bool {
 // documents without a condition. others are the profiles that have a document or a file.
 func (r *service) profiles(own string, others []string) []properties.Property {
 	all := r.spring.All()
-	named, active, outside := r.namedProfiles()
-	if named = append(named, active...); len(named) == 0 {
+	included, active, outside := r.namedProfiles()
+	named := slices.Concat(included, active)
+	if len(named) == 0 {
 		named = r.spring.Words(properties.LookUpList("spring.profiles.default", all...))
 	}
 	if len(named) == 0 {
-		if len(others) > 0 && !slices.Contains(others, "default") {
-			r.Warnings = append(r.Warnings, javafile.Warning{Key: activeProfiles, Text: "is not set, so the settings for " +
-				strings.Join(others, ", ") + " do not count; if the Java service has a profile, " + r.adviseProfiles()})
+		if !slices.Contains(others, "default") {
+			r.warnOfNoActiveProfile(others)
 		}
 		return []properties.Property{{Text: "default"}}
 	}
@@ -76,11 +76,29 @@ func (r *service) profiles(own string, others []string) []properties.Property {
 		}
 		return !p.Known()
 	})
+	if len(included) > 0 && len(active) == 0 { // an include does not say which profile the service runs with
+		counting := properties.Texts(named)
+		r.warnOfNoActiveProfile(slices.DeleteFunc(slices.Clone(others), func(p string) bool { return slices.Contains(counting, p) }))
+	}
 	if own != "" && !slices.Contains(properties.Texts(named), own) && outside {
 		r.Refuse(active[0].Position, "does not have the profile "+own+", so Spring does not read this file",
 			"add that profile, or load the application file without a profile in its name")
 	}
 	return named
+}
+
+// warnOfNoActiveProfile names the profiles, if any, whose settings are ignored because
+// spring.profiles.active is not set.
+func (r *service) warnOfNoActiveProfile(ignored []string) {
+	if len(ignored) > 0 {
+		r.Warnings = append(r.Warnings, javafile.Warning{Key: activeProfiles, Text: "is not set, so the settings for " +
+			strings.Join(ignored, ", ") + " do not count; if the Java service has a profile, " + r.adviseProfiles()})
+	}
+}
+
+// membersOf returns the members of a group, or nothing if the profile is no group.
+func (r *service) membersOf(profile string) []properties.Property {
+	return r.spring.Words(properties.LookUpList("spring.profiles.group."+profile, r.spring.All()...))
 }
 
 // withGroups puts the members of a group after it, and each profile once.
@@ -93,9 +111,7 @@ func (r *service) withGroups(todo []properties.Property) []properties.Property {
 			continue
 		}
 		seen[p.Text], done = true, append(done, p)
-		if members := properties.LookUpList("spring.profiles.group."+p.Text, r.spring.All()...); len(members) > 0 {
-			todo = append(r.spring.Words(members), todo...)
-		}
+		todo = append(r.membersOf(p.Text), todo...)
 	}
 	return done
 }

@@ -106,17 +106,20 @@ func filter(docs []*properties.Document, keep func(*properties.Document) bool) [
 	return slices.DeleteFunc(slices.Clone(docs), func(d *properties.Document) bool { return !keep(d) })
 }
 
-// warnOfUnknownProfiles reports profiles that change nothing. A name may be misspelt, or its file
-// may not have been copied.
+// warnOfUnknownProfiles reports each profile that changes nothing. Its name may be misspelt, or its
+// file may not have been copied. A group needs no file of its own.
 func (r *service) warnOfUnknownProfiles(active []properties.Property, known []string) {
-	if len(active) == 0 || slices.ContainsFunc(active, func(p properties.Property) bool { return p.Key == "" || slices.Contains(known, p.Text) }) {
-		return
+	for _, p := range active {
+		implicit := p.Key == "" // the profile "default", which nobody has named
+		if implicit || slices.Contains(known, p.Text) || len(r.membersOf(p.Text)) > 0 {
+			continue
+		}
+		text := "names " + javafile.Quote(p.Text) + ", for which there is no document and no file beside this one"
+		if r.Path == "" {
+			text += " that could be read; to have Spring's other files read, use LoadFile"
+		}
+		r.Warn(p.Position, text)
 	}
-	text := "names " + javafile.Quote(strings.Join(properties.Texts(active), ",")) + ", for which there is no document and no file beside this one"
-	if r.Path == "" {
-		text += " that could be read; to have Spring's other files read, use LoadFile"
-	}
-	r.Warn(active[0].Position, text)
 }
 
 // checkDocuments finds what depends on the release of Spring, or on where the service runs. first
