@@ -102,7 +102,12 @@ type NotSentError struct {
 }
 
 func (e *NotSentError) Error() string {
-	return fmt.Sprintf("nothing was sent to %s: %v", e.Address, e.Err)
+	cause := e.Err
+	// A balancer without a server closes each new connection, and the network only says "EOF".
+	if ClosedByServer(cause) && !errors.Is(cause, ErrBroken) {
+		cause = explainReply(cause)
+	}
+	return fmt.Sprintf("nothing was sent to %s: %v", e.Address, cause)
 }
 
 // Unwrap is what the network or the server said.

@@ -4,14 +4,17 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 func TestOpenGivesUpAfterTwoClosedConnections(t *testing.T) {
@@ -26,6 +29,28 @@ func TestOpenGivesUpAfterTwoClosedConnections(t *testing.T) {
 	})
 	require.ErrorContains(t, fixture.OpenRefused(t, config.Config{Servers: config.Single(relay.URL())}), "closed")
 	require.EqualValues(t, 2, attempts.Load())
+}
+
+func TestCallExplainsAClosedConnectionAsOpenDoes(t *testing.T) {
+	t.Parallel()
+	const explanation = "closed without an answer"
+	replicated := func(address string) config.Servers { return config.Replicated(address) }
+	for _, describe := range []func(string) config.Servers{config.Single, config.Primary, replicated} {
+		fixture.Virtual(t, func(t *testing.T) {
+			balancer := redistest.NewRelay(t, redistest.Start(t))
+			cfg := config.Config{Servers: describe(balancer.URL())}
+			lock := rlock.New(fixture.Client(t, cfg, nil), "job")
+			balancer.OnRequest(func([]string) redistest.Action { return redistest.CutRequest() })
+			balancer.Cut()
+
+			_, lockErr := lock.Lock(t.Context())
+			require.ErrorIs(t, lockErr, redlatch.ErrUnavailable)
+			_, readErr := lock.IsLocked(t.Context())
+			for _, err := range []error{lockErr, readErr, fixture.OpenRefused(t, cfg)} {
+				require.Equal(t, 1, strings.Count(fmt.Sprint(err), explanation), "%v: %v", cfg.Servers, err)
+			}
+		})
+	}
 }
 
 func TestErrorOfCredentialsIsNoClosedConnection(t *testing.T) {
