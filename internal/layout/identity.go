@@ -2,6 +2,7 @@ package layout
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -22,6 +23,35 @@ type Identity struct {
 	// is the time of the reply.
 	Started  time.Time
 	TellsAge bool
+
+	// Origin costs a further request, so the client asks for it only when it meets another master.
+	Origin Origin
+}
+
+// Origin says whether a master's process has been a replica. Since Redis 7 the replication ids do
+// not show that: a master that loads a replica's file gets the ids of a promoted replica.
+type Origin uint8
+
+// The origins.
+const (
+	OriginUnknown Origin = iota // the server hides the fact, or was not asked
+	OriginReplica               // the process has followed a master
+	// OriginMaster says that the process has received nothing from a master. A promoted replica says
+	// the same after CONFIG RESETSTAT, so this origin must not bar a server for good.
+	OriginMaster
+)
+
+// ReadOrigin reads the section stats of INFO.
+func ReadOrigin(stats string) Origin {
+	received, err := strconv.ParseUint(Info(stats).Field("total_net_repl_input_bytes"), 10, 64)
+	switch {
+	case err != nil:
+		return OriginUnknown
+	case received > 0:
+		return OriginReplica
+	default:
+		return OriginMaster
+	}
 }
 
 // ReadIdentity reads the sections server and replication of INFO, which were received at now.
@@ -34,6 +64,10 @@ func ReadIdentity(server, replication string, now time.Time) Identity {
 	if uptime, err := strconv.ParseInt(Info(server).Field("uptime_in_seconds"), 10, 33); err == nil {
 		// Redis subtracts whole seconds, so the uptime can be almost a second too long.
 		id.Started, id.TellsAge = now.Add(-time.Duration(max(uptime-1, 0))*time.Second), true
+	}
+	// Redis 6 lacks the field for ReadOrigin, but sets the second id of a master only at a promotion.
+	if strings.HasPrefix(Info(server).Field("redis_version"), "6.") && strings.Trim(id.Continues, "0") != "" {
+		id.Origin = OriginReplica
 	}
 	return id
 }
@@ -70,8 +104,11 @@ const (
 type Roster struct {
 	// Listed is the last time at which the master listed all its replicas, or else the time at which
 	// the client moved to the master. A process that started later was not promoted from these
-	// replicas, whatever its ids say: Redis 7 also sets Continues when it loads a file.
+	// replicas, unless its [Origin] says so.
 	Listed time.Time
+	// HadReplicas says that the master has, or has had, a replica. It is false for a client that reads
+	// no list of replicas.
+	HadReplicas bool
 	// Incomplete says that a replica has gone missing lately.
 	Incomplete bool
 	// Inherited is the history of a dead master whose replicas this master misses; empty: none.
@@ -144,15 +181,36 @@ func (e Encounter) provenSame() bool {
 	return e.Test == SameKeys || known.SameProcess(met) && (sameHost || met.History != "" && met.History == known.History)
 }
 
-// restarted reports whether the new server is too young to be one of the known server's replicas.
-func (e Encounter) restarted() bool { return e.Met.TellsAge && e.Met.Started.After(e.Roster.Listed) }
+// continues reports whether the new server's data comes from the known server, or from the dead
+// master that the known server has replaced.
+func (e Encounter) continues() bool {
+	return e.Met.Succeeds(e.Known) || e.Met.Succeeds(Identity{History: e.Roster.Inherited})
+}
+
+// staleCopy reports whether the new server has got the known server's data from a file.
+func (e Encounter) staleCopy() bool { return e.Met.Origin == OriginMaster && e.continues() }
+
+// restarted reports whether the new server may be the known server, or a replica of that server,
+// after a restart as a master. The age decides where the origin is hidden. Only the age can also
+// tell a restart without data from an independent server.
+func (e Encounter) restarted() bool {
+	if e.Met.Origin == OriginReplica {
+		return false
+	}
+	return e.staleCopy() || (e.Met.TellsAge && e.Met.Started.After(e.Roster.Listed))
+}
+
+// awaited reports whether the known master may refuse writes only until the new server is its
+// replica again, as with min-replicas-to-write.
+func (e Encounter) awaited() bool {
+	return e.staleCopy() || (e.Roster.HadReplicas && e.restarted())
+}
 
 // promoted reports whether the new server was one of the known server's replicas. For servers that
 // do not tell which history they continue, a missing replica is the only sign.
 func (e Encounter) promoted() bool {
-	met := e.Met
-	continues := met.Succeeds(e.Known) || met.Succeeds(Identity{History: e.Roster.Inherited})
-	return !e.restarted() && (continues || met.Continues == "" && e.Roster.Incomplete && e.Test == OtherKeys && !e.BothListed)
+	presumed := e.Met.Continues == "" && e.Roster.Incomplete && e.Test == OtherKeys && !e.BothListed
+	return !e.restarted() && (e.continues() || presumed)
 }
 
 // presumedSame takes the host for the server where ids are hidden, unless there is a doubt that a
@@ -188,8 +246,8 @@ func (e Encounter) judgeByTest() Verdict {
 		return Move
 	case e.Test == OtherKeys && e.Met.Host == e.Known.Host, e.Test == OtherKeys && e.BothListed:
 		return Rival
-	case e.restarted() && (e.Met.Host == e.Known.Host || e.BothListed):
-		return Rival // the known master may refuse writes only until this replica is back
+	case e.awaited() && (e.Met.Host == e.Known.Host || e.BothListed):
+		return Rival
 	default:
 		return Move
 	}

@@ -49,7 +49,7 @@ func TestEncounter_Verdicts(t *testing.T) {
 
 func TestEncounter_RestartedProcessIsNoSuccessor(t *testing.T) {
 	now := time.Now()
-	old, roster := Identity{RunID: "1", History: "A"}, Roster{Listed: now, Incomplete: true}
+	old, roster := Identity{RunID: "1", History: "A"}, Roster{Listed: now, HadReplicas: true, Incomplete: true}
 	promoted := Identity{RunID: "2", History: "B", Continues: "A", TellsAge: true, Started: now}
 	restarted := promoted
 	restarted.Started = now.Add(time.Millisecond)
@@ -84,6 +84,49 @@ func TestEncounter_RestartedProcessIsNoSuccessor(t *testing.T) {
 	require.Equal(t, Rival, heir.Judge())
 	heir.Roster.Inherited = "A"
 	require.Equal(t, Move, heir.Judge())
+}
+
+func TestEncounter_OriginCountsMoreThanAge(t *testing.T) {
+	now := time.Now()
+	young := now.Add(time.Second)
+	promoted := Identity{RunID: "2", History: "B", Continues: "A", Origin: OriginReplica, Started: young}
+	stale := Identity{RunID: "2", History: "B", Continues: "A", Origin: OriginMaster}
+	empty := Identity{RunID: "2", History: "B", Continues: "0", Origin: OriginMaster, Started: young}
+	independent := Identity{RunID: "2", History: "B", Continues: "0", Origin: OriginMaster}
+	replicated := Roster{HadReplicas: true}
+	for name, c := range map[string]struct {
+		Encounter
+		want Verdict
+	}{
+		"young successor":                  {Encounter{Met: promoted, Connected: true}, Move},
+		"young successor of a dead master": {Encounter{Met: promoted}, Move},
+		"old copy":                         {Encounter{Met: stale, Connected: true, Test: OtherKeys}, Rival},
+		"old copy of a dead master":        {Encounter{Met: stale}, Inherit},
+		"old copy that is alone for long":  {Encounter{Met: stale, Connected: true, Test: OtherKeys, Alone: failbackAfter}, Move},
+		"refusal beside a copy":            {Encounter{Met: stale, Connected: true, Test: KnownRefuses}, Rival},
+		"refusal beside an empty replica":  {Encounter{Met: empty, Roster: replicated, Connected: true, Test: KnownRefuses}, Rival},
+		"refusal without any replica":      {Encounter{Met: empty, Connected: true, Test: KnownRefuses}, Move},
+		"refusal beside an older server":   {Encounter{Met: independent, Roster: replicated, Connected: true, Test: KnownRefuses}, Move},
+	} {
+		c.Known = Identity{RunID: "1", History: "A"}
+		c.Met.TellsAge = true
+		c.Roster.Listed = now
+		require.Equal(t, c.want, c.Judge(), name)
+	}
+}
+
+func TestIdentity_OriginIsKnownOnlyFromANumberOrFromRedis6(t *testing.T) {
+	for value, want := range map[string]Origin{"0": OriginMaster, "14": OriginReplica, "": OriginUnknown, "-1": OriginUnknown} {
+		require.Equal(t, want, ReadOrigin("total_net_repl_input_bytes:"+value+"\r\n"), value)
+	}
+	require.Equal(t, OriginUnknown, ReadOrigin("sync_full:1\r\n"))
+	origin := func(version, continues string) Origin {
+		return ReadIdentity("redis_version:"+version, "master_replid2:"+continues, time.Now()).Origin
+	}
+	require.Equal(t, OriginReplica, origin("6.2.5", "0a0"))
+	require.Equal(t, OriginUnknown, origin("6.2.5", "000"))
+	require.Equal(t, OriginUnknown, origin("6.2.5", ""))
+	require.Equal(t, OriginUnknown, origin("7.0.15", "0a0"))
 }
 
 func TestEncounter_RunIDAloneProvesNothingAtAnotherHost(t *testing.T) {

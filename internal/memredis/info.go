@@ -30,16 +30,20 @@ func (s *Server) SetStarted(at time.Time) {
 	s.started = at.Unix()
 }
 
-// info is the command INFO, with the section server or replication. Without a section, it has
-// replication and counts syncs.
+// info is the command INFO, with the section server, stats or replication. Without a section, it
+// has stats and replication.
 func info(s *Server, sections []string) any {
 	if len(sections) == 1 && strings.EqualFold(sections[0], "server") {
 		return fmt.Sprintf("# Server\r\nrun_id:%040x\r\nuptime_in_seconds:%d\r\n", s.runID, s.clock.Now().Unix()-s.started)
 	}
+	stats := fmt.Sprintf("# Stats\r\nsync_full:%d\r\ntotal_net_repl_input_bytes:%d\r\n", s.syncs, s.applied)
+	if len(sections) == 1 && strings.EqualFold(sections[0], "stats") {
+		return stats
+	}
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\r\n", args...) }
 	if len(sections) == 0 {
-		line("# Stats\r\nsync_full:%d\r\n", s.syncs)
+		line("%s", stats)
 	}
 	line("# Replication")
 	if s.replica {

@@ -95,6 +95,7 @@ func (s *Server) Apply(c Change) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.backlog, s.offset = 1, c.Offset
+	s.applied++
 	if c.All {
 		s.keys, s.history, s.continues = make(map[string]*entry), c.history, 0
 	}

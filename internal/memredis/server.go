@@ -53,6 +53,7 @@ type Server struct {
 	history, continues int64       // the ids of its data, and of the data before its promotion
 	backlog            int         // 1: it has had replicas, or was one
 	syncs              int         // how often a replica has attached
+	applied            int64       // changes received from a master; INFO shows them as bytes
 	waiting            []*wait     // commands WAIT that are open
 }
 

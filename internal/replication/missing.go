@@ -158,7 +158,10 @@ func (m *Master) Roster() layout.Roster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.tracker.roster
-	return layout.Roster{Listed: r.listed, Incomplete: r.inherits || len(m.tracker.missing) > 0, Inherited: r.inherited}
+	return layout.Roster{
+		Listed: r.listed, HadReplicas: m.HadReplicas(),
+		Incomplete: r.inherits || len(m.tracker.missing) > 0, Inherited: r.inherited,
+	}
 }
 
 // Inherit is for a restarted process that takes the place of a dead master. That master's replicas

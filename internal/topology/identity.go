@@ -78,17 +78,44 @@ func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Id
 	defer cancel()
 	var sections [2]string // before Redis 7, INFO takes one section
 	for i, result := range c.DoMulti(ctx, c.B().Info().Section("server").Build(), c.B().Info().Section("replication").Build()) {
-		if err := result.Error(); result.NonRedisError() != nil || reply.Of(err).Temporary() {
+		text, err := infoText(result)
+		if err != nil {
 			return layout.Identity{}, err
 		}
-		sections[i], _ = result.ToString()
+		sections[i] = text
 	}
 	return layout.ReadIdentity(sections[0], sections[1], time.Now()), nil
 }
 
+// infoText returns the text of a reply to INFO. The text is empty after a lasting refusal.
+func infoText(result rueidis.RedisResult) (string, error) {
+	text, err := result.ToString()
+	if result.NonRedisError() != nil || reply.Of(err).Temporary() {
+		return "", err
+	}
+	if err != nil {
+		text = ""
+	}
+	return text, nil
+}
+
+// originOf asks another master than the node's own whether it has been a replica. A request that
+// fails is an error, because a stale copy could pass for a successor by its age.
+func (n *Node) originOf(c rueidis.CommandClient, met layout.Identity) (layout.Origin, error) {
+	known := n.Identity()
+	otherMaster := !met.Replica && known.History != "" && met.History != "" && !known.SameProcess(met)
+	if !otherMaster || !n.followsAddress() || met.Origin != layout.OriginUnknown {
+		return met.Origin, nil
+	}
+	ctx, cancel := context.WithTimeout(n.Life(), n.topology.cfg.Timeout)
+	defer cancel()
+	stats, err := infoText(c.Do(ctx, c.B().Info().Section("stats").Build()))
+	return layout.ReadOrigin(stats), err
+}
+
 // admit returns nil if a new connection has reached the node's own process. If the connection has
 // reached a successor, admit replaces the node and returns [replication.ErrRerouted]. For any other
-// server it returns errOtherServer.
+// server it returns errOtherServer, or the error of the request to that server.
 func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) error {
 	if n.isReplaced() {
 		return replication.ErrRerouted
@@ -96,6 +123,11 @@ func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	if met.Replicated {
 		n.topology.metReplication.Store(true)
 	}
+	origin, err := n.originOf(c, met)
+	if err != nil {
+		return err
+	}
+	met.Origin = origin
 	verdict := n.record(n.judge(c, met, why), met, why)
 	if verdict == layout.Move || verdict == layout.Inherit {
 		n.topology.succeed(n, met, verdict == layout.Inherit)
@@ -141,9 +173,6 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	if e.Judge() == layout.NeedsTest {
 		e.Test = n.testWrite(ctx, c, current)
 		e.BothListed = met.Host != known.Host && slices.Contains(n.hosts(ctx), known.Host)
-		if e.Test == layout.KnownRefuses && !n.topology.Replicates() {
-			e.Roster.Listed = time.Now() // nobody reads the list, so a young process can be a replica
-		}
 	}
 	return e.Judge()
 }

@@ -30,7 +30,7 @@ type fronted struct {
 const allModes, modesThatWait = "Single Primary Replicated", "Primary Replicated"
 
 // firstAge is how long the servers have run when a test begins. A replica that is promoted at once
-// looks restarted.
+// looks restarted if it hides its origin.
 const firstAge = 3 * time.Second
 
 // behindOneAddress runs a test on the virtual clock in each of the modes. No client is open yet.

@@ -36,10 +36,11 @@ func TestOneAddress_ClientsThatCheckInStepStayWithTheirMaster(t *testing.T) {
 	})
 }
 
-// Such a client reads no list of replicas, so every replica that is younger than the client looks
-// like a process that has just restarted.
+// Such a client reads no list of replicas, so a replica that hides its origin, and is younger than
+// the client, looks like a process that has just restarted.
 func TestOneAddress_ClientWithoutWAITFollowsAYoungerReplica(t *testing.T) {
 	behindOneAddress(t, "Single Primary", 1, func(f *fronted) {
+		f.answerStats(refusesINFO(nil))
 		oldMaster := redistest.NewRelay(f, f.Server)
 		f.front.LeadTo(oldMaster.Addr())
 		f.Client = fixture.Client(f, config.Config{Servers: f.describe(f.front.URL()), CheckLockSyncedSlaves: config.SyncedSlavesOff}, nil)
@@ -52,13 +53,7 @@ func TestOneAddress_ClientWithoutWAITFollowsAYoungerReplica(t *testing.T) {
 		f.locksWithin(time.Second)
 
 		f.promote(0)
-		oldMaster.OnRequest(func(cmd []string) redistest.Action { // as with min-replicas-to-write 1
-			switch cmd[0] {
-			case "EVALSHA", "EVAL", "SET", "DEL":
-				return redistest.AnswerError("NOREPLICAS Not enough good replicas to write.")
-			}
-			return redistest.Pass()
-		})
+		oldMaster.OnRequest(refusesWrites)
 		began := time.Now()
 		hold := f.Take(f.Lock())
 		require.Less(f, time.Since(began), 5*time.Second)
@@ -67,7 +62,7 @@ func TestOneAddress_ClientWithoutWAITFollowsAYoungerReplica(t *testing.T) {
 }
 
 func TestOneAddress_ReplicaThatJoinsWhileAnotherIsAwayIsASuccessor(t *testing.T) {
-	behindOneAddress(t, modesThatWait, 2, func(f *fronted) {
+	test := func(f *fronted) {
 		f.open()
 		time.Sleep(10 * time.Second)
 		replicas := f.servers.Replicas()
@@ -88,5 +83,10 @@ func TestOneAddress_ReplicaThatJoinsWhileAnotherIsAwayIsASuccessor(t *testing.T)
 			time.Sleep(time.Second)
 		}
 		f.locksWithin(time.Second)
+	}
+	behindOneAddress(t, modesThatWait, 2, test)
+	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+		f.answerStats(refusesINFO(nil))
+		test(f)
 	})
 }
