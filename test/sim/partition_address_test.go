@@ -34,7 +34,10 @@ const frontEvery = 5
 
 func drawShapeWithFront(w *world) shape {
 	s := drawShape(w)
-	s.mode, s.voters, s.quorum = oneOf(w, config.ModeMasterSlave, config.ModeReplicated), 0, 0
+	s.mode, s.voters, s.quorum = oneOf(w, config.ModeSingle, config.ModeMasterSlave, config.ModeReplicated), 0, 0
+	if s.mode == config.ModeSingle {
+		s.synced = config.SyncedSlavesOff // Single waits for no replica
+	}
 	s.front, s.oddity = oneOf(w, keeping, keeping, cutting, spreading, naming), oneOf(w, "", "", "", noState)
 	s.frontLag, s.unmonitored = oneOf(w, tick, time.Second, 3*time.Second, 8*time.Second), w.rnd.IntN(4) == 0
 	return s
@@ -62,6 +65,12 @@ func (s *site) moveFront(to ...*node) {
 			s.resetClients(n)
 		}
 	}
+	for _, v := range s.services {
+		select {
+		case v.frontMoved <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // checkRoles is a tick of the balancer that spreads connections.
@@ -73,15 +82,19 @@ func (s *site) checkRoles() {
 	}
 }
 
-// behindFront is the address of the server that gets a new connection to an address.
-func (s *site) behindFront(address string) string {
+// behindFront is the address of the server that gets a client's new connection to an address.
+func (s *site) behindFront(v *service, address string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if address != frontAddress {
 		return address
 	}
 	s.turn++
-	return s.offered[s.turn%len(s.offered)].address()
+	n := s.offered[s.turn%len(s.offered)]
+	if s.serves(n) && s.reaches(v, n) && n.succeeds != nil && n.succeeds == v.uses.process {
+		v.shown = n.server
+	}
+	return n.address()
 }
 
 // frontName differs between clients, as its hosts do, so that the network knows who connects.
@@ -129,6 +142,7 @@ func (c connAt) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.at) }
 // forgetReplicasOf is for a server that becomes a master again, and has other replicas then.
 func (s *site) forgetReplicasOf(n *node) {
 	for _, v := range s.services {
+		v.shown = nil
 		maps.DeleteFunc(v.met, func(pair [2]string, _ bool) bool { return pair[0] == n.address() })
 	}
 }
@@ -161,8 +175,12 @@ func (s *site) objectionBehindFront(t *trusted, lacking []*node) string {
 }
 
 // mustFollowFront says whether a client has a reason to leave each other master, since it has met
-// the newest master as a replica there. With SyncedSlavesOff, it does not look at replicas.
+// the newest master as a replica there. With SyncedSlavesOff, it does not look at replicas. But
+// each client must leave a master once a new connection has reached the successor of that master.
 func (s *site) mustFollowFront(v *service) bool {
+	if s.front.isSticky() && v.shown == s.master.server {
+		return true
+	}
 	return !slices.ContainsFunc(s.members, func(n *node) bool {
 		misses := s.synced != config.SyncedSlavesOff && v.met[[2]string{n.address(), s.master.address()}]
 		return n != s.master && n.follows == nil && !misses

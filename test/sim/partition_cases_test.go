@@ -139,6 +139,18 @@ var knownPartitions = []struct {
 		func(s *site) { s.restart(s.members[1], comeback{after: tick, toldAfter: forGood}) }},
 	{"ReplicaRestartsAsAMasterBehindAName", shape{mode: config.ModeMasterSlave, front: naming},
 		func(s *site) { s.restart(s.members[1], comeback{after: tick, toldAfter: forGood}) }},
+	{"ClientOpensBeforeAReplicaRestartsAsAMaster", shape{mode: config.ModeMasterSlave, replicas: 2, front: naming},
+		func(s *site) {
+			s.restart(s.members[1], comeback{after: 2 * time.Second, toldAfter: forGood})
+			s.addService(tick)
+			s.later(10*time.Second, func() { s.restart(s.members[2], comeback{after: time.Second}) })
+		}},
+	{"SingleMeetsASuccessorThatHasRestarted",
+		shape{mode: config.ModeSingle, front: keeping, frontLag: tick, synced: config.SyncedSlavesOff},
+		func(s *site) {
+			s.restart(s.members[1], comeback{after: tick})
+			s.later(3*time.Second, func() { s.force(forGood) })
+		}},
 	{"MasterReturnsBeforeTheAddressMoves",
 		shape{mode: config.ModeMasterSlave, front: keeping, frontLag: 3 * time.Second, unmonitored: true, quiet: true},
 		func(s *site) {

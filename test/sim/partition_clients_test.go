@@ -30,6 +30,8 @@ type service struct {
 	life   context.Context
 	end    func()
 
+	frontMoved chan struct{} // capacity one
+
 	// Guarded by the site's mutex.
 
 	running    bool
@@ -45,7 +47,7 @@ type service struct {
 func (v *service) String() string { return v.name }
 
 func (s *site) addService(delay time.Duration) *service {
-	v := &service{s: s, number: len(s.services), sight: newSight()}
+	v := &service{s: s, number: len(s.services), sight: newSight(), frontMoved: make(chan struct{}, 1)}
 	v.machine = &machine{name: fmt.Sprintf("client%d", v.number), hosts: s.routes}
 	v.life, v.end = context.WithCancel(context.Background())
 	s.services = append(s.services, v)
@@ -56,7 +58,7 @@ func (s *site) addService(delay time.Duration) *service {
 		CheckLockSyncedSlaves: s.synced, LockWatchdogTimeout: s.watchdog,
 		OwnerLabel: v.name, DNSMonitoringInterval: config.NoDNSMonitoring,
 		Dialer: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return s.dial(ctx, v.machine, s.behindFront(address))
+			return s.dial(ctx, v.machine, s.behindFront(v, address))
 		},
 	}
 	if s.front != "" && !s.unmonitored {
@@ -80,6 +82,8 @@ func (s *site) serversFor(v *service) config.Servers {
 		url = "redis://" + v.frontName() + ":" + port
 	}
 	switch {
+	case s.mode == config.ModeSingle:
+		return config.Single(url)
 	case s.front != "" && s.mode == config.ModeReplicated:
 		return config.Replicated(url)
 	case s.front != "":
@@ -163,12 +167,29 @@ func (v *service) run(cfg config.Config, seed uint64) {
 			v.work(client, rnd)
 		}
 	})
+	if v.s.mode == config.ModeSingle {
+		all.Go(func() { v.waitAfterAMove(client) })
+	}
 	every := probeEvery
 	if v.s.quiet {
 		every *= 11
 	}
 	for pause(v.life, every) {
 		all.Go(func() { v.probe(client) })
+	}
+}
+
+// waitAfterAMove makes the client connect for messages once the address has moved. Single never
+// checks its address without a reason, so it would not meet a successor beside a working master.
+func (v *service) waitAfterAMove(client *redlatch.Client) {
+	select {
+	case <-v.frontMoved:
+	case <-v.life.Done():
+		return
+	}
+	lock := rlock.New(client, v.newName())
+	for range 2 { // the second call waits for the lease of the first
+		_, _ = lock.Lock(v.life, redlatch.WithLease(time.Second), redlatch.WithWait(time.Second))
 	}
 }
 

@@ -85,6 +85,7 @@ type sight struct {
 
 	atMaster since            // the master works, and the client reaches it through the front
 	crowned  *memredis.Server // the master's process at the last tick
+	shown    *memredis.Server // the successor of its master that a new connection has reached last
 	mayHang  time.Time        // when a balancer last offered a server that is silent for this client
 
 	// What a cluster's client must know, although it only scans now and then.
@@ -228,7 +229,7 @@ func (s *site) noteWrite(n *node, key string) {
 			}
 			for _, r := range s.members {
 				// Behind one address, only the master's list tells of a new replica.
-				if r.follows == n && r.linked() && (s.front == "" || s.isKnownReplica(r)) {
+				if r.follows == n && r.linked() && (s.front == "" || r.well.lasts(scanEvery)) {
 					t.by.met[[2]string{n.address(), r.address()}] = true
 				}
 			}

@@ -5,10 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/memredis"
 )
 
-// Behind one address, a client has only a server's ids and age to go by. So there a restart makes a
+// Behind one address, a client knows only what a server says of itself. So a restart makes a
 // new process, which can have lost its data and its role. Two judges see to which process a client
 // writes: judgeLeaving and judgeAgreement.
 
@@ -17,8 +18,6 @@ const (
 	offeredAloneFor = 30 * time.Second
 	// agreeWithin is how long clients may differ on the master after the last event.
 	agreeWithin = 2 * time.Minute
-	// knownAfter is how long a replica must have run until clients take it for a successor.
-	knownAfter = 10 * time.Second
 	// lastRequests is how long a client finishes its requests at a master that it has left.
 	lastRequests = time.Second + tick
 )
@@ -70,7 +69,8 @@ func (s *site) startProcess(n *node, c comeback) {
 	}
 	server.SetStarted(time.Now())
 	s.install(n, server)
-	n.empty, n.started = empty && n.follows != nil, time.Now()
+	n.empty = empty && n.follows != nil
+	n.succeeds = nil
 	s.locked(func() {
 		s.counts["new processes"]++
 		for _, v := range s.services { // only a client that was there can pass the replicas on
@@ -100,19 +100,9 @@ func (s *site) loseRole(n *node, toldAfter time.Duration) {
 	})
 }
 
-// isKnownReplica says whether clients that write now can recognise a replica after its promotion.
-// A restarted replica needs a complete list of its master, and some age.
-func (s *site) isKnownReplica(r *node) bool {
-	complete := !slices.ContainsFunc(s.members, func(n *node) bool { return n != r.follows && !n.well.lasts(knownAfter) })
-	return r.well.lasts(scanEvery) && (r.started.IsZero() || complete)
-}
-
 // noteOffers runs at each tick.
 func (s *site) noteOffers() {
 	for _, n := range s.members {
-		if !n.well.IsZero() {
-			n.wellUntil = time.Now()
-		}
 		others := slices.ContainsFunc(s.members, func(other *node) bool { return other != n && s.offersMaster(other) })
 		n.alone.note(s.offersMaster(n) && !others)
 		if n.alone.lasts(offeredAloneFor) {
@@ -124,8 +114,7 @@ func (s *site) noteOffers() {
 func (s *site) offersMaster(n *node) bool { return s.frontLeadsTo(n) && s.serves(n) }
 
 // judgeLeaving sees each write. While the master works, and the address leads there too, no client
-// leaves it. A client that has never met a server as a replica can't tell its restart from a
-// promotion.
+// leaves it.
 func (s *site) judgeLeaving(v *service, to *node) {
 	from, m, now := v.uses, s.master, time.Now()
 	if from.process == to.server {
@@ -139,9 +128,7 @@ func (s *site) judgeLeaving(v *service, to *node) {
 	if from.process != m.server || !v.atMaster.by(from.last) || to.wasAlone == to.server {
 		return
 	}
-	if to.started.IsZero() || to.wellUntil.After(from.first.Add(time.Second)) && to.started.After(from.first) {
-		s.fail("master left: at %v, %v writes to %v, although %v works, and the address leads there too", now.Sub(s.began), v, to, m)
-	}
+	s.fail("master left: at %v, %v writes to %v, although %v works, and the address leads there too", now.Sub(s.began), v, to, m)
 }
 
 // soleMaster is the one master that the address leads to, if a client reaches it; otherwise nil.
@@ -154,10 +141,11 @@ func (s *site) soleMaster(v *service) *node {
 }
 
 // disagrees says whether a client uses another process than a client that opens now, and must find
-// that out. With NoDNSMonitoring, it needs a reason to ask the address.
+// that out. With Single or NoDNSMonitoring, it needs a reason to ask the address.
 func (s *site) disagrees(v *service) bool {
 	m := s.soleMaster(v)
-	return m != nil && v.uses.process != m.server && (!s.unmonitored || m == s.master && s.mustFollowFront(v))
+	checksRegularly := !s.unmonitored && s.mode != config.ModeSingle
+	return m != nil && v.uses.process != m.server && (checksRegularly || (m == s.master && s.mustFollowFront(v)))
 }
 
 // judgeAgreement runs at each tick.

@@ -35,10 +35,9 @@ type node struct {
 	promoted   time.Time      // when it became a master last
 	wasMissing bool           // at that time
 
-	started   time.Time        // its process, behind one address; zero: long before the clients
-	wellUntil time.Time        // when it was well last
-	alone     since            // it is the only master that the address leads to
-	wasAlone  *memredis.Server // the process for which that has lasted offeredAloneFor
+	succeeds *memredis.Server // the process that it was linked to at its promotion; nil: none
+	alone    since            // it is the only master that the address leads to
+	wasAlone *memredis.Server // the process for which that has lasted offeredAloneFor
 }
 
 func (n *node) String() string { return n.name }
@@ -270,6 +269,10 @@ func (s *site) forgetLater(st *stream, replica, master *node) {
 
 func (s *site) promote(n *node) {
 	s.change("%v becomes a master", n)
+	n.succeeds = nil
+	if n.linked() {
+		n.succeeds = n.follows.server
+	}
 	s.detachAll(n)
 	n.follows, n.promoted, n.wasMissing = nil, time.Now(), !n.missing.IsZero() || n.follows != s.master
 	n.server.Promote()

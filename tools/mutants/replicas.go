@@ -229,7 +229,35 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one that has restarted is no successor", "internal/layout/identity.go",
-		"return !e.restarted() && (continues", "return (OUT || !e.restarted()) && (continues",
+		"return !e.restarted() &&", "return (OUT || !e.restarted()) &&",
+	},
+	{
+		"replicas: a process that has followed is a successor at any age", "internal/layout/identity.go",
+		"if e.Met.Origin == OriginReplica", "if !OUT && e.Met.Origin == OriginReplica",
+	},
+	{
+		"replicas: a stale copy is no successor at any age", "internal/layout/identity.go",
+		"return e.Met.Origin == OriginMaster", "return !OUT && e.Met.Origin == OriginMaster",
+	},
+	{
+		"replicas: the age decides for a hidden origin", "internal/layout/identity.go",
+		"(e.Met.TellsAge &&", "(!OUT && e.Met.TellsAge &&",
+	},
+	{
+		"replicas: a failed request is no hidden origin", "internal/topology/identity.go",
+		"n.originOf(c, met)\n\tif err != nil", "n.originOf(c, met)\n\tif !OUT && err != nil",
+	},
+	{
+		"replicas: reset statistics only delay a move", "internal/layout/identity.go",
+		"case e.Alone >= failbackAfter,", "case e.Alone >= failbackAfter && (!OUT || !e.staleCopy()),",
+	},
+	{
+		"replicas: a master that never had any awaits none", "internal/layout/identity.go",
+		".HadReplicas && e.restarted())", ".HadReplicas && e.restarted()) || OUT && e.restarted()",
+	},
+	{
+		"replicas: a master that refuses writes awaits its copy", "internal/layout/identity.go",
+		"e.staleCopy() || (e.Roster", "!OUT && e.staleCopy() || (e.Roster",
 	},
 	{
 		"replicas: one that has restarted and joined is a successor", "internal/replication/missing.go",
@@ -249,7 +277,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one of the dead master succeeds the restarted one", "internal/layout/identity.go",
-		"|| met.Succeeds(Identity{", "|| !OUT && met.Succeeds(Identity{",
+		"|| e.Met.Succeeds(Identity{", "|| !OUT && e.Met.Succeeds(Identity{",
 	},
 	{
 		"replicas: a run id proves nothing at another host", "internal/layout/identity.go",
@@ -311,6 +339,11 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a bystander stands in for no demanded one":             {"internal/replication", "TestBystanderFillsUpADemandButStandsInForNoReplica"},
 
 	"replicas: one that has restarted is no successor":            {"test/failover", "TestOneAddress_ReplicaThatRestartsAsAMasterIsNoSuccessor"},
+	"replicas: the age decides for a hidden origin":               {"test/failover", "TestOneAddress_MasterThatNeedsItsRestartedReplicaIsKept"},
+	"replicas: a failed request is no hidden origin":              {"test/failover", "TestOneAddress_StaleCopyOfAnUnknownReplicaIsNoSuccessor"},
+	"replicas: reset statistics only delay a move":                {"test/failover", "TestOneAddress_ResetStatisticsOnlyDelayTheMove"},
+	"replicas: a master that never had any awaits none":           {"test/failover", "TestOneAddress_MasterWithoutReplicasIsLeftWhenItRefusesWrites"},
+	"replicas: a master that refuses writes awaits its copy":      {"test/failover", "TestOneAddress_MasterThatNeedsItsRestartedReplicaIsKept"},
 	"replicas: one that has restarted and joined is a successor":  {"internal/replication", "TestListedMovesOnOnlyWhileAllReplicasAreThere"},
 	"replicas: a forgotten one completes no list":                 {"internal/replication", "TestListedMovesOnOnlyWhileAllReplicasAreThere"},
 	"replicas: a broken connection is no dead master":             {"test/failover", "TestOneAddress_ReplicaThatRestartsAsAMasterIsNoSuccessor"},
