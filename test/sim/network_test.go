@@ -290,7 +290,9 @@ func (w *world) deliver(c *conn, to *way) {
 }
 
 func (w *world) send(c *conn, b []byte) {
+	sent := time.Now()
 	w.arrive(c, &c.toServer, func() {
+		w.requestSent = sent
 		w.trace(c.request, b)
 		if err := c.session.Feed(b); err != nil {
 			w.fail("%v: %q", err, b)

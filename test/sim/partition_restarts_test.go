@@ -121,7 +121,8 @@ func (s *site) judgeLeaving(v *service, to *node) {
 		v.uses.last = now
 		return
 	}
-	if from.former == to.server && now.Sub(from.first) < lastRequests {
+	// A barrier can hold up a request until long after the client has left that server.
+	if from.former == to.server && s.requestSent.Sub(from.first) < lastRequests {
 		return
 	}
 	v.uses = use{to, to.server, now, now, from.process}

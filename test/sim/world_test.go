@@ -26,6 +26,8 @@ type world struct {
 	lines  []line // the last ones of the trace
 	buffer []byte
 	faults []string
+	// requestSent is when a client has sent the request that has arrived last.
+	requestSent time.Time
 	// peaceful: nothing goes wrong, and no message is late.
 	peaceful bool
 	// planned: no message is late, and all that happens is an operator's work on healthy servers.
