@@ -105,20 +105,25 @@ func (t *tracker) compare(now time.Time, next layout.Replication) (newly bool) {
 
 // inherit takes the replicas of a dead master for the last list, so that the next list misses them.
 func (t *tracker) inherit(dead *tracker) {
-	if dead.membership.Size > 0 || dead.info.Demoted {
-		return
+	t.expect(dead.promotable(), cmp.Or(dead.roster.inherited, dead.info.History))
+}
+
+// promotable returns the replicas that may replace a master without voters, also the missing ones.
+func (t *tracker) promotable() []layout.Replica {
+	if t.membership.Size > 0 || t.info.Demoted {
+		return nil
 	}
-	var list layout.Replication
-	for _, r := range dead.info.Replicas {
-		if _, missing := dead.missing[r.Address]; r.Online && !isSilent(r) && !missing {
-			list.Replicas = append(list.Replicas, r)
+	var replicas []layout.Replica
+	for _, r := range t.info.Replicas {
+		if _, missing := t.missing[r.Address]; r.Online && !isSilent(r) && !missing {
+			replicas = append(replicas, r)
 		}
 	}
-	for _, address := range slices.Sorted(maps.Keys(dead.missing)) {
-		list.Replicas = append(list.Replicas, layout.Replica{Address: address, Online: true, Offset: 1})
+	for _, address := range slices.Sorted(maps.Keys(t.missing)) {
+		replicas = append(replicas, layout.Replica{Address: address, Online: true, Offset: 1})
 	}
 	// A replica that has come back at another address is in the list twice.
-	t.expect(list.Replicas[:min(len(list.Replicas), dead.roster.size)], cmp.Or(dead.roster.inherited, dead.info.History))
+	return replicas[:min(len(replicas), t.roster.size)]
 }
 
 // expect takes replicas that have followed another history for the last list.
@@ -173,9 +178,20 @@ func (m *Master) Inherit(dead *Master) {
 	m.hadReplicas.Store(dead.hadReplicas.Load())
 }
 
-// InheritReplica is Inherit for a client that comes from one of the dead master's replicas.
-func (m *Master) InheritReplica(history string) {
-	m.tracker.expect([]layout.Replica{{Online: true, Offset: 1}}, history)
+// Promotable returns the replicas that may replace a master without voters.
+func (m *Master) Promotable() []layout.Replica {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.tracker.promotable()
+}
+
+// InheritReplicas is Inherit for a client that comes from one of the dead master's replicas. If the
+// client knows no list of these replicas, it misses only the replica that it comes from.
+func (m *Master) InheritReplicas(replicas []layout.Replica, history string) {
+	if len(replicas) == 0 {
+		replicas = []layout.Replica{{Online: true, Offset: 1}}
+	}
+	m.tracker.expect(replicas, history)
 	m.hadReplicas.Store(true)
 }
 

@@ -200,6 +200,9 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 	if inherits {
 		next.inherit(old)
 	}
+	if met.Replica {
+		next.formerReplicas = old.lastReplicas()
+	}
 	t.nodes[key] = next
 	t.mu.Unlock()
 	if old.isMaster() {
@@ -214,15 +217,23 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 }
 
 // inherit is for a new node. While a master is down, a name for all pods leads only to a replica.
-// So a client can come from there, and then misses that replica.
+// So a client can come from there, and then misses the replicas of the master before.
 func (n *Node) inherit(old *Node) {
 	switch known := old.Identity(); {
 	case !n.topology.Replicates(), !old.followsAddress():
 	case known.Replica:
-		n.Writes.InheritReplica(known.History)
+		n.Writes.InheritReplicas(old.formerReplicas, known.History)
 	default:
 		n.Writes.Inherit(old.Writes)
 	}
+}
+
+// lastReplicas returns the replicas of the last master that the node's address has led to.
+func (n *Node) lastReplicas() []layout.Replica {
+	if n.Identity().Replica {
+		return n.formerReplicas
+	}
+	return n.Writes.Promotable()
 }
 
 // surveyReplicas is the goroutine that keeps the master's list of replicas current where no voters

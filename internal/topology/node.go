@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/pubsub"
 )
@@ -28,6 +29,9 @@ type Node struct {
 	warnedYoung  sync.Once                  // see checkAge
 	replaced     chan struct{}              // closed when another node has taken the address
 	work         sync.WaitGroup             // of its goroutines
+
+	// formerReplicas are the replicas of the last master, for a node that was made for a replica.
+	formerReplicas []layout.Replica
 
 	unseen time.Time // since when no server names it any more; zero: one does. Guarded by Topology.mu
 

@@ -149,3 +149,24 @@ func TestOneAddress_RestartedMasterMissesTheReplicaThatAClientComesFrom(t *testi
 		f.locksWithin(3 * time.Second)
 	})
 }
+
+func TestOneAddress_ClientThatComesFromAReplicaMissesTheOtherReplicaToo(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+		f.open()
+		old := f.Server
+		replicas := f.servers.Replicas()
+		old.Kill(f)
+		for _, replica := range replicas {
+			f.front.LeadTo(replica.Addr())
+			f.front.Cut()
+			_, err := f.Lock().Lock(f.Context(), redlatch.WithWait(2*time.Second))
+			require.Error(f, err)
+		}
+		f.promote(3 * time.Second)
+		old.Restart(f)
+		follow(f.T, replicas[1].Server, old)
+		f.front.LeadTo(old.Addr())
+		f.locksWithin(5 * time.Second)
+	})
+}

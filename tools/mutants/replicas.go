@@ -280,6 +280,10 @@ var replicaRules = []rule{
 		"|| e.Met.Succeeds(Identity{", "|| !OUT && e.Met.Succeeds(Identity{",
 	},
 	{
+		"replicas: a stay at one of them forgets no other", "internal/topology/address.go",
+		"if met.Replica {", "if !OUT && met.Replica {",
+	},
+	{
 		"replicas: a run id proves nothing at another host", "internal/layout/identity.go",
 		"(sameHost ||", "(OUT || sameHost ||",
 	},
@@ -349,6 +353,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a broken connection is no dead master":             {"test/failover", "TestOneAddress_ReplicaThatRestartsAsAMasterIsNoSuccessor"},
 	"replicas: a restarted master misses those of the dead one":   {"test/failover", "TestOneAddress_RestartedMasterMissesItsReplica"},
 	"replicas: one of the dead master succeeds the restarted one": {"test/failover", "TestOneAddress_RestartedMasterMissesItsReplica"},
+	"replicas: a stay at one of them forgets no other":            {"test/failover", "TestOneAddress_ClientThatComesFromAReplicaMissesTheOtherReplicaToo"},
 	"replicas: a run id proves nothing at another host":           {"test/failover", "TestNameMovesBetweenServersWithOneRunID"},
 	"replicas: an address is checked without a doubt":             {"test/failover", "TestOneAddress_ThatMovesWithoutASignIsFollowed"},
 }
