@@ -92,6 +92,8 @@ func TestSingleCallersKeepTheirRateBesideBusyMultiLocks(t *testing.T) {
 				runs := length
 				if load == "Drawn" { // the single caller gets few sections, and chance must not decide
 					runs *= 5
+				} else if who == "Java" && load == "OneClient" { // two equal short runs differ too much
+					runs *= 2
 				}
 				before := fleet(t, runs, append([]service{single}, multi(inTurn)...)...)
 				after := fleet(t, runs, append([]service{single}, multi(atOnce)...)...)

@@ -160,11 +160,15 @@ func TestServicesInGoAndJavaShareASemaphore(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inJava := service{callers: 4, java: &java{permits: true, expiring: !inGo.bare}}
+			runs := time.Second
+			if inGo.bare { // the services race for each permit, and chance must not decide
+				runs = length
+			}
 			var got [2][]result
 			for i, first := range []service{inJava, inGo} {
 				virtual(t, func(_ *testing.T, n *network) {
 					n.setFree(4)
-					got[i] = n.run(time.Second, first, inJava)
+					got[i] = n.run(runs, first, inJava)
 				})
 			}
 			before := float64(got[0][0].sections+got[0][1].sections) / 2

@@ -276,7 +276,7 @@ func group(values ...string) func(*redlatch.Client) redlatch.Locker {
 func TestRacesThatJavaWinsCountAgainstItsTurn(t *testing.T) {
 	t.Parallel()
 	inGo := service{callers: 4, lock: writes, trip: usual + 260*time.Microsecond} // so it loses some
-	got := fleet(t, length, inGo, inGo, service{callers: 4, java: &java{writes: true}})
+	got := fleet(t, 3*length, inGo, inGo, service{callers: 4, java: &java{writes: true}})
 	require.Greater(t, float64(got[0].sections), 0.75*float64(got[2].sections))
 }
 
@@ -285,7 +285,7 @@ func TestTwoServicesOnABareCounterBothRaceAgainstJava(t *testing.T) {
 	virtual(t, func(t *testing.T, n *network) {
 		n.setFree(4)
 		inGo := service{callers: 4, bare: true}
-		got := n.run(time.Second, inGo, inGo, service{callers: 4, java: &java{permits: true}})
+		got := n.run(3*length, inGo, inGo, service{callers: 4, java: &java{permits: true}})
 		require.Greater(t, float64(got[0].sections+got[1].sections), 0.85*float64(got[2].sections))
 	})
 }
