@@ -80,7 +80,9 @@ func nameLineKeys(s *Script) string {
 
 // LineKey is the key of the line of a lock or a semaphore, and also the name of its channel.
 // variant is empty, except for the groups of a grouped lock, which have a line each.
-func LineKey(key, variant string) string { return string(appendLineKey(nil, key, variant)) }
+func LineKey(key, variant string) string {
+	return string(appendLineKey(make([]byte, 0, 128), key, variant))
+}
 
 func appendLineKey(b []byte, key, variant string) []byte {
 	b = append(config.AppendPrefixed(b, config.UnlockLatchPrefix, key), ":line"...)
