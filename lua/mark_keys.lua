@@ -1,4 +1,4 @@
--- Writes short-lived keys, by which a client tests whether all keys of an address are on one server.
+-- Writes short-lived keys, to test whether all keys of an address are on one server.
 --
 -- KEYS[1..]  mark    a key that nobody uses
 -- ARGV[1]    expire  milliseconds until the keys expire by themselves
