@@ -35,6 +35,7 @@ type doubts struct {
 	// Guarded by engine.mu.
 
 	list    []doubt
+	queue   *[]*holding    // the settler's list that has the holding; nil: none
 	err     error          // why they could not be settled yet
 	triedAt *topology.Node // the master at which the last try has failed
 	// returnTo gets the lock instead of its release, after a Resume has failed; nil: no ticket does.
@@ -63,6 +64,11 @@ func (e *Engine) markInDoubtLocked(h *holding, d doubt, err error) {
 // here.
 func (e *Engine) releaseLaterLocked(h *holding, l *Lock, err error) {
 	e.markInDoubtLocked(h, doubt{lock: l}, err)
+}
+
+// awaitsReplyLocked reports whether awaitAnswer is still at work for one of the doubts.
+func (all *doubts) awaitsReplyLocked() bool {
+	return slices.ContainsFunc(all.list, func(d doubt) bool { return d.awaited })
 }
 
 func (h *holding) inDoubt() bool { return h.doubts.Load() != nil }

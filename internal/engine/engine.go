@@ -59,7 +59,6 @@ func Open(ctx context.Context, cfg config.Config, o session.Options) (*Engine, e
 		return nil, err
 	}
 	e.session.Go(func() { e.watchdog.Run(e.handleDue) })
-	e.session.Go(e.resolver.run)
 	return e, nil
 }
 
@@ -100,6 +99,7 @@ func (e *Engine) connectedLocked(servers *topology.Topology) {
 func (e *Engine) Rerouted(moved func(key string) bool) {
 	e.mu.Lock()
 	e.waiters.WakeLocked(moved)
+	e.resolver.rerouteLocked(moved)
 	e.mu.Unlock()
 	e.CheckHolds(moved)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -48,7 +49,12 @@ func (b *logBook) linesWith(words string) []string {
 }
 
 // bare is a client without servers and goroutines.
-func bare(cfg config.Config) *Engine { return newEngine(cfg, session.Options{}) }
+func bare(cfg config.Config) *Engine {
+	e := newEngine(cfg, session.Options{})
+	e.resolver.spawnLocked = func(func()) {}
+	e.resolver.masterOf = func(*holding) *topology.Node { return nil }
+	return e
+}
 
 // openEngine makes a client that ends with the test.
 func openEngine(t *testing.T, cfg config.Config) (*Engine, *logBook) {
@@ -66,7 +72,8 @@ func openStopped(t *testing.T, cfg config.Config) (*Engine, *logBook) {
 	cfg.LockWatchdogTimeout = time.Hour // holds must last without renewals
 	cfg, err := redistest.Unhurried(cfg).WithDefaults()
 	require.NoError(t, err)
-	e, logs := bare(cfg), &logBook{}
+	e, logs := newEngine(cfg, session.Options{}), &logBook{}
+	e.resolver.spawnLocked = func(func()) {}
 	e.session.Log = slog.New(slog.NewTextHandler(logs, nil)) // without a goroutine in between
 	require.NoError(t, e.session.Open(t.Context()))
 	t.Cleanup(func() {

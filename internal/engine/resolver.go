@@ -1,135 +1,145 @@
 package engine
 
 import (
-	"maps"
-	"slices"
-	"time"
-
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // resolver settles requests in doubt in the background. Each master with holdings in doubt has a
-// settler, a goroutine of its own, so that a slow or dead master delays only its own holdings.
+// settler, a goroutine of its own, so that a slow or dead master delays only its own holdings. The
+// engine's mutex guards all fields.
 type resolver struct {
-	engine  *Engine
-	changed chan struct{} // capacity one: there are holdings in added
+	engine *Engine
+	// These are functions, so that a test can run the rounds itself, and needs no server.
+	spawnLocked func(run func())
+	masterOf    func(*holding) *topology.Node
+
+	all      map[*holding]struct{}       // the holdings with requests in doubt
+	overdue  map[*holding]bool           // of all, those that are kept beyond their leases
+	settlers map[*topology.Node]*settler // the key nil stands for a master that is not known now
+	logLimit logLimit
+}
+
+// settler has the holdings in doubt on one master. A holding belongs to the list that its
+// doubts.queue points to; its entries in other lists are stale.
+type settler struct {
+	master *topology.Node
+	wake   chan struct{} // capacity one: a holding was added
 
 	// Guarded by engine.mu.
 
-	all     map[*holding]struct{} // the holdings with requests in doubt
-	added   []*holding            // of these, those that no settler was notified of
-	overdue map[*holding]bool     // of all, those that are kept beyond their leases
-
-	logLimit logLimit
-
-	// These belong to the goroutine of run.
-
-	settlers map[*topology.Node]chan struct{} // each channel notifies the settler of an added holding
-	ended    chan *topology.Node
+	added  []*holding // served first, because a call may be waiting for the next try
+	failed []*holding // in the order of their last tries
 }
 
 func (r *resolver) init(e *Engine) {
-	r.engine, r.changed = e, make(chan struct{}, 1)
-	r.all, r.overdue = make(map[*holding]struct{}), make(map[*holding]bool)
-	r.settlers, r.ended = make(map[*topology.Node]chan struct{}), make(chan *topology.Node)
+	r.engine = e
+	r.spawnLocked = e.session.GoLocked
+	r.masterOf = func(h *holding) *topology.Node { return e.session.Servers.MasterOf(h.lock.HashSlot) }
+	r.all = make(map[*holding]struct{})
+	r.overdue = make(map[*holding]bool)
+	r.settlers = make(map[*topology.Node]*settler)
 }
 
-// addLocked adds a holding in doubt, or notes that its request slot has become free.
+// addLocked has a holding in doubt tried soon.
 func (r *resolver) addLocked(h *holding) {
 	r.all[h] = struct{}{}
 	if h.busy {
 		return // releaseSlotLocked calls again
 	}
-	r.added = append(r.added, h)
-	session.Notify(r.changed)
+	master := r.masterOf(h)
+	s := r.settlers[master]
+	if s == nil {
+		s = &settler{master: master, wake: make(chan struct{}, 1)}
+		r.settlers[master] = s
+		r.spawnLocked(func() { r.run(s) })
+	}
+	enqueueLocked(&s.added, h)
+	session.Notify(s.wake)
 }
 
-// run starts settlers where they are needed, until the client closes.
-func (r *resolver) run() {
-	const lookAgain = time.Second // for slots that have moved meanwhile
-	timer, armed := time.NewTimer(lookAgain), true
-	defer timer.Stop()
-	for {
-		added := false
-		select {
-		case <-r.changed:
-			added = true
-		case n := <-r.ended:
-			delete(r.settlers, n)
-		case <-r.engine.session.LayoutChanged():
-		case <-timer.C:
-			armed = false
-		case <-r.engine.session.Life.Done():
+func enqueueLocked(queue *[]*holding, h *holding) {
+	if all := h.doubts.Load(); all.queue != queue {
+		all.queue = queue
+		*queue = append(*queue, h)
+	}
+}
+
+// rerouteLocked gives the holdings whose keys have moved to the settlers of their new masters.
+func (r *resolver) rerouteLocked(moved func(key string) bool) {
+	for h := range r.all {
+		if moved(h.lock.Key) {
+			r.addLocked(h)
+		}
+	}
+}
+
+// run works in rounds until the settler has no holdings left. Only a failure causes a pause.
+func (r *resolver) run(s *settler) {
+	pace := session.NewRounds()
+	defer pace.Due.Stop()
+	for r.engine.session.Life.Err() == nil {
+		settled, failed := r.round(s)
+		if r.retireIfIdle(s) {
 			return
 		}
-		masters, left := r.masters(added)
-		for n := range masters {
-			r.start(n, added)
-		}
-		if left && !armed { // armed stays, so that a stream of added holdings does not postpone it
-			armed = true
-			timer.Reset(lookAgain)
+		if failed > 0 {
+			pace.Again(settled > 0)
+			r.pause(s, pace)
 		}
 	}
 }
 
-// start makes a settler for a master that has none, and otherwise notifies it of an added holding.
-func (r *resolver) start(n *topology.Node, added bool) {
-	if wake, working := r.settlers[n]; working {
-		if added {
-			session.Notify(wake)
-		}
-		return
-	}
-	wake := make(chan struct{}, 1)
-	r.settlers[n] = wake
-	r.engine.session.Go(func() {
-		r.settleOn(n, wake)
-		select {
-		case r.ended <- n:
-		case <-r.engine.session.Life.Done():
-		}
-	})
-}
-
-// masters are the masters of the holdings in doubt, or only of those that were added since the last
-// call. The key nil stands for a master that is not known now. left says that there are holdings in
-// doubt.
-func (r *resolver) masters(addedOnly bool) (masters map[*topology.Node]bool, left bool) {
+func (r *resolver) retireIfIdle(s *settler) (retired bool) {
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()
-	holdings := maps.Keys(r.all)
-	if addedOnly {
-		holdings, r.added = slices.Values(r.added), nil
+	if len(s.added) > 0 {
+		session.Notify(s.wake) // shortens the pause
+		return false
 	}
-	masters = make(map[*topology.Node]bool)
-	for h := range holdings {
-		masters[r.masterOf(h)] = true
+	if len(s.failed) > 0 {
+		return false
 	}
-	return masters, len(r.all) > 0
+	delete(r.settlers, s.master)
+	return true
 }
 
-func (r *resolver) masterOf(h *holding) *topology.Node {
-	return r.engine.session.Servers.MasterOf(h.lock.HashSlot)
-}
-
-// settleOn is the settler of one master. It tries until that master has no more holdings in doubt.
-func (r *resolver) settleOn(n *topology.Node, wake <-chan struct{}) {
-	rounds := session.NewRounds()
-	defer rounds.Due.Stop()
+func (r *resolver) pause(s *settler, pace *session.Rounds) {
 	for {
 		select {
-		case <-rounds.Due.C:
-			before, left := r.round(n)
-			if left == 0 {
-				return
-			}
-			rounds.Again(left < before)
-		case <-wake:
-			rounds.Hurry()
+		case <-s.wake:
+			pace.Hurry()
+		case <-pace.Due.C:
+			return
 		case <-r.engine.session.Life.Done():
 			return
 		}
 	}
+}
+
+// take removes up to scriptsAtOnce entries from the queues. It returns the holdings that can be
+// settled now, and takes their request slots: the slot orders the settling before or after the
+// owner's own requests. Whoever keeps a holding from being settled adds that holding again later.
+func (r *resolver) take(s *settler, queues ...*[]*holding) (batch []*settling) {
+	r.engine.mu.Lock()
+	defer r.engine.mu.Unlock()
+	room := scriptsAtOnce
+	for _, queue := range queues {
+		for ; room > 0 && len(*queue) > 0; room-- {
+			h := (*queue)[0]
+			(*queue)[0] = nil
+			*queue = (*queue)[1:]
+			all := h.doubts.Load()
+			if all == nil || all.queue != queue {
+				continue
+			}
+			all.queue = nil
+			if r.masterOf(h) != s.master {
+				r.addLocked(h)
+			} else if !all.awaitsReplyLocked() && h.tryAcquireSlotLocked() {
+				batch = append(batch, newSettlingLocked(h))
+			}
+		}
+	}
+	return batch
 }

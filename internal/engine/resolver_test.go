@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -32,6 +33,44 @@ func (m unanswering) DoMulti(_ context.Context, commands ...rueidis.Completed) [
 	return make([]rueidis.RedisResult, len(commands))
 }
 
+// settleAdded runs rounds until each holding that was added on a master has had a try.
+func (e *Engine) settleAdded(master *topology.Node) (settled, failed int) {
+	for s := e.resolver.settlers[master]; len(s.added) > 0; {
+		more, left := e.resolver.round(s)
+		settled += more
+		failed += left
+	}
+	return settled, failed
+}
+
+// hurryAll adds all holdings in doubt again, as calls of their owners do.
+func (e *Engine) hurryAll() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.resolver.rerouteLocked(func(string) bool { return true })
+}
+
+// However many holdings are in doubt, a round touches only one batch, and a new holding is in it.
+func TestRoundDoesNotGrowWithAllThatIsInDoubt(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T) {
+		relay := relayTo(t, redistest.Start(t))
+		e, _ := openStopped(t, config.Config{Servers: config.Single(relay.URL())})
+		master := e.session.Servers.Masters()[0]
+		relay.OnRequest(func([]string) redistest.Action { return redistest.CutRequest() })
+		for _, name := range names(4 * scriptsAtOnce) {
+			e.inDoubt(name)
+		}
+		e.settleAdded(master)
+		relay.OnRequest(nil)
+		time.Sleep(time.Second)
+		newest := e.inDoubt("newest")
+		settled, failed := e.settleAdded(master)
+		require.Equal(t, scriptsAtOnce, settled+failed)
+		require.False(t, newest.inDoubt())
+	})
+}
+
 // However long a server has failed to settle, it is soon asked about a new request in doubt.
 func TestNewRequestInDoubtReachesTheSettlerAtWork(t *testing.T) {
 	client := redistest.Start(t).Client(t)
@@ -43,10 +82,9 @@ func TestNewRequestInDoubtReachesTheSettlerAtWork(t *testing.T) {
 		redis := unanswering{client, func(n int) { asked.Store(int64(n)) }}
 		servers, err := topology.Open(t.Context(), cfg, topology.Options{Log: log, Redis: redis})
 		require.NoError(t, err)
-		e := bare(cfg)
+		e := newEngine(cfg, session.Options{})
 		e.session.Log = log
 		e.session.Use(servers)
-		e.session.Go(e.resolver.run)
 		e.inDoubt("old")
 		for before := range int64(5) {
 			time.Sleep(time.Minute)
@@ -72,9 +110,10 @@ func TestWhenNothingIsAnsweredTheOthersAreNotSettled(t *testing.T) {
 			e.inDoubt(name)
 		}
 		settles := func() int {
-			before, left := e.resolver.round(e.session.Servers.Masters()[0])
-			require.Equal(t, number, before)
-			return before - left
+			e.hurryAll()
+			settled, failed := e.settleAdded(e.session.Servers.Masters()[0])
+			require.Equal(t, number, settled+failed)
+			return settled
 		}
 		var scripts atomic.Int32
 		count := func(action redistest.Action) func([]string) redistest.Action {
@@ -123,14 +162,20 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 		}
 		return redistest.Pass()
 	})
-	_, left := e.resolver.round(e.session.Servers.Masters()[0])
-	require.Equal(t, number, left)
-	require.Equal(t, int32(number), scripts.Load())
+	for range 3 { // the last round is filled up with holdings that have failed
+		e.resolver.round(e.resolver.settlers[e.session.Servers.Masters()[0]])
+	}
+	require.Equal(t, number, countsOf(e).InDoubt)
+	require.Equal(t, int32(3*scriptsAtOnce), scripts.Load())
+	for h := range e.resolver.all {
+		require.ErrorContains(t, h.doubts.Load().err, "LOADING")
+	}
 
 	relay.OnRequest(nil)
 	relay.Next(redistest.SendsScript(), redistest.AnswerError("MOVED 0 "+dead.Addr()))
-	_, left = e.resolver.round(e.session.Servers.Masters()[0])
-	require.Equal(t, 1, left)
+	settled, failed := e.resolver.round(e.resolver.settlers[e.session.Servers.Masters()[0]])
+	require.Equal(t, scriptsAtOnce-1, settled)
+	require.Equal(t, 1, failed)
 }
 
 // A holding whose slot is taken is left for the next round, so that its requests stay in order. It
@@ -153,17 +198,17 @@ func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 	})
 	for round := range int32(20) { // the idle one can be in any pipeline
 		e.inDoubt("idle")
-		before, left := e.resolver.round(e.session.Servers.Masters()[0])
-		require.Equal(t, len(busy)+1, before)
-		require.Equal(t, len(busy), left)
+		settled, _ := e.settleAdded(e.session.Servers.Masters()[0])
+		require.Equal(t, 1, settled)
+		require.Equal(t, len(busy), countsOf(e).InDoubt)
 		require.Equal(t, round+1, scripts.Load())
 	}
 	for _, h := range busy {
 		require.True(t, h.busy, "the call that has the slot keeps it")
 		h.releaseSlot()
 	}
-	_, left := e.resolver.round(e.session.Servers.Masters()[0])
-	require.Zero(t, left)
+	settled, _ := e.settleAdded(e.session.Servers.Masters()[0])
+	require.Equal(t, len(busy), settled)
 	require.Equal(t, newHoldingTable(), e.holdings)
 }
 
@@ -177,21 +222,16 @@ func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 		all[e.session.Servers.MasterOf(e.inDoubt(name).lock.HashSlot)] = true
 	}
 	require.Len(t, all, 3)
-	masters, left := e.resolver.masters(true)
-	require.True(t, left)
-	require.Equal(t, all, masters)
-	last := e.inDoubt("last")
-	masters, _ = e.resolver.masters(true)
-	require.Equal(t, map[*topology.Node]bool{e.session.Servers.MasterOf(last.lock.HashSlot): true}, masters)
-	masters, left = e.resolver.masters(true)
-	require.True(t, left)
-	require.Empty(t, masters)
-	masters, _ = e.resolver.masters(false)
-	require.Equal(t, all, masters)
+	require.Len(t, e.resolver.settlers, 3)
 	for n := range all {
-		before, left := e.resolver.round(n)
-		require.Positive(t, before)
-		require.Zero(t, left)
+		<-e.resolver.settlers[n].wake
+	}
+	last := e.session.Servers.MasterOf(e.inDoubt("last").lock.HashSlot)
+	for n := range all {
+		require.Equal(t, n == last, len(e.resolver.settlers[n].wake) == 1)
+		settled, failed := e.settleAdded(n)
+		require.Positive(t, settled)
+		require.Zero(t, failed)
 	}
 	require.Empty(t, e.resolver.all)
 }

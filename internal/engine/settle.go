@@ -30,57 +30,38 @@ type settling struct {
 
 const unknown = -1
 
-// round tries once to settle everything on one master, and returns how many holdings were in doubt,
-// and how many are left. A holding whose slot is taken is left for the next round: the slot orders
-// the settling before or after what the owner does.
-func (r *resolver) round(n *topology.Node) (before, left int) {
-	due := r.inDoubtOn(n)
-	var unanswered error // the others are not sent then, but their calls must learn of it
-	for some := range slices.Chunk(due, scriptsAtOnce) {
-		idle := r.acquireIdleSlots(some)
-		if unanswered == nil {
-			unanswered = r.block(idle)
-		}
-		for _, s := range idle {
-			s.err = cmp.Or(s.err, unanswered)
-		}
-		if unanswered == nil {
-			others := r.returnToTickets(idle)
-			r.releaseExcess(belief.Exclusive, others)
-			r.releaseExcess(belief.Shared, others)
-			r.leaveQueues(idle)
-			r.guardSettled(n, idle)
-		}
-		r.conclude(n, idle)
-	}
-	return len(due), len(r.inDoubtOn(n))
+func newSettlingLocked(h *holding) *settling {
+	return &settling{holding: h, list: slices.Clone(h.doubts.Load().list), counts: [2]int{unknown, unknown}}
 }
 
-// inDoubtOn are the holdings in doubt on one master.
-func (r *resolver) inDoubtOn(n *topology.Node) (holdings []*holding) {
-	r.engine.mu.Lock()
-	defer r.engine.mu.Unlock()
-	for h := range r.all {
-		if r.masterOf(h) == n {
-			holdings = append(holdings, h)
-		}
+// round tries once to settle up to scriptsAtOnce holdings. It returns how many it has settled or
+// given up, and how many have failed.
+func (r *resolver) round(on *settler) (settled, failed int) {
+	batch := r.take(on, &on.added, &on.failed)
+	if unanswered := r.block(batch); unanswered != nil {
+		return r.failUnanswered(on, batch, unanswered)
 	}
-	slices.SortFunc(holdings, func(a, b *holding) int { return cmp.Compare(a.thread, b.thread) }) // the oldest owner first
-	return holdings
+	others := r.returnToTickets(batch)
+	r.releaseExcess(belief.Exclusive, others)
+	r.releaseExcess(belief.Shared, others)
+	r.leaveQueues(batch)
+	r.guardSettled(on.master, batch)
+	failed = r.conclude(on, batch)
+	return len(batch) - failed, failed
 }
 
-// acquireIdleSlots takes the request slots that are free, of holdings that are still in doubt.
-func (r *resolver) acquireIdleSlots(holdings []*holding) (idle []*settling) {
-	r.engine.mu.Lock()
-	defer r.engine.mu.Unlock()
-	for _, h := range holdings {
-		all := h.doubts.Load()
-		if all == nil || slices.ContainsFunc(all.list, func(d doubt) bool { return d.awaited }) || !h.tryAcquireSlotLocked() {
-			continue
+// failUnanswered ends a round in which the server has answered nothing. The holdings that were
+// added meanwhile fail with it, without a request, because their calls must learn of the outage.
+func (r *resolver) failUnanswered(on *settler, batch []*settling, cause error) (settled, failed int) {
+	for ; len(batch) > 0; batch = r.take(on, &on.added) {
+		for _, s := range batch {
+			s.err = cmp.Or(s.err, cause)
 		}
-		idle = append(idle, &settling{holding: h, list: slices.Clone(all.list), counts: [2]int{unknown, unknown}})
+		left := r.conclude(on, batch)
+		settled += len(batch) - left
+		failed += left
 	}
-	return idle
+	return settled, failed
 }
 
 // block makes sure that requests whose answers were lost can not run later. It returns an error
@@ -187,8 +168,8 @@ func (r *resolver) guardSettled(n *topology.Node, all []*settling) {
 }
 
 // conclude removes the doubts that are settled, and those that can't matter any more. It passes the
-// request slots on.
-func (r *resolver) conclude(n *topology.Node, all []*settling) {
+// request slots on, and returns how many holdings must be tried again.
+func (r *resolver) conclude(on *settler, all []*settling) (failed int) {
 	e, now := r.engine, r.engine.now()
 	unlogged := 0
 	for _, s := range all {
@@ -198,9 +179,14 @@ func (r *resolver) conclude(n *topology.Node, all []*settling) {
 			s.applyCountsLocked()
 			e.removeDoubtsLocked(s.holding, len(s.list))
 		} else {
-			s.failedLocked(n)
+			s.failedLocked(on.master)
+			enqueueLocked(&on.failed, s.holding)
+			failed++
 		}
 		s.passSlotLocked()
+		if doubts := s.doubts.Load(); doubts != nil && doubts.queue == nil { // newer than this round
+			r.addLocked(s.holding)
+		}
 		logs := gaveUp && r.logLimit.allowsLocked()
 		e.mu.Unlock()
 		switch {
@@ -214,6 +200,7 @@ func (r *resolver) conclude(n *topology.Node, all []*settling) {
 	if unlogged > 0 {
 		e.session.Log.Warn("a server did not say what became of more requests", "requests", unlogged)
 	}
+	return failed
 }
 
 // failedLocked notifies the waiting calls that a try has failed at a master.
