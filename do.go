@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ref"
 )
 
@@ -25,7 +26,8 @@ import (
 //
 // A release that fails is no error of Run. The log and the observers get the failure, and the
 // client finishes the release in the background. Run waits for a silent server for one
-// config.Config.Timeout at most after fn.
+// config.Config.Timeout at most after fn, also if ctx was cancelled. Once the deadline of ctx has
+// passed, Run still sends the release, but returns within 0.1 s.
 func Run(ctx context.Context, l Locker, fn func(context.Context) error, opts ...AcquireOption) error {
 	return fault.Without(underLock(ctx, l, fn, opts, logRelease), ErrUnreleased)
 }
@@ -74,7 +76,7 @@ func underLock(ctx context.Context, l Locker, fn func(context.Context) error, op
 	hold.held().Links().Track(nil)
 	ref.CountWork(hold.held(), +1)
 	defer ref.CountWork(hold.held(), -1)
-	defer func() { err = releaseAfter(context.WithoutCancel(ctx), hold, err, result) }()
+	defer func() { err = releaseAfter(ctx, hold, err, result) }()
 	return fault.Without(fn(ref.WithHold(hold.Context(), hold)), ErrNotStarted)
 }
 
@@ -111,7 +113,9 @@ func releaseAfter(ctx context.Context, hold *Hold, work error, result protectedR
 	if errors.Is(loss, ErrNotHeld) && !errors.Is(loss, ErrLost) { // the work has ended the hold, and knows what came of that
 		return work
 	}
-	release := hold.Unlock(ctx)
+	releasing := lifetime.NewReleaseContext(ctx)
+	defer releasing.End()
+	release := hold.Unlock(releasing)
 	var lost error
 	switch {
 	case loss == nil && !errors.Is(release, ErrLost):
