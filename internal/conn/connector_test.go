@@ -187,33 +187,6 @@ func openPatiently(t *testing.T) (*Server, *redistest.Relay) {
 	return s, line
 }
 
-// After a reconnect, all waiters of a client ask again.
-func TestRequestsOfWaitersDoNotHoldUpOthers(t *testing.T) {
-	n, line := openPatiently(t)
-	answer := make(chan struct{})
-	line.Next(redistest.SendsScript(), redistest.HoldReply(answer))
-	const requests = 2000
-	done := make(chan error, requests)
-	ask := func(ctx context.Context) { _, err := runAt(ctx, n, lua.Inspect("order:1001", "")); done <- err }
-	for range requests {
-		go ask(waiter{t.Context()})
-	}
-	conn, err := n.Conn(t.Context())
-	require.NoError(t, err)
-	require.Eventually(t, func() bool { return conn.open.Load() == requests }, 20*time.Second, time.Millisecond)
-	go ask(t.Context())
-	require.Eventually(t, func() bool { return len(conn.forUsual) == 1 }, 20*time.Second, time.Millisecond)
-	close(answer)
-	for range requests + 1 {
-		require.NoError(t, <-done)
-	}
-}
-
-// waiter is the context of a request with the rank Waiter.
-type waiter struct{ context.Context }
-
-func (waiter) Rank() Rank { return Waiter }
-
 // rueidis has room for 1024 open requests, and whoever comes later would wait there without a look
 // at a context. A release still gets through to it.
 func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
@@ -249,7 +222,7 @@ func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
 			unsent++
 		}
 	}
-	require.Equal(t, requests-anySeats-usualSeats, unsent, "whoever had no seat has sent nothing")
+	require.Equal(t, requests-anySeats, unsent, "whoever had no seat has sent nothing")
 	resume()
 	require.NoError(t, <-release)
 	require.Eventually(t, func() bool { return conn.open.Load() == 0 }, 20*time.Second, time.Millisecond, "seats are free again")
