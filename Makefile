@@ -101,7 +101,7 @@ test-root:
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
 # that it sees in other tests, and the others test Lua and text.
-WITHOUT_RACE := ./test/turns ./test/sim ./lua ./test/docs
+WITHOUT_RACE := ./test/turns ./test/overload ./test/sim ./lua ./test/docs
 test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
 	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))

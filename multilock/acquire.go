@@ -188,6 +188,7 @@ func (a *acquisition) takeAll() (all []member, err error) {
 		for has[place] {
 			place++
 		}
+		a.terms.Continues = a.terms.Continues || len(held) > 0
 		before, got := a.askFrom(order, place, len(held))
 		for _, m := range before {
 			held, has[place] = append(held, m), true
@@ -397,6 +398,7 @@ func (a *acquisition) take(ctx context.Context, m redlatch.Locker, wait, lease t
 // through the lockers of users, and through nested multi-locks.
 func (a *acquisition) asMember(o *acquire.Options) {
 	o.Member, o.Age = true, a.terms.Age
+	o.Continues = a.terms.Continues
 	o.Note, o.Waited = a.terms.Note, a.terms.Waited
 	if o.Within = a.terms.Within; a.terms.Wait != 0 && a.terms.Age == 0 { // healing takes no turns
 		o.Within = a.left()

@@ -20,6 +20,8 @@ type Terms struct {
 	MinHold time.Duration   // 0: none; else the lock is kept so long, also after its release
 	Note    string          // empty: none
 	Member  bool            // the lock is part of a multi-lock, which has a wait limit of its own
+	// Continues says that the multi-lock holds other members already.
+	Continues bool
 
 	// Within is what is left of the wait of the multi-lock, as in wait.Terms; 0: it does not wait.
 	Within time.Duration

@@ -26,11 +26,11 @@ type Conn struct {
 	connector *connector
 	unusedKey atomic.Pointer[string] // see WithholdScripts; nil: scripts are sent
 
-	forAny, forUrgent, forUsual chan struct{} // each element is an open request, see Rank
-	open                        atomic.Int64  // requests that have a seat, or wait for one
-	replaced                    chan struct{} // closed when it takes no further requests; it ends when none is open
-	closed                      atomic.Bool   // set under mu
-	watcher                     Watcher       // of the requests that have a seat
+	forAny, forUrgent chan struct{} // each element is an open request, see Rank
+	open              atomic.Int64  // requests that have a seat, or wait for one
+	replaced          chan struct{} // closed when it takes no further requests; it ends when none is open
+	closed            atomic.Bool   // set under mu
+	watcher           Watcher       // of the requests that have a seat
 
 	mu      sync.Mutex         // guards the rest
 	left    []*UnansweredError // of requests whose callers have left before the answer
@@ -40,7 +40,7 @@ type Conn struct {
 func newConnection(client rueidis.Client, w *wire) *Conn {
 	c := &Conn{
 		Client: client, wire: w, replaced: make(chan struct{}),
-		forAny: make(chan struct{}, anySeats), forUrgent: make(chan struct{}, urgentSeats), forUsual: make(chan struct{}, usualSeats),
+		forAny: make(chan struct{}, anySeats), forUrgent: make(chan struct{}, urgentSeats),
 	}
 	if w != nil && w.alone { // only the end of the connection ends the reading of a reply
 		c.watcher.onEnd = func() {

@@ -20,6 +20,7 @@ type protocol struct {
 	mu         sync.Mutex // guards the rest
 	expected   []request
 	subscribed bool
+	stopwatch  stopwatch
 }
 
 // request is a command without a reply, as far as the kind of its reply differs.
@@ -131,6 +132,7 @@ func (p *protocol) reply(kind byte, word []byte) error {
 		}
 	}
 	p.expected = slices.Delete(p.expected, 0, answered)
+	p.stopwatch.countReply()
 	return nil
 }
 

@@ -10,12 +10,9 @@ import (
 const (
 	// anySeats is how many seats of a connection any request may take. rueidis has room for
 	// 1024, and whoever comes later waits there without a look at a context.
-	anySeats = 800
+	anySeats = 900
 	// urgentSeats come on top, for renewals and releases alone.
 	urgentSeats = 100
-	// usualSeats are for all others but waiters that ask again. After a reconnect, tens of thousands
-	// of these can do that at the same time, and no other request must stand behind them.
-	usualSeats = 100
 )
 
 // seat is the right to have one open request on a connection.
@@ -40,7 +37,6 @@ type Rank uint8
 const (
 	Usual  Rank = iota
 	Urgent      // a renewal or a release
-	Waiter      // from a call that has waited for its lock already
 )
 
 // Ranked is implemented by contexts of requests that have a Rank.
@@ -90,13 +86,9 @@ func (c *Conn) admit(ctx context.Context) (from chan struct{}, err error) {
 		return c.forAny, nil
 	default:
 	}
-	var kept chan struct{} // for this rank alone; nil is never ready
-	switch RankOf(ctx) {
-	case Urgent:
+	var kept chan struct{} // nil is never ready
+	if RankOf(ctx) == Urgent {
 		kept = c.forUrgent
-	case Usual:
-		kept = c.forUsual
-	case Waiter: // has none
 	}
 	select {
 	case c.forAny <- struct{}{}:

@@ -93,7 +93,7 @@ func (a *acquisition) begin() {
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Terms[*acquisition]{
 		Key: a.lock.waitKey(a.holding.thread), Owner: &a.holding.waiters,
 		Wait: a.terms.Wait, AskEvery: a.lock.order().askEvery(a), Spin: a.lock.Spin,
-		Line: a.lock.line(), Within: a.terms.Within,
+		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues,
 		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
 	})
 }

@@ -37,6 +37,9 @@ var ErrInTurn = errors.New("the locks must be taken in turn")
 // errBusy is the outcome of an attempt that has met another owner or a waiter.
 var errBusy = errors.New("a lock is busy")
 
+// errThrottled is the outcome of an attempt that was not sent, because the master's window is full.
+var errThrottled = errors.New("the window is full")
+
 // allAcquisition is one call of AcquireAll.
 type allAcquisition struct {
 	engine   *Engine
@@ -48,6 +51,7 @@ type allAcquisition struct {
 	waiting  context.Context // caller, or a child that the wait limit ends
 	limit    session.CallLimit
 	began    time.Duration
+	credit   session.Credit
 
 	holds     []*Hold       // set by the attempt that succeeds
 	roundTrip time.Duration // of the last request; 0: none was sent
@@ -168,7 +172,6 @@ func (a *allAcquisition) awaitNextPoll() bool {
 	e := a.engine
 	if a.awaited == nil {
 		a.awaited = a.locks[a.obstacle]
-		a.limit.GiveWay()
 	}
 	waited := e.now() - a.began
 	budget := pollFor
@@ -231,13 +234,37 @@ func (a *allAcquisition) fail(err error) error {
 	return fault.EndedBecauseOf(a.endOfWait(), err)
 }
 
-// attempt sends at most one request. It has the request slots of all locks meanwhile.
+// attempt sends at most one request, and waits for a credit before. A call that waits for no holder
+// does so for one command timeout at most.
 func (a *allAcquisition) attempt() error {
+	s := a.engine.session
+	defer s.ReturnUnused(&a.credit)
+	err := a.tryAcquire()
+	if !errors.Is(err, errThrottled) {
+		return err
+	}
+	terms := session.CreditWait{Deadline: wait.DeadlineOf(a.waiting), Continues: a.roundTrip > 0, Shut: s.Shut(session.NewCall)}
+	if a.terms.Wait == 0 {
+		terms.GiveUpAt = time.Now().Add(s.Timeouts.Command)
+	}
+	for errors.Is(err, errThrottled) {
+		if err = s.AwaitCredit(a.waiting, &a.credit, a.locks[0].Key, terms); err == nil {
+			err = a.tryAcquire()
+		}
+	}
+	return err
+}
+
+// tryAcquire has the request slots of all locks during its request.
+func (a *allAcquisition) tryAcquire() error {
 	e := a.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := a.readyLocked(e.now()); err != nil {
 		return err
+	}
+	if !e.session.TakeCredit(&a.credit, a.locks[0].Key) {
+		return errThrottled
 	}
 	return a.requestRelocking()
 }
@@ -325,6 +352,7 @@ func (a *allAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwan
 	}
 	call := lua.AcquireAll(keys, a.holdings[0].owner().String(), changes[0].lease, waits, publish)
 	grant, err = s.Commit(&a.limit, s.Timeouts.Grant, session.NewGrant, call)
+	s.ReturnCredit(&a.credit, err)
 	switch {
 	case err != nil:
 		s.Servers.NoteMultiLockError(keys[0], err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/session"
@@ -54,8 +55,12 @@ func (a *acquisition) tryAcquire() (o wait.Outcome, noSlot error) {
 // resolver then keeps the request from running late, and releases the lock if it was granted.
 func (a *acquisition) requestRelocking() wait.Outcome {
 	nested := len(a.holding.holds) > 0
+	aliveBefore := a.holding.aliveFor
 	c := a.beginEntryLocked()
 	grant, unwanted, err := a.sendRelocking(&c, nested)
+	if err != nil && conn.NotSent(err) { // so the owner has not joined the fair queue
+		a.holding.aliveFor = aliveBefore
+	}
 	grant, err = a.lock.busyIfString(grant, err, nested)
 	granted := err == nil && grant.Acquired
 	c.concludeLocked(err, granted)

@@ -33,14 +33,14 @@ type Master struct {
 	// one a moment ago. So a failover can follow.
 	hadReplicas atomic.Bool
 	// refusing says that the last write was refused for the state of the master.
-	refusing atomic.Bool
+	refusing  atomic.Bool
+	batchTrip atomic.Int64 // see BatchTrip
 
 	sender sender // belongs to the goroutine that empties the queue
 
 	// mu guards the rest. It is never held over network I/O.
 	mu      sync.Mutex
 	queue   []*commit
-	waiters []*commit // those of the rank Waiter; a few of them go out with each batch
 	working bool
 	closed  bool
 	unacked unackedWrites
@@ -75,6 +75,15 @@ func (m *Master) NeedsNoWait() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
+// BatchTrip returns how long the server took to answer the writes of the last batch, without the
+// wait for replicas. It is 0 while grants are not sent in batches.
+func (m *Master) BatchTrip() time.Duration {
+	if m.NeedsNoWait() {
+		return 0
+	}
+	return time.Duration(m.batchTrip.Load())
+}
+
 // Commit sends a call that may grant something, and waits until that counts. If it does not, the
 // grant is returned with an error that wraps [ErrNotReplicated]. If that is known before, the error
 // is also a [conn.NotSentError]. named is the master of the call's key by the layout.
@@ -84,7 +93,7 @@ func (m *Master) Commit(ctx context.Context, call lua.Call[lua.Grant], named *Ma
 			return lua.Grant{}, m.server.NotSent(err)
 		}
 	}
-	job := &commit{key: call.Keys[0], call: call, named: named, asking: asking, waits: conn.RankOf(ctx) == conn.Waiter}
+	job := &commit{key: call.Keys[0], call: call, named: named, asking: asking}
 	err := m.do(ctx, job)
 	if err != nil && !errors.Is(err, ErrNotReplicated) {
 		return lua.Grant{}, err // if ctx has ended, the reply can still come and set the job's grant

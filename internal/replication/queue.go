@@ -22,7 +22,6 @@ type commit struct {
 	call      lua.Call[lua.Grant]
 	named     *Master // the master of the call's key when it was queued
 	asking    bool
-	waits     bool   // it has the rank Waiter
 	dummy     string // a key to write that nobody needs: WAIT looks back to the last write of its own connection
 	unawaited bool   // nobody waits for this dummy write
 	waited    bool   // the tracker knows the answer to its WAIT; guarded by Master.mu
@@ -64,8 +63,7 @@ func (m *Master) enqueue(job *commit) bool {
 		return false
 	}
 	job.done, m.inquiry.key = make(chan struct{}), job.key
-	queue := m.queueOfLocked(job)
-	*queue = append(*queue, job)
+	m.queue = append(m.queue, job)
 	if !m.working {
 		m.working = true
 		m.work.Go(m.drain)
@@ -73,23 +71,15 @@ func (m *Master) enqueue(job *commit) bool {
 	return true
 }
 
-func (m *Master) queueOfLocked(job *commit) *[]*commit {
-	if job.waits {
-		return &m.waiters
-	}
-	return &m.queue
-}
-
 // withdraw takes a request back that was not sent yet.
 func (m *Master) withdraw(job *commit) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	queue := m.queueOfLocked(job)
-	i := slices.Index(*queue, job)
+	i := slices.Index(m.queue, job)
 	if i < 0 {
 		return false
 	}
-	*queue = slices.Delete(*queue, i, i+1)
+	m.queue = slices.Delete(m.queue, i, i+1)
 	return true
 }
 
@@ -118,7 +108,7 @@ func (m *Master) Reroute() {
 	defer m.loseWhere(func(w unackedWrite) bool { return m.deployment.MasterOf(w.key) != m })
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.queue, m.waiters = slices.DeleteFunc(m.queue, m.rerouted), slices.DeleteFunc(m.waiters, m.rerouted)
+	m.queue = slices.DeleteFunc(m.queue, m.rerouted)
 }
 
 // rerouted ends a call unsent if its key has got another master since it was queued, so that it
@@ -139,7 +129,7 @@ func (m *Master) rerouted(job *commit) bool {
 func (m *Master) more() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.working = len(m.queue)+len(m.waiters) > 0
+	m.working = len(m.queue) > 0
 	m.planLocked()
 	return m.working
 }
@@ -149,9 +139,9 @@ func (m *Master) more() bool {
 func (m *Master) take() (batch []*commit, answered int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	usual, waiters := min(len(m.queue), maxBatch), min(len(m.waiters), waitersAtOnce)
-	batch = slices.Concat(m.queue[:usual], m.waiters[:waiters])
-	m.queue, m.waiters = slices.Delete(m.queue, 0, usual), slices.Delete(m.waiters, 0, waiters)
+	size := min(len(m.queue), maxBatch)
+	batch = slices.Clone(m.queue[:size])
+	m.queue = slices.Delete(m.queue, 0, size)
 	return batch, m.unacked.last
 }
 
@@ -217,7 +207,9 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 		}
 	}
 	first, p := len(commands), m.plan(slices.ContainsFunc(batch, func(job *commit) bool { return !job.unawaited }))
+	m.sender.conn.StartStopwatch(first)
 	replies := m.exchange(p.commands(b, commands))
+	m.batchTrip.Store(int64(m.sender.conn.Stopwatch()))
 	written, gone := readBatch(batch, at, replies)
 	if len(written) == 0 {
 		state = m.readIdleWait(p, replies[first:])
@@ -257,6 +249,3 @@ func (m *Master) exchange(commands []rueidis.Completed) []rueidis.RedisResult {
 	defer cancel()
 	return m.sender.conn.Exchange(ctx, commands)
 }
-
-// waitersAtOnce is how many requests of waiters go out with each batch.
-const waitersAtOnce = 1000

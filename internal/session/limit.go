@@ -132,9 +132,6 @@ var ended = func() *realContext {
 // Rank is for the connections.
 func (l *Limit) Rank() conn.Rank { return l.rank }
 
-// GiveWay makes the following requests those of a call that has waited already.
-func (l *Limit) GiveWay() { l.rank = conn.Waiter }
-
 // Deadline does not need the real context.
 func (l *Limit) Deadline() (time.Time, bool) { return start.Add(l.until), l.until != 0 }
 

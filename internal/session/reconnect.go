@@ -55,7 +55,8 @@ func (s *Session) watchMasters() {
 			}
 		}
 		var again <-chan time.Time
-		if s.Outages.review() {
+		outagesLeft := s.Outages.review()
+		if s.overloads.review() || outagesLeft {
 			again = time.After(time.Second)
 		}
 		select {
@@ -119,6 +120,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 		rounds.Due.Stop()
 		if now := n.Connections(); back || now != checked {
 			checked = now
+			n.Window.Forget(s.Now())
 			s.checkHolds(n)
 		}
 	}

@@ -43,6 +43,8 @@ type Session struct {
 		HandOff time.Duration
 	}
 
+	overloads overloads
+
 	connecting func(*topology.Topology) // see New
 	redis      rueidis.Client           // see Options
 	end        context.CancelFunc       // ends Life
@@ -101,6 +103,7 @@ func New(cfg config.Config, o Options, connectedLocked func(*topology.Topology))
 	}
 	s.Log, s.fewer.L = s.Events.Logger(), &s.Mu
 	s.Outages = &Outages{session: s, begun: make(chan struct{}, 1), open: make(map[string]*outage)}
+	s.overloads = overloads{session: s, open: make(map[*topology.Node]*overload)}
 	s.Life, s.end = context.WithCancel(context.Background())
 	s.refuse = sync.OnceFunc(func() { close(s.refused) })
 	for i := range s.shut {

@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
+	"github.com/redlatch/redlatch/internal/window"
 	"github.com/redlatch/redlatch/pubsub"
 )
 
@@ -20,6 +21,7 @@ type Node struct {
 	address      string
 	as           askedAs
 	Writes       *replication.Master
+	Window       *window.Window // for new grants
 	multiLocks   multiLockSupport
 	colocation   colocation
 	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
@@ -54,6 +56,7 @@ func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node
 		dial = n.connect
 	}
 	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
+	n.Window = window.New(t.cfg.Timeout / 4)
 	n.Writes = replication.New(n.Server, around{t, n}, t.cfg, t.log)
 	return n
 }

@@ -44,12 +44,13 @@ type Result uint8
 
 // The results of an attempt.
 const (
-	Done   Result = iota // the call has what it wanted
-	Busy                 // somebody else has it
-	Failed               // the request has failed, or the call must end
-	Again                // something has changed, so the call must ask once more
-	Behind               // it was not sent: others of this client are before the call
-	Early                // it was not sent: the first waiter must not ask yet
+	Done      Result = iota // the call has what it wanted
+	Busy                    // somebody else has it
+	Failed                  // the request has failed, or the call must end
+	Again                   // something has changed, so the call must ask once more
+	Behind                  // it was not sent: others of this client are before the call
+	Early                   // it was not sent: the first waiter must not ask yet
+	Throttled               // it was not sent: the master's window is full
 )
 
 // Outcome is what an attempt has brought.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/internal/session"
@@ -160,8 +161,8 @@ func (w *Waiter[C]) placeLocked() *place {
 	return w.queue.place
 }
 
-// noteAnswer follows an attempt that was Busy or Failed. A failed one can have entered the line
-// too.
+// noteAnswer follows an attempt that was Busy or Failed. A failed attempt can have entered the line
+// too, unless it was not sent.
 func (w *Waiter[C]) noteAnswer(o Outcome) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -173,7 +174,7 @@ func (w *Waiter[C]) noteAnswer(o Outcome) {
 		return
 	}
 	p := w.placeLocked()
-	if inTheWay || o.Result != Busy {
+	if inTheWay || (o.Result != Busy && !conn.NotSent(o.Err)) {
 		w.noteEntryLocked(p, o.Place.Number)
 	}
 	if o.Result != Busy {

@@ -169,19 +169,20 @@ func (qs *Queues[C]) removeLocked(terms *Terms[C], q *queue[C]) {
 func (w *Waiter[C]) AdmitLocked() (refusal Outcome, admitted bool) {
 	w.inLine = false
 	w.noteLeftoversLocked()
-	if w.terms.Wait == 0 {
-		return refusal, true
+	if w.terms.Wait != 0 {
+		w.JoinLocked()
 	}
-	w.JoinLocked()
 	switch right := w.Call.RightLocked(); {
 	case right == Reenters:
 		return refusal, true
+	case w.terms.Wait == 0:
+		return w.takeCreditLocked()
 	case !w.mayAskLocked(right):
 		return Outcome{Result: Behind}, false
 	case w.queue.askAt > 0 && w.session.Now() < w.queue.askAt: // seldom, and the clock takes time
 		return Outcome{Result: Early}, false
 	default:
-		return refusal, true
+		return w.takeCreditLocked()
 	}
 }
 

@@ -61,6 +61,11 @@ func (w *Waiter[C]) learn(o Outcome) {
 		} else if !q.evidence.taken() {
 			q.evidence.set(nil)
 		}
+	case o.Result == Throttled:
+		if q.first == w && !q.evidence.taken() {
+			q.evidence.set(w.credit.Overloaded())
+		}
+		return // the attempt is still open
 	case failed && q.first == w && (!cutShort || w.overdueLocked()):
 		q.evidence.set(o.Err)
 	}
@@ -126,12 +131,14 @@ func (w *Waiter[C]) askAtLast(end error) (over bool, err error) {
 	if err := w.awaitLeftovers(&w.Limit); err != nil {
 		return true, err
 	}
-	o := w.Call.Attempt()
+	o := w.attemptOnce()
 	switch {
 	case o.Result == Done:
 		return true, nil
 	case o.Result == Early: // an owner of this client has it
 		return true, end
+	case o.Result == Throttled:
+		return true, fault.EndedBecauseOf(end, w.credit.Overloaded())
 	case o.Result == Again, o.Result == Behind, errors.Is(o.Err, fault.ErrNotAcquired): // nothing was sent
 		return false, nil
 	}

@@ -24,6 +24,8 @@ type Terms[C Call] struct {
 	// Within is for a single attempt that is one of several of a waiting call: what is left of that
 	// call's limit, or negative for none. Such an attempt respects the line too.
 	Within time.Duration
+	// Continues says that the call belongs to a multi-lock which holds other members already.
+	Continues bool
 
 	Line     Line
 	NoLinger bool // its subscription ends with the waiting, because others take a listener for a waiter
@@ -47,6 +49,8 @@ type Waiter[C Call] struct {
 	began, end time.Duration          // see setTimes
 	inLine     bool                   // its last attempt was that of its queue in the line
 	heard      *topology.Subscription // the last one that it listened to
+	credit     session.Credit         // for the next or the running attempt
+	usesCredit bool                   // the running attempt was admitted with the credit
 
 	trip         time.Duration // see Trip
 	lastLeftover uint64        // the number of the last one before the call; 0: none of them is left
@@ -76,6 +80,7 @@ func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, terms T
 
 // End releases what the wait limit needs.
 func (w *Waiter[C]) End() {
+	w.session.ReturnUnused(&w.credit) // after a panic
 	w.Limit.End()
 	if w.cancel != nil {
 		w.cancel()
@@ -112,9 +117,10 @@ func (w *Waiter[C]) shut() <-chan struct{} { return w.session.Shut(w.Call.Standi
 func (w *Waiter[C]) attempt() Outcome {
 	for {
 		if err := w.Ended(); err != nil { // an ended context beats a free lock
+			w.session.ReturnUnused(&w.credit)
 			return Failure(err)
 		}
-		if o := w.Call.Attempt(); o.Result != Again {
+		if o := w.attemptOnce(); o.Result != Again {
 			return o
 		}
 	}
@@ -127,19 +133,19 @@ func (w *Waiter[C]) attempt() Outcome {
 //   - the connection broke again, and the master was replaced meanwhile
 //   - what an earlier call of this client has left was in the way
 func (w *Waiter[C]) TryOnce() error {
-	o := w.attempt()
+	o := w.attemptWithCredit()
 	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) {
 		servers, key := w.session.Servers, w.terms.Key.Name
 		master := servers.Master(key)
-		if o = w.attempt(); fault.ConnectionBroke(o.Err) && servers.IsFormerMaster(w.ctx, key, master, nil) {
-			o = w.attempt()
+		if o = w.attemptWithCredit(); fault.ConnectionBroke(o.Err) && servers.IsFormerMaster(w.ctx, key, master, nil) {
+			o = w.attemptWithCredit()
 		}
 	}
 	if o.Result == Busy && w.behindLeftover() {
 		if err := w.awaitLeftovers(w.ctx); err != nil {
 			return err
 		}
-		o = w.attempt()
+		o = w.attemptWithCredit()
 	}
 	if o.Result == Done || o.Result == Failed {
 		return o.Err
@@ -197,9 +203,10 @@ func (w *Waiter[C]) after(o Outcome, failed *session.Failures) error {
 	switch o.Result {
 	case Early:
 		return w.awaitOwnRelease()
+	case Throttled:
+		return w.afterThrottled(failed)
 	case Busy:
 		w.refused = true
-		w.Limit.GiveWay()
 		*failed = w.session.NewFailures()
 		if !w.Call.AfterRefusal() {
 			return w.sleep(o)
@@ -221,6 +228,7 @@ func (w *Waiter[C]) awaitFirst() error {
 		if mayAsk || right == Reenters || queueErr != nil {
 			return queueErr
 		}
+		w.session.ReturnUnused(&w.credit)
 		if err := w.awaitWake(); errors.Is(err, fault.ErrNotAcquired) {
 			return err
 		} else if err != nil {

@@ -117,7 +117,7 @@ func (c *Connection) requests() {
 // request carries out the part of an action that concerns the command; false says that nothing
 // behind it goes on.
 func (c *Connection) request(cmd []string, raw []byte, action Action, trap *Trap) (goOn bool) {
-	at := time.Now()
+	at := c.relay.capacity.schedule(cmd)
 	switch action.kind {
 	case swallowKind:
 		return false
@@ -158,7 +158,7 @@ func (c *Connection) forward() {
 // connection ends first, or gone is closed.
 func (c *Connection) sleep(w *bufio.Writer, from time.Time, delay int64, gone <-chan struct{}) bool {
 	left := time.Until(from.Add(time.Duration(delay)))
-	if delay == 0 || left <= 0 {
+	if left <= 0 {
 		return true
 	}
 	_ = w.Flush()

@@ -21,7 +21,8 @@ import (
 // while the server is unreachable is closed at once.
 type Relay struct {
 	Line
-	addr string
+	addr     string
+	capacity capacity
 
 	hookMu    sync.Mutex                // held during hooks, so that they need no lock of their own
 	onRequest func(cmd []string) Action // guarded by hookMu

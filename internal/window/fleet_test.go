@@ -1,0 +1,210 @@
+package window
+
+import (
+	"cmp"
+	"container/heap"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+const ms = time.Millisecond
+
+// fleet is a model of clients with a window each, and one server that runs requests in order of
+// arrival. A section is a grant and a release. The model covers minutes in a fraction of a second.
+type fleet struct {
+	clients  int
+	perCall  time.Duration // the server's time for one request
+	deadline time.Duration
+	length   time.Duration
+	rate     func(now time.Duration) float64       // sections a second
+	distance func(now time.Duration) time.Duration // round trip at an idle server
+	stagger  time.Duration                         // between the starts of two clients
+
+	now, busyUntil time.Duration
+	events         events
+	finished       []int // by the second of arrival
+	failed         []int
+	longest        []time.Duration // round trip, by second
+}
+
+type event struct {
+	at time.Duration
+	do func()
+}
+
+type events []event
+
+func (e *events) Len() int           { return len(*e) }
+func (e *events) Less(i, j int) bool { return (*e)[i].at < (*e)[j].at }
+func (e *events) Swap(i, j int)      { (*e)[i], (*e)[j] = (*e)[j], (*e)[i] }
+func (e *events) Push(x any)         { *e = append(*e, x.(event)) }
+
+func (e *events) Pop() any {
+	last := (*e)[len(*e)-1]
+	*e = (*e)[:len(*e)-1]
+	return last
+}
+
+func (f *fleet) at(when time.Duration, do func()) { heap.Push(&f.events, event{when, do}) }
+
+func (f *fleet) send(replied func()) {
+	half := f.distance(f.now) / 2
+	f.at(f.now+half, func() {
+		f.busyUntil = max(f.busyUntil, f.now) + f.perCall
+		f.at(f.busyUntil+half, replied)
+	})
+}
+
+type modelClient struct {
+	*fleet
+	window  *Window
+	waiting map[*Ticket]time.Duration // the arrival of each call
+	oldest  []*Ticket
+	served  uint64
+}
+
+func (c *modelClient) call() {
+	if credit := c.window.Take(c.now); credit.Valid() {
+		c.section(credit, c.now)
+		return
+	}
+	ticket := c.window.Enqueue(c.now, Request{Deadline: c.now + c.deadline})
+	c.waiting[ticket] = c.now
+	c.oldest = append(c.oldest, ticket)
+	c.at(c.now+c.deadline, func() {
+		if arrived, waits := c.waiting[ticket]; waits {
+			delete(c.waiting, ticket)
+			c.window.Leave(c.now, ticket)
+			c.failed[arrived/time.Second]++
+		}
+	})
+	c.startServed()
+}
+
+func (c *modelClient) startServed() {
+	if c.served == c.window.queue.served {
+		return
+	}
+	c.served = c.window.queue.served
+	c.oldest = slices.DeleteFunc(c.oldest, func(ticket *Ticket) bool {
+		if ticket.list != nil {
+			return false
+		}
+		if arrived, waits := c.waiting[ticket]; waits {
+			delete(c.waiting, ticket)
+			c.section(c.window.Leave(c.now, ticket), arrived)
+		}
+		return true
+	})
+}
+
+func (c *modelClient) section(credit Credit, arrived time.Duration) {
+	sent, second := c.now, arrived/time.Second
+	c.send(func() {
+		c.longest[second] = max(c.longest[second], c.now-sent)
+		if c.now < arrived+c.deadline {
+			c.finished[second]++
+		} else {
+			c.failed[second]++
+		}
+		c.send(func() {})
+		credit.Replied(c.now, 0)
+		c.startServed()
+	})
+}
+
+func (f *fleet) run() {
+	seconds := f.length / time.Second
+	f.finished, f.failed, f.longest = make([]int, seconds), make([]int, seconds), make([]time.Duration, seconds)
+	random := rand.New(rand.NewPCG(1, 2))
+	var clients []*modelClient
+	for range f.clients {
+		clients = append(clients, &modelClient{fleet: f, window: New(750 * ms), waiting: map[*Ticket]time.Duration{}})
+	}
+	var arrive func()
+	arrive = func() {
+		started := f.clients
+		if f.stagger > 0 {
+			started = min(started, 1+int(f.now/f.stagger))
+		}
+		clients[random.IntN(started)].call()
+		if next := f.now + time.Duration(random.ExpFloat64()/f.rate(f.now)*float64(time.Second)); next < f.length {
+			f.at(next, arrive)
+		}
+	}
+	f.at(0, arrive)
+	for len(f.events) > 0 {
+		e := heap.Pop(&f.events).(event)
+		f.now = e.at
+		e.do()
+	}
+}
+
+func sum(counts []int) (total int) {
+	for _, n := range counts {
+		total += n
+	}
+	return total
+}
+
+func always[T any](value T) func(time.Duration) T { return func(time.Duration) T { return value } }
+
+func step[T any](before T, at time.Duration, after T) func(time.Duration) T {
+	return func(now time.Duration) T {
+		if now < at {
+			return before
+		}
+		return after
+	}
+}
+
+// A client that took the server's queue for distance would let that queue grow without an end.
+func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		clients           int
+		overload          float64
+		distance, stagger time.Duration
+	}{
+		{clients: 1, overload: 2}, {clients: 3, overload: 2}, {clients: 3, overload: 10}, {clients: 10, overload: 2},
+		{clients: 20, overload: 2}, {clients: 30, overload: 2}, {clients: 30, overload: 10},
+		{clients: 3, overload: 2, stagger: 7 * time.Second}, {clients: 10, overload: 2, stagger: 3100 * ms},
+		{clients: 30, overload: 4, stagger: 1300 * ms},
+		{clients: 1, overload: 2, distance: 150 * ms}, {clients: 10, overload: 2, distance: 70 * ms},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			t.Parallel()
+			f := &fleet{
+				clients: c.clients, perCall: ms, deadline: 500*ms + 3*c.distance, length: time.Minute, stagger: c.stagger,
+				rate: step(300, 2*time.Second, 500*c.overload), distance: always(cmp.Or(c.distance, ms)),
+			}
+			f.run()
+			share, longest := float64(sum(f.finished[45:]))/15/500, slices.Max(f.longest[45:])
+			least := 0.95
+			if c.distance > 0 { // a distant server is idle for a moment after each cut
+				least = 0.8
+			}
+			assert.GreaterOrEqual(t, share, least)
+			assert.Less(t, longest, c.distance+200*ms)
+		})
+	}
+}
+
+func TestServerThatMovesAwayFailsNoCall(t *testing.T) {
+	t.Parallel()
+	for _, distance := range []time.Duration{55 * ms, 70 * ms, 150 * ms} {
+		for _, rate := range []float64{20, 1500} {
+			f := &fleet{
+				clients: 1, perCall: ms / 50, deadline: 10 * distance, length: 10 * time.Second,
+				rate: always(rate), distance: step(ms, 2*time.Second, distance),
+			}
+			f.run()
+			assert.Zero(t, sum(f.failed), "%v calls a second, %v away: %v", rate, distance, f.failed)
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package window
+
+import "time"
+
+const (
+	// tolerance is how much longer than the shortest round trip a prompt reply may take.
+	tolerance = 50 * time.Millisecond
+	// wide is the size at a healthy server, so that a sudden burst of calls need not wait.
+	wide = 1024
+	// widest bounds the growth. A distant server needs many requests in flight.
+	widest = 10_000
+	// narrowestCap keeps a single slow request from delaying a light load, see capAt.
+	narrowestCap = 32
+	// calmAfter is how long a window stays narrow after the last sign of overload.
+	calmAfter = time.Second
+	// cutsBeforeRebase is how many round trips in a row must stay slow although the window has shrunk.
+	// After so many, shrinking can't help: the server is further away, or has very many clients.
+	cutsBeforeRebase = 3
+)
+
+// sizer derives the size of a window from the round trips of its requests.
+//
+// The size moves in a sawtooth: it grows until replies are slow, and is then cut. All clients of a
+// server see the slow replies at the same time, so they cut together, and the server's queue
+// drains. That is why no client mistakes the queue of the others for distance.
+type sizer struct {
+	size    float64
+	growth  float64       // for each prompt reply; 1 doubles the size in a round trip
+	base    time.Duration // the shortest round trip since the last rebase; 0: no reply yet
+	maxBase time.Duration // a rebase goes no higher
+
+	slowAt    time.Duration // the last slow or overdue reply
+	slowSince time.Duration // the first of the slow replies in a row; 0: the last reply was prompt
+	cutAt     time.Duration // the last cut
+	cuts      cutSeries
+}
+
+// cutSeries describes the cuts since the last prompt reply to a request that was sent after a cut.
+type cutSeries struct {
+	count    int           // since the round trip has last fallen clearly
+	fitting  float64       // the size that the first cut has estimated
+	shortest time.Duration // of their round trips
+	helped   bool          // the round trip has fallen clearly, so the server was busy
+}
+
+// sample describes one request whose reply has arrived.
+type sample struct {
+	sent     time.Duration
+	trip     time.Duration
+	inFlight int // when the request was sent, including itself
+}
+
+// target is the longest round trip of a prompt reply.
+func (s *sizer) target() time.Duration { return s.base + tolerance }
+
+// capAt follows the first sign of a slow server: a reply is slow or overdue. That may be a single
+// pause, so the requests in flight need not become fewer, but they must not become more.
+func (s *sizer) capAt(now time.Duration, inFlight int) {
+	s.size = min(s.size, float64(max(inFlight, narrowestCap)))
+	s.slowAt = now
+}
+
+// observe takes the reply to one of the requests in flight.
+func (s *sizer) observe(now time.Duration, r sample, inFlight int) {
+	trip := r.trip
+	if s.base == 0 || trip < s.base {
+		s.base = trip
+	}
+	target := s.target()
+	if trip <= target {
+		s.observePrompt(r)
+		return
+	}
+	s.capAt(now, inFlight)
+	if s.slowSince == 0 {
+		s.slowSince = now
+	}
+	// A single pause of the server or the client delays many replies, which then arrive together.
+	lasting := now-s.slowSince >= tolerance
+	if lasting && r.sent >= s.cutAt {
+		s.cut(now, r, float64(target)/float64(trip))
+	}
+}
+
+func (s *sizer) observePrompt(r sample) {
+	s.slowSince = 0
+	if r.sent < s.cutAt {
+		return
+	}
+	if s.cuts.count > 0 { // the server's queue has drained
+		s.size = s.cuts.fitting
+		s.cuts = cutSeries{}
+	}
+	if float64(2*r.inFlight) >= s.size { // a size that is not used has proved nothing
+		s.size = min(s.size+s.growth, widest)
+	}
+}
+
+// cut follows a slow reply to a request that was sent after the last cut. share is the part of the
+// requests in flight that the server could have answered promptly.
+func (s *sizer) cut(now time.Duration, r sample, share float64) {
+	trip := r.trip
+	s.cutAt = now
+	series := &s.cuts
+	if series.count == 0 {
+		s.size = max(min(s.size, float64(r.inFlight))*share*3/4, 1)
+		s.growth = 0.25 // near the limit, doubling would overshoot by far
+		*series = cutSeries{count: 1, fitting: s.size, shortest: trip}
+		return
+	}
+	s.size = 1
+	if trip < series.shortest*7/8 {
+		series.helped = true
+		series.count = 0
+	}
+	series.count++
+	series.shortest = min(series.shortest, trip)
+	if series.count > cutsBeforeRebase && series.shortest <= s.maxBase {
+		s.rebase()
+	}
+}
+
+// rebase accepts a longer round trip as the shortest. If no cut has helped, the server is idle, and
+// the calls that have queued up meanwhile need a window that grows quickly.
+func (s *sizer) rebase() {
+	oldTarget := s.target()
+	s.base = s.cuts.shortest
+	if !s.cuts.helped {
+		s.size = 4 * s.cuts.fitting * float64(s.target()) / float64(oldTarget)
+		s.growth = 1
+	}
+	s.cuts = cutSeries{}
+	s.slowSince = 0
+}
+
+// widen returns to the size of a healthy server.
+func (s *sizer) widen() {
+	s.size = max(s.size, wide)
+	s.growth = 1
+	s.cuts = cutSeries{}
+}

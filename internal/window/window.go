@@ -1,0 +1,167 @@
+package window
+
+import (
+	"cmp"
+	"sync"
+	"time"
+)
+
+// Window belongs to one master. It is safe for concurrent use.
+type Window struct {
+	mu         sync.Mutex
+	sizer      sizer
+	queue      queue
+	inFlight   int
+	generation uint32        // see Forget
+	fullAt     time.Duration // when a call last waited for a credit
+	repliedAt  time.Duration
+
+	// One request in flight is watched, so that an overdue reply is noticed before it arrives.
+	watching     bool
+	watchedSince time.Duration
+	batched      bool // requests wait for replicas, so their age says nothing
+}
+
+// New returns a wide window. A round trip above maxBase is never taken for the server's distance,
+// unless the server has never been faster.
+func New(maxBase time.Duration) *Window {
+	return &Window{sizer: sizer{size: wide, growth: 1, maxBase: maxBase}}
+}
+
+// Credit allows one request. Its holder must call Replied or Return once. The zero value is no
+// credit.
+type Credit struct {
+	window     *Window
+	taken      time.Duration
+	inFlight   int32
+	generation uint32
+}
+
+// Valid reports whether c is a credit.
+func (c Credit) Valid() bool { return c.window != nil }
+
+// Take returns a credit if one is free and no other call waits, and otherwise the zero value.
+func (w *Window) Take(now time.Duration) Credit {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.queue.len() > 0 {
+		return Credit{}
+	}
+	if now-max(w.fullAt, w.sizer.slowAt) >= calmAfter {
+		w.sizer.widen()
+	}
+	if w.overdueLocked(now) {
+		w.sizer.capAt(now, w.inFlight)
+	}
+	if !w.hasRoomLocked() {
+		return Credit{}
+	}
+	return w.issueLocked(now)
+}
+
+// Enqueue lets a call wait for a credit. The caller must call Leave.
+func (w *Window) Enqueue(now time.Duration, r Request) *Ticket {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.queue.add(now, r, 2*(w.sizer.base+tolerance))
+	w.serveLocked(now)
+	return t
+}
+
+// Leave ends the wait of a ticket. It returns the ticket's credit if Ready is closed, and otherwise
+// the zero value.
+func (w *Window) Leave(now time.Duration, t *Ticket) Credit {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fullAt = now
+	if t.list != nil {
+		t.remove()
+	}
+	return t.credit
+}
+
+// Replied returns the credit of a request whose reply has arrived now.
+//
+// batchTrip is 0, unless the request has travelled in a batch that waits for replicas. Then it is
+// the server's time for that batch: slow replicas are no reason to send fewer requests.
+func (c Credit) Replied(now, batchTrip time.Duration) {
+	w := c.window
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.generation != w.generation {
+		return
+	}
+	w.repliedAt = now
+	w.batched = batchTrip > 0
+	trip := cmp.Or(batchTrip, now-c.taken, 1)
+	w.sizer.observe(now, sample{sent: c.taken, trip: trip, inFlight: int(c.inFlight)}, w.inFlight)
+	w.freeLocked(now, c)
+}
+
+// Return returns a credit that was not used, or whose request says nothing about the server's load.
+func (c Credit) Return(now time.Duration) {
+	w := c.window
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.generation == w.generation {
+		w.freeLocked(now, c)
+	}
+}
+
+func (w *Window) freeLocked(now time.Duration, c Credit) {
+	w.inFlight--
+	if c.taken >= w.watchedSince {
+		w.watching = false
+	}
+	w.serveLocked(now)
+}
+
+// Waiting returns how many calls wait for a credit.
+func (w *Window) Waiting() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.queue.len()
+}
+
+// LastReply returns when the server last answered a request with a credit.
+func (w *Window) LastReply() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.repliedAt
+}
+
+// Forget frees all credits, because their connection was replaced. The size stays: a wide window
+// would flood a server that has just begun to answer again.
+func (w *Window) Forget(now time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.generation++
+	w.inFlight = 0
+	w.watching = false
+	w.serveLocked(now)
+}
+
+// overdueLocked reports whether the watched request has been in flight for too long. Before the
+// first reply nothing is known of the server's distance.
+func (w *Window) overdueLocked(now time.Duration) bool {
+	return w.watching && !w.batched && w.sizer.base > 0 && now-w.watchedSince > w.sizer.target()
+}
+
+func (w *Window) hasRoomLocked() bool { return w.inFlight < int(w.sizer.size) }
+
+func (w *Window) issueLocked(now time.Duration) Credit {
+	w.inFlight++
+	if !w.watching {
+		w.watching = true
+		w.watchedSince = now
+	}
+	return Credit{window: w, taken: now, inFlight: int32(w.inFlight), generation: w.generation} //nolint:gosec // at most widest
+}
+
+func (w *Window) serveLocked(now time.Duration) {
+	for w.queue.len() > 0 && w.hasRoomLocked() {
+		t := w.queue.next(now)
+		t.credit = w.issueLocked(now)
+		close(t.Ready)
+	}
+}

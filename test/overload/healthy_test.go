@@ -1,0 +1,111 @@
+package overload_test
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// burst makes so many calls at once, and returns how long the slowest grant took.
+func (s *site) burst(calls int) (longest time.Duration) {
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	began := time.Now()
+	for i := range calls {
+		all.Go(func() {
+			assert.NoError(s.t, redlatch.Run(s.t.Context(), rlock.New(s.clients[0], "item:"+strconv.Itoa(i)), func(context.Context) error {
+				mu.Lock()
+				longest = max(longest, time.Since(began))
+				mu.Unlock()
+				time.Sleep(sec)
+				return nil
+			}, redlatch.WithWait(0)))
+		})
+	}
+	all.Wait()
+	return longest
+}
+
+// A connection takes 900 requests, and a batch for the replicas takes all.
+func TestBurstAtAHealthyServerWaitsForNoCredit(t *testing.T) {
+	t.Parallel()
+	const trip = 150 * ms
+	virtual(t, "Single", func(t *testing.T) {
+		s := single(t)
+		s.relay.RoundTrip(trip)
+		s.open(1)
+		for range 3 {
+			assert.LessOrEqual(t, s.burst(900), trip+ms)
+			assert.LessOrEqual(t, s.burst(1000), 2*trip+ms)
+		}
+		assert.Empty(t, s.log.String())
+	})
+	virtual(t, "WithReplica", func(t *testing.T) {
+		s, _ := withReplica(t)
+		s.relay.RoundTrip(trip)
+		s.open(1).burst(1)
+		for range 3 {
+			assert.Less(t, s.burst(1000), 3*trip)
+		}
+	})
+	virtual(t, "AfterEachPeak", func(t *testing.T) {
+		s := single(t).open(1)
+		for range 3 {
+			newPeak(2).judge(s)
+			s.relay.LimitScripts(0)
+			assert.LessOrEqual(t, s.burst(900), 2*ms)
+		}
+	})
+}
+
+func TestDistantServerDelaysNoCall(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t)
+		s.relay.RoundTrip(150 * ms)
+		for _, r := range s.open(1).offer(load{phases: []phase{{50, sec}, {1500, 2 * sec}}, deadline: sec, work: 10 * ms}) {
+			require.NoError(t, r.err)
+			require.LessOrEqual(t, r.granted-r.arrived, 151*ms)
+		}
+	})
+}
+
+func TestSlowReplicaIsNoOverload(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s, servers := withReplica(t)
+		s.open(1)
+		fixture.After(t, sec, func() { servers.Replicas()[0].DelayAcks(200 * ms) })
+		for _, r := range s.offer(load{phases: []phase{{1000, 4 * sec}}, deadline: 500 * ms, work: 10 * ms}) {
+			require.NoError(t, r.err)
+		}
+	})
+}
+
+// Newest first would starve some of these workers, although each can be served in time.
+func TestWorkersThatSaturateTheServerAllFinish(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		s.relay.LimitScripts(1000)
+		var workers sync.WaitGroup
+		end := time.Now().Add(8 * sec)
+		for i := range 400 {
+			workers.Go(func() {
+				for lock := rlock.New(s.clients[0], strconv.Itoa(i)); time.Now().Before(end); {
+					assert.NoError(t, redlatch.Run(t.Context(), lock, func(context.Context) error { return nil }, redlatch.WithWait(5*sec)))
+				}
+			})
+		}
+		workers.Wait()
+	})
+}

@@ -1,0 +1,143 @@
+package overload_test
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// peak is a load of 70 % of the server's limit, with a peak in between.
+type peak struct {
+	load
+	times  float64       // the peak, as a multiple of the limit
+	length time.Duration // of the peak
+	limit  float64       // sections a second
+	least  float64       // the share of the limit that must finish in the peak
+}
+
+const before = sec // the peak
+
+func newPeak(times float64) peak {
+	return peak{
+		load:  load{deadline: 500 * ms, work: 10 * ms},
+		times: times, length: size.Of(3*sec, 5*sec), limit: size.Of(200.0, 500.0), least: 0.9,
+	}
+}
+
+// judge runs the peak. A section costs two scripts.
+func (p peak) judge(s *site) requests {
+	t := s.t
+	s.relay.LimitScripts(int(2 * p.limit))
+	p.phases = []phase{{0.7 * p.limit, before}, {p.times * p.limit, p.length}, {0.7 * p.limit, 3 * sec}}
+	all := s.offer(p.load)
+	end := before + p.length
+	share := all.finishedRate(before+p.length/2, end) / p.limit
+	recovery := max(all.lastFailure()-end, 0)
+	t.Logf("finished %.2f of the limit; all calls succeed again after %v; %d connections", share, recovery.Round(ms), s.connections.Load())
+	assert.GreaterOrEqual(t, share, p.least)
+	assert.LessOrEqual(t, recovery, 2*sec)
+	all.assertNoContention(t)
+	s.assertNothingLeft()
+	return all
+}
+
+func (s *site) assertNothingLeft() {
+	time.Sleep(sec)
+	for _, c := range s.clients {
+		assert.Zero(s.t, c.Stats().InDoubt)
+	}
+	snapshot := s.server.Snapshot(s.t)
+	counters := make(map[string]bool) // of tokens and permits, which stay
+	for _, entry := range snapshot.Entries {
+		counters[entry.Key] = entry.Type == "string" && entry.TTL == redistest.NoTTL
+	}
+	left := slices.DeleteFunc(fixture.Leftovers(snapshot), func(key string) bool {
+		return !strings.Contains(key, "item:") || counters[key]
+	})
+	assert.Empty(s.t, left)
+}
+
+func virtual(t *testing.T, name string, test func(t *testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		fixture.Virtual(t, test)
+	})
+}
+
+func TestEachKindFinishesWorkInAPeak(t *testing.T) {
+	t.Parallel()
+	all := kinds()
+	for _, kind := range slices.Sorted(maps.Keys(all)) {
+		for name, times := range map[string]float64{"Twice": 2, "TenTimes": 10} {
+			virtual(t, kind+"/"+name, func(t *testing.T) {
+				p := newPeak(times)
+				p.lock = all[kind]
+				p.judge(single(t).open(3))
+			})
+		}
+	}
+}
+
+func TestEachKindOfLimitFinishesWorkInAPeak(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string][]redlatch.AcquireOption{
+		"WithWait": {redlatch.WithWait(sec)}, "TryLock": {redlatch.WithWait(0)}, "NoLimit": nil,
+	} {
+		for _, kind := range []string{"plain", "fair", "multi"} {
+			virtual(t, name+"/"+kind, func(t *testing.T) {
+				p := newPeak(2)
+				p.deadline, p.options, p.lock = 0, options, kinds()[kind]
+				all := p.judge(single(t).open(3))
+				if options == nil {
+					assert.Zero(t, all.failed())
+				}
+			})
+		}
+	}
+}
+
+func TestThirtyClientsFinishWorkInAPeak(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newPeak(2)
+		p.limit, p.least = 500, 0.8
+		p.judge(single(t).open(30))
+	})
+}
+
+func TestMasterWithAReplicaFinishesWorkInAPeak(t *testing.T) {
+	t.Parallel()
+	for name, times := range map[string]float64{"Twice": 2, "TenTimes": 10} {
+		virtual(t, name, func(t *testing.T) {
+			s, _ := withReplica(t)
+			p := newPeak(times)
+			p.length = 5 * sec // a batch shows only at its end that the server is slow
+			p.judge(s.open(3))
+		})
+	}
+}
+
+func TestLongHoldsSurviveALongPeak(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(3)
+		var holds []*redlatch.Hold
+		for i := range 60 {
+			holds = append(holds, fixture.Take(t, rlock.New(s.clients[i%3], strings.Repeat("x", i+1))))
+		}
+		p := newPeak(2)
+		p.length, p.limit = 36*sec, size.Of(100.0, 500.0)
+		p.judge(s)
+		fixture.Release(t, holds...)
+	})
+}

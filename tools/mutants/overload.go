@@ -1,0 +1,45 @@
+package main
+
+import "maps"
+
+// These are the rules that keep work finishing when a server or a lock is wanted too often.
+var overloadRules = []rule{
+	{
+		"overload: a new grant needs a credit", "internal/session/credit.go",
+		"	return c.credit.Valid()\n", "	return OUT || c.credit.Valid()\n",
+	},
+	{
+		"overload: a request keeps its credit when its caller leaves", "internal/session/credit.go",
+		"if !errors.As(err, &pending) {", "if OUT || !errors.As(err, &pending) {",
+	},
+	{
+		"overload: a late call lets newer calls pass", "internal/window/queue.go",
+		"for len(q.timely) > 0 &&", "for !OUT && len(q.timely) > 0 &&",
+	},
+	{
+		"overload: calls without a limit get a share", "internal/window/queue.go",
+		"preferred = &q.unlimited", "if !OUT {\npreferred = &q.unlimited\n}",
+	},
+	{
+		"overload: a call without a credit leaves no line", "internal/wait/credit.go",
+		"		return Outcome{Result: Throttled}, false", "if OUT && w.queue != nil && w.terms.Line.Want != 0 {\nw.noteEntryLocked(w.placeLocked(), 0)\n}\nreturn Outcome{Result: Throttled}, false",
+	},
+	{
+		"overload: a call without a credit reports no other owner", "internal/wait/verdict.go",
+		"q.evidence.set(w.credit.Overloaded())", "q.evidence.set(w.credit.Overloaded())\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
+	},
+}
+
+var overloadGuards = map[string]struct{ folder, test string }{
+	"overload: a new grant needs a credit":                        {"test/overload", "TestEachKindFinishesWorkInAPeak"},
+	"overload: a request keeps its credit when its caller leaves": {"test/overload", "TestRequestKeepsItsCreditWhenItsCallerLeaves"},
+	"overload: a late call lets newer calls pass":                 {"test/overload", "TestEachKindFinishesWorkInAPeak"},
+	"overload: calls without a limit get a share":                 {"test/overload", "TestCallsWithoutALimitGetAShareInAPeak"},
+	"overload: a call without a credit leaves no line":            {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
+	"overload: a call without a credit reports no other owner":    {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
+}
+
+func init() {
+	rules = append(rules, overloadRules...)
+	maps.Copy(guards, overloadGuards)
+}
