@@ -7,8 +7,9 @@ replace github.com/redlatch/redlatch => ../..
 require (
 	github.com/redlatch/redlatch v0.0.0-20261230142752-46be21bd9f08
 	github.com/stretchr/testify v1.12.1
-	// The oldest release that passes the tests of the gate, so that users need not upgrade.
-	gorm.io/gorm v1.24.3
+	// The oldest release that passes the tests of the gate, so that users need not upgrade. No
+	// release fixes CVE-2026-142187 yet. The gate does not call the affected CreateView.
+	gorm.io/gorm v1.24.0
 )
 
 require (
