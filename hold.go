@@ -127,8 +127,9 @@ func (h *Hold) Token() int64 {
 // no NameMapper is applied. A single fenced lock has one entry. A multi-lock has an entry for each
 // fenced member, also for nested and wrapped members. Pass the map to AdmitAll of an SQL gate.
 //
-// The members of a RedLock have no entry, nor has a name that is held on several servers, because
-// each server counts on its own. A gate does not protect a lock that has no entry.
+// The members of a RedLock have no entry, because each server counts on its own. Nor has a name
+// that several members hold, as on several servers. A gate does not protect a lock that has no
+// entry.
 //
 // Tokens sends nothing, and also works after the hold has ended. Each call returns a new map, or
 // nil if there is no token.
