@@ -195,16 +195,16 @@ func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
 	}
 }
 
-func TestServerThatMovesAwayFailsNoCall(t *testing.T) {
+func TestWindowFollowsAServerThatMovesAway(t *testing.T) {
 	t.Parallel()
 	for _, distance := range []time.Duration{55 * ms, 70 * ms, 150 * ms} {
 		for _, rate := range []float64{20, 1500} {
 			f := &fleet{
-				clients: 1, perCall: ms / 50, deadline: 10 * distance, length: 10 * time.Second,
+				clients: 1, perCall: ms / 50, deadline: time.Second, length: 10 * time.Second,
 				rate: always(rate), distance: step(ms, 2*time.Second, distance),
 			}
 			f.run()
-			assert.Zero(t, sum(f.failed), "%v calls a second, %v away: %v", rate, distance, f.failed)
+			assert.Zero(t, sum(f.failed[4:]), "%v calls a second, %v away: %v", rate, distance, f.failed)
 		}
 	}
 }

@@ -13,9 +13,10 @@ const (
 	narrowestCap = 32
 	// calmAfter is how long a window stays narrow after the last sign of overload.
 	calmAfter = time.Second
-	// cutsBeforeRebase is how many round trips in a row must stay slow although the window has shrunk.
-	// After so many, shrinking can't help: the server is further away, or has very many clients.
-	cutsBeforeRebase = 3
+	// rebaseAfter is how long replies must stay slow although the window has shrunk. Then
+	// shrinking can't help: the server is further away, or has very many clients. The time is longer
+	// than another client keeps the server's queue filled.
+	rebaseAfter = time.Second
 )
 
 // sizer derives the size of a window from the round trips of its requests.
@@ -37,10 +38,9 @@ type sizer struct {
 
 // cutSeries describes the cuts since the last prompt reply to a request that was sent after a cut.
 type cutSeries struct {
-	count    int           // since the round trip has last fallen clearly
+	began    time.Duration // 0: there is no series
 	fitting  float64       // the size that the first cut has estimated
 	shortest time.Duration // of their round trips
-	helped   bool          // the round trip has fallen clearly, so the server was busy
 }
 
 // sample describes one request whose reply has arrived.
@@ -87,7 +87,7 @@ func (s *sizer) observePrompt(r sample) {
 	if r.sent < s.cutAt {
 		return
 	}
-	if s.cuts.count > 0 { // the server's queue has drained
+	if s.cuts.began > 0 { // the server's queue has drained
 		s.size = s.cuts.fitting
 		s.cuts = cutSeries{}
 	}
@@ -99,36 +99,27 @@ func (s *sizer) observePrompt(r sample) {
 // cut follows a slow reply to a request that was sent after the last cut. share is the part of the
 // requests in flight that the server could have answered promptly.
 func (s *sizer) cut(now time.Duration, r sample, share float64) {
-	trip := r.trip
 	s.cutAt = now
 	series := &s.cuts
-	if series.count == 0 {
+	if series.began == 0 {
 		s.size = max(min(s.size, float64(r.inFlight))*share*3/4, 1)
 		s.growth = 0.25 // near the limit, doubling would overshoot by far
-		*series = cutSeries{count: 1, fitting: s.size, shortest: trip}
+		*series = cutSeries{began: now, fitting: s.size, shortest: r.trip}
 		return
 	}
 	s.size = 1
-	if trip < series.shortest*7/8 {
-		series.helped = true
-		series.count = 0
-	}
-	series.count++
-	series.shortest = min(series.shortest, trip)
-	if series.count > cutsBeforeRebase && series.shortest <= s.maxBase {
+	series.shortest = min(series.shortest, r.trip)
+	if now-series.began >= rebaseAfter && series.shortest <= s.maxBase {
 		s.rebase()
 	}
 }
 
-// rebase accepts a longer round trip as the shortest. If no cut has helped, the server is idle, and
-// the calls that have queued up meanwhile need a window that grows quickly.
+// rebase accepts a longer round trip as the shortest. The calls that have queued up meanwhile need
+// a window that grows quickly.
 func (s *sizer) rebase() {
-	oldTarget := s.target()
 	s.base = s.cuts.shortest
-	if !s.cuts.helped {
-		s.size = 4 * s.cuts.fitting * float64(s.target()) / float64(oldTarget)
-		s.growth = 1
-	}
+	s.size = s.cuts.fitting
+	s.growth = 1
 	s.cuts = cutSeries{}
 	s.slowSince = 0
 }

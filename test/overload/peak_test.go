@@ -121,7 +121,7 @@ func TestMasterWithAReplicaFinishesWorkInAPeak(t *testing.T) {
 		virtual(t, name, func(t *testing.T) {
 			s, _ := withReplica(t)
 			p := newPeak(times)
-			p.length = 5 * sec // a batch shows only at its end that the server is slow
+			p.length = 7 * sec // a batch shows only at its end that the server is slow
 			p.judge(s.open(3))
 		})
 	}
