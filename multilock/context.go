@@ -2,6 +2,7 @@ package multilock
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 )
@@ -35,6 +36,15 @@ func (c *memberContext) Done() <-chan struct{} {
 		c.stop = context.AfterFunc(c.caller, c.followCaller)
 	})
 	return c.Context.Done()
+}
+
+// Err is context.DeadlineExceeded if the caller's deadline has ended the context.
+func (c *memberContext) Err() error {
+	err := c.Context.Err()
+	if err != nil && errors.Is(context.Cause(c.Context), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return err
 }
 
 func (c *memberContext) followCaller() {
