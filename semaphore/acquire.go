@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -77,6 +78,9 @@ func (a *acquisition) Ask(limit context.Context, attempt *counter.Attempt) (lua.
 }
 
 func (a *acquisition) Accept() error { return a.hold.semaphore.holds.add(a.hold, a.sent) }
+
+// SetSection is counter.Holder.
+func (a *acquisition) SetSection(section *wait.Section) { a.hold.section = section }
 
 func (a *acquisition) Abandon() *counter.BackgroundRetry {
 	if !a.granted {

@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -31,6 +32,7 @@ type hold struct {
 	ids        string
 	renewFor   time.Duration // for how long the watchdog renews the hold; 0: its lease is fixed
 	unanswered bool          // a request that takes the ids can still run
+	section    *wait.Section // nil for most holds
 
 	// Guarded by the session's mutex, once the hold is live. Times are those of the session.
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -31,6 +32,12 @@ type Taker interface {
 	// Abandon is called when the call fails. It returns the background retry that gives back what the
 	// attempts may have got, or nil.
 	Abandon() *BackgroundRetry
+}
+
+// Holder is a Taker whose call returns a hold.
+type Holder interface {
+	// SetSection is called after Accept. The hold must end the section when its release begins.
+	SetSection(*wait.Section)
 }
 
 // Attempt says whom one request of a Taker must let go first.

@@ -76,8 +76,9 @@ func (w *waiter) admitAndRun() (err error) {
 	if w.Wait > 0 { // connecting may have used a part of the wait limit
 		w.Wait = max(min(w.Wait, config.MaxLease)-(c.Session.Now()-w.began), 1)
 	}
+	_, holds := w.Taker.(Holder)
 	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Terms[*waiter]{
-		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait,
+		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait, Holds: holds,
 		Line: wait.Line{Want: lua.LineWant(w.Permits), Kind: c.Kind, NoTotal: w.Unbounded}, NoLinger: true,
 	})
 	defer w.waiting.End()
@@ -97,10 +98,14 @@ func (w *waiter) finish(err error) error {
 		w.waiting.Leave(err)
 	}
 	if err == nil {
+		if holder, holds := w.Taker.(Holder); holds {
+			holder.SetSection(w.waiting.BeginSection())
+		}
 		return nil
 	}
 	c := w.counter
 	c.awaitBriefly(w.waiting.Context(), w.Taker.Abandon())
+	err = w.waiting.AwaitEnd(err)
 	switch end := w.waiting.Ended(); {
 	case end != nil && fault.FromServer(err):
 		return fault.EndedBecauseOf(end, err)

@@ -71,7 +71,9 @@ func (a *acquisition) run() (hold *Hold, err error) {
 	defer func() {
 		if hold == nil {
 			a.cleanUp()
-			err = a.describe(err)
+			err = a.describe(a.waiter.AwaitEnd(err))
+		} else {
+			hold.section = a.waiter.BeginSection()
 		}
 	}()
 	if a.terms.Wait == 0 {
@@ -93,7 +95,7 @@ func (a *acquisition) begin() {
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Terms[*acquisition]{
 		Key: a.lock.waitKey(a.holding.thread), Owner: &a.holding.waiters,
 		Wait: a.terms.Wait, AskEvery: a.lock.order().askEvery(a), Spin: a.lock.Spin,
-		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues,
+		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues, Holds: true,
 		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
 	})
 }

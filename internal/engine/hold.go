@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -23,7 +24,8 @@ type Hold struct {
 	holding *holding
 	lock    *Lock
 	token   int64
-	note    *string // nil: none; a pointer takes half of the memory
+	note    *string       // nil: none; a pointer takes half of the memory
+	section *wait.Section // nil for most holds
 
 	renewUntil time.Duration // when the watchdog stops renewing the hold; 0: never
 	next       int64         // the next thread in the fair queue at the grant, or elsewhere; 0: nobody waited

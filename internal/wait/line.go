@@ -208,6 +208,7 @@ func (qs *Queues[C]) noteTripLocked(trip time.Duration) {
 
 // GrantedLocked is called when the server has granted an attempt, which also ends the entry.
 func (w *Waiter[C]) GrantedLocked() {
+	w.shareLastLookLocked()
 	if q := w.queue; w.inLine && q != nil && q.place != nil {
 		q.place.change(q.place.Granted)
 		q.heldBack = false

@@ -29,12 +29,15 @@ type Queues[C Call] struct {
 	unused  sync.Pool     // of empty queues: each call that may wait needs one
 
 	leftovers leftovers
+	demands   demands
+	lastLooks map[Key]bool // the locks that have had a last look within staleAfter
 }
 
 // NewQueues makes the queues of a client.
 func NewQueues[C Call](s *session.Session) *Queues[C] {
 	return &Queues[C]{
 		session: s, byKey: make(map[Key]*queue[C]), entries: make(map[entryKey]entry),
+		demands: demands{session: s, byLock: make(map[Key]*demand)}, lastLooks: make(map[Key]bool),
 		unused: sync.Pool{New: func() any { return new(queue[C]) }},
 	}
 }

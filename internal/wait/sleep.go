@@ -28,6 +28,7 @@ func (w *Waiter[C]) sleep(last Outcome) error {
 	case !mayAsk, lines && !w.inLine:
 		return nil // messages are for the first waiter
 	}
+	w.planLastLook()
 	if sub := w.subscription(); sub != nil && sub.SentElsewhere() {
 		// A wake-up does not end this pause, but the one below.
 		if _, err := w.await(time.After(sentElsewherePause), nil, nil); err != nil {

@@ -56,6 +56,7 @@ func (w *Waiter[C]) learn(o Outcome) {
 	switch q := w.queue; {
 	case o.Result == Busy:
 		w.trip = w.session.Now() - o.Sent
+		w.looked = false
 		if !w.behindLeftover() {
 			q.evidence.set(fault.ErrNotAcquired)
 		} else if !q.evidence.taken() {

@@ -26,6 +26,8 @@ type Terms[C Call] struct {
 	Within time.Duration
 	// Continues says that the call belongs to a multi-lock which holds other members already.
 	Continues bool
+	// Holds says that the call gets a hold, whose length the hold reports. See Section.
+	Holds bool
 
 	Line     Line
 	NoLinger bool // its subscription ends with the waiting, because others take a listener for a waiter
@@ -51,6 +53,8 @@ type Waiter[C Call] struct {
 	heard      *topology.Subscription // the last one that it listened to
 	credit     session.Credit         // for the next or the running attempt
 	usesCredit bool                   // the running attempt was admitted with the credit
+	metOwner   bool                   // another owner was in the way of an attempt
+	lastLook   *time.Timer            // nil: none was planned
 
 	trip         time.Duration // see Trip
 	lastLeftover uint64        // the number of the last one before the call; 0: none of them is left
@@ -65,7 +69,9 @@ type Waiter[C Call] struct {
 	woken          bool          // wakeLocked was called; awaitOffer resets it
 	askedLast      bool          // it has made its last attempt, see hurriesLocked
 	slowAt         time.Duration // when the answer to its open attempt is overdue; 0: there is none
-	queueErr       error         // the server's error that has ended the first waiter
+	queueErr       error         // the server's error that has ended the first waiter, or errShed
+	section        *Section      // nil unless the call has a deadline, and has met another owner
+	looked         bool          // it was woken for its last look
 }
 
 // Begin starts the wait limit. End must follow.
@@ -81,6 +87,8 @@ func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, terms T
 // End releases what the wait limit needs.
 func (w *Waiter[C]) End() {
 	w.session.ReturnUnused(&w.credit) // after a panic
+	w.leaveDemand()
+	w.cancelLastLook()
 	w.Limit.End()
 	if w.cancel != nil {
 		w.cancel()
@@ -199,6 +207,9 @@ func (w *Waiter[C]) after(o Outcome, failed *session.Failures) error {
 	w.learn(o)
 	if w.refused && w.Limit.Err() != nil {
 		return w.Ended() // the verdict says whether that is an outage
+	}
+	if o.Result == Busy || o.Result == Behind || o.Result == Early {
+		w.joinDemand()
 	}
 	switch o.Result {
 	case Early:

@@ -4,7 +4,6 @@
 package overload_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -103,10 +102,11 @@ type load struct {
 	deadline time.Duration // of the request's context; 0: none
 	options  []redlatch.AcquireOption
 	work     time.Duration
-	varies   bool // the work takes between half and one and a half times as long
-	// call replaces Run.
-	call func(context.Context, redlatch.Locker, func(context.Context) error, ...redlatch.AcquireOption) error
+	varies   bool   // the work takes between half and one and a half times as long
+	call     caller // nil: Run
 }
+
+type caller = func(context.Context, redlatch.Locker, func(context.Context) error, ...redlatch.AcquireOption) error
 
 // request is what has become of one request. Times count from the start of the load.
 type request struct {
@@ -206,7 +206,7 @@ func (all requests) assertNoContention(t *testing.T) {
 	t.Helper()
 	for _, r := range all {
 		expected := r.err == nil || errors.Is(r.err, redlatch.ErrUnavailable) || errors.Is(r.err, context.DeadlineExceeded)
-		if !assert.True(t, expected && !errors.Is(r.err, redlatch.ErrNotAcquired), "%v", cmp.Or(r.err)) {
+		if !assert.True(t, expected && !errors.Is(r.err, redlatch.ErrNotAcquired), "%v", r.err) {
 			return
 		}
 	}

@@ -28,6 +28,18 @@ var overloadRules = []rule{
 		"overload: a call without a credit reports no other owner", "internal/wait/verdict.go",
 		"q.evidence.set(w.credit.Overloaded())", "q.evidence.set(w.credit.Overloaded())\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
 	},
+	{
+		"hot lock: a waiter that can't finish leaves", "internal/wait/demand.go",
+		"return d.cutOff >= shedAfter", "return !OUT && d.cutOff >= shedAfter",
+	},
+	{
+		"hot lock: work that ignores its deadline is no evidence", "internal/wait/demand.go",
+		"return overrun <= cutOffWithin", "return OUT || overrun <= cutOffWithin",
+	},
+	{
+		"hot lock: the first waiter takes a last look", "internal/wait/lastlook.go",
+		"if w.queue == nil ||", "if OUT || w.queue == nil ||",
+	},
 }
 
 var overloadGuards = map[string]struct{ folder, test string }{
@@ -37,6 +49,9 @@ var overloadGuards = map[string]struct{ folder, test string }{
 	"overload: calls without a limit get a share":                 {"test/overload", "TestCallsWithoutALimitGetAShareInAPeak"},
 	"overload: a call without a credit leaves no line":            {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"overload: a call without a credit reports no other owner":    {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
+	"hot lock: a waiter that can't finish leaves":                 {"test/overload", "TestFlashSaleFinishesItsOrders"},
+	"hot lock: work that ignores its deadline is no evidence":     {"test/overload", "TestSheddingCostsOtherLoadsNothing"},
+	"hot lock: the first waiter takes a last look":                {"test/overload", "TestWaitDoesNotEndOnOldNews"},
 }
 
 func init() {
