@@ -105,8 +105,11 @@ func (t *tracker) compare(now time.Time, next layout.Replication) (newly bool) {
 
 // inherit takes the replicas of a dead master for the last list, so that the next list misses them.
 func (t *tracker) inherit(dead *tracker) {
-	t.expect(dead.promotable(), cmp.Or(dead.roster.inherited, dead.info.History))
+	t.expect(dead.promotable(), dead.promotableHistory())
 }
+
+// promotableHistory is the history that one of the promotable replicas would continue.
+func (t *tracker) promotableHistory() string { return cmp.Or(t.roster.inherited, t.info.History) }
 
 // promotable returns the replicas that may replace a master without voters, also the missing ones.
 func (t *tracker) promotable() []layout.Replica {
@@ -178,11 +181,11 @@ func (m *Master) Inherit(dead *Master) {
 	m.hadReplicas.Store(dead.hadReplicas.Load())
 }
 
-// Promotable returns the replicas that may replace a master without voters.
-func (m *Master) Promotable() []layout.Replica {
+// Promotable returns the replicas that may replace a master without voters, and their history.
+func (m *Master) Promotable() (replicas []layout.Replica, history string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.tracker.promotable()
+	return m.tracker.promotable(), m.tracker.promotableHistory()
 }
 
 // InheritReplicas is Inherit for a client that comes from one of the dead master's replicas. If the

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -198,10 +199,10 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 	next.process.Identity, next.messagesLost = met, old.awaitedMessages()
 	next.membership.Store(old.membership.Load())
 	if inherits {
-		next.inherit(old)
+		next.inherit(old, met)
 	}
 	if met.Replica {
-		next.formerReplicas = old.lastReplicas()
+		next.formerReplicas, next.formerHistory = old.lastReplicas()
 	}
 	t.nodes[key] = next
 	t.mu.Unlock()
@@ -218,9 +219,11 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 
 // inherit is for a new node. While a master is down, a name for all pods leads only to a replica.
 // So a client can come from there, and then misses the replicas of the master before.
-func (n *Node) inherit(old *Node) {
+func (n *Node) inherit(old *Node, met layout.Identity) {
 	switch known := old.Identity(); {
 	case !n.topology.Replicates(), !old.followsAddress():
+	case known.Replica && known.History == met.History: // it has copied the restarted master already
+		n.Writes.InheritReplicas(old.formerReplicas, cmp.Or(old.formerHistory, known.History))
 	case known.Replica:
 		n.Writes.InheritReplicas(old.formerReplicas, known.History)
 	default:
@@ -228,10 +231,11 @@ func (n *Node) inherit(old *Node) {
 	}
 }
 
-// lastReplicas returns the replicas of the last master that the node's address has led to.
-func (n *Node) lastReplicas() []layout.Replica {
+// lastReplicas returns the replicas of the last master that the node's address has led to, and
+// their history.
+func (n *Node) lastReplicas() (replicas []layout.Replica, history string) {
 	if n.Identity().Replica {
-		return n.formerReplicas
+		return n.formerReplicas, n.formerHistory
 	}
 	return n.Writes.Promotable()
 }

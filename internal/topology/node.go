@@ -33,7 +33,9 @@ type Node struct {
 	work         sync.WaitGroup             // of its goroutines
 
 	// formerReplicas are the replicas of the last master, for a node that was made for a replica.
+	// formerHistory is the history that they had then.
 	formerReplicas []layout.Replica
+	formerHistory  string
 
 	unseen time.Time // since when no server names it any more; zero: one does. Guarded by Topology.mu
 

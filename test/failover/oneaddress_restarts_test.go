@@ -170,3 +170,27 @@ func TestOneAddress_ClientThatComesFromAReplicaMissesTheOtherReplicaToo(t *testi
 		f.locksWithin(5 * time.Second)
 	})
 }
+
+// The client connects once more to the replica, which has copied the restarted master by then.
+func TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+		f.open()
+		old := f.Server
+		stays := f.servers.Replicas()[1]
+		meetReplica := func() {
+			f.front.Cut()
+			_, err := f.Lock().Lock(f.Context(), redlatch.WithWait(time.Second))
+			require.Error(f, err)
+		}
+		old.Kill(f)
+		f.front.LeadTo(stays.Addr())
+		meetReplica()
+		f.promote(4 * time.Second)
+		old.Restart(f)
+		follow(f.T, stays.Server, old)
+		meetReplica()
+		f.front.LeadTo(old.Addr())
+		f.locksWithin(5 * time.Second)
+	})
+}

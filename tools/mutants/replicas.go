@@ -284,6 +284,10 @@ var replicaRules = []rule{
 		"if met.Replica {", "if !OUT && met.Replica {",
 	},
 	{
+		"replicas: one that has copied a restarted master hides no successor", "internal/topology/address.go",
+		"known.History == met.History:", "!OUT && known.History == met.History:",
+	},
+	{
 		"replicas: a run id proves nothing at another host", "internal/layout/identity.go",
 		"(sameHost ||", "(OUT || sameHost ||",
 	},
@@ -294,6 +298,8 @@ var replicaRules = []rule{
 }
 
 var replicaGuards = map[string]struct{ folder, test string }{
+	"replicas: one that has copied a restarted master hides no successor": {"test/failover", "TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor"},
+
 	"replicas: one without data gets no scripts":                      {"test/failover", "TestEmptyReplicaEndsNoHold"},
 	"replicas: one that has connected is a new doubt":                 {"test/failover", "TestReplicaThatIsPromotedRightAfterItsRestartIsNoticed"},
 	"replicas: a WAIT without a write shows a silent one":             {"internal/replication", "TestAttemptsOnABusyLockStopWaitingForASilentReplica"},
