@@ -1,30 +1,34 @@
 package replication
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/conn"
-	"github.com/redlatch/redlatch/internal/layout"
 )
 
 const (
 	// roundPause is the pause between two rounds of questions while a write waits for an answer.
 	roundPause = 100 * time.Millisecond
-	// silentAgain is how long a round waits for those who were late in the round before.
-	silentAgain = 20 * time.Millisecond
+	// longestRound lets the next round begin before this one is out of date.
+	longestRound = roundLasts * 3 / 4
 )
 
 // inquiry asks the voters and the replicas in rounds, while writes need that. A question goes on
-// after its round, since a forced failover is at first known to one sentinel only.
+// after its round, since a forced failover is at first known to one sentinel only. See question.go.
 type inquiry struct {
 	running bool
-	news    chan struct{}  // closed when the tracker learns something; nil: no write waits
-	open    map[party]bool // whose question is on its way
-	late    map[party]bool // whose last question took longer than a round waits
-	key     string         // of a lock here
+	news    chan struct{}       // closed when the tracker learns something; nil: no write waits
+	open    map[party]*question // the questions that are on their way
+	late    map[party]bool      // whose last answer was not prompt
+	key     string              // of a lock here
+
+	after func(time.Duration) <-chan time.Time // time.After, unless a test wakes the client late
+}
+
+func newInquiry() inquiry {
+	return inquiry{open: make(map[party]*question), late: make(map[party]bool), after: time.After}
 }
 
 // party is a voter or a replica.
@@ -67,30 +71,16 @@ func (m *Master) inquireLocked() {
 	})
 }
 
-// answerWithin is how long a round waits for its answers.
-func (m *Master) answerWithin() time.Duration {
-	return min(roundLasts/2, m.cfg.Timeout/4)
-}
-
-// round asks everybody once.
+// round asks everybody once. It counts for grants only if no question has time left at its end. It
+// does not wait that time out, because renewals and the voters' answers need further rounds.
 func (m *Master) round() {
-	began, questions := time.Now(), m.beginRound()
-	end := func(within time.Duration, last *round) {
-		for _, q := range questions {
-			limit := time.NewTimer(time.Until(began.Add(min(q.within, within))))
-			select {
-			case <-q.done:
-			case <-limit.C:
-			}
-			limit.Stop()
-		}
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		*last = round{m.tracker.begun, began}
-		m.announceLocked()
+	began := time.Now()
+	asked, open := m.beginRound()
+	awaitAll(asked, began.Add(min(longestRound, m.cfg.LockWatchdogTimeout/9)))
+	m.endRound(&m.tracker.hurried, began)
+	if awaitAll(open, began.Add(longestRound)) {
+		m.endRound(&m.tracker.ended, began)
 	}
-	end(m.cfg.LockWatchdogTimeout/9, &m.tracker.hurried)
-	end(m.answerWithin(), &m.tracker.ended)
 	m.mu.Lock()
 	key, idle := m.inquiry.key, !m.working
 	m.mu.Unlock()
@@ -99,13 +89,8 @@ func (m *Master) round() {
 	}
 }
 
-// question is one that a round waits for.
-type question struct {
-	done   chan struct{}
-	within time.Duration
-}
-
-func (m *Master) beginRound() (questions []question) {
+// beginRound returns the ends of the waits for this round's questions, and for all open questions.
+func (m *Master) beginRound() (asked, open []<-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t, in := &m.tracker, &m.inquiry
@@ -117,45 +102,46 @@ func (m *Master) beginRound() (questions []question) {
 	for _, p := range t.membership.Peers {
 		parties = append(parties, party{p.Address, false})
 	}
-	maps.DeleteFunc(in.late, func(p party, _ bool) bool { return !slices.Contains(parties, p) })
-	for _, p := range parties {
-		if in.open[p] || p.address == "" {
+	newDoubt := t.doubt.round == t.begun // who was late in an earlier doubt has its whole time again
+	maps.DeleteFunc(in.late, func(p party, _ bool) bool { return newDoubt || !slices.Contains(parties, p) })
+	for i, p := range parties {
+		if p.address == "" || slices.Index(parties, p) < i {
 			continue
 		}
-		q := question{make(chan struct{}), m.answerWithin()}
-		if in.late[p] || t.membership.Silent[p.address] || !p.voter && t.isLongGone(p.address) {
-			q.within = silentAgain
+		if in.open[p] == nil || newDoubt {
+			asked = append(asked, m.askLocked(p, m.answerTimeLocked(p, newDoubt)))
 		}
-		in.open[p], questions = true, append(questions, q)
-		m.work.Go(func() { m.ask(p); close(q.done) })
+		open = append(open, in.open[p].over)
 	}
-	return questions
+	return asked, open
 }
 
-// ask tells the tracker what one party says.
-func (m *Master) ask(p party) {
-	asked := time.Now()
-	var vote Vote
-	var role layout.Role
-	var err error
-	if p.voter {
-		vote, err = m.deployment.AskVoter(m.server.Life(), p.address)
-	} else {
-		role, err = m.deployment.AskReplica(m.server.Life(), p.address)
-	}
+func (m *Master) endRound(last *round, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.inquiry.open, p)
-	// After a timeout, further questions fail at once for a while. That is no sign of life.
-	m.inquiry.late[p] = time.Since(asked) >= m.answerWithin() || conn.IsTimeout(err) || errors.Is(err, conn.ErrSilent)
-	switch {
-	case err != nil:
-		return
-	case p.voter:
-		vote.asked = asked
-		m.tracker.votes[p.address] = vote
-	default:
-		m.tracker.peerSaid(time.Now(), p.address, asked, role)
-	}
+	*last = round{m.tracker.begun, began}
 	m.announceLocked()
+}
+
+// awaitAll reports whether all channels are closed by a deadline.
+func awaitAll(channels []<-chan struct{}, deadline time.Time) bool {
+	limit := time.NewTimer(time.Until(deadline))
+	defer limit.Stop()
+	for _, c := range channels {
+		select {
+		case <-c:
+		case <-limit.C:
+			return !slices.ContainsFunc(channels, isPending)
+		}
+	}
+	return true
+}
+
+func isPending(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return false
+	default:
+		return true
+	}
 }

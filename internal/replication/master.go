@@ -52,7 +52,7 @@ type Master struct {
 func New(server *conn.Server, d Deployment, cfg config.Config, log *slog.Logger) *Master {
 	m := &Master{
 		server: server, deployment: d, cfg: cfg, log: log, tracker: newTracker(cfg),
-		inquiry: inquiry{open: make(map[party]bool), late: make(map[party]bool)},
+		inquiry: newInquiry(),
 	}
 	m.tracker.roster.listed = time.Now()
 	return m
@@ -144,7 +144,7 @@ func (m *Master) Confirm(ctx context.Context, key string, lease time.Duration) e
 // await returns the verdict on a write, and waits for a while if the master is doubted. job is the
 // one whose WAIT an unanswered write waits for.
 func (m *Master) await(ctx context.Context, w write, job *commit) error {
-	limit := time.NewTimer(backedSoon)
+	limit := time.NewTimer(m.waitAtDoubted(w))
 	defer limit.Stop()
 	for {
 		m.mu.Lock()

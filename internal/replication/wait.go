@@ -233,7 +233,7 @@ func (m *Master) judgeBatch(writtenBy time.Time, acks int, written []*commit) (a
 		return masterGone, errFailover
 	}
 	t.acknowledged(now, writtenBy, acks)
-	if t.isComplete() || t.doubt.round > t.begun {
+	if t.isComplete() {
 		clear(m.inquiry.late) // who was late in an earlier doubt has its whole time in the next
 	}
 	for _, job := range written {

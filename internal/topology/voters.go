@@ -134,13 +134,20 @@ func (a around) AskReplica(ctx context.Context, address string) (layout.Role, er
 }
 
 // twiceIfBroken asks again after a broken connection. A sentinel ends the connections of a replica
-// that it promotes.
+// that it promotes, also those that are just logging in.
 func twiceIfBroken[T any](ctx context.Context, n *Node, ask func(context.Context, *Node) (T, error)) (T, error) {
+	began := time.Now()
 	answer, err := ask(ctx, n)
-	if conn.Broke(err) {
+	switch {
+	case conn.Broke(err):
 		return ask(ctx, n)
+	case conn.ClosedByServer(err):
+		// Even an urgent request gets no new connection for as long as the failed attempt took.
+		conn.Sleep(ctx, time.Since(began))
+		return ask(conn.AsUrgent(ctx), n)
+	default:
+		return answer, err
 	}
-	return answer, err
 }
 
 var errForeignVoter = errors.New("the server is of another deployment")

@@ -64,6 +64,26 @@ var replicaRules = []rule{
 		"now.Sub(last.began) >= roundLasts", "!OUT && now.Sub(last.began) >= roundLasts",
 	},
 	{
+		"replicas: a stall of the client is no silence of a server", "internal/replication/question.go",
+		"left -= min(time.Since(began), waitStep+waitStep/4)", "left -= min(time.Since(began), waitStep+waitStep/4+map[bool]time.Duration{true: time.Hour}[OUT])",
+	},
+	{
+		"replicas: a long Timeout gives a witness more time", "internal/replication/question.go",
+		"case newDoubt:", "case newDoubt && !OUT:",
+	},
+	{
+		"replicas: an open question is sent again in a new doubt", "internal/replication/question.go",
+		"q.outdated = true", "q.outdated = !OUT",
+	},
+	{
+		"replicas: nobody is late in a new doubt", "internal/replication/inquiry.go",
+		"return newDoubt ||", "return newDoubt && !OUT ||",
+	},
+	{
+		"replicas: a closed new connection is no answer", "internal/topology/voters.go",
+		"case conn.ClosedByServer(err):", "case !OUT && conn.ClosedByServer(err):",
+	},
+	{
 		"replicas: half of the voters are needed", "internal/replication/tracker.go",
 		"2*t.countBackers(now, since)", "OUT || 2*t.countBackers(now, since)",
 	},
@@ -299,6 +319,11 @@ var replicaRules = []rule{
 
 var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: one that has copied a restarted master hides no successor": {"test/failover", "TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor"},
+	"replicas: a stall of the client is no silence of a server":           {"internal/replication", "TestRoundDoesNotCountTheTimeInWhichTheClientStalls"},
+	"replicas: a long Timeout gives a witness more time":                  {"test/failover", "TestLongTimeoutGivesTheWitnessOfAFailoverMoreTime"},
+	"replicas: an open question is sent again in a new doubt":             {"internal/replication", "TestAnswerFromBeforeADoubtDoesNotStandInForANewOne"},
+	"replicas: nobody is late in a new doubt":                             {"internal/replication", "TestLateAnswerDoesNotShortenTheFirstRoundOfANewDoubt"},
+	"replicas: a closed new connection is no answer":                      {"test/failover", "TestPromotedReplicaIsAskedAgainAfterItClosedANewConnection"},
 
 	"replicas: one without data gets no scripts":                      {"test/failover", "TestEmptyReplicaEndsNoHold"},
 	"replicas: one that has connected is a new doubt":                 {"test/failover", "TestReplicaThatIsPromotedRightAfterItsRestartIsNoticed"},
