@@ -51,14 +51,15 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 		r.untouched = false
 	}
 	if err == nil && !r.untouched {
-		s.GuardRelease(by, c.Keys.Counter, r.until, answer.Acquired, func() { r.later() })
+		repetition := *r // the guard runs on other goroutines
+		s.GuardRelease(by, c.Keys.Counter, r.until, answer.Acquired, func() { repetition.later() })
 	}
 	c.Notified(answer)
 	return answer, err
 }
 
-// later repeats it in the background.
-func (r *release) later() *counter.BackgroundRetry {
+// later repeats a copy of the release in the background. Several repetitions can run at a time.
+func (r release) later() *counter.BackgroundRetry {
 	s := r.counter.Session
 	return r.counter.Later("releasing permits, which end with their lease", max(r.until-s.Now(), 0)+lifetime.BlockFor, func(limit context.Context) error {
 		_, err := r.send(limit, s.Timeouts.Command)

@@ -1,0 +1,28 @@
+package semaphore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/counter"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+)
+
+// A failover can start several repetitions of one release, while Unlock still reads its result.
+func TestRepetitionsOfAReleaseShareNoState(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		server := redistest.Start(t)
+		permits := NewExpirable(fixture.Open(t, server.URL()), "exports", Total(1))
+		r := ref.Get(fixture.Take(t, permits)).(*hold).giveBack(0)
+		r.untouched = true
+		for _, retry := range []*counter.BackgroundRetry{r.later(), r.later()} {
+			require.NoError(t, retry.Await(t.Context()))
+		}
+		require.True(t, r.untouched, "a repetition has written to the first release")
+		fixture.IsFree(t, permits)
+	})
+}
