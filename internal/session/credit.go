@@ -128,11 +128,11 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		case <-w.Wake:
 		case <-w.Shut:
 		case <-ctx.Done():
-			return c.Overloaded()
+			return s.NoCredit(c)
 		}
 		return nil
 	}
-	return c.Overloaded()
+	return s.NoCredit(c)
 }
 
 // windowTime converts a deadline, of which zero means never, to the session's time.
@@ -161,5 +161,14 @@ func (s *Session) requireConnection(ctx context.Context, master *topology.Node, 
 	return err
 }
 
-// Overloaded returns the error of a call that ends after TakeCredit has returned false.
-func (c *Credit) Overloaded() error { return fault.OfRequest(c.master.NotSent(errServerSlow)) }
+// silentAfter is how long a master must be without a reply until it no longer counts as slow.
+const silentAfter = 400 * time.Millisecond
+
+// NoCredit returns the error of a call that ends after TakeCredit has returned false.
+func (s *Session) NoCredit(c *Credit) error {
+	cause := errServerSlow
+	if s.Now()-c.master.Window.LastReply() >= silentAfter {
+		cause = fault.ErrNoAnswer
+	}
+	return fault.OfRequest(c.master.NotSent(cause))
+}

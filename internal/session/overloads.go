@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -60,7 +61,10 @@ func (a *overloads) review() (left bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for master, o := range a.open {
-		if now-o.last >= overAfter && master.Window.Waiting() == 0 {
+		calm := now-o.last >= overAfter && master.Window.Waiting() == 0
+		// Calls also stop waiting for credits when the server freezes, which is no recovery.
+		recovered := master.Window.LastReply() >= o.last || !slices.Contains(a.session.Servers.Masters(), master)
+		if calm && recovered {
 			a.session.Log.Info("an overload is over", "server", master.Address(),
 				"lasted", (o.last - o.began).Round(time.Millisecond), "delayed_calls", o.delayed, "failed_calls", o.failed)
 			delete(a.open, master)

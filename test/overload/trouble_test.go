@@ -38,6 +38,20 @@ func TestOverloadIsToldFromAnOutage(t *testing.T) {
 		assert.Zero(t, s.log.Count("outage"))
 		assert.LessOrEqual(t, s.connections.Load(), int64(2), "the shared and the synchronous connection")
 	})
+	virtual(t, "OutageInAnOverload", func(t *testing.T) {
+		s := single(t).open(1)
+		s.relay.LimitScripts(400)
+		fixture.After(t, 2*sec, func() { s.server.Stop(t) })
+		for _, r := range s.offer(load{phases: []phase{{400, 3 * sec}, {1, 15 * sec}}, deadline: 500 * ms}) {
+			if r.arrived > 2*sec {
+				require.NotContains(t, r.err.Error(), slowServer)
+			}
+		}
+		assert.Zero(t, s.log.Count("an overload is over"))
+		s.server.Cont(t)
+		s.offer(load{phases: []phase{{10, 5 * sec}}})
+		assert.Equal(t, 1, s.log.Count("an overload is over"))
+	})
 	virtual(t, "Outage", func(t *testing.T) {
 		s := single(t).open(1)
 		fixture.After(t, sec, func() { s.server.Stop(t) })

@@ -26,7 +26,7 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a call without a credit reports no other owner", "internal/wait/verdict.go",
-		"q.evidence.set(w.credit.Overloaded())", "q.evidence.set(w.credit.Overloaded())\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
+		"q.evidence.set(w.session.NoCredit(&w.credit))", "q.evidence.set(w.session.NoCredit(&w.credit))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
 	},
 	{
 		"hot lock: a waiter that can't finish leaves", "internal/wait/demand.go",
