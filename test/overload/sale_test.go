@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -120,6 +121,26 @@ func TestFlashSaleInOtherShapes(t *testing.T) {
 		assert.LessOrEqual(t, all.count(func(r *request) bool { return r.started && !r.finished && r.granted > 2*sec && r.granted < 8*sec }), 2)
 		require.NoError(t, others.Ends())
 	})
+	virtual(t, "SlowRollback", func(t *testing.T) {
+		l, limit := sale("plain")
+		l.call = func(ctx context.Context, lock redlatch.Locker, work func(context.Context) error, _ ...redlatch.AcquireOption) error {
+			return lockAndUnlock(ctx, lock, func(ctx context.Context) error {
+				err := work(ctx)
+				if err != nil {
+					time.Sleep(15 * ms)
+				}
+				return err
+			})
+		}
+		single(t).open(1).judgeSale(l, limit, 0.85)
+	})
+	virtual(t, "FairLockFiveMillisecondsAway", func(t *testing.T) {
+		s := single(t)
+		s.relay.RoundTrip(5 * ms)
+		l, limit := sale("fair")
+		l.phases[0].length = 5 * sec
+		assert.Greater(t, s.open(1).offer(l).finishedRate(3*sec, 5*sec), 0.6*limit)
+	})
 	virtual(t, "ThirdSale", func(t *testing.T) {
 		s := single(t).open(1)
 		l, limit := sale("plain")
@@ -175,18 +196,52 @@ func TestSheddingCostsOtherLoadsNothing(t *testing.T) {
 	} {
 		virtual(t, name, func(t *testing.T) {
 			finished := func(call caller) int {
-				l := load{phases: []phase{{c.rate, time.Duration(1000/c.rate) * sec}}, name: hot, deadline: sec, work: c.work, varies: true}
+				l := load{phases: []phase{{c.rate, time.Duration(1000/c.rate) * sec}}, name: hot, deadline: sec, work: c.work}
+				l.varies = c.rate*c.work.Seconds() < 1 // in a peak, the sum would depend on which calls are served
 				l.call = call
-				return single(t).open(1).offer(l).count(func(r *request) bool { return r.finished })
+				return single(t).open(1).offer(l).count(func(r *request) bool { return r.finished && r.granted < l.phases[0].length })
 			}
 			with, without := finished(c.shape(c.call)), finished(c.shape(unaware(c.call)))
 			t.Log(with, without)
-			if c.rate*c.work.Seconds() > 1 { // the last hold can begin just before or after the end
-				without--
+			least := without - 2 // other calls are served, and the last hold ends at another time
+			if c.rate*c.work.Seconds() > 1 {
+				// A busy client pauses for 15 ms each second, unless its first waiter is about to give up.
+				least = without * 985 / 1000
 			}
-			assert.GreaterOrEqual(t, with, without)
+			assert.GreaterOrEqual(t, with, least)
 		})
 	}
+}
+
+// The queue of a pool never empties, so the shedding must end by itself.
+func TestPoolOfWorkersRecoversFromLongHolds(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		lock := kinds()["plain"](single(t).open(1).clients[0], "item:1")
+		began := time.Now()
+		var workers sync.WaitGroup
+		for range 9 {
+			workers.Go(func() {
+				for time.Since(began) < 30*sec {
+					work := 100 * ms
+					if time.Since(began) < 5*sec {
+						work = 300 * ms
+					}
+					ctx, cancel := context.WithTimeout(t.Context(), sec)
+					err := redlatch.Run(ctx, lock, func(ctx context.Context) error {
+						select {
+						case <-time.After(work):
+						case <-ctx.Done():
+						}
+						return ctx.Err()
+					})
+					cancel()
+					assert.True(t, err == nil || time.Since(began) < 15*sec, "%v", err)
+				}
+			})
+		}
+		workers.Wait()
+	})
 }
 
 func TestLogOfHotLocksIsBounded(t *testing.T) {
