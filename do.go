@@ -113,7 +113,7 @@ func releaseAfter(ctx context.Context, hold *Hold, work error, result protectedR
 	if errors.Is(loss, ErrNotHeld) && !errors.Is(loss, ErrLost) { // the work has ended the hold, and knows what came of that
 		return work
 	}
-	releasing := lifetime.NewReleaseContext(ctx, work != nil)
+	releasing := lifetime.NewReleaseContext(ctx)
 	defer releasing.End()
 	release := hold.Unlock(releasing)
 	var lost error

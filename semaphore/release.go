@@ -80,7 +80,7 @@ type unlockCall struct {
 func (h *hold) Unlock(ctx context.Context) error {
 	s, hasTime := h.session(), ctx.Err() == nil // asked first, since the work's context ends with the hold
 	u := unlockCall{hold: h, began: s.Now()}
-	h.section.End(ctx)
+	h.section.End()
 	if err := u.begin(); err != nil {
 		return err
 	}

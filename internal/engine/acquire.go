@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/session"
@@ -95,7 +96,8 @@ func (a *acquisition) begin() {
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Terms[*acquisition]{
 		Key: a.lock.waitKey(a.holding.thread), Owner: &a.holding.waiters,
 		Wait: a.terms.Wait, AskEvery: a.lock.order().askEvery(a), Spin: a.lock.Spin,
-		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues, Holds: true,
+		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues,
+		Holds:    a.lock.Kind.Mode == belief.Exclusive, // readers do not keep each other out
 		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
 	})
 }

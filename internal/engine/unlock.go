@@ -58,7 +58,7 @@ func (u *unlockCall) advance(to unlockState) {
 func (h *Hold) Unlock(ctx context.Context) error {
 	e, began := h.lock.Engine, h.lock.Engine.now()
 	u := &unlockCall{hold: h, hasTime: ctx.Err() == nil} // asked first, since the work's context ends with the hold
-	h.section.End(ctx)
+	h.section.End()
 	nested, err := u.begin(began)
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func UnlockAll(ctx context.Context, holds []*Hold) (errs []error) {
 	e, locks := holds[0].lock.Engine, make([]*Lock, len(holds))
 	for i, h := range holds {
 		locks[i] = h.lock
-		h.section.End(ctx)
+		h.section.End()
 	}
 	u, began := &allUnlock{engine: e}, e.now()
 	if !e.fitOneScript(locks) || !u.begin(holds, began) {

@@ -13,8 +13,7 @@ import (
 // A context with a deadline needs a timer and several allocations. Most releases are confirmed
 // before anything asks for Done, so that context is made on demand.
 type ReleaseContext struct {
-	caller     context.Context
-	workFailed bool
+	caller context.Context
 
 	once   sync.Once
 	made   context.Context
@@ -22,16 +21,8 @@ type ReleaseContext struct {
 }
 
 // NewReleaseContext returns the context for a release. The caller must call End after the release.
-func NewReleaseContext(caller context.Context, workFailed bool) *ReleaseContext {
-	return &ReleaseContext{caller: caller, workFailed: workFailed}
-}
-
-type workFailedKey struct{}
-
-// WorkFailed reports whether the work before a release has returned an error. Only Run knows that.
-func WorkFailed(release context.Context) (failed, known bool) {
-	failed, known = release.Value(workFailedKey{}).(bool)
-	return failed, known
+func NewReleaseContext(caller context.Context) *ReleaseContext {
+	return &ReleaseContext{caller: caller}
 }
 
 func (c *ReleaseContext) context() context.Context {
@@ -67,9 +58,4 @@ func (c *ReleaseContext) Err() error {
 }
 
 // Value returns the values of the caller's context.
-func (c *ReleaseContext) Value(key any) any {
-	if key == (workFailedKey{}) {
-		return c.workFailed
-	}
-	return c.context().Value(key)
-}
+func (c *ReleaseContext) Value(key any) any { return c.context().Value(key) }

@@ -1,12 +1,10 @@
 package wait
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clip"
-	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -18,12 +16,12 @@ import (
 var errShed = errors.New("too little time is left for the work")
 
 const (
-	// cutOffWithin is how soon after its deadline a hold must be released to count as cut off, if the
-	// result of its work is unknown. A later release shows that the work ignores the deadline.
-	cutOffWithin = 10 * time.Millisecond
-	// shedAfter is how many holds must have been cut off. A single hold can end at its deadline by
-	// chance.
-	shedAfter = 2
+	// maxExcess is the episode.excess at which the shedding begins. Fewer calls are also lost after one
+	// long hold, and the queue then recovers by itself.
+	maxExcess = 16
+	// Waiters are shed in groups, at multiples of shedEvery on the wall clock. If they left one by one,
+	// the head of a fair queue in Redis would always be a waiter that is just leaving.
+	shedEvery = 32 * time.Millisecond
 	// logAfter is how many holds must have finished since, so that the logged estimate is good.
 	logAfter = 8
 	// The log names each hot lock once in logPeriod, and at most mostLogged locks.
@@ -40,22 +38,36 @@ type demands struct {
 	loggedSince time.Duration
 }
 
-// demand ends with the last of its waiters, and so does the shedding.
+// demand describes the calls for one lock. It ends with the last of its waiters.
 type demand struct {
-	waiters          int
-	holdTime         time.Duration // estimated from the holds since the first cut-off
-	cutOff, finished int           // of these holds
-	shed             int           // waiters since the last hold
+	waiters int
+	episode
+}
+
+// episode begins with a hold that was cut off. It ends when the lock keeps up with its calls again.
+type episode struct {
+	holdTime time.Duration // estimated
+	finished int           // holds
+	lost     int           // waiters since the last hold that were shed or have waited in vain
+	// excess rises by two for each call that is lost, and falls by one for each hold that finishes. So
+	// it reaches 0 soon if the lock can serve two thirds of its calls.
+	excess int
+	sheds  bool // excess has reached maxExcess
+}
+
+func (e *episode) countLostCall() {
+	e.excess = min(e.excess+2, maxExcess)
+	if e.excess == maxExcess {
+		e.sheds = true
+	}
 }
 
 // needed is the time that a waiter must have left: twice a hold. The queue of a fair lock has the
 // waiters of all clients, and goes to those that stay longest. So a client that gets no holds asks
 // for up to a quarter less, or too high an estimate would never be corrected.
-func (d *demand) needed() time.Duration {
-	return 2*d.holdTime - d.holdTime*time.Duration(min(d.shed, 32))/64
+func (e *episode) needed() time.Duration {
+	return 2*e.holdTime - e.holdTime*time.Duration(min(e.lost, 32))/64
 }
-
-func (d *demand) sheds() bool { return d.cutOff >= shedAfter }
 
 // Section describes the hold of a call that has waited, and whose context has a deadline.
 type Section struct {
@@ -111,12 +123,12 @@ func (w *Waiter[C]) checkTimeLeft() {
 	}
 	left := time.Until(s.deadline)
 	next := left / 2 // the shedding can begin meanwhile, or the estimate can grow
-	if d.sheds() {
-		spare := left - d.needed() - max(w.trip, w.queues.trip)
+	if d.sheds {
+		leaveAt := s.deadline.Add(-d.needed() - max(w.trip, w.queues.trip))
+		spare := time.Until(leaveAt.Truncate(shedEvery))
 		if spare > 0 {
 			next = min(next, spare)
 		} else if d.waiters > 1 && w.state == Waiting && w.queue.evidence.taken() {
-			d.shed++
 			s.leaveDemandLocked()
 			w.queueErr = errShed
 			w.wakeLocked()
@@ -133,6 +145,10 @@ func (s *Section) leaveDemandLocked() {
 		return
 	}
 	s.timer.Stop()
+	if s.granted.IsZero() && s.demand.excess > 0 {
+		s.demand.lost++
+		s.demand.countLostCall()
+	}
 	s.demand.waiters--
 	if s.demand.waiters == 0 {
 		delete(s.demands.byLock, s.lock)
@@ -173,14 +189,14 @@ func (w *Waiter[C]) BeginSection() *Section {
 	return w.section
 }
 
-// End records the length of the hold, whose release begins now with ctx. s can be nil. The caller
-// must not hold the mutex.
-func (s *Section) End(ctx context.Context) {
+// End records the length of the hold, whose release begins now. s can be nil. The caller must not
+// hold the mutex.
+func (s *Section) End() {
 	if s == nil {
 		return
 	}
 	length := max(time.Since(s.granted), time.Microsecond)
-	cutOff := s.wasCutOff(ctx)
+	cutOff := s.wasCutOff()
 	mu := &s.demands.session.Mu
 	mu.Lock()
 	defer mu.Unlock()
@@ -189,30 +205,30 @@ func (s *Section) End(ctx context.Context) {
 		return
 	}
 	s.ended = true
-	d.shed = 0
+	d.lost = 0
 	switch {
 	case cutOff && length > s.budget/2: // it would have been too long for any waiter
 	case cutOff: // the work needs at least so long
-		d.cutOff++
+		d.countLostCall()
 		d.holdTime = max(d.holdTime, length)
-	case d.sheds(): // one long hold must not outweigh the others
-		d.holdTime += (min(length, 2*d.holdTime) - d.holdTime) / 8
+	case d.excess <= 1:
+		d.episode = episode{}
+	default:
+		d.excess--
+		d.holdTime += (min(length, 2*d.holdTime) - d.holdTime) / 8 // one long hold must not outweigh the others
 		d.finished++
-		if d.finished == logAfter {
+		if d.finished >= logAfter && d.sheds {
 			s.demands.logLocked(s.lock.Name, d.holdTime)
 		}
 	}
 }
 
-func (s *Section) wasCutOff(release context.Context) bool {
+// wasCutOff reports whether the hold ends at about its deadline. A caller's own client can cancel
+// it a little earlier, and a rollback takes some time. Work that goes on for longer ignores the
+// deadline.
+func (s *Section) wasCutOff() bool {
 	overrun := time.Since(s.deadline)
-	if overrun < 0 {
-		return false
-	}
-	if failed, known := lifetime.WorkFailed(release); known {
-		return failed
-	}
-	return overrun <= cutOffWithin
+	return overrun >= -s.budget/100 && overrun <= s.budget/10
 }
 
 func (all *demands) logLocked(key string, holdTime time.Duration) {

@@ -30,11 +30,15 @@ var overloadRules = []rule{
 	},
 	{
 		"hot lock: a waiter that can't finish leaves", "internal/wait/demand.go",
-		"return d.cutOff >= shedAfter", "return !OUT && d.cutOff >= shedAfter",
+		"e.sheds = true", "e.sheds = !OUT",
 	},
 	{
 		"hot lock: work that ignores its deadline is no evidence", "internal/wait/demand.go",
-		"return overrun <= cutOffWithin", "return OUT || overrun <= cutOffWithin",
+		"&& overrun <= s.budget/10", "&& (OUT || overrun <= s.budget/10)",
+	},
+	{
+		"hot lock: the shedding ends when the lock keeps up", "internal/wait/demand.go",
+		"case d.excess <= 1:", "case d.excess <= 1 && (!OUT || !d.sheds):",
 	},
 	{
 		"hot lock: the first waiter takes a last look", "internal/wait/lastlook.go",
@@ -51,6 +55,7 @@ var overloadGuards = map[string]struct{ folder, test string }{
 	"overload: a call without a credit reports no other owner":    {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"hot lock: a waiter that can't finish leaves":                 {"test/overload", "TestFlashSaleFinishesItsOrders"},
 	"hot lock: work that ignores its deadline is no evidence":     {"test/overload", "TestSheddingCostsOtherLoadsNothing"},
+	"hot lock: the shedding ends when the lock keeps up":          {"test/overload", "TestPoolOfWorkersRecoversFromLongHolds"},
 	"hot lock: the first waiter takes a last look":                {"test/overload", "TestWaitDoesNotEndOnOldNews"},
 }
 
