@@ -128,8 +128,7 @@ func (h *Hold) Token() int64 {
 // fenced member, also for nested and wrapped members. Pass the map to AdmitAll of an SQL gate.
 //
 // The members of a RedLock have no entry, because each server counts on its own. Nor has a name
-// that several members hold, as on several servers. A gate does not protect a lock that has no
-// entry.
+// that is held on several servers. A gate does not protect a lock that has no entry.
 //
 // Tokens sends nothing, and also works after the hold has ended. Each call returns a new map, or
 // nil if there is no token.

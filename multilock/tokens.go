@@ -4,35 +4,67 @@ import (
 	"maps"
 
 	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/session"
 )
 
 var _ ref.TokenSet = (*hold)(nil)
 
 // Tokens is part of ref.TokenSet.
 func (h *hold) Tokens() map[string]int64 {
-	tokens := make(map[string]int64)
-	h.collectTokens(tokens, false)
-	maps.DeleteFunc(tokens, func(_ string, token int64) bool { return token == 0 })
-	if len(tokens) == 0 {
+	set := tokenSet{tokens: make(map[string]int64), counters: make(map[string]tokenCounter)}
+	set.collect(h, false)
+	maps.DeleteFunc(set.tokens, func(_ string, token int64) bool { return token == 0 })
+	if len(set.tokens) == 0 {
 		return nil
 	}
-	return tokens
+	return set.tokens
 }
 
-// collectTokens adds each held name to tokens, with 0 if the name has no token. It follows the
-// holds and not the lockers, because a caller's own Locker hides the lock that it wraps.
-func (h *hold) collectTokens(tokens map[string]int64, inRedLock bool) {
+// tokenCounter identifies the counter from which a token was drawn. All fakes share the zero value.
+type tokenCounter struct {
+	servers  string
+	database int
+	key      string
+}
+
+// tokenSet has an entry for each fenced name. The token is 0 if a gate can't use it.
+type tokenSet struct {
+	tokens   map[string]int64
+	counters map[string]tokenCounter
+}
+
+// collect follows the holds and not the lockers, because a caller's own Locker hides the lock that
+// it wraps.
+func (s tokenSet) collect(h *hold, inRedLock bool) {
 	inRedLock = inRedLock || h.lock.red
 	for _, member := range h.Members() {
 		if inner, isNested := member.(*hold); isNested {
-			inner.collectTokens(tokens, inRedLock)
-			continue
-		}
-		// Each server has its own counter, and a gate can't compare tokens of different counters.
-		if _, repeated := tokens[member.Name()]; repeated || inRedLock {
-			tokens[member.Name()] = 0
-		} else {
-			tokens[member.Name()] = member.Token()
+			s.collect(inner, inRedLock)
+		} else if member.Token() != 0 {
+			s.add(member, inRedLock)
 		}
 	}
+}
+
+// add keeps the highest token of a name that was entered several times. A gate can't compare the
+// tokens of different counters, so a name on several servers has no token.
+func (s tokenSet) add(member ref.Holder, inRedLock bool) {
+	name, counter := member.Name(), counterOf(member)
+	earlier, repeated := s.counters[name]
+	s.counters[name] = counter
+	if inRedLock || (repeated && (earlier != counter || s.tokens[name] == 0)) {
+		s.tokens[name] = 0
+		return
+	}
+	s.tokens[name] = max(s.tokens[name], member.Token())
+}
+
+func counterOf(member ref.Holder) tokenCounter {
+	held, onServer := member.(session.Hold)
+	if !onServer {
+		return tokenCounter{}
+	}
+	resource, _ := held.Resource()
+	cfg := &resource.Session.Config
+	return tokenCounter{servers: cfg.Servers.String(), database: cfg.Database, key: resource.Key}
 }

@@ -41,6 +41,7 @@ func TestTokens_HasEachFencedLockWithOneCounter(t *testing.T) {
 			{"with a lease", redlatch.With(multilock.New(a, b), lease), []string{"a", "b"}},
 			{"nested", multilock.New(multilock.New(unfenced, multilock.New(a)), b), []string{"a", "b"}},
 			{"wrapped", multilock.New(redlatch.With(a, lease), opaqueLocker{multilock.New(opaqueLocker{b})}), []string{"a", "b"}},
+			{"one name twice", multilock.New(&opaqueLocker{a}, b, &opaqueLocker{a}), []string{"a", "b"}},
 			{"two servers", multilock.New(a, secondA, b), []string{"b"}},
 			{"three servers", multilock.New(multilock.New(a, secondA), thirdA, b), []string{"b"}},
 			{"RedLock", multilock.NewRed(a, secondA, thirdA), nil},
