@@ -29,8 +29,8 @@ func (m *Master) promptAnswer() time.Duration {
 	return min(roundLasts/2, m.cfg.Timeout/4)
 }
 
-// firstAnswer is the time for the first answer in a doubt. Only the promoted replica and one
-// sentinel know of a forced failover, so these get more time if Timeout allows for slow servers.
+// firstAnswer is the time for a voter's first answer in a doubt. Only the promoted replica and one
+// sentinel know of a forced failover, so voters get more time if Timeout allows for slow servers.
 // A grant must have most of its lease left after that.
 func (m *Master) firstAnswer() time.Duration {
 	return max(m.promptAnswer(), min(m.cfg.Timeout/6, m.cfg.LockWatchdogTimeout/3))
@@ -49,7 +49,7 @@ func (m *Master) answerTimeLocked(p party, newDoubt bool) time.Duration {
 	switch t := &m.tracker; {
 	case m.inquiry.late[p], t.membership.Silent[p.address], !p.voter && t.isLongGone(p.address):
 		return silentAgain
-	case newDoubt:
+	case newDoubt && p.voter: // a replica that does not confirm is often frozen, and never answers
 		return m.firstAnswer()
 	default:
 		return m.promptAnswer()

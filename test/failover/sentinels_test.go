@@ -37,10 +37,11 @@ type watched struct {
 type scriptedSentinel struct {
 	master      *redistest.Node
 	epoch       int
-	leads       bool      // it is replacing the first master
-	unreachable bool      // for clients and for the other sentinels
-	firewalled  bool      // new connections of clients hang
-	lostMaster  time.Time // when it heard from its master last; zero: it still does
+	leads       bool          // it is replacing the first master
+	unreachable bool          // for clients and for the other sentinels
+	firewalled  bool          // new connections of clients hang
+	delay       time.Duration // of each request, on top of that of all sentinels
+	lostMaster  time.Time     // when it heard from its master last; zero: it still does
 
 	deleted map[string][]any // further entries of SENTINELS and REPLICAS
 }
@@ -79,7 +80,7 @@ func newWatched(t *testing.T, replicas int) *watched {
 				return nil, ctx.Err()
 			}
 			ours, theirs := net.Pipe()
-			go server.Serve(delayed{theirs, w})
+			go server.Serve(delayed{theirs, w, i})
 			return ours, nil
 		})
 	}
@@ -90,13 +91,14 @@ func newWatched(t *testing.T, replicas int) *watched {
 // delayed is a sentinel's end of a connection.
 type delayed struct {
 	net.Conn
-	w *watched
+	w        *watched
+	sentinel int
 }
 
 func (c delayed) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	var delay time.Duration
-	c.w.change(func() { delay = c.w.delay })
+	c.w.change(func() { delay = c.w.delay + c.w.sentinels[c.sentinel].delay })
 	if err == nil {
 		time.Sleep(delay)
 	}

@@ -19,14 +19,14 @@ func replyTimeout(d time.Duration) func(*config.Config) {
 	return func(c *config.Config) { c.Timeout = d }
 }
 
-// The promoted replica is the only witness, and stalls for a time that Timeout allows. The other
+// The promoted replica and the leading sentinel stall for a time that Timeout allows. The other
 // replica acknowledges, and two sentinels back the old master.
 func TestLongTimeoutGivesTheWitnessOfAFailoverMoreTime(t *testing.T) {
 	t.Parallel()
 	stallAfterPromotion := func(w *watched) {
 		w.promote()
 		time.Sleep(time.Millisecond)
-		w.change(func() { w.sentinels[2].unreachable = true })
+		w.change(func() { w.sentinels[2].delay = 1500 * time.Millisecond })
 		w.next.Freeze(w)
 		fixture.After(w, 2*time.Second, func() { w.next.Thaw(w) })
 		w.nameAfter(4 * time.Second)
@@ -55,13 +55,9 @@ func TestLongTimeoutGivesTheWitnessOfAFailoverMoreTime(t *testing.T) {
 }
 
 // The single attempt also shows that a write waits for as long as the replica is waited for.
-func TestFrozenReplicaStallsGrantsOnceForASixthOfTimeout(t *testing.T) {
+func TestFrozenReplicaStallsGrantsOnceWhateverTheTimeout(t *testing.T) {
 	t.Parallel()
-	for timeout, stall := range map[time.Duration]time.Duration{
-		config.DefaultTimeout: 500 * time.Millisecond,
-		15 * time.Second:      2500 * time.Millisecond,
-		2 * time.Minute:       config.DefaultLockWatchdogTimeout / 3,
-	} {
+	for _, timeout := range []time.Duration{config.DefaultTimeout, 15 * time.Second, 2 * time.Minute} {
 		virtually(t, timeout.String(), func(t *testing.T) {
 			servers := redistest.StartReplicated(t, 2)
 			frozen := servers.Replicas()[0]
@@ -74,7 +70,7 @@ func TestFrozenReplicaStallsGrantsOnceForASixthOfTimeout(t *testing.T) {
 			attempt()
 			frozen.Freeze(t)
 			defer frozen.Thaw(t)
-			require.InDelta(t, stall, took(attempt), float64(350*time.Millisecond))
+			require.InDelta(t, 500*time.Millisecond, took(attempt), float64(350*time.Millisecond))
 			for range 10 {
 				time.Sleep(2 * time.Second)
 				require.Less(t, took(attempt), 350*time.Millisecond)

@@ -69,7 +69,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a long Timeout gives a witness more time", "internal/replication/question.go",
-		"case newDoubt:", "case newDoubt && !OUT:",
+		"case newDoubt && p.voter:", "case newDoubt && p.voter && !OUT:",
 	},
 	{
 		"replicas: an open question is sent again in a new doubt", "internal/replication/question.go",

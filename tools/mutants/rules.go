@@ -470,7 +470,7 @@ var rules = []rule{
 	},
 	{
 		"permits: a release is repeated on a new master that does not have it", "semaphore/release.go",
-		"Acquired, func() { r.later() }", "Acquired, func() {\nif !OUT {\nr.later()\n}\n}",
+		"Acquired, func() { repetition.later() }", "Acquired, func() {\nif !OUT {\nrepetition.later()\n}\n}",
 	},
 	{
 		"ticket: it works once for a lock", "lua/transfer.lua",
