@@ -101,6 +101,14 @@ func (r *service) membersOf(profile string) []properties.Property {
 	return r.spring.Words(properties.LookUpList("spring.profiles.group."+profile, r.spring.All()...))
 }
 
+// isOnlyAGroup reports whether a profile may be just a name for other profiles. Such a group often
+// has no file, so a file that was not copied can't be noticed. A group that is among its own
+// members, as in "dev: dev,api-docs", is meant as a profile too.
+func (r *service) isOnlyAGroup(profile string) bool {
+	members := properties.Texts(r.withGroups(r.membersOf(profile)))
+	return len(members) > 0 && !slices.Contains(members, profile)
+}
+
 // withGroups puts the members of a group after it, and each profile once.
 func (r *service) withGroups(todo []properties.Property) []properties.Property {
 	var done []properties.Property

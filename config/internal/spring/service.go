@@ -107,11 +107,10 @@ func filter(docs []*properties.Document, keep func(*properties.Document) bool) [
 }
 
 // warnOfUnknownProfiles reports each profile that changes nothing. Its name may be misspelt, or its
-// file may not have been copied. A group needs no file of its own.
+// file may not have been copied. The profile "default" stands for the settings without a profile.
 func (r *service) warnOfUnknownProfiles(active []properties.Property, known []string) {
 	for _, p := range active {
-		implicit := p.Key == "" // the profile "default", which nobody has named
-		if implicit || slices.Contains(known, p.Text) || len(r.membersOf(p.Text)) > 0 {
+		if p.Text == "default" || slices.Contains(known, p.Text) || r.isOnlyAGroup(p.Text) {
 			continue
 		}
 		text := "names " + javafile.Quote(p.Text) + ", for which there is no document and no file beside this one"
