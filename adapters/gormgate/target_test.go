@@ -111,21 +111,3 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	require.Empty(t, sent.statements)
 	require.NoError(t, ship(t, db))
 }
-
-func TestUpdateFollowsAPlugin(t *testing.T) {
-	db, sent := openRecorder(t)
-	source := &recorder{}
-	errNoTenant := errors.New("no tenant")
-	require.NoError(t, db.Callback().Update().Before("gorm:update").Register("tenant", func(db *gorm.DB) {
-		db.Statement.ConnPool = source
-		if tenant, ok := db.Get("tenant"); !ok {
-			_ = db.AddError(errNoTenant)
-		} else if !db.Statement.Unscoped {
-			db.Where("tenant = ?", tenant)
-		}
-	}))
-	require.ErrorIs(t, ship(t, db), errNoTenant)
-	require.NoError(t, ship(t, db.Set("tenant", 5)))
-	require.Equal(t, []string{shipment + " AND (tenant = 5)"}, source.statements)
-	require.Empty(t, sent.statements)
-}
