@@ -27,12 +27,12 @@
 //
 // # What applies to the gate's statements
 //
-// Hooks, soft deletion and the logger do not apply. So Update sets no UpdatedAt, also finds rows
-// that are soft-deleted, and takes no gorm.Expr. For these, write with GORM after Admit. The Key
-// must be unique among soft-deleted rows too; otherwise use a table of fences.
+// Hooks, callbacks, soft deletion and the logger do not apply. So Update sets no UpdatedAt, finds
+// soft-deleted rows, and takes no gorm.Expr. For these, write with GORM after Admit. The Key must
+// be unique among soft-deleted rows too; otherwise use a table of fences.
 //
-// [Gate.Update] follows the conditions and the routing of its *gorm.DB. Admit, AdmitOrInsert and
-// AdmitAll use only its transaction, and ignore its conditions.
+// [Gate.Update] follows the conditions of its *gorm.DB and the routing of dbresolver. Admit,
+// AdmitOrInsert and AdmitAll use only its transaction, and ignore its conditions.
 package gormgate
 
 import (
@@ -51,6 +51,7 @@ import (
 type Gate struct {
 	gate  *sqlgate.Gate
 	table string
+	build func(*gorm.DB) *gorm.DB // see newBuilder
 }
 
 // New describes the gate of a table, as sqlgate.New does. New sees no *gorm.DB, so the Dialect must
@@ -60,7 +61,11 @@ func New(t sqlgate.Table) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Gate{gate: g, table: t.Name}, nil
+	build, err := newBuilder()
+	if err != nil {
+		return nil, fmt.Errorf("gormgate: set up GORM: %w", err)
+	}
+	return &Gate{gate: g, table: t.Name, build: build}, nil
 }
 
 // Admit checks the token against the row, sets the row's fence to it, and keeps the row locked
@@ -98,10 +103,10 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 // Update checks the token and sets columns of the row in one statement, within a transaction or
 // outside; see [sqlgate.Gate.Update]. ctx governs the statements, in place of the context of db.
 //
-// The row must also meet the conditions of db: those of Where, Not, Or, Scopes and plugins, and the
-// primary key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. The
-// statements go to the database that a plugin such as dbresolver chooses for an update. To learn
-// all this, Update runs GORM's update callbacks once with DryRun, without the values.
+// The row must also meet the conditions of db: those of Where, Not, Or and Scopes, and the primary
+// key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. The statements go
+// to the database that dbresolver chooses for updates. No other update callback runs, so a plugin's
+// conditions, such as a tenant filter, do not apply: add them with Where.
 //
 // Update sends nothing and returns errors.ErrUnsupported if db has a part that it can't apply:
 //
@@ -114,7 +119,7 @@ func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, se
 	}
 	target, err := g.targetOf(ctx, db, set)
 	if err != nil {
-		return err
+		return fmt.Errorf("gormgate: build the update of %s: %w", g.table, err)
 	}
 	return g.gate.UpdateWhereWith(ctx, connection{target.statement.ConnPool}, key, token, set, target.condition())
 }

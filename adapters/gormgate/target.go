@@ -4,54 +4,74 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"gorm.io/gorm"
+	"gorm.io/gorm/callbacks"
 	"gorm.io/gorm/clause"
 	"gorm.io/gorm/logger"
 
 	"github.com/redlatch/redlatch/fencedlock/gate/sqlgate"
 )
 
-// dryRunColumn is the only column that the dry run sets. With a real column, GORM would assign the
-// value to the caller's model before the gate has checked the token.
-const dryRunColumn = "redlatch_dry_run"
+// resolverCallback is the name under which dbresolver registers its choice of the database.
+const resolverCallback = "gorm:db_resolver"
 
 // target is where GORM would send an update: its statement has the connection and the conditions.
 type target struct{ statement *gorm.Statement }
 
-// targetOf lets GORM build an update without sending it. Scopes, the model's primary key and
-// plugins such as dbresolver take effect only then.
+// newBuilder returns a function that runs the scopes of a handle, parses its model, and calls
+// completeStatement. GORM runs scopes only at the start of a chain of callbacks, so the gate has a
+// chain of its own. The program's chain would not do, even in a dry run: its callbacks expect a
+// model and a result, and they can have side effects.
+func newBuilder() (func(*gorm.DB) *gorm.DB, error) {
+	empty, err := gorm.Open(nil) // without a dialector, GORM has no connection and no callbacks
+	if err != nil {
+		return nil, err
+	}
+	chain := empty.Callback().Update()
+	return chain.Execute, chain.Register("redlatch:complete", completeStatement)
+}
+
+// targetOf works on a copy of db, and changes neither db nor its model.
 func (g *Gate) targetOf(ctx context.Context, db *gorm.DB, set sqlgate.Values) (target, error) {
 	// Without the call of Clauses, Session would bring back the conditions that NewDB has dropped.
-	dryRun := db.Clauses().Session(&gorm.Session{
-		Context:                ctx,
-		DryRun:                 true,
-		SkipDefaultTransaction: true,
-		AllowGlobalUpdate:      true, // the gate adds the key
-		Logger:                 logger.Discard,
-	})
-	result := dryRun.Scopes(g.prepareDryRun).UpdateColumn(dryRunColumn, 0)
-	if result.Error != nil {
-		return target{}, fmt.Errorf("gormgate: build the update of %s: %w", g.table, result.Error)
+	db = db.Clauses().Session(&gorm.Session{Context: ctx, Logger: logger.Discard})
+	db = g.build(db.Scopes(g.prepareStatement))
+	if db.Error != nil {
+		return target{}, db.Error
 	}
-	t := target{result.Statement}
+	t := target{db.Statement}
 	return t, errors.Join(t.checkTable(g.table), t.checkColumns(set), t.checkClauses())
 }
 
-// prepareDryRun is a scope, so that it runs after the caller's scopes.
-func (g *Gate) prepareDryRun(db *gorm.DB) *gorm.DB {
+// prepareStatement is a scope, so that it runs after the caller's scopes.
+func (g *Gate) prepareStatement(db *gorm.DB) *gorm.DB {
 	db = db.Clauses() // a scope may have returned a session, whose statement is shared
-	statement := db.Statement
-	if statement.Table == "" {
-		statement.Table = withoutSchema(g.table)
+	if db.Statement.Table == "" {
+		db.Statement.Table = withoutSchema(g.table)
 	}
-	statement.Omits = append(slices.Clone(statement.Omits), clause.Associations)
-	// This mark tells GORM that soft deletion is dealt with. Unscoped would also turn off the
-	// conditions of plugins that respect it, such as a filter by tenant.
-	statement.Clauses["soft_delete_enabled"] = clause.Clause{}
+	// GORM would assign the real values to the caller's model before the gate has checked the token.
+	db.Statement.Dest = map[string]any{}
 	return db
+}
+
+// completeStatement adds the primary key of the model and the connection that dbresolver chooses.
+func completeStatement(db *gorm.DB) {
+	if db.Statement.SQL.Len() > 0 { // checkClauses can't see it, since the chain resets the SQL
+		_ = db.AddError(unsupported("Raw"))
+	}
+	if db.Error != nil {
+		return
+	}
+	if db.Statement.Schema != nil {
+		db.Statement.SkipHooks = true // or GORM would set the model's UpdatedAt
+		callbacks.SetupUpdateReflectValue(db)
+		callbacks.ConvertToAssignments(db.Statement) // without values, it only adds the key
+	}
+	if route := db.Callback().Update().Get(resolverCallback); route != nil {
+		route(db)
+	}
 }
 
 func withoutSchema(table string) string {
@@ -59,7 +79,7 @@ func withoutSchema(table string) string {
 }
 
 func unsupported(what string) error {
-	return fmt.Errorf("gormgate: %w: Update can't apply %s; call Admit, and then write with GORM", errors.ErrUnsupported, what)
+	return fmt.Errorf("%w: Update can't apply %s; call Admit, and then write with GORM", errors.ErrUnsupported, what)
 }
 
 // checkTable refuses a Table or Model that is not the gate's table.
@@ -68,14 +88,20 @@ func (t target) checkTable(table string) error {
 	named := s.Quote(s.Table)
 	if s.TableExpr != nil {
 		named = s.TableExpr.SQL
-	} else if s.Schema != nil && s.Table == withoutSchema(table) { // the default of prepareDryRun
+	} else if s.Schema != nil && s.Table == withoutSchema(table) { // the default of prepareStatement
 		named = s.Quote(s.Schema.Table)
 	}
 	if named == s.Quote(table) || named == s.Quote(withoutSchema(table)) {
 		return nil
 	}
-	return fmt.Errorf("gormgate: %w: the *gorm.DB names the table %s, but the gate is for %s",
+	err := fmt.Errorf("%w: the *gorm.DB names the table %s, but the gate is for %s",
 		errors.ErrUnsupported, named, s.Quote(table))
+	// The gate can't tell whether the schema is the connection's default.
+	name := strings.NewReplacer("`", "", `"`, "").Replace(named)
+	if withoutSchema(name) == table && s.Quote(name) == named {
+		return fmt.Errorf("%w; if that is the same table, give New the sqlgate.Table with Name: %q", err, name)
+	}
+	return err
 }
 
 // checkColumns refuses a column that GORM would not write.
@@ -96,6 +122,7 @@ func (t target) checkClauses() error {
 	from, _ := s.Clauses["FROM"].Expression.(clause.From)
 	limit, _ := s.Clauses["LIMIT"].Expression.(clause.Limit)
 	update, _ := s.Clauses["UPDATE"].Expression.(clause.Update)
+	_, assigns := s.Clauses["SET"]
 	_, returning := s.Clauses["RETURNING"]
 	switch {
 	case len(s.Joins) > 0, len(from.Joins) > 0, len(from.Tables) > 0:
@@ -106,8 +133,8 @@ func (t target) checkClauses() error {
 		return unsupported("clause.Update")
 	case returning:
 		return unsupported("clause.Returning")
-	case s.SQL.Len() > 0 && !strings.Contains(s.SQL.String(), dryRunColumn):
-		return unsupported("Raw or clause.Set")
+	case assigns:
+		return unsupported("clause.Set")
 	}
 	return nil
 }

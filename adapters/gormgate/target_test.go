@@ -31,6 +31,10 @@ type item struct {
 	OrderID uint
 }
 
+type shopOrder struct{ ID uint }
+
+func (shopOrder) TableName() string { return "shop.orders" }
+
 // recorder is a connection that lists its statements.
 type recorder struct {
 	gorm.ConnPool
@@ -74,6 +78,9 @@ func TestUpdateAddsTheConditionsOfItsHandleAndNothingElse(t *testing.T) {
 		"primary key":    {db.Model(&model), " AND (`id` = 8)"},
 		"Select":         {db.Model(&model).Select("State"), " AND (`id` = 8)"},
 		"soft deletion":  {db.Model(&order{}), ""},
+		"several keys":   {db.Model([]order{model, {Model: gorm.Model{ID: 7}}}), " AND (`id` IN (8,7))"},
+		"model by value": {db.Model(model), " AND (`id` = 8)"},
+		"nil model":      {db.Model((*order)(nil)), ""},
 		"without effect": {db.Table("orders").Omit("total").Order("id").Limit(1).Clauses(clause.Locking{Strength: "UPDATE"}), ""},
 	} {
 		for range 3 { // the handle stays as it was
@@ -110,4 +117,53 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	}
 	require.Empty(t, sent.statements)
 	require.NoError(t, ship(t, db))
+}
+
+func TestUpdateAdvisesTheNameWithTheSchema(t *testing.T) {
+	db, sent := openRecorder(t)
+	orders, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "shop.orders"})
+	require.NoError(t, err)
+	for _, handle := range []*gorm.DB{db.Table("shop.orders"), db.Table("`shop`.`orders`"), db.Model(&shopOrder{})} {
+		sent.statements = nil
+		err := ship(t, handle)
+		require.ErrorIs(t, err, errors.ErrUnsupported)
+		require.ErrorContains(t, err, `Name: "shop.orders"`)
+		require.NoError(t, orders.Update(t.Context(), handle, 7, 34, nil))
+		require.Len(t, sent.statements, 1)
+	}
+	for _, other := range []string{"shop.items", "items, shop.orders"} {
+		require.NotContains(t, ship(t, db.Table(other)).Error(), "Name:")
+	}
+}
+
+func TestUpdateRunsNoCallbackButThatOfDBResolver(t *testing.T) {
+	db, sent := openRecorder(t)
+	source := &recorder{}
+	chain := db.Callback().Update()
+	unwanted := func(db *gorm.DB) {
+		t.Error("a callback of the program has run")
+		db.Where("tenant = ?", 5)
+	}
+	require.NoError(t, errors.Join(
+		chain.Before("gorm:update").Register("before", unwanted),
+		chain.After("gorm:update").Register("after", unwanted),
+		chain.Before("*").Register("gorm:db_resolver", func(db *gorm.DB) {
+			require.Equal(t, "orders", db.Statement.Table)
+			db.Statement.ConnPool = source
+		}),
+	))
+	require.NoError(t, ship(t, db))
+	require.NoError(t, ship(t, db.Model(&order{}).Where("a = ?", 1)))
+	require.Equal(t, []string{shipment, shipment + " AND (a = 1)"}, source.statements)
+	require.Empty(t, sent.statements)
+}
+
+func TestUpdateReturnsTheErrorOfAScope(t *testing.T) {
+	db, sent := openRecorder(t)
+	errNoTenant := errors.New("no tenant")
+	require.ErrorIs(t, ship(t, db.Scopes(func(db *gorm.DB) *gorm.DB {
+		_ = db.AddError(errNoTenant)
+		return db
+	})), errNoTenant)
+	require.Empty(t, sent.statements)
 }
