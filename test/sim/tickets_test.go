@@ -206,7 +206,7 @@ func (s *simulation) checkUnused(t *pass) {
 	case t.ids != nil:
 	case len(s.owners(s.homes(t.lock)[0], t.lock)) == 0:
 		s.failOnce("%s is free, and the ticket %s is not used yet", t.lock, t.owner)
-	case slices.ContainsFunc(s.inside, s.believes):
+	case slices.ContainsFunc(s.inside, func(one *section) bool { return one.lock == t.lock && s.believes(one) }):
 		s.failOnce("%s has a holder, and the ticket %s is not used yet", t.lock, t.owner)
 	}
 }
