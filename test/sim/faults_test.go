@@ -56,6 +56,7 @@ func (s *simulation) faultsEnd() time.Time {
 var faults = []func(s *simulation, length time.Duration){
 	(*simulation).resetSome, (*simulation).silenceSome, (*simulation).holdSome, (*simulation).freezeServer, (*simulation).freezeProcess, (*simulation).killProcess,
 	(*simulation).closeClients, (*simulation).forgetScripts, (*simulation).stopServer, (*simulation).flap, (*simulation).loseData, (*simulation).deleteLock, (*simulation).failOver, (*simulation).moveSlot,
+	(*simulation).peak,
 }
 
 func (s *simulation) aHost() *host { return s.hosts[s.rnd.IntN(len(s.hosts))] }
@@ -221,7 +222,7 @@ func (s *simulation) closeClients(time.Duration) {
 	p := s.processes[s.rnd.IntN(len(s.processes))]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.killed || p.closed || p.idle || len(p.clients) < len(p.servers) { // or it has not begun
+	if !p.worksLocked() {
 		return
 	}
 	s.log("%s closes its clients", p.name)

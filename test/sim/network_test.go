@@ -29,6 +29,7 @@ type host struct {
 	server    *memredis.Server
 	down      bool      // connections are refused
 	frozen    time.Time // until when the server does nothing
+	load      load
 	conns     []*conn
 	source    *replication // nil: it is a master, or a sentinel
 	replaced  bool         // another server is the master, and this one does not know yet
@@ -291,6 +292,7 @@ func (w *world) deliver(c *conn, to *way) {
 
 func (w *world) send(c *conn, b []byte) {
 	sent := time.Now()
+	c.toServer.last = latest(c.toServer.last, c.to.load.schedule(b))
 	w.arrive(c, &c.toServer, func() {
 		w.requestSent = sent
 		w.trace(c.request, b)

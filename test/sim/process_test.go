@@ -53,7 +53,8 @@ type process struct {
 	passed   tally     // too: the turns of others since it began to wait
 	troubled time.Time // for the driver: until when a stall or a failed request lasts
 	closing  sync.WaitGroup
-	mail     chan *pass // the tickets that it is told of
+	crowd    sync.WaitGroup // the workers that peaks have added
+	mail     chan *pass     // the tickets that it is told of
 }
 
 func (p *process) settings(servers config.Servers) config.Config {
@@ -77,6 +78,11 @@ func (p *process) addressOf(h *host) string { return p.mapped(net.JoinHostPort(h
 // mapped is the NATMapper of the client.
 func (p *process) mapped(address string) string {
 	return strings.Replace(address, serverNetwork, fmt.Sprintf("127.10.%d.", p.number), 1)
+}
+
+// worksLocked says whether the process has opened its clients, and its workers still use them.
+func (p *process) worksLocked() bool {
+	return !p.killed && !p.closed && !p.idle && len(p.clients) == len(p.servers)
 }
 
 // run is the life of the process.
@@ -103,6 +109,7 @@ func (p *process) run() error {
 	p.s.mu.Lock()
 	p.idle = true
 	p.s.mu.Unlock()
+	p.crowd.Wait()
 	p.closing.Wait() // a second Close would wait for the first one by a mutex, which stops the virtual clock
 	ctx, cancel := context.WithTimeout(p.life, max(0, time.Until(p.s.faultsEnd()))+settleWithin)
 	defer cancel()
