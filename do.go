@@ -27,7 +27,8 @@ import (
 // A release that fails is no error of Run. The log and the observers get the failure, and the
 // client finishes the release in the background. Run waits for a silent server for one
 // config.Config.Timeout at most after fn, also if ctx was cancelled. Once the deadline of ctx has
-// passed, Run still sends the release, but returns within 0.1 s.
+// passed, Run still sends the release, but returns within 0.1 s. If the reply comes later, Run can't
+// report that the release has found the lock gone.
 func Run(ctx context.Context, l Locker, fn func(context.Context) error, opts ...AcquireOption) error {
 	return fault.Without(underLock(ctx, l, fn, opts, logRelease), ErrUnreleased)
 }
@@ -45,10 +46,13 @@ func Do(ctx context.Context, l Locker, fn func(context.Context) error, opts ...A
 
 // protectedResult makes the result of a call whose work was protected to its end, from the errors
 // of the work and of the release.
-type protectedResult func(hold *Hold, work, release error) error
+type protectedResult func(releasing context.Context, hold *Hold, work, release error) error
 
-func logRelease(hold *Hold, work, release error) error {
-	if release == nil {
+// logRelease logs nothing if the deadline has only kept Run from waiting for the reply. The client
+// logs a release that it must give up.
+func logRelease(releasing context.Context, hold *Hold, work, release error) error {
+	pending := releasing.Err() != nil && errors.Is(release, ErrUnavailable) && !errors.Is(release, ErrRefused)
+	if release == nil || pending {
 		return work
 	}
 	if s := ref.SessionWithLog(hold.held()); s != nil {
@@ -58,7 +62,7 @@ func logRelease(hold *Hold, work, release error) error {
 	return work
 }
 
-func returnRelease(_ *Hold, work, release error) error {
+func returnRelease(_ context.Context, _ *Hold, work, release error) error {
 	if work == nil && release != nil {
 		return fmt.Errorf("%w: %w", ErrUnreleased, release)
 	}
@@ -119,7 +123,7 @@ func releaseAfter(ctx context.Context, hold *Hold, work error, result protectedR
 	var lost error
 	switch {
 	case loss == nil && !errors.Is(release, ErrLost):
-		return result(hold, work, release)
+		return result(releasing, hold, work, release)
 	case loss == nil || !errors.Is(work, loss):
 		lost = errors.Join(work, release)
 	case work.Error() == loss.Error(): // it is the bare cause of its context, without the lock's name

@@ -37,6 +37,7 @@ type Rank uint8
 const (
 	Usual  Rank = iota
 	Urgent      // a renewal or a release
+	Brief       // a release whose caller waits only briefly for the reply, see Server.AcquireLone
 )
 
 // Ranked is implemented by contexts of requests that have a Rank.
@@ -87,7 +88,7 @@ func (c *Conn) admit(ctx context.Context) (from chan struct{}, err error) {
 	default:
 	}
 	var kept chan struct{} // nil is never ready
-	if RankOf(ctx) == Urgent {
+	if RankOf(ctx) != Usual {
 		kept = c.forUrgent
 	}
 	select {

@@ -53,7 +53,11 @@ func (s *Session) OverrunAfter(ctx context.Context) CallLimit {
 // Its requests do not wait behind those of acquisitions when a server is slow.
 func (s *Session) ForRelease(ctx context.Context) CallLimit {
 	until := time.Since(start) + s.Config.Timeout
-	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx, until: until, rank: conn.Urgent}}
+	rank := conn.Urgent
+	if ctx.Err() != nil {
+		rank = conn.Brief
+	}
+	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx, until: until, rank: rank}}
 }
 
 // Within returns the context for one request within a limit. Call End after it.
