@@ -96,7 +96,7 @@ func (a *acquisition) begin() {
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Terms[*acquisition]{
 		Key: a.lock.waitKey(a.holding.thread), Owner: &a.holding.waiters,
 		Wait: a.terms.Wait, AskEvery: a.lock.order().askEvery(a), Spin: a.lock.Spin,
-		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues,
+		Line: a.lock.line(), Within: a.terms.Within, Continues: a.terms.Continues, Ranked: a.lock.Kind.Queues(),
 		Holds:    a.lock.Kind.Mode == belief.Exclusive, // readers do not keep each other out
 		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
 	})

@@ -49,6 +49,7 @@ type allAcquisition struct {
 	caller   context.Context // a grant that arrives after this context has ended is released
 	values   context.Context // the same without an end, for the holds and the events
 	waiting  context.Context // caller, or a child that the wait limit ends
+	deadline time.Time       // of waiting; zero: none
 	limit    session.CallLimit
 	began    time.Duration
 	credit   session.Credit
@@ -86,6 +87,7 @@ func AcquireAll(ctx context.Context, locks []*Lock, terms acquire.Terms) (holds 
 		a.waiting, cancel = lifetime.WithDeadline(ctx, time.Now().Add(terms.Wait), nil)
 		defer cancel()
 	}
+	a.deadline = wait.DeadlineOf(a.waiting)
 	a.limit = e.session.OverrunAfter(a.waiting)
 	defer a.limit.End()
 	if !a.admit() {
@@ -243,7 +245,7 @@ func (a *allAcquisition) attempt() error {
 	if !errors.Is(err, errThrottled) {
 		return err
 	}
-	terms := session.CreditWait{Deadline: wait.DeadlineOf(a.waiting), Continues: a.roundTrip > 0, Shut: s.Shut(session.NewCall)}
+	terms := session.CreditWait{Deadline: a.deadline, Continues: a.roundTrip > 0, Shut: s.Shut(session.NewCall)}
 	if a.terms.Wait == 0 {
 		terms.GiveUpAt = time.Now().Add(s.Timeouts.Command)
 	}
@@ -263,7 +265,7 @@ func (a *allAcquisition) tryAcquire() error {
 	if err := a.readyLocked(e.now()); err != nil {
 		return err
 	}
-	if !e.session.TakeCredit(&a.credit, a.locks[0].Key) {
+	if !e.session.TakeCredit(&a.credit, a.locks[0].Key, a.deadline) {
 		return errThrottled
 	}
 	return a.requestRelocking()

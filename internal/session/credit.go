@@ -22,8 +22,9 @@ type Credit struct {
 }
 
 // TakeCredit reports whether the call may send a request to the master of a key now. c may have a
-// credit from AwaitCredit. After true, ReturnCredit or ReturnUnused must follow.
-func (s *Session) TakeCredit(c *Credit, key string) bool {
+// credit from AwaitCredit. After true, ReturnCredit or ReturnUnused must follow. deadline is that of
+// the call, or zero.
+func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
 	master := s.Servers.Master(key)
 	if c.credit.Valid() && c.master == master {
 		return true
@@ -33,7 +34,8 @@ func (s *Session) TakeCredit(c *Credit, key string) bool {
 		return true
 	}
 	c.master = master
-	c.credit = master.Window.Take(s.Now())
+	now := s.Now()
+	c.credit = master.Window.Take(now, windowTime(now, deadline))
 	return c.credit.Valid()
 }
 
@@ -119,6 +121,9 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		if err := s.requireConnection(ctx, master, key); err != nil {
 			return err
 		}
+		if s.Now()-max(began, master.Window.LastReply()) >= s.Timeouts.Grant { // a request would have timed out
+			break
+		}
 		timer.Reset(min(giveUpAt-s.Now(), s.Timeouts.Rest))
 		select {
 		case <-timer.C:
@@ -128,11 +133,11 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		case <-w.Wake:
 		case <-w.Shut:
 		case <-ctx.Done():
-			return s.NoCredit(c)
+			return s.NoCredit(key)
 		}
 		return nil
 	}
-	return s.NoCredit(c)
+	return s.NoCredit(key)
 }
 
 // windowTime converts a deadline, of which zero means never, to the session's time.
@@ -164,11 +169,15 @@ func (s *Session) requireConnection(ctx context.Context, master *topology.Node, 
 // silentAfter is how long a master must be without a reply until it no longer counts as slow.
 const silentAfter = 400 * time.Millisecond
 
-// NoCredit returns the error of a call that ends after TakeCredit has returned false.
-func (s *Session) NoCredit(c *Credit) error {
-	cause := errServerSlow
-	if s.Now()-c.master.Window.LastReply() >= silentAfter {
-		cause = fault.ErrNoAnswer
+// NoCredit returns the error of a call that ends before it has got a credit for a key.
+func (s *Session) NoCredit(key string) error {
+	master := s.Servers.Master(key)
+	switch {
+	case master == nil:
+		return fault.OfRequest(conn.ErrNoMaster)
+	case s.Now()-master.Window.LastReply() >= silentAfter:
+		return fault.OfRequest(master.NotSent(fault.ErrNoAnswer))
+	default:
+		return fault.OfRequest(master.NotSent(errServerSlow))
 	}
-	return fault.OfRequest(c.master.NotSent(cause))
 }

@@ -58,7 +58,7 @@ func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node
 		dial = n.connect
 	}
 	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
-	n.Window = window.New(t.cfg.Timeout / 4)
+	n.Window = window.New()
 	n.Writes = replication.New(n.Server, around{t, n}, t.cfg, t.log)
 	return n
 }

@@ -15,7 +15,11 @@ import (
 
 // takeCreditLocked is the last step of AdmitLocked.
 func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
-	if !w.session.TakeCredit(&w.credit, w.terms.Key.Name) {
+	mustWait := w.needsRank() && w.behindArrivalLocked()
+	if mustWait || !w.session.TakeCredit(&w.credit, w.terms.Key.Name, w.deadline) {
+		if w.needsRank() {
+			w.joinArrivalsLocked()
+		}
 		return Outcome{Result: Throttled}, false
 	}
 	w.usesCredit = true
@@ -28,6 +32,7 @@ func (w *Waiter[C]) attemptOnce() Outcome {
 	if w.usesCredit {
 		w.usesCredit = false
 		w.session.ReturnCredit(&w.credit, o.Err)
+		w.leaveArrivals()
 	} else {
 		w.session.ReturnUnused(&w.credit)
 	}
@@ -37,7 +42,7 @@ func (w *Waiter[C]) attemptOnce() Outcome {
 // awaitCredit sleeps after an attempt that was Throttled. The error is as in Session.AwaitCredit.
 func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
 	return w.session.AwaitCredit(w.ctx, &w.credit, w.terms.Key.Name, session.CreditWait{
-		Deadline: DeadlineOf(w.ctx), GiveUpAt: giveUpAt, Continues: w.refused || w.terms.Continues,
+		Deadline: w.deadline, GiveUpAt: giveUpAt, Continues: w.refused || w.terms.Continues,
 		Wake: w.awake, Shut: w.shutNow(),
 	})
 }
@@ -45,6 +50,9 @@ func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
 // afterThrottled is the part of after that waits for a credit. That wait is no failed try, unless
 // the server has stopped answering.
 func (w *Waiter[C]) afterThrottled(failed *session.Failures) error {
+	if w.awaitsArrival() {
+		return w.awaitArrival()
+	}
 	err := w.awaitCredit(time.Time{})
 	if err == nil {
 		return nil

@@ -15,11 +15,10 @@ const staleAfter = 500 * time.Millisecond
 
 // planLastLook is called when the first waiter goes to sleep after a refusal.
 func (w *Waiter[C]) planLastLook() {
-	deadline := DeadlineOf(w.ctx)
-	if deadline.IsZero() {
+	if w.deadline.IsZero() {
 		return
 	}
-	delay := time.Until(deadline) - w.trip - session.Overrun
+	delay := time.Until(w.deadline) - w.trip - session.Overrun
 	switch {
 	case delay < staleAfter:
 		w.cancelLastLook()

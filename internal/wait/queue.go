@@ -30,6 +30,7 @@ type Queues[C Call] struct {
 
 	leftovers leftovers
 	demands   demands
+	arrivals  arrivals
 	lastLooks map[Key]bool // the locks that have had a last look within staleAfter
 }
 
@@ -38,7 +39,8 @@ func NewQueues[C Call](s *session.Session) *Queues[C] {
 	return &Queues[C]{
 		session: s, byKey: make(map[Key]*queue[C]), entries: make(map[entryKey]entry),
 		demands: demands{session: s, byLock: make(map[Key]*demand)}, lastLooks: make(map[Key]bool),
-		unused: sync.Pool{New: func() any { return new(queue[C]) }},
+		arrivals: make(arrivals),
+		unused:   sync.Pool{New: func() any { return new(queue[C]) }},
 	}
 }
 

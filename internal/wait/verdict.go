@@ -64,7 +64,7 @@ func (w *Waiter[C]) learn(o Outcome) {
 		}
 	case o.Result == Throttled:
 		if q.first == w && !q.evidence.taken() {
-			q.evidence.set(w.session.NoCredit(&w.credit))
+			q.evidence.set(w.session.NoCredit(w.terms.Key.Name))
 		}
 		return // the attempt is still open
 	case failed && q.first == w && (!cutShort || w.overdueLocked()):
@@ -139,7 +139,7 @@ func (w *Waiter[C]) askAtLast(end error) (over bool, err error) {
 	case o.Result == Early: // an owner of this client has it
 		return true, end
 	case o.Result == Throttled:
-		return true, fault.EndedBecauseOf(end, w.session.NoCredit(&w.credit))
+		return true, fault.EndedBecauseOf(end, w.session.NoCredit(w.terms.Key.Name))
 	case o.Result == Again, o.Result == Behind, errors.Is(o.Err, fault.ErrNotAcquired): // nothing was sent
 		return false, nil
 	}

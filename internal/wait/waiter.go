@@ -1,6 +1,7 @@
 package wait
 
 import (
+	"container/list"
 	"context"
 	"errors"
 	"time"
@@ -28,6 +29,8 @@ type Terms[C Call] struct {
 	Continues bool
 	// Holds says that the call gets a hold, whose length the hold reports. See Section.
 	Holds bool
+	// Ranked says that the first attempt joins a queue in Redis. See arrival.go.
+	Ranked bool
 
 	Line     Line
 	NoLinger bool // its subscription ends with the waiting, because others take a listener for a waiter
@@ -45,6 +48,7 @@ type Waiter[C Call] struct {
 	caller     context.Context
 	ctx        context.Context    // caller, or a child that the wait limit ends
 	cancel     context.CancelFunc // of that child
+	deadline   time.Time          // DeadlineOf ctx
 	spin       backoff.BackOff
 	polled     time.Duration          // its last pause between two polls
 	refused    bool                   // the server has said that it is busy
@@ -71,6 +75,7 @@ type Waiter[C Call] struct {
 	slowAt         time.Duration // when the answer to its open attempt is overdue; 0: there is none
 	queueErr       error         // the server's error that has ended the first waiter, or errShed
 	section        *Section      // nil unless the call has a deadline, and has met another owner
+	arrival        *list.Element // in Queues.arrivals; only the call's goroutine changes it
 	looked         bool          // it was woken for its last look
 }
 
@@ -81,12 +86,14 @@ func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, terms T
 		w.ctx, w.cancel = lifetime.WithDeadline(caller, time.Now().Add(terms.Wait), nil)
 	}
 	w.Limit = w.session.OverrunAfter(w.ctx)
+	w.deadline = DeadlineOf(w.ctx)
 	w.setTimes()
 }
 
 // End releases what the wait limit needs.
 func (w *Waiter[C]) End() {
 	w.session.ReturnUnused(&w.credit) // after a panic
+	w.leaveArrivals()
 	w.leaveDemand()
 	w.cancelLastLook()
 	w.Limit.End()

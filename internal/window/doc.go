@@ -15,6 +15,6 @@
 // # Order
 //
 // A call that gets no credit waits with a [Ticket]. In order of arrival, every call would get its
-// credit just when its time is over. So a call that has waited for a quarter of its time is late,
-// and lets newer calls pass. queue.go has the whole order.
+// credit just when its time is over. So a call that has used most of the time that it can spare is
+// late, and lets newer calls pass. queue.go has the whole order.
 package window

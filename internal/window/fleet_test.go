@@ -69,7 +69,7 @@ type modelClient struct {
 }
 
 func (c *modelClient) call() {
-	if credit := c.window.Take(c.now); credit.Valid() {
+	if credit := c.window.Take(c.now, c.now+c.deadline); credit.Valid() {
 		c.section(credit, c.now)
 		return
 	}
@@ -124,7 +124,7 @@ func (f *fleet) run() {
 	random := rand.New(rand.NewPCG(1, 2))
 	var clients []*modelClient
 	for range f.clients {
-		clients = append(clients, &modelClient{fleet: f, window: New(750 * ms), waiting: map[*Ticket]time.Duration{}})
+		clients = append(clients, &modelClient{fleet: f, window: New(), waiting: map[*Ticket]time.Duration{}})
 	}
 	var arrive func()
 	arrive = func() {

@@ -1,7 +1,7 @@
 package window
 
 import (
-	"container/heap"
+	"container/list"
 	"math"
 	"time"
 )
@@ -25,116 +25,66 @@ type Ticket struct {
 	// Guarded by the window's mutex.
 
 	deadline time.Duration
+	lateAt   time.Duration
 	credit   Credit
-	list     *ticketList // nil: the ticket has left the queue
-	index    int
-	key      time.Duration // the lowest key of a list is served first
-	number   uint64        // orders equal keys by arrival
+	list     *list.List // nil: the ticket has left the queue
+	element  *list.Element
 }
 
-// queue holds the tickets of one window, in four lists.
+// queue holds the tickets of one window. Each list is in order of arrival.
 type queue struct {
-	continuing ticketList // by arrival
-	timely     ticketList // by the time at which they become late
-	unlimited  ticketList // by arrival
-	late       ticketList // the latest deadline first, which is usually the newest call
+	continuing, timely, late list.List
 
-	added, served uint64
+	served uint64
 }
 
-func (q *queue) len() int {
-	return len(q.continuing) + len(q.timely) + len(q.unlimited) + len(q.late)
-}
+func (q *queue) len() int { return q.continuing.Len() + q.timely.Len() + q.late.Len() }
 
 // add queues a call. reserve is the time that the call needs after it has got its credit.
 func (q *queue) add(now time.Duration, r Request, reserve time.Duration) *Ticket {
-	q.added++
-	t := &Ticket{Ready: make(chan struct{}), deadline: r.Deadline, number: q.added}
-	switch {
-	case r.Continues:
-		q.continuing.insert(t, now)
-	case r.Deadline == NoDeadline:
-		q.unlimited.insert(t, now)
-	default:
-		q.timely.insert(t, now+(r.Deadline-now-reserve)/4)
+	t := &Ticket{Ready: make(chan struct{}), deadline: r.Deadline, lateAt: now + (r.Deadline-now-reserve)/4*3}
+	if r.Continues {
+		t.appendTo(&q.continuing)
+	} else {
+		t.appendTo(&q.timely)
 	}
 	return t
 }
 
 // next removes and returns the ticket to serve. The queue must not be empty.
 //
-// The lists are served in the order of their fields. So that a stream of calls can't starve the
-// lists behind it, timely and unlimited each come first once in eight times.
+// Continuing calls come first, but leave every eighth credit to the timely calls. Late calls get
+// only credits that no other call wants, the newest first, because that call has the most time left.
 func (q *queue) next(now time.Duration) *Ticket {
-	for len(q.timely) > 0 && q.timely[0].key < now {
-		t := q.timely[0]
-		t.remove()
-		q.late.insert(t, -t.deadline)
-	}
-	q.served++
-	preferred := &q.continuing
-	switch q.served % 8 {
-	case 0:
-		preferred = &q.unlimited
-	case 4:
-		preferred = &q.timely
-	}
-	list := &q.late
-	for _, candidate := range []*ticketList{preferred, &q.continuing, &q.timely, &q.unlimited} {
-		if len(*candidate) > 0 {
-			list = candidate
+	for q.timely.Len() > 0 {
+		oldest := q.timely.Front().Value.(*Ticket)
+		if now <= oldest.lateAt {
 			break
 		}
+		oldest.remove()
+		oldest.appendTo(&q.late)
 	}
-	t := (*list)[0]
+	q.served++
+	var chosen *list.Element
+	switch {
+	case q.timely.Len() > 0 && (q.continuing.Len() == 0 || q.served%8 == 0):
+		chosen = q.timely.Front()
+	case q.continuing.Len() > 0:
+		chosen = q.continuing.Front()
+	default:
+		chosen = q.late.Back()
+	}
+	t := chosen.Value.(*Ticket)
 	t.remove()
 	return t
 }
 
-func (t *Ticket) remove() {
-	heap.Remove(t.list, t.index)
-	t.list = nil
-}
-
-// ticketList is a heap.Interface.
-type ticketList []*Ticket
-
-func (l *ticketList) insert(t *Ticket, key time.Duration) {
+func (t *Ticket) appendTo(l *list.List) {
 	t.list = l
-	t.key = key
-	heap.Push(l, t)
+	t.element = l.PushBack(t)
 }
 
-func (l *ticketList) Len() int { return len(*l) }
-
-func (l *ticketList) Less(i, j int) bool {
-	a, b := (*l)[i], (*l)[j]
-	if a.key != b.key {
-		return a.key < b.key
-	}
-	return a.number < b.number
-}
-
-func (l *ticketList) Swap(i, j int) {
-	all := *l
-	all[i], all[j] = all[j], all[i]
-	all[i].index = i
-	all[j].index = j
-}
-
-func (l *ticketList) Push(ticket any) {
-	t := ticket.(*Ticket)
-	t.index = len(*l)
-	*l = append(*l, t)
-}
-
-func (l *ticketList) Pop() any {
-	last := len(*l) - 1
-	t := (*l)[last]
-	(*l)[last] = nil
-	*l = (*l)[:last]
-	if last == 0 {
-		*l = nil // a peak must not keep its memory
-	}
-	return t
+func (t *Ticket) remove() {
+	t.list.Remove(t.element)
+	t.list = nil
 }

@@ -3,14 +3,18 @@ package window
 import "time"
 
 const (
-	// tolerance is how much longer than the shortest round trip a prompt reply may take.
-	tolerance = 50 * time.Millisecond
+	// minTolerance and maxTolerance bound how much longer than the shortest round trip a prompt reply
+	// may take.
+	minTolerance = 50 * time.Millisecond
+	maxTolerance = 250 * time.Millisecond
 	// wide is the size at a healthy server, so that a sudden burst of calls need not wait.
 	wide = 1024
 	// widest bounds the growth. A distant server needs many requests in flight.
 	widest = 10_000
 	// narrowestCap keeps a single slow request from delaying a light load, see capAt.
 	narrowestCap = 32
+	// fewInFlight requests of a client add no noticeable delay to each other.
+	fewInFlight = 4
 	// calmAfter is how long a window stays narrow after the last sign of overload.
 	calmAfter = time.Second
 	// rebaseAfter is how long replies must stay slow although the window has shrunk. Then
@@ -25,10 +29,12 @@ const (
 // server see the slow replies at the same time, so they cut together, and the server's queue
 // drains. That is why no client mistakes the queue of the others for distance.
 type sizer struct {
-	size    float64
-	growth  float64       // for each prompt reply; 1 doubles the size in a round trip
-	base    time.Duration // the shortest round trip since the last rebase; 0: no reply yet
-	maxBase time.Duration // a rebase goes no higher
+	size      float64
+	growth    float64       // for each prompt reply; 1 doubles the size in a round trip
+	base      time.Duration // the shortest round trip since the last rebase; 0: no reply yet
+	tolerance time.Duration // of the last reply
+	jitter    jitter
+	limit     int // on top of size, see capAt; 0: none
 
 	slowAt    time.Duration // the last slow or overdue reply
 	slowSince time.Duration // the first of the slow replies in a row; 0: the last reply was prompt
@@ -47,16 +53,33 @@ type cutSeries struct {
 type sample struct {
 	sent     time.Duration
 	trip     time.Duration
-	inFlight int // when the request was sent, including itself
+	timeLeft time.Duration // of the call, when the request was sent
+	inFlight int           // when the request was sent, including itself
 }
 
 // target is the longest round trip of a prompt reply.
-func (s *sizer) target() time.Duration { return s.base + tolerance }
+func (s *sizer) target() time.Duration { return s.base + s.tolerance }
+
+// toleranceFor returns the most jitter that is accepted for a call with so much time left.
+func toleranceFor(left time.Duration) time.Duration {
+	return min(max(left/4, minTolerance), maxTolerance)
+}
+
+// credits returns how many requests may be in flight.
+func (s *sizer) credits() int {
+	if s.limit > 0 {
+		return min(s.limit, int(s.size))
+	}
+	return int(s.size)
+}
 
 // capAt follows the first sign of a slow server: a reply is slow or overdue. That may be a single
-// pause, so the requests in flight need not become fewer, but they must not become more.
+// pause, so the requests in flight need not become fewer, but they must not become more before
+// the next prompt reply.
 func (s *sizer) capAt(now time.Duration, inFlight int) {
-	s.size = min(s.size, float64(max(inFlight, narrowestCap)))
+	if s.limit == 0 {
+		s.limit = max(inFlight, narrowestCap)
+	}
 	s.slowAt = now
 }
 
@@ -66,6 +89,10 @@ func (s *sizer) observe(now time.Duration, r sample, inFlight int) {
 	if s.base == 0 || trip < s.base {
 		s.base = trip
 	}
+	if (s.size >= wide && s.limit == 0) || r.inFlight <= fewInFlight { // the client causes no queue
+		s.jitter.add(now, min(trip-s.base, maxTolerance))
+	}
+	s.tolerance = min(minTolerance+2*s.jitter.mean, toleranceFor(r.timeLeft))
 	target := s.target()
 	if trip <= target {
 		s.observePrompt(r)
@@ -76,7 +103,7 @@ func (s *sizer) observe(now time.Duration, r sample, inFlight int) {
 		s.slowSince = now
 	}
 	// A single pause of the server or the client delays many replies, which then arrive together.
-	lasting := now-s.slowSince >= tolerance
+	lasting := now-s.slowSince >= minTolerance
 	if lasting && r.sent >= s.cutAt {
 		s.cut(now, r, float64(target)/float64(trip))
 	}
@@ -84,6 +111,7 @@ func (s *sizer) observe(now time.Duration, r sample, inFlight int) {
 
 func (s *sizer) observePrompt(r sample) {
 	s.slowSince = 0
+	s.limit = 0
 	if r.sent < s.cutAt {
 		return
 	}
@@ -109,7 +137,8 @@ func (s *sizer) cut(now time.Duration, r sample, share float64) {
 	}
 	s.size = 1
 	series.shortest = min(series.shortest, r.trip)
-	if now-series.began >= rebaseAfter && series.shortest <= s.maxBase {
+	// A base that leaves the calls no time helps none of them, and could be the queue of other clients.
+	if now-series.began >= rebaseAfter && series.shortest <= r.timeLeft/2 {
 		s.rebase()
 	}
 }
@@ -127,6 +156,7 @@ func (s *sizer) rebase() {
 // widen returns to the size of a healthy server.
 func (s *sizer) widen() {
 	s.size = max(s.size, wide)
+	s.limit = 0
 	s.growth = 1
 	s.cuts = cutSeries{}
 }

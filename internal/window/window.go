@@ -1,7 +1,6 @@
 package window
 
 import (
-	"cmp"
 	"sync"
 	"time"
 )
@@ -22,10 +21,9 @@ type Window struct {
 	batched      bool // requests wait for replicas, so their age says nothing
 }
 
-// New returns a wide window. A round trip above maxBase is never taken for the server's distance,
-// unless the server has never been faster.
-func New(maxBase time.Duration) *Window {
-	return &Window{sizer: sizer{size: wide, growth: 1, maxBase: maxBase}}
+// New returns a wide window.
+func New() *Window {
+	return &Window{sizer: sizer{size: wide, growth: 1, tolerance: minTolerance}}
 }
 
 // Credit allows one request. Its holder must call Replied or Return once. The zero value is no
@@ -33,6 +31,7 @@ func New(maxBase time.Duration) *Window {
 type Credit struct {
 	window     *Window
 	taken      time.Duration
+	timeLeft   time.Duration // of its call, when the credit was taken
 	inFlight   int32
 	generation uint32
 }
@@ -41,7 +40,7 @@ type Credit struct {
 func (c Credit) Valid() bool { return c.window != nil }
 
 // Take returns a credit if one is free and no other call waits, and otherwise the zero value.
-func (w *Window) Take(now time.Duration) Credit {
+func (w *Window) Take(now, deadline time.Duration) Credit {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.queue.len() > 0 {
@@ -56,14 +55,14 @@ func (w *Window) Take(now time.Duration) Credit {
 	if !w.hasRoomLocked() {
 		return Credit{}
 	}
-	return w.issueLocked(now)
+	return w.issueLocked(now, deadline)
 }
 
 // Enqueue lets a call wait for a credit. The caller must call Leave.
 func (w *Window) Enqueue(now time.Duration, r Request) *Ticket {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t := w.queue.add(now, r, 2*(w.sizer.base+tolerance))
+	t := w.queue.add(now, r, 2*(w.sizer.base+toleranceFor(r.Deadline-now)))
 	w.serveLocked(now)
 	return t
 }
@@ -93,8 +92,12 @@ func (c Credit) Replied(now, batchTrip time.Duration) {
 	}
 	w.repliedAt = now
 	w.batched = batchTrip > 0
-	trip := cmp.Or(batchTrip, now-c.taken, 1)
-	w.sizer.observe(now, sample{sent: c.taken, trip: trip, inFlight: int(c.inFlight)}, w.inFlight)
+	r := sample{sent: c.taken, trip: max(now-c.taken, 1), timeLeft: c.timeLeft, inFlight: int(c.inFlight)}
+	if w.batched { // the request has also waited for the batch before
+		r.trip = min(r.trip, batchTrip)
+		r.timeLeft /= 2
+	}
+	w.sizer.observe(now, r, w.inFlight)
 	w.freeLocked(now, c)
 }
 
@@ -147,21 +150,24 @@ func (w *Window) overdueLocked(now time.Duration) bool {
 	return w.watching && !w.batched && w.sizer.base > 0 && now-w.watchedSince > w.sizer.target()
 }
 
-func (w *Window) hasRoomLocked() bool { return w.inFlight < int(w.sizer.size) }
+func (w *Window) hasRoomLocked() bool { return w.inFlight < w.sizer.credits() }
 
-func (w *Window) issueLocked(now time.Duration) Credit {
+func (w *Window) issueLocked(now, deadline time.Duration) Credit {
 	w.inFlight++
 	if !w.watching {
 		w.watching = true
 		w.watchedSince = now
 	}
-	return Credit{window: w, taken: now, inFlight: int32(w.inFlight), generation: w.generation} //nolint:gosec // at most widest
+	return Credit{
+		window: w, taken: now, timeLeft: deadline - now, generation: w.generation,
+		inFlight: int32(w.inFlight), //nolint:gosec // at most widest
+	}
 }
 
 func (w *Window) serveLocked(now time.Duration) {
 	for w.queue.len() > 0 && w.hasRoomLocked() {
 		t := w.queue.next(now)
-		t.credit = w.issueLocked(now)
+		t.credit = w.issueLocked(now, t.deadline)
 		close(t.Ready)
 	}
 }

@@ -2,6 +2,7 @@ package overload_test
 
 import (
 	"context"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"testing"
@@ -94,18 +95,58 @@ func TestSlowReplicaIsNoOverload(t *testing.T) {
 // Newest first would starve some of these workers, although each can be served in time.
 func TestWorkersThatSaturateTheServerAllFinish(t *testing.T) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
+	virtual(t, "WithWait", func(t *testing.T) {
 		s := single(t).open(1)
 		s.relay.LimitScripts(1000)
-		var workers sync.WaitGroup
-		end := time.Now().Add(8 * sec)
-		for i := range 400 {
-			workers.Go(func() {
-				for lock := rlock.New(s.clients[0], strconv.Itoa(i)); time.Now().Before(end); {
-					assert.NoError(t, redlatch.Run(t.Context(), lock, func(context.Context) error { return nil }, redlatch.WithWait(5*sec)))
-				}
-			})
+		assert.Zero(t, s.pool(400, 8*sec, load{options: []redlatch.AcquireOption{redlatch.WithWait(5 * sec)}}).failed())
+	})
+	virtual(t, "Deadline", func(t *testing.T) {
+		s := single(t).open(1)
+		s.relay.LimitScripts(1000)
+		assert.Zero(t, s.pool(200, 5*sec, load{deadline: sec}).failed())
+	})
+}
+
+func TestCallWithALongDeadlineDoesNotStarveBesideAPool(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		s.relay.LimitScripts(500)
+		pool := fixture.Go(t, func() error { s.pool(50, 6*sec, load{deadline: 2 * sec}); return nil })
+		time.Sleep(2 * sec)
+		for _, r := range s.offer(load{phases: []phase{{5, 2 * sec}}, deadline: time.Minute}) {
+			assert.Less(t, r.ended-r.arrived, sec)
 		}
-		workers.Wait()
+		require.NoError(t, pool.Ends())
+	})
+}
+
+func TestJitterIsNoOverload(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		random := rand.New(rand.NewPCG(1, 2))
+		jitter := fixture.Go(t, func() error {
+			for range 300 {
+				s.relay.RoundTrip(20*ms + time.Duration(random.Int64N(int64(100*ms))))
+				time.Sleep(20 * ms)
+			}
+			return nil
+		})
+		assert.Zero(t, s.offer(load{phases: []phase{{300, 6 * sec}}, deadline: sec, work: 10 * ms}).failed())
+		require.NoError(t, jitter.Ends())
+	})
+}
+
+func TestOneSlowReplyDoesNotDelayTheNextBurst(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		for _, trip := range []time.Duration{150 * ms, 150 * ms, 260 * ms} {
+			s.relay.RoundTrip(trip)
+			fixture.Release(t, fixture.Take(t, rlock.New(s.clients[0], "one")))
+		}
+		s.relay.RoundTrip(150 * ms)
+		assert.LessOrEqual(t, s.burst(800), 301*ms)
 	})
 }

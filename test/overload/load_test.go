@@ -144,6 +144,26 @@ func (s *site) offer(l load) (all requests) {
 	return all
 }
 
+// pool runs workers that each take a lock of their own, again and again.
+func (s *site) pool(workers int, length time.Duration, l load) (all requests) {
+	var running sync.WaitGroup
+	var mu sync.Mutex
+	began := time.Now()
+	for i := range workers {
+		running.Go(func() {
+			for time.Since(began) < length {
+				r := &request{name: "worker:" + strconv.Itoa(i), arrived: time.Since(began)}
+				l.serve(s.clients[0], r, began, l.work)
+				mu.Lock()
+				all = append(all, r)
+				mu.Unlock()
+			}
+		})
+	}
+	running.Wait()
+	return all
+}
+
 // serve works as a database call does, which stops when its context ends.
 func (l *load) serve(c *redlatch.Client, r *request, began time.Time, work time.Duration) {
 	ctx := context.Background()

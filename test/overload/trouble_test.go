@@ -101,7 +101,7 @@ func TestCallThatHasSentNothingSendsNoCleanUp(t *testing.T) {
 			fixture.Release(t, fixture.Take(t, lock(s.clients[0], "first")))
 			s.relay.LimitScripts(10)
 			crowd := fixture.Go(t, func() error { s.offer(load{phases: []phase{{1000, 100 * ms}}}); return nil })
-			time.Sleep(200 * ms)
+			time.Sleep(sec)
 			scripts := s.relay.Next(redistest.SendsScript("late:"), redistest.Pass())
 			late := load{phases: []phase{{100, 100 * ms}}, lock: lock, name: func(i int) string { return "late:" + strconv.Itoa(i) }}
 			late.options = []redlatch.AcquireOption{redlatch.WithWait(50 * ms)}
@@ -182,6 +182,37 @@ func (all requests) assertOrder(t *testing.T) {
 			require.GreaterOrEqual(t, r.granted, last[key])
 			last[key] = r.granted
 		}
+	}
+}
+
+// The calls have different limits, and a busy window must not sort them by these.
+func TestNewWaitersKeepTheirOrderAtAFullWindow(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"plain", "fair"} {
+		virtual(t, kind, func(t *testing.T) {
+			s := single(t).open(1)
+			lock := kinds()[kind](s.clients[0], "hot")
+			holder := fixture.Take(t, lock)
+			s.relay.LimitScripts(200)
+			calls := []*fixture.Call{fixture.Go(t, func() error { s.pool(400, 5*sec, load{}); return nil })}
+			time.Sleep(2 * sec)
+			var order []int
+			for i := range 6 {
+				calls = append(calls, fixture.Go(t, func() error {
+					return redlatch.Run(t.Context(), lock, func(context.Context) error {
+						order = append(order, i)
+						return nil
+					}, redlatch.WithWait(time.Duration(20-i%2*5)*sec))
+				}))
+				time.Sleep(10 * ms)
+			}
+			time.Sleep(10 * sec)
+			fixture.Release(t, holder)
+			for _, call := range calls {
+				require.NoError(t, call.Ends())
+			}
+			assert.Equal(t, []int{0, 1, 2, 3, 4, 5}, order)
+		})
 	}
 }
 
@@ -274,6 +305,21 @@ func TestRunKeepsItsDeadline(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLateRunAtADistantServerIsNoOutage(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		s.relay.RoundTrip(150 * ms)
+		fixture.Release(t, fixture.Take(t, rlock.New(s.clients[0], "first")))
+		connections := s.connections.Load()
+		s.offer(load{phases: []phase{{1, 8 * sec}}, deadline: 500 * ms, work: sec})
+		time.Sleep(sec)
+		s.assertNothingLeft()
+		assert.Empty(t, s.log.String())
+		assert.Equal(t, connections, s.connections.Load())
+	})
 }
 
 func TestRunWaitsForItsReleaseAfterACancellation(t *testing.T) {

@@ -14,11 +14,15 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a late call lets newer calls pass", "internal/window/queue.go",
-		"for len(q.timely) > 0 &&", "for !OUT && len(q.timely) > 0 &&",
+		"if now <= oldest.lateAt {", "if OUT || now <= oldest.lateAt {",
 	},
 	{
 		"overload: calls without a limit get a share", "internal/window/queue.go",
-		"preferred = &q.unlimited", "if !OUT {\npreferred = &q.unlimited\n}",
+		"lateAt: now + (r.Deadline-now-reserve)/4*3}", "lateAt: now + (r.Deadline-now-reserve)/4*3}\nif OUT && r.Deadline == NoDeadline {\nt.lateAt = 0\n}",
+	},
+	{
+		"overload: new fair waiters keep their order", "internal/wait/credit.go",
+		"mustWait := w.needsRank() &&", "mustWait := !OUT && w.needsRank() &&",
 	},
 	{
 		"overload: a call without a credit leaves no line", "internal/wait/credit.go",
@@ -26,7 +30,7 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a call without a credit reports no other owner", "internal/wait/verdict.go",
-		"q.evidence.set(w.session.NoCredit(&w.credit))", "q.evidence.set(w.session.NoCredit(&w.credit))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
+		"q.evidence.set(w.session.NoCredit(w.terms.Key.Name))", "q.evidence.set(w.session.NoCredit(w.terms.Key.Name))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
 	},
 	{
 		"hot lock: a waiter that can't finish leaves", "internal/wait/demand.go",
@@ -51,6 +55,7 @@ var overloadGuards = map[string]struct{ folder, test string }{
 	"overload: a request keeps its credit when its caller leaves": {"test/overload", "TestRequestKeepsItsCreditWhenItsCallerLeaves"},
 	"overload: a late call lets newer calls pass":                 {"test/overload", "TestEachKindFinishesWorkInAPeak"},
 	"overload: calls without a limit get a share":                 {"test/overload", "TestCallsWithoutALimitGetAShareInAPeak"},
+	"overload: new fair waiters keep their order":                 {"test/overload", "TestNewWaitersKeepTheirOrderAtAFullWindow"},
 	"overload: a call without a credit leaves no line":            {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"overload: a call without a credit reports no other owner":    {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"hot lock: a waiter that can't finish leaves":                 {"test/overload", "TestFlashSaleFinishesItsOrders"},
