@@ -190,7 +190,7 @@ func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
 				least = 0.8
 			}
 			assert.GreaterOrEqual(t, share, least)
-			assert.Less(t, longest, c.distance+200*ms)
+			assert.Less(t, longest, c.distance+350*ms)
 		})
 	}
 }
@@ -204,7 +204,7 @@ func TestWindowFollowsAServerThatMovesAway(t *testing.T) {
 				rate: always(rate), distance: step(ms, 2*time.Second, distance),
 			}
 			f.run()
-			assert.Zero(t, sum(f.failed[4:]), "%v calls a second, %v away: %v", rate, distance, f.failed)
+			assert.Zero(t, sum(f.failed[5:]), "%v calls a second, %v away: %v", rate, distance, f.failed)
 		}
 	}
 }

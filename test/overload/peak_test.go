@@ -82,6 +82,9 @@ func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 			virtual(t, kind+"/"+name, func(t *testing.T) {
 				p := newPeak(times)
 				p.lock = all[kind]
+				if times == 10 { // the requests of the first moment keep the server busy for two seconds
+					p.length = max(p.length, 4500*ms)
+				}
 				p.judge(single(t).open(3))
 			})
 		}
