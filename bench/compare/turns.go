@@ -84,7 +84,7 @@ func (s servers) of(c *comparison) (*redistest.Server, libraries.Servers) {
 func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished []*player, err error) {
 	server, addresses := s.of(c)
 	if c.distant {
-		proxy, err := delay.Spawn(ctx, addresses.Master, roundTrip)
+		proxy, err := delay.Spawn(ctx, addresses.Master, roundTrip, 0)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -15,6 +16,7 @@ import (
 const (
 	serverEnv    = "REDLATCH_BENCH_PROXY"
 	roundTripEnv = "REDLATCH_BENCH_ROUND_TRIP"
+	scriptsEnv   = "REDLATCH_BENCH_SCRIPTS"
 )
 
 // Process is a proxy in a process of its own, so that its CPU time does not count as a client's.
@@ -24,14 +26,16 @@ type Process struct {
 	stdin   io.Closer // the process ends with it
 }
 
-// Spawn starts a proxy that makes each round trip to a server so long.
-func Spawn(ctx context.Context, server string, roundTrip time.Duration) (*Process, error) {
+// Spawn starts a proxy that makes each round trip to a server so long. It limits the server to so
+// many scripts a second, unless that is 0.
+func Spawn(ctx context.Context, server string, roundTrip time.Duration, scripts int) (*Process, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	p := &Process{command: exec.CommandContext(context.WithoutCancel(ctx), program)} //nolint:gosec // it is this very program
-	p.command.Env = append(os.Environ(), serverEnv+"="+server, roundTripEnv+"="+roundTrip.String(), "GOMAXPROCS=64")
+	p.command.Env = append(os.Environ(), serverEnv+"="+server, roundTripEnv+"="+roundTrip.String(),
+		scriptsEnv+"="+strconv.Itoa(scripts), "GOMAXPROCS=64")
 	p.command.Stderr = os.Stderr
 	if p.stdin, err = p.command.StdinPipe(); err != nil {
 		return nil, err
@@ -77,6 +81,10 @@ func serve(ctx context.Context, server string) error {
 	if err != nil {
 		return err
 	}
+	scripts, err := strconv.Atoi(os.Getenv(scriptsEnv))
+	if err != nil {
+		return err
+	}
 	overhead, err := Overhead(ctx, server)
 	if err != nil {
 		return err
@@ -87,6 +95,9 @@ func serve(ctx context.Context, server string) error {
 	}
 	defer p.Close()
 	p.Add(roundTrip - overhead)
+	if scripts > 0 {
+		p.Limit(scripts)
+	}
 	fmt.Println(p.Address())
 	_, err = io.Copy(io.Discard, os.Stdin)
 	return err

@@ -1,4 +1,5 @@
-// Package delay has the network of the benchmarks: a proxy that makes round trips longer.
+// Package delay has the network of the benchmarks: a proxy that makes round trips longer, and can
+// make a server slower.
 package delay
 
 import (
@@ -20,7 +21,8 @@ import (
 type Proxy struct {
 	listener net.Listener
 	server   string
-	delay    atomic.Int64 // of each direction, in nanoseconds
+	delay    atomic.Int64             // of each direction, in nanoseconds
+	capacity atomic.Pointer[capacity] // nil is no limit
 	stop     context.CancelFunc
 	work     sync.WaitGroup
 }
@@ -52,6 +54,11 @@ func (p *Proxy) Address() string { return p.listener.Addr().String() }
 // Add sets what the proxy adds to a round trip.
 func (p *Proxy) Add(d time.Duration) { p.delay.Store(int64(max(d, 0) / 2)) }
 
+// Limit lets the server run only so many scripts a second, for the connections that come later.
+func (p *Proxy) Limit(scripts int) {
+	p.capacity.Store(&capacity{perScript: time.Second / time.Duration(scripts)})
+}
+
 // Close cuts all connections, and waits until they have ended.
 func (p *Proxy) Close() {
 	_ = p.listener.Close()
@@ -72,7 +79,7 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	keepOpen := context.AfterFunc(ctx, cut)
 	defer keepOpen()
 	var both sync.WaitGroup
-	both.Go(func() { p.forward(server, client, cut) })
+	both.Go(func() { p.forward(server, p.capacity.Load().limit(client), cut) })
 	p.forward(client, server, cut)
 	both.Wait()
 }
