@@ -215,6 +215,7 @@ func TestNoPartOfTheCommandLineIsIgnored(t *testing.T) {
 		"-cases hand,nope":          "no comparison",
 		"-cases hand,":              "no comparison",
 		"-cases 1024 -short":        "no comparison",
+		"-cases peak -short":        "no comparison",
 		"-add -cases permits":       "needs -write",
 		"-add -write b":             "without holds",
 		"-render a -write b":        "measures nothing",

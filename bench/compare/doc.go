@@ -1,6 +1,6 @@
 // Command compare measures Redlatch beside other lock libraries, and beside the least that a lock
 // could cost: the same scripts without a library around them. `make bench` runs all of it, and
-// writes its section of docs/benchmarks.md. The raw results are saved after each case, and a case
+// writes its sections of docs/benchmarks.md. The raw results are saved after each case, and a case
 // that fails does not end the run.
 //
 // While you make Redlatch faster, this takes 35 s:
@@ -11,12 +11,16 @@
 //
 //	go -C bench run ./compare -cases sets -libraries redlatch,redislock
 //
-// The libraries work in turns of 200 ms. Each round gives a ratio of its own. The median of these
-// ratios is printed, with its 95 % confidence interval. On a busy machine, only the ratios say
-// something, and those of CPU time the most. Less is better, in all figures.
+// In a peak and in a flash sale, requests arrive faster than they can be served:
+//
+//	go -C bench run ./compare -cases overload
+//
+// In the other cases, the libraries work in turns of 200 ms. Each round gives a ratio of its own.
+// The median of these ratios is printed, with its 95 % confidence interval. On a busy machine, only
+// the ratios say something, and those of CPU time the most. Less is better, in all their figures.
 //
 //	-cases WORD,…      only comparisons with one of these words in their names
-//	-short             without the fair locks for 256 callers and more, which take minutes
+//	-short             without what takes minutes: overloads, and fair locks for 256 callers and more
 //	-libraries NAME,…  the first one is what the others are compared with
 //	-rounds N          more rounds for a narrower interval
 //	-add               with -write: only these rows of the report change, and get their own commit

@@ -17,7 +17,7 @@ var pageTemplate string
 // dataFile has the raw results, beside the page.
 const dataFile = "benchmarks.json"
 
-// render writes this program's section of the page in a folder, from the raw results there.
+// render writes this program's sections of the page in a folder, from the raw results there.
 func render(folder string) error {
 	r, err := loadReport(filepath.Join(folder, dataFile))
 	if err != nil {
@@ -27,7 +27,10 @@ func render(folder string) error {
 	if err != nil {
 		return err
 	}
-	return page.WriteSection(folder, "compare", text)
+	if err := page.WriteSection(folder, "compare", text); err != nil {
+		return err
+	}
+	return r.renderOverloads(folder)
 }
 
 func (r report) document() (string, error) { return page.Fill(pageTemplate, functions, r) }

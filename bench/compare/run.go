@@ -58,6 +58,9 @@ func run(ctx context.Context, p plan) (err error) {
 	}
 	s.do(ctx, footprintName, func() error { return s.footprints(ctx) })
 	s.do(ctx, renewalName, func() error { return s.renewal(ctx) })
+	for _, o := range chosenOverloads(p.cases, p.short) {
+		s.do(ctx, o.Name, func() error { return s.overload(ctx, o) })
+	}
 	switch {
 	case p.guard != "":
 		s.errs = append(s.errs, s.report.guard(s.earlier))
@@ -102,6 +105,7 @@ func (s *session) merged() report {
 	if s.add {
 		r = s.report.addedTo(s.earlier)
 	}
+	r.Overloads = s.report.overloadsWith(s.earlier)
 	r.Failed = maps.Clone(s.report.Failed)
 	if reflect.DeepEqual(r.Machine, s.earlier.Machine) {
 		maps.Copy(r.Failed, s.earlier.Failed)

@@ -37,6 +37,8 @@ type Library struct {
 	Sets Opener
 	// Permits has callers that share a semaphore. Nil: the library has none.
 	Permits Opener
+	// Service handles requests that have a deadline. Nil: it is not measured.
+	Service ServiceOpener
 	// Footprint holds so many locks for a while. Nil: it is not measured.
 	Footprint func(ctx context.Context, s Servers, holds int) (Footprint, error)
 }

@@ -14,9 +14,10 @@ import (
 )
 
 var redsyncLibrary = &Library{
-	Name:   "redsync",
-	About:  "go-redsync/redsync on go-redis",
-	Module: "github.com/go-redsync/redsync/v4",
+	Name:    "redsync",
+	About:   "go-redsync/redsync on go-redis",
+	Module:  "github.com/go-redsync/redsync/v4",
+	Service: redsyncService,
 	Pairs: inProcess(func(_ context.Context, s Servers) (client, error) {
 		c := redis.NewClient(&redis.Options{Addr: s.Master})
 		locks := redsync.New(goredis.NewPool(c))
@@ -37,10 +38,11 @@ var redsyncLibrary = &Library{
 }
 
 var redislockLibrary = &Library{
-	Name:   "redislock",
-	About:  "bsm/redislock on go-redis",
-	Module: "github.com/bsm/redislock",
-	Sets:   sets(redislockSets),
+	Name:    "redislock",
+	About:   "bsm/redislock on go-redis",
+	Module:  "github.com/bsm/redislock",
+	Sets:    sets(redislockSets),
+	Service: redislockService,
 	Pairs: inProcess(func(_ context.Context, s Servers) (client, error) {
 		c := redis.NewClient(&redis.Options{Addr: s.Master})
 		locks := redislock.New(c)

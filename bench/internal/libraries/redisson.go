@@ -41,6 +41,7 @@ func redissonLibrary(java *jvm.Lazy) *Library {
 		}),
 		Sets:      sets(redissonSets(java)),
 		Permits:   openRedissonPermits(java),
+		Service:   redissonService(java),
 		Footprint: redissonFootprint(java),
 	}
 }

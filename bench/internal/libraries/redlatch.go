@@ -19,6 +19,7 @@ var redlatchLibrary = &Library{
 	Multi:   multi(redlatchTakers),
 	Sets:    sets(redlatchSets),
 	Permits: openRedlatchPermits,
+	Service: redlatchService,
 
 	Footprint: redlatchFootprint,
 }
