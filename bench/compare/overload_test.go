@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -90,4 +91,15 @@ func TestOverloadsOfTwoRunsShareTheirSection(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(chart), ">redislock<")
 	require.NotContains(t, string(chart), ">redsync<")
+}
+
+func TestDocumentSaysWhatTheOverloadsMeasured(t *testing.T) {
+	t.Parallel()
+	r, err := loadReport("../../docs/benchmarks.json")
+	require.NoError(t, err)
+	document, err := r.overloadDocument()
+	require.NoError(t, err)
+	written, err := os.ReadFile("../../docs/benchmarks.md")
+	require.NoError(t, err)
+	require.Contains(t, string(written), strings.TrimSpace(document), "run make bench-page")
 }
