@@ -128,7 +128,7 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 fuzz: ## run every fuzz test for SECONDS=n each
 	@scripts/fuzz.sh "$(SECONDS)"
 
-bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 15 minutes
+bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 20 minutes
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./compare -write ../docs $(ARGS)
 
