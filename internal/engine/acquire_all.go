@@ -191,6 +191,7 @@ func (a *allAcquisition) awaitNextPoll() bool {
 	if !admitted {
 		return false
 	}
+	wait.SignalSleep(a.caller)
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

@@ -290,6 +290,7 @@ func (w *Waiter[C]) awaitCall(until time.Duration, sub *topology.Subscription) e
 			return w.Ended()
 		}
 		timer.Reset(left)
+		SignalSleep(w.caller)
 		select {
 		case <-timer.C:
 			continue

@@ -190,6 +190,7 @@ func (w *Waiter[C]) pause(d time.Duration, message <-chan struct{}) error {
 
 // await waits for one of the channels, and returns the error if the call must end.
 func (w *Waiter[C]) await(timer <-chan time.Time, message, awake <-chan struct{}) (heard bool, err error) {
+	SignalSleep(w.caller)
 	select {
 	case <-timer:
 	case <-message:
