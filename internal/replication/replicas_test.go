@@ -32,9 +32,11 @@ func TestBackupIsNoAliasOfASuspectedReplica(t *testing.T) {
 }
 
 func TestListIsReadWithEachWriteWhileAReplicaIsNotInIt(t *testing.T) {
-	for _, mode := range []config.Mode{config.ModeCluster, config.ModeSentinel, config.ModeMasterSlave} {
-		known := Membership{Mode: mode, Peers: []layout.Peer{peer(first)}}
-		require.True(t, written(known, listing(layout.Replica{Address: first, Offset: 9}), 1).numberSuffices(1), mode)
+	for mode, voters := range map[config.Mode]int{config.ModeCluster: 3, config.ModeSentinel: 3, config.ModeMasterSlave: 0} {
+		known := Membership{Mode: mode, Size: voters, Peers: []layout.Peer{peer(first)}}
+		if voters > 0 {
+			require.True(t, written(known, listing(layout.Replica{Address: first, Offset: 9}), 1).numberSuffices(1), mode)
+		}
 		require.False(t, written(known, listing(layout.Replica{Address: second, Offset: 9}), 1).numberSuffices(1), mode)
 	}
 }
