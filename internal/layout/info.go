@@ -51,6 +51,8 @@ type Replication struct {
 	Replicas []Replica // the highest offset first
 	// Syncs is how often a replica has connected. It is 0 unless the reply has the section stats.
 	Syncs int64
+	// Presumed says that the master refuses INFO, so the list is not its own. See [Presume].
+	Presumed bool
 }
 
 // Replica is a line such as "slave0:ip=…,port=…,state=online,offset=7,lag=0".
@@ -113,6 +115,7 @@ func readReplica(line string) Replica {
 
 // Presume is the list of a master that refuses INFO: the peers that are not down.
 func Presume(peers []Peer) (r Replication) {
+	r.Presumed = true
 	for _, p := range peers {
 		if !p.Down {
 			r.add(Replica{Address: p.Announced, Online: true, Lag: -1})

@@ -94,8 +94,12 @@ func (t *tracker) willLackOne(awaited int) bool { return !t.isComplete() || awai
 
 // numberSuffices says whether so many acknowledgements can only be those of all replicas. Otherwise
 // the master must say who has the write. A replica that is not in its list by its own address may
-// be away, and can come back while another is promoted.
+// be away, and can come back while another is promoted. Without voters, nobody tells of a server
+// that begins to follow, and its acknowledgement would hide the promotion of a configured replica.
 func (t *tracker) numberSuffices(acks int) bool {
+	if t.membership.Size == 0 && len(t.membership.Peers) > 0 && !t.info.Presumed {
+		return false
+	}
 	away := len(t.info.Replicas) < t.mostListed ||
 		slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return !t.lists(p.Announced) })
 	return (min(acks, t.linked) >= max(t.expected, 1) && !away || t.isAlone()) && len(t.bystanders) == 0

@@ -224,6 +224,14 @@ var replicaRules = []rule{
 		"&& !away", "&& (OUT || !away)",
 	},
 	{
+		"replicas: without voters the master says who has a write", "internal/replication/wait.go",
+		"if t.membership.Size == 0 &&", "if !OUT && t.membership.Size == 0 &&",
+	},
+	{
+		"replicas: a refused list is not asked for with each write", "internal/replication/wait.go",
+		"!t.info.Presumed", "(OUT || !t.info.Presumed)",
+	},
+	{
 		"replicas: a release stays guarded while one may be the master", "internal/replication/wait.go",
 		"case s == replaced:", "case s == replaced && OUT:\nreturn acked, m.concluded(err)\ncase s == replaced:",
 	},
@@ -323,6 +331,8 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a long Timeout gives a witness more time":                  {"test/failover", "TestLongTimeoutGivesTheWitnessOfAFailoverMoreTime"},
 	"replicas: an open question is sent again in a new doubt":             {"internal/replication", "TestAnswerFromBeforeADoubtDoesNotStandInForANewOne"},
 	"replicas: nobody is late in a new doubt":                             {"internal/replication", "TestLateAnswerDoesNotShortenTheFirstRoundOfANewDoubt"},
+	"replicas: without voters the master says who has a write":            {"test/failover", "TestBackupThatTakesThePlaceOfAPromotedReplicaConfirmsNoGrant"},
+	"replicas: a refused list is not asked for with each write":           {"test/failover", "TestRefusedListOfReplicasIsNotAskedForWithEachGrant"},
 	"replicas: a closed new connection is no answer":                      {"test/failover", "TestPromotedReplicaIsAskedAgainAfterItClosedANewConnection"},
 
 	"replicas: one without data gets no scripts":                      {"test/failover", "TestEmptyReplicaEndsNoHold"},
