@@ -20,7 +20,8 @@
 // are asked too, but only to find a forced promotion. Without voters, that is all there is to ask.
 // Behind one address nobody can be asked, so grants pause for twice Timeout after any replica has
 // gone missing, while the client checks where the address leads. A restarted master misses the
-// replicas of the master before it ([Master.Inherit]).
+// replicas of the master before it ([Master.Inherit]). While a replica's last answer is that it is
+// promoted, no acknowledgements make the master complete, for twice Timeout at most.
 //
 // # Are there enough copies?
 //

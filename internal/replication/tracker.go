@@ -82,7 +82,7 @@ func (t *tracker) judge(now time.Time, w write) (state, error) {
 		return replaced, errFailover
 	case t.isAlone():
 		return alone, nil
-	case w.unanswered == nil && t.isComplete():
+	case w.unanswered == nil && !t.knowsOfPromotion(now, w) && t.isComplete():
 		return complete, nil
 	}
 	if err := t.failover(now, w); err != nil {
@@ -118,24 +118,33 @@ func (t *tracker) isComplete() bool {
 	return t.copies >= max(t.expected, 1) || onlyBystanders
 }
 
-// failover returns the report of a failover, if there is one. A promoted replica that nobody names
-// in time was taken out on purpose. A long Timeout must not cost the holds meanwhile.
+// failover returns the report of a failover, if there is one.
 func (t *tracker) failover(now time.Time, w write) error {
 	for _, v := range t.votes {
 		if v.Failover && now.Sub(v.asked) < backingLasts {
 			return errFailover
 		}
 	}
+	if t.knowsOfPromotion(now, w) {
+		return errPromoted
+	}
+	return nil
+}
+
+// knowsOfPromotion says whether a replica's last answer was that it is promoted. That outweighs all
+// acknowledgements, which can be a backup's. A promoted replica that nobody names in time was taken
+// out on purpose. A long Timeout must not cost the holds meanwhile.
+func (t *tracker) knowsOfPromotion(now time.Time, w write) bool {
 	named := t.patience
 	if !w.leaseEnds.IsZero() {
 		named = min(named, 2*backingLasts)
 	}
 	for _, p := range t.roles {
 		if now.Sub(p.promoted) < named {
-			return errPromoted
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // whyUnbacked names SENTINEL RESET only if that command would let writes count.

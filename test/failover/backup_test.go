@@ -71,3 +71,39 @@ func TestRefusedListOfReplicasIsNotAskedForWithEachGrant(t *testing.T) {
 		require.Equal(t, before, refusals.Load())
 	})
 }
+
+// pausedByAPromotion returns the lock of a client that has opened after a promotion, and has learnt
+// of it. That client has never seen the replica in the master's list.
+func (p *replicated) pausedByAPromotion() redlatch.Locker {
+	p.Helper()
+	replica := p.servers.Replicas()[0]
+	replica.Do(p, "REPLICAOF", "NO", "ONE")
+	lock := rlock.New(p.open(func(c *config.Config) {
+		c.Servers = config.MasterSlave(p.Server.URL(), replica.URL())
+	}), fixture.LockName)
+	_, err := lock.TryLock(p.Context())
+	require.ErrorIs(p, err, redlatch.ErrNotReplicated)
+	return lock
+}
+
+func TestBackupDoesNotEndThePauseAfterAPromotion(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newReplicated(t, 1)
+		began := time.Now()
+		lock := p.pausedByAPromotion()
+		p.attachBackup()
+		p.Take(lock)
+		require.InDelta(t, 6.5, time.Since(began).Seconds(), 0.5)
+	})
+}
+
+func TestPromotedReplicaThatFollowsAgainEndsThePause(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newReplicated(t, 1)
+		lock := p.pausedByAPromotion()
+		follow(t, p.servers.Replicas()[0].Server, p.Server)
+		require.Less(t, took(func() { p.Take(lock) }), time.Second)
+	})
+}

@@ -232,6 +232,10 @@ var replicaRules = []rule{
 		"!t.info.Presumed", "(OUT || !t.info.Presumed)",
 	},
 	{
+		"replicas: a known promotion stops a complete write", "internal/replication/tracker.go",
+		"!t.knowsOfPromotion(now, w)", "(OUT || !t.knowsOfPromotion(now, w))",
+	},
+	{
 		"replicas: a release stays guarded while one may be the master", "internal/replication/wait.go",
 		"case s == replaced:", "case s == replaced && OUT:\nreturn acked, m.concluded(err)\ncase s == replaced:",
 	},
@@ -333,6 +337,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: nobody is late in a new doubt":                             {"internal/replication", "TestLateAnswerDoesNotShortenTheFirstRoundOfANewDoubt"},
 	"replicas: without voters the master says who has a write":            {"test/failover", "TestBackupThatTakesThePlaceOfAPromotedReplicaConfirmsNoGrant"},
 	"replicas: a refused list is not asked for with each write":           {"test/failover", "TestRefusedListOfReplicasIsNotAskedForWithEachGrant"},
+	"replicas: a known promotion stops a complete write":                  {"test/failover", "TestBackupDoesNotEndThePauseAfterAPromotion"},
 	"replicas: a closed new connection is no answer":                      {"test/failover", "TestPromotedReplicaIsAskedAgainAfterItClosedANewConnection"},
 
 	"replicas: one without data gets no scripts":                      {"test/failover", "TestEmptyReplicaEndsNoHold"},
