@@ -51,7 +51,7 @@ import (
 type Gate struct {
 	gate  *sqlgate.Gate
 	table string
-	build func(*gorm.DB) *gorm.DB // see newBuilder
+	chain builder
 }
 
 // New describes the gate of a table, as sqlgate.New does. New sees no *gorm.DB, so the Dialect must
@@ -61,11 +61,11 @@ func New(t sqlgate.Table) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	build, err := newBuilder()
+	chain, err := newBuilder()
 	if err != nil {
 		return nil, fmt.Errorf("gormgate: set up GORM: %w", err)
 	}
-	return &Gate{gate: g, table: t.Name, build: build}, nil
+	return &Gate{gate: g, table: t.Name, chain: chain}, nil
 }
 
 // Admit checks the token against the row, sets the row's fence to it, and keeps the row locked

@@ -20,24 +20,28 @@ const resolverCallback = "gorm:db_resolver"
 // target is where GORM would send an update: its statement has the connection and the conditions.
 type target struct{ statement *gorm.Statement }
 
-// newBuilder returns a function that runs the scopes of a handle, parses its model, and calls
+// builder is a chain of GORM's callbacks, whose type GORM does not export. A func would do as well,
+// but would make Gate a type that can't be compared.
+type builder interface{ Execute(db *gorm.DB) *gorm.DB }
+
+// newBuilder returns a chain that runs the scopes of a handle, parses its model, and calls
 // completeStatement. GORM runs scopes only at the start of a chain of callbacks, so the gate has a
 // chain of its own. The program's chain would not do, even in a dry run: its callbacks expect a
 // model and a result, and they can have side effects.
-func newBuilder() (func(*gorm.DB) *gorm.DB, error) {
+func newBuilder() (builder, error) {
 	empty, err := gorm.Open(nil) // without a dialector, GORM has no connection and no callbacks
 	if err != nil {
 		return nil, err
 	}
 	chain := empty.Callback().Update()
-	return chain.Execute, chain.Register("redlatch:complete", completeStatement)
+	return chain, chain.Register("redlatch:complete", completeStatement)
 }
 
 // targetOf works on a copy of db, and changes neither db nor its model.
 func (g *Gate) targetOf(ctx context.Context, db *gorm.DB, set sqlgate.Values) (target, error) {
 	// Without the call of Clauses, Session would bring back the conditions that NewDB has dropped.
 	db = db.Clauses().Session(&gorm.Session{Context: ctx, Logger: logger.Discard})
-	db = g.build(db.Scopes(g.prepareStatement))
+	db = g.chain.Execute(db.Scopes(g.prepareStatement))
 	if db.Error != nil {
 		return target{}, db.Error
 	}
