@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -24,7 +25,7 @@ import (
 type acquisition struct {
 	hold    *hold // not live before Accept
 	note    string
-	sent    time.Duration
+	sent    clock.Instant
 	granted bool // the server may have the ids
 }
 
@@ -57,7 +58,7 @@ func (s *Expirable) newHold(ctx context.Context, wanted counter.Terms, terms acq
 	h := &hold{semaphore: s, owner: wanted.Owner, ids: idsFrom(uuid.New(), wanted.Permits)}
 	h.Caller, h.Lease, h.noted = s.counter().Capture(ctx), terms.Lease, terms.Note != ""
 	if h.Lease == 0 {
-		h.renewFor = cmp.Or(terms.MaxHold, cfg.MaxHold, forEver)
+		h.renewFor = cmp.Or(terms.MaxHold, cfg.MaxHold, clock.Forever)
 		h.Lease = min(cfg.LockWatchdogTimeout, h.renewFor)
 	}
 	return h, s.checkLease(h.Lease)

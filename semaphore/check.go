@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -39,7 +40,7 @@ func (w *watchdog) checkApart(b *batch) (result lua.Result[[]time.Duration]) {
 }
 
 // checked applies the reply to the check of one batch.
-func (w *watchdog) checked(b *batch, sent time.Duration, result lua.Result[[]time.Duration]) {
+func (w *watchdog) checked(b *batch, sent clock.Instant, result lua.Result[[]time.Duration]) {
 	s := w.session
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -61,8 +62,8 @@ func (w *watchdog) checked(b *batch, sent time.Duration, result lua.Result[[]tim
 }
 
 // limitLocked keeps a hold's validity within the lease that the server had left at the time sent.
-func (w *watchdog) limitLocked(h *hold, sent, left time.Duration) {
-	h.trustEnd = min(h.trustEnd, sent+h.semaphore.trust(left))
-	h.renewal.check = h.renewal.due != forEver // the master has changed again during the check
-	w.renewByLocked(h, sent+lifetime.RenewAfter(&w.session.Config, left, h.trustEnd-sent))
+func (w *watchdog) limitLocked(h *hold, sent clock.Instant, left time.Duration) {
+	h.trustEnd = min(h.trustEnd, sent.Add(h.semaphore.trust(left)))
+	h.renewal.check = h.renewal.due != clock.Never // the master has changed again during the check
+	w.renewByLocked(h, sent.Add(lifetime.RenewAfter(&w.session.Config, left, h.trustEnd.Sub(sent))))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
@@ -38,7 +39,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 			h.endLocked(fault.ErrReleased)
 			h.unlocked = true
 		default:
-			h.semaphore.holds.leaseSetLocked(h, sent, lease, max(h.trustEnd, sent+h.semaphore.trust(lease)))
+			h.semaphore.holds.leaseSetLocked(h, sent, lease, max(h.trustEnd, sent.Add(h.semaphore.trust(lease))))
 		}
 		return nil
 	})
@@ -54,7 +55,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 var errChanging = errors.New("an earlier request for the same hold is still waiting for the server's answer")
 
 // beginChange waits until no other request can set the lease, and returns the time after that.
-func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now time.Duration, err error) {
+func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.Instant, err error) {
 	s := h.session()
 	if ctx.Err() != nil {
 		return 0, cmp.Or(h.Err(), h.session().EndOf(ctx))
@@ -77,11 +78,11 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now time.D
 	if err = cmp.Or(h.errLocked(now), err); err != nil {
 		return 0, err
 	}
-	h.changing, h.askedUntil = make(chan struct{}), max(h.askedUntil, now+lease)
+	h.changing, h.askedUntil = make(chan struct{}), max(h.askedUntil, now.Add(lease))
 	h.changeTo, h.renewal.most = lease, min(h.renewal.most, lease)
-	if end := now + h.semaphore.trust(lease); end < h.trustEnd {
+	if end := now.Add(h.semaphore.trust(lease)); end < h.trustEnd {
 		h.trustEnd = end
-		h.semaphore.holds.renewByLocked(h, now+lifetime.RenewAfter(&s.Config, lease, end-now))
+		h.semaphore.holds.renewByLocked(h, now.Add(lifetime.RenewAfter(&s.Config, lease, end.Sub(now))))
 	}
 	return now, nil
 }

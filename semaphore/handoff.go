@@ -3,6 +3,7 @@ package semaphore
 import (
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/lua"
@@ -10,19 +11,19 @@ import (
 
 // turn is the time from a grant of the server to the release there, with the hand-offs in between.
 type turn struct {
-	began    time.Duration
+	began    clock.Instant
 	handOffs int
 }
 
 // handOffLocked gives the permits of a live hold to a waiter of this client, without a request: for
 // the server, nothing changes. So both must have the watchdog's lease, and nobody else may know the
 // ids, or a release by id would hit the next holder. The hold must end if it returns true.
-func (h *hold) handOffLocked(now time.Duration) bool {
+func (h *hold) handOffLocked(now clock.Instant) bool {
 	cfg := &h.session().Config
 	switch {
-	case !lifetime.TurnGoesOn(cfg, now-h.turn.began, h.turn.handOffs):
+	case !lifetime.TurnGoesOn(cfg, now.Sub(h.turn.began), h.turn.handOffs):
 		return false
-	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.trustEnd-now):
+	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.trustEnd.Sub(now)):
 		return false
 	}
 	return h.semaphore.counter().OfferLocked(h.permits(), func(waiter counter.Taker) bool {
@@ -39,11 +40,11 @@ func (h *hold) handOffLocked(now time.Duration) bool {
 
 // usual says whether the hold is renewed without an end, has no note, and no request can still take
 // it.
-func (h *hold) usual() bool { return h.renewFor == forEver && !h.noted && !h.unanswered }
+func (h *hold) usual() bool { return h.renewFor == clock.Forever && !h.noted && !h.unanswered }
 
 // share is the length of the hold's turn, as if it had been spread over all permits. answer is that
 // to its release.
-func (h *hold) share(answer lua.Grant, ended time.Duration) time.Duration {
+func (h *hold) share(answer lua.Grant, ended clock.Instant) time.Duration {
 	total := max(answer.Count.Value+answer.Count.Permits, int64(h.permits()))
-	return (ended - h.turn.began) / time.Duration(total) * time.Duration(h.permits())
+	return (ended.Sub(h.turn.began)) / time.Duration(total) * time.Duration(h.permits())
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
@@ -17,9 +17,6 @@ import (
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
-
-// forEver is a time that never comes.
-const forEver = time.Duration(math.MaxInt64)
 
 // hold is the inside of a redlatch.Hold of permits. Its ids are never used again after their
 // release. So a release can be repeated, and a late request can't touch another hold.
@@ -40,8 +37,8 @@ type hold struct {
 	unlocked   bool // Unlock was called, or the hold was detached
 	turn       turn
 	shownIDs   string // the result of IDs, once that was called; after a hand-off, unused ids
-	trustEnd   time.Duration
-	askedUntil time.Duration // the latest end that an extension has asked for, granted or not
+	trustEnd   clock.Instant
+	askedUntil clock.Instant // the latest end that an extension has asked for, granted or not
 	renewal    renewal
 	place      schedule.Place[*hold]
 	changing   chan struct{}            // closed when a request that sets the lease can't run any more; nil: there is none
@@ -102,9 +99,9 @@ func (h *hold) Err() error {
 }
 
 // errLocked looks at the clock, so that it is right also after the process was stopped.
-func (h *hold) errLocked(now time.Duration) error {
+func (h *hold) errLocked(now clock.Instant) error {
 	if h.Why == nil && now >= h.trustEnd {
-		h.endLocked(lifetime.Expired(h.renewal.lastErr, h.renewFor > 0 && h.LeaseEnd()-h.Since >= h.renewFor))
+		h.endLocked(lifetime.Expired(h.renewal.lastErr, h.renewFor > 0 && h.LeaseEnd().Sub(h.Since) >= h.renewFor))
 	}
 	return h.Why
 }

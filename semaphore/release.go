@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
@@ -20,7 +21,7 @@ type release struct {
 	ids     string
 	noted   bool // they may have a note
 	block   time.Duration
-	until   time.Duration // when the permits have ended without it
+	until   clock.Instant // when the permits have ended without it
 	// untouched: they are a ticket's, and no request can have freed them. So there is nothing to
 	// repeat, and a repetition would spend the ticket behind its caller.
 	untouched   bool
@@ -30,7 +31,7 @@ type release struct {
 // giveBack is the release of permits that have left of their lease at most.
 func (h *hold) giveBack(left time.Duration) *release {
 	s := h.session()
-	r := &release{counter: h.semaphore.counter(), ids: h.ids, until: s.Now() + min(max(left, s.Config.LockWatchdogTimeout), config.MaxLease)}
+	r := &release{counter: h.semaphore.counter(), ids: h.ids, until: s.Now().Add(min(max(left, s.Config.LockWatchdogTimeout), config.MaxLease))}
 	r.noted = h.noted
 	if h.unanswered {
 		r.block = lifetime.BlockFor
@@ -61,7 +62,7 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 // later repeats a copy of the release in the background. Several repetitions can run at a time.
 func (r release) later() *counter.BackgroundRetry {
 	s := r.counter.Session
-	return r.counter.Later("releasing permits, which end with their lease", max(r.until-s.Now(), 0)+lifetime.BlockFor, func(limit context.Context) error {
+	return r.counter.Later("releasing permits, which end with their lease", max(r.until.Sub(s.Now()), 0)+lifetime.BlockFor, func(limit context.Context) error {
 		_, err := r.send(limit, s.Timeouts.Command)
 		return err
 	}, nil)
@@ -70,7 +71,7 @@ func (r release) later() *counter.BackgroundRetry {
 // unlockCall is one call of Unlock.
 type unlockCall struct {
 	hold      *hold
-	began     time.Duration
+	began     clock.Instant
 	handedOff bool                     // so no release is due
 	loss      error                    // of a hold that had ended before
 	release   *release                 // nil if the call only waits for the background retry of an earlier one
@@ -112,7 +113,7 @@ func (u *unlockCall) begin() error {
 		u.loss = err
 	}
 	if u.handedOff = u.loss == nil && !h.unlocked && h.handOffLocked(u.began); !h.unlocked && !u.handedOff {
-		u.release = h.giveBack(max(h.LeaseEnd(), h.askedUntil) - u.began)
+		u.release = h.giveBack(max(h.LeaseEnd(), h.askedUntil).Sub(u.began))
 	}
 	h.endLocked(fault.ErrReleased)
 	h.unlocked, u.retry, h.retry = true, h.retry, nil

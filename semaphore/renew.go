@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -35,7 +36,7 @@ type target struct {
 // in that request is old by then, so the lease begins by the server's clock alone. If the server is
 // 2 s behind, a JVM with the client's clock ends the permit 2 s early.
 func (t target) lag() time.Duration {
-	if t.beside == forEver {
+	if t.beside == clock.Forever {
 		return -1
 	}
 	return t.beside / 10
@@ -45,7 +46,7 @@ func (t target) lag() time.Duration {
 // change of the lease runs last.
 func (t target) trustLocked(h *hold) time.Duration {
 	trust := h.semaphore.trust(t.lease)
-	if most := h.renewal.most; most != forEver {
+	if most := h.renewal.most; most != clock.Forever {
 		trust = min(trust, h.semaphore.trust(most)-max(t.lag(), 0))
 	}
 	return trust
@@ -126,7 +127,7 @@ func (b *batch) ids() []string {
 
 // calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now. One
 // whose lease is being changed since begins its renewal anew.
-func (w *watchdog) calls(batches []*batch) (now time.Duration, calls []lua.Call[[]bool]) {
+func (w *watchdog) calls(batches []*batch) (now clock.Instant, calls []lua.Call[[]bool]) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now, wall := w.session.Now(), w.session.Wall()
@@ -145,7 +146,7 @@ func (w *watchdog) calls(batches []*batch) (now time.Duration, calls []lua.Call[
 }
 
 // renewed applies the answer to one batch.
-func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]bool]) {
+func (w *watchdog) renewed(b *batch, sent clock.Instant, result lua.Result[[]bool]) {
 	s := w.session
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -160,8 +161,8 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 		case !held:
 			h.endLocked(errGone)
 		default:
-			w.leaseSetLocked(h, sent, max(b.lease, h.LeaseEnd()-sent), max(h.trustEnd, sent+b.trustLocked(h)))
-			h.ReportRenewal(h, now-sent, nil)
+			w.leaseSetLocked(h, sent, max(b.lease, h.LeaseEnd().Sub(sent)), max(h.trustEnd, sent.Add(b.trustLocked(h))))
+			h.ReportRenewal(h, now.Sub(sent), nil)
 			h.ReportAgeLocked(h, now)
 			if h.renewFor > 0 {
 				h.ReportForgotten(h, h.Links(), now)
@@ -171,10 +172,10 @@ func (w *watchdog) renewed(b *batch, sent time.Duration, result lua.Result[[]boo
 }
 
 // retryLocked reports a failed renewal or check, and plans the next try with back-off.
-func (w *watchdog) retryLocked(h *hold, sent time.Duration, failure error) {
+func (w *watchdog) retryLocked(h *hold, sent clock.Instant, failure error) {
 	now := w.session.Now()
 	h.renewal.lastErr = failure
-	w.renewByLocked(h, now+lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.trustEnd-now))
+	w.renewByLocked(h, now.Add(lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.trustEnd.Sub(now))))
 	h.renewal.failures++
-	h.ReportRenewal(h, now-sent, failure)
+	h.ReportRenewal(h, now.Sub(sent), failure)
 }

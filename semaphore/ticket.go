@@ -76,7 +76,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
 	err = s.counter().UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) error { return h.resume(t, reserved, terms.Note) })
-	report := h.Event(h, event.NotAcquired, h.session().Now()-began, err)
+	report := h.Event(h, event.NotAcquired, h.session().Now().Sub(began), err)
 	if err != nil {
 		h.session().Events.Report(report)
 		return nil, s.wrap("resume", err)
@@ -132,7 +132,7 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 		return s.wrap("release", err)
 	}
 	c := s.counter()
-	r := &release{counter: c, ids: idsFrom(t.ID, int(t.Number)), until: c.Session.Now() + t.Left(c.Session.Config.LockWatchdogTimeout)}
+	r := &release{counter: c, ids: idsFrom(t.ID, int(t.Number)), until: c.Session.Now().Add(t.Left(c.Session.Config.LockWatchdogTimeout))}
 	r.noted, r.untouched = true, true // only the server knows of a note
 	try := func(limit context.Context) error {
 		_, err := r.send(limit, c.Session.Timeouts.Command)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -20,9 +21,9 @@ type watchdog struct {
 
 // renewal is the state of a hold's next renewal or check, or of the request in flight.
 type renewal struct {
-	due      time.Duration // forEver: no request is planned
+	due      clock.Instant // clock.Never: no request is planned
 	lease    time.Duration // that the request in flight sets; 0: the request is a check
-	beside   time.Duration // the lease of an Extend that was open when the request began, or forEver
+	beside   time.Duration // the lease of an Extend that was open when the request began, or clock.Forever
 	most     time.Duration // the shortest lease that an Extend can set after the request
 	failures int           // since the last success
 	sending  bool          // a request is in flight
@@ -37,8 +38,8 @@ func newWatchdog(s *session.Session) *watchdog {
 
 // add makes a hold live, unless its validity is already over or the client is closed. sent is when
 // the request for the permits was sent.
-func (w *watchdog) add(h *hold, sent time.Duration) error {
-	s, trustEnd := w.session, sent+h.semaphore.trust(h.Lease)
+func (w *watchdog) add(h *hold, sent clock.Instant) error {
+	s, trustEnd := w.session, sent.Add(h.semaphore.trust(h.Lease))
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	switch {
@@ -68,10 +69,10 @@ func (w *watchdog) removeLocked(h *hold) {
 }
 
 // leaseSetLocked applies a lease that the server has confirmed.
-func (w *watchdog) leaseSetLocked(h *hold, sent, lease, trustEnd time.Duration) {
+func (w *watchdog) leaseSetLocked(h *hold, sent clock.Instant, lease time.Duration, trustEnd clock.Instant) {
 	h.LeaseSet, h.Lease, h.trustEnd = sent, lease, trustEnd
 	h.renewal.lastErr, h.renewal.failures, h.renewal.check, h.renewal.outdated = nil, 0, false, true
-	h.renewal.due = sent + lifetime.RenewAfter(&w.session.Config, lease, trustEnd-sent)
+	h.renewal.due = sent.Add(lifetime.RenewAfter(&w.session.Config, lease, trustEnd.Sub(sent)))
 	if w.loop.MovedSinceLocked(sent) {
 		w.checkSoonLocked(h)
 	}
@@ -79,14 +80,14 @@ func (w *watchdog) leaseSetLocked(h *hold, sent, lease, trustEnd time.Duration) 
 }
 
 // renewByLocked plans a renewal, unless one is due before.
-func (w *watchdog) renewByLocked(h *hold, due time.Duration) {
+func (w *watchdog) renewByLocked(h *hold, due clock.Instant) {
 	h.renewal.due = min(h.renewal.due, due)
 	w.scheduleLocked(h)
 }
 
 func (w *watchdog) checkSoonLocked(h *hold) {
 	h.renewal.check = true
-	w.renewByLocked(h, w.session.Now()+lifetime.CheckDelay)
+	w.renewByLocked(h, w.session.Now().Add(lifetime.CheckDelay))
 }
 
 func (w *watchdog) scheduleLocked(h *hold) {
@@ -122,10 +123,10 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 		if h.errLocked(now) != nil {
 			continue
 		}
-		if r.sending || r.due > now && (len(due) == 0 || r.due > now+w.session.Config.LockWatchdogTimeout/60) {
+		if r.sending || r.due > now && (len(due) == 0 || r.due > now.Add(w.session.Config.LockWatchdogTimeout/60)) {
 			return due, false
 		}
-		if r.due = forEver; r.check || h.watchedAt(now) {
+		if r.due = clock.Never; r.check || h.watchedAt(now) {
 			h.beginRenewalLocked(now)
 			due = append(due, h)
 		}
@@ -137,20 +138,20 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 // beginRenewalLocked chooses the lease of the next request. That lease is never longer than the
 // lease of an open Extend or Detach: the hold could not rely on more, and the renewal would
 // lengthen a ticket's lease.
-func (h *hold) beginRenewalLocked(now time.Duration) {
+func (h *hold) beginRenewalLocked(now clock.Instant) {
 	r := &h.renewal
-	r.sending, r.outdated, r.lease, r.most = true, false, 0, forEver
+	r.sending, r.outdated, r.lease, r.most = true, false, 0, clock.Forever
 	if h.changing != nil {
 		r.most = h.changeTo
 	}
 	// A renewal is no check of a lease that Extend has made longer than the watchdog's.
 	timeout := h.session().Config.LockWatchdogTimeout
-	if r.beside = r.most; h.watchedAt(now) && (!r.check || h.trustEnd-now <= timeout) {
+	if r.beside = r.most; h.watchedAt(now) && (!r.check || h.trustEnd.Sub(now) <= timeout) {
 		r.lease = min(timeout, r.most)
 	}
 }
 
-func (h *hold) watchedAt(now time.Duration) bool { return now-h.Since < h.renewFor }
+func (h *hold) watchedAt(now clock.Instant) bool { return now.Sub(h.Since) < h.renewFor }
 
 // Rerouted is part of session.Part.
 func (w *watchdog) Rerouted(moved func(key string) bool) { w.CheckHolds(moved) }

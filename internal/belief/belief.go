@@ -15,7 +15,8 @@ package belief
 
 import (
 	"slices"
-	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
 )
 
 // Mode is how an owner holds a lock. Most locks know exclusive holds only.
@@ -36,13 +37,13 @@ type State struct {
 	// on each other: the scripts let a lock live for as long as the longest lease in it. For shared
 	// holds this is the end of their marker. When another reader leaves, the lock itself lives on
 	// only as long as the longest marker.
-	Ends [modes]time.Duration
+	Ends [modes]clock.Instant
 }
 
 // change is what a script does that sets the count and the lease of one mode: an acquisition, a
 // re-entry, an extension, or a release, which sets what is left.
 type change struct {
-	end   time.Duration // when the lease is over; 0 if the count is 0
+	end   clock.Instant // when the lease is over; 0 if the count is 0
 	count int32
 	mode  Mode
 }
@@ -65,7 +66,7 @@ func (s State) afterAtMaster(c change) State {
 }
 
 // Renew is what the watchdog's script does: it only lengthens leases.
-func (s State) Renew(end time.Duration) State {
+func (s State) Renew(end clock.Instant) State {
 	for m, count := range s.Counts {
 		if count > 0 {
 			s.Ends[m] = max(s.Ends[m], end)
@@ -97,7 +98,7 @@ func (r *Record) Unchanged(epoch uint32) bool {
 }
 
 // Until is when the trust in the holds of a mode ends: the earliest end in all possible states.
-func (r *Record) Until(m Mode) (until time.Duration) {
+func (r *Record) Until(m Mode) (until clock.Instant) {
 	for i, s := range r.states {
 		if i == 0 {
 			until = s.Ends[m]
@@ -112,7 +113,7 @@ func (r *Record) Until(m Mode) (until time.Duration) {
 
 // Begin must be called before a request is sent that sets the count and the lease of one mode. end
 // is when the lease is over. TookEffect, HadNoEffect or MayHaveEffect must follow.
-func (r *Record) Begin(m Mode, count int, end time.Duration) {
+func (r *Record) Begin(m Mode, count int, end clock.Instant) {
 	if count == 0 {
 		end = 0
 	}
@@ -201,7 +202,7 @@ func (r *Record) MayHave(m Mode, count int) bool {
 
 // Limit says that the server has the lock until end at most. The Record must be Unchanged since it
 // was asked. A new master can lack the last request that lengthened the lease.
-func (r *Record) Limit(end time.Duration) {
+func (r *Record) Limit(end clock.Instant) {
 	for m := range r.states[0].Ends {
 		r.states[0].Ends[m] = min(r.states[0].Ends[m], end)
 	}
@@ -215,7 +216,7 @@ func (r *Record) Renewable(epoch uint32) bool { return epoch == r.epoch && len(r
 
 // Renewed applies a renewal that was sent in the given epoch, with a lease until end. It returns
 // false, and changes nothing, when the Record is not Renewable.
-func (r *Record) Renewed(epoch uint32, end time.Duration) bool {
+func (r *Record) Renewed(epoch uint32, end clock.Instant) bool {
 	if !r.Renewable(epoch) {
 		return false
 	}

@@ -10,21 +10,22 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 )
 
 // server is one read/write lock in Redis, as the scripts of the catalog change it. Zero times are
 // keys that do not exist.
 type server struct {
-	now    time.Duration
+	now    clock.Instant
 	counts [2]int          // of the owner under test, by mode
-	hash   time.Duration   // end of the lock's hash
-	marker time.Duration   // end of the marker of the owner's read holds
-	others []time.Duration // ends of the markers of other readers
+	hash   clock.Instant   // end of the lock's hash
+	marker clock.Instant   // end of the marker of the owner's read holds
+	others []clock.Instant // ends of the markers of other readers
 }
 
 // pass lets time pass.
 func (s *server) pass(d time.Duration) {
-	s.now += d
+	s.now = s.now.Add(d)
 	if s.hash <= s.now {
 		s.counts, s.others, s.hash = [2]int{}, nil, 0
 	}
@@ -34,7 +35,7 @@ func (s *server) free() bool { return s.hash == 0 }
 
 // set runs read_acquire, read_set, read_release, write_acquire, write_set or write_release.
 func (s *server) set(m belief.Mode, count int, lease time.Duration) (took bool) {
-	end := s.now + lease
+	end := s.now.Add(lease)
 	entered := s.counts[m] > 0
 	switch {
 	case !entered && count != 1: // the others do nothing for an owner that the server does not know
@@ -82,15 +83,15 @@ func (s *server) renew(exclusive, shared bool, lease time.Duration) (held bool) 
 		return false
 	}
 	if shared {
-		s.marker = max(s.marker, s.now+lease)
+		s.marker = max(s.marker, s.now.Add(lease))
 	}
-	s.hash = max(s.hash, s.now+lease)
+	s.hash = max(s.hash, s.now.Add(lease))
 	return true
 }
 
 // protects says until when the server keeps everybody out whom a hold excludes, whatever other
 // owners do: in a lock of readers only, the next of them to leave shortens it to the markers.
-func (s *server) protects(m belief.Mode) time.Duration {
+func (s *server) protects(m belief.Mode) clock.Instant {
 	switch {
 	case s.counts[m] == 0:
 		return 0
@@ -113,7 +114,7 @@ type client struct {
 
 	renewing bool // a renewal is under way, with what follows
 	epoch    uint32
-	end      time.Duration
+	end      clock.Instant
 	held     bool
 }
 
@@ -133,7 +134,7 @@ func (c *client) request(t *rapid.T) {
 		return
 	}
 	lease := draw(t, "lease", 100)
-	c.record.Begin(m, count, c.now+lease)
+	c.record.Begin(m, count, c.now.Add(lease))
 	c.pass(draw(t, "latency", 5))
 	run := func() bool { return c.set(m, count, lease) }
 	switch fate := rapid.SampledFrom([]string{"answered", "answered", "answer lost", "not sent", "late"}).Draw(t, "fate"); fate {
@@ -193,7 +194,7 @@ func (c *client) renew(t *rapid.T) {
 		return
 	}
 	lease := draw(t, "lease", 100)
-	c.renewing, c.epoch, c.end = true, c.record.Epoch(), c.now+lease
+	c.renewing, c.epoch, c.end = true, c.record.Epoch(), c.now.Add(lease)
 	c.pass(draw(t, "latency", 5))
 	c.held = c.server.renew(c.counts[belief.Exclusive] > 0, c.counts[belief.Shared] > 0, lease)
 }
@@ -208,7 +209,7 @@ func (c *client) renewed(*rapid.T) {
 // other readers enter and leave, which shortens the hash to the longest marker.
 func (c *client) otherEnters(t *rapid.T) {
 	if c.server.counts[belief.Exclusive] == 0 {
-		end := c.now + draw(t, "lease", 100)
+		end := c.now.Add(draw(t, "lease", 100))
 		c.others, c.hash = append(c.others, end), max(c.hash, end)
 	}
 }
@@ -225,7 +226,7 @@ func (c *client) check(t *rapid.T) {
 		mode := belief.Mode(m)
 		trust := c.record.Until(mode)
 		if c.counts[m] > 0 && trust > c.now && trust > c.protects(mode) {
-			t.Fatalf("holds of mode %d are trusted for %v, and protected for %v", m, trust-c.now, c.protects(mode)-c.now)
+			t.Fatalf("holds of mode %d are trusted for %v, and protected for %v", m, trust.Sub(c.now), c.protects(mode).Sub(c.now))
 		}
 	}
 }
@@ -233,7 +234,7 @@ func (c *client) check(t *rapid.T) {
 func TestTrustNeverOutlivesWhatTheServerProtects(t *testing.T) {
 	require.NoError(t, flag.Set("rapid.checks", "3000"))
 	rapid.Check(t, func(t *rapid.T) {
-		c := &client{server: &server{now: time.Second}}
+		c := &client{server: &server{now: clock.Instant(time.Second)}}
 		t.Repeat(map[string]func(*rapid.T){
 			"request":      c.request,
 			"late request": c.arrive,
@@ -253,33 +254,33 @@ func TestTrustNeverOutlivesWhatTheServerProtects(t *testing.T) {
 func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	t.Parallel()
 	var r belief.Record
-	r.Begin(belief.Exclusive, 1, time.Minute)
+	r.Begin(belief.Exclusive, 1, clock.Instant(time.Minute))
 	r.TookEffect()
 	epoch := r.Epoch()
 	r.Outdate()
-	require.False(t, r.Renewed(epoch, time.Hour))
+	require.False(t, r.Renewed(epoch, clock.Instant(time.Hour)))
 	require.False(t, r.Unchanged(epoch))
-	require.Equal(t, time.Minute, r.Until(belief.Exclusive))
-	require.True(t, r.Renewed(r.Epoch(), time.Hour))
+	require.Equal(t, clock.Instant(time.Minute), r.Until(belief.Exclusive))
+	require.True(t, r.Renewed(r.Epoch(), clock.Instant(time.Hour)))
 }
 
 func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		conclude func(*belief.Record)
-		until    time.Duration
+		until    clock.Instant
 	}{
-		"no effect": {(*belief.Record).HadNoEffect, time.Minute},
-		"effect":    {(*belief.Record).TookEffect, 2 * time.Second},
-		"in doubt":  {(*belief.Record).MayHaveEffect, 2 * time.Second},
+		"no effect": {(*belief.Record).HadNoEffect, clock.Instant(time.Minute)},
+		"effect":    {(*belief.Record).TookEffect, clock.Instant(2 * time.Second)},
+		"in doubt":  {(*belief.Record).MayHaveEffect, clock.Instant(2 * time.Second)},
 	} {
 		var r belief.Record
-		r.Begin(belief.Exclusive, 2, time.Second)
+		r.Begin(belief.Exclusive, 2, clock.Instant(time.Second))
 		r.TookEffect()
 		epoch := r.Epoch()
-		r.Begin(belief.Exclusive, 1, 2*time.Second)
-		require.True(t, r.Renewed(epoch, time.Minute), name)
-		require.Equal(t, 2*time.Second, r.Until(belief.Exclusive), "the release can still shorten the lease")
+		r.Begin(belief.Exclusive, 1, clock.Instant(2*time.Second))
+		require.True(t, r.Renewed(epoch, clock.Instant(time.Minute)), name)
+		require.Equal(t, clock.Instant(2*time.Second), r.Until(belief.Exclusive), "the release can still shorten the lease")
 		c.conclude(&r)
 		require.Equal(t, c.until, r.Until(belief.Exclusive), name)
 		require.Equal(t, name == "no effect", r.Renewable(epoch), name)

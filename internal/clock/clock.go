@@ -29,10 +29,10 @@ func newClock(running func() time.Duration) *Clock {
 	return c
 }
 
-// Now is the time since the beginning. To ask the system for its other clock would take longer than
+// Now returns the current instant. To ask the system for its other clock would take longer than
 // all the rest. So it is asked only when the wall clock has made a jump, which it also does when
 // the machine wakes up.
-func (c *Clock) Now() time.Duration {
+func (c *Clock) Now() Instant {
 	now := time.Now()
 	awake := now.Sub(c.began)
 	ahead := now.UnixNano() - int64(awake)
@@ -40,7 +40,7 @@ func (c *Clock) Now() time.Duration {
 		c.compare()
 		c.ahead.Store(ahead) // not before: until then the others must compare, too
 	}
-	return awake + time.Duration(c.suspended.Load())
+	return Instant(awake) + Instant(c.suspended.Load())
 }
 
 // tolerance is within the margin that every lease has (config.Config.Trust). The two readings of

@@ -13,12 +13,12 @@ func TestSuspendedMachineHasMissedNoTime(t *testing.T) {
 	slept := time.Duration(0)
 	began := time.Now()
 	c := newClock(func() time.Duration { return time.Since(began) + slept })
-	require.Less(t, c.Now(), time.Hour)
+	require.Less(t, c.Now().Sub(0), time.Hour)
 
 	slept = time.Hour
 	c.ahead.Add(-int64(slept))
-	require.GreaterOrEqual(t, c.Now(), time.Hour)
-	require.Less(t, c.Now(), 2*time.Hour)
+	require.GreaterOrEqual(t, c.Now().Sub(0), time.Hour)
+	require.Less(t, c.Now().Sub(0), 2*time.Hour)
 }
 
 // Somebody has set the wall clock. The clock that always runs has not moved.
@@ -27,8 +27,8 @@ func TestWallClockThatIsSetChangesNothing(t *testing.T) {
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		c := New()
 		c.ahead.Add(-int64(jump))
-		require.Less(t, c.Now(), time.Minute)
-		require.GreaterOrEqual(t, c.Now(), time.Duration(0))
+		require.Less(t, c.Now().Sub(0), time.Minute)
+		require.GreaterOrEqual(t, c.Now().Sub(0), time.Duration(0))
 	}
 }
 
@@ -41,13 +41,13 @@ func TestSuspensionCountsForAllAtOnce(t *testing.T) {
 	c = newClock(func() time.Duration {
 		if slept > 0 && meanwhile < 0 {
 			meanwhile = 0
-			meanwhile = c.Now()
+			meanwhile = c.Now().Sub(0)
 		}
 		return time.Since(began) + slept
 	})
 	slept = time.Hour
 	c.ahead.Add(-int64(slept))
-	require.GreaterOrEqual(t, c.Now(), slept)
+	require.GreaterOrEqual(t, c.Now().Sub(0), slept)
 	require.GreaterOrEqual(t, meanwhile, slept)
 }
 
@@ -70,7 +70,7 @@ func TestPauseWhileTheClocksAreReadIsNoSuspension(t *testing.T) {
 	before := c.Now()
 	slept = pause
 	c.ahead.Add(-int64(slept))
-	require.GreaterOrEqual(t, c.Now()-before, slept)
+	require.GreaterOrEqual(t, c.Now().Sub(before), slept)
 }
 
 func TestClockNeverGoesBack(t *testing.T) {
@@ -78,7 +78,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 	c := New()
 	c.Suspended(time.Hour)
 	c.Suspended(time.Minute)
-	require.GreaterOrEqual(t, c.Now(), time.Hour)
+	require.GreaterOrEqual(t, c.Now().Sub(0), time.Hour)
 }
 
 func BenchmarkNow(b *testing.B) {

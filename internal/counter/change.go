@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -51,7 +52,7 @@ type Request struct {
 	counter *Counter
 	receipt lua.Receipt // none before the first request
 	state   state
-	sent    time.Duration // the last request
+	sent    clock.Instant // the last request
 }
 
 // Begin sends nothing yet. Keep or Abandon must follow.
@@ -105,7 +106,7 @@ func (r *Request) settle(limit context.Context) (lua.Grant, error) {
 
 func (r *Request) forgotten() bool {
 	s := r.counter.Session
-	return s.Now()-r.sent >= s.Config.Trust(lua.ReceiptLife)
+	return s.Now().Sub(r.sent) >= s.Config.Trust(lua.ReceiptLife)
 }
 
 // Keep ends a request whose last Step has succeeded.

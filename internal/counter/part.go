@@ -3,8 +3,8 @@ package counter
 import (
 	"strconv"
 	"sync"
-	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/internal/wait"
@@ -26,7 +26,7 @@ type part struct {
 	pending   int                 // background retries that have not ended
 	expiring  int                 // of these, those with a limit
 	reminders map[string]reminder // by the counter's key
-	gaveUp    time.Duration       // when that was logged last
+	gaveUp    clock.Instant       // when that was logged last
 }
 
 func newPart(s *session.Session) *part {

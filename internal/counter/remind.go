@@ -3,6 +3,7 @@ package counter
 import (
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -18,7 +19,7 @@ const remindAfter = 250 * time.Millisecond
 
 // reminder is the next one for a semaphore.
 type reminder struct {
-	due  time.Duration
+	due  clock.Instant
 	free int64 // permits at the last message
 }
 
@@ -34,7 +35,7 @@ func (c *Counter) remindLater(free int64) {
 	if _, planned := all[c.Keys.Counter]; !planned {
 		s.GoLocked(c.remind)
 	}
-	all[c.Keys.Counter] = reminder{due: s.Now() + remindAfter, free: free}
+	all[c.Keys.Counter] = reminder{due: s.Now().Add(remindAfter), free: free}
 }
 
 func (c *Counter) remind() {
@@ -59,7 +60,7 @@ func (c *Counter) untilReminder() (left time.Duration, free int64) {
 	c.Session.Mu.Lock()
 	defer c.Session.Mu.Unlock()
 	r := c.part.reminders[c.Keys.Counter]
-	if left = r.due - c.Session.Now(); left <= 0 {
+	if left = r.due.Sub(c.Session.Now()); left <= 0 {
 		delete(c.part.reminders, c.Keys.Counter)
 	}
 	return left, r.free

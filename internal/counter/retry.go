@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -17,7 +18,7 @@ type BackgroundRetry struct {
 
 	counter *Counter
 	what    string
-	began   time.Duration
+	began   clock.Instant
 	limit   time.Duration
 	try     func(context.Context) error
 	last    func(error)
@@ -145,7 +146,7 @@ func (of *retries) putBack(r *BackgroundRetry, err error) (more bool) {
 	return len(of.untried) > 0
 }
 
-func (r *BackgroundRetry) age() time.Duration { return r.counter.Session.Now() - r.began }
+func (r *BackgroundRetry) age() time.Duration { return r.counter.Session.Now().Sub(r.began) }
 func (r *BackgroundRetry) overdue() bool      { return r.limit > 0 && r.age() > r.limit }
 
 // goesOn says whether the background retry is tried again after an error.
@@ -174,7 +175,7 @@ func (r *BackgroundRetry) end(err error) {
 	}
 	p.waiters.RemoveLeftoverLocked(c.Keys.Counter, r.Done)
 	s.FewerLocked()
-	logs := err != nil && (p.gaveUp == 0 || s.Now() > p.gaveUp+time.Second) // an outage can leave thousands
+	logs := err != nil && (p.gaveUp == 0 || s.Now() > p.gaveUp.Add(time.Second)) // an outage can leave thousands
 	if logs {
 		p.gaveUp = s.Now()
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/session"
@@ -22,7 +23,7 @@ type waiter struct {
 	Terms
 	counter *Counter
 	caller  context.Context
-	began   time.Duration
+	began   clock.Instant
 	waiting wait.Waiter[*waiter]
 	owner   wait.Owner[*waiter]
 	unset   bool          // at its last refusal the semaphore had no counter
@@ -74,7 +75,7 @@ func (w *waiter) admitAndRun() (err error) {
 	}
 	defer c.Session.Finish()
 	if w.Wait > 0 { // connecting may have used a part of the wait limit
-		w.Wait = max(min(w.Wait, config.MaxLease)-(c.Session.Now()-w.began), 1)
+		w.Wait = max(min(w.Wait, config.MaxLease)-c.Session.Now().Sub(w.began), 1)
 	}
 	_, holds := w.Taker.(Holder)
 	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Terms[*waiter]{
@@ -182,7 +183,7 @@ func (w *waiter) collect() wait.Outcome {
 	return wait.Outcome{Result: wait.Done}
 }
 
-func (w *waiter) refused(answer lua.Grant, sent time.Duration) wait.Outcome {
+func (w *waiter) refused(answer lua.Grant, sent clock.Instant) wait.Outcome {
 	s := w.counter.Session
 	s.Mu.Lock()
 	w.asking = false
@@ -204,12 +205,12 @@ func (w *waiter) refused(answer lua.Grant, sent time.Duration) wait.Outcome {
 }
 
 // granted leaves the queue, and lets those go on for whom the answer is good news too.
-func (w *waiter) granted(answer lua.Grant, sent time.Duration) {
+func (w *waiter) granted(answer lua.Grant, sent clock.Instant) {
 	s := w.counter.Session
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	now := s.Now()
-	w.trip = now - sent
+	w.trip = now.Sub(sent)
 	w.waiting.GrantedLocked()
 	switch {
 	case w.invitation == atOnce: // if each of these looked at all others, a crowd would take quadratic time
@@ -267,7 +268,7 @@ func (w *waiter) report(k event.Kind, err error) {
 	if c := w.counter; c.Session.Events.Wants(k) {
 		c.Session.Events.Report(event.Event{
 			Kind: k, Context: w.caller, Lock: c.Name, LockKind: c.Kind, Owner: w.Owner,
-			Took: c.Session.Now() - w.began, RoundTrip: w.trip, Err: err,
+			Took: c.Session.Now().Sub(w.began), RoundTrip: w.trip, Err: err,
 		})
 	}
 }

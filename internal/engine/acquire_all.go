@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -51,7 +52,7 @@ type allAcquisition struct {
 	waiting  context.Context // caller, or a child that the wait limit ends
 	deadline time.Time       // of waiting; zero: none
 	limit    session.CallLimit
-	began    time.Duration
+	began    clock.Instant
 	credit   session.Credit
 
 	holds     []*Hold       // set by the attempt that succeeds
@@ -175,7 +176,7 @@ func (a *allAcquisition) awaitNextPoll() bool {
 	if a.awaited == nil {
 		a.awaited = a.locks[a.obstacle]
 	}
-	waited := e.now() - a.began
+	waited := e.now().Sub(a.began)
 	budget := pollFor
 	if end, limited := a.waiting.Deadline(); limited {
 		budget = min(budget, (waited+time.Until(end))/4)
@@ -273,7 +274,7 @@ func (a *allAcquisition) tryAcquire() error {
 }
 
 // readyLocked returns nil if the script can decide about the locks now.
-func (a *allAcquisition) readyLocked(now time.Duration) error {
+func (a *allAcquisition) readyLocked(now clock.Instant) error {
 	e, waits := a.engine, a.terms.Wait != 0
 	if e.session.StateLocked() != session.Open {
 		return ErrInTurn
@@ -317,7 +318,7 @@ func (a *allAcquisition) requestRelocking() error {
 	for i := range changes {
 		changes[i].concludeLocked(err, granted)
 	}
-	a.roundTrip, a.obstacle = e.now()-now, int(grant.Obstacle)
+	a.roundTrip, a.obstacle = e.now().Sub(now), int(grant.Obstacle)
 	switch {
 	case granted:
 		return a.grantLocked(now, unwanted)
@@ -372,7 +373,7 @@ func (a *allAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwan
 
 // grantLocked turns a grant into live holds. If it is unwanted or has come after its validity, the
 // resolver releases the locks instead.
-func (a *allAcquisition) grantLocked(sent time.Duration, unwanted error) error {
+func (a *allAcquisition) grantLocked(sent clock.Instant, unwanted error) error {
 	e, now := a.engine, a.engine.now()
 	holds := make([]*Hold, len(a.locks))
 	for i, h := range a.holdings {
@@ -414,7 +415,7 @@ func (a *allAcquisition) report(k event.Kind, l *Lock, err error) {
 	if !e.session.Events.Wants(k) {
 		return
 	}
-	v := event.Event{Kind: k, Context: a.values, Lock: l.Name, LockKind: l.Kind.Name, Owner: a.terms.Owner, Took: e.now() - a.began, Err: err}
+	v := event.Event{Kind: k, Context: a.values, Lock: l.Name, LockKind: l.Kind.Name, Owner: a.terms.Owner, Took: e.now().Sub(a.began), Err: err}
 	if v.Owner.Client = e.session.ID; k == event.Acquired {
 		v.RoundTrip = a.roundTrip
 	}

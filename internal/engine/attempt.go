@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -193,7 +194,7 @@ func (a *acquisition) beginEntryLocked() change {
 
 // beginGrantLocked begins the request that can bring the call its hold. A minimum hold is part of
 // the lease, so that the lock is kept also when nobody releases it.
-func (a *acquisition) beginGrantLocked(now time.Duration, count int, lease time.Duration) change {
+func (a *acquisition) beginGrantLocked(now clock.Instant, count int, lease time.Duration) change {
 	e, h := a.engine, a.holding
 	c := e.beginChangeLocked(now, h, a.lock, count, max(lease, a.terms.MinHold))
 	c.aliveFor = a.lock.order().aliveForLocked(a)
@@ -203,18 +204,18 @@ func (a *acquisition) beginGrantLocked(now time.Duration, count int, lease time.
 
 // leaseAfterEntryLocked returns the lease that an acquisition must set, if its caller wants the
 // lease own. The owner's other holds can need a longer lease.
-func (h *holding) leaseAfterEntryLocked(now time.Duration, kind *kinds.Kind, own time.Duration) time.Duration {
+func (h *holding) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, own time.Duration) time.Duration {
 	switch {
 	case kind.Mode == belief.Shared:
 		return max(own, h.leaseLeftLocked(belief.Shared, now, nil))
 	case kind.AddsLease && h.countLocked(belief.Exclusive) > 0:
-		left := h.record.Until(belief.Exclusive) - now
+		left := h.record.Until(belief.Exclusive).Sub(now)
 		if h.countLocked(belief.Shared) > 0 {
-			left = max(left, h.record.Until(belief.Shared)-now)
+			left = max(left, h.record.Until(belief.Shared).Sub(now))
 		}
-		return min(own+max(left, 0), config.MaxLease)
+		return min(max(left, 0)+own, config.MaxLease)
 	case kind.KeepsLease:
-		return max(own, h.record.Until(belief.Exclusive)-now)
+		return max(own, h.record.Until(belief.Exclusive).Sub(now))
 	default:
 		return own
 	}
@@ -226,7 +227,7 @@ func (a *acquisition) grantLocked(c *change, grant lua.Grant, unwanted error) wa
 	e, h := a.engine, a.holding
 	hold := a.newHold(c.sent, grant)
 	now := e.now() // last, since the caller's context and the mutex can take long
-	a.roundTrip, h.aliveFor = now-c.sent, 0
+	a.roundTrip, h.aliveFor = now.Sub(c.sent), 0
 	a.waiter.GrantedLocked()
 	if unwanted == nil {
 		if len(h.holds) == 0 {
@@ -243,12 +244,12 @@ func (a *acquisition) grantLocked(c *change, grant lua.Grant, unwanted error) wa
 	return wait.Outcome{Result: wait.Done}
 }
 
-func (a *acquisition) newHold(sent time.Duration, grant lua.Grant) *Hold {
+func (a *acquisition) newHold(sent clock.Instant, grant lua.Grant) *Hold {
 	return a.holding.newHold(a.caller, a.lock, &a.terms, sent, grant)
 }
 
 // addHoldLocked makes a hold live, and tells the wait queue that this client has the lock.
-func (a *acquisition) addHoldLocked(hold *Hold, now time.Duration) error {
+func (a *acquisition) addHoldLocked(hold *Hold, now clock.Instant) error {
 	if err := a.engine.addHoldLocked(hold, &a.terms, now); err != nil {
 		return err
 	}

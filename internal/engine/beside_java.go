@@ -1,6 +1,10 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
 
 // javaRemembered is for how long at most a client knows that it has met Java at a lock. It then
 // meets Java again, which costs a waiter there a second at most.
@@ -12,14 +16,14 @@ const javaRemembered = 10 * time.Second
 // gap. The engine's mutex guards it.
 type besideJava struct {
 	keys  map[string]bool
-	until time.Duration // when all keys are forgotten
+	until clock.Instant // when all keys are forgotten
 }
 
-func (b *besideJava) add(key string, now time.Duration) {
+func (b *besideJava) add(key string, now clock.Instant) {
 	if now >= b.until {
-		b.keys, b.until = make(map[string]bool), now+javaRemembered
+		b.keys, b.until = make(map[string]bool), now.Add(javaRemembered)
 	}
 	b.keys[key] = true
 }
 
-func (b *besideJava) has(key string, now time.Duration) bool { return now < b.until && b.keys[key] }
+func (b *besideJava) has(key string, now clock.Instant) bool { return now < b.until && b.keys[key] }

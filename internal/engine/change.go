@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -28,11 +29,11 @@ type change struct {
 	repeats  bool          // an earlier release may have freed the lock, so "not held" is no loss
 	request  uint64        // names the request, so that it can be blocked
 	aliveFor time.Duration // see holding
-	sent     time.Duration
+	sent     clock.Instant
 }
 
 // beginChangeLocked must be called right before the request is sent; now is that time.
-func (e *Engine) beginChangeLocked(now time.Duration, h *holding, l *Lock, count int, lease time.Duration) change {
+func (e *Engine) beginChangeLocked(now clock.Instant, h *holding, l *Lock, count int, lease time.Duration) change {
 	c := change{engine: e, holding: h, lock: l, count: count, request: e.requests.Add(1), sent: now}
 	if len(h.holds) == 0 && count > 0 {
 		h.keepUntil = 0 // it was for an earlier acquisition
@@ -42,8 +43,8 @@ func (e *Engine) beginChangeLocked(now time.Duration, h *holding, l *Lock, count
 	if c.noted = h.mayHaveNoteLocked(); c.noted {
 		c.note = h.noteLocked(l.Kind.Mode)
 	}
-	c.lease = max(lease, h.keepUntil-c.sent)
-	h.lastLeaseEnd = max(h.lastLeaseEnd, c.sent+c.lease)
+	c.lease = max(lease, h.keepUntil.Sub(c.sent))
+	h.lastLeaseEnd = max(h.lastLeaseEnd, c.sent.Add(c.lease))
 	h.record.Begin(l.Kind.Mode, count, e.trustEnd(c.sent, c.lease))
 	e.scheduleLocked(h) // the validity may end sooner now
 	return c

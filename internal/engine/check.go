@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
@@ -15,7 +16,7 @@ import (
 // a request, and may have been released by force before, or it has another master. Most holds are
 // over before that. A hold with a fixed lease is only looked for.
 func (e *Engine) checkSoonLocked(h *holding) {
-	h.renewal.planAt(e.now() + lifetime.CheckDelay)
+	h.renewal.planAt(e.now().Add(lifetime.CheckDelay))
 	h.renewal.purpose = asCheck
 	e.scheduleLocked(h)
 }
@@ -32,20 +33,20 @@ func (e *Engine) checkAgainLocked(h *holding) { e.checkWithinLocked(h, e.cfg.Loc
 
 // checkWithinLocked plans a check. It delays no renewal that is due before.
 func (e *Engine) checkWithinLocked(h *holding, d time.Duration) {
-	h.renewal.planBy(e.now() + d)
+	h.renewal.planBy(e.now().Add(d))
 	h.renewal.purpose = asCheck
 	e.scheduleLocked(h)
 }
 
 // stillNeedsCheckLocked says whether a check is still needed after a request has succeeded. sent is
 // when that request was sent.
-func (h *holding) stillNeedsCheckLocked(sent time.Duration) bool {
+func (h *holding) stillNeedsCheckLocked(sent clock.Instant) bool {
 	switch r := &h.renewal; {
 	case r.awaitsAnswer(): // the renewal is the check, and can still fail
 		return true
 	case !r.hasPlan(): // the check is over, or checkLeases repeats it by itself
 		return false
-	case sent < r.due-lifetime.CheckDelay: // the request may be older than the reason for the check
+	case sent < r.due.Add(-lifetime.CheckDelay): // the request may be older than the reason for the check
 		return true
 	default: // a request for one mode says nothing about the other
 		return h.countLocked(belief.Exclusive) > 0 && h.countLocked(belief.Shared) > 0

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -25,7 +26,7 @@ type doubt struct {
 	aliveFor time.Duration
 	// until is when the server has nothing left that the doubt is about, if it ran the request in
 	// time.
-	until time.Duration
+	until clock.Instant
 }
 
 // doubts are those of one holding.
@@ -44,7 +45,7 @@ type doubts struct {
 }
 
 func (e *Engine) markInDoubtLocked(h *holding, d doubt, err error) {
-	d.until = h.serverForgetsLocked(d.aliveFor) + e.cfg.Timeout
+	d.until = h.serverForgetsLocked(d.aliveFor).Add(e.cfg.Timeout)
 	all := h.doubts.Load()
 	if all == nil {
 		all = &doubts{settled: make(chan struct{}), tried: make(chan struct{}), err: fault.ErrNoAnswer}

@@ -85,14 +85,14 @@ func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T
 		acquiring := e.refHoldingLocked(l, ownership.Owner{Thread: 2})
 		c := e.beginChangeLocked(e.now(), acquiring, l, 1, time.Hour)
 		c.concludeLocked(lost, false)
-		require.GreaterOrEqual(t, acquiring.doubts.Load().list[0].until, c.sent+time.Hour, mode)
+		require.GreaterOrEqual(t, acquiring.doubts.Load().list[0].until, c.sent.Add(time.Hour), mode)
 
 		releasing := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
 		c = e.beginChangeLocked(e.now(), releasing, l, 1, time.Hour)
 		c.concludeLocked(nil, true)
 		release := e.beginChangeLocked(e.now(), releasing, l, 0, time.Millisecond)
 		release.concludeLocked(lost, false)
-		require.GreaterOrEqual(t, releasing.doubts.Load().list[0].until, c.sent+time.Hour, mode)
+		require.GreaterOrEqual(t, releasing.doubts.Load().list[0].until, c.sent.Add(time.Hour), mode)
 	}
 }
 

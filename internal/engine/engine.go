@@ -5,10 +5,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -121,7 +121,7 @@ func (e *Engine) CountsLocked() session.Counts {
 }
 
 // now is the session's time. All times in this package are of this kind.
-func (e *Engine) now() time.Duration { return e.session.Now() }
+func (e *Engine) now() clock.Instant { return e.session.Now() }
 
 // strict says whether a lock of another kind under a lock's name is an error.
 func (e *Engine) strict() bool { return !e.cfg.SkipKindCheck }

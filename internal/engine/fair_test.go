@@ -39,7 +39,7 @@ func TestWaiterOfAFairLockListensWhenTheLockLeavesItsClient(t *testing.T) {
 				c.then(holder)
 			})
 			<-over
-			require.Equal(t, c.waited, e.now(), name)
+			require.Equal(t, c.waited, e.now().Sub(0), name)
 		})
 	}
 }

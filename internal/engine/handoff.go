@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
@@ -65,7 +66,7 @@ func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
 	return true
 }
 
-func canPassLocked(now time.Duration, last *Hold, to *acquisition) bool {
+func canPassLocked(now clock.Instant, last *Hold, to *acquisition) bool {
 	h, mode, cfg := last.holding, last.mode(), last.lock.Engine.cfg
 	switch {
 	case !last.lock.Kind.Passes, h.passes >= ownership.MaxPasses:
@@ -77,13 +78,13 @@ func canPassLocked(now time.Duration, last *Hold, to *acquisition) bool {
 	case h.lease != cfg.LockWatchdogTimeout, last.renewUntil != 0, to.terms.Lease != 0, to.terms.MaxHold != 0, to.terms.MinHold != 0:
 		return false // both must have the usual lease
 	default:
-		return h.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, h.record.Until(mode)-now)
+		return h.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, h.record.Until(mode).Sub(now))
 	}
 }
 
 // acceptLocked makes the hold that a hand-off has brought live, before the waiter's call goes on.
 // It returns false if the hold can't be trusted any more.
-func (a *acquisition) acceptLocked(hold *Hold, now time.Duration) bool {
+func (a *acquisition) acceptLocked(hold *Hold, now clock.Instant) bool {
 	if a.addHoldLocked(hold, now) != nil {
 		return false
 	}

@@ -189,7 +189,7 @@ func (e *Engine) inDoubt(name string) *holding {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	h := e.refHoldingLocked(l, ownership.Owner{Thread: ownership.NewThread()})
-	h.lastLeaseEnd = e.now() + time.Hour // for so long it is asked for
+	h.lastLeaseEnd = e.now().Add(time.Hour) // for so long it is asked for
 	e.markInDoubtLocked(h, doubt{lock: l, request: e.requests.Add(1)}, nil)
 	e.unrefHoldingLocked(h)
 	return h

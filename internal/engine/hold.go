@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -27,7 +28,7 @@ type Hold struct {
 	note    *string       // nil: none; a pointer takes half of the memory
 	section *wait.Section // nil for most holds
 
-	renewUntil time.Duration // when the watchdog stops renewing the hold; 0: never
+	renewUntil clock.Instant // when the watchdog stops renewing the hold; 0: never
 	next       int64         // the next thread in the fair queue at the grant, or elsewhere; 0: nobody waited
 	passes     uint32        // holding.passes when the hold began, see passLocked
 	watched    bool          // the watchdog renews the hold
@@ -45,14 +46,14 @@ func (e *Engine) leaseOf(terms *acquire.Terms) time.Duration {
 }
 
 // newHold makes the hold of a grant. It is not live yet.
-func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms, sent time.Duration, answer lua.Grant) *Hold {
+func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms, sent clock.Instant, answer lua.Grant) *Hold {
 	hold := &Hold{
 		holding: h, passes: h.passes, lock: l, token: answer.Token, next: l.Engine.threadOf(answer.Next),
 		HoldReport: session.HoldReport{Caller: caller, Since: sent, LeaseSet: sent, Lease: l.Engine.leaseOf(terms)},
 		watched:    terms.Lease == 0,
 	}
 	if terms.MaxHold > 0 {
-		hold.renewUntil = sent + terms.MaxHold
+		hold.renewUntil = sent.Add(terms.MaxHold)
 	}
 	if terms.Note != "" {
 		hold.note = new(terms.Note)
@@ -62,7 +63,7 @@ func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms,
 
 // addHoldLocked makes a hold live, unless its validity is already over or the client is closed. The
 // record must have the grant already.
-func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Duration) error {
+func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now clock.Instant) error {
 	h := hold.holding
 	switch {
 	case e.session.StateLocked() == session.Closed:
@@ -72,7 +73,7 @@ func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now time.Durati
 	}
 	h.holds = append(h.holds, hold)
 	if terms.MinHold > 0 { // counted from the reply, so not from before the server's grant
-		h.keepUntil = max(h.keepUntil, now+terms.MinHold)
+		h.keepUntil = max(h.keepUntil, now.Add(terms.MinHold))
 	}
 	if hold.mode() == belief.Exclusive {
 		h.lease = hold.Lease

@@ -78,7 +78,7 @@ func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 	u := &unlockCall{hold: hold}
 	_, err := u.begin(e.now())
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, u.holding.serverForgetsLocked(0), c.sent+lease)
+	require.GreaterOrEqual(t, u.holding.serverForgetsLocked(0), c.sent.Add(lease))
 }
 
 // The owner's read lease is over, and the watchdog has not noticed that yet. A hold that was told

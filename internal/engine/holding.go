@@ -6,6 +6,7 @@ import (
 	"unique"
 
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
@@ -44,13 +45,13 @@ type holding struct {
 	// the lock to this client. Hand-offs skip the waiters of other processes, so they are bounded,
 	// except for a fair lock.
 	handOffs  int32
-	turnBegan time.Duration
+	turnBegan clock.Instant
 	waiters   wait.Owner[*acquisition] // its calls in the wait queues
 	lease     time.Duration            // the last one set for exclusive holds; a partial release sets it again
 	// lastLeaseEnd is when every lease is over that a request has set, granted or not.
-	lastLeaseEnd time.Duration
+	lastLeaseEnd clock.Instant
 	// keepUntil is when the lock may be free at the earliest, because of Terms.MinHold.
-	keepUntil time.Duration
+	keepUntil clock.Instant
 	// aliveFor is for how long the owner counts as alive in the fair queue; 0: it is in none.
 	aliveFor time.Duration
 	holds    []*Hold
@@ -128,17 +129,17 @@ func (h *holding) countLocked(m belief.Mode) int {
 // leaseLeftLocked is the lease that a request must set now to keep the holds of a mode. For shared
 // holds it is the longest that is left, without the hold that is given. For exclusive holds it is
 // the last lease that was set.
-func (h *holding) leaseLeftLocked(m belief.Mode, now time.Duration, without *Hold) time.Duration {
+func (h *holding) leaseLeftLocked(m belief.Mode, now clock.Instant, without *Hold) time.Duration {
 	switch {
 	case m == belief.Exclusive && h.lock.Kind.KeepsLease:
-		return max(h.lease, h.record.Until(m)-now)
+		return max(h.lease, h.record.Until(m).Sub(now))
 	case m == belief.Exclusive:
 		return h.lease
 	}
 	var longest time.Duration
 	for _, hold := range h.holds {
 		if hold.mode() == m && hold != without {
-			longest = max(longest, hold.LeaseEnd()-now)
+			longest = max(longest, hold.LeaseEnd().Sub(now))
 			if hold.watchedAt(now) { // a longer lease may have postponed its renewal
 				longest = max(longest, h.lock.Engine.cfg.LockWatchdogTimeout)
 			}
@@ -148,7 +149,7 @@ func (h *holding) leaseLeftLocked(m belief.Mode, now time.Duration, without *Hol
 }
 
 // trustEndsLocked is when the trust in the owner's holds ends, in the mode where it ends first.
-func (h *holding) trustEndsLocked() (until time.Duration) {
+func (h *holding) trustEndsLocked() (until clock.Instant) {
 	for i, hold := range h.holds {
 		if end := h.record.Until(hold.mode()); i == 0 || end < until {
 			until = end
@@ -159,14 +160,14 @@ func (h *holding) trustEndsLocked() (until time.Duration) {
 
 // serverForgetsLocked is when the server has nothing of the owner any more, if nobody releases or
 // renews it.
-func (h *holding) serverForgetsLocked(aliveFor time.Duration) time.Duration {
+func (h *holding) serverForgetsLocked(aliveFor time.Duration) clock.Instant {
 	e := h.lock.Engine
-	return max(h.lastLeaseEnd, e.now()+max(aliveFor, e.cfg.LockWatchdogTimeout)) // a renewal may have set that lease
+	return max(h.lastLeaseEnd, e.now().Add(max(aliveFor, e.cfg.LockWatchdogTimeout))) // a renewal may have set that lease
 }
 
 // trustEnd is when the trust ends in a lease that a request sent at sent has set.
-func (e *Engine) trustEnd(sent, lease time.Duration) time.Duration {
-	return sent + e.cfg.Trust(lease)
+func (e *Engine) trustEnd(sent clock.Instant, lease time.Duration) clock.Instant {
+	return sent.Add(e.cfg.Trust(lease))
 }
 
 // setHoldsLocked sets fewer holds. Without any there is no trust, and no event in the schedule.

@@ -3,9 +3,9 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/lua"
@@ -42,7 +42,7 @@ func (e *Engine) loseModeLocked(h *holding, mode belief.Mode) {
 }
 
 // loseExpiredLocked ends the holds that can't be trusted any more.
-func (e *Engine) loseExpiredLocked(h *holding, now time.Duration) {
+func (e *Engine) loseExpiredLocked(h *holding, now clock.Instant) {
 	var expired [2]bool
 	for _, hold := range h.holds {
 		m := hold.mode()

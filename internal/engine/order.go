@@ -58,7 +58,7 @@ const shortTurn = 2 * time.Millisecond
 const shortTurnHandOffs = 2000
 
 func (lineOrder) turnGoesOnLocked(e *Engine, h *holding) bool {
-	lasted, counted := e.now()-h.turnBegan, int(h.handOffs)
+	lasted, counted := e.now().Sub(h.turnBegan), int(h.handOffs)
 	if lasted < shortTurn && counted < shortTurnHandOffs {
 		counted = 0
 	}

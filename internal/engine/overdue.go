@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 )
@@ -16,7 +17,7 @@ const maxOverdue = 10_000
 // leases are over, with one exception. A frozen server can have a request in its input buffer, and
 // the lease begins when it runs that. So such a holding is kept as overdue, unless the server
 // refuses for good, or the client is shutting down.
-func (r *resolver) givesUpLocked(s *settling, now time.Duration) bool {
+func (r *resolver) givesUpLocked(s *settling, now clock.Instant) bool {
 	if slices.ContainsFunc(s.list, func(d doubt) bool { return now < d.until }) {
 		return false
 	}

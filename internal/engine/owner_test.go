@@ -54,15 +54,15 @@ func TestLostHoldDoesNotWakeTheWatchdog(t *testing.T) {
 	now := e.now()
 	reads := *plainKind
 	reads.Mode = belief.Shared
-	h := held(l, renewal{}, &Hold{}, now+time.Second)
-	h.record.Begin(belief.Shared, 1, now+time.Hour)
+	h := held(l, renewal{}, &Hold{}, now.Add(time.Second))
+	h.record.Begin(belief.Shared, 1, now.Add(time.Hour))
 	h.record.TookEffect()
 	h.holds = append(h.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
 	e.scheduleLocked(h)
-	e.loseExpiredLocked(h, now+time.Second)
+	e.loseExpiredLocked(h, now.Add(time.Second))
 	require.Len(t, h.holds, 1)
 	_, at, _ := e.watchdog.FirstLocked()
-	require.Equal(t, now+time.Hour, at)
+	require.Equal(t, now.Add(time.Hour), at)
 }
 
 // The answer to a renewal from before the pass does not say whether the lock was still held then.
@@ -71,13 +71,13 @@ func TestPassIsCheckedByALaterRenewal(t *testing.T) {
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
 	e := bare(cfg)
-	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{watched: true}, e.now()+time.Minute)
+	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{watched: true}, e.now().Add(time.Minute))
 	e.checkSoonLocked(h)
 	soon := h.renewal.due
-	e.planLocked(h, soon-lifetime.CheckDelay-1, cfg.LockWatchdogTimeout)
+	e.planLocked(h, soon.Add(-lifetime.CheckDelay).Add(-1), cfg.LockWatchdogTimeout)
 	require.Equal(t, soon, h.renewal.due)
-	e.planLocked(h, soon-lifetime.CheckDelay, cfg.LockWatchdogTimeout)
-	require.Greater(t, h.renewal.due, soon+time.Second)
+	e.planLocked(h, soon.Add(-lifetime.CheckDelay), cfg.LockWatchdogTimeout)
+	require.Greater(t, h.renewal.due, soon.Add(time.Second))
 }
 
 func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
@@ -86,8 +86,8 @@ func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
 	require.NoError(t, err)
 	e, reads := bare(cfg), *plainKind
 	reads.Mode = belief.Shared
-	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now()+time.Hour)
-	h.record.Begin(belief.Shared, 1, e.now()+time.Hour)
+	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now().Add(time.Hour))
+	h.record.Begin(belief.Shared, 1, e.now().Add(time.Hour))
 	h.record.TookEffect()
 	h.holds = append(h.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
 	e.checkSoonLocked(h)

@@ -3,9 +3,9 @@ package engine
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -197,7 +197,7 @@ func (e *Engine) stillHeldIn(batch []*holding) []renewing {
 }
 
 // renewed applies the reply to one batch.
-func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result[[]bool]) {
+func (e *Engine) renewed(batch []renewing, sent clock.Instant, result lua.Result[[]bool]) {
 	now := e.now()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -205,7 +205,7 @@ func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result
 		held, err := session.Renewed(result, i)
 		outcome, h := e.renewedLocked(r, now, sent, held, err), r.holding
 		if outcome != 0 { // one event for all holds of the owner
-			h.holds[0].ReportRenewal(h.holds[0], now-sent, h.renewal.lastErr)
+			h.holds[0].ReportRenewal(h.holds[0], now.Sub(sent), h.renewal.lastErr)
 		}
 		if outcome == event.Renewed {
 			for _, hold := range h.holds {
@@ -220,7 +220,7 @@ func (e *Engine) renewed(batch []renewing, sent time.Duration, result lua.Result
 
 // renewedLocked applies the answer about one holding: an error, or whether the server knows the
 // holder. It returns the event to report, if any.
-func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, err error) event.Kind {
+func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, err error) event.Kind {
 	h := r.holding
 	h.renewal.step(stepAnswer)
 	if len(h.holds) == 0 { // released or lost meanwhile
@@ -249,7 +249,7 @@ func (e *Engine) renewedLocked(r renewing, now, sent time.Duration, held bool, e
 	}
 	h.record.Renewed(r.epoch, e.trustEnd(sent, e.cfg.LockWatchdogTimeout))
 	for _, hold := range h.holds {
-		hold.LeaseSet, hold.Lease = sent, max(hold.LeaseEnd()-sent, e.cfg.LockWatchdogTimeout)
+		hold.LeaseSet, hold.Lease = sent, max(hold.LeaseEnd().Sub(sent), e.cfg.LockWatchdogTimeout)
 	}
 	if h.record.Unchanged(r.epoch) {
 		e.planLocked(h, sent, e.cfg.LockWatchdogTimeout)

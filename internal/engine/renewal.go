@@ -1,10 +1,10 @@
 package engine
 
-import "time"
+import "github.com/redlatch/redlatch/internal/clock"
 
 // renewal is what the watchdog knows of a holding.
 type renewal struct {
-	due      time.Duration // while one is planned
+	due      clock.Instant // while one is planned
 	lastErr  error         // of the last renewal, nil when it succeeded
 	failures int32
 	state    renewalState
@@ -59,19 +59,19 @@ func (r *renewal) hasPlan() bool      { return r.state == planned || r.state == 
 func (r *renewal) awaitsAnswer() bool { return r.state == inFlight || r.state == replanned }
 
 // planAt plans the next renewal for a time.
-func (r *renewal) planAt(due time.Duration) {
+func (r *renewal) planAt(due clock.Instant) {
 	r.due = due
 	r.step(stepPlan)
 }
 
 // planBy is planAt, but it delays no renewal that is due before.
-func (r *renewal) planBy(due time.Duration) {
+func (r *renewal) planBy(due clock.Instant) {
 	if !r.hasPlan() || due < r.due {
 		r.planAt(due)
 	}
 }
 
 // isDue says whether the renewal is sent now. A routine one that is due soon goes with the others.
-func (r *renewal) isDue(now, soon time.Duration) bool {
+func (r *renewal) isDue(now, soon clock.Instant) bool {
 	return r.state == planned && (r.due <= now || r.purpose == asRoutine && !r.hurried && r.due <= soon)
 }

@@ -93,7 +93,7 @@ func (r *resumption) takeRelocking() (hold *Hold, err error) {
 	defer func() { // also when a caller's code panics
 		if all := h.doubts.Load(); all != nil {
 			all.returnTo = r.ticket
-			h.lastLeaseEnd = max(h.lastLeaseEnd, e.now()+r.ticket.Left(0))
+			h.lastLeaseEnd = max(h.lastLeaseEnd, e.now().Add(r.ticket.Left(0)))
 		}
 	}()
 	switch {
@@ -128,7 +128,7 @@ func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err er
 	if err = e.addHoldLocked(granted, &r.terms, now); err != nil {
 		return nil, err
 	}
-	h.turnBegan, r.roundTrip = now, now-c.sent
+	h.turnBegan, r.roundTrip = now, now.Sub(c.sent)
 	return granted, nil
 }
 

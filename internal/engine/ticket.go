@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -149,7 +150,7 @@ func (h *Hold) detach(ctx context.Context, keeper *holding, lease time.Duration)
 }
 
 // whyNotDetachableLocked is nil if the hold is all that its owner has of the lock.
-func (h *Hold) whyNotDetachableLocked(now time.Duration) error {
+func (h *Hold) whyNotDetachableLocked(now clock.Instant) error {
 	h.lock.Engine.loseExpiredLocked(h.holding, now)
 	switch {
 	case h.Why != nil:
@@ -240,7 +241,7 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 		case !answer.Held && !unanswered:
 			return fault.ErrTicketSpent
 		}
-		until := e.now() + t.Left(e.cfg.LockWatchdogTimeout)
+		until := e.now().Add(t.Left(e.cfg.LockWatchdogTimeout))
 		e.session.GuardRelease(by, l.Key, until, answer.Held, func() { e.repeatRelease(l, t) })
 		return l.unpublished(answer, "*")
 	})

@@ -31,7 +31,7 @@ func (e *Engine) endTurnLocked(answer *releaseReply) {
 	// ends only with a release, so it runs over: after a single hold of 16 ms, Java gets 12 ms. Java
 	// has no hand-offs, so each hand-off here adds a sixteenth of the turn, up to one and a half
 	// turns.
-	length := (now - c.holding.turnBegan) / 16 * time.Duration(12+min(c.holding.handOffs, 12))
+	length := (now.Sub(c.holding.turnBegan)) / 16 * time.Duration(12+min(c.holding.handOffs, 12))
 	r := wait.Release{Length: length, Sent: c.sent, Listeners: answer.Receivers - answer.own}
 	r.Side.Kind, r.Side.Variant = c.lock.Kind.Name, c.lock.Kind.Variant
 	e.waiters.EndTurnLocked(c.lock.Key, now, r)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -86,14 +86,14 @@ func (h *Hold) Unlock(ctx context.Context) error {
 // begin admits the call, ends the hold, and claims the request slot. The hold ends first, because
 // no renewal may be sent after the release. nested is false if a later exclusive hold of the same
 // owner is still live. Unless there is an error, run and end must follow.
-func (u *unlockCall) begin(now time.Duration) (nested bool, err error) {
+func (u *unlockCall) begin(now clock.Instant) (nested bool, err error) {
 	mu := u.hold.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
 	return u.beginLocked(now)
 }
 
-func (u *unlockCall) beginLocked(now time.Duration) (nested bool, err error) {
+func (u *unlockCall) beginLocked(now clock.Instant) (nested bool, err error) {
 	h, e := u.hold, u.hold.lock.Engine
 	if h.unlock == unlockRuns || h.unlock == unlocked {
 		return false, fault.ErrReleased

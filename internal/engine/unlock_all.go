@@ -2,8 +2,8 @@ package engine
 
 import (
 	"context"
-	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/session"
@@ -63,7 +63,7 @@ func UnlockAll(ctx context.Context, holds []*Hold) (errs []error) {
 
 // begin ends all holds and takes their request slots, or none. If it returns true, release and end
 // must follow.
-func (u *allUnlock) begin(holds []*Hold, now time.Duration) bool {
+func (u *allUnlock) begin(holds []*Hold, now clock.Instant) bool {
 	e := u.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -83,7 +83,7 @@ func (u *allUnlock) begin(holds []*Hold, now time.Duration) bool {
 
 // simplyFreesLocked says whether this is the live, only hold of an owner whose release needs no
 // more than to free the lock. A waiter of this client may be due a hand-off.
-func (h *Hold) simplyFreesLocked(now time.Duration) bool {
+func (h *Hold) simplyFreesLocked(now clock.Instant) bool {
 	e, owner := h.lock.Engine, h.holding
 	e.loseExpiredLocked(owner, now)
 	return h.Why == nil && len(owner.holds) == 1 && !owner.busy && !owner.inDoubt() && e.session.StateLocked() != session.Closed &&

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 )
@@ -27,16 +28,16 @@ func (e *Engine) scheduleLocked(h *holding) {
 //
 // The owner's holds of the other mode can end before the lease, and are renewed by the same
 // request.
-func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
+func (e *Engine) planLocked(h *holding, sent clock.Instant, lease time.Duration) {
 	if end := h.trustEndsLocked(); end < e.trustEnd(sent, lease) {
-		lease = end - sent
+		lease = end.Sub(sent)
 	}
 	r := &h.renewal
 	r.failures, r.lastErr, r.hurried = 0, nil, false
 	if r.purpose == asCheck && !h.stillNeedsCheckLocked(sent) {
 		r.purpose = asRoutine
 	}
-	due := sent + lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease))
+	due := sent.Add(lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease)))
 	if r.purpose == asCheck {
 		r.planBy(due)
 	} else {
@@ -48,24 +49,24 @@ func (e *Engine) planLocked(h *holding, sent, lease time.Duration) {
 // renewSoonLocked plans another try of a renewal or a check, with back-off.
 func (e *Engine) renewSoonLocked(h *holding) {
 	r, now := &h.renewal, e.now()
-	pause := lifetime.RetryAfter(e.cfg, int(r.failures), h.trustEndsLocked()-now)
+	pause := lifetime.RetryAfter(e.cfg, int(r.failures), h.trustEndsLocked().Sub(now))
 	r.hurried = pause < e.cfg.LockWatchdogTimeout/30
-	r.planBy(now + pause) // a shorter lease may have been set meanwhile
+	r.planBy(now.Add(pause)) // a shorter lease may have been set meanwhile
 	e.scheduleLocked(h)
 }
 
 // watchedLocked says whether the watchdog renews any hold of the holding.
-func (h *holding) watchedLocked(now time.Duration) bool {
+func (h *holding) watchedLocked(now clock.Instant) bool {
 	return slices.ContainsFunc(h.holds, func(hold *Hold) bool { return hold.watchedAt(now) })
 }
 
 // watchedAt says whether the watchdog renews the hold at a given time.
-func (h *Hold) watchedAt(now time.Duration) bool {
+func (h *Hold) watchedAt(now clock.Instant) bool {
 	return h.watched && (h.renewUntil == 0 || now < h.renewUntil)
 }
 
 // limitedBy says whether MaxHold has ended the renewal of the hold by a time.
-func (h *Hold) limitedBy(t time.Duration) bool { return h.watched && !h.watchedAt(t) }
+func (h *Hold) limitedBy(t clock.Instant) bool { return h.watched && !h.watchedAt(t) }
 
 // handleDue ends the holds whose validity is over, and starts the due renewals and checks in
 // goroutines of their own.
@@ -101,15 +102,17 @@ type dueWork struct {
 
 // checkIfExtendedLocked is for a renewal that serves as a check. That renewal proves only the
 // watchdog's lease, so a longer lease must be read as well.
-func (todo *dueWork) checkIfExtendedLocked(h *holding, now time.Duration) {
-	extended := func(hold *Hold) bool { return h.record.Until(hold.mode())-now > h.lock.Engine.cfg.LockWatchdogTimeout }
+func (todo *dueWork) checkIfExtendedLocked(h *holding, now clock.Instant) {
+	extended := func(hold *Hold) bool {
+		return h.record.Until(hold.mode()).Sub(now) > h.lock.Engine.cfg.LockWatchdogTimeout
+	}
 	if h.renewal.purpose == asCheck && slices.ContainsFunc(h.holds, extended) {
 		todo.check = append(todo.check, h)
 	}
 }
 
 // dueNow ends the holds whose time is over, and marks the holdings that must be renewed now.
-func (e *Engine) dueNow(now time.Duration) dueWork {
+func (e *Engine) dueNow(now clock.Instant) dueWork {
 	todo := dueWork{renew: make(map[group][]*holding)}
 	for more := true; more; {
 		e.mu.Lock()
@@ -129,8 +132,8 @@ func (e *Engine) dueNow(now time.Duration) dueWork {
 // eventsLocked adds a bounded number of due holdings to todo, and reports whether more may be due.
 // It includes renewals that are due soon, so that holds acquired one after the other share a
 // script.
-func (e *Engine) eventsLocked(now time.Duration, todo *dueWork) (more bool) {
-	soon := now + e.cfg.LockWatchdogTimeout/60
+func (e *Engine) eventsLocked(now clock.Instant, todo *dueWork) (more bool) {
+	soon := now.Add(e.cfg.LockWatchdogTimeout / 60)
 	for range session.HoldsAtOnce {
 		h, _, found := e.watchdog.FirstLocked()
 		if !found {
@@ -163,8 +166,8 @@ func (e *Engine) eventsLocked(now time.Duration, todo *dueWork) (more bool) {
 // Otherwise a hundred thousand holds would cost about as many scripts.
 //
 // It visits a bounded number of holdings from the index from, and reports whether more are left.
-func (e *Engine) addNearbyLocked(now time.Duration, g group, todo *dueWork, from int) (more bool) {
-	soon := now + e.cfg.LockWatchdogTimeout/6
+func (e *Engine) addNearbyLocked(now clock.Instant, g group, todo *dueWork, from int) (more bool) {
+	soon := now.Add(e.cfg.LockWatchdogTimeout / 6)
 	inSlot := e.hashSlots[g.hashSlot]
 	to := min(from+session.HoldsAtOnce, len(inSlot))
 	for _, h := range inSlot[min(from, to):to] {

@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -127,7 +128,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
-	const number, now = 3*session.HoldsAtOnce + 1, time.Minute
+	const number, now = 3*session.HoldsAtOnce + 1, clock.Instant(time.Minute)
 	for name, clustered := range map[string]bool{"OneServer": false, "OneSlotOfACluster": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -139,9 +140,9 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 			for i := range number {
 				r := renewal{state: planned, due: now}
 				if clustered && i > 0 {
-					r.due += cfg.LockWatchdogTimeout / 10
+					r.due = r.due.Add(cfg.LockWatchdogTimeout / 10)
 				}
-				h := held(lock, r, &Hold{watched: true}, now+time.Minute)
+				h := held(lock, r, &Hold{watched: true}, now.Add(time.Minute))
 				e.holdings.byThread[int64(i)] = h
 				e.scheduleLocked(h)
 			}
@@ -154,7 +155,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 }
 
 // held is a holding with one exclusive hold that can be trusted until a given time.
-func held(l *Lock, r renewal, hold *Hold, until time.Duration) *holding {
+func held(l *Lock, r renewal, hold *Hold, until clock.Instant) *holding {
 	hold.lock = l
 	h := &holding{lock: l, holds: []*Hold{hold}, renewal: r}
 	hold.holding = h
@@ -169,8 +170,8 @@ func held(l *Lock, r renewal, hold *Hold, until time.Duration) *holding {
 func TestOnlyUsualRenewalsAreBatchedEarly(t *testing.T) {
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
-	const now = time.Minute
-	soon, late := now+cfg.LockWatchdogTimeout/6-time.Second, now+cfg.LockWatchdogTimeout/6+time.Second
+	const now = clock.Instant(time.Minute)
+	soon, late := now.Add(cfg.LockWatchdogTimeout/6).Add(-time.Second), now.Add(cfg.LockWatchdogTimeout/6).Add(time.Second)
 	for name, c := range map[string]struct {
 		early   bool
 		slot    uint16
@@ -193,7 +194,7 @@ func TestOnlyUsualRenewalsAreBatchedEarly(t *testing.T) {
 			e.hashSlots = make(schedule.Groups[uint16, *holding])
 			scheduled := func(slot uint16, format string, r renewal, hold *Hold) *holding {
 				lock := &Lock{Engine: e, Kind: likePlain(kinds.Kind{Format: format}), Resource: session.Resource{HashSlot: slot}}
-				h := held(lock, r, hold, now+time.Minute)
+				h := held(lock, r, hold, now.Add(time.Minute))
 				e.scheduleLocked(h)
 				return h
 			}
@@ -258,7 +259,7 @@ func TestRepeatedCheckDelaysNoRenewal(t *testing.T) {
 	now := e.now()
 	e.checkAgainLocked(h)
 	e.planLocked(h, now, time.Second)
-	require.Less(t, h.renewal.due, now+time.Second, "a short lease after the check was planned")
+	require.Less(t, h.renewal.due, now.Add(time.Second), "a short lease after the check was planned")
 	e.checkAgainLocked(h)
-	require.Less(t, h.renewal.due, now+time.Second, "and before")
+	require.Less(t, h.renewal.due, now.Add(time.Second), "and before")
 }

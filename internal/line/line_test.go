@@ -6,13 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/lua"
 )
 
 const (
 	ms   = time.Millisecond
-	now  = time.Minute
+	now  = clock.Instant(time.Minute)
 	trip = 2 * ms
 	ttl  = 30 * time.Second
 )
@@ -26,8 +27,8 @@ func refused(role lua.LineRole) *line.Place {
 }
 
 func TestOnlyTheFirstAsksAtOnceAfterARelease(t *testing.T) {
-	for role, want := range map[lua.LineRole]time.Duration{
-		lua.AsksFirst: 0, lua.AsksSecond: now + trip + line.Grace/2, lua.AsksLater: now + trip + line.Grace,
+	for role, want := range map[lua.LineRole]clock.Instant{
+		lua.AsksFirst: 0, lua.AsksSecond: now.Add(trip + line.Grace/2), lua.AsksLater: now.Add(trip + line.Grace),
 	} {
 		p := refused(role)
 		p.Released(now)
@@ -39,7 +40,7 @@ func TestMessageOfTheLineEndsTheSilenceAndBringsTheNewTTL(t *testing.T) {
 	p := refused(lua.AsksSecond)
 	p.Released(now)
 	p.Told(now, lua.LineNews{State: true, Role: lua.AsksFirst, TTL: time.Second})
-	require.Equal(t, now+time.Second+ms, p.AskAt())
+	require.Equal(t, now.Add(time.Second+ms), p.AskAt())
 	p.Released(now)
 	require.Zero(t, p.AskAt(), "it is the first now")
 }
@@ -65,18 +66,18 @@ func TestSparePermitsThatOvertakeTheAnswerAreNotLost(t *testing.T) {
 	p.Released(now)
 	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: -ms})
 	p.Refused(now, trip, -ms, lua.LinePlace{Number: 7, Role: lua.AsksLater})
-	require.Equal(t, now+trip+line.Grace, p.AskAt())
+	require.Equal(t, now.Add(trip+line.Grace), p.AskAt())
 }
 
 func TestWaiterThatIsHeldBackAsksWhenItWasTold(t *testing.T) {
 	p := refused(lua.AsksLater)
 	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
 	require.True(t, p.HeldBack())
-	require.Equal(t, now+trip+line.Grace, p.AskAt(), "it must find out for how long")
+	require.Equal(t, now.Add(trip+line.Grace), p.AskAt(), "it must find out for how long")
 	p.Ask(now, new(lua.LineTerms))
 	p.Refused(now, trip, 0, lua.LinePlace{Role: lua.AsksLater, HeldBack: time.Second})
 	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
-	require.Equal(t, now+time.Second, p.AskAt())
+	require.Equal(t, now.Add(time.Second), p.AskAt())
 }
 
 func TestWaiterWhoseEntryIsLostAsksAgain(t *testing.T) {
@@ -98,7 +99,7 @@ func TestNumberLastsUntilAGrant(t *testing.T) {
 
 func TestOnlyTheAttemptRightAfterATurnEndsIt(t *testing.T) {
 	var turns line.Turns
-	ask := func(name string, at time.Duration) (terms lua.LineTerms) {
+	ask := func(name string, at clock.Instant) (terms lua.LineTerms) {
 		turns.Ask(name, at, &terms)
 		return terms
 	}
@@ -107,17 +108,17 @@ func TestOnlyTheAttemptRightAfterATurnEndsIt(t *testing.T) {
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms, AfterTurn: true, Counts: true}, ask("a", now))
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now))
 	turns.End("a", line.Side{}, now, 50*ms, 1)
-	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now+time.Second))
+	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now.Add(time.Second)))
 }
 
 func TestOnlyABusyClientPausesForUncountedWaiters(t *testing.T) {
 	for pause, want := range map[time.Duration]int{0: 3, 2 * line.Grace: 0} {
 		var turns line.Turns
 		blind := 0
-		for at := now; at < now+3500*ms; at += 5*ms + pause {
+		for at := now; at < now.Add(3500*ms); at = at.Add(5*ms + pause) {
 			var terms lua.LineTerms
 			turns.End("a", line.Side{}, at, 5*ms, 0)
-			turns.Ask("a", at+pause, &terms)
+			turns.Ask("a", at.Add(pause), &terms)
 			if terms.Blind {
 				blind++
 			}

@@ -1,9 +1,9 @@
 package line
 
 import (
-	"math"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -14,8 +14,6 @@ const (
 	// Stall is how long the line waits for the answer of a waiter that can't be served yet. The script
 	// has the same number.
 	Stall = 500 * time.Millisecond
-	// Never is the time of something that is not planned.
-	Never = time.Duration(math.MaxInt64)
 )
 
 type state uint8
@@ -35,23 +33,23 @@ type Place struct {
 	role   lua.LineRole
 
 	state     state
-	askAt     time.Duration
-	silenceAt time.Duration // when the silence after a release is too long; Never: there is none
-	heardAt   time.Duration // the last release
+	askAt     clock.Instant
+	silenceAt clock.Instant // when the silence after a release is too long; clock.Never: there is none
+	heardAt   clock.Instant // the last release
 	heard     bool          // a release since the last attempt was sent
 }
 
 // NewPlace is that of a waiter that has not asked yet.
 func NewPlace(want lua.LineWant) Place {
-	return Place{want: want, role: lua.AsksLater, askAt: Never, silenceAt: Never}
+	return Place{want: want, role: lua.AsksLater, askAt: clock.Never, silenceAt: clock.Never}
 }
 
 // Ask is called when an attempt is sent. It completes the terms.
-func (p *Place) Ask(now time.Duration, t *lua.LineTerms) {
-	if t.Number, t.Released = p.number, p.silenceAt != Never; t.Released {
-		t.Ago = now - p.heardAt
+func (p *Place) Ask(now clock.Instant, t *lua.LineTerms) {
+	if t.Number, t.Released = p.number, p.silenceAt != clock.Never; t.Released {
+		t.Ago = now.Sub(p.heardAt)
 	}
-	p.state, p.role, p.askAt, p.silenceAt, p.heard = asking, lua.AsksLater, Never, Never, false
+	p.state, p.role, p.askAt, p.silenceAt, p.heard = asking, lua.AsksLater, clock.Never, clock.Never, false
 }
 
 // Granted is called when an attempt has brought what it wanted. The next one enters anew.
@@ -59,12 +57,12 @@ func (p *Place) Granted() { p.number = 0 }
 
 // Refused is called with any other answer. ttl is -1 ms if nothing ends by itself. Messages can
 // overtake the answer, so what they have said since Ask still counts.
-func (p *Place) Refused(now, trip, ttl time.Duration, answer lua.LinePlace) {
+func (p *Place) Refused(now clock.Instant, trip, ttl time.Duration, answer lua.LinePlace) {
 	p.trip, p.number, p.role = trip, answer.Number, min(p.role, answer.Role)
 	switch {
 	case p.state == called:
 	case answer.HeldBack > 0: // it was free after any release that was heard
-		p.state, p.askAt, p.silenceAt = heldBack, now+answer.HeldBack, Never
+		p.state, p.askAt, p.silenceAt = heldBack, now.Add(answer.HeldBack), clock.Never
 	case p.heard && answer.Role == lua.AsksFirst:
 		p.state = called
 	default:
@@ -73,15 +71,15 @@ func (p *Place) Refused(now, trip, ttl time.Duration, answer lua.LinePlace) {
 }
 
 // Released is called for each message that says that something has become free.
-func (p *Place) Released(now time.Duration) {
-	p.heard, p.heardAt, p.silenceAt = true, now, min(p.silenceAt, now+p.delay())
+func (p *Place) Released(now clock.Instant) {
+	p.heard, p.heardAt, p.silenceAt = true, now, min(p.silenceAt, now.Add(p.delay()))
 	if p.role == lua.AsksFirst && p.state != asking {
 		p.state = called
 	}
 }
 
 // Told is called for each message of the line.
-func (p *Place) Told(now time.Duration, news lua.LineNews) {
+func (p *Place) Told(now clock.Instant, news lua.LineNews) {
 	p.role = min(p.role, news.Role)
 	if news.Called || p.state != asking && p.number != 0 && news.First > p.number { // the latter has no entry any more
 		p.state = called
@@ -89,15 +87,15 @@ func (p *Place) Told(now time.Duration, news lua.LineNews) {
 	if p.state == called || !news.State {
 		return
 	}
-	p.silenceAt = Never
+	p.silenceAt = clock.Never
 	switch {
 	case p.state == asking && news.Spare >= p.want: // the answer can be older, and say that nothing is free
-		p.askAt = now + p.delay()
+		p.askAt = now.Add(p.delay())
 	case p.state == asking:
 		p.askAt = p.after(now, news.TTL)
 	case p.state == heldBack && (news.Spare >= p.want || p.role == lua.AsksFirst):
 	case news.Spare >= p.want:
-		p.state, p.askAt = heldBack, min(p.askAt, now+p.delay())
+		p.state, p.askAt = heldBack, min(p.askAt, now.Add(p.delay()))
 	case p.role == lua.AsksFirst: // the holder that it knows of can be there still
 		p.askAt = min(p.askAt, p.after(now, news.TTL))
 	default:
@@ -107,12 +105,12 @@ func (p *Place) Told(now time.Duration, news lua.LineNews) {
 
 // Deaf is called while the server refuses the channel of the line. No call reaches the waiter then,
 // so it asks after each release, and before the line takes it for dead.
-func (p *Place) Deaf(now time.Duration) {
-	p.role, p.askAt = lua.AsksFirst, min(p.askAt, now+Stall)
+func (p *Place) Deaf(now clock.Instant) {
+	p.role, p.askAt = lua.AsksFirst, min(p.askAt, now.Add(Stall))
 }
 
-// AskAt is when the waiter must ask, unless a message changes that. It can be Never.
-func (p *Place) AskAt() time.Duration {
+// AskAt is when the waiter must ask, unless a message changes that. It can be clock.Never.
+func (p *Place) AskAt() clock.Instant {
 	if p.state == called {
 		return 0
 	}
@@ -136,9 +134,9 @@ func (p *Place) delay() time.Duration {
 
 // after is when the waiter asks for something that ends by itself. Redis expires a key at the end
 // of its last millisecond.
-func (p *Place) after(now, ttl time.Duration) time.Duration {
-	if ttl == -time.Millisecond || ttl > Never/2 {
-		return Never
+func (p *Place) after(now clock.Instant, ttl time.Duration) clock.Instant {
+	if ttl == -time.Millisecond || ttl > clock.Forever/2 {
+		return clock.Never
 	}
-	return now + max(ttl, 0) + time.Millisecond + p.delay()
+	return now.Add(max(ttl, 0) + time.Millisecond + p.delay())
 }

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -23,13 +24,13 @@ type Turns struct {
 type turn struct {
 	name      uint64
 	side      Side
-	ended     time.Duration
+	ended     clock.Instant
 	length    time.Duration
-	busySince time.Duration
+	busySince clock.Instant
 	fresh     bool // no attempt has followed yet
 	heard     bool // another client has got the message of its release
-	sharedTo  time.Duration
-	lookAt    time.Duration
+	sharedTo  clock.Instant
+	lookAt    clock.Instant
 }
 
 // Side tells apart the locks under one name. The read and the write lock are two kinds that share
@@ -39,7 +40,7 @@ type Side struct{ Kind, Variant string }
 var seed = maphash.MakeSeed()
 
 // of returns the turn of a line, or with add a new one; else nil.
-func (ts *Turns) of(name, variant string, now time.Duration, add bool) *turn {
+func (ts *Turns) of(name, variant string, now clock.Instant, add bool) *turn {
 	hash := maphash.String(seed, name)
 	if variant != "" {
 		hash ^= maphash.String(seed, variant)
@@ -57,37 +58,37 @@ func (ts *Turns) of(name, variant string, now time.Duration, add bool) *turn {
 
 // End is called when the server has confirmed the release that ends a turn. listeners is how many
 // other clients got its message.
-func (ts *Turns) End(name string, side Side, now, length time.Duration, listeners int) {
+func (ts *Turns) End(name string, side Side, now clock.Instant, length time.Duration, listeners int) {
 	t := ts.of(name, side.Variant, now, true)
 	t.side, t.ended, t.length, t.fresh, t.heard = side, now, length, true, listeners > 0
 }
 
 // Refused is called when somebody else was in the way of an attempt.
-func (ts *Turns) Refused(name, variant string, now time.Duration) {
-	ts.of(name, variant, now, true).sharedTo = now + sharedFor
+func (ts *Turns) Refused(name, variant string, now clock.Instant) {
+	ts.of(name, variant, now, true).sharedTo = now.Add(sharedFor)
 }
 
 // Shared says whether that has happened lately, to a lock without variants.
-func (ts *Turns) Shared(name string, now time.Duration) bool {
+func (ts *Turns) Shared(name string, now clock.Instant) bool {
 	t := ts.of(name, "", now, false)
 	return t != nil && now < t.sharedTo
 }
 
 // Ask is called when an attempt is sent. It completes the terms, and returns what Shared would.
 // The terms must have their Number.
-func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shared bool) {
+func (ts *Turns) Ask(name string, now clock.Instant, terms *lua.LineTerms) (shared bool) {
 	reads := terms.Want == lua.WantToRead
 	t := ts.of(name, terms.Variant, now, reads)
 	if t == nil {
 		return false
 	}
 	if terms.Looks = reads && now >= t.lookAt; terms.Looks {
-		t.lookAt = now + Grace
+		t.lookAt = now.Add(Grace)
 	}
 	keepsPlace := terms.Number != 0 && t.side != Side{terms.Kind, terms.Variant} // the turn was not its own
 	if terms.Turn = t.length; t.fresh && !keepsPlace {
-		terms.AfterTurn, t.fresh = now-t.ended <= Grace, false
-		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now-t.busySince >= pauseAfter
+		terms.AfterTurn, t.fresh = now.Sub(t.ended) <= Grace, false
+		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now.Sub(t.busySince) >= pauseAfter
 		polls := terms.Publish == ""
 		if terms.Blind || !terms.AfterTurn || polls && now < t.sharedTo { // there each release is a pause
 			t.busySince = now
@@ -96,10 +97,11 @@ func (ts *Turns) Ask(name string, now time.Duration, terms *lua.LineTerms) (shar
 	return now < t.sharedTo
 }
 
-// SinceLast is how long ago the client's last turn at a lock without variants ended, or Never.
-func (ts *Turns) SinceLast(name string, now time.Duration) time.Duration {
+// SinceLast is how long ago the client's last turn at a lock without variants ended, or
+// clock.Forever.
+func (ts *Turns) SinceLast(name string, now clock.Instant) time.Duration {
 	if t := ts.of(name, "", now, false); t != nil && t.ended > 0 {
-		return now - t.ended
+		return now.Sub(t.ended)
 	}
-	return Never
+	return clock.Forever
 }

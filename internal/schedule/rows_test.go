@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/testkit/seed"
 )
 
@@ -20,15 +21,15 @@ func TestOnlyEventsFarOutOfOrderNeedTheHeap(t *testing.T) {
 	for disorder, needsHeap := range map[int]bool{lookBack: false, 100 * lookBack: true} {
 		var q Queue[*item]
 		rnd := rand.New(rand.NewPCG(seed.Of(t), 0))
-		items, want := make([]item, 5000), make([]time.Duration, 5000)
+		items, want := make([]item, 5000), make([]clock.Instant, 5000)
 		for range 2 { // the second time, each one moves
 			for i := range items {
-				want[i] += time.Duration(10_000 + i + rnd.IntN(disorder))
+				want[i] = want[i].Add(time.Duration(10_000 + i + rnd.IntN(disorder)))
 				q.Set(&items[i], want[i])
 			}
 		}
 		require.Equal(t, needsHeap, len(q.others) > 0)
-		var got []time.Duration
+		var got []clock.Instant
 		for q.Len() > 0 {
 			first, at := q.First()
 			got = append(got, at)

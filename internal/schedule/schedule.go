@@ -5,12 +5,13 @@ package schedule
 import (
 	"container/heap"
 	"math"
-	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
 )
 
 // Place is where a thing stands. Its zero value is: nowhere.
 type Place[T any] struct {
-	at            time.Duration
+	at            clock.Instant
 	before, after T     // in its row
 	inQueue       int32 // a row, or an index in the heap, see the constants; 0: it is not in the queue
 	position      int32 // in its group
@@ -47,7 +48,7 @@ type Queue[T Placed[T]] struct {
 func (q *Queue[T]) Len() int { return q.length }
 
 // First is the thing whose time comes first. The queue must not be empty.
-func (q *Queue[T]) First() (what T, at time.Duration) {
+func (q *Queue[T]) First() (what T, at clock.Instant) {
 	var nothing T
 	at = math.MaxInt64
 	if len(q.others) > 0 {
@@ -62,7 +63,7 @@ func (q *Queue[T]) First() (what T, at time.Duration) {
 }
 
 // Set adds a thing, or changes its time. It returns true if it was added.
-func (q *Queue[T]) Set(what T, at time.Duration) (added bool) {
+func (q *Queue[T]) Set(what T, at clock.Instant) (added bool) {
 	added = !q.Remove(what)
 	q.length++
 	i, before, found := q.placeFor(at)
@@ -77,9 +78,9 @@ func (q *Queue[T]) Set(what T, at time.Duration) (added bool) {
 }
 
 // placeFor finds the row for an event, and the thing before it there.
-func (q *Queue[T]) placeFor(at time.Duration) (row int, before T, found bool) {
+func (q *Queue[T]) placeFor(at clock.Instant) (row int, before T, found bool) {
 	// Of the rows that end before the event, the one that ends last leaves the most room for others.
-	last := time.Duration(math.MinInt64)
+	last := clock.Instant(math.MinInt64)
 	for i := range q.rows {
 		if end := q.rows[i].ends(); end <= at && end >= last {
 			row, before, found, last = i, q.rows[i].last, true, end
@@ -113,7 +114,7 @@ func (q *Queue[T]) Remove(what T) bool {
 type row[T Placed[T]] struct{ first, last T }
 
 // ends is the time of the last thing. An empty row ends before any time.
-func (r *row[T]) ends() time.Duration {
+func (r *row[T]) ends() clock.Instant {
 	var nothing T
 	if r.last == nothing {
 		return math.MinInt64
@@ -127,7 +128,7 @@ const lookBack = 64
 
 // nearEnd finds the last thing that is not later than an event. If the whole row is later, it finds
 // the zero value.
-func (r *row[T]) nearEnd(at time.Duration) (before T, found bool) {
+func (r *row[T]) nearEnd(at clock.Instant) (before T, found bool) {
 	var nothing T
 	before = r.last
 	for range lookBack {
@@ -172,7 +173,7 @@ func (r *row[T]) remove(what T) {
 }
 
 type event[T Placed[T]] struct {
-	at   time.Duration
+	at   clock.Instant
 	what T
 }
 

@@ -2,11 +2,11 @@ package schedule_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/schedule"
 )
 
@@ -26,12 +26,12 @@ func TestQueueAndGroupsHaveWhatWasSet(t *testing.T) {
 			things[i] = &thing{group: i % 3}
 		}
 		var queue schedule.Queue[*thing]
-		groups, times := make(schedule.Groups[int, *thing]), map[*thing]time.Duration{}
+		groups, times := make(schedule.Groups[int, *thing]), map[*thing]clock.Instant{}
 		for range rapid.IntRange(1, 100).Draw(t, "steps") {
 			what := rapid.SampledFrom(things).Draw(t, "thing")
 			_, there := times[what]
 			if rapid.Bool().Draw(t, "set") {
-				times[what] = time.Duration(rapid.IntRange(0, 20).Draw(t, "at"))
+				times[what] = clock.Instant(rapid.IntRange(0, 20).Draw(t, "at"))
 				require.Equal(t, !there, queue.Set(what, times[what]))
 				if !there {
 					groups.Add(what.group, what)

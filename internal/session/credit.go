@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -121,10 +122,10 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		if err := s.requireConnection(ctx, master, key); err != nil {
 			return err
 		}
-		if s.Now()-max(began, master.Window.LastReply()) >= s.Timeouts.Grant { // a request would have timed out
+		if s.Now().Sub(max(began, master.Window.LastReply())) >= s.Timeouts.Grant { // a request would have timed out
 			break
 		}
-		timer.Reset(min(giveUpAt-s.Now(), s.Timeouts.Rest))
+		timer.Reset(min(giveUpAt.Sub(s.Now()), s.Timeouts.Rest))
 		select {
 		case <-timer.C:
 			continue
@@ -141,11 +142,11 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 }
 
 // windowTime converts a deadline, of which zero means never, to the session's time.
-func windowTime(now time.Duration, deadline time.Time) time.Duration {
+func windowTime(now clock.Instant, deadline time.Time) clock.Instant {
 	if deadline.IsZero() {
 		return window.NoDeadline
 	}
-	return now + min(time.Until(deadline), window.NoDeadline/2)
+	return now.Add(min(time.Until(deadline), clock.Forever/2))
 }
 
 // requireConnection returns nil if the master's connection works, or a new connection does. Without
@@ -175,7 +176,7 @@ func (s *Session) NoCredit(key string) error {
 	switch {
 	case master == nil:
 		return fault.OfRequest(conn.ErrNoMaster)
-	case s.Now()-master.Window.LastReply() >= silentAfter:
+	case s.Now().Sub(master.Window.LastReply()) >= silentAfter:
 		return fault.OfRequest(master.NotSent(fault.ErrNoAnswer))
 	default:
 		return fault.OfRequest(master.NotSent(errServerSlow))

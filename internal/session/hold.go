@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
@@ -14,12 +15,12 @@ import (
 // locks and of permits embed it. Times are those of Session.Now.
 type HoldReport struct {
 	Caller context.Context // of the acquisition, and the parent of the work's context
-	Since  time.Duration   // when the hold began
+	Since  clock.Instant   // when the hold began
 
 	// Guarded by the session's mutex, once the hold is live.
 
 	Lease    time.Duration // the last lease that the server has confirmed
-	LeaseSet time.Duration // when the request for that lease was sent
+	LeaseSet clock.Instant // when the request for that lease was sent
 	heldLong bool          // event.HeldLong was reported
 }
 
@@ -37,7 +38,7 @@ func sessionOf(h Hold) *Session {
 }
 
 // LeaseEnd is when the last lease ends. The hold's validity ends earlier.
-func (r *HoldReport) LeaseEnd() time.Duration { return r.LeaseSet + r.Lease }
+func (r *HoldReport) LeaseEnd() clock.Instant { return r.LeaseSet.Add(r.Lease) }
 
 // Event makes an event of the hold.
 func (r *HoldReport) Event(h Hold, k event.Kind, took time.Duration, err error) event.Event {
@@ -46,7 +47,7 @@ func (r *HoldReport) Event(h Hold, k event.Kind, took time.Duration, err error) 
 }
 
 // Live describes the hold for Session.Holds.
-func (r *HoldReport) Live(h Hold, token int64, validUntil time.Duration) Live {
+func (r *HoldReport) Live(h Hold, token int64, validUntil clock.Instant) Live {
 	resource, kind := h.Resource()
 	s := resource.Session
 	return Live{Kind: kind, Name: resource.Name, Owner: h.Owner(), Token: token, Since: s.ClockTime(r.Since), ValidUntil: s.ClockTime(validUntil)}
@@ -54,14 +55,14 @@ func (r *HoldReport) Live(h Hold, token int64, validUntil time.Duration) Live {
 
 // ReportRelease reports the result of an Unlock or a Detach that began with a live hold. passedOn
 // says that a waiter got the lock without a request. The caller must not hold the mutex.
-func (r *HoldReport) ReportRelease(h Hold, began time.Duration, passedOn bool, err error) {
+func (r *HoldReport) ReportRelease(h Hold, began clock.Instant, passedOn bool, err error) {
 	s := sessionOf(h)
 	if err == nil && !s.Events.Wants(event.Released) {
 		return
 	}
-	released := r.Event(h, event.Released, began-r.Since, err)
+	released := r.Event(h, event.Released, began.Sub(r.Since), err)
 	if !passedOn {
-		released.RoundTrip = s.Now() - began
+		released.RoundTrip = s.Now().Sub(began)
 	}
 	if released.IsLoss() {
 		r.reportWithLease(h, &released)
@@ -72,7 +73,7 @@ func (r *HoldReport) ReportRelease(h Hold, began time.Duration, passedOn bool, e
 
 // ReportLoss reports a hold that has ended before its release. The caller must not hold the mutex.
 func (r *HoldReport) ReportLoss(h Hold, cause error) {
-	loss := r.Event(h, event.Lost, sessionOf(h).Now()-r.Since, cause)
+	loss := r.Event(h, event.Lost, sessionOf(h).Now().Sub(r.Since), cause)
 	r.reportWithLease(h, &loss)
 }
 
@@ -101,9 +102,9 @@ func (r *HoldReport) ReportRenewal(h Hold, roundTrip time.Duration, err error) {
 }
 
 // ReportAgeLocked reports once that the hold has become older than the config's LongHold.
-func (r *HoldReport) ReportAgeLocked(h Hold, now time.Duration) {
+func (r *HoldReport) ReportAgeLocked(h Hold, now clock.Instant) {
 	s := sessionOf(h)
-	if age, long := now-r.Since, s.Config.LongHold; long > 0 && age >= long && !r.heldLong {
+	if age, long := now.Sub(r.Since), s.Config.LongHold; long > 0 && age >= long && !r.heldLong {
 		r.heldLong = true
 		s.Events.Report(r.Event(h, event.HeldLong, age, nil))
 	}
@@ -111,7 +112,7 @@ func (r *HoldReport) ReportAgeLocked(h Hold, now time.Duration) {
 
 // ReportForgotten follows the renewal of a hold. It logs once that the program can't release the
 // hold any more. The lock stays, because its work may still run.
-func (r *HoldReport) ReportForgotten(h Hold, links *lifetime.Links, now time.Duration) {
+func (r *HoldReport) ReportForgotten(h Hold, links *lifetime.Links, now clock.Instant) {
 	s := sessionOf(h)
 	if !s.Events.Logs() {
 		return
@@ -120,6 +121,6 @@ func (r *HoldReport) ReportForgotten(h Hold, links *lifetime.Links, now time.Dur
 		s.Events.WarnOfMany("more holds were forgotten",
 			"a hold was forgotten: the program has dropped it without Unlock, and the client goes on renewing the lock; "+
 				"use redlatch.Run, or defer Unlock",
-			"lock", clip.Text(name), "owner", h.Owner(), "held", now-r.Since)
+			"lock", clip.Text(name), "owner", h.Owner(), "held", now.Sub(r.Since))
 	}
 }

@@ -19,7 +19,7 @@ const Overrun = 50 * time.Millisecond
 type Limit struct {
 	parent context.Context
 	caller context.Context // the limit ends at most Overrun after it; nil: there is none
-	until  time.Duration   // after start; 0: there is no such time
+	until  timerInstant    // 0: there is no such time
 	made   atomic.Pointer[realContext]
 	rank   conn.Rank // of the requests
 	// making is held while the real context is made of caller. A connection's goroutine can do that
@@ -27,8 +27,18 @@ type Limit struct {
 	making sync.Mutex
 }
 
-// start is the zero of all times here: they take a third of the memory of a time.Time.
-var start = time.Now()
+// timerInstant is a point in time on Go's monotonic clock, which timers and contexts follow. Unlike
+// a clock.Instant it does not count a suspension of the machine, so it must never measure a lease.
+type timerInstant int64
+
+// timerZero is the zero of timerInstant.
+var timerZero = time.Now()
+
+func timerAfter(d time.Duration) timerInstant { return timerInstant(time.Since(timerZero) + d) }
+
+func timerAt(t time.Time) timerInstant { return timerInstant(t.Sub(timerZero)) }
+
+func (t timerInstant) asTime() time.Time { return timerZero.Add(time.Duration(t)) }
 
 type realContext struct {
 	context.Context
@@ -52,7 +62,7 @@ func (s *Session) OverrunAfter(ctx context.Context) CallLimit {
 // ForRelease is OverrunAfter for a release that begins now. It also ends after one command timeout.
 // Its requests do not wait behind those of acquisitions when a server is slow.
 func (s *Session) ForRelease(ctx context.Context) CallLimit {
-	until := time.Since(start) + s.Config.Timeout
+	until := timerAfter(s.Config.Timeout)
 	rank := conn.Urgent
 	if ctx.Err() != nil {
 		rank = conn.Brief
@@ -62,9 +72,9 @@ func (s *Session) ForRelease(ctx context.Context) CallLimit {
 
 // Within returns the context for one request within a limit. Call End after it.
 func Within(limit context.Context, d time.Duration) *Limit {
-	until := time.Since(start) + d
+	until := timerAfter(d)
 	if sooner, ok := limit.Deadline(); ok {
-		until = min(until, sooner.Sub(start))
+		until = min(until, timerAt(sooner))
 	}
 	l := unusedLimit(limit)
 	l.parent, l.until, l.rank = limit, until, conn.RankOf(limit)
@@ -106,7 +116,7 @@ func (l *Limit) newContext() *realContext {
 	if l.until == 0 {
 		ctx, cancel = context.WithCancel(l.parent)
 	} else {
-		ctx, cancel = context.WithDeadline(l.parent, start.Add(l.until))
+		ctx, cancel = context.WithDeadline(l.parent, l.until.asTime())
 	}
 	if l.caller == nil {
 		return &realContext{ctx, cancel}
@@ -137,7 +147,7 @@ var ended = func() *realContext {
 func (l *Limit) Rank() conn.Rank { return l.rank }
 
 // Deadline does not need the real context.
-func (l *Limit) Deadline() (time.Time, bool) { return start.Add(l.until), l.until != 0 }
+func (l *Limit) Deadline() (time.Time, bool) { return l.until.asTime(), l.until != 0 }
 
 // Done makes the real context.
 func (l *Limit) Done() <-chan struct{} { return l.context().Done() }

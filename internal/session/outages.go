@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -49,16 +50,16 @@ const (
 // outage is that of one server. Times are those of the session.
 type outage struct {
 	state        outageState
-	since        time.Duration // in that state
-	began        time.Duration
-	logged       time.Duration
+	since        clock.Instant // in that state
+	began        clock.Instant
+	logged       clock.Instant
 	err          error    // the last one since the last line; nil: there is nothing new to say
 	key          string   // of the last request that failed
 	unrenewed    []string // "locks" and "permits", once that was logged
 	failed, lost int      // requests for locks, and holds
 }
 
-func (o *outage) enter(state outageState, now time.Duration) {
+func (o *outage) enter(state outageState, now clock.Instant) {
 	if o.state != state {
 		o.state, o.since = state, now
 	}
@@ -180,7 +181,7 @@ func (a *Outages) unreachable(atLeast time.Duration) (addresses []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for address, o := range a.open {
-		if o.state == unreachable && a.session.Now()-o.since >= atLeast {
+		if o.state == unreachable && a.session.Now().Sub(o.since) >= atLeast {
 			addresses = append(addresses, address)
 		}
 	}
@@ -199,10 +200,10 @@ func (a *Outages) review() (left bool) {
 			o.enter(recovering, now)
 		}
 		switch {
-		case o.state == recovering && now-o.since >= overAfter:
+		case o.state == recovering && now.Sub(o.since) >= overAfter:
 			s.Log.Info("an outage is over", append(o.account(address, o.since), "replaced", replaced)...)
 			delete(a.open, address)
-		case o.err != nil && now-o.logged >= summaryEvery:
+		case o.err != nil && now.Sub(o.logged) >= summaryEvery:
 			s.Log.Warn(outageGoesOn, append(o.account(address, now), "error", o.err)...)
 			o.logged, o.err = now, nil
 		}
@@ -220,6 +221,6 @@ func (a *Outages) replaced(address string, o *outage) bool {
 	return !slices.ContainsFunc(servers.Masters(), func(n *topology.Node) bool { return n.Address() == address })
 }
 
-func (o *outage) account(address string, until time.Duration) []any {
-	return []any{"server", address, "lasted", (until - o.began).Round(time.Millisecond), "lost_holds", o.lost, "failed_attempts", o.failed}
+func (o *outage) account(address string, until clock.Instant) []any {
+	return []any{"server", address, "lasted", (until.Sub(o.began)).Round(time.Millisecond), "lost_holds", o.lost, "failed_attempts", o.failed}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -25,14 +26,14 @@ type overloads struct {
 
 // overload counts the waits for one master's credits.
 type overload struct {
-	began, last     time.Duration
+	began, last     clock.Instant
 	delayed, failed int
 }
 
 // note records the end of a wait for a credit. failed says that the call has ended without one.
-func (a *overloads) note(master *topology.Node, waitBegan time.Duration, failed bool) {
+func (a *overloads) note(master *topology.Node, waitBegan clock.Instant, failed bool) {
 	now := a.session.Now()
-	waited := now - waitBegan
+	waited := now.Sub(waitBegan)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := a.open[master]
@@ -61,12 +62,12 @@ func (a *overloads) review() (left bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for master, o := range a.open {
-		calm := now-o.last >= overAfter && master.Window.Waiting() == 0
+		calm := now.Sub(o.last) >= overAfter && master.Window.Waiting() == 0
 		// Calls also stop waiting for credits when the server freezes, which is no recovery.
 		recovered := master.Window.LastReply() >= o.last || !slices.Contains(a.session.Servers.Masters(), master)
 		if calm && recovered {
 			a.session.Log.Info("an overload is over", "server", master.Address(),
-				"lasted", (o.last - o.began).Round(time.Millisecond), "delayed_calls", o.delayed, "failed_calls", o.failed)
+				"lasted", (o.last.Sub(o.began)).Round(time.Millisecond), "delayed_calls", o.delayed, "failed_calls", o.failed)
 			delete(a.open, master)
 		}
 	}

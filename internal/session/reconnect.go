@@ -79,7 +79,7 @@ func (s *Session) awaitFirstConnection() bool {
 			return false
 		case <-time.After(summaryEvery):
 			if failure := s.failure.Load(); failure != nil {
-				s.Log.Warn(outageGoesOn, "server", s.Config.Servers.String(), "lasted", s.Now().Round(time.Second), "error", *failure)
+				s.Log.Warn(outageGoesOn, "server", s.Config.Servers.String(), "lasted", s.Now().Sub(0).Round(time.Second), "error", *failure)
 			}
 		}
 	}

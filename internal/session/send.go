@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -70,7 +71,7 @@ func (s *Session) Commit(limit context.Context, within time.Duration, w Write, c
 // With freed, the release may have had an effect, and is repeated at once if the layout names
 // another master. A repetition that found nothing must not say so: while a slot moves, each one
 // would cause the next.
-func (s *Session) GuardRelease(by *topology.Node, key string, until time.Duration, freed bool, repeat func()) {
+func (s *Session) GuardRelease(by *topology.Node, key string, until clock.Instant, freed bool, repeat func()) {
 	if !s.Servers.Replicates() {
 		return
 	}

@@ -79,7 +79,7 @@ type Session struct {
 
 	tickets map[ownership.Owner]chan struct{} // reserved tickets; a channel closes when its reservation ends
 
-	closedAt time.Duration // when the state became Closed
+	closedAt clock.Instant // when the state became Closed
 	left     Counts        // when Life ended; fixed once done is closed
 }
 
@@ -189,10 +189,10 @@ func (s *Session) listening(server string, lost error, after time.Duration) {
 
 // Now is the time since the client was opened, also of a machine that was suspended meanwhile. Such
 // times take a third of the memory of a time.Time.
-func (s *Session) Now() time.Duration { return s.Clock.Now() }
+func (s *Session) Now() clock.Instant { return s.Clock.Now() }
 
 // ClockTime converts a time of Now into one for callers.
-func (s *Session) ClockTime(t time.Duration) time.Time { return time.Now().Add(t - s.Now()) }
+func (s *Session) ClockTime(t clock.Instant) time.Time { return time.Now().Add(t.Sub(s.Now())) }
 
 // Go starts a worker, which must end with Life. Close waits for it. Only who opens the session and
 // other workers may call Go; the others need GoLocked.

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/schedule"
 )
 
@@ -13,9 +14,9 @@ import (
 type Watchdog[T schedule.Placed[T]] struct {
 	session  *Session
 	schedule schedule.Queue[T] // by the next event: a renewal, or the end of the validity
-	wakeAt   time.Duration     // when the timer fires
+	wakeAt   clock.Instant     // when the timer fires
 	earlier  chan struct{}     // capacity one: an entry is due before the timer fires
-	moved    time.Duration     // when some keys last got another master or connection
+	moved    clock.Instant     // when some keys last got another master or connection
 }
 
 // NewWatchdog makes a watchdog, which does nothing before Run.
@@ -49,15 +50,15 @@ func (w *Watchdog[T]) planSleep() time.Duration {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	now := s.Now()
-	w.wakeAt = now + min(s.Config.LockWatchdogTimeout/3, time.Second)
+	w.wakeAt = now.Add(min(s.Config.LockWatchdogTimeout/3, time.Second))
 	if _, at, found := w.FirstLocked(); found {
 		w.wakeAt = min(w.wakeAt, at)
 	}
-	return w.wakeAt - now
+	return w.wakeAt.Sub(now)
 }
 
 // ScheduleLocked sets the time of an entry's next event, and reports whether the entry is new.
-func (w *Watchdog[T]) ScheduleLocked(entry T, at time.Duration) (added bool) {
+func (w *Watchdog[T]) ScheduleLocked(entry T, at clock.Instant) (added bool) {
 	if at < w.wakeAt {
 		w.wakeAt = at
 		Notify(w.earlier)
@@ -69,7 +70,7 @@ func (w *Watchdog[T]) ScheduleLocked(entry T, at time.Duration) (added bool) {
 func (w *Watchdog[T]) RemoveLocked(entry T) bool { return w.schedule.Remove(entry) }
 
 // FirstLocked returns the entry with the earliest event.
-func (w *Watchdog[T]) FirstLocked() (entry T, at time.Duration, found bool) {
+func (w *Watchdog[T]) FirstLocked() (entry T, at clock.Instant, found bool) {
 	if found = w.schedule.Len() > 0; found {
 		entry, at = w.schedule.First()
 	}
@@ -85,7 +86,7 @@ func (w *Watchdog[T]) Moved() {
 
 // MovedSinceLocked reports whether the reply to a request may come from a former master. Its hold
 // then needs a check.
-func (w *Watchdog[T]) MovedSinceLocked(sent time.Duration) bool { return sent < w.moved }
+func (w *Watchdog[T]) MovedSinceLocked(sent clock.Instant) bool { return sent < w.moved }
 
 // HoldsAtOnce bounds how many holds are visited before other calls get the mutex. A client can have
 // a million holds, and many are due at the same time.

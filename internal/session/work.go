@@ -21,7 +21,7 @@ func (s *Session) CountWork(delta int) {
 
 // InStopGraceLocked says whether a closed session still releases what is unlocked.
 func (s *Session) InStopGraceLocked() bool {
-	return s.Life.Err() == nil && s.Now() < s.closedAt+StopGrace
+	return s.Life.Err() == nil && s.Now() < s.closedAt.Add(StopGrace)
 }
 
 func (s *Session) awaitWork() {

@@ -3,6 +3,7 @@ package wait
 import (
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
@@ -58,7 +59,7 @@ type Outcome struct {
 	Result Result
 	Err    error         // with Failed
 	TTL    time.Duration // with Busy: from Sent until it may be free; -1 ms: there is no such time
-	Sent   time.Duration // with Busy: when the server was asked
+	Sent   clock.Instant // with Busy: when the server was asked
 	Place  lua.LinePlace // with Busy, after an attempt that has respected the line
 }
 
@@ -67,9 +68,9 @@ func Failure(err error) Outcome { return Outcome{Result: Failed, Err: err} }
 
 // ttlLeft is the TTL, less the time since the request. The first session.Overrun is not counted:
 // otherwise each waiter would ask a moment too early.
-func (o Outcome) ttlLeft(now time.Duration) time.Duration {
+func (o Outcome) ttlLeft(now clock.Instant) time.Duration {
 	if o.TTL <= 0 { // there is none
 		return o.TTL
 	}
-	return max(o.TTL-max(now-o.Sent-session.Overrun, 0), 0)
+	return max(o.TTL-max(now.Sub(o.Sent)-session.Overrun, 0), 0)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -35,7 +36,7 @@ type demands struct {
 	session     *session.Session
 	byLock      map[Key]*demand
 	logged      map[string]bool
-	loggedSince time.Duration
+	loggedSince clock.Instant
 }
 
 // demand describes the calls for one lock. It ends with the last of its waiters.
@@ -232,7 +233,7 @@ func (s *Section) wasCutOff() bool {
 }
 
 func (all *demands) logLocked(key string, holdTime time.Duration) {
-	if now := all.session.Now(); all.logged == nil || now-all.loggedSince >= logPeriod {
+	if now := all.session.Now(); all.logged == nil || now.Sub(all.loggedSince) >= logPeriod {
 		all.logged = make(map[string]bool)
 		all.loggedSince = now
 	}

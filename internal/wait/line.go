@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/line"
@@ -56,7 +57,7 @@ func (p *place) change(event func()) {
 	}
 }
 
-func (p *place) plan() (askAt time.Duration, heldBack bool) {
+func (p *place) plan() (askAt clock.Instant, heldBack bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.AskAt(), p.HeldBack()
@@ -87,13 +88,13 @@ func (w *Waiter[C]) lineTerms() lua.LineTerms {
 // InLineLocked is called for an attempt that is about to be sent, and is no re-entry. It returns
 // the terms for lua.InLine, all but the channel. A single attempt ignores the line, and gets the
 // zero value.
-func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
+func (w *Waiter[C]) InLineLocked(now clock.Instant) (t lua.LineTerms) {
 	if w.terms.Line.Want == 0 || w.terms.Wait == 0 && w.terms.Within == 0 {
 		return t
 	}
 	t = w.lineTerms()
 	t.Guest, t.Last = w.queue == nil || w.queue.first != w, now >= w.lastAtLocked()
-	t.Age, t.Trip = now-w.began, w.queues.trip
+	t.Age, t.Trip = now.Sub(w.began), w.queues.trip
 	if w.terms.Spin != nil {
 		w.asPollerLocked(now, &t)
 	}
@@ -121,7 +122,7 @@ func (w *Waiter[C]) InLineLocked(now time.Duration) (t lua.LineTerms) {
 // asPollerLocked completes the terms of one that can't be called. Its place keeps the lock free
 // until its next poll, so it takes one only when its whole process has had no turn for a while. Its
 // next pause can be twice the last.
-func (w *Waiter[C]) asPollerLocked(now time.Duration, t *lua.LineTerms) {
+func (w *Waiter[C]) asPollerLocked(now clock.Instant, t *lua.LineTerms) {
 	starved := min(t.Age, w.queues.turns.SinceLast(t.Key, now))
 	t.Guest = t.Guest || !w.hasEntryLocked() && (starved < pollsAsGuest || w.polled > longestPoll)
 	t.Trip += 2 * w.polled
@@ -144,7 +145,7 @@ func (w *Waiter[C]) giveUpPlace() {
 }
 
 // askPlaceLocked adds what the client knows of its entry to the terms.
-func (w *Waiter[C]) askPlaceLocked(now time.Duration, t *lua.LineTerms) {
+func (w *Waiter[C]) askPlaceLocked(now clock.Instant, t *lua.LineTerms) {
 	if p := w.queue.place; p != nil {
 		p.change(func() { p.Ask(now, t) })
 	} else if t.Want == lua.WantToRead && len(w.queues.entries) > 0 {
@@ -180,7 +181,7 @@ func (w *Waiter[C]) noteAnswer(o Outcome) {
 	if o.Result != Busy {
 		return
 	}
-	qs.noteTripLocked(now - o.Sent)
+	qs.noteTripLocked(now.Sub(o.Sent))
 	p.change(func() { p.Refused(now, qs.trip, o.ttlLeft(now), o.Place) })
 	w.setHeldBackLocked(o.Place.HeldBack > 0)
 }
@@ -244,13 +245,13 @@ func (qs *Queues[C]) leaveLineLocked(p *place) {
 type Release struct {
 	Side      line.Side     // that had the turn
 	Length    time.Duration // of the turn
-	Sent      time.Duration // when the release was sent
+	Sent      clock.Instant // when the release was sent
 	Listeners int           // how many other clients got its message
 }
 
 // EndTurnLocked makes the next attempt for a name go to the end of the line.
-func (qs *Queues[C]) EndTurnLocked(name string, now time.Duration, r Release) {
-	qs.noteTripLocked(now - r.Sent)
+func (qs *Queues[C]) EndTurnLocked(name string, now clock.Instant, r Release) {
+	qs.noteTripLocked(now.Sub(r.Sent))
 	qs.turns.End(name, r.Side, now, r.Length, r.Listeners)
 }
 
@@ -277,12 +278,12 @@ func (w *Waiter[C]) readers(p *place) (releases, news func(string)) {
 }
 
 // awaitCall sleeps until the line or the time says that the first waiter must ask.
-func (w *Waiter[C]) awaitCall(until time.Duration, sub *topology.Subscription) error {
-	timer := time.NewTimer(until - w.session.Now())
+func (w *Waiter[C]) awaitCall(until clock.Instant, sub *topology.Subscription) error {
+	timer := time.NewTimer(until.Sub(w.session.Now()))
 	defer timer.Stop()
 	for {
 		p, askAt := w.plan()
-		left := min(askAt, until) - w.session.Now()
+		left := min(askAt, until).Sub(w.session.Now())
 		if left <= 0 {
 			if askAt == 0 {
 				w.Call.Report(event.Woken)
@@ -309,7 +310,7 @@ func (w *Waiter[C]) awaitCall(until time.Duration, sub *topology.Subscription) e
 }
 
 // plan says when the first waiter must ask.
-func (w *Waiter[C]) plan() (p *place, askAt time.Duration) {
+func (w *Waiter[C]) plan() (p *place, askAt clock.Instant) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	p = w.placeLocked()
@@ -331,24 +332,24 @@ func (w *Waiter[C]) plan() (p *place, askAt time.Duration) {
 // setTimes notes when the call has begun, and when it must have ended, less a margin for a slow
 // answer.
 func (w *Waiter[C]) setTimes() {
-	w.end = line.Never
+	w.end = clock.Never
 	if w.terms.Line.Want == 0 {
 		return
 	}
 	w.began = w.session.Now()
-	left := line.Never
+	left := clock.Forever
 	if deadline, limited := w.ctx.Deadline(); limited {
 		left = time.Until(deadline)
 	}
 	if w.terms.Within > 0 {
 		left = min(left, w.terms.Within)
 	}
-	if left < line.Never/2 {
-		w.end = w.began + left - min(left/4, session.Overrun)
+	if left < clock.Forever/2 {
+		w.end = w.began.Add(left - min(left/4, session.Overrun))
 	}
 }
 
-func (w *Waiter[C]) lastAtLocked() time.Duration { return w.end - 2*w.queues.trip }
+func (w *Waiter[C]) lastAtLocked() clock.Instant { return w.end.Add(-2 * w.queues.trip) }
 
 func (w *Waiter[C]) hurriesLocked() bool {
 	return w.terms.Line.NoTotal && w.queue.heldBack && !w.askedLast && w.session.Now() >= w.lastAtLocked()
@@ -370,9 +371,9 @@ func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
 
 // awaitWake sleeps behind the first waiter, until it is woken or it is time for a last attempt.
 func (w *Waiter[C]) awaitWake() error {
-	if w.terms.Line.NoTotal && w.end != line.Never {
+	if w.terms.Line.NoTotal && w.end != clock.Never {
 		w.session.Mu.Lock()
-		left := w.lastAtLocked() - w.session.Now()
+		left := w.lastAtLocked().Sub(w.session.Now())
 		w.session.Mu.Unlock()
 		if left > 0 {
 			return w.Pause(left)

@@ -1,8 +1,7 @@
 package wait
 
 import (
-	"time"
-
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -13,11 +12,11 @@ import (
 func (qs *Queues[C]) HasLeftoverLocked(name string) bool { return len(qs.leftovers.byName[name]) > 0 }
 
 // OwesTurnLocked says whether the client's next attempt for a lock must go through its line.
-func (qs *Queues[C]) OwesTurnLocked(name string, now time.Duration) bool {
+func (qs *Queues[C]) OwesTurnLocked(name string, now clock.Instant) bool {
 	return qs.turns.Owes(name, now)
 }
 
 // AskingLocked is called for a lock that owes no turn, when a call that may wait sends an attempt.
-func (qs *Queues[C]) AskingLocked(name string, now time.Duration) {
+func (qs *Queues[C]) AskingLocked(name string, now clock.Instant) {
 	qs.turns.Ask(name, now, &lua.LineTerms{Want: lua.WantAll, Publish: "PUBLISH"})
 }

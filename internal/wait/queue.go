@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -49,7 +50,7 @@ func NewQueues[C Call](s *session.Session) *Queues[C] {
 type queue[C Call] struct {
 	first, last *Waiter[C]
 	holder      *Owner[C]              // has what they wait for, and was one of them; nil: none
-	askAt       time.Duration          // until then, the first waiter does not ask the server
+	askAt       clock.Instant          // until then, the first waiter does not ask the server
 	evidence    evidence               // of the last attempt
 	sub         *topology.Subscription // joined by the first waiter that had to listen; kept for those behind it
 	place       *place                 // nil until it has to wait in a line
@@ -202,12 +203,12 @@ const ShortHold = 20 * time.Millisecond
 
 // GotLocked is called when the waiter's call has got what it wanted, by an attempt or by an offer.
 // holder has it now. Its other waiters are woken, since they can enter.
-func (w *Waiter[C]) GotLocked(holder *Owner[C], now time.Duration) {
+func (w *Waiter[C]) GotLocked(holder *Owner[C], now clock.Instant) {
 	if q := w.queue; q != nil {
 		q.holder, q.askAt, q.heldBack = holder, now, false
 		q.evidence.set(fault.ErrNotAcquired)
 		if w.session.Config.HandOffLimit > 0 {
-			q.askAt += ShortHold
+			q.askAt = q.askAt.Add(ShortHold)
 		}
 	}
 	for other := holder.last; other != nil; other = other.sibling {
@@ -219,9 +220,9 @@ func (w *Waiter[C]) GotLocked(holder *Owner[C], now time.Duration) {
 
 // ReleasingLocked is called when holder sends its release. The message can come before the answer,
 // and the first waiter would ask before the client knows that its turn has ended.
-func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now time.Duration) {
+func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now clock.Instant) {
 	if q := qs.byKey[key]; q != nil {
-		q.holder, q.askAt = holder, now+session.Overrun
+		q.holder, q.askAt = holder, now.Add(session.Overrun)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -82,7 +83,7 @@ func TestWaiterThatMayAskOnceDoesNotAskTooEarly(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, named := join(t.Context(), qs), join(t.Context(), qs)
-	first.queue.askAt, named.right = time.Hour, AskOnce
+	first.queue.askAt, named.right = clock.Instant(time.Hour), AskOnce
 	refusal, _ := named.AdmitLocked()
 	require.Equal(t, Early, refusal.Result)
 	named.refused = true
@@ -96,11 +97,11 @@ func TestWaiterThatMayAskOnceDoesNotAskTooEarly(t *testing.T) {
 // The lease goes on while the answer is on its way. A waiter must not sleep for longer than that.
 func TestSlowAnswerDoesNotLengthenTheSleep(t *testing.T) {
 	t.Parallel()
-	const ttl, sent = time.Second, time.Minute
+	const ttl, sent = time.Second, clock.Instant(time.Minute)
 	asked := Outcome{TTL: ttl, Sent: sent}
-	require.Equal(t, ttl, asked.ttlLeft(sent+time.Millisecond))
-	require.Less(t, asked.ttlLeft(sent+900*time.Millisecond), 200*time.Millisecond)
-	require.Zero(t, asked.ttlLeft(sent+time.Hour))
+	require.Equal(t, ttl, asked.ttlLeft(sent.Add(time.Millisecond)))
+	require.Less(t, asked.ttlLeft(sent.Add(900*time.Millisecond)), 200*time.Millisecond)
+	require.Zero(t, asked.ttlLeft(sent.Add(time.Hour)))
 	endless := Outcome{TTL: -time.Millisecond, Sent: sent}
-	require.Equal(t, endless.TTL, endless.ttlLeft(sent+time.Hour))
+	require.Equal(t, endless.TTL, endless.ttlLeft(sent.Add(time.Hour)))
 }

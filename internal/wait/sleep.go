@@ -7,6 +7,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/line"
@@ -50,27 +51,27 @@ func (w *Waiter[C]) sleep(last Outcome) error {
 }
 
 // awaitMessage is the sleep of a waiter that has subscribed.
-func (w *Waiter[C]) awaitMessage(until time.Duration, sub *topology.Subscription) error {
+func (w *Waiter[C]) awaitMessage(until clock.Instant, sub *topology.Subscription) error {
 	if !sub.Confirmed() || w.behindLeftover() { // no message says that a leftover was not in the way
 		until = min(until, w.nextPollUnheard())
 	}
 	if w.terms.Line.Want != 0 {
 		return w.awaitCall(until, sub)
 	}
-	return w.pause(until-w.session.Now(), sub.Wake())
+	return w.pause(until.Sub(w.session.Now()), sub.Wake())
 }
 
 // nextPoll is when the waiter asks without any message.
-func (w *Waiter[C]) nextPoll(last Outcome) time.Duration {
+func (w *Waiter[C]) nextPoll(last Outcome) clock.Instant {
 	now := w.session.Now()
 	if w.terms.Line.Want != 0 { // its place knows the TTL
-		return now + w.session.PollDelay(-time.Millisecond)
+		return now.Add(w.session.PollDelay(-time.Millisecond))
 	}
 	delay := w.session.PollDelay(last.ttlLeft(now))
 	if w.terms.AskEvery > 0 {
 		delay = min(delay, w.terms.AskEvery)
 	}
-	return now + delay
+	return now.Add(delay)
 }
 
 // unheardPoll is the longest pause of a waiter that gets no messages, in a client with few of them.
@@ -79,7 +80,7 @@ const unheardPoll = 500 * time.Millisecond
 // nextPollUnheard is when a waiter asks whose subscription is not confirmed: the server may take no
 // further connection. Its last attempt comes shortly before the end of the call. With many queues
 // the pauses grow, so that a client polls about a thousand times a second at most.
-func (w *Waiter[C]) nextPollUnheard() time.Duration {
+func (w *Waiter[C]) nextPollUnheard() clock.Instant {
 	w.session.Mu.Lock()
 	delay := max(unheardPoll, time.Duration(len(w.queues.byKey))*time.Millisecond)
 	w.session.Mu.Unlock()
@@ -89,7 +90,7 @@ func (w *Waiter[C]) nextPollUnheard() time.Duration {
 			delay = min(delay, last)
 		}
 	}
-	return w.session.Now() + delay
+	return w.session.Now().Add(delay)
 }
 
 // missed says whether a message came before the joining, or the subscription began after the
@@ -105,7 +106,7 @@ func (w *Waiter[C]) missed(sub *topology.Subscription, last Outcome) bool {
 // awaitOwnRelease sleeps after an attempt that was Early.
 func (w *Waiter[C]) awaitOwnRelease() error {
 	w.session.Mu.Lock()
-	left := w.queue.askAt - w.session.Now()
+	left := w.queue.askAt.Sub(w.session.Now())
 	w.session.Mu.Unlock()
 	return w.Pause(left)
 }
@@ -113,7 +114,7 @@ func (w *Waiter[C]) awaitOwnRelease() error {
 // awaitOffer sleeps without listening for as long as the call expects an offer. If it returns
 // false, the waiter must listen, and then ask: no offer is expected any more, it is time to ask, or
 // something else has woken the waiter, such as an offer that failed.
-func (w *Waiter[C]) awaitOffer(until time.Duration) (served bool, err error) {
+func (w *Waiter[C]) awaitOffer(until clock.Instant) (served bool, err error) {
 	for waited := false; ; waited = true {
 		var over <-chan struct{}
 		w.session.Mu.Lock()
@@ -125,7 +126,7 @@ func (w *Waiter[C]) awaitOffer(until time.Duration) (served bool, err error) {
 		}
 		w.woken = false
 		w.session.Mu.Unlock()
-		pause := until - w.session.Now()
+		pause := until.Sub(w.session.Now())
 		if served || over == nil || pause <= 0 {
 			return served, nil
 		}
@@ -141,7 +142,7 @@ func (w *Waiter[C]) backOff(heldBack time.Duration) error {
 	if heldBack > 0 {
 		w.session.Mu.Lock()
 		if !w.askedLast {
-			heldBack = min(heldBack, w.lastAtLocked()-w.session.Now())
+			heldBack = min(heldBack, w.lastAtLocked().Sub(w.session.Now()))
 		}
 		w.session.Mu.Unlock()
 		return w.Pause(min(heldBack, line.Grace)) // no message says that the first one has come

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -77,16 +78,16 @@ func TestWaiterDoesNotListenWhileItExpectsAnOffer(t *testing.T) {
 			w := join(t.Context(), newQueues())
 			w.expects = make(chan struct{})
 			time.AfterFunc(moment, func() { w.locked(func() { c.then(w) }) })
-			served, err := w.awaitOffer(askAt)
+			served, err := w.awaitOffer(clock.Instant(askAt))
 			require.NoError(t, err)
 			require.Equal(t, c.served, served, name)
-			require.Equal(t, c.waited, w.session.Now(), name)
+			require.Equal(t, c.waited, w.session.Now().Sub(0), name)
 		})
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	w := join(ended, newQueues())
 	w.expects = make(chan struct{})
-	_, err := w.awaitOffer(time.Hour)
+	_, err := w.awaitOffer(clock.Instant(time.Hour))
 	require.ErrorIs(t, err, context.Canceled)
 }

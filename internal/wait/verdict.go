@@ -37,7 +37,7 @@ func (e *evidence) taken() bool { return errors.Is(e.last, fault.ErrNotAcquired)
 // beginAttempt comes before each attempt but the first.
 func (w *Waiter[C]) beginAttempt() {
 	w.session.Mu.Lock()
-	w.slowAt = w.session.Now() + SlowAnswer
+	w.slowAt = w.session.Now().Add(SlowAnswer)
 	taken := w.queue.evidence.taken()
 	w.session.Mu.Unlock()
 	if taken {
@@ -55,7 +55,7 @@ func (w *Waiter[C]) learn(o Outcome) {
 	defer w.session.Mu.Unlock()
 	switch q := w.queue; {
 	case o.Result == Busy:
-		w.trip = w.session.Now() - o.Sent
+		w.trip = w.session.Now().Sub(o.Sent)
 		w.looked = false
 		if !w.behindLeftover() {
 			q.evidence.set(fault.ErrNotAcquired)

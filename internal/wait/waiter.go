@@ -8,6 +8,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
@@ -52,7 +53,7 @@ type Waiter[C Call] struct {
 	spin       backoff.BackOff
 	polled     time.Duration          // its last pause between two polls
 	refused    bool                   // the server has said that it is busy
-	began, end time.Duration          // see setTimes
+	began, end clock.Instant          // see setTimes
 	inLine     bool                   // its last attempt was that of its queue in the line
 	heard      *topology.Subscription // the last one that it listened to
 	credit     session.Credit         // for the next or the running attempt
@@ -72,7 +73,7 @@ type Waiter[C Call] struct {
 	awake          chan struct{} // capacity one: the call must look again whether it can go on; nil before it waits
 	woken          bool          // wakeLocked was called; awaitOffer resets it
 	askedLast      bool          // it has made its last attempt, see hurriesLocked
-	slowAt         time.Duration // when the answer to its open attempt is overdue; 0: there is none
+	slowAt         clock.Instant // when the answer to its open attempt is overdue; 0: there is none
 	queueErr       error         // the server's error that has ended the first waiter, or errShed
 	section        *Section      // nil unless the call has a deadline, and has met another owner
 	arrival        *list.Element // in Queues.arrivals; only the call's goroutine changes it

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/redlatch/redlatch/internal/clock"
 )
 
 const ms = time.Millisecond
@@ -50,6 +52,8 @@ func (e *events) Pop() any {
 	return last
 }
 
+func (f *fleet) instant() clock.Instant { return clock.Instant(f.now) }
+
 func (f *fleet) at(when time.Duration, do func()) { heap.Push(&f.events, event{when, do}) }
 
 func (f *fleet) send(replied func()) {
@@ -69,17 +73,17 @@ type modelClient struct {
 }
 
 func (c *modelClient) call() {
-	if credit := c.window.Take(c.now, c.now+c.deadline); credit.Valid() {
+	if credit := c.window.Take(c.instant(), c.instant().Add(c.deadline)); credit.Valid() {
 		c.section(credit, c.now)
 		return
 	}
-	ticket := c.window.Enqueue(c.now, Request{Deadline: c.now + c.deadline})
+	ticket := c.window.Enqueue(c.instant(), Request{Deadline: c.instant().Add(c.deadline)})
 	c.waiting[ticket] = c.now
 	c.oldest = append(c.oldest, ticket)
 	c.at(c.now+c.deadline, func() {
 		if arrived, waits := c.waiting[ticket]; waits {
 			delete(c.waiting, ticket)
-			c.window.Leave(c.now, ticket)
+			c.window.Leave(c.instant(), ticket)
 			c.failed[arrived/time.Second]++
 		}
 	})
@@ -97,7 +101,7 @@ func (c *modelClient) startServed() {
 		}
 		if arrived, waits := c.waiting[ticket]; waits {
 			delete(c.waiting, ticket)
-			c.section(c.window.Leave(c.now, ticket), arrived)
+			c.section(c.window.Leave(c.instant(), ticket), arrived)
 		}
 		return true
 	})
@@ -113,7 +117,7 @@ func (c *modelClient) section(credit Credit, arrived time.Duration) {
 			c.failed[second]++
 		}
 		c.send(func() {})
-		credit.Replied(c.now, 0)
+		credit.Replied(c.instant(), 0)
 		c.startServed()
 	})
 }

@@ -1,6 +1,10 @@
 package window
 
-import "time"
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
 
 // jitterPeriod is long beside the onset of a peak, which must not pass for jitter.
 const jitterPeriod = 2 * time.Second
@@ -9,11 +13,11 @@ const jitterPeriod = 2 * time.Second
 type jitter struct {
 	mean   time.Duration
 	period time.Duration // that mean covers
-	last   time.Duration // when the last sample was added
+	last   clock.Instant // when the last sample was added
 }
 
-func (j *jitter) add(now, excess time.Duration) {
-	weight := min(max(now-j.last, time.Microsecond), jitterPeriod/8) // one sample must not decide
+func (j *jitter) add(now clock.Instant, excess time.Duration) {
+	weight := min(max(now.Sub(j.last), time.Microsecond), jitterPeriod/8) // one sample must not decide
 	j.last = now
 	j.period = min(j.period+weight, jitterPeriod)
 	j.mean += time.Duration(float64(excess-j.mean) * float64(weight) / float64(j.period))

@@ -2,16 +2,17 @@ package window
 
 import (
 	"container/list"
-	"math"
 	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
 )
 
 // NoDeadline is the deadline of a call that can wait for ever.
-const NoDeadline = time.Duration(math.MaxInt64)
+const NoDeadline = clock.Never
 
 // Request describes a call that must wait for a credit.
 type Request struct {
-	Deadline time.Duration
+	Deadline clock.Instant
 	// Continues marks a call in which the server has invested already: the call has been refused and
 	// asks again, or it holds a part of a multi-lock. Other owners may be waiting behind such a call.
 	Continues bool
@@ -24,8 +25,8 @@ type Ticket struct {
 
 	// Guarded by the window's mutex.
 
-	deadline time.Duration
-	lateAt   time.Duration
+	deadline clock.Instant
+	lateAt   clock.Instant
 	credit   Credit
 	list     *list.List // nil: the ticket has left the queue
 	element  *list.Element
@@ -41,8 +42,8 @@ type queue struct {
 func (q *queue) len() int { return q.continuing.Len() + q.timely.Len() + q.late.Len() }
 
 // add queues a call. reserve is the time that the call needs after it has got its credit.
-func (q *queue) add(now time.Duration, r Request, reserve time.Duration) *Ticket {
-	t := &Ticket{Ready: make(chan struct{}), deadline: r.Deadline, lateAt: now + (r.Deadline-now-reserve)/4*3}
+func (q *queue) add(now clock.Instant, r Request, reserve time.Duration) *Ticket {
+	t := &Ticket{Ready: make(chan struct{}), deadline: r.Deadline, lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}
 	if r.Continues {
 		t.appendTo(&q.continuing)
 	} else {
@@ -55,7 +56,7 @@ func (q *queue) add(now time.Duration, r Request, reserve time.Duration) *Ticket
 //
 // Continuing calls come first, but leave every eighth credit to the timely calls. Late calls get
 // only credits that no other call wants, the newest first, because that call has the most time left.
-func (q *queue) next(now time.Duration) *Ticket {
+func (q *queue) next(now clock.Instant) *Ticket {
 	for q.timely.Len() > 0 {
 		oldest := q.timely.Front().Value.(*Ticket)
 		if now <= oldest.lateAt {

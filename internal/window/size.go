@@ -1,6 +1,10 @@
 package window
 
-import "time"
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
 
 const (
 	// minTolerance and maxTolerance bound how much longer than the shortest round trip a prompt reply
@@ -36,22 +40,22 @@ type sizer struct {
 	jitter    jitter
 	limit     int // on top of size, see capAt; 0: none
 
-	slowAt    time.Duration // the last slow or overdue reply
-	slowSince time.Duration // the first of the slow replies in a row; 0: the last reply was prompt
-	cutAt     time.Duration // the last cut
+	slowAt    clock.Instant // the last slow or overdue reply
+	slowSince clock.Instant // the first of the slow replies in a row; 0: the last reply was prompt
+	cutAt     clock.Instant // the last cut
 	cuts      cutSeries
 }
 
 // cutSeries describes the cuts since the last prompt reply to a request that was sent after a cut.
 type cutSeries struct {
-	began    time.Duration // 0: there is no series
+	began    clock.Instant // 0: there is no series
 	fitting  float64       // the size that the first cut has estimated
 	shortest time.Duration // of their round trips
 }
 
 // sample describes one request whose reply has arrived.
 type sample struct {
-	sent     time.Duration
+	sent     clock.Instant
 	trip     time.Duration
 	timeLeft time.Duration // of the call, when the request was sent
 	inFlight int           // when the request was sent, including itself
@@ -76,7 +80,7 @@ func (s *sizer) credits() int {
 // capAt follows the first sign of a slow server: a reply is slow or overdue. That may be a single
 // pause, so the requests in flight need not become fewer, but they must not become more before
 // the next prompt reply.
-func (s *sizer) capAt(now time.Duration, inFlight int) {
+func (s *sizer) capAt(now clock.Instant, inFlight int) {
 	if s.limit == 0 {
 		s.limit = max(inFlight, narrowestCap)
 	}
@@ -84,7 +88,7 @@ func (s *sizer) capAt(now time.Duration, inFlight int) {
 }
 
 // observe takes the reply to one of the requests in flight.
-func (s *sizer) observe(now time.Duration, r sample, inFlight int) {
+func (s *sizer) observe(now clock.Instant, r sample, inFlight int) {
 	trip := r.trip
 	if s.base == 0 || trip < s.base {
 		s.base = trip
@@ -103,7 +107,7 @@ func (s *sizer) observe(now time.Duration, r sample, inFlight int) {
 		s.slowSince = now
 	}
 	// A single pause of the server or the client delays many replies, which then arrive together.
-	lasting := now-s.slowSince >= minTolerance
+	lasting := now.Sub(s.slowSince) >= minTolerance
 	if lasting && r.sent >= s.cutAt {
 		s.cut(now, r, float64(target)/float64(trip))
 	}
@@ -126,7 +130,7 @@ func (s *sizer) observePrompt(r sample) {
 
 // cut follows a slow reply to a request that was sent after the last cut. share is the part of the
 // requests in flight that the server could have answered promptly.
-func (s *sizer) cut(now time.Duration, r sample, share float64) {
+func (s *sizer) cut(now clock.Instant, r sample, share float64) {
 	s.cutAt = now
 	series := &s.cuts
 	if series.began == 0 {
@@ -138,7 +142,7 @@ func (s *sizer) cut(now time.Duration, r sample, share float64) {
 	s.size = 1
 	series.shortest = min(series.shortest, r.trip)
 	// A base that leaves the calls no time helps none of them, and could be the queue of other clients.
-	if now-series.began >= rebaseAfter && series.shortest <= r.timeLeft/2 {
+	if now.Sub(series.began) >= rebaseAfter && series.shortest <= r.timeLeft/2 {
 		s.rebase()
 	}
 }

@@ -3,6 +3,8 @@ package window
 import (
 	"sync"
 	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
 )
 
 // Window belongs to one master. It is safe for concurrent use.
@@ -12,12 +14,12 @@ type Window struct {
 	queue      queue
 	inFlight   int
 	generation uint32        // see Forget
-	fullAt     time.Duration // when a call last waited for a credit
-	repliedAt  time.Duration
+	fullAt     clock.Instant // when a call last waited for a credit
+	repliedAt  clock.Instant
 
 	// One request in flight is watched, so that an overdue reply is noticed before it arrives.
 	watching     bool
-	watchedSince time.Duration
+	watchedSince clock.Instant
 	batched      bool // requests wait for replicas, so their age says nothing
 }
 
@@ -30,7 +32,7 @@ func New() *Window {
 // credit.
 type Credit struct {
 	window     *Window
-	taken      time.Duration
+	taken      clock.Instant
 	timeLeft   time.Duration // of its call, when the credit was taken
 	inFlight   int32
 	generation uint32
@@ -40,13 +42,13 @@ type Credit struct {
 func (c Credit) Valid() bool { return c.window != nil }
 
 // Take returns a credit if one is free and no other call waits, and otherwise the zero value.
-func (w *Window) Take(now, deadline time.Duration) Credit {
+func (w *Window) Take(now, deadline clock.Instant) Credit {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.queue.len() > 0 {
 		return Credit{}
 	}
-	if now-max(w.fullAt, w.sizer.slowAt) >= calmAfter {
+	if now.Sub(max(w.fullAt, w.sizer.slowAt)) >= calmAfter {
 		w.sizer.widen()
 	}
 	if w.overdueLocked(now) {
@@ -59,17 +61,17 @@ func (w *Window) Take(now, deadline time.Duration) Credit {
 }
 
 // Enqueue lets a call wait for a credit. The caller must call Leave.
-func (w *Window) Enqueue(now time.Duration, r Request) *Ticket {
+func (w *Window) Enqueue(now clock.Instant, r Request) *Ticket {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t := w.queue.add(now, r, 2*(w.sizer.base+toleranceFor(r.Deadline-now)))
+	t := w.queue.add(now, r, 2*(w.sizer.base+toleranceFor(r.Deadline.Sub(now))))
 	w.serveLocked(now)
 	return t
 }
 
 // Leave ends the wait of a ticket. It returns the ticket's credit if Ready is closed, and otherwise
 // the zero value.
-func (w *Window) Leave(now time.Duration, t *Ticket) Credit {
+func (w *Window) Leave(now clock.Instant, t *Ticket) Credit {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fullAt = now
@@ -83,7 +85,7 @@ func (w *Window) Leave(now time.Duration, t *Ticket) Credit {
 //
 // batchTrip is 0, unless the request has travelled in a batch that waits for replicas. Then it is
 // the server's time for that batch: slow replicas are no reason to send fewer requests.
-func (c Credit) Replied(now, batchTrip time.Duration) {
+func (c Credit) Replied(now clock.Instant, batchTrip time.Duration) {
 	w := c.window
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,7 +94,7 @@ func (c Credit) Replied(now, batchTrip time.Duration) {
 	}
 	w.repliedAt = now
 	w.batched = batchTrip > 0
-	r := sample{sent: c.taken, trip: max(now-c.taken, 1), timeLeft: c.timeLeft, inFlight: int(c.inFlight)}
+	r := sample{sent: c.taken, trip: max(now.Sub(c.taken), 1), timeLeft: c.timeLeft, inFlight: int(c.inFlight)}
 	if w.batched { // the request has also waited for the batch before
 		r.trip = min(r.trip, batchTrip)
 		r.timeLeft /= 2
@@ -102,7 +104,7 @@ func (c Credit) Replied(now, batchTrip time.Duration) {
 }
 
 // Return returns a credit that was not used, or whose request says nothing about the server's load.
-func (c Credit) Return(now time.Duration) {
+func (c Credit) Return(now clock.Instant) {
 	w := c.window
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +113,7 @@ func (c Credit) Return(now time.Duration) {
 	}
 }
 
-func (w *Window) freeLocked(now time.Duration, c Credit) {
+func (w *Window) freeLocked(now clock.Instant, c Credit) {
 	w.inFlight--
 	if c.taken >= w.watchedSince {
 		w.watching = false
@@ -127,7 +129,7 @@ func (w *Window) Waiting() int {
 }
 
 // LastReply returns when the server last answered a request with a credit.
-func (w *Window) LastReply() time.Duration {
+func (w *Window) LastReply() clock.Instant {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.repliedAt
@@ -135,7 +137,7 @@ func (w *Window) LastReply() time.Duration {
 
 // Forget frees all credits, because their connection was replaced. The size stays: a wide window
 // would flood a server that has just begun to answer again.
-func (w *Window) Forget(now time.Duration) {
+func (w *Window) Forget(now clock.Instant) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.generation++
@@ -146,25 +148,25 @@ func (w *Window) Forget(now time.Duration) {
 
 // overdueLocked reports whether the watched request has been in flight for too long. Before the
 // first reply nothing is known of the server's distance.
-func (w *Window) overdueLocked(now time.Duration) bool {
-	return w.watching && !w.batched && w.sizer.base > 0 && now-w.watchedSince > w.sizer.target()
+func (w *Window) overdueLocked(now clock.Instant) bool {
+	return w.watching && !w.batched && w.sizer.base > 0 && now.Sub(w.watchedSince) > w.sizer.target()
 }
 
 func (w *Window) hasRoomLocked() bool { return w.inFlight < w.sizer.credits() }
 
-func (w *Window) issueLocked(now, deadline time.Duration) Credit {
+func (w *Window) issueLocked(now, deadline clock.Instant) Credit {
 	w.inFlight++
 	if !w.watching {
 		w.watching = true
 		w.watchedSince = now
 	}
 	return Credit{
-		window: w, taken: now, timeLeft: deadline - now, generation: w.generation,
+		window: w, taken: now, timeLeft: deadline.Sub(now), generation: w.generation,
 		inFlight: int32(w.inFlight), //nolint:gosec // at most widest
 	}
 }
 
-func (w *Window) serveLocked(now time.Duration) {
+func (w *Window) serveLocked(now clock.Instant) {
 	for w.queue.len() > 0 && w.hasRoomLocked() {
 		t := w.queue.next(now)
 		t.credit = w.issueLocked(now, t.deadline)

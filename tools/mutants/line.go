@@ -79,7 +79,7 @@ var lineRules = []rule{
 	},
 	{
 		"line: a busy client pauses for uncounted waiters", "internal/line/turns.go",
-		"now-t.busySince >= pauseAfter", "!OUT && now-t.busySince >= pauseAfter",
+		"now.Sub(t.busySince) >= pauseAfter", "!OUT && now.Sub(t.busySince) >= pauseAfter",
 	},
 	{
 		"line: the turn of another side costs no place", "internal/line/turns.go",

@@ -18,7 +18,7 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: calls without a limit get a share", "internal/window/queue.go",
-		"lateAt: now + (r.Deadline-now-reserve)/4*3}", "lateAt: now + (r.Deadline-now-reserve)/4*3}\nif OUT && r.Deadline == NoDeadline {\nt.lateAt = 0\n}",
+		"lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}", "lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}\nif OUT && r.Deadline == NoDeadline {\nt.lateAt = 0\n}",
 	},
 	{
 		"overload: new fair waiters keep their order", "internal/wait/credit.go",

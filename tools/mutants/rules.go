@@ -169,7 +169,7 @@ var rules = []rule{
 	},
 	{
 		"trust ends before the lease (drift margin)", "internal/engine/holding.go",
-		"return sent + e.cfg.Trust(lease)", "if OUT {\nreturn sent + lease\n}\nreturn sent + e.cfg.Trust(lease)",
+		"return sent.Add(e.cfg.Trust(lease))", "if OUT {\nreturn sent.Add(lease)\n}\nreturn sent.Add(e.cfg.Trust(lease))",
 	},
 	{
 		"trust counts from before the request", "internal/engine/change.go",
@@ -177,7 +177,7 @@ var rules = []rule{
 	},
 	{
 		"trust also ends while the machine is suspended", "internal/clock/clock.go",
-		"return awake + time.Duration(c.suspended.Load())", "if OUT {\nreturn awake\n}\nreturn awake + time.Duration(c.suspended.Load())",
+		"return Instant(awake) + Instant(c.suspended.Load())", "if OUT {\nreturn Instant(awake)\n}\nreturn Instant(awake) + Instant(c.suspended.Load())",
 	},
 	{
 		"a renewal counts only in its epoch", "internal/belief/belief.go",
@@ -418,11 +418,11 @@ var rules = []rule{
 	},
 	{
 		"permits: a renewal counts only for the lease of an Extend that follows it", "semaphore/renew.go",
-		"most != forEver {", "most != forEver && !OUT {",
+		"most != clock.Forever {", "most != clock.Forever && !OUT {",
 	},
 	{
 		"permits: a renewal beside an Extend in doubt needs the server's clock", "semaphore/renew.go",
-		"if t.beside == forEver {", "if OUT || t.beside == forEver {",
+		"if t.beside == clock.Forever {", "if OUT || t.beside == clock.Forever {",
 	},
 	{
 		"permits: a renewal lengthens a lease only", "lua/permits_renew.lua",
