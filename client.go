@@ -131,14 +131,14 @@ func (c *Client) NewOwner() Owner {
 // goes on in the background then, and Close waits for it. So call Close before the process ends:
 // the locks of functions that return in time are released then.
 func (c *Client) Drain(ctx context.Context) error {
-	return wrap("drain", c.ID(), c.engine().Session().Drain(ctx, session.Nested))
+	return wrap("drain", c.ID(), c.engine().Session().Drain(ctx, session.ClassNested))
 }
 
 // Shutdown is Drain, but work that is running can't take further locks: new and waiting
 // acquisitions return ErrClosed. Only an owner that holds a lock may still enter it again. Unlike
 // Drain, it waits for a master that is gone until ctx or the leases end.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return wrap("shut down", c.ID(), c.engine().Session().Drain(ctx, session.Reentry))
+	return wrap("shut down", c.ID(), c.engine().Session().Drain(ctx, session.ClassReentry))
 }
 
 // Close ends the client at once. Waiting calls return ErrClosed, and holds end with ErrClosed as

@@ -31,7 +31,7 @@ type resolvedOptions = struct {
 //
 //nolint:revive // the released signature
 func ResolveOptions(ctx context.Context, wait time.Duration, opts []AcquireOption) (context.Context, resolvedOptions, error) {
-	request, err := acquire.Resolve(opts, wait)
+	request, err := acquire.Parse(opts, wait)
 	owner, given, ownerErr := ownership.Of(ctx, noLock{})
 	if err = errors.Join(err, ownerErr); err != nil {
 		return nil, resolvedOptions{}, err

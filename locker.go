@@ -154,7 +154,7 @@ func (h *Handle) TryLock(ctx context.Context, opts ...AcquireOption) (*Hold, err
 }
 
 func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opts []AcquireOption) (*Hold, error) {
-	var request acquire.Terms
+	var request acquire.Params
 	var hold *engine.Hold
 	err := h.resolve(ctx, &request, wait, opts)
 	if err == nil {
@@ -166,13 +166,13 @@ func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opt
 	return ref.NewHold[Hold](hold), nil
 }
 
-func (h *Handle) acquireError(op string, request *acquire.Terms, err error) error {
-	return &Error{Op: op, Name: h.Name(), Err: err, Wait: h.lock().Resolve(*request).LimitOf(err)}
+func (h *Handle) acquireError(op string, request *acquire.Params, err error) error {
+	return &Error{Op: op, Name: h.Name(), Err: err, Wait: h.lock().WithDefaults(*request).LimitOf(err)}
 }
 
 // resolve fills in the terms of a call. It is apart from acquire, whose frame each waiter keeps.
-func (h *Handle) resolve(ctx context.Context, request *acquire.Terms, wait time.Duration, opts []AcquireOption) (err error) {
-	*request, err = acquire.Resolve(opts, wait)
+func (h *Handle) resolve(ctx context.Context, request *acquire.Params, wait time.Duration, opts []AcquireOption) (err error) {
+	*request, err = acquire.Parse(opts, wait)
 	if request.MinHold > 0 && h.lock().Kind.Keep == nil {
 		err = errors.Join(err, fault.ErrNoMinHold)
 	}

@@ -13,7 +13,7 @@ import (
 // replace both. A wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf] gives
 // the lock's calls for tickets, where Resume has the options, too.
 func With(l Locker, opts ...AcquireOption) Locker {
-	defaults, err := acquire.Resolve(opts, acquire.NoLimit)
+	defaults, err := acquire.Parse(opts, acquire.NoLimit)
 	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})
 	with.Locker, with.defaults = l, func(o *acquireOptions) {
 		if err != nil {

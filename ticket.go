@@ -96,7 +96,7 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (ticket string, 
 // has ended.
 func (h *Handle) Resume(ctx context.Context, ticket string, opts ...AcquireOption) (*Hold, error) {
 	l := h.lock()
-	terms, err := acquire.Resolve(opts, 0)
+	terms, err := acquire.Parse(opts, 0)
 	t, ticketErr := l.Ticket(ticket)
 	if err = errors.Join(ticketErr, err); err != nil {
 		return nil, wrap("resume", l.Name, err)

@@ -67,7 +67,7 @@ func (l *Latch) Count(ctx context.Context) (int64, error) {
 // Wait returns nil when the latch is open. Only ctx limits the waiting.
 func (l *Latch) Wait(ctx context.Context) error {
 	c := ref.Get(l)
-	wanted := counter.Terms{Wait: acquire.NoLimit, Taker: looker{c}}
+	wanted := counter.Params{Wait: acquire.NoLimit, Taker: looker{c}}
 	if c.Session != nil {
 		wanted.Owner = ownership.Owner{Client: c.Session.ID, Thread: ownership.NewThread()}
 	}

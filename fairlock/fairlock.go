@@ -49,26 +49,26 @@ func NonReentrant() Option {
 // kind is how the engine runs a fair lock (wire-protocol.md §5).
 var kind = kinds.New(kinds.Kind{
 	Name:          "fair",
-	EachOwnerAsks: true, // each waiter is in the queue in Redis
+	QueuePerOwner: true, // each waiter is in the queue in Redis
 	// Each waiter has a channel of its own.
 	Channel: func(key, field string) string { return kinds.Channel(key) + ":" + field },
 	Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
-		return lua.FairAcquire(keys(t.Key), t.Latch, t.Field, t.Lease, t.Wait, t.Enqueue, t.Strict)
+		return lua.FairAcquire(keys(t.Key), t.Tombstone, t.Field, t.Lease, t.Wait, t.Enqueue, t.Strict)
 	},
 	HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-		return lua.FairHandOff(keys(t.Key), t.Latch, t.Field, to, t.Lease, t.Wait, t.Strict)
+		return lua.FairHandOff(keys(t.Key), t.Tombstone, t.Field, to, t.Lease, t.Wait, t.Strict)
 	},
 	Release: func(t kinds.Target, count int) lua.Call[lua.Release] {
-		return lua.FairRelease(keys(t.Key), t.Latch, t.Remaining(count))
+		return lua.FairRelease(keys(t.Key), t.Tombstone, t.Remaining(count))
 	},
 	ForceRelease: func(t kinds.Target) lua.Call[lua.Release] {
 		return lua.FairForceRelease(keys(t.Key), t.Latest, t.Publish, t.Strict)
 	},
 	Keep: func(t kinds.Target, to string) lua.Call[lua.Release] {
-		return lua.FairKeep(keys(t.Key), t.Latch, to, t.Remaining(0))
+		return lua.FairKeep(keys(t.Key), t.Tombstone, to, t.Remaining(0))
 	},
 	Leave: func(t kinds.Target, leaving []lua.Waiter) lua.Call[lua.Leaving] {
-		return lua.FairLeave(keys(t.Key), t.Latch, t.Publish, leaving...)
+		return lua.FairLeave(keys(t.Key), t.Tombstone, t.Publish, leaving...)
 	},
 	Look: func(t kinds.Target) lua.Call[time.Duration] {
 		return lua.FairLook(keys(t.Key), t.Field, t.Publish, t.Wait)

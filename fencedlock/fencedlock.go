@@ -69,20 +69,20 @@ func (l *Lock) ForgetToken(ctx context.Context, last int64) (bool, error) {
 var kind = kinds.New(kinds.Kind{
 	Name: "fenced",
 	Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
-		return t.Tokens.Apply(lua.FencedAcquire(t.Key, counter(t.Key), t.Latch, t.Field, t.Lease, t.Strict))
+		return t.Tokens.Apply(lua.FencedAcquire(t.Key, counter(t.Key), t.Tombstone, t.Field, t.Lease, t.Strict))
 	},
 	Reenter: func(t kinds.Target, count int, entry bool) lua.Call[lua.Grant] {
-		return t.Tokens.Apply(lua.FencedReenter(t.Key, counter(t.Key), t.Latch, t.Field, t.Lease, count, entry, t.Strict))
+		return t.Tokens.Apply(lua.FencedReenter(t.Key, counter(t.Key), t.Tombstone, t.Field, t.Lease, count, entry, t.Strict))
 	},
 	HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-		return t.Tokens.Apply(lua.FencedHandOff(t.Key, counter(t.Key), t.Latch, t.Field, to, t.Lease, t.Strict))
+		return t.Tokens.Apply(lua.FencedHandOff(t.Key, counter(t.Key), t.Tombstone, t.Field, to, t.Lease, t.Strict))
 	},
 	Keep: kinds.Keep,
 	Transfer: func(t kinds.Target, to string, resumes bool) lua.Call[lua.Grant] {
 		if !resumes {
 			return kinds.TransferPlain(t, to, resumes)
 		}
-		return t.Tokens.Apply(lua.Transfer(t.Key, counter(t.Key), t.Latch, t.Field, to, t.Lease, t.Strict))
+		return t.Tokens.Apply(lua.Transfer(t.Key, counter(t.Key), t.Tombstone, t.Field, to, t.Lease, t.Strict))
 	},
 	Alert: kinds.AlertPlain,
 	Forget: func(key string, last int64) lua.Call[lua.Forgetting] {

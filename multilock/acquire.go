@@ -38,7 +38,7 @@ const (
 // acquisition is one call of Lock or TryLock.
 type acquisition struct {
 	lock   *Lock
-	terms  acquire.Terms
+	params acquire.Params
 	parent context.Context // of the hold's context: the one that the caller gave
 	caller context.Context // the same with the owner for the members
 	owner  ownership.Owner // for the members for which the caller names none
@@ -83,7 +83,7 @@ func (a *acquisition) run() (*hold, error) {
 			return h, nil
 		}
 		a.undo(h)
-		if !errors.Is(err, errLate) || late == maxLate || a.terms.Wait == 0 || a.over() {
+		if !errors.Is(err, errLate) || late == maxLate || a.params.Wait == 0 || a.over() {
 			return nil, err
 		}
 	}
@@ -100,7 +100,7 @@ func (a *acquisition) takeEnough(first bool) ([]member, error) {
 		if a.atOnce = err == nil; !errors.Is(err, engine.ErrInTurn) {
 			return members, err
 		}
-		a.terms.Waited += time.Since(began)
+		a.params.Waited += time.Since(began)
 	}
 	a.atOnce = false
 	return a.takeAll()
@@ -128,13 +128,13 @@ func (a *acquisition) confirm(h *hold) error {
 
 // extend sets the lease asked for, within the wait limit.
 func (a *acquisition) extend(h *hold) error {
-	if a.terms.Wait < 0 {
-		return h.Extend(a.caller, a.terms.Lease)
+	if a.params.Wait < 0 {
+		return h.Extend(a.caller, a.params.Lease)
 	}
 	cutOff := a.cutOff()
 	ctx, cancel := lifetime.WithDeadline(a.caller, time.Now().Add(a.left()), cutOff)
 	defer cancel()
-	err := h.Extend(ctx, a.terms.Lease)
+	err := h.Extend(ctx, a.params.Lease)
 	if errors.Is(err, cutOff) { // the rest of it would say that the caller's context has ended
 		return cutOff
 	}
@@ -143,29 +143,29 @@ func (a *acquisition) extend(h *hold) error {
 
 // provisional says whether members are taken with another lease than the one asked for, which is
 // set when enough of them are held.
-func (a *acquisition) provisional() bool { return a.terms.Lease > 0 && a.terms.Wait != 0 }
+func (a *acquisition) provisional() bool { return a.params.Lease > 0 && a.params.Wait != 0 }
 
 // firstLease is the one with which members are taken that are then held for up to d while others
 // are waited for; 0 is the watchdog's. It must also last for the requests themselves: there can be
 // hundreds of members on a distant server.
 func (a *acquisition) firstLease(d time.Duration) time.Duration {
 	if a.provisional() {
-		requests := min(a.terms.Lease, redPatience*time.Duration(len(a.lock.members)))
+		requests := min(a.params.Lease, redPatience*time.Duration(len(a.lock.members)))
 		return max(2*d, requests, shortestFirstLease).Truncate(time.Millisecond)
 	}
-	return a.terms.Lease
+	return a.params.Lease
 }
 
 // left is how long the call may wait.
 func (a *acquisition) left() time.Duration {
-	if a.terms.Wait <= 0 {
-		return a.terms.Wait
+	if a.params.Wait <= 0 {
+		return a.params.Wait
 	}
 	return max(time.Until(a.until), shortestWait)
 }
 
 // over says whether the wait limit has passed.
-func (a *acquisition) over() bool { return a.terms.Wait > 0 && !time.Now().Before(a.until) }
+func (a *acquisition) over() bool { return a.params.Wait > 0 && !time.Now().Before(a.until) }
 
 // takeAll takes and waits for the members in the order that all callers have. So no caller waits
 // for another one that waits for it. Java's callers have orders of their own; therefore a member
@@ -188,14 +188,14 @@ func (a *acquisition) takeAll() (all []member, err error) {
 		for has[place] {
 			place++
 		}
-		a.terms.Continues = a.terms.Continues || len(held) > 0
+		a.params.Continues = a.params.Continues || len(held) > 0
 		before, got := a.askFrom(order, place, len(held))
 		for _, m := range before {
 			held, has[place] = append(held, m), true
 			place++
 		}
 		next, had := order[place], len(held)
-		if got.err != nil && len(held) > 0 && a.terms.Wait != 0 && !a.over() && a.panicked == nil {
+		if got.err != nil && len(held) > 0 && a.params.Wait != 0 && !a.over() && a.panicked == nil {
 			got, held = a.awaitNext(next, held, place == len(held))
 		}
 		if got.err != nil {
@@ -288,7 +288,7 @@ func (a *acquisition) askNext(i int, wait time.Duration) answer {
 	if errors.Is(cutOff, errWaitOver) && a.over() && fault.Unanswered(got.err) {
 		got.err = atMember(i, cutOff) // the member does not know that other owners have used up the wait
 	}
-	a.terms.Waited = 0 // only the first member's events count it
+	a.params.Waited = 0 // only the first member's events count it
 	if got.panicked != nil {
 		a.panicked = got.panicked
 	}
@@ -340,7 +340,7 @@ func (a *acquisition) waitOver() error {
 // cutOff is the error for a request that begins now, and is still open when the wait ends. If
 // others have used up most of the wait, that says nothing about its server.
 func (a *acquisition) cutOff() error {
-	if a.terms.Wait > 0 && !a.outage && time.Until(a.until) < min(a.terms.Wait/2, time.Second) {
+	if a.params.Wait > 0 && !a.outage && time.Until(a.until) < min(a.params.Wait/2, time.Second) {
 		return a.waitOver()
 	}
 	return errNoAnswer
@@ -355,7 +355,7 @@ func (a *acquisition) ask(ctx *memberContext, i int, wait, lease time.Duration) 
 		}
 	}()
 	began, cutOff := time.Now(), a.cutOff()
-	if wait == 0 && a.terms.Wait > 0 { // a single attempt has no limit of its own
+	if wait == 0 && a.params.Wait > 0 { // a single attempt has no limit of its own
 		defer time.AfterFunc(a.left(), func() { ctx.giveUp(cutOff) }).Stop()
 	}
 	hold, err := a.take(ctx, a.lock.members[i], wait, lease)
@@ -382,8 +382,8 @@ func (a *acquisition) take(ctx context.Context, m redlatch.Locker, wait, lease t
 	if lease > 0 {
 		opts = append(opts, redlatch.WithLease(lease))
 	}
-	if a.terms.MaxHold > 0 {
-		opts = append(opts, redlatch.WithMaxHold(a.terms.MaxHold))
+	if a.params.MaxHold > 0 {
+		opts = append(opts, redlatch.WithMaxHold(a.params.MaxHold))
 	}
 	switch {
 	case wait == 0:
@@ -397,10 +397,10 @@ func (a *acquisition) take(ctx context.Context, m redlatch.Locker, wait, lease t
 // asMember is the option that tells a member's client what the call is for. An option also gets
 // through the lockers of users, and through nested multi-locks.
 func (a *acquisition) asMember(o *acquire.Options) {
-	o.Member, o.Age = true, a.terms.Age
-	o.Continues = a.terms.Continues
-	o.Note, o.Waited = a.terms.Note, a.terms.Waited
-	if o.Within = a.terms.Within; a.terms.Wait != 0 && a.terms.Age == 0 { // healing takes no turns
+	o.Member, o.Age = true, a.params.Age
+	o.Continues = a.params.Continues
+	o.Note, o.Waited = a.params.Note, a.params.Waited
+	if o.Within = a.params.Within; a.params.Wait != 0 && a.params.Age == 0 { // healing takes no turns
 		o.Within = a.left()
 	}
 }
@@ -409,7 +409,7 @@ func (a *acquisition) asMember(o *acquire.Options) {
 // server that does not answer. A release still gets a moment then.
 func (a *acquisition) cleanUp() (context.Context, context.CancelFunc) {
 	until := time.Now().Add(cleanUpTime)
-	if a.terms.Wait > 0 && a.until.Before(until) {
+	if a.params.Wait > 0 && a.until.Before(until) {
 		until = a.until
 	}
 	return lifetime.WithDeadline(a.caller, until, nil)
@@ -439,7 +439,7 @@ func (a *acquisition) overdue() error {
 		return a.callerEnded()
 	default:
 	}
-	if a.terms.Wait > 0 && time.Since(a.until) > moment {
+	if a.params.Wait > 0 && time.Since(a.until) > moment {
 		return a.waitOver()
 	}
 	return nil

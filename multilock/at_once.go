@@ -19,7 +19,7 @@ var packageOfPlainLocks = reflect.TypeFor[redlatch.Handle]().PkgPath() + "/rlock
 // each member is just what rlock.New has returned: a type around that can have options or a Lock
 // of its own.
 func (l *Lock) plainLocks() []*engine.Lock {
-	if l.invalid != nil || len(l.members) > engine.MostAtOnce {
+	if l.invalid != nil || len(l.members) > engine.MaxAtomicLocks {
 		return nil
 	}
 	locks := make([]*engine.Lock, len(l.order))
@@ -34,25 +34,25 @@ func (l *Lock) plainLocks() []*engine.Lock {
 
 // takeAtOnce takes all members or none. It returns engine.ErrInTurn if it leaves them to takeAll.
 func (a *acquisition) takeAtOnce() ([]member, error) {
-	l, terms := a.lock, a.terms
-	if l.plain == nil || terms.Member { // a multi-lock around this one decides how its members wait
+	l, params := a.lock, a.params
+	if l.plain == nil || params.Member { // a multi-lock around this one decides how its members wait
 		return nil, engine.ErrInTurn
 	}
-	terms.Owner, terms.Fresh = a.owner, true
+	params.Owner, params.Fresh = a.owner, true
 	for _, lock := range l.plain {
 		owner, named, err := ownership.Of(a.parent, lock)
 		if err != nil || named && owner != a.owner {
 			return nil, engine.ErrInTurn
 		}
-		terms.Fresh = terms.Fresh && !named
+		params.Fresh = params.Fresh && !named
 	}
-	holds, place, err := engine.AcquireAll(a.caller, l.plain, terms)
+	holds, place, err := engine.AcquireAtomic(a.caller, l.plain, params)
 	if errors.Is(err, engine.ErrInTurn) {
 		return nil, err
 	}
 	if err != nil {
 		op := "lock"
-		if terms.Wait == 0 {
+		if params.Wait == 0 {
 			op = "try lock"
 		}
 		return nil, atMember(l.order[place], &redlatch.Error{Op: op, Name: l.plain[place].Name, Err: err})
@@ -71,7 +71,7 @@ func unlockAtOnce(ctx context.Context, members []member) (failed []error, done b
 	for i, m := range members {
 		holds[i] = ref.Get(m.Hold).(*engine.Hold)
 	}
-	errs := engine.UnlockAll(ctx, holds)
+	errs := engine.UnlockAtomic(ctx, holds)
 	for i, err := range errs {
 		if err != nil {
 			failed = append(failed, atMember(members[i].index, &redlatch.Error{Op: "unlock", Name: holds[i].Name(), Err: err}))

@@ -14,7 +14,7 @@ import (
 func (a *acquisition) callerEnded() error {
 	closed := func(m redlatch.Locker) bool {
 		l := ref.LockOf(m)
-		return l != nil && l.Session != nil && l.Session.Refuses(session.NewCall)
+		return l != nil && l.Session != nil && l.Session.Rejects(session.ClassNewCall)
 	}
 	return fault.EndOf(a.caller, slices.ContainsFunc(appendLocks(nil, a.lock), closed))
 }

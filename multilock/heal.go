@@ -113,7 +113,7 @@ func (a *acquisition) expect(held []member, owners *ownership.Group) (missing []
 // takeAgain returns what takes a member for a hold of which the others are held. The member ends
 // when it would have ended if it had been held from the start.
 func (a *acquisition) takeAgain() func(ctx context.Context, i int) (*redlatch.Hold, error) {
-	if a.lock.spare() == 0 || a.terms.Lease > 0 {
+	if a.lock.spare() == 0 || a.params.Lease > 0 {
 		return nil
 	}
 	began := time.Now()
@@ -121,8 +121,8 @@ func (a *acquisition) takeAgain() func(ctx context.Context, i int) (*redlatch.Ho
 		next := *a
 		next.caller = context.WithoutCancel(ctx)
 		next.contention = &wait.Contention{Context: next.caller}
-		next.terms.Wait = 0 // its limit was for the caller, and has passed
-		next.terms.Age += time.Since(began)
+		next.params.Wait = 0 // its limit was for the caller, and has passed
+		next.params.Age += time.Since(began)
 		got := next.ask(newMemberContext(ctx), i, healWait, 0)
 		return got.hold, got.err
 	}

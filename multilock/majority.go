@@ -55,12 +55,12 @@ type majorityRound struct {
 
 // takeMajority takes more than half of the members. After an error none is held.
 func (a *acquisition) takeMajority() ([]member, error) {
-	a.terms.Waited = 0 // all members are asked at once, and each would count it
+	a.params.Waited = 0 // all members are asked at once, and each would count it
 	call := &majority{acquisition: a, stay: shortestStay}
 	for short := 1; ; short++ {
 		m := call.newRound()
 		m.askOnce(m.which(answer.isMissing))
-		if !m.reached() && a.terms.Wait != 0 && !a.over() && a.caller.Err() == nil {
+		if !m.reached() && a.params.Wait != 0 && !a.over() && a.caller.Err() == nil {
 			m.wait()
 		}
 		if m.reached() {
@@ -71,7 +71,7 @@ func (a *acquisition) takeMajority() ([]member, error) {
 		if a.outage = why != contended; m.count(answer.isDown) <= a.lock.spare() { // RestartDelay is waited out
 			short = 0
 		}
-		if a.panicked != nil || a.terms.Wait == 0 || why == final || short == maxLate || !a.pause() {
+		if a.panicked != nil || a.params.Wait == 0 || why == final || short == maxLate || !a.pause() {
 			return nil, err
 		}
 	}
@@ -86,7 +86,7 @@ func (c *majority) newRound() *majorityRound {
 
 // withinLimit shortens a time to what is left of the call's wait limit, if it has one.
 func (a *acquisition) withinLimit(d time.Duration) time.Duration {
-	if a.terms.Wait > 0 {
+	if a.params.Wait > 0 {
 		return min(d, a.left())
 	}
 	return d
@@ -237,10 +237,10 @@ func (m *majorityRound) askAll(which []int, wait, stay time.Duration, enough fun
 // a small part of the lease and of the caller's time.
 func (m *majorityRound) forStragglers(took time.Duration) time.Duration {
 	d := stragglerTime + took
-	if m.terms.Lease > 0 { // no renewal will take the missing members later
+	if m.params.Lease > 0 { // no renewal will take the missing members later
 		d = max(d, time.Second)
 	}
-	if m.terms.Wait > 0 {
+	if m.params.Wait > 0 {
 		d = min(d, m.left()/4)
 	}
 	if end, limited := m.caller.Deadline(); limited {

@@ -202,27 +202,27 @@ func (l *Lock) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*re
 }
 
 func (l *Lock) acquire(ctx context.Context, op string, limit time.Duration, opts []redlatch.AcquireOption) (*redlatch.Hold, error) {
-	terms, err := acquire.Resolve(opts, limit)
-	if terms.MinHold > 0 { // a member that is given back while the call waits must be free at once
+	params, err := acquire.Parse(opts, limit)
+	if params.MinHold > 0 { // a member that is given back while the call waits must be free at once
 		err = errors.Join(err, fault.ErrNoMinHold)
 	}
-	if terms.Lease > 0 { // the members get the lease that is left, and must not shorten it again
-		if terms.Lease, terms.Age = terms.Remaining(terms.Lease), 0; terms.Lease < 0 {
+	if params.Lease > 0 { // the members get the lease that is left, and must not shorten it again
+		if params.Lease, params.Age = params.Remaining(params.Lease), 0; params.Lease < 0 {
 			err = engine.ErrTooOld
 		}
 	}
 	if err = errors.Join(l.invalid, err); err != nil {
 		return nil, l.wrap(op, err)
 	}
-	a := &acquisition{lock: l, terms: terms, parent: ctx, owner: l.ownerFor(ctx), patience: l.patience}
+	a := &acquisition{lock: l, params: params, parent: ctx, owner: l.ownerFor(ctx), patience: l.patience}
 	a.contention = &wait.Contention{Context: ownership.WithDefaultOwner(ctx, a.owner)}
 	a.caller = a.contention
-	if terms.Wait > 0 {
-		a.until = time.Now().Add(terms.Wait)
+	if params.Wait > 0 {
+		a.until = time.Now().Add(params.Wait)
 	}
 	h, err := a.run()
 	if err != nil {
-		return nil, &redlatch.Error{Op: op, Name: l.name, Err: err, Wait: terms.LimitOf(err)}
+		return nil, &redlatch.Error{Op: op, Name: l.name, Err: err, Wait: params.LimitOf(err)}
 	}
 	return ref.NewHold[redlatch.Hold](h), nil
 }

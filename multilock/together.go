@@ -22,7 +22,7 @@ const (
 // asking at the same time. Where callers compete they are not: each would take members that the one
 // before it needs next, and single attempts could all fail.
 func (a *acquisition) together(next []int) []int {
-	if a.terms.Wait == 0 || a.contention.Seen() {
+	if a.params.Wait == 0 || a.contention.Seen() {
 		return nil
 	}
 	next = next[:min(len(next), mostTogether)]

@@ -66,7 +66,7 @@ func (l *Locker) Name() string { return l.name }
 
 // Lock returns a hold at once, if ctx has not ended. It checks the options.
 func (l *Locker) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	request, err := acquire.Resolve(opts, acquire.NoLimit)
+	request, err := acquire.Parse(opts, acquire.NoLimit)
 	if err == nil {
 		err = ctx.Err()
 	}

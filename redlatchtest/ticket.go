@@ -39,7 +39,7 @@ func (h *hold) Detach(ctx context.Context, lease time.Duration) (string, error) 
 // Resume returns a hold for a ticket that a hold of this Locker has given. As with a real lock, a
 // ticket works once and until its lease is over, and a call that fails does not spend it.
 func (l *Locker) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (hold *redlatch.Hold, err error) {
-	terms, err := acquire.Resolve(opts, 0)
+	terms, err := acquire.Parse(opts, 0)
 	if err == nil {
 		err = ctx.Err()
 	}

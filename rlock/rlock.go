@@ -81,7 +81,7 @@ func ConstantSpin(pause time.Duration) func() backoff.BackOff {
 var kind = kinds.New(kinds.Kind{
 	Name: "plain", Passes: true,
 	HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-		return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
+		return lua.HandOff(t.Key, t.Tombstone, t.Field, to, t.Lease, t.Strict)
 	},
 	Keep:     kinds.Keep,
 	Transfer: kinds.TransferPlain,
@@ -89,7 +89,7 @@ var kind = kinds.New(kinds.Kind{
 	Field:    kinds.OwnerAsField,
 	Channel:  kinds.OneChannel,
 	Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
-		return lua.Acquire(t.Buffer, t.Key, t.Latch, t.Field, t.Lease, t.Strict)
+		return lua.Acquire(t.Buffer, t.Key, t.Tombstone, t.Field, t.Lease, t.Strict)
 	},
 	Reenter:      kinds.ReenterPlain,
 	Release:      kinds.ReleasePlain,

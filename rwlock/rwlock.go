@@ -55,7 +55,7 @@ var (
 		HasReaders:    true,
 		MayMapTwice:   true,
 		Mode:          belief.Shared,
-		EachOwnerAsks: true, // readers enter together
+		QueuePerOwner: true, // readers enter together
 		Channel:       channelOf,
 		Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
 			return lua.ReadAcquire(keys(t), t.Field, t.Owner+writer, t.Lease, t.Strict, t.Nested)
@@ -105,10 +105,10 @@ var (
 		},
 		Keep: func(t kinds.Target, to string) lua.Call[lua.Release] {
 			t.Strict = false // the hash has a mode
-			return lua.Keep(t.Key, channel(t.Key), t.Latch, to, t.Remaining(0))
+			return lua.Keep(t.Key, channel(t.Key), t.Tombstone, to, t.Remaining(0))
 		},
 		Transfer: func(t kinds.Target, to string, _ bool) lua.Call[lua.Grant] {
-			return lua.Transfer(t.Key, "", t.Latch, t.Field, to, t.Lease, false) // the hash has a mode
+			return lua.Transfer(t.Key, "", t.Tombstone, t.Field, to, t.Lease, false) // the hash has a mode
 		},
 		Alert: func(t kinds.Target) lua.Call[lua.Release] { return lua.Alert(t.Key, channel(t.Key), t.Publish) },
 		ForceRelease: func(t kinds.Target) lua.Call[lua.Release] {
@@ -133,7 +133,7 @@ func channel(key string) string { return config.Prefixed(config.RWChannelPrefix,
 func channelOf(key, _ string) string { return channel(key) }
 
 func keys(t kinds.Target) lua.RWKeys {
-	return lua.RWKeys{Lock: t.Key, Channel: channel(t.Key), Marker: marker(t.Key, t.Owner, 1), Latch: t.Latch}
+	return lua.RWKeys{Lock: t.Key, Channel: channel(t.Key), Marker: marker(t.Key, t.Owner, 1), Latch: t.Tombstone}
 }
 
 // marker is the key that marks one of an owner's read holds in Redisson (wire-protocol.md §1). Here

@@ -30,25 +30,25 @@ type acquisition struct {
 }
 
 func (s *Expirable) acquire(ctx context.Context, op string, permits int, wait time.Duration, opts []redlatch.AcquireOption) (*redlatch.Hold, error) {
-	terms, err := acquire.Resolve(opts, wait)
+	params, err := acquire.Parse(opts, wait)
 	if err = errors.Join(err, checkRange(permits, 1, MaxPermitsPerCall)); err != nil {
 		return nil, s.wrap(op, err)
 	}
-	wanted := s.waitTerms(permits, terms)
-	h, err := s.newHold(ctx, wanted, terms)
+	wanted := s.waitParams(permits, params)
+	h, err := s.newHold(ctx, wanted, params)
 	if err != nil {
 		return nil, s.wrap(op, err)
 	}
-	wanted.Taker = &acquisition{hold: h, note: terms.Note}
-	if err = s.await(ctx, op, wanted, terms); err != nil {
+	wanted.Taker = &acquisition{hold: h, note: params.Note}
+	if err = s.await(ctx, op, wanted, params); err != nil {
 		return nil, err
 	}
 	return ref.NewHold[redlatch.Hold](h), nil
 }
 
 // newHold makes a hold with new ids, which is not live yet. It applies the client's defaults.
-func (s *Expirable) newHold(ctx context.Context, wanted counter.Terms, terms acquire.Terms) (*hold, error) {
-	if terms.MinHold > 0 {
+func (s *Expirable) newHold(ctx context.Context, wanted counter.Params, params acquire.Params) (*hold, error) {
+	if params.MinHold > 0 {
 		return nil, fault.ErrNoMinHold
 	}
 	if err := cmp.Or(s.counter().Invalid(), s.err); err != nil {
@@ -56,9 +56,9 @@ func (s *Expirable) newHold(ctx context.Context, wanted counter.Terms, terms acq
 	}
 	cfg := &s.counter().Session.Config
 	h := &hold{semaphore: s, owner: wanted.Owner, ids: idsFrom(uuid.New(), wanted.Permits)}
-	h.Caller, h.Lease, h.noted = s.counter().Capture(ctx), terms.Lease, terms.Note != ""
+	h.Caller, h.Lease, h.noted = s.counter().Capture(ctx), params.Lease, params.Note != ""
 	if h.Lease == 0 {
-		h.renewFor = cmp.Or(terms.MaxHold, cfg.MaxHold, clock.Forever)
+		h.renewFor = cmp.Or(params.MaxHold, cfg.MaxHold, clock.Forever)
 		h.Lease = min(cfg.LockWatchdogTimeout, h.renewFor)
 	}
 	return h, s.checkLease(h.Lease)
@@ -87,5 +87,5 @@ func (a *acquisition) Abandon() *counter.BackgroundRetry {
 	if !a.granted {
 		return nil
 	}
-	return a.hold.giveBack(a.hold.Lease).later()
+	return a.hold.newRelease(a.hold.Lease).later()
 }

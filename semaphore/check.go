@@ -63,7 +63,7 @@ func (w *watchdog) checked(b *batch, sent clock.Instant, result lua.Result[[]tim
 
 // limitLocked keeps a hold's validity within the lease that the server had left at the time sent.
 func (w *watchdog) limitLocked(h *hold, sent clock.Instant, left time.Duration) {
-	h.trustEnd = min(h.trustEnd, sent.Add(h.semaphore.trust(left)))
+	h.validUntil = min(h.validUntil, sent.Add(h.semaphore.trust(left)))
 	h.renewal.check = h.renewal.due != clock.Never // the master has changed again during the check
-	w.renewByLocked(h, sent.Add(lifetime.RenewAfter(&w.session.Config, left, h.trustEnd.Sub(sent))))
+	w.renewByLocked(h, sent.Add(lifetime.RenewAfter(&w.session.Config, left, h.validUntil.Sub(sent))))
 }

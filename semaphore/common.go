@@ -145,11 +145,11 @@ func overflowOr(answer lua.Grant, err error) error {
 }
 
 // waitTerms are the terms of an acquisition, with the client's wait limit where the call has none.
-func (s *common) waitTerms(permits int, terms acquire.Terms) counter.Terms {
-	wanted := counter.Terms{Permits: permits, Wait: terms.Wait}
+func (s *common) waitParams(permits int, params acquire.Params) counter.Params {
+	wanted := counter.Params{Permits: permits, Wait: params.Wait}
 	if session := s.counter().Session; session != nil {
 		wanted.Owner = ownership.Owner{Client: session.ID, Thread: ownership.NewThread()}
-		if terms.Wait == acquire.NoLimit && session.Config.MaxWait > 0 && !terms.Member {
+		if params.Wait == acquire.NoLimit && session.Config.MaxWait > 0 && !params.Member {
 			wanted.Wait = session.Config.MaxWait
 		}
 	}
@@ -157,13 +157,13 @@ func (s *common) waitTerms(permits int, terms acquire.Terms) counter.Terms {
 }
 
 // await waits for the wanted permits, and makes the error of the operation op.
-func (s *common) await(ctx context.Context, op string, wanted counter.Terms, terms acquire.Terms) error {
+func (s *common) await(ctx context.Context, op string, wanted counter.Params, params acquire.Params) error {
 	err := s.counter().Await(ctx, wanted)
 	if err == nil {
 		return nil
 	}
-	terms.Wait = wanted.Wait
-	return &redlatch.Error{Op: op, Name: s.Name(), Err: err, Wait: terms.LimitOf(err)}
+	params.Wait = wanted.Wait
+	return &redlatch.Error{Op: op, Name: s.Name(), Err: err, Wait: params.LimitOf(err)}
 }
 
 func (s *common) wrap(op string, err error) error {

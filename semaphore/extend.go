@@ -39,7 +39,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 			h.endLocked(fault.ErrReleased)
 			h.unlocked = true
 		default:
-			h.semaphore.holds.leaseSetLocked(h, sent, lease, max(h.trustEnd, sent.Add(h.semaphore.trust(lease))))
+			h.semaphore.holds.leaseSetLocked(h, sent, lease, max(h.validUntil, sent.Add(h.semaphore.trust(lease))))
 		}
 		return nil
 	})
@@ -80,8 +80,8 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.
 	}
 	h.changing, h.askedUntil = make(chan struct{}), max(h.askedUntil, now.Add(lease))
 	h.changeTo, h.renewal.most = lease, min(h.renewal.most, lease)
-	if end := now.Add(h.semaphore.trust(lease)); end < h.trustEnd {
-		h.trustEnd = end
+	if end := now.Add(h.semaphore.trust(lease)); end < h.validUntil {
+		h.validUntil = end
 		h.semaphore.holds.renewByLocked(h, now.Add(lifetime.RenewAfter(&s.Config, lease, end.Sub(now))))
 	}
 	return now, nil

@@ -23,10 +23,10 @@ func (h *hold) handOffLocked(now clock.Instant) bool {
 	switch {
 	case !lifetime.TurnGoesOn(cfg, now.Sub(h.turn.began), h.turn.handOffs):
 		return false
-	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.trustEnd.Sub(now)):
+	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.validUntil.Sub(now)):
 		return false
 	}
-	return h.semaphore.counter().OfferLocked(h.permits(), func(waiter counter.Taker) bool {
+	return h.semaphore.counter().HandOffLocked(h.permits(), func(waiter counter.Taker) bool {
 		next, takes := waiter.(*acquisition)
 		if !takes || next.granted || !next.hold.usual() || next.hold.semaphore.counter().Keys != h.semaphore.counter().Keys {
 			return false

@@ -37,7 +37,7 @@ type hold struct {
 	unlocked   bool // Unlock was called, or the hold was detached
 	turn       turn
 	shownIDs   string // the result of IDs, once that was called; after a hand-off, unused ids
-	trustEnd   clock.Instant
+	validUntil clock.Instant
 	askedUntil clock.Instant // the latest end that an extension has asked for, granted or not
 	renewal    renewal
 	place      schedule.Place[*hold]
@@ -100,7 +100,7 @@ func (h *hold) Err() error {
 
 // errLocked looks at the clock, so that it is right also after the process was stopped.
 func (h *hold) errLocked(now clock.Instant) error {
-	if h.Why == nil && now >= h.trustEnd {
+	if h.Why == nil && now >= h.validUntil {
 		h.endLocked(lifetime.Expired(h.renewal.lastErr, h.renewFor > 0 && h.LeaseEnd().Sub(h.Since) >= h.renewFor))
 	}
 	return h.Why
@@ -113,7 +113,7 @@ func (h *hold) ValidUntil() time.Time {
 	if h.errLocked(s.Now()) != nil {
 		return time.Time{}
 	}
-	return s.ClockTime(h.trustEnd)
+	return s.WallTime(h.validUntil)
 }
 
 // endLocked is the only place where a hold ends.

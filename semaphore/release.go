@@ -29,12 +29,12 @@ type release struct {
 }
 
 // giveBack is the release of permits that have left of their lease at most.
-func (h *hold) giveBack(left time.Duration) *release {
+func (h *hold) newRelease(left time.Duration) *release {
 	s := h.session()
 	r := &release{counter: h.semaphore.counter(), ids: h.ids, until: s.Now().Add(min(max(left, s.Config.LockWatchdogTimeout), config.MaxLease))}
 	r.noted = h.noted
 	if h.unanswered {
-		r.block = lifetime.BlockFor
+		r.block = lifetime.TombstoneTTL
 	}
 	return r
 }
@@ -62,7 +62,7 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 // later repeats a copy of the release in the background. Several repetitions can run at a time.
 func (r release) later() *counter.BackgroundRetry {
 	s := r.counter.Session
-	return r.counter.Later("releasing permits, which end with their lease", max(r.until.Sub(s.Now()), 0)+lifetime.BlockFor, func(limit context.Context) error {
+	return r.counter.Later("releasing permits, which end with their lease", max(r.until.Sub(s.Now()), 0)+lifetime.TombstoneTTL, func(limit context.Context) error {
 		_, err := r.send(limit, s.Timeouts.Command)
 		return err
 	}, nil)
@@ -88,7 +88,7 @@ func (h *hold) Unlock(ctx context.Context) error {
 	defer u.end()
 	ctx, end := lifetime.AfterWork(ctx, h.Caller, hasTime)
 	defer end()
-	limit := s.ForRelease(ctx)
+	limit := s.NewReleaseContext(ctx)
 	defer limit.End()
 	err := u.run(&limit)
 	if (u.release != nil || u.handedOff) && u.loss == nil {
@@ -113,7 +113,7 @@ func (u *unlockCall) begin() error {
 		u.loss = err
 	}
 	if u.handedOff = u.loss == nil && !h.unlocked && h.handOffLocked(u.began); !h.unlocked && !u.handedOff {
-		u.release = h.giveBack(max(h.LeaseEnd(), h.askedUntil).Sub(u.began))
+		u.release = h.newRelease(max(h.LeaseEnd(), h.askedUntil).Sub(u.began))
 	}
 	h.endLocked(fault.ErrReleased)
 	h.unlocked, u.retry, h.retry = true, h.retry, nil
@@ -125,7 +125,7 @@ func (u *unlockCall) begin() error {
 func (u *unlockCall) beginClosedLocked() {
 	h, s := u.hold, u.hold.session()
 	if s.InStopGraceLocked() && errors.Is(h.Why, fault.ErrClosed) {
-		r := h.giveBack(0)
+		r := h.newRelease(0)
 		s.Mu.AfterUnlock(func() { r.later() })
 	}
 }

@@ -161,7 +161,7 @@ func (w *watchdog) renewed(b *batch, sent clock.Instant, result lua.Result[[]boo
 		case !held:
 			h.endLocked(errGone)
 		default:
-			w.leaseSetLocked(h, sent, max(b.lease, h.LeaseEnd().Sub(sent)), max(h.trustEnd, sent.Add(b.trustLocked(h))))
+			w.leaseSetLocked(h, sent, max(b.lease, h.LeaseEnd().Sub(sent)), max(h.validUntil, sent.Add(b.trustLocked(h))))
 			h.ReportRenewal(h, now.Sub(sent), nil)
 			h.ReportAgeLocked(h, now)
 			if h.renewFor > 0 {
@@ -175,7 +175,7 @@ func (w *watchdog) renewed(b *batch, sent clock.Instant, result lua.Result[[]boo
 func (w *watchdog) retryLocked(h *hold, sent clock.Instant, failure error) {
 	now := w.session.Now()
 	h.renewal.lastErr = failure
-	w.renewByLocked(h, now.Add(lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.trustEnd.Sub(now))))
+	w.renewByLocked(h, now.Add(lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.validUntil.Sub(now))))
 	h.renewal.failures++
 	h.ReportRenewal(h, now.Sub(sent), failure)
 }

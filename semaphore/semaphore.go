@@ -56,8 +56,8 @@ func (s *Semaphore) TryAcquire(ctx context.Context, permits int, opts ...redlatc
 
 func (s *Semaphore) acquire(ctx context.Context, op string, permits int, wait time.Duration, opts []redlatch.AcquireOption) error {
 	c := s.counter()
-	terms, err := acquire.Resolve(opts, wait)
-	if terms.Lease != 0 || terms.MaxHold != 0 || terms.MinHold != 0 || terms.Note != "" {
+	params, err := acquire.Parse(opts, wait)
+	if params.Lease != 0 || params.MaxHold != 0 || params.MinHold != 0 || params.Note != "" {
 		err = errors.Join(err, errors.New("these permits have no lease and no hold; use semaphore.NewExpirable for that"))
 	}
 	if err = errors.Join(err, checkRange(permits, 0, math.MaxInt32), c.Invalid()); err != nil || permits == 0 {
@@ -67,9 +67,9 @@ func (s *Semaphore) acquire(ctx context.Context, op string, permits int, wait ti
 	t.Request = c.Begin(counter.Change{Write: session.NewGrant, Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
 		return lua.InLine(nil, lua.SemaphoreAcquire(c.Keys, r, permits, t.attempt.Reservation), &t.attempt.Line)
 	}})
-	wanted := s.waitTerms(permits, terms)
+	wanted := s.waitParams(permits, params)
 	wanted.Taker, wanted.Unbounded = t, true
-	if err = s.await(ctx, op, wanted, terms); err == nil && t.left > math.MaxInt32-int64(permits) {
+	if err = s.await(ctx, op, wanted, params); err == nil && t.left > math.MaxInt32-int64(permits) {
 		s.beyondInt.Store(true)
 	}
 	return err

@@ -48,7 +48,7 @@ func (h *hold) blockAcquisition(ctx context.Context) error {
 	}
 	c := h.semaphore.counter()
 	return c.Retry(ctx, func(limit context.Context) error {
-		_, err := session.Call(limit, c.Session, lua.PermitsBlock(c.Keys, h.ids, lifetime.BlockFor))
+		_, err := session.Call(limit, c.Session, lua.PermitsBlock(c.Keys, h.ids, lifetime.TombstoneTTL))
 		return err
 	})
 }
@@ -64,18 +64,18 @@ func (s *Expirable) ticket(text string) (*ticket.Ticket, error) {
 // Resume takes the permits of a ticket over, as redlatch.Handle.Resume does with a lock. They get
 // new ids, so the ticket works once.
 func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	terms, err := acquire.Resolve(opts, 0)
+	params, err := acquire.Parse(opts, 0)
 	t, ticketErr := s.ticket(ticket)
 	if err = errors.Join(ticketErr, err); err != nil {
 		return nil, s.wrap("resume", err)
 	}
-	h, err := s.newHold(ctx, s.waitTerms(int(t.Number), terms), terms)
+	h, err := s.newHold(ctx, s.waitParams(int(t.Number), params), params)
 	if err != nil {
 		return nil, s.wrap("resume", err)
 	}
 	h.ids = idsFrom(t.ResumedID(), h.permits())
 	began := h.session().Now()
-	err = s.counter().UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) error { return h.resume(t, reserved, terms.Note) })
+	err = s.counter().UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) error { return h.resume(t, reserved, params.Note) })
 	report := h.Event(h, event.NotAcquired, h.session().Now().Sub(began), err)
 	if err != nil {
 		h.session().Events.Report(report)
@@ -90,7 +90,7 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 // after the move may have run, the permits go back to the ticket.
 func (h *hold) resume(t *ticket.Ticket, reserved *session.Reservation, note string) error {
 	s, from := h.semaphore, idsFrom(t.ID, h.permits())
-	if h.session().Refuses(h.session().StandingOf(h.Caller)) {
+	if h.session().Rejects(h.session().DrainClassOf(h.Caller)) {
 		return fault.ErrClosed
 	}
 	endReservation := reserved.Keep()

@@ -39,20 +39,20 @@ func newWatchdog(s *session.Session) *watchdog {
 // add makes a hold live, unless its validity is already over or the client is closed. sent is when
 // the request for the permits was sent.
 func (w *watchdog) add(h *hold, sent clock.Instant) error {
-	s, trustEnd := w.session, sent.Add(h.semaphore.trust(h.Lease))
+	s, validUntil := w.session, sent.Add(h.semaphore.trust(h.Lease))
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	switch {
 	case s.StateLocked() == session.Closed:
 		return fault.ErrClosed
-	case s.Now() >= trustEnd:
+	case s.Now() >= validUntil:
 		return fault.ErrLate
 	case !w.started:
 		w.started = true
 		s.GoLocked(func() { w.loop.Run(w.handleDue) })
 	}
 	w.holds[h], h.Since = struct{}{}, sent
-	w.leaseSetLocked(h, sent, h.Lease, trustEnd)
+	w.leaseSetLocked(h, sent, h.Lease, validUntil)
 	if h.turn.handOffs == 0 {
 		h.turn.began = sent
 	} else { // no release has shown that the server still has the permits
@@ -65,14 +65,14 @@ func (w *watchdog) add(h *hold, sent clock.Instant) error {
 func (w *watchdog) removeLocked(h *hold) {
 	delete(w.holds, h)
 	w.loop.RemoveLocked(h)
-	w.session.FewerLocked()
+	w.session.WakeDrainLocked()
 }
 
 // leaseSetLocked applies a lease that the server has confirmed.
-func (w *watchdog) leaseSetLocked(h *hold, sent clock.Instant, lease time.Duration, trustEnd clock.Instant) {
-	h.LeaseSet, h.Lease, h.trustEnd = sent, lease, trustEnd
+func (w *watchdog) leaseSetLocked(h *hold, sent clock.Instant, lease time.Duration, validUntil clock.Instant) {
+	h.LeaseSet, h.Lease, h.validUntil = sent, lease, validUntil
 	h.renewal.lastErr, h.renewal.failures, h.renewal.check, h.renewal.outdated = nil, 0, false, true
-	h.renewal.due = sent.Add(lifetime.RenewAfter(&w.session.Config, lease, trustEnd.Sub(sent)))
+	h.renewal.due = sent.Add(lifetime.RenewAfter(&w.session.Config, lease, validUntil.Sub(sent)))
 	if w.loop.MovedSinceLocked(sent) {
 		w.checkSoonLocked(h)
 	}
@@ -91,7 +91,7 @@ func (w *watchdog) checkSoonLocked(h *hold) {
 }
 
 func (w *watchdog) scheduleLocked(h *hold) {
-	at := h.trustEnd
+	at := h.validUntil
 	if !h.renewal.sending {
 		at = min(at, h.renewal.due)
 	}
@@ -114,7 +114,7 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now := w.session.Now()
-	for range session.HoldsAtOnce {
+	for range session.MaxHoldsPerVisit {
 		h, _, found := w.loop.FirstLocked()
 		if !found {
 			return due, false
@@ -146,7 +146,7 @@ func (h *hold) beginRenewalLocked(now clock.Instant) {
 	}
 	// A renewal is no check of a lease that Extend has made longer than the watchdog's.
 	timeout := h.session().Config.LockWatchdogTimeout
-	if r.beside = r.most; h.watchedAt(now) && (!r.check || h.trustEnd.Sub(now) <= timeout) {
+	if r.beside = r.most; h.watchedAt(now) && (!r.check || h.validUntil.Sub(now) <= timeout) {
 		r.lease = min(timeout, r.most)
 	}
 }
@@ -172,7 +172,7 @@ func (w *watchdog) CountsLocked() session.Counts { return session.Counts{Holds: 
 // AppendHolds is part of session.Part.
 func (w *watchdog) AppendHolds(list []session.Live) []session.Live {
 	session.VisitHolds(w.session, maps.Keys(w.holds), func(h *hold) {
-		list = append(list, h.Live(h, 0, h.trustEnd))
+		list = append(list, h.Live(h, 0, h.validUntil))
 	})
 	return list
 }

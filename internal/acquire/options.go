@@ -10,8 +10,8 @@ import (
 
 // Options is what a redlatch.AcquireOption changes.
 type Options struct {
-	Terms
-	Defaults []Terms // of redlatch.With, the outermost last
+	Params
+	Defaults []Params // of redlatch.With, the outermost last
 	errs     []error
 }
 
@@ -20,11 +20,11 @@ func (o *Options) Refuse(err error) { o.errs = append(o.errs, err) }
 
 // Resolve reads the options of one acquisition. wait is the limit without WithWait. The terms have
 // no owner yet. The error says everything that is wrong.
-func Resolve[Option ~func(*Options)](opts []Option, wait time.Duration) (Terms, error) {
+func Parse[Option ~func(*Options)](opts []Option, wait time.Duration) (Params, error) {
 	if len(opts) == 0 {
-		return Terms{Wait: wait}, nil
+		return Params{Wait: wait}, nil
 	}
-	o := Options{Terms: Terms{Wait: wait}}
+	o := Options{Params: Params{Wait: wait}}
 	for _, opt := range opts {
 		if opt == nil {
 			o.Refuse(fault.ErrNilOption)
@@ -36,7 +36,7 @@ func Resolve[Option ~func(*Options)](opts []Option, wait time.Duration) (Terms, 
 		o.Refuse(errors.New("WithMaxHold bounds the watchdog and WithLease has none; use one of them"))
 	}
 	for _, d := range slices.Backward(o.Defaults) {
-		o.Terms = o.OrDefault(d)
+		o.Params = o.OrDefault(d)
 	}
-	return o.Terms, errors.Join(o.errs...)
+	return o.Params, errors.Join(o.errs...)
 }

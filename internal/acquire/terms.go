@@ -11,7 +11,7 @@ import (
 )
 
 // Terms are what one call of Lock or TryLock asks for.
-type Terms struct {
+type Params struct {
 	Owner   ownership.Owner // whatever its client
 	Fresh   bool            // the call has made the owner, so nobody else can mean it
 	Lease   time.Duration   // 0: the watchdog renews
@@ -33,7 +33,7 @@ type Terms struct {
 }
 
 // Remaining is what Age leaves of a limit: 0 for no limit, and negative if nothing is left.
-func (r Terms) Remaining(limit time.Duration) time.Duration {
+func (r Params) Remaining(limit time.Duration) time.Duration {
 	if limit == 0 || r.Age == 0 {
 		return limit
 	}
@@ -44,7 +44,7 @@ func (r Terms) Remaining(limit time.Duration) time.Duration {
 }
 
 // OrDefault fills in what a call has left open.
-func (r Terms) OrDefault(d Terms) Terms {
+func (r Params) OrDefault(d Params) Params {
 	if r.Wait == NoLimit {
 		r.Wait = d.Wait
 	}

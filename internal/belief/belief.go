@@ -78,11 +78,11 @@ func (s State) Renew(end clock.Instant) State {
 // Record has every State that the server may have. Its zero value is: nothing. One request at a
 // time may change it, and renewals may run beside that. A Record must not be copied.
 type Record struct {
-	states  []State  // before the request under way; more than one while an earlier one is in doubt
-	inline  [1]State // the memory for that one state that there is most of the time
-	request change   // the request under way, while asking is true
-	asking  bool
-	epoch   uint32 // counts the changes, so that a renewal knows whether one came between
+	states   []State  // before the request under way; more than one while an earlier one is in doubt
+	inline   [1]State // the memory for that one state that there is most of the time
+	request  change   // the request under way, while asking is true
+	inFlight bool
+	epoch    uint32 // counts the changes, so that a renewal knows whether one came between
 }
 
 // Epoch is the number of changes so far. A renewal that is sent now passes it to Renewed.
@@ -94,17 +94,17 @@ func (r *Record) Outdate() { r.epoch++ }
 
 // Unchanged says that nothing has changed since an epoch, and that nothing may change later.
 func (r *Record) Unchanged(epoch uint32) bool {
-	return epoch == r.epoch && !r.asking && len(r.states) == 1
+	return epoch == r.epoch && !r.inFlight && len(r.states) == 1
 }
 
 // Until is when the trust in the holds of a mode ends: the earliest end in all possible states.
-func (r *Record) Until(m Mode) (until clock.Instant) {
+func (r *Record) ValidUntil(m Mode) (until clock.Instant) {
 	for i, s := range r.states {
 		if i == 0 {
 			until = s.Ends[m]
 		}
 		until = min(until, s.Ends[m])
-		if r.asking {
+		if r.inFlight {
 			until = min(until, s.after(r.request).Ends[m])
 		}
 	}
@@ -120,7 +120,7 @@ func (r *Record) Begin(m Mode, count int, end clock.Instant) {
 	if len(r.states) == 0 {
 		r.states = append(r.inline[:0], State{})
 	}
-	r.request, r.asking = change{end, int32(count), m}, true //nolint:gosec // nobody enters a lock two thousand million times
+	r.request, r.inFlight = change{end, int32(count), m}, true //nolint:gosec // nobody enters a lock two thousand million times
 }
 
 // TookEffect says that the request took effect.
@@ -142,7 +142,7 @@ func (r *Record) TookEffectAtMaster() {
 // HadNoEffect says that the request had no effect and never will. So a renewal that overlaps it
 // still counts. Otherwise a release that is refused again and again, as while a slot moves, could
 // cost the owner its other holds.
-func (r *Record) HadNoEffect() { r.asking = false }
+func (r *Record) HadNoEffect() { r.inFlight = false }
 
 // MayHaveEffect says that the request may have taken effect, or may still do so. Until Settle
 // nothing else may change the Record: what is confirmed now, the request could undo later.
@@ -165,7 +165,7 @@ func (r *Record) MayHaveEffectAtMaster() {
 // earlier ends.
 func (r *Record) conclude() {
 	r.epoch++
-	r.asking = false
+	r.inFlight = false
 	kept := r.states[:0]
 	for _, s := range r.states {
 		i := slices.IndexFunc(kept, func(known State) bool { return known.Counts == s.Counts })
@@ -182,7 +182,7 @@ func (r *Record) conclude() {
 
 // Settle says which count the server has in one mode, after nothing in doubt can take effect any
 // more. It returns false when no possible state has that count: then nothing is to be trusted.
-func (r *Record) Settle(m Mode, count int) bool {
+func (r *Record) Resolve(m Mode, count int) bool {
 	r.states = slices.DeleteFunc(r.states, func(s State) bool { return int(s.Counts[m]) != count })
 	r.conclude()
 	return len(r.states) > 0
@@ -192,7 +192,7 @@ func (r *Record) Settle(m Mode, count int) bool {
 // changed yet knows nothing for certain: the owner may have been here before.
 func (r *Record) Has(m Mode, count int) bool {
 	other := func(s State) bool { return int(s.Counts[m]) != count }
-	return !r.asking && len(r.states) > 0 && !slices.ContainsFunc(r.states, other)
+	return !r.inFlight && len(r.states) > 0 && !slices.ContainsFunc(r.states, other)
 }
 
 // MayHave says whether the server can have that count in a mode.
@@ -202,7 +202,7 @@ func (r *Record) MayHave(m Mode, count int) bool {
 
 // Limit says that the server has the lock until end at most. The Record must be Unchanged since it
 // was asked. A new master can lack the last request that lengthened the lease.
-func (r *Record) Limit(end clock.Instant) {
+func (r *Record) Shorten(end clock.Instant) {
 	for m := range r.states[0].Ends {
 		r.states[0].Ends[m] = min(r.states[0].Ends[m], end)
 	}

@@ -171,7 +171,7 @@ func (c *client) settle(*rapid.T) {
 		return
 	}
 	c.inDoubt, c.late = false, nil
-	if !c.record.Settle(c.doubt, c.server.counts[c.doubt]) {
+	if !c.record.Resolve(c.doubt, c.server.counts[c.doubt]) {
 		c.lose()
 		return
 	}
@@ -224,7 +224,7 @@ func (c *client) otherLeaves(*rapid.T) {
 func (c *client) check(t *rapid.T) {
 	for m := range c.counts {
 		mode := belief.Mode(m)
-		trust := c.record.Until(mode)
+		trust := c.record.ValidUntil(mode)
 		if c.counts[m] > 0 && trust > c.now && trust > c.protects(mode) {
 			t.Fatalf("holds of mode %d are trusted for %v, and protected for %v", m, trust.Sub(c.now), c.protects(mode).Sub(c.now))
 		}
@@ -260,7 +260,7 @@ func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	r.Outdate()
 	require.False(t, r.Renewed(epoch, clock.Instant(time.Hour)))
 	require.False(t, r.Unchanged(epoch))
-	require.Equal(t, clock.Instant(time.Minute), r.Until(belief.Exclusive))
+	require.Equal(t, clock.Instant(time.Minute), r.ValidUntil(belief.Exclusive))
 	require.True(t, r.Renewed(r.Epoch(), clock.Instant(time.Hour)))
 }
 
@@ -280,9 +280,9 @@ func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 		epoch := r.Epoch()
 		r.Begin(belief.Exclusive, 1, clock.Instant(2*time.Second))
 		require.True(t, r.Renewed(epoch, clock.Instant(time.Minute)), name)
-		require.Equal(t, clock.Instant(2*time.Second), r.Until(belief.Exclusive), "the release can still shorten the lease")
+		require.Equal(t, clock.Instant(2*time.Second), r.ValidUntil(belief.Exclusive), "the release can still shorten the lease")
 		c.conclude(&r)
-		require.Equal(t, c.until, r.Until(belief.Exclusive), name)
+		require.Equal(t, c.until, r.ValidUntil(belief.Exclusive), name)
 		require.Equal(t, name == "no effect", r.Renewable(epoch), name)
 	}
 }

@@ -210,7 +210,7 @@ func (c *Counter) awaitBriefly(ctx context.Context, r *BackgroundRetry) {
 	if r == nil {
 		return
 	}
-	wait := session.Overrun
+	wait := session.CancelGrace
 	if ctx.Err() != nil { // the request has had its moment already
 		wait /= 2
 	}

@@ -79,7 +79,7 @@ func (c *Counter) Later(what string, limit time.Duration, try func(context.Conte
 	if limit > 0 {
 		p.expiring++
 	}
-	p.waiters.AddLeftoverLocked(c.Keys.Counter, r.Done)
+	p.waiters.AddOrphanLocked(c.Keys.Counter, r.Done)
 	of.untried = append(of.untried, r)
 	if of.runners < runnersAtMost {
 		of.runners++
@@ -173,8 +173,8 @@ func (r *BackgroundRetry) end(err error) {
 	if r.limit > 0 {
 		p.expiring--
 	}
-	p.waiters.RemoveLeftoverLocked(c.Keys.Counter, r.Done)
-	s.FewerLocked()
+	p.waiters.RemoveOrphanLocked(c.Keys.Counter, r.Done)
+	s.WakeDrainLocked()
 	logs := err != nil && (p.gaveUp == 0 || s.Now() > p.gaveUp.Add(time.Second)) // an outage can leave thousands
 	if logs {
 		p.gaveUp = s.Now()

@@ -10,7 +10,7 @@ import (
 )
 
 // Terms say what a call waits for.
-type Terms struct {
+type Params struct {
 	// Permits is how many it wants. With 0 it takes nothing, and all waiters get it together: a
 	// latch.
 	Permits int

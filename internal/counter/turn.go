@@ -28,12 +28,12 @@ func (c *Counter) EndTurn(answer lua.Grant, sent clock.Instant, length time.Dura
 // OfferLocked gives permits to the first waiter for so many that is not asking the server. give is
 // called at most once, and says whether that one has taken them. Its Taker then gets Accept or
 // Abandon, as after a grant.
-func (c *Counter) OfferLocked(permits int, give func(Taker) bool) bool {
+func (c *Counter) HandOffLocked(permits int, give func(Taker) bool) bool {
 	first, _ := c.part.waiters.EndsLocked(c.waitKey(permits))
 	if first == nil {
 		return false
 	}
-	idle := func(w *wait.Waiter[*waiter]) bool { return !w.Call.asking && w.StateLocked() == wait.Waiting }
+	idle := func(w *wait.Waiter[*waiter]) bool { return !w.Call.asking && w.StateLocked() == wait.StateWaiting }
 	next := first
 	for other := range first.OthersLocked() {
 		if idle(next) {
@@ -44,7 +44,7 @@ func (c *Counter) OfferLocked(permits int, give func(Taker) bool) bool {
 	if !idle(next) || !give(next.Call.Taker) {
 		return false
 	}
-	next.OfferLocked()
-	next.EndOfferLocked(true)
+	next.BeginHandOffLocked()
+	next.EndHandOffLocked(true)
 	return true
 }

@@ -20,7 +20,7 @@ const invitedAtOnce = 256
 
 // waiter is one call of Await. It is a wait.Call.
 type waiter struct {
-	Terms
+	Params
 	counter *Counter
 	caller  context.Context
 	began   clock.Instant
@@ -47,11 +47,11 @@ const (
 
 // Await waits for permits or a latch, and reports the events of an acquisition. After an error
 // nothing is taken: what the server may have granted is given back.
-func (c *Counter) Await(ctx context.Context, terms Terms) error {
+func (c *Counter) Await(ctx context.Context, params Params) error {
 	if c.Session == nil {
 		return c.Invalid()
 	}
-	w := &waiter{Terms: terms, counter: c, caller: c.Capture(ctx), began: c.Session.Now()}
+	w := &waiter{Params: params, counter: c, caller: c.Capture(ctx), began: c.Session.Now()}
 	err := fault.Describe(w.admitAndRun())
 	if err != nil {
 		w.report(event.NotAcquired, err)
@@ -78,9 +78,9 @@ func (w *waiter) admitAndRun() (err error) {
 		w.Wait = max(min(w.Wait, config.MaxLease)-c.Session.Now().Sub(w.began), 1)
 	}
 	_, holds := w.Taker.(Holder)
-	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Terms[*waiter]{
+	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Params[*waiter]{
 		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait, Holds: holds,
-		Line: wait.Line{Want: lua.LineWant(w.Permits), Kind: c.Kind, NoTotal: w.Unbounded}, NoLinger: true,
+		List: wait.List{Want: lua.LineWant(w.Permits), Kind: c.Kind, NoTotal: w.Unbounded}, NoLinger: true,
 	})
 	defer w.waiting.End()
 	err = errPanicked // stays so when a caller's code panics
@@ -107,7 +107,7 @@ func (w *waiter) finish(err error) error {
 	c := w.counter
 	c.awaitBriefly(w.waiting.Context(), w.Taker.Abandon())
 	err = w.waiting.AwaitEnd(err)
-	switch end := w.waiting.Ended(); {
+	switch end := w.waiting.Err(); {
 	case end != nil && fault.FromServer(err):
 		return fault.EndedBecauseOf(end, err)
 	case w.unset && errors.Is(err, fault.ErrNotAcquired):
@@ -135,7 +135,7 @@ func (w *waiter) Attempt() wait.Outcome {
 	return w.ask(&a)
 }
 
-func (w *waiter) admit(terms *lua.LineTerms) (o wait.Outcome, admitted bool) {
+func (w *waiter) admit(params *lua.LineTerms) (o wait.Outcome, admitted bool) {
 	w.counter.Session.Mu.Lock()
 	defer w.counter.Session.Mu.Unlock()
 	if w.asking = w.invitation == unneeded || w.waiting.CollectLocked(); w.asking {
@@ -149,7 +149,7 @@ func (w *waiter) admit(terms *lua.LineTerms) (o wait.Outcome, admitted bool) {
 	}
 	if o, admitted = w.waiting.AdmitLocked(); admitted {
 		w.asking = true
-		*terms = w.waiting.InLineLocked(w.counter.Session.Now())
+		*params = w.waiting.ListParamsLocked(w.counter.Session.Now())
 	}
 	return o, admitted
 }
@@ -157,12 +157,12 @@ func (w *waiter) admit(terms *lua.LineTerms) (o wait.Outcome, admitted bool) {
 func (w *waiter) ask(a *Attempt) wait.Outcome {
 	s := w.counter.Session
 	sent := s.Now()
-	answer, err := w.Taker.Ask(&w.waiting.Limit, a)
+	answer, err := w.Taker.Ask(&w.waiting.Requests, a)
 	if err == nil && !answer.Acquired {
 		return w.refused(answer, sent)
 	}
 	if err == nil {
-		err = w.waiting.Unwanted()
+		err = w.waiting.CallerErr()
 	}
 	if err == nil {
 		err = w.Taker.Accept()
@@ -211,7 +211,7 @@ func (w *waiter) granted(answer lua.Grant, sent clock.Instant) {
 	defer s.Mu.Unlock()
 	now := s.Now()
 	w.trip = now.Sub(sent)
-	w.waiting.GrantedLocked()
+	w.waiting.LeaveListLocked()
 	switch {
 	case w.invitation == atOnce: // if each of these looked at all others, a crowd would take quadratic time
 	case w.Permits == 0:
@@ -241,8 +241,8 @@ func (w *waiter) inviteLocked(room int64) {
 }
 
 // RightLocked is part of wait.Call.
-func (w *waiter) RightLocked() wait.Right {
-	if w.invitation == inOrder && w.waiting.StateLocked() != wait.Served {
+func (w *waiter) PriorityLocked() wait.Priority {
+	if w.invitation == inOrder && w.waiting.StateLocked() != wait.StateHandedOff {
 		return wait.InOrder
 	}
 	return wait.Invited
@@ -253,13 +253,13 @@ func (*waiter) AfterRefusal() bool { return false }
 
 // ExpectsOfferLocked is part of wait.Call. A waiter for permits listens at once, although a
 // hand-off may serve it.
-func (*waiter) ExpectsOfferLocked() <-chan struct{} { return nil }
+func (*waiter) ExpectsHandOffLocked() <-chan struct{} { return nil }
 
 // Channel is part of wait.Call.
 func (w *waiter) Channel() string { return w.counter.Keys.Channel }
 
 // Standing is part of wait.Call.
-func (w *waiter) Standing() session.Standing { return w.counter.Session.StandingOf(w.caller) }
+func (w *waiter) DrainClass() session.DrainClass { return w.counter.Session.DrainClassOf(w.caller) }
 
 // Report is part of wait.Call.
 func (w *waiter) Report(k event.Kind) { w.report(k, nil) }

@@ -24,11 +24,11 @@ import (
 
 const (
 	// MostAtOnce bounds the locks of one script, during which the server does nothing else.
-	MostAtOnce = 100
+	MaxAtomicLocks = 100
 	// pollFor is how long a call asks for all locks again and again, before it waits for them in turn.
 	pollFor = 150 * time.Millisecond
 	// shortestPause keeps a call from flooding a server that is near.
-	shortestPause = time.Millisecond
+	minPollDelay = time.Millisecond
 )
 
 // ErrInTurn says that AcquireAll has left the locks to Acquire, one after the other. No caller sees
@@ -42,18 +42,18 @@ var errBusy = errors.New("a lock is busy")
 var errThrottled = errors.New("the window is full")
 
 // allAcquisition is one call of AcquireAll.
-type allAcquisition struct {
-	engine   *Engine
-	locks    []*Lock
-	holdings []*holding
-	terms    acquire.Terms
-	caller   context.Context // a grant that arrives after this context has ended is released
-	values   context.Context // the same without an end, for the holds and the events
-	waiting  context.Context // caller, or a child that the wait limit ends
-	deadline time.Time       // of waiting; zero: none
-	limit    session.CallLimit
-	began    clock.Instant
-	credit   session.Credit
+type atomicAcquisition struct {
+	engine      *Engine
+	locks       []*Lock
+	ownerStates []*ownerState
+	params      acquire.Params
+	caller      context.Context // a grant that arrives after this context has ended is released
+	values      context.Context // the same without an end, for the holds and the events
+	waiting     context.Context // caller, or a child that the wait limit ends
+	deadline    time.Time       // of waiting; zero: none
+	requests    session.CallContext
+	began       clock.Instant
+	credit      session.Credit
 
 	holds     []*Hold       // set by the attempt that succeeds
 	roundTrip time.Duration // of the last request; 0: none was sent
@@ -68,9 +68,9 @@ type allAcquisition struct {
 //
 // terms.Fresh says that the caller has made the owner for this call. The holds' contexts do not end
 // with ctx. All else is as in Acquire.
-func AcquireAll(ctx context.Context, locks []*Lock, terms acquire.Terms) (holds []*Hold, index int, err error) {
+func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) (holds []*Hold, index int, err error) {
 	e := locks[0].Engine
-	if e == nil || terms.Note != "" || !e.isOpen() || !e.fitOneScript(locks) {
+	if e == nil || params.Note != "" || !e.isOpen() || !e.fitOneScript(locks) {
 		return nil, 0, ErrInTurn
 	}
 	for _, l := range locks {
@@ -78,19 +78,19 @@ func AcquireAll(ctx context.Context, locks []*Lock, terms acquire.Terms) (holds 
 			return nil, 0, ErrInTurn
 		}
 	}
-	terms.Member = true
-	a := &allAcquisition{
-		engine: e, locks: locks, terms: locks[0].Resolve(terms), began: e.now(),
+	params.Member = true
+	a := &atomicAcquisition{
+		engine: e, locks: locks, params: locks[0].WithDefaults(params), began: e.now(),
 		caller: ctx, waiting: ctx, values: locks[0].Capture(context.WithoutCancel(ctx)),
 	}
-	if terms.Wait > 0 {
+	if params.Wait > 0 {
 		var cancel context.CancelFunc
-		a.waiting, cancel = lifetime.WithDeadline(ctx, time.Now().Add(terms.Wait), nil)
+		a.waiting, cancel = lifetime.WithDeadline(ctx, time.Now().Add(params.Wait), nil)
 		defer cancel()
 	}
 	a.deadline = wait.DeadlineOf(a.waiting)
-	a.limit = e.session.OverrunAfter(a.waiting)
-	defer a.limit.End()
+	a.requests = e.session.NewCallContext(a.waiting)
+	defer a.requests.End()
 	if !a.admit() {
 		return nil, 0, ErrInTurn
 	}
@@ -109,7 +109,7 @@ func (e *Engine) isOpen() bool {
 
 // fitOneScript says whether these are plain locks of this client, whose keys one script can see.
 func (e *Engine) fitOneScript(locks []*Lock) bool {
-	if len(locks) < 2 || len(locks) > MostAtOnce {
+	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
 		return false
 	}
 	keys := make([]string, len(locks))
@@ -123,36 +123,36 @@ func (e *Engine) fitOneScript(locks []*Lock) bool {
 }
 
 // admit registers the call with its owner's holdings. If it returns true, finish must follow.
-func (a *allAcquisition) admit() bool {
+func (a *atomicAcquisition) admit() bool {
 	e := a.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.session.AdmitLocked() != nil {
 		return false
 	}
-	a.holdings = make([]*holding, len(a.locks))
+	a.ownerStates = make([]*ownerState, len(a.locks))
 	for i, l := range a.locks {
-		a.holdings[i] = e.refHoldingLocked(l, a.terms.Owner)
-		a.holdings[i].fresh = false // the owner has other locks too, so none is passed on with its thread id
+		a.ownerStates[i] = e.refOwnerLocked(l, a.params.Owner)
+		a.ownerStates[i].fresh = false // the owner has other locks too, so none is passed on with its thread id
 	}
 	return true
 }
 
-func (a *allAcquisition) finish() {
+func (a *atomicAcquisition) finish() {
 	e := a.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, h := range a.holdings {
-		e.unrefHoldingLocked(h)
+	for _, o := range a.ownerStates {
+		e.unrefOwnerLocked(o)
 	}
 	e.pollers.remove(a)
 	e.session.FinishLocked()
 }
 
 // run polls until the locks are granted, or until the call must end or go on in turn.
-func (a *allAcquisition) run() error {
+func (a *atomicAcquisition) run() error {
 	err := a.attempt()
-	for errors.Is(err, errBusy) && a.terms.Wait != 0 {
+	for errors.Is(err, errBusy) && a.params.Wait != 0 {
 		if !a.awaitNextPoll() {
 			break
 		}
@@ -171,7 +171,7 @@ func (a *allAcquisition) run() error {
 }
 
 // awaitNextPoll sleeps after a refusal. It returns false if the call must stop polling.
-func (a *allAcquisition) awaitNextPoll() bool {
+func (a *atomicAcquisition) awaitNextPoll() bool {
 	e := a.engine
 	if a.awaited == nil {
 		a.awaited = a.locks[a.obstacle]
@@ -181,7 +181,7 @@ func (a *allAcquisition) awaitNextPoll() bool {
 	if end, limited := a.waiting.Deadline(); limited {
 		budget = min(budget, (waited+time.Until(end))/4)
 	}
-	mean := max(a.roundTrip, shortestPause, waited/16)
+	mean := max(a.roundTrip, minPollDelay, waited/16)
 	d := mean/2 + rand.N(mean) // callers that were refused together must not come back together
 	if waited+d+a.roundTrip > budget {
 		return false
@@ -199,7 +199,7 @@ func (a *allAcquisition) awaitNextPoll() bool {
 	case <-timer.C:
 		return true
 	case <-a.waiting.Done():
-	case <-e.session.Shut(session.NewCall):
+	case <-e.session.Rejecting(session.ClassNewCall):
 	}
 	return false
 }
@@ -207,15 +207,15 @@ func (a *allAcquisition) awaitNextPoll() bool {
 // continuesInTurn reports whether Acquire takes over after the last attempt. Acquire has the rules
 // for retries, so a waiting call leaves every error to it. A single attempt is repeated only if its
 // error says nothing about the locks or the server's health.
-func (a *allAcquisition) continuesInTurn(err error) bool {
+func (a *atomicAcquisition) continuesInTurn(err error) bool {
 	if a.waiting.Err() != nil {
 		return false
 	}
-	return a.terms.Wait != 0 || topology.RefusesScript(err) || fault.ConnectionBroke(err)
+	return a.params.Wait != 0 || topology.RefusesScript(err) || fault.ConnectionBroke(err)
 }
 
 // endOfWait returns the error of a call that may wait no longer for another owner.
-func (a *allAcquisition) endOfWait() error {
+func (a *atomicAcquisition) endOfWait() error {
 	if a.caller.Err() != nil {
 		return a.engine.session.EndOf(a.caller)
 	}
@@ -223,16 +223,16 @@ func (a *allAcquisition) endOfWait() error {
 }
 
 // fail returns the error of a call that ends with a failed request.
-func (a *allAcquisition) fail(err error) error {
-	moment := session.Within(&a.limit, session.Overrun) // see acquisition.cleanUp
+func (a *atomicAcquisition) fail(err error) error {
+	moment := session.WithTimeout(&a.requests, session.CancelGrace) // see acquisition.cleanUp
 	defer moment.End()
-	for _, h := range a.holdings {
-		_ = a.engine.awaitSettled(moment, h)
+	for _, o := range a.ownerStates {
+		_ = a.engine.awaitResolved(moment, o)
 	}
 	if !fault.FromServer(err) || a.waiting.Err() == nil {
 		return fault.Describe(err)
 	}
-	if a.awaited != nil && a.limit.Err() != nil && a.roundTrip < wait.SlowAnswer {
+	if a.awaited != nil && a.requests.Err() != nil && a.roundTrip < wait.SlowReply {
 		return a.endOfWait() // the refusal before this request still counts
 	}
 	return fault.EndedBecauseOf(a.endOfWait(), err)
@@ -240,19 +240,19 @@ func (a *allAcquisition) fail(err error) error {
 
 // attempt sends at most one request, and waits for a credit before. A call that waits for no holder
 // does so for one command timeout at most.
-func (a *allAcquisition) attempt() error {
+func (a *atomicAcquisition) attempt() error {
 	s := a.engine.session
 	defer s.ReturnUnused(&a.credit)
 	err := a.tryAcquire()
 	if !errors.Is(err, errThrottled) {
 		return err
 	}
-	terms := session.CreditWait{Deadline: a.deadline, Continues: a.roundTrip > 0, Shut: s.Shut(session.NewCall)}
-	if a.terms.Wait == 0 {
-		terms.GiveUpAt = time.Now().Add(s.Timeouts.Command)
+	params := session.CreditWait{Deadline: a.deadline, Continues: a.roundTrip > 0, Rejecting: s.Rejecting(session.ClassNewCall)}
+	if a.params.Wait == 0 {
+		params.GiveUpAt = time.Now().Add(s.Timeouts.Command)
 	}
 	for errors.Is(err, errThrottled) {
-		if err = s.AwaitCredit(a.waiting, &a.credit, a.locks[0].Key, terms); err == nil {
+		if err = s.AwaitCredit(a.waiting, &a.credit, a.locks[0].Key, params); err == nil {
 			err = a.tryAcquire()
 		}
 	}
@@ -260,7 +260,7 @@ func (a *allAcquisition) attempt() error {
 }
 
 // tryAcquire has the request slots of all locks during its request.
-func (a *allAcquisition) tryAcquire() error {
+func (a *atomicAcquisition) tryAcquire() error {
 	e := a.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -274,19 +274,19 @@ func (a *allAcquisition) tryAcquire() error {
 }
 
 // readyLocked returns nil if the script can decide about the locks now.
-func (a *allAcquisition) readyLocked(now clock.Instant) error {
-	e, waits := a.engine, a.terms.Wait != 0
+func (a *atomicAcquisition) readyLocked(now clock.Instant) error {
+	e, waits := a.engine, a.params.Wait != 0
 	if e.session.StateLocked() != session.Open {
 		return ErrInTurn
 	}
-	for _, h := range a.holdings {
+	for _, o := range a.ownerStates {
 		switch {
-		case len(h.holds) > 0, h.users > 1, h.busy, h.inDoubt(), // the owner is at work on the lock
-			h.thread != a.holdings[0].thread, // it has passed one of the locks on, see refHoldingLocked
-			!a.terms.Fresh && h.mayHaveNoteLocked(),
-			e.waiters.HasLeftoverLocked(h.lock.Key),
-			waits && e.java.has(h.lock.Key, now),
-			waits && e.waiters.OwesTurnLocked(h.lock.Key, now):
+		case len(o.holds) > 0, o.users > 1, o.requestLocked, o.inDoubt(), // the owner is at work on the lock
+			o.thread != a.ownerStates[0].thread, // it has passed one of the locks on, see refHoldingLocked
+			!a.params.Fresh && o.mayHaveNoteLocked(),
+			e.waiters.HasOrphanLocked(o.lock.Key),
+			waits && e.java.has(o.lock.Key, now),
+			waits && e.waiters.OwesTurnLocked(o.lock.Key, now):
 			return ErrInTurn
 		}
 	}
@@ -302,17 +302,17 @@ func (a *allAcquisition) readyLocked(now clock.Instant) error {
 
 // requestRelocking sends the request, and applies the reply. If that is lost, the owner is in doubt
 // at each lock, and the resolver settles each by itself.
-func (a *allAcquisition) requestRelocking() error {
-	e, now, lease := a.engine, a.engine.now(), a.engine.leaseOf(&a.terms)
+func (a *atomicAcquisition) requestRelocking() error {
+	e, now, lease := a.engine, a.engine.now(), a.engine.leaseOf(&a.params)
 	changes := make([]change, len(a.locks))
-	for i, h := range a.holdings {
-		h.tryAcquireSlotLocked() // readyLocked has seen it free
-		changes[i] = e.beginChangeLocked(now, h, a.locks[i], 1, lease)
-		if a.terms.Wait != 0 {
-			e.waiters.AskingLocked(h.lock.Key, now)
+	for i, o := range a.ownerStates {
+		o.tryRequestLockLocked() // readyLocked has seen it free
+		changes[i] = e.beginChangeLocked(now, o, a.locks[i], 1, lease)
+		if a.params.Wait != 0 {
+			e.waiters.RecordAttemptLocked(o.lock.Key, now)
 		}
 	}
-	defer releaseSlotsLocked(a.holdings)
+	defer releaseRequestLocksLocked(a.ownerStates)
 	grant, unwanted, err := a.sendRelocking(changes)
 	granted := err == nil && grant.Acquired
 	for i := range changes {
@@ -334,28 +334,28 @@ func (a *allAcquisition) requestRelocking() error {
 	}
 }
 
-func releaseSlotsLocked(holdings []*holding) {
-	for _, h := range holdings {
-		h.releaseSlotLocked()
+func releaseRequestLocksLocked(ownerStates []*ownerState) {
+	for _, o := range ownerStates {
+		o.releaseRequestLockLocked()
 	}
 }
 
 // sendRelocking runs the script without the mutex. unwanted is as in acquisition.sendRelocking.
-func (a *allAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwanted, err error) {
+func (a *atomicAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwanted, err error) {
 	s := a.engine.session
 	defer s.Mu.Lock()
 	s.Mu.Unlock()
 	keys := make([]string, 0, 4*len(changes))
 	for i := range changes {
 		l := changes[i].lock
-		keys = append(keys, l.Key, l.requestKey(changes[i].request), lua.LineKey(l.Key, ""), kinds.Channel(l.Key))
+		keys = append(keys, l.Key, l.tombstoneKey(changes[i].request), lua.LineKey(l.Key, ""), kinds.Channel(l.Key))
 	}
-	waits, publish := a.terms.Wait != 0, ""
+	waits, publish := a.params.Wait != 0, ""
 	if waits && a.roundTrip == 0 { // as in the line, only an arrival counts the others
 		publish = a.locks[0].publish()
 	}
-	call := lua.AcquireAll(keys, a.holdings[0].owner().String(), changes[0].lease, waits, publish)
-	grant, err = s.Commit(&a.limit, s.Timeouts.Grant, session.NewGrant, call)
+	call := lua.AcquireAll(keys, a.ownerStates[0].owner().String(), changes[0].lease, waits, publish)
+	grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)
 	s.ReturnCredit(&a.credit, err)
 	switch {
 	case err != nil:
@@ -365,7 +365,7 @@ func (a *allAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwan
 		wait.ContentionOf(a.caller).Note()
 	case a.caller.Err() != nil:
 		unwanted = s.EndOf(a.caller)
-	case s.Refuses(session.NewCall) && s.Refuses(s.StandingOf(a.caller)):
+	case s.Rejects(session.ClassNewCall) && s.Rejects(s.DrainClassOf(a.caller)):
 		unwanted = fault.ErrClosed
 	}
 	return grant, unwanted, err
@@ -373,17 +373,17 @@ func (a *allAcquisition) sendRelocking(changes []change) (grant lua.Grant, unwan
 
 // grantLocked turns a grant into live holds. If it is unwanted or has come after its validity, the
 // resolver releases the locks instead.
-func (a *allAcquisition) grantLocked(sent clock.Instant, unwanted error) error {
+func (a *atomicAcquisition) grantLocked(sent clock.Instant, unwanted error) error {
 	e, now := a.engine, a.engine.now()
 	holds := make([]*Hold, len(a.locks))
-	for i, h := range a.holdings {
-		holds[i] = h.newHold(a.values, a.locks[i], &a.terms, sent, lua.Grant{})
-		h.turnBegan, h.handOffs = now, 0
+	for i, o := range a.ownerStates {
+		holds[i] = o.newHold(a.values, a.locks[i], &a.params, sent, lua.Grant{})
+		o.turnBegan, o.handOffs = now, 0
 		if unwanted == nil { // all have one validity, so only the first can fail
-			unwanted = e.addHoldLocked(holds[i], &a.terms, now)
+			unwanted = e.addHoldLocked(holds[i], &a.params, now)
 		}
 		if unwanted != nil {
-			e.releaseLaterLocked(h, a.locks[i], nil)
+			e.releaseLaterLocked(o, a.locks[i], nil)
 		}
 	}
 	if unwanted == nil {
@@ -394,7 +394,7 @@ func (a *allAcquisition) grantLocked(sent clock.Instant, unwanted error) error {
 
 // reportEnd reports each lock that was acquired, or else the one that the call has failed at. A
 // call that goes on in turn reports nothing here: its wait is not over, and Acquire reports that.
-func (a *allAcquisition) reportEnd(err error) {
+func (a *atomicAcquisition) reportEnd(err error) {
 	if errors.Is(err, ErrInTurn) {
 		return
 	}
@@ -410,12 +410,12 @@ func (a *allAcquisition) reportEnd(err error) {
 	}
 }
 
-func (a *allAcquisition) report(k event.Kind, l *Lock, err error) {
+func (a *atomicAcquisition) report(k event.Kind, l *Lock, err error) {
 	e := a.engine
 	if !e.session.Events.Wants(k) {
 		return
 	}
-	v := event.Event{Kind: k, Context: a.values, Lock: l.Name, LockKind: l.Kind.Name, Owner: a.terms.Owner, Took: e.now().Sub(a.began), Err: err}
+	v := event.Event{Kind: k, Context: a.values, Lock: l.Name, LockKind: l.Kind.Name, Owner: a.params.Owner, Took: e.now().Sub(a.began), Err: err}
 	if v.Owner.Client = e.session.ID; k == event.Acquired {
 		v.RoundTrip = a.roundTrip
 	}

@@ -17,31 +17,31 @@ import (
 
 // Attempt is part of wait.Call. It sends at most one request for the lock.
 func (a *acquisition) Attempt() wait.Outcome {
-	o, noSlot := a.tryAcquire()
+	outcome, lockErr := a.tryAcquire()
 	switch {
-	case noSlot != nil:
-		return wait.Failure(a.whyNoSlot(noSlot))
+	case lockErr != nil:
+		return wait.Failure(a.requestLockError(lockErr))
 	case a.crowded:
 		a.crowded = false
-		return a.afterSweep(o)
+		return a.afterSweep(outcome)
 	default:
-		return o
+		return outcome
 	}
 }
 
 // tryAcquire is the part of an attempt that has the owner's request slot. If the reply to an
 // earlier attempt was lost, it first waits until the resolver has undone that attempt.
-func (a *acquisition) tryAcquire() (o wait.Outcome, noSlot error) {
-	e, h := a.engine, a.holding
+func (a *acquisition) tryAcquire() (outcome wait.Outcome, lockErr error) {
+	e, o := a.engine, a.ownerState
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := h.acquireSlotRelocking(a.waiter.Context()); err != nil {
-		return o, err
+	if err := o.takeRequestLockRelocking(a.waiter.Context()); err != nil {
+		return outcome, err
 	}
-	defer h.releaseSlotLocked()
-	o, ready := a.readyLocked()
+	defer o.releaseRequestLockLocked()
+	outcome, ready := a.readyLocked()
 	if !ready { // so a waiter behind others never needs the stack of a request
-		return o, nil
+		return outcome, nil
 	}
 	if blocking, reason := a.blockedByLocked(); blocking != nil {
 		return a.checkReentryRelocking(blocking, reason), nil
@@ -55,12 +55,12 @@ func (a *acquisition) tryAcquire() (o wait.Outcome, noSlot error) {
 // If the reply is lost, the attempt fails, and concludeLocked marks the owner as in doubt. The
 // resolver then keeps the request from running late, and releases the lock if it was granted.
 func (a *acquisition) requestRelocking() wait.Outcome {
-	nested := len(a.holding.holds) > 0
-	aliveBefore := a.holding.aliveFor
+	nested := len(a.ownerState.holds) > 0
+	aliveBefore := a.ownerState.aliveFor
 	c := a.beginEntryLocked()
 	grant, unwanted, err := a.sendRelocking(&c, nested)
 	if err != nil && conn.NotSent(err) { // so the owner has not joined the fair queue
-		a.holding.aliveFor = aliveBefore
+		a.ownerState.aliveFor = aliveBefore
 	}
 	grant, err = a.lock.busyIfString(grant, err, nested)
 	granted := err == nil && grant.Acquired
@@ -71,7 +71,7 @@ func (a *acquisition) requestRelocking() wait.Outcome {
 	case err != nil:
 		return wait.Failure(err)
 	case nested: // the server would not turn a holder away, so the owner's holds are gone
-		a.engine.loseLocked(a.holding, errHolderGone)
+		a.engine.loseLocked(a.ownerState, errHolderGone)
 		return wait.Outcome{Result: wait.Again}
 	default:
 		a.head, a.crowded = grant.Next, grant.Crowded
@@ -86,14 +86,14 @@ func (a *acquisition) sendRelocking(c *change, nested bool) (grant lua.Grant, un
 	var line lua.LineTerms
 	write := session.Update
 	if !nested {
-		write, line = session.NewGrant, a.waiter.InLineLocked(c.sent)
+		write, line = session.NewGrant, a.waiter.ListParamsLocked(c.sent)
 	}
 	s := a.engine.session
 	defer s.Mu.Lock()
 	s.Mu.Unlock()
-	grant, err = s.Commit(&a.waiter.Limit, s.Timeouts.Grant, write, a.acquireCall(c, nested, &line))
+	grant, err = s.Commit(&a.waiter.Requests, s.Timeouts.Grant, write, a.acquireCall(c, nested, &line))
 	if err == nil && grant.Acquired {
-		unwanted = a.waiter.Unwanted() // calls the caller's context, which may need the mutex
+		unwanted = a.waiter.CallerErr() // calls the caller's context, which may need the mutex
 	}
 	return grant, unwanted, err
 }
@@ -114,29 +114,29 @@ func (a *acquisition) acquireCall(c *change, nested bool, line *lua.LineTerms) l
 // whyNoSlot returns the error of a call that did not get the request slot. If the call has ended,
 // the owner's earlier request still gets session.Overrun for its reply: a request that was only
 // just sent is no sign of an outage.
-func (a *acquisition) whyNoSlot(outage error) error {
-	if a.waiter.Context().Err() == nil || !a.slotBecomesFree() {
+func (a *acquisition) requestLockError(outage error) error {
+	if a.waiter.Context().Err() == nil || !a.requestLockBecomesFree() {
 		return outage
 	}
-	return a.waiter.Ended()
+	return a.waiter.Err()
 }
 
-func (a *acquisition) slotBecomesFree() bool {
+func (a *acquisition) requestLockBecomesFree() bool {
 	a.engine.mu.Lock()
 	defer a.engine.mu.Unlock()
-	if a.holding.acquireSlotRelocking(&a.waiter.Limit) != nil {
+	if a.ownerState.takeRequestLockRelocking(&a.waiter.Requests) != nil {
 		return false
 	}
-	a.holding.releaseSlotLocked()
+	a.ownerState.releaseRequestLockLocked()
 	return true
 }
 
 // readyLocked reports whether the call must send a request now. If not, o is the attempt's outcome.
-func (a *acquisition) readyLocked() (o wait.Outcome, ready bool) {
+func (a *acquisition) readyLocked() (outcome wait.Outcome, ready bool) {
 	if a.hold = a.collectLocked(); a.hold != nil { // a hand-off has delivered the lock meanwhile
 		return wait.Outcome{Result: wait.Done}, false
 	}
-	if a.holding.inDoubt() { // a hand-off delivered a hold that was lost; the resolver releases it first
+	if a.ownerState.inDoubt() { // a hand-off delivered a hold that was lost; the resolver releases it first
 		return wait.Outcome{Result: wait.Again}, false
 	}
 	return a.waiter.AdmitLocked()
@@ -146,17 +146,17 @@ func (a *acquisition) readyLocked() (o wait.Outcome, ready bool) {
 // acquisition, because the call would wait for ever. It reads the lock first, since the server may
 // have lost that hold. It needs the request slot.
 func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.Outcome {
-	e, h, kind := a.engine, a.holding, blocking.lock.Kind
+	e, o, kind := a.engine, a.ownerState, blocking.lock.Kind
 	var state lua.State
 	var err error
-	e.mu.Without(func() { state, err = session.Call(&a.waiter.Limit, e.session, kind.Inspect(h.lock.Key)) })
+	e.mu.Without(func() { state, err = session.Call(&a.waiter.Requests, e.session, kind.Inspect(o.lock.Key)) })
 	if err != nil {
 		return wait.Failure(err)
 	}
-	if owner := h.owner().String(); kind.Count(state, kind.Field(owner)) > 0 && e.checkKind(blocking.lock, state) == nil {
+	if owner := o.owner().String(); kind.Count(state, kind.Field(owner)) > 0 && e.checkKind(blocking.lock, state) == nil {
 		return wait.Failure(fmt.Errorf("%w: owner %s %s", fault.ErrReentry, owner, reason))
 	}
-	e.loseLocked(h, errHolderGone)
+	e.loseLocked(o, errHolderGone)
 	return wait.Outcome{Result: wait.Again}
 }
 
@@ -164,17 +164,17 @@ func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.
 // non-reentrant, or a read hold, if the owner wants to write and has no write hold. Reading also
 // excludes writing with a minimum hold, whichever comes first.
 func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
-	holds := a.holding.holds
+	holds := a.ownerState.holds
 	switch {
 	case len(holds) == 0:
 		return nil, ""
-	case a.lock.Kind.Mode == belief.Shared && a.engine.now() < a.holding.keepUntil:
+	case a.lock.Kind.Mode == belief.Shared && a.engine.now() < a.ownerState.keepUntil:
 		return holds[0], "writes with a minimum hold, under which it can't read"
-	case a.terms.MinHold > 0 && a.holding.countLocked(belief.Shared) > 0:
+	case a.params.MinHold > 0 && a.ownerState.countLocked(belief.Shared) > 0:
 		return holds[0], "also reads, so it can't write with a minimum hold"
 	case a.lock.NonReentrant:
 		return holds[0], "holds it already, and the lock was made NonReentrant"
-	case a.lock.Kind.Mode == belief.Exclusive && a.holding.countLocked(belief.Exclusive) == 0:
+	case a.lock.Kind.Mode == belief.Exclusive && a.ownerState.countLocked(belief.Exclusive) == 0:
 		return holds[0], "holds its read side, which would have to be released first"
 	default:
 		return nil, ""
@@ -183,11 +183,11 @@ func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
 
 // beginEntryLocked begins the request that raises the owner's hold count by one.
 func (a *acquisition) beginEntryLocked() change {
-	h, kind := a.holding, a.lock.Kind
+	o, kind := a.ownerState, a.lock.Kind
 	now := a.engine.now()
-	c := a.beginGrantLocked(now, h.countLocked(kind.Mode)+1, h.leaseAfterEntryLocked(now, kind, a.lease()))
+	c := a.beginGrantLocked(now, o.countLocked(kind.Mode)+1, o.leaseAfterEntryLocked(now, kind, a.lease()))
 	if a.waiter.Queued() && c.aliveFor > 0 {
-		h.aliveFor = c.aliveFor
+		o.aliveFor = c.aliveFor
 	}
 	return c
 }
@@ -195,27 +195,27 @@ func (a *acquisition) beginEntryLocked() change {
 // beginGrantLocked begins the request that can bring the call its hold. A minimum hold is part of
 // the lease, so that the lock is kept also when nobody releases it.
 func (a *acquisition) beginGrantLocked(now clock.Instant, count int, lease time.Duration) change {
-	e, h := a.engine, a.holding
-	c := e.beginChangeLocked(now, h, a.lock, count, max(lease, a.terms.MinHold))
+	e, o := a.engine, a.ownerState
+	c := e.beginChangeLocked(now, o, a.lock, count, max(lease, a.params.MinHold))
 	c.aliveFor = a.lock.order().aliveForLocked(a)
-	c.setNoteLocked(a.terms.Note)
+	c.setNoteLocked(a.params.Note)
 	return c
 }
 
 // leaseAfterEntryLocked returns the lease that an acquisition must set, if its caller wants the
 // lease own. The owner's other holds can need a longer lease.
-func (h *holding) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, own time.Duration) time.Duration {
+func (o *ownerState) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, own time.Duration) time.Duration {
 	switch {
 	case kind.Mode == belief.Shared:
-		return max(own, h.leaseLeftLocked(belief.Shared, now, nil))
-	case kind.AddsLease && h.countLocked(belief.Exclusive) > 0:
-		left := h.record.Until(belief.Exclusive).Sub(now)
-		if h.countLocked(belief.Shared) > 0 {
-			left = max(left, h.record.Until(belief.Shared).Sub(now))
+		return max(own, o.leaseLeftLocked(belief.Shared, now, nil))
+	case kind.AddsLease && o.countLocked(belief.Exclusive) > 0:
+		left := o.record.ValidUntil(belief.Exclusive).Sub(now)
+		if o.countLocked(belief.Shared) > 0 {
+			left = max(left, o.record.ValidUntil(belief.Shared).Sub(now))
 		}
 		return min(max(left, 0)+own, config.MaxLease)
 	case kind.KeepsLease:
-		return max(own, h.record.Until(belief.Exclusive).Sub(now))
+		return max(own, o.record.ValidUntil(belief.Exclusive).Sub(now))
 	default:
 		return own
 	}
@@ -224,19 +224,19 @@ func (h *holding) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, own
 // grantLocked turns a grant into a live hold. If the grant is unwanted or has come after its
 // validity, the resolver releases the lock instead.
 func (a *acquisition) grantLocked(c *change, grant lua.Grant, unwanted error) wait.Outcome {
-	e, h := a.engine, a.holding
+	e, o := a.engine, a.ownerState
 	hold := a.newHold(c.sent, grant)
 	now := e.now() // last, since the caller's context and the mutex can take long
-	a.roundTrip, h.aliveFor = now.Sub(c.sent), 0
-	a.waiter.GrantedLocked()
+	a.roundTrip, o.aliveFor = now.Sub(c.sent), 0
+	a.waiter.LeaveListLocked()
 	if unwanted == nil {
-		if len(h.holds) == 0 {
-			h.turnBegan, h.handOffs = now, 0
+		if len(o.holds) == 0 {
+			o.turnBegan, o.handOffs = now, 0
 		}
 		unwanted = a.addHoldLocked(hold, now)
 	}
 	if unwanted != nil {
-		e.releaseLaterLocked(h, a.lock, nil)
+		e.releaseLaterLocked(o, a.lock, nil)
 		return wait.Failure(unwanted)
 	}
 	a.hold = hold
@@ -245,14 +245,14 @@ func (a *acquisition) grantLocked(c *change, grant lua.Grant, unwanted error) wa
 }
 
 func (a *acquisition) newHold(sent clock.Instant, grant lua.Grant) *Hold {
-	return a.holding.newHold(a.caller, a.lock, &a.terms, sent, grant)
+	return a.ownerState.newHold(a.caller, a.lock, &a.params, sent, grant)
 }
 
 // addHoldLocked makes a hold live, and tells the wait queue that this client has the lock.
 func (a *acquisition) addHoldLocked(hold *Hold, now clock.Instant) error {
-	if err := a.engine.addHoldLocked(hold, &a.terms, now); err != nil {
+	if err := a.engine.addHoldLocked(hold, &a.params, now); err != nil {
 		return err
 	}
-	a.waiter.GotLocked(&hold.holding.waiters, now)
+	a.waiter.SetHolderLocked(&hold.ownerState.waiters, now)
 	return nil
 }

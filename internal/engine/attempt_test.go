@@ -16,20 +16,20 @@ import (
 
 func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *testing.T) {
 	t.Parallel()
-	for answer, outage := range map[time.Duration]bool{2 * time.Millisecond: false, time.Second: true} {
+	for result, outage := range map[time.Duration]bool{2 * time.Millisecond: false, time.Second: true} {
 		synctest.Test(t, func(t *testing.T) {
 			e := bare(config.Config{})
 			l := NewLock(e, "order:1001", plainKind, LockOptions{})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
-			a := e.call(ctx, l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
+			a := e.call(ctx, l, acquire.Params{Owner: ownership.Owner{Thread: 1}})
 			defer a.waiter.End()
-			a.holding.takeSlot()
-			defer time.AfterFunc(answer, a.holding.releaseSlot).Stop()
+			a.ownerState.takeSlot()
+			defer time.AfterFunc(result, a.ownerState.releaseSlot).Stop()
 			err := a.Attempt().Err
 			require.Error(t, err)
 			require.Equal(t, outage, fault.FromServer(err))
-			require.Equal(t, outage, a.holding.busy)
+			require.Equal(t, outage, a.ownerState.requestLocked)
 		})
 	}
 }

@@ -16,47 +16,47 @@ import (
 // change is a request that sets the hold count and the lease of an owner in one mode. Each such
 // request needs the request slot of the holding.
 type change struct {
-	engine   *Engine
-	holding  *holding
-	lock     *Lock
-	count    int           // the hold count that the request sets
-	lease    time.Duration // the lease that the request sets
-	keep     bool          // a release that keeps the lock for the lease; see Terms.MinHold
-	unsure   bool          // a release that the next master may lack, and that must not lengthen the validity
-	oneLease bool          // see kinds.Target
-	noted    bool          // the request sets the note, too
-	note     string
-	repeats  bool          // an earlier release may have freed the lock, so "not held" is no loss
-	request  uint64        // names the request, so that it can be blocked
-	aliveFor time.Duration // see holding
-	sent     clock.Instant
+	engine     *Engine
+	ownerState *ownerState
+	lock       *Lock
+	count      int           // the hold count that the request sets
+	lease      time.Duration // the lease that the request sets
+	keep       bool          // a release that keeps the lock for the lease; see Terms.MinHold
+	unsure     bool          // a release that the next master may lack, and that must not lengthen the validity
+	oneLease   bool          // see kinds.Target
+	noted      bool          // the request sets the note, too
+	note       string
+	repeats    bool          // an earlier release may have freed the lock, so "not held" is no loss
+	request    uint64        // names the request, so that it can be blocked
+	aliveFor   time.Duration // see holding
+	sent       clock.Instant
 }
 
 // beginChangeLocked must be called right before the request is sent; now is that time.
-func (e *Engine) beginChangeLocked(now clock.Instant, h *holding, l *Lock, count int, lease time.Duration) change {
-	c := change{engine: e, holding: h, lock: l, count: count, request: e.requests.Add(1), sent: now}
-	if len(h.holds) == 0 && count > 0 {
-		h.keepUntil = 0 // it was for an earlier acquisition
+func (e *Engine) beginChangeLocked(now clock.Instant, o *ownerState, l *Lock, count int, lease time.Duration) change {
+	c := change{engine: e, ownerState: o, lock: l, count: count, request: e.requests.Add(1), sent: now}
+	if len(o.holds) == 0 && count > 0 {
+		o.keepUntil = 0 // it was for an earlier acquisition
 	}
-	h.changed = h.changed || len(h.holds) > 0
-	c.oneLease = !h.changed
-	if c.noted = h.mayHaveNoteLocked(); c.noted {
-		c.note = h.noteLocked(l.Kind.Mode)
+	o.changed = o.changed || len(o.holds) > 0
+	c.oneLease = !o.changed
+	if c.noted = o.mayHaveNoteLocked(); c.noted {
+		c.note = o.noteLocked(l.Kind.Mode)
 	}
-	c.lease = max(lease, h.keepUntil.Sub(c.sent))
-	h.lastLeaseEnd = max(h.lastLeaseEnd, c.sent.Add(c.lease))
-	h.record.Begin(l.Kind.Mode, count, e.trustEnd(c.sent, c.lease))
-	e.scheduleLocked(h) // the validity may end sooner now
+	c.lease = max(lease, o.keepUntil.Sub(c.sent))
+	o.lastLeaseEnd = max(o.lastLeaseEnd, c.sent.Add(c.lease))
+	o.record.Begin(l.Kind.Mode, count, e.validityEnd(c.sent, c.lease))
+	e.scheduleLocked(o) // the validity may end sooner now
 	return c
 }
 
 func (c *change) target() kinds.Target {
-	key := c.lock.appendRequestKey(make([]byte, 0, 256), c.request)
+	key := c.lock.appendTombstoneKey(make([]byte, 0, 256), c.request)
 	channel := config.AppendPrefixed(key, config.ChannelPrefix, c.lock.Key)
-	text := string(c.holding.owner().Append(channel)) // one string for all three costs one allocation
+	text := string(c.ownerState.owner().Append(channel)) // one string for all three costs one allocation
 	owner := text[len(channel):]
 	return kinds.Target{
-		Key: c.lock.Key, Latch: text[:len(key)], Channel: text[len(key):len(channel)], Owner: owner,
+		Key: c.lock.Key, Tombstone: text[:len(key)], Channel: text[len(key):len(channel)], Owner: owner,
 		Field: c.lock.Kind.Field(owner), Lease: c.lease, OneLease: c.oneLease,
 		Publish: c.lock.publish(), Wait: c.aliveFor, Strict: c.engine.strict(), Literal: c.engine.session.Servers.Literal(),
 		Tokens: lua.Tokens{Clock: c.engine.cfg.ClockTokens, IdleAfter: c.engine.cfg.TokenIdleAfter},
@@ -71,7 +71,7 @@ func (c *change) target() kinds.Target {
 // this client: see resolver.round. A grant that no replica has acknowledged is released in the same
 // way.
 func (c *change) concludeLocked(err error, took bool) {
-	e, record := c.engine, &c.holding.record
+	e, record := c.engine, &c.ownerState.record
 	switch {
 	case took && c.unsure:
 		record.TookEffectAtMaster()
@@ -80,30 +80,30 @@ func (c *change) concludeLocked(err error, took bool) {
 	case err == nil, fault.RanNothing(err):
 		record.HadNoEffect()
 		if fault.IsOtherThing(err) { // the holds are gone, unless the error is about a side key
-			e.checkHoldsLocked(c.holding)
+			e.checkHoldsLocked(c.ownerState)
 		}
 	case errors.Is(err, fault.ErrNotReplicated):
 		record.TookEffectAtMaster()
-		e.releaseLaterLocked(c.holding, c.lock, err)
+		e.releaseLaterLocked(c.ownerState, c.lock, err)
 	default:
 		c.mayHaveEffectLocked()
 		var late *conn.UnansweredError
 		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, a reply hardly still comes
-		e.markInDoubtLocked(c.holding, doubt{lock: c.lock, request: c.request, awaited: awaited, keeps: c.keep}, err)
+		e.markInDoubtLocked(c.ownerState, unresolved{lock: c.lock, request: c.request, awaited: awaited, keeps: c.keep}, err)
 		if awaited {
-			h, request := c.holding, c.request // c itself must not escape to the heap
-			e.session.GoLocked(func() { e.awaitAnswer(h, request, late) })
+			o, request := c.ownerState, c.request // c itself must not escape to the heap
+			e.session.GoLocked(func() { e.awaitLateReply(o, request, late) })
 		}
 	}
-	e.scheduleLocked(c.holding)
+	e.scheduleLocked(c.ownerState)
 }
 
 // mayHaveEffectLocked records a request whose reply was lost. The replicas may lack its effect,
 // because nobody has waited for them.
 func (c *change) mayHaveEffectLocked() {
 	if c.engine.session.Servers.Replicates() {
-		c.holding.record.MayHaveEffectAtMaster()
+		c.ownerState.record.MayHaveEffectAtMaster()
 	} else {
-		c.holding.record.MayHaveEffect()
+		c.ownerState.record.MayHaveEffect()
 	}
 }

@@ -25,18 +25,18 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
 	var holds []*Hold
 	for range 2 {
-		hold, err := e.Acquire(context.Background(), l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
+		hold, err := e.Acquire(context.Background(), l, acquire.Params{Owner: ownership.Owner{Thread: 1}})
 		require.NoError(t, err)
 		holds = append(holds, hold)
 	}
-	h := holds[0].holding
-	entry := e.beginChangeLocked(e.now(), h, l, 3, time.Second)
-	e.markInDoubtLocked(h, doubt{lock: l, request: entry.request}, nil)
+	o := holds[0].ownerState
+	entry := e.beginChangeLocked(e.now(), o, l, 3, time.Second)
+	e.markInDoubtLocked(o, unresolved{lock: l, request: entry.request}, nil)
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, holds[1].Unlock(left), fault.ErrUnavailable, "not yet confirmed")
-	require.LessOrEqual(t, h.record.Until(belief.Exclusive), e.trustEnd(entry.sent, entry.lease))
-	require.Len(t, h.doubts.Load().list, 2, "the resolver releases it")
+	require.LessOrEqual(t, o.record.ValidUntil(belief.Exclusive), e.validityEnd(entry.sent, entry.lease))
+	require.Len(t, o.unresolved.Load().list, 2, "the resolver releases it")
 }
 
 // Close waits one command timeout, and the answer can take longer: for as long as replicas may.
@@ -49,18 +49,18 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 		defer server.Cont(t)
 		l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), int64(1)
 		e.mu.Lock()
-		h := e.refHoldingLocked(l, ownership.Owner{Thread: owner})
-		e.markInDoubtLocked(h, doubt{lock: l, request: e.requests.Add(1)}, nil)
+		o := e.refOwnerLocked(l, ownership.Owner{Thread: owner})
+		e.markInDoubtLocked(o, unresolved{lock: l, request: e.requests.Add(1)}, nil)
 		e.mu.Unlock()
 		ended := make(chan error, 1)
 		go func() {
-			_, err := e.Acquire(context.Background(), l, acquire.Terms{Owner: ownership.Owner{Thread: owner}, Wait: -1})
+			_, err := e.Acquire(context.Background(), l, acquire.Params{Owner: ownership.Owner{Thread: owner}, Wait: -1})
 			ended <- err
 		}()
 		require.Eventually(t, func() bool {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			return h.users == 2
+			return o.users == 2
 		}, 10*time.Second, time.Millisecond, "the call waits")
 		e.session.Close()
 		select {
@@ -82,17 +82,17 @@ func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T
 		e.session.Servers = new(topology.Topology)
 		l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain", Mode: mode}), LockOptions{})
 
-		acquiring := e.refHoldingLocked(l, ownership.Owner{Thread: 2})
+		acquiring := e.refOwnerLocked(l, ownership.Owner{Thread: 2})
 		c := e.beginChangeLocked(e.now(), acquiring, l, 1, time.Hour)
 		c.concludeLocked(lost, false)
-		require.GreaterOrEqual(t, acquiring.doubts.Load().list[0].until, c.sent.Add(time.Hour), mode)
+		require.GreaterOrEqual(t, acquiring.unresolved.Load().list[0].until, c.sent.Add(time.Hour), mode)
 
-		releasing := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
+		releasing := e.refOwnerLocked(l, ownership.Owner{Thread: 1})
 		c = e.beginChangeLocked(e.now(), releasing, l, 1, time.Hour)
 		c.concludeLocked(nil, true)
 		release := e.beginChangeLocked(e.now(), releasing, l, 0, time.Millisecond)
 		release.concludeLocked(lost, false)
-		require.GreaterOrEqual(t, releasing.doubts.Load().list[0].until, c.sent.Add(time.Hour), mode)
+		require.GreaterOrEqual(t, releasing.unresolved.Load().list[0].until, c.sent.Add(time.Hour), mode)
 	}
 }
 
@@ -102,14 +102,14 @@ func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
 	t.Parallel()
 	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL()), LockWatchdogTimeout: time.Hour})
 	l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), ownership.Owner{Thread: 1}
-	_, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: owner})
+	_, err := e.Acquire(t.Context(), l, acquire.Params{Owner: owner})
 	require.NoError(t, err)
-	inner, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: owner, Lease: time.Minute})
+	inner, err := e.Acquire(t.Context(), l, acquire.Params{Owner: owner, Lease: time.Minute})
 	require.NoError(t, err)
-	h, now := inner.holding, e.now()
+	o, now := inner.ownerState, e.now()
 	inner.endLocked()
-	e.beginReleaseLocked(h, l)
+	e.beginReleaseLocked(o, l)
 	require.Len(t, e.dueNow(now).renew, 1)
-	e.renewedLocked(renewing{holding: h, epoch: h.record.Epoch(), exclusive: true}, now, now, true, nil)
+	e.renewedLocked(renewing{ownerState: o, epoch: o.record.Epoch(), exclusive: true}, now, now, true, nil)
 	require.Empty(t, e.dueNow(now).renew, "the next renewal is sent at once")
 }

@@ -33,19 +33,19 @@ type Engine struct {
 
 	// mu is the session's mutex. It guards everything below, and the fields of holdings, holds and
 	// acquisitions that are marked so.
-	mu        *session.Mutex
-	holdings  holdingTable
-	holders   holders
-	waiters   *wait.Queues[*acquisition]
-	fairHeld  fairLocks
-	resolver  resolver
-	watchdog  *session.Watchdog[*holding]
-	hashSlots schedule.Groups[uint16, *holding] // the watchdog's holdings by hash slot; nil without a cluster
-	held      int                               // live holds
-	pollers   pollers
-	java      besideJava
-	stopping  map[stoppingKey]int // holds that Close has cancelled, until their Unlock
-	usesNotes bool                // a hold has had a note
+	mu          *session.Mutex
+	ownerStates ownerTable
+	holders     holders
+	waiters     *wait.Queues[*acquisition]
+	fairHeld    fairLocks
+	resolver    resolver
+	watchdog    *session.Watchdog[*ownerState]
+	hashSlots   schedule.Groups[uint16, *ownerState] // the watchdog's holdings by hash slot; nil without a cluster
+	held        int                                  // live holds
+	pollers     pollers
+	java        besideJava
+	stopping    map[stoppingKey]int // holds that Close has cancelled, until their Unlock
+	usesNotes   bool                // a hold has had a note
 }
 
 // Open connects, checks that scripts may run, and starts the watchdog. ctx is for the opening only.
@@ -63,13 +63,13 @@ func Open(ctx context.Context, cfg config.Config, o session.Options) (*Engine, e
 }
 
 func newEngine(cfg config.Config, o session.Options) *Engine {
-	e := &Engine{holdings: newHoldingTable(), holders: newHolders(), fairHeld: make(fairLocks)}
+	e := &Engine{ownerStates: newOwnerTable(), holders: newHolders(), fairHeld: make(fairLocks)}
 	e.session = session.New(cfg, o, e.connectedLocked)
 	session.PartOf(e.session, func(*session.Session) *Engine { return e })
 	e.cfg, e.mu, e.waiters = &e.session.Config, &e.session.Mu, wait.NewQueues[*acquisition](e.session)
 	e.requestPrefix = strings.ReplaceAll(e.session.ID, "-", "")[:16]
 	e.addresses = cfg.Servers.String()
-	e.watchdog = session.NewWatchdog[*holding](e.session)
+	e.watchdog = session.NewWatchdog[*ownerState](e.session)
 	e.resolver.init(e)
 	return e
 }
@@ -90,7 +90,7 @@ func (e *Engine) Addresses() string { return e.addresses }
 
 func (e *Engine) connectedLocked(servers *topology.Topology) {
 	if servers.Clustered() {
-		e.hashSlots = make(schedule.Groups[uint16, *holding])
+		e.hashSlots = make(schedule.Groups[uint16, *ownerState])
 	}
 }
 
@@ -107,9 +107,9 @@ func (e *Engine) Rerouted(moved func(key string) bool) {
 // CheckHolds is session.Checker.
 func (e *Engine) CheckHolds(of func(key string) bool) {
 	e.watchdog.Moved()
-	e.eachHolding(func(h *holding) {
-		if len(h.holds) > 0 && of(h.lock.Key) {
-			e.checkSoonLocked(h)
+	e.eachOwner(func(o *ownerState) {
+		if len(o.holds) > 0 && of(o.lock.Key) {
+			e.checkSoonLocked(o)
 		}
 	})
 }
@@ -128,26 +128,26 @@ func (e *Engine) strict() bool { return !e.cfg.SkipKindCheck }
 
 // admit lets a call begin unless the client is closed, and returns the owner's holding. The lock
 // must be Ready. Unless there is an error, finish must follow.
-func (e *Engine) admit(l *Lock, r acquire.Terms) (*holding, error) {
+func (e *Engine) admit(l *Lock, r acquire.Params) (*ownerState, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := e.session.AdmitLocked(); err != nil {
 		return nil, err
 	}
-	ref := e.refHoldingLocked
+	ref := e.refOwnerLocked
 	if r.Fresh { // a fresh owner has not passed on any lock yet
 		ref = e.refThreadLocked
 	}
-	h := ref(l, r.Owner)
-	h.fresh = r.Fresh
-	return h, nil
+	o := ref(l, r.Owner)
+	o.fresh = r.Fresh
+	return o, nil
 }
 
 // finish ends a call that has worked on a holding.
-func (e *Engine) finish(h *holding) {
+func (e *Engine) finish(o *ownerState) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.unrefHoldingLocked(h)
+	e.unrefOwnerLocked(o)
 	e.session.FinishLocked()
 }
 

@@ -15,8 +15,8 @@ import (
 type fairOrder struct{}
 
 // By asking, a waiter without a limit stays alive in the queue.
-func (fairOrder) askEvery(a *acquisition) time.Duration {
-	if a.terms.Wait == acquire.NoLimit {
+func (fairOrder) maxSleep(a *acquisition) time.Duration {
+	if a.params.Wait == acquire.NoLimit {
 		return a.engine.cfg.FairLockWaitTimeout / 3
 	}
 	return 0
@@ -24,13 +24,13 @@ func (fairOrder) askEvery(a *acquisition) time.Duration {
 
 // It is the same as when the owner joined the queue: leaving needs that time.
 func (fairOrder) aliveForLocked(a *acquisition) time.Duration {
-	return cmp.Or(a.holding.aliveFor, max(a.terms.Wait, 0), a.engine.cfg.FairLockWaitTimeout)
+	return cmp.Or(a.ownerState.aliveFor, max(a.params.Wait, 0), a.engine.cfg.FairLockWaitTimeout)
 }
 
 func (fairOrder) afterRefusal(a *acquisition) bool { return a.removeDeadWaiters() }
 
 // Redis keeps the order, so a hand-off skips nobody.
-func (fairOrder) turnGoesOnLocked(*Engine, *holding) bool { return true }
+func (fairOrder) turnGoesOnLocked(*Engine, *ownerState) bool { return true }
 
 func (fairOrder) takesTurns() bool { return false }
 
@@ -44,14 +44,14 @@ type fairLocks map[string]*fairHeld
 // neither ask again nor listen, as long as this goes on. That saves one of three scripts for a
 // section, and a subscription for each waiter.
 type fairHeld struct {
-	holder *holding
+	holder *ownerState
 	first  int64         // the thread that has waited longest here since it got the lock; 0: none
 	over   chan struct{} // closed when the waiters must listen
 	timer  *time.Timer   // ends it when one owner has the lock for a wait.ShortHold
 }
 
-func (fairOrder) heldLocked(h *holding) {
-	e, key := h.lock.Engine, h.lock.Key
+func (fairOrder) heldLocked(o *ownerState) {
+	e, key := o.lock.Engine, o.lock.Key
 	held := e.fairHeld[key]
 	if held == nil {
 		held = &fairHeld{over: make(chan struct{})}
@@ -64,15 +64,15 @@ func (fairOrder) heldLocked(h *holding) {
 	} else {
 		held.timer.Reset(wait.ShortHold)
 	}
-	held.holder, held.first = h, 0
+	held.holder, held.first = o, 0
 }
 
 // forgetLocked is called when the client forgets an owner. It does nothing if that one has handed
 // the lock on, or if it was no fair lock.
-func (all fairLocks) forgetLocked(h *holding) {
-	if held := all[h.lock.Key]; held != nil && held.holder == h {
+func (all fairLocks) forgetLocked(o *ownerState) {
+	if held := all[o.lock.Key]; held != nil && held.holder == o {
 		held.timer.Stop()
-		all.endLocked(h.lock.Key, held)
+		all.endLocked(o.lock.Key, held)
 	}
 }
 
@@ -83,12 +83,12 @@ func (all fairLocks) endLocked(key string, held *fairHeld) {
 	}
 }
 
-func (fairOrder) expectsOfferLocked(a *acquisition) <-chan struct{} {
+func (fairOrder) expectsHandOffLocked(a *acquisition) <-chan struct{} {
 	held := a.engine.fairHeld[a.lock.Key]
 	if held == nil || a.engine.cfg.HandOffLimit <= 0 {
 		return nil
 	}
-	held.first = cmp.Or(held.first, a.holding.thread)
+	held.first = cmp.Or(held.first, a.ownerState.thread)
 	return held.over
 }
 
@@ -111,8 +111,8 @@ func (e *Engine) threadOf(field string) (next int64) {
 // the queue.
 func (fairOrder) nextLocked(r *unlockCall) (thread int64, may bool) {
 	hold := r.hold
-	if held := hold.lock.Engine.fairHeld[hold.lock.Key]; hold.next == 0 && held != nil && held.holder == hold.holding {
-		return held.first, r.hasTime
+	if held := hold.lock.Engine.fairHeld[hold.lock.Key]; hold.next == 0 && held != nil && held.holder == hold.ownerState {
+		return held.first, r.ctxWasLive
 	}
-	return hold.next, r.hasTime
+	return hold.next, r.ctxWasLive
 }

@@ -24,13 +24,13 @@ func (a *acquisition) removeDeadWaiters() (again bool) {
 	if a.head == "" {
 		return false
 	}
-	left := a.lookAt(a.head)
+	left := a.probeHead(a.head)
 	if left < 0 {
 		return false
 	}
 	// Also a single attempt waits for this moment: the next one can be hours away.
-	if left > 0 && (a.waiter.Pause(left+left/10) != nil || a.lookAt(a.head) != 0) {
-		return a.waiter.Ended() == nil // the pause can have taken a wake-up
+	if left > 0 && (a.waiter.Sleep(left+left/10) != nil || a.probeHead(a.head) != 0) {
+		return a.waiter.Err() == nil // the pause can have taken a wake-up
 	}
 	e, before := a.engine, a.waitersBefore()
 	if len(before) == 0 || before[0] != a.head {
@@ -40,32 +40,32 @@ func (a *acquisition) removeDeadWaiters() (again bool) {
 	// not count it.
 	others := slices.DeleteFunc(before[1:], func(field string) bool { return clientOf(field) != clientOf(before[0]) })
 	var leaving []lua.Waiter
-	for _, field := range append([]string{before[0]}, a.silent(others[:min(len(others), scriptsAtOnce)])...) {
+	for _, field := range append([]string{before[0]}, a.unsubscribed(others[:min(len(others), maxPipelineScripts)])...) {
 		leaving = append(leaving, lua.Waiter{Owner: field, Wait: config.MaxLease}) // it takes all that it had left of its wait with it
 	}
-	c := change{engine: e, holding: a.holding, lock: a.lock, request: e.requests.Add(1)}
-	_, err := session.Call(&a.waiter.Limit, e.session, a.lock.Kind.Leave(c.target(), leaving))
+	c := change{engine: e, ownerState: a.ownerState, lock: a.lock, request: e.requests.Add(1)}
+	_, err := session.Call(&a.waiter.Requests, e.session, a.lock.Kind.Leave(c.target(), leaving))
 	return err == nil // otherwise it is tried again after the next answer
 }
 
 // waitersBefore are those in the queue before this call, while nobody has the lock.
 func (a *acquisition) waitersBefore() []string {
 	l := a.lock
-	state, err := session.Call(&a.waiter.Limit, a.engine.session, l.Kind.Inspect(l.Key))
+	state, err := session.Call(&a.waiter.Requests, a.engine.session, l.Kind.Inspect(l.Key))
 	if err != nil || len(state.Fields) > 0 {
 		return nil
 	}
-	if own := slices.Index(state.Queue, l.Kind.Field(a.holding.owner().String())); own >= 0 {
+	if own := slices.Index(state.Queue, l.Kind.Field(a.ownerState.owner().String())); own >= 0 {
 		return state.Queue[:own]
 	}
 	return state.Queue
 }
 
 // lookAt wakes the head of the queue, and returns the reply of lua.FairLook.
-func (a *acquisition) lookAt(head string) time.Duration {
+func (a *acquisition) probeHead(head string) time.Duration {
 	e, l := a.engine, a.lock
 	target := kinds.Target{Key: l.Key, Field: head, Publish: l.publishToAll(), Wait: e.cfg.FallbackPoll * 6 / 5}
-	left, err := session.Call(&a.waiter.Limit, e.session, l.Kind.Look(target))
+	left, err := session.Call(&a.waiter.Requests, e.session, l.Kind.Look(target))
 	if err != nil { // another caller looks in a second
 		return -1
 	}
@@ -82,18 +82,18 @@ func (l *Lock) publishToAll() string {
 }
 
 // silent returns the waiters that do not listen. Those of Redisson that do are not woken.
-func (a *acquisition) silent(waiters []string) (silent []string) {
+func (a *acquisition) unsubscribed(waiters []string) (unsubscribed []string) {
 	l, publish := a.lock, a.lock.publishToAll()
 	calls := make([]lua.Call[int], len(waiters))
 	for i, field := range waiters {
 		calls[i] = lua.Wake(l.Key, l.Kind.Channel(l.Key, field), publish, false)
 	}
-	for i, listeners := range session.AllWithin(&a.waiter.Limit, a.engine.session, calls) {
+	for i, listeners := range session.AllWithin(&a.waiter.Requests, a.engine.session, calls) {
 		if listeners.Err == nil && listeners.Value == 0 {
-			silent = append(silent, waiters[i])
+			unsubscribed = append(unsubscribed, waiters[i])
 		}
 	}
-	return silent
+	return unsubscribed
 }
 
 // clientOf is what the fields of all owners of a client begin with.

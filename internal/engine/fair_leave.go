@@ -11,11 +11,11 @@ import (
 
 // leaveFairQueueLater has the resolver take an owner out of the fair queue, if it may be in one,
 // and neither holds nor waits.
-func (e *Engine) leaveFairQueueLater(h *holding, l *Lock) (leaves bool) {
+func (e *Engine) leaveFairQueueLater(o *ownerState, l *Lock) (leaves bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if leaves = h.aliveFor > 0 && len(h.holds) == 0 && !h.waiters.WaitsLocked(); leaves {
-		e.markInDoubtLocked(h, doubt{lock: l, aliveFor: h.aliveFor}, nil)
+	if leaves = o.aliveFor > 0 && len(o.holds) == 0 && !o.waiters.WaitsLocked(); leaves {
+		e.markInDoubtLocked(o, unresolved{lock: l, aliveFor: o.aliveFor}, nil)
 	}
 	return leaves
 }
@@ -27,15 +27,15 @@ func (a *acquisition) awaitLeaving() {
 	// An open attempt, the release of what it may bring, the leaving, and the message to the next
 	// waiter. The server may not know the two scripts yet.
 	const trips = 6
-	limit := session.Within(a.engine.session.Life, min(trips*a.waiter.Trip(), time.Second))
+	limit := session.WithTimeout(a.engine.session.Life, min(trips*a.waiter.RoundTrip(), time.Second))
 	defer limit.End()
-	_ = a.engine.awaitSettled(limit, a.holding) // the resolver goes on
+	_ = a.engine.awaitResolved(limit, a.ownerState) // the resolver goes on
 }
 
 // leaveQueues takes owners that neither hold nor wait out of the fair queues. All owners that leave
 // one queue share a script, because many can leave at the same time.
-func (r *resolver) leaveQueues(all []*settling) {
-	e, leaving := r.engine, make(map[string][]*settling) // by the lock's key
+func (r *resolver) leaveQueues(all []*resolution) {
+	e, leaving := r.engine, make(map[string][]*resolution) // by the lock's key
 	var queues []string
 	for _, s := range all {
 		if s.err == nil {
@@ -56,7 +56,7 @@ func (r *resolver) leaveQueues(all []*settling) {
 			waiters[j] = lua.Waiter{Owner: s.queue.Kind.Field(s.owner().String()), Wait: s.aliveThere}
 		}
 		requests[i] = e.requests.Add(1)
-		c := change{engine: e, holding: some[0].holding, lock: some[0].queue, request: requests[i]}
+		c := change{engine: e, ownerState: some[0].ownerState, lock: some[0].queue, request: requests[i]}
 		calls[i] = c.lock.Kind.Leave(c.target(), waiters)
 	}
 	for i, result := range session.All(e.session, calls) {
@@ -65,7 +65,7 @@ func (r *resolver) leaveQueues(all []*settling) {
 			if s.err = result.Err; s.err == nil {
 				s.aliveFor = 0
 			} else if !fault.RanNothing(s.err) { // it can still arrive, when the owner waits again
-				s.doubts.Load().list[s.at].request = requests[i]
+				s.unresolved.Load().list[s.at].request = requests[i]
 			}
 		}
 		e.mu.Unlock()
@@ -76,7 +76,7 @@ func (r *resolver) leaveQueues(all []*settling) {
 // That can also be an owner that has left it by getting the lock: a new master may not know.
 // How long it waited is forgotten then, so those behind it are taken for alive for a bit longer.
 // If a call of the owner waits, that call leaves the queue when it ends, also if it never asked.
-func (s *settling) findQueue() {
+func (s *resolution) findQueue() {
 	e := s.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()

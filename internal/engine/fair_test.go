@@ -15,24 +15,24 @@ import (
 func TestWaiterOfAFairLockListensWhenTheLockLeavesItsClient(t *testing.T) {
 	t.Parallel()
 	const moment = time.Millisecond
-	hold := func(l *Lock, thread int64) *holding {
-		h := l.Engine.refHoldingLocked(l, ownership.Owner{Thread: thread})
-		fairOrder{}.heldLocked(h)
-		return h
+	hold := func(l *Lock, thread int64) *ownerState {
+		o := l.Engine.refOwnerLocked(l, ownership.Owner{Thread: thread})
+		fairOrder{}.heldLocked(o)
+		return o
 	}
 	for name, c := range map[string]struct {
-		then   func(holder *holding) // after a moment
+		then   func(holder *ownerState) // after a moment
 		waited time.Duration
 	}{
-		"it is released":         {func(h *holding) { h.lock.Engine.unrefHoldingLocked(h) }, moment},
-		"another waiter gets it": {func(h *holding) { hold(h.lock, 2) }, moment + wait.ShortHold},
-		"its holder takes long":  {func(*holding) {}, wait.ShortHold},
+		"it is released":         {func(o *ownerState) { o.lock.Engine.unrefOwnerLocked(o) }, moment},
+		"another waiter gets it": {func(o *ownerState) { hold(o.lock, 2) }, moment + wait.ShortHold},
+		"its holder takes long":  {func(*ownerState) {}, wait.ShortHold},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			e := bare(config.Config{HandOffLimit: 1})
 			l := NewLock(e, "order:1001", plainKind, LockOptions{})
 			holder := hold(l, 1)
-			over := fairOrder{}.expectsOfferLocked(e.joined(l, 3))
+			over := fairOrder{}.expectsHandOffLocked(e.joined(l, 3))
 			time.AfterFunc(moment, func() {
 				e.mu.Lock()
 				defer e.mu.Unlock()

@@ -17,28 +17,28 @@ import (
 // offerToLocked returns the waiter that gets the lock of h, and takes the waiter's request slot. It
 // returns nil if h may not hand the lock off now, or that waiter can't take it. next is the thread
 // whose turn it is, where Redis keeps the order. endOfferLocked must follow.
-func (e *Engine) offerToLocked(l *Lock, h *holding, next int64) *acquisition {
+func (e *Engine) beginHandOffLocked(l *Lock, o *ownerState, next int64) *acquisition {
 	first := e.waiters.FirstLocked(l.waitKey(next))
-	if first == nil || l.Kind.HandOff == nil || len(h.holds) > 0 || h.inDoubt() || e.now() < h.keepUntil ||
-		!e.mayHandOffLocked(l, h) {
+	if first == nil || l.Kind.HandOff == nil || len(o.holds) > 0 || o.inDoubt() || e.now() < o.keepUntil ||
+		!e.mayHandOffLocked(l, o) {
 		return nil
 	}
-	if first.StateLocked() != wait.Waiting {
+	if first.StateLocked() != wait.StateWaiting {
 		return nil // after a forced release, this client can have two holders that both hand off
 	}
-	if to := first.Call.holding; len(to.holds) > 0 || to.inDoubt() || !to.tryAcquireSlotLocked() {
+	if to := first.Call.ownerState; len(to.holds) > 0 || to.inDoubt() || !to.tryRequestLockLocked() {
 		return nil // it is about to enter what it holds, or is in doubt, or is asking the server itself
 	}
-	first.OfferLocked()
+	first.BeginHandOffLocked()
 	return first.Call
 }
 
 // mayHandOffLocked says whether one more hand-off is within its bounds.
-func (e *Engine) mayHandOffLocked(l *Lock, h *holding) bool {
+func (e *Engine) mayHandOffLocked(l *Lock, o *ownerState) bool {
 	if l.Spin != nil && e.waiters.OthersWaitLocked(l.Key) {
 		return false // those who poll find the lock only while it is free
 	}
-	return e.cfg.HandOffLimit > 0 && l.order().turnGoesOnLocked(e, h)
+	return e.cfg.HandOffLimit > 0 && l.order().turnGoesOnLocked(e, o)
 }
 
 // passLocked gives the lock to the waiter that was offered it, without a request: for the server,
@@ -49,36 +49,36 @@ func (e *Engine) mayHandOffLocked(l *Lock, h *holding) bool {
 // with the old number of passes another thread id. So nobody who still has the old owner, or a
 // context of the old hold, can enter the new hold.
 func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
-	h, now := last.holding, e.now()
+	o, now := last.ownerState, e.now()
 	if !canPassLocked(now, last, to) {
 		return false
 	}
 	hold := to.newHold(now, lua.Grant{})
-	hold.holding, hold.passes = h, h.passes+1
+	hold.ownerState, hold.passes = o, o.passes+1
 	hold.LeaseSet, hold.Lease = last.LeaseSet, last.Lease
 	if !to.acceptLocked(hold, now) {
 		return false
 	}
-	e.checkSoonLocked(h)
-	h.passes++
-	h.handOffs++
-	to.endOfferLocked()
+	e.checkSoonLocked(o)
+	o.passes++
+	o.handOffs++
+	to.endHandOffLocked()
 	return true
 }
 
 func canPassLocked(now clock.Instant, last *Hold, to *acquisition) bool {
-	h, mode, cfg := last.holding, last.mode(), last.lock.Engine.cfg
+	o, mode, cfg := last.ownerState, last.mode(), last.lock.Engine.cfg
 	switch {
-	case !last.lock.Kind.Passes, h.passes >= ownership.MaxPasses:
+	case !last.lock.Kind.Passes, o.passes >= ownership.MaxPasses:
 		return false
-	case !h.fresh, !to.terms.Fresh, h.users > 1: // another call may use one of the two owners
+	case !o.fresh, !to.params.Fresh, o.users > 1: // another call may use one of the two owners
 		return false
-	case h.noted, to.terms.Note != "": // the note in Redis must change
+	case o.noted, to.params.Note != "": // the note in Redis must change
 		return false
-	case h.lease != cfg.LockWatchdogTimeout, last.renewUntil != 0, to.terms.Lease != 0, to.terms.MaxHold != 0, to.terms.MinHold != 0:
+	case o.lease != cfg.LockWatchdogTimeout, last.renewUntil != 0, to.params.Lease != 0, to.params.MaxHold != 0, to.params.MinHold != 0:
 		return false // both must have the usual lease
 	default:
-		return h.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, h.record.Until(mode).Sub(now))
+		return o.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, o.record.ValidUntil(mode).Sub(now))
 	}
 }
 
@@ -103,43 +103,43 @@ func (a *acquisition) collectLocked() *Hold {
 	hold := a.handedOff
 	a.handedOff = nil
 	if hold.Why != nil {
-		a.engine.giveBackLocked(hold)
+		a.engine.rollBackLocked(hold)
 		return nil
 	}
-	a.terms.Owner = hold.Owner() // the lock may have kept its last owner's thread id
+	a.params.Owner = hold.Owner() // the lock may have kept its last owner's thread id
 	return hold
 }
 
 // endOfferLocked lets a waiter go on after offerToLocked, with the lock or without.
-func (a *acquisition) endOfferLocked() {
-	a.waiter.EndOfferLocked(a.handedOff != nil)
-	a.holding.releaseSlotLocked()
+func (a *acquisition) endHandOffLocked() {
+	a.waiter.EndHandOffLocked(a.handedOff != nil)
+	a.ownerState.releaseRequestLockLocked()
 }
 
 // handOffRelocking gives the lock to a waiter by one request, which makes both changes. It needs
 // the request slots of both, and ends the offer. If done is false, nothing has changed, and the
 // caller must still release the lock.
-func (e *Engine) handOffRelocking(limit context.Context, from, to *change, w *acquisition) (done bool) {
-	var answer lua.Grant
+func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, w *acquisition) (done bool) {
+	var result lua.Grant
 	var err error
 	e.mu.Without(func() {
 		target := from.target()
 		target.Lease, target.Wait = to.lease, to.aliveFor
 		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
 		t := &e.session.Timeouts // Unlock keeps half of Rest, to settle a hand-off that fails
-		answer, err = e.session.Commit(limit, min(t.HandOff, t.Command-t.Rest/2), session.Update, call)
+		result, err = e.session.Commit(ctx, min(t.HandOff, t.Command-t.Rest/2), session.Update, call)
 	})
-	granted := err == nil && answer.Acquired
+	granted := err == nil && result.Acquired
 	from.concludeLocked(err, granted)
 	to.request = from.request // one request for both owners
 	to.concludeLocked(err, granted)
 	if granted {
-		w.holding.aliveFor = 0
-		w.holding.turnBegan, w.holding.handOffs = from.holding.turnBegan, from.holding.handOffs+1
-		if hold := w.newHold(to.sent, answer); w.waiter.StateLocked() == wait.Gone || !w.acceptLocked(hold, e.now()) {
-			e.releaseLaterLocked(w.holding, w.lock, nil) // the waiter has left, or the hold came too late
+		w.ownerState.aliveFor = 0
+		w.ownerState.turnBegan, w.ownerState.handOffs = from.ownerState.turnBegan, from.ownerState.handOffs+1
+		if hold := w.newHold(to.sent, result); w.waiter.StateLocked() == wait.StateGone || !w.acceptLocked(hold, e.now()) {
+			e.releaseLaterLocked(w.ownerState, w.lock, nil) // the waiter has left, or the hold came too late
 		}
 	}
-	w.endOfferLocked()
+	w.endHandOffLocked()
 	return granted || err != nil && !fault.RanNothing(err) // after such an error, both owners are in doubt
 }

@@ -26,19 +26,19 @@ func TestOwnerThatComesBackDuringAHandOffFindsItsHolding(t *testing.T) {
 	e := bare(config.Config{HandOffLimit: 1, HandOffWindow: time.Hour})
 	kind := likePlain(kinds.Kind{Name: "plain", HandOff: func(kinds.Target, string) (c lua.Call[lua.Grant]) { return c }})
 	l := NewLock(e, "order:1001", kind, LockOptions{})
-	from := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
+	from := e.refOwnerLocked(l, ownership.Owner{Thread: 1})
 	from.turnBegan = e.now()
 	w := e.joined(l, 2)
-	to := w.holding
-	require.Same(t, w, e.offerToLocked(l, from, 0))
+	to := w.ownerState
+	require.Same(t, w, e.beginHandOffLocked(l, from, 0))
 
 	w.waiter.LeaveLocked(nil)
-	e.unrefHoldingLocked(to)
-	require.Same(t, to, e.refHoldingLocked(l, ownership.Owner{Thread: 2}))
+	e.unrefOwnerLocked(to)
+	require.Same(t, to, e.refOwnerLocked(l, ownership.Owner{Thread: 2}))
 
-	e.unrefHoldingLocked(to)
-	to.releaseSlotLocked()
-	require.Nil(t, e.holdings.get(l, to.thread), "nothing uses it any more")
+	e.unrefOwnerLocked(to)
+	to.releaseRequestLockLocked()
+	require.Nil(t, e.ownerStates.get(l, to.thread), "nothing uses it any more")
 }
 
 // The waiter may have lost its place in a fair queue. Then nobody else wakes it.
@@ -46,14 +46,14 @@ func TestHandOffThatFailsEndsItsOffer(t *testing.T) {
 	t.Parallel()
 	e := bare(config.Config{HandOffLimit: 1, HandOffWindow: time.Hour})
 	l := NewLock(e, "order:1001", passingKind(false), LockOptions{})
-	from := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
+	from := e.refOwnerLocked(l, ownership.Owner{Thread: 1})
 	from.turnBegan = e.now()
 	w := e.joined(l, 2)
-	require.Same(t, w, e.offerToLocked(l, from, 0))
-	require.Equal(t, wait.Offered, w.waiter.StateLocked())
-	w.endOfferLocked()
-	require.Equal(t, wait.Waiting, w.waiter.StateLocked())
-	require.False(t, w.holding.busy)
+	require.Same(t, w, e.beginHandOffLocked(l, from, 0))
+	require.Equal(t, wait.StateHandOffPending, w.waiter.StateLocked())
+	w.endHandOffLocked()
+	require.Equal(t, wait.StateWaiting, w.waiter.StateLocked())
+	require.False(t, w.ownerState.requestLocked)
 }
 
 // A failover can take the lock back before the waiter has noticed that it had got it.
@@ -63,9 +63,9 @@ func TestWaiterDoesNotGetALostHold(t *testing.T) {
 	l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain"}), LockOptions{})
 	for _, lost := range []error{nil, errHolderGone} {
 		w := e.joined(l, 1)
-		w.waiter.OfferLocked()
-		w.handedOff = &Hold{lock: l, holding: w.holding, End: lifetime.End{Why: lost}}
-		w.waiter.EndOfferLocked(true)
+		w.waiter.BeginHandOffLocked()
+		w.handedOff = &Hold{lock: l, ownerState: w.ownerState, End: lifetime.End{Why: lost}}
+		w.waiter.EndHandOffLocked(true)
 		require.Equal(t, lost == nil, w.leave(nil) != nil)
 	}
 }
@@ -86,7 +86,7 @@ func TestHoldThatIsLostBeforeItsWaiterGetsItIsReleased(t *testing.T) {
 
 		e.mu.Lock()
 		require.NotNil(t, w.handedOff)
-		e.loseExpiredLocked(w.handedOff.holding, w.handedOff.holding.trustEndsLocked())
+		e.loseExpiredLocked(w.handedOff.ownerState, w.handedOff.ownerState.validUntilLocked())
 		e.mu.Unlock()
 		giveUp()
 		_, err = w.admitAndRun(t)
@@ -111,7 +111,7 @@ func TestWaiterIsPassedOneHoldOnly(t *testing.T) {
 
 	require.NoError(t, current.Unlock(t.Context()))
 	e.mu.Lock()
-	second := e.offerToLocked(l, old.holding, 0)
+	second := e.beginHandOffLocked(l, old.ownerState, 0)
 	e.mu.Unlock()
 	require.Nil(t, second)
 	require.ErrorIs(t, old.Unlock(t.Context()), fault.ErrLost)
@@ -125,12 +125,12 @@ func TestWaiterIsPassedOneHoldOnly(t *testing.T) {
 // passingKind is a plain lock with hand-offs. With passes, they need no request.
 func passingKind(passes bool) *kinds.Kind {
 	return likePlain(kinds.Kind{Name: "plain", Passes: passes, HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-		return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
+		return lua.HandOff(t.Key, t.Tombstone, t.Field, to, t.Lease, t.Strict)
 	}})
 }
 
-func freshTerms() acquire.Terms {
-	return acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Fresh: true, Wait: acquire.NoLimit}
+func freshTerms() acquire.Params {
+	return acquire.Params{Owner: ownership.Owner{Thread: ownership.NewThread()}, Fresh: true, Wait: acquire.NoLimit}
 }
 
 // Else the waiters of other processes would wait until nobody here wants the lock any more.
@@ -139,11 +139,11 @@ func TestHandOffsInARowAreLimited(t *testing.T) {
 	const limit, window = 3, 10 * time.Millisecond
 	kind, fair := likePlain(kinds.Kind{Name: "plain"}), likePlain(kinds.Kind{Name: "fair", Leave: func(kinds.Target, []lua.Waiter) (c lua.Call[lua.Leaving]) { return c }})
 	for name, c := range map[string]struct {
-		kind   *kinds.Kind
-		limit  int
-		count  int32         // of the hand-offs so far,
-		lasted time.Duration // which took so long
-		may    bool
+		kind     *kinds.Kind
+		requests int
+		count    int32         // of the hand-offs so far,
+		lasted   time.Duration // which took so long
+		may      bool
 	}{
 		"few":                         {kind, limit, limit - 1, window - 1, true},
 		"enough":                      {kind, limit, limit, shortTurn, false},
@@ -156,9 +156,9 @@ func TestHandOffsInARowAreLimited(t *testing.T) {
 		"none of a fair lock, either": {fair, config.NoHandOff, 0, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			e := bare(config.Config{HandOffLimit: c.limit, HandOffWindow: window})
+			e := bare(config.Config{HandOffLimit: c.requests, HandOffWindow: window})
 			time.Sleep(c.lasted)
-			require.Equal(t, c.may, e.mayHandOffLocked(&Lock{Kind: c.kind}, &holding{handOffs: c.count}), name)
+			require.Equal(t, c.may, e.mayHandOffLocked(&Lock{Kind: c.kind}, &ownerState{handOffs: c.count}), name)
 		})
 	}
 }
@@ -175,17 +175,17 @@ func TestOwnSubscriptionIsNobodyElse(t *testing.T) {
 		sub := listens.session.Servers.Join(kinds.Channel(l.Key))
 		require.Eventually(t, sub.Confirmed, time.Minute, time.Millisecond)
 		sub.Leave()
-		hold, err := here.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: 1}})
+		hold, err := here.Acquire(t.Context(), l, acquire.Params{Owner: ownership.Owner{Thread: 1}})
 		require.NoError(t, err)
 		r := &unlockCall{hold: hold}
 		_, err = r.begin(here.now())
 		require.NoError(t, err)
-		r.limit = here.session.OverrunAfter(t.Context())
-		var answer releaseReply
-		require.True(t, r.releaseOrHandOff(&answer))
-		r.limit.End()
-		r.end(unlocked)
-		require.Equal(t, others, answer.Receivers-answer.own)
+		r.requests = here.session.NewCallContext(t.Context())
+		var result releaseReply
+		require.True(t, r.releaseOrHandOff(&result))
+		r.requests.End()
+		r.end(progressDone)
+		require.Equal(t, others, result.Receivers-result.own)
 	}
 }
 
@@ -196,12 +196,12 @@ func TestPastOwnerDoesNotMeetTheReleaseOfAPassedLock(t *testing.T) {
 	e := bare(config.Config{})
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
 	thread := ownership.NewThread()
-	passed := e.refHoldingLocked(l, ownership.Owner{Thread: thread, Passes: 1})
-	hold := &Hold{lock: l, holding: passed, passes: 1}
+	passed := e.refOwnerLocked(l, ownership.Owner{Thread: thread, Passes: 1})
+	hold := &Hold{lock: l, ownerState: passed, passes: 1}
 	passed.holds = []*Hold{hold}
-	e.unrefHoldingLocked(passed) // the release that has passed it on is over
+	e.unrefOwnerLocked(passed) // the release that has passed it on is over
 	(&acquisition{engine: e, lock: l}).discard(hold)
-	require.NotEqual(t, passed.thread, e.refHoldingLocked(l, ownership.Owner{Thread: thread}).thread)
+	require.NotEqual(t, passed.thread, e.refOwnerLocked(l, ownership.Owner{Thread: thread}).thread)
 }
 
 // Two holds of an owner end at the same time. The first release gives the lock to a waiter, and so
@@ -210,15 +210,15 @@ func TestReleaseAfterTheHandOffOfItsOwnerIsNoLoss(t *testing.T) {
 	t.Parallel()
 	e, _ := openEngine(t, config.Config{Servers: config.Single(redistest.Start(t).URL()), HandOffWindow: time.Minute})
 	l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain", HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-		return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
+		return lua.HandOff(t.Key, t.Tombstone, t.Field, to, t.Lease, t.Strict)
 	}}), LockOptions{})
 	take := func(thread int64) *Hold {
-		hold, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: thread}, Wait: acquire.NoLimit})
+		hold, err := e.Acquire(t.Context(), l, acquire.Params{Owner: ownership.Owner{Thread: thread}, Wait: acquire.NoLimit})
 		require.NoError(t, err)
 		return hold
 	}
 	first, second := take(1), take(1)
-	owner := first.holding
+	owner := first.ownerState
 	until := func(so func() bool) {
 		t.Helper()
 		require.Eventually(t, func() bool {
@@ -231,7 +231,7 @@ func TestReleaseAfterTheHandOffOfItsOwnerIsNoLoss(t *testing.T) {
 		t.Helper()
 		until(func() bool {
 			first := e.waiters.FirstLocked(l.waitKey(0))
-			return e.waiters.WaitersLocked() == waiters && first.StateLocked() == wait.Waiting && !first.Call.holding.busy &&
+			return e.waiters.WaitersLocked() == waiters && first.StateLocked() == wait.StateWaiting && !first.Call.ownerState.requestLocked &&
 				e.session.Servers.Subscribed(kinds.Channel(l.Key)) > 0
 		})
 	}
@@ -250,7 +250,7 @@ func TestReleaseAfterTheHandOffOfItsOwnerIsNoLoss(t *testing.T) {
 		func() { released <- second.Unlock(t.Context()) },
 	} {
 		go use()
-		until(func() bool { return len(owner.slotQueue) == i+1 })
+		until(func() bool { return len(owner.requestQueue) == i+1 })
 	}
 	owner.releaseSlot()
 	require.NoError(t, <-released)
@@ -270,11 +270,11 @@ func TestPassedLockThatIsGivenBackLateIsNotThatOfThePastOwner(t *testing.T) {
 	server := config.Config{Servers: config.Single(redistest.Start(t).URL()), HandOffWindow: time.Minute}
 	e, _ := openEngine(t, server)
 	kind := likePlain(kinds.Kind{Name: "plain", Passes: true, HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-		return lua.HandOff(t.Key, t.Latch, t.Field, to, t.Lease, t.Strict)
+		return lua.HandOff(t.Key, t.Tombstone, t.Field, to, t.Lease, t.Strict)
 	}})
 	l := NewLock(e, "order:1001", kind, LockOptions{})
 	past := ownership.Owner{Thread: ownership.NewThread()}
-	hold, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: past, Fresh: true})
+	hold, err := e.Acquire(t.Context(), l, acquire.Params{Owner: past, Fresh: true})
 	require.NoError(t, err)
 	w := e.queued(t.Context(), l, freshTerms())
 	require.NoError(t, hold.Unlock(t.Context()))
@@ -284,7 +284,7 @@ func TestPassedLockThatIsGivenBackLateIsNotThatOfThePastOwner(t *testing.T) {
 	_, err = e.ForceRelease(t.Context(), l)
 	require.NoError(t, err)
 	require.ErrorIs(t, late.Err(), fault.ErrLost)
-	back, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: past})
+	back, err := e.Acquire(t.Context(), l, acquire.Params{Owner: past})
 	require.NoError(t, err)
 	w.discard(late)
 	e.awaitNoDoubts(t)

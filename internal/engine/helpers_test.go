@@ -52,7 +52,7 @@ func (b *logBook) linesWith(words string) []string {
 func bare(cfg config.Config) *Engine {
 	e := newEngine(cfg, session.Options{})
 	e.resolver.spawnLocked = func(func()) {}
-	e.resolver.masterOf = func(*holding) *topology.Node { return nil }
+	e.resolver.masterOf = func(*ownerState) *topology.Node { return nil }
 	return e
 }
 
@@ -125,10 +125,10 @@ func relaysTo(t *testing.T, c *redistest.Cluster) (config.Config, map[*redistest
 }
 
 // call is a call that has its holding, and does nothing until the test runs it.
-func (e *Engine) call(ctx context.Context, l *Lock, r acquire.Terms) *acquisition {
-	a := &acquisition{engine: e, lock: l, terms: r, caller: ctx}
+func (e *Engine) call(ctx context.Context, l *Lock, r acquire.Params) *acquisition {
+	a := &acquisition{engine: e, lock: l, params: r, caller: ctx}
 	e.mu.Lock()
-	a.holding = e.refHoldingLocked(l, r.Owner)
+	a.ownerState = e.refOwnerLocked(l, r.Owner)
 	e.mu.Unlock()
 	a.begin()
 	return a
@@ -145,7 +145,7 @@ func (a *acquisition) admitAndRun(t *testing.T) (*Hold, error) {
 }
 
 // queued is a call at the end of the wait queue.
-func (e *Engine) queued(ctx context.Context, l *Lock, r acquire.Terms) *acquisition {
+func (e *Engine) queued(ctx context.Context, l *Lock, r acquire.Params) *acquisition {
 	a := e.call(ctx, l, r)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -155,23 +155,23 @@ func (e *Engine) queued(ctx context.Context, l *Lock, r acquire.Terms) *acquisit
 
 // joined is queued for a named owner without a wait limit.
 func (e *Engine) joined(l *Lock, thread int64) *acquisition {
-	return e.queued(context.Background(), l, acquire.Terms{Owner: ownership.Owner{Thread: thread}, Wait: acquire.NoLimit})
+	return e.queued(context.Background(), l, acquire.Params{Owner: ownership.Owner{Thread: thread}, Wait: acquire.NoLimit})
 }
 
 // takeSlot takes the request slot as another call would. That call ends with releaseSlot.
-func (h *holding) takeSlot() {
-	h.lock.Engine.mu.Lock()
-	claim := h.claimSlotLocked()
-	h.lock.Engine.mu.Unlock()
+func (o *ownerState) takeSlot() {
+	o.lock.Engine.mu.Lock()
+	claim := o.claimRequestLockLocked()
+	o.lock.Engine.mu.Unlock()
 	if claim.passed != nil {
 		<-claim.passed
 	}
 }
 
-func (h *holding) releaseSlot() {
-	h.lock.Engine.mu.Lock()
-	defer h.lock.Engine.mu.Unlock()
-	h.releaseSlotLocked()
+func (o *ownerState) releaseSlot() {
+	o.lock.Engine.mu.Lock()
+	defer o.lock.Engine.mu.Unlock()
+	o.releaseRequestLockLocked()
 }
 
 // names makes names of locks.
@@ -184,27 +184,27 @@ func names(count int) []string {
 }
 
 // inDoubt makes a new owner of a lock that has a request in doubt.
-func (e *Engine) inDoubt(name string) *holding {
+func (e *Engine) inDoubt(name string) *ownerState {
 	l := NewLock(e, name, plainKind, LockOptions{})
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	h := e.refHoldingLocked(l, ownership.Owner{Thread: ownership.NewThread()})
-	h.lastLeaseEnd = e.now().Add(time.Hour) // for so long it is asked for
-	e.markInDoubtLocked(h, doubt{lock: l, request: e.requests.Add(1)}, nil)
-	e.unrefHoldingLocked(h)
-	return h
+	o := e.refOwnerLocked(l, ownership.Owner{Thread: ownership.NewThread()})
+	o.lastLeaseEnd = e.now().Add(time.Hour) // for so long it is asked for
+	e.markInDoubtLocked(o, unresolved{lock: l, request: e.requests.Add(1)}, nil)
+	e.unrefOwnerLocked(o)
+	return o
 }
 
 // acquireAll takes free locks, each for a new owner.
-func (e *Engine) acquireAll(t *testing.T, names ...string) (holdings []*holding) {
+func (e *Engine) acquireAll(t *testing.T, names ...string) (ownerStates []*ownerState) {
 	t.Helper()
 	for _, name := range names {
 		lock := NewLock(e, name, plainKind, LockOptions{})
-		hold, err := e.Acquire(context.Background(), lock, acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}})
+		hold, err := e.Acquire(context.Background(), lock, acquire.Params{Owner: ownership.Owner{Thread: ownership.NewThread()}})
 		require.NoError(t, err)
-		holdings = append(holdings, hold.holding)
+		ownerStates = append(ownerStates, hold.ownerState)
 	}
-	return holdings
+	return ownerStates
 }
 
 const loading = "LOADING Redis is loading the dataset in memory"
@@ -212,7 +212,7 @@ const loading = "LOADING Redis is loading the dataset in memory"
 // likePlain makes a kind with the scripts that a plain lock must have.
 func likePlain(k kinds.Kind) *kinds.Kind {
 	k.Acquire = func(t kinds.Target) lua.Call[lua.Grant] {
-		return lua.Acquire(t.Buffer, t.Key, t.Latch, t.Field, t.Lease, t.Strict)
+		return lua.Acquire(t.Buffer, t.Key, t.Tombstone, t.Field, t.Lease, t.Strict)
 	}
 	k.Field, k.Channel, k.Reenter, k.Renew = kinds.OwnerAsField, kinds.OneChannel, kinds.ReenterPlain, kinds.RenewPlain
 	k.Release, k.ForceRelease, k.Inspect = kinds.ReleasePlain, kinds.ForceReleasePlain, kinds.InspectHash

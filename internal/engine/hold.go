@@ -22,11 +22,11 @@ type Hold struct {
 	lifetime.End
 	session.HoldReport // has this hold's own lease; the validity is in the holding's record
 
-	holding *holding
-	lock    *Lock
-	token   int64
-	note    *string       // nil: none; a pointer takes half of the memory
-	section *wait.Section // nil for most holds
+	ownerState *ownerState
+	lock       *Lock
+	token      int64
+	note       *string       // nil: none; a pointer takes half of the memory
+	section    *wait.Section // nil for most holds
 
 	renewUntil clock.Instant // when the watchdog stops renewing the hold; 0: never
 	next       int64         // the next thread in the fair queue at the grant, or elsewhere; 0: nobody waited
@@ -37,55 +37,55 @@ type Hold struct {
 }
 
 // leaseOf is the lease that a call asks for.
-func (e *Engine) leaseOf(terms *acquire.Terms) time.Duration {
+func (e *Engine) leaseOf(params *acquire.Params) time.Duration {
 	lease := e.cfg.LockWatchdogTimeout
-	if terms.MaxHold > 0 {
-		lease = min(lease, terms.MaxHold)
+	if params.MaxHold > 0 {
+		lease = min(lease, params.MaxHold)
 	}
-	return cmp.Or(terms.Lease, lease)
+	return cmp.Or(params.Lease, lease)
 }
 
 // newHold makes the hold of a grant. It is not live yet.
-func (h *holding) newHold(caller context.Context, l *Lock, terms *acquire.Terms, sent clock.Instant, answer lua.Grant) *Hold {
+func (o *ownerState) newHold(caller context.Context, l *Lock, params *acquire.Params, sent clock.Instant, result lua.Grant) *Hold {
 	hold := &Hold{
-		holding: h, passes: h.passes, lock: l, token: answer.Token, next: l.Engine.threadOf(answer.Next),
-		HoldReport: session.HoldReport{Caller: caller, Since: sent, LeaseSet: sent, Lease: l.Engine.leaseOf(terms)},
-		watched:    terms.Lease == 0,
+		ownerState: o, passes: o.passes, lock: l, token: result.Token, next: l.Engine.threadOf(result.Next),
+		HoldReport: session.HoldReport{Caller: caller, Since: sent, LeaseSet: sent, Lease: l.Engine.leaseOf(params)},
+		watched:    params.Lease == 0,
 	}
-	if terms.MaxHold > 0 {
-		hold.renewUntil = sent.Add(terms.MaxHold)
+	if params.MaxHold > 0 {
+		hold.renewUntil = sent.Add(params.MaxHold)
 	}
-	if terms.Note != "" {
-		hold.note = new(terms.Note)
+	if params.Note != "" {
+		hold.note = new(params.Note)
 	}
 	return hold
 }
 
 // addHoldLocked makes a hold live, unless its validity is already over or the client is closed. The
 // record must have the grant already.
-func (e *Engine) addHoldLocked(hold *Hold, terms *acquire.Terms, now clock.Instant) error {
-	h := hold.holding
+func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Instant) error {
+	o := hold.ownerState
 	switch {
 	case e.session.StateLocked() == session.Closed:
 		return fault.ErrClosed
-	case now >= h.record.Until(hold.mode()):
+	case now >= o.record.ValidUntil(hold.mode()):
 		return fault.ErrLate
 	}
-	h.holds = append(h.holds, hold)
-	if terms.MinHold > 0 { // counted from the reply, so not from before the server's grant
-		h.keepUntil = max(h.keepUntil, now.Add(terms.MinHold))
+	o.holds = append(o.holds, hold)
+	if params.MinHold > 0 { // counted from the reply, so not from before the server's grant
+		o.keepUntil = max(o.keepUntil, now.Add(params.MinHold))
 	}
 	if hold.mode() == belief.Exclusive {
-		h.lease = hold.Lease
+		o.lease = hold.Lease
 	}
 	if hold.note != nil {
-		h.addNoteLocked()
+		o.addNoteLocked()
 	}
 	e.held++
-	hold.lock.order().heldLocked(h)
-	e.planLocked(h, hold.LeaseSet, hold.Lease)
+	hold.lock.order().heldLocked(o)
+	e.planLocked(o, hold.LeaseSet, hold.Lease)
 	if e.watchdog.MovedSinceLocked(hold.LeaseSet) { // the grant may come from the former master
-		e.checkSoonLocked(h)
+		e.checkSoonLocked(o)
 	}
 	e.addHolderLocked(hold)
 	return nil
@@ -115,7 +115,7 @@ func (h *Hold) Name() string { return h.lock.Name }
 
 // Owner is the owner of the hold.
 func (h *Hold) Owner() ownership.Owner {
-	return ownership.Owner{Client: h.lock.Engine.session.ID, Thread: h.holding.thread, Passes: h.passes}
+	return ownership.Owner{Client: h.lock.Engine.session.ID, Thread: h.ownerState.thread, Passes: h.passes}
 }
 
 // Token is the fencing token, or 0.
@@ -125,7 +125,7 @@ func (h *Hold) Token() int64 { return h.token }
 func (h *Hold) Err() error {
 	e := h.lock.Engine
 	e.mu.Lock()
-	e.loseExpiredLocked(h.holding, e.now())
+	e.loseExpiredLocked(h.ownerState, e.now())
 	err := h.Why
 	e.mu.Unlock()
 	return err
@@ -136,11 +136,11 @@ func (h *Hold) ValidUntil() time.Time {
 	e := h.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.loseExpiredLocked(h.holding, e.now())
+	e.loseExpiredLocked(h.ownerState, e.now())
 	if h.Why != nil {
 		return time.Time{}
 	}
-	return e.session.ClockTime(h.holding.record.Until(h.mode()))
+	return e.session.WallTime(h.ownerState.record.ValidUntil(h.mode()))
 }
 
 // Extend gives the lock a new lease, counted from now.
@@ -148,8 +148,8 @@ func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
 	if err := acquire.CheckLease(lease); err != nil {
 		return err
 	}
-	return h.lock.Engine.session.Retry(ctx, fault.Retryable, func(limit context.Context) error {
-		if err := h.extendOnce(limit, lease); err != nil {
+	return h.lock.Engine.session.Retry(ctx, fault.Retryable, func(ctx context.Context) error {
+		if err := h.extendOnce(ctx, lease); err != nil {
 			return err
 		}
 		return h.Err()
@@ -157,27 +157,27 @@ func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
 }
 
 // extendOnce sends one request that sets the lease, and applies the reply.
-func (h *Hold) extendOnce(limit context.Context, lease time.Duration) error {
-	e, owner := h.lock.Engine, h.holding
+func (h *Hold) extendOnce(ctx context.Context, lease time.Duration) error {
+	e, owner := h.lock.Engine, h.ownerState
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := owner.acquireSlotRelocking(limit); err != nil {
+	if err := owner.takeRequestLockRelocking(ctx); err != nil {
 		return err
 	}
-	defer owner.releaseSlotLocked()
+	defer owner.releaseRequestLockLocked()
 	c, err := h.beginExtensionLocked(lease)
 	if err != nil {
 		return err
 	}
-	var answer lua.Grant
+	var result lua.Grant
 	e.mu.Without(func() {
-		answer, err = e.session.Commit(limit, e.session.Timeouts.Grant, session.Update, noted(&c, h.lock.Kind.Reenter(c.target(), c.count, false)))
+		result, err = e.session.Commit(ctx, e.session.Timeouts.Grant, session.Update, noted(&c, h.lock.Kind.Reenter(c.target(), c.count, false)))
 	})
-	answer, err = h.lock.busyIfString(answer, err, true)
-	c.concludeLocked(err, err == nil && answer.Acquired)
+	result, err = h.lock.busyIfString(result, err, true)
+	c.concludeLocked(err, err == nil && result.Acquired)
 	switch {
 	case err != nil:
-	case answer.Acquired:
+	case result.Acquired:
 		h.LeaseSet, h.Lease = c.sent, lease
 		if h.mode() == belief.Exclusive {
 			owner.lease = lease
@@ -191,7 +191,7 @@ func (h *Hold) extendOnce(limit context.Context, lease time.Duration) error {
 
 // beginExtensionLocked begins the request, unless the hold has ended.
 func (h *Hold) beginExtensionLocked(lease time.Duration) (change, error) {
-	e, owner, mode := h.lock.Engine, h.holding, h.mode()
+	e, owner, mode := h.lock.Engine, h.ownerState, h.mode()
 	now := e.now()
 	e.loseExpiredLocked(owner, now)
 	if h.Why != nil {
@@ -210,8 +210,8 @@ func (h *Hold) endLocked() (wasLive bool) {
 	}
 	h.Why = fault.ErrReleased
 	h.lock.Engine.held--
-	rest := slices.DeleteFunc(h.holding.holds, func(other *Hold) bool { return other == h })
-	h.lock.Engine.setHoldsLocked(h.holding, rest)
+	rest := slices.DeleteFunc(h.ownerState.holds, func(other *Hold) bool { return other == h })
+	h.lock.Engine.setHoldsLocked(h.ownerState, rest)
 	h.lock.Engine.removeHolderLocked(h)
 	return true
 }

@@ -25,7 +25,7 @@ func TestHoldsOfOneOwnerThatAreNotNestedAreLoggedOnce(t *testing.T) {
 	e, logs := openEngine(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
 	lock, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), ownership.NewThread()
 	enter := func() *Hold {
-		hold, err := e.Acquire(context.Background(), lock, acquire.Terms{Owner: ownership.Owner{Thread: owner}})
+		hold, err := e.Acquire(context.Background(), lock, acquire.Params{Owner: ownership.Owner{Thread: owner}})
 		require.NoError(t, err)
 		return hold
 	}
@@ -50,7 +50,7 @@ func TestExtendMakesOneTryAlsoWhenItsContextHasEnded(t *testing.T) {
 	t.Parallel()
 	relay := relayTo(t, redistest.Start(t))
 	e, _ := openEngine(t, config.Config{Servers: config.Single(relay.URL())})
-	hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", plainKind, LockOptions{}), acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}})
+	hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", plainKind, LockOptions{}), acquire.Params{Owner: ownership.Owner{Thread: ownership.NewThread()}})
 	require.NoError(t, err)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -66,19 +66,19 @@ func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 	const lease = time.Hour
 	e := bare(config.Config{LockWatchdogTimeout: time.Second})
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
-	owner := e.refHoldingLocked(l, ownership.Owner{Thread: 1})
+	owner := e.refOwnerLocked(l, ownership.Owner{Thread: 1})
 	c := e.beginChangeLocked(e.now(), owner, l, 1, lease)
 	c.concludeLocked(nil, true)
-	hold := &Hold{holding: owner, lock: l, HoldReport: session.HoldReport{LeaseSet: c.sent, Lease: lease}}
-	require.NoError(t, (&acquisition{engine: e, lock: l, holding: owner}).addHoldLocked(hold, e.now()))
-	e.unrefHoldingLocked(owner)
+	hold := &Hold{ownerState: owner, lock: l, HoldReport: session.HoldReport{LeaseSet: c.sent, Lease: lease}}
+	require.NoError(t, (&acquisition{engine: e, lock: l, ownerState: owner}).addHoldLocked(hold, e.now()))
+	e.unrefOwnerLocked(owner)
 	e.loseLocked(owner, fault.ErrLost)
-	require.Equal(t, newHoldingTable(), e.holdings)
+	require.Equal(t, newOwnerTable(), e.ownerStates)
 
 	u := &unlockCall{hold: hold}
 	_, err := u.begin(e.now())
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, u.holding.serverForgetsLocked(0), c.sent.Add(lease))
+	require.GreaterOrEqual(t, u.ownerState.expiresOnServerLocked(0), c.sent.Add(lease))
 }
 
 // The owner's read lease is over, and the watchdog has not noticed that yet. A hold that was told
@@ -95,13 +95,13 @@ func TestExtensionFindsAnotherHoldLost(t *testing.T) {
 		}
 		owner := ownership.Owner{Thread: ownership.NewThread()}
 		take := func(k *kinds.Kind, lease time.Duration) *Hold {
-			hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", k, LockOptions{}), acquire.Terms{Owner: owner, Lease: lease})
+			hold, err := e.Acquire(t.Context(), NewLock(e, "order:1001", k, LockOptions{}), acquire.Params{Owner: owner, Lease: lease})
 			require.NoError(t, err)
 			return hold
 		}
 		write, read := take(plainKind, time.Hour), take(&reads, 100*time.Millisecond)
 		lost := read.Lost()
-		time.Sleep(time.Until(e.session.ClockTime(read.LeaseEnd())))
+		time.Sleep(time.Until(e.session.WallTime(read.LeaseEnd())))
 		require.NoError(t, write.Extend(t.Context(), time.Hour))
 		<-lost
 		require.ErrorIs(t, read.Err(), fault.ErrLost)

@@ -16,13 +16,13 @@ var errGrantedAgain = fmt.Errorf("%w; it has granted the lock to another owner o
 // Its keys are hashes, which take half of the memory of strings. So what it finds must be compared.
 // Readers are only counted: they are searched for after a loss alone.
 type holders struct {
-	exclusive map[uint64]*holding // by the key, or for a group by the key and each value
-	readers   map[uint64]int      // by the key
+	exclusive map[uint64]*ownerState // by the key, or for a group by the key and each value
+	readers   map[uint64]int         // by the key
 }
 
 var holdersSeed = maphash.MakeSeed()
 
-func newHolders() holders { return holders{make(map[uint64]*holding), make(map[uint64]int)} }
+func newHolders() holders { return holders{make(map[uint64]*ownerState), make(map[uint64]int)} }
 
 // hashes yields the keys of a lock in holders.
 func (l *Lock) hashes(yield func(uint64) bool) {
@@ -46,9 +46,9 @@ func (e *Engine) addHolderLocked(hold *Hold) {
 			e.holders.readers[hash]++
 			continue
 		}
-		e.holders.exclusive[hash] = hold.holding
-		if e.holders.readers[hash] > hold.holding.countLocked(belief.Shared) {
-			for other := range e.holdings.all() {
+		e.holders.exclusive[hash] = hold.ownerState
+		if e.holders.readers[hash] > hold.ownerState.countLocked(belief.Shared) {
+			for other := range e.ownerStates.all() {
 				e.displaceLocked(other, hold)
 			}
 		}
@@ -58,12 +58,12 @@ func (e *Engine) addHolderLocked(hold *Hold) {
 // removeHolderLocked is for a hold that its holding does not list any more.
 func (e *Engine) removeHolderLocked(hold *Hold) {
 	for hash := range hold.lock.hashes {
-		switch h := hold.holding; {
+		switch o := hold.ownerState; {
 		case hold.mode() == belief.Shared && e.holders.readers[hash] > 1:
 			e.holders.readers[hash]--
 		case hold.mode() == belief.Shared:
 			delete(e.holders.readers, hash)
-		case e.holders.exclusive[hash] == h && h.countLocked(belief.Exclusive) == 0:
+		case e.holders.exclusive[hash] == o && o.countLocked(belief.Exclusive) == 0:
 			delete(e.holders.exclusive, hash)
 		}
 	}
@@ -71,8 +71,8 @@ func (e *Engine) removeHolderLocked(hold *Hold) {
 
 // displaceLocked ends the holds of another owner that can't exist beside a grant. Answers can
 // overtake each other, so the grant may be the older one of the two: the server is asked about it.
-func (e *Engine) displaceLocked(other *holding, granted *Hold) {
-	if other.thread == granted.holding.thread || !other.lock.Overlaps(granted.lock) {
+func (e *Engine) displaceLocked(other *ownerState, granted *Hold) {
+	if other.thread == granted.ownerState.thread || !other.lock.Overlaps(granted.lock) {
 		return
 	}
 	if slices.ContainsFunc(other.holds, func(hold *Hold) bool { return hold.Since > granted.Since }) {
@@ -80,5 +80,5 @@ func (e *Engine) displaceLocked(other *holding, granted *Hold) {
 	} else {
 		e.loseLocked(other, errGrantedAgain)
 	}
-	e.checkHoldsLocked(granted.holding)
+	e.checkHoldsLocked(granted.ownerState)
 }

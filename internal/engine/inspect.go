@@ -45,12 +45,12 @@ func (e *Engine) checkKind(l *Lock, s lua.State) error {
 }
 
 // Known completes an owner that was read in Redis, so that it equals that of the hold (==).
-func (l *Lock) Known(o ownership.Owner) ownership.Owner {
+func (l *Lock) Known(id ownership.Owner) ownership.Owner {
 	e := l.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if h := e.holdings.get(l, o.Thread); h != nil && o.Client == e.session.ID {
-		o.Passes = h.passes
+	if o := e.ownerStates.get(l, id.Thread); o != nil && id.Client == e.session.ID {
+		id.Passes = o.passes
 	}
-	return o
+	return id
 }

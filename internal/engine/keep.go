@@ -7,7 +7,7 @@ func (h *Hold) DropMinHold() {
 	mu := h.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
-	if h.Why == nil && len(h.holding.holds) == 1 {
-		h.holding.keepUntil = 0
+	if h.Why == nil && len(h.ownerState.holds) == 1 {
+		h.ownerState.keepUntil = 0
 	}
 }

@@ -64,27 +64,27 @@ func (l *Lock) Overlaps(other ownership.Lock) bool {
 }
 
 // HeldBy is part of ownership.Lock. It looks at the clock, as Hold.Err does.
-func (l *Lock) HeldBy(o ownership.Owner) bool {
+func (l *Lock) HeldBy(id ownership.Owner) bool {
 	e := l.Engine
 	if e == nil {
 		return false
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if h := e.holdings.get(l, o.Thread); h != nil {
-		e.loseExpiredLocked(h, e.now())
+	if o := e.ownerStates.get(l, id.Thread); o != nil {
+		e.loseExpiredLocked(o, e.now())
 	}
-	return l.HeldLocked(e.session, o)
+	return l.HeldLocked(e.session, id)
 }
 
 // requestKey returns the key whose existence keeps a request from running. As in Redisson, the key
 // ends with 32 hexadecimal digits: 16 of the client's id, and then the request's number with a
 // leading 1.
-func (l *Lock) requestKey(number uint64) string {
-	return string(l.appendRequestKey(make([]byte, 0, 128), number))
+func (l *Lock) tombstoneKey(number uint64) string {
+	return string(l.appendTombstoneKey(make([]byte, 0, 128), number))
 }
 
-func (l *Lock) appendRequestKey(b []byte, number uint64) []byte {
+func (l *Lock) appendTombstoneKey(b []byte, number uint64) []byte {
 	b = append(config.AppendPrefixed(b, config.UnlockLatchPrefix, l.Key), ':')
 	digits := binary.BigEndian.AppendUint64(make([]byte, 0, 8), 1<<60|number)
 	return hex.AppendEncode(append(b, l.Engine.requestPrefix...), digits)
@@ -100,21 +100,21 @@ func (l *Lock) publish() string {
 }
 
 // Field is an owner's field in the lock's hash. An owner without a client is one of this client.
-func (l *Lock) Field(o ownership.Owner) string {
-	if o.Client == "" && l.Engine != nil {
-		o.Client = l.Engine.session.ID
+func (l *Lock) Field(id ownership.Owner) string {
+	if id.Client == "" && l.Engine != nil {
+		id.Client = l.Engine.session.ID
 	}
-	return l.Kind.Field(o.String())
+	return l.Kind.Field(id.String())
 }
 
 // Resolve completes the terms with the defaults of the client. It is the last step at the entry of
 // a call: nothing below looks at a default again.
-func (l *Lock) Resolve(r acquire.Terms) acquire.Terms {
+func (l *Lock) WithDefaults(r acquire.Params) acquire.Params {
 	if l.Engine == nil {
 		return r
 	}
 	cfg := l.Engine.cfg
-	defaults := acquire.Terms{Wait: acquire.NoLimit, MaxHold: cfg.MaxHold}
+	defaults := acquire.Params{Wait: acquire.NoLimit, MaxHold: cfg.MaxHold}
 	if cfg.MaxWait > 0 && !r.Member {
 		defaults.Wait = cfg.MaxWait
 	}

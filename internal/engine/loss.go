@@ -32,36 +32,36 @@ func (e *Engine) explain(err error) error {
 }
 
 // loseLocked ends all holds of a holding.
-func (e *Engine) loseLocked(h *holding, why error) {
-	e.loseSomeLocked(h, why, func(*Hold) bool { return true })
+func (e *Engine) loseLocked(o *ownerState, why error) {
+	e.loseSomeLocked(o, why, func(*Hold) bool { return true })
 }
 
 // loseModeLocked ends the holds of one mode, because the server does not have them.
-func (e *Engine) loseModeLocked(h *holding, mode belief.Mode) {
-	e.loseSomeLocked(h, errHolderGone, func(hold *Hold) bool { return hold.mode() == mode })
+func (e *Engine) loseModeLocked(o *ownerState, mode belief.Mode) {
+	e.loseSomeLocked(o, errHolderGone, func(hold *Hold) bool { return hold.mode() == mode })
 }
 
 // loseExpiredLocked ends the holds that can't be trusted any more.
-func (e *Engine) loseExpiredLocked(h *holding, now clock.Instant) {
+func (e *Engine) loseExpiredLocked(o *ownerState, now clock.Instant) {
 	var expired [2]bool
-	for _, hold := range h.holds {
+	for _, hold := range o.holds {
 		m := hold.mode()
-		expired[m] = now >= h.record.Until(m)
+		expired[m] = now >= o.record.ValidUntil(m)
 	}
 	if expired[belief.Exclusive] || expired[belief.Shared] {
 		ends := func(hold *Hold) bool { return expired[hold.mode()] }
-		limited := slices.ContainsFunc(h.holds, func(hold *Hold) bool { return ends(hold) && hold.limitedBy(hold.LeaseEnd()) })
-		e.loseSomeLocked(h, lifetime.Expired(h.renewal.lastErr, limited), ends)
+		limited := slices.ContainsFunc(o.holds, func(hold *Hold) bool { return ends(hold) && hold.limitedBy(hold.LeaseEnd()) })
+		e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, limited), ends)
 	}
 }
 
 // loseSomeLocked is the only place where holds are lost. Their holders are notified as soon as the
 // mutex is released. If the same owner keeps other holds, the server must not count the lost ones
 // any longer.
-func (e *Engine) loseSomeLocked(h *holding, why error, which func(*Hold) bool) {
+func (e *Engine) loseSomeLocked(o *ownerState, why error, which func(*Hold) bool) {
 	why = e.explain(why)
 	var lost, rest []*Hold
-	for _, hold := range h.holds {
+	for _, hold := range o.holds {
 		if which(hold) {
 			hold.Why = why
 			lost = append(lost, hold)
@@ -74,9 +74,9 @@ func (e *Engine) loseSomeLocked(h *holding, why error, which func(*Hold) bool) {
 	}
 	e.held -= len(lost)
 	if len(rest) > 0 {
-		e.releaseLaterLocked(h, lost[0].lock, nil)
+		e.releaseLaterLocked(o, lost[0].lock, nil)
 	}
-	e.setHoldsLocked(h, rest)
+	e.setHoldsLocked(o, rest)
 	for _, hold := range lost {
 		e.removeHolderLocked(hold)
 	}

@@ -16,8 +16,8 @@ import (
 var ErrNoNotes = fmt.Errorf("%w: WithNote: grouped locks have no notes", errors.ErrUnsupported)
 
 // noteLocked is that of the owner's newest hold of a mode that has one.
-func (h *holding) noteLocked(m belief.Mode) string {
-	for _, hold := range slices.Backward(h.holds) {
+func (o *ownerState) noteLocked(m belief.Mode) string {
+	for _, hold := range slices.Backward(o.holds) {
 		if hold.note != nil && hold.mode() == m {
 			return *hold.note
 		}
@@ -27,16 +27,16 @@ func (h *holding) noteLocked(m belief.Mode) string {
 
 // mayHaveNoteLocked says whether Redis may have a note of the owner. One that its caller names can
 // still have that of an earlier hold, which was lost.
-func (h *holding) mayHaveNoteLocked() bool { return h.noted || !h.fresh && h.lock.Engine.usesNotes }
+func (o *ownerState) mayHaveNoteLocked() bool { return o.noted || !o.fresh && o.lock.Engine.usesNotes }
 
 // addNoteLocked is called before a note of the owner is sent or believed.
-func (h *holding) addNoteLocked() { h.noted, h.lock.Engine.usesNotes = true, true }
+func (o *ownerState) addNoteLocked() { o.noted, o.lock.Engine.usesNotes = true, true }
 
 // setNoteLocked makes the request set the note of a new hold, if that has one.
 func (c *change) setNoteLocked(note string) {
 	if note != "" {
 		c.note, c.noted = note, true
-		c.holding.addNoteLocked()
+		c.ownerState.addNoteLocked()
 	}
 }
 
@@ -45,7 +45,7 @@ func noted[T any](c *change, call lua.Call[T]) lua.Call[T] {
 	if !c.noted {
 		return call
 	}
-	return lua.Noted(call, lua.Note{Holder: c.lock.Field(c.holding.owner()), Text: c.note})
+	return lua.Noted(call, lua.Note{Holder: c.lock.Field(c.ownerState.owner()), Text: c.note})
 }
 
 // notedHandOff makes a request keep the notes of two owners.
@@ -53,7 +53,7 @@ func notedHandOff(from, to *change, call lua.Call[lua.Grant]) lua.Call[lua.Grant
 	if !from.noted && !to.noted {
 		return call
 	}
-	return lua.Noted(call, lua.Note{Holder: to.lock.Field(to.holding.owner()), Text: to.note, Gone: from.lock.Field(from.holding.owner())})
+	return lua.Noted(call, lua.Note{Holder: to.lock.Field(to.ownerState.owner()), Text: to.note, Gone: from.lock.Field(from.ownerState.owner())})
 }
 
 // noteRenewals renew the notes of those who have one. On apart see lua.RenewNotes.
@@ -61,7 +61,7 @@ func (e *Engine) noteRenewals(batches [][]renewing, apart bool) (calls []lua.Cal
 	for _, batch := range batches {
 		for _, r := range batch {
 			if r.noted {
-				calls = append(calls, lua.RenewNotes(r.holding.lock.Key, e.cfg.LockWatchdogTimeout, apart))
+				calls = append(calls, lua.RenewNotes(r.ownerState.lock.Key, e.cfg.LockWatchdogTimeout, apart))
 			}
 		}
 	}

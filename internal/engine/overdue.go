@@ -17,20 +17,20 @@ const maxOverdue = 10_000
 // leases are over, with one exception. A frozen server can have a request in its input buffer, and
 // the lease begins when it runs that. So such a holding is kept as overdue, unless the server
 // refuses for good, or the client is shutting down.
-func (r *resolver) givesUpLocked(s *settling, now clock.Instant) bool {
-	if slices.ContainsFunc(s.list, func(d doubt) bool { return now < d.until }) {
+func (r *resolver) givesUpLocked(s *resolution, now clock.Instant) bool {
+	if slices.ContainsFunc(s.list, func(d unresolved) bool { return now < d.until }) {
 		return false
 	}
-	if answer := reply.Of(s.err); !s.mayChangeLocked() || answer.Is() && !answer.Retryable() {
+	if result := reply.Of(s.err); !s.mayChangeLocked() || result.Is() && !result.Retryable() {
 		return true
 	}
 	if r.engine.session.StateLocked() >= session.Draining {
 		return true
 	}
 	if len(r.overdue) < maxOverdue {
-		r.overdue[s.holding] = true
+		r.overdue[s.ownerState] = true
 	}
-	return !r.overdue[s.holding]
+	return !r.overdue[s.ownerState]
 }
 
 // logLimit keeps an outage from filling the log: each call can leave a request in doubt.

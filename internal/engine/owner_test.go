@@ -27,19 +27,19 @@ func TestNoTwoOwnersHaveOneHolding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := bare(config.Config{})
 		l := NewLock(e, "order:1001", plainKind, LockOptions{})
-		calls := make(map[ownership.Owner][]*holding)
+		calls := make(map[ownership.Owner][]*ownerState)
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
-			o := rapid.SampledFrom(owners).Draw(t, "owner")
-			if own := calls[o]; len(own) > 0 && rapid.Bool().Draw(t, "ends") {
-				e.unrefHoldingLocked(own[0])
-				calls[o] = own[1:]
+			id := rapid.SampledFrom(owners).Draw(t, "owner")
+			if own := calls[id]; len(own) > 0 && rapid.Bool().Draw(t, "ends") {
+				e.unrefOwnerLocked(own[0])
+				calls[id] = own[1:]
 				continue
 			}
-			h := e.refHoldingLocked(l, o)
-			calls[o] = append(calls[o], h)
+			o := e.refOwnerLocked(l, id)
+			calls[id] = append(calls[id], o)
 			for other, theirs := range calls {
 				for _, their := range theirs {
-					require.Equal(t, other == o, their == h, "%v and %v", other, o)
+					require.Equal(t, other == id, their == o, "%v and %v", other, id)
 				}
 			}
 		}
@@ -54,13 +54,13 @@ func TestLostHoldDoesNotWakeTheWatchdog(t *testing.T) {
 	now := e.now()
 	reads := *plainKind
 	reads.Mode = belief.Shared
-	h := held(l, renewal{}, &Hold{}, now.Add(time.Second))
-	h.record.Begin(belief.Shared, 1, now.Add(time.Hour))
-	h.record.TookEffect()
-	h.holds = append(h.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
-	e.scheduleLocked(h)
-	e.loseExpiredLocked(h, now.Add(time.Second))
-	require.Len(t, h.holds, 1)
+	o := held(l, renewal{}, &Hold{}, now.Add(time.Second))
+	o.record.Begin(belief.Shared, 1, now.Add(time.Hour))
+	o.record.TookEffect()
+	o.holds = append(o.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
+	e.scheduleLocked(o)
+	e.loseExpiredLocked(o, now.Add(time.Second))
+	require.Len(t, o.holds, 1)
 	_, at, _ := e.watchdog.FirstLocked()
 	require.Equal(t, now.Add(time.Hour), at)
 }
@@ -71,13 +71,13 @@ func TestPassIsCheckedByALaterRenewal(t *testing.T) {
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
 	e := bare(cfg)
-	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{watched: true}, e.now().Add(time.Minute))
-	e.checkSoonLocked(h)
-	soon := h.renewal.due
-	e.planLocked(h, soon.Add(-lifetime.CheckDelay).Add(-1), cfg.LockWatchdogTimeout)
-	require.Equal(t, soon, h.renewal.due)
-	e.planLocked(h, soon.Add(-lifetime.CheckDelay), cfg.LockWatchdogTimeout)
-	require.Greater(t, h.renewal.due, soon.Add(time.Second))
+	o := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{watched: true}, e.now().Add(time.Minute))
+	e.checkSoonLocked(o)
+	soon := o.renewal.due
+	e.planLocked(o, soon.Add(-lifetime.CheckDelay).Add(-1), cfg.LockWatchdogTimeout)
+	require.Equal(t, soon, o.renewal.due)
+	e.planLocked(o, soon.Add(-lifetime.CheckDelay), cfg.LockWatchdogTimeout)
+	require.Greater(t, o.renewal.due, soon.Add(time.Second))
 }
 
 func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
@@ -86,14 +86,14 @@ func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
 	require.NoError(t, err)
 	e, reads := bare(cfg), *plainKind
 	reads.Mode = belief.Shared
-	h := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now().Add(time.Hour))
-	h.record.Begin(belief.Shared, 1, e.now().Add(time.Hour))
-	h.record.TookEffect()
-	h.holds = append(h.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
-	e.checkSoonLocked(h)
-	planned := h.renewal
-	e.planLocked(h, planned.due, time.Hour)
-	require.Equal(t, planned, h.renewal)
+	o := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now().Add(time.Hour))
+	o.record.Begin(belief.Shared, 1, e.now().Add(time.Hour))
+	o.record.TookEffect()
+	o.holds = append(o.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
+	e.checkSoonLocked(o)
+	planned := o.renewal
+	e.planLocked(o, planned.due, time.Hour)
+	require.Equal(t, planned, o.renewal)
 }
 
 // A hold that came by a pass was lost, and Redis may still have its thread id. Meanwhile an owner
@@ -103,12 +103,12 @@ func TestLostPassedHoldIsReleasedUnderTheIDThatRedisHas(t *testing.T) {
 	e := bare(config.Config{})
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
 	thread := ownership.NewThread()
-	passed := e.refHoldingLocked(l, ownership.Owner{Thread: thread, Passes: 1})
-	lost := &Hold{lock: l, holding: passed, passes: 1, End: lifetime.End{Why: fault.ErrLost}}
-	e.unrefHoldingLocked(passed)
-	e.refHoldingLocked(l, ownership.Owner{Thread: thread})
+	passed := e.refOwnerLocked(l, ownership.Owner{Thread: thread, Passes: 1})
+	lost := &Hold{lock: l, ownerState: passed, passes: 1, End: lifetime.End{Why: fault.ErrLost}}
+	e.unrefOwnerLocked(passed)
+	e.refOwnerLocked(l, ownership.Owner{Thread: thread})
 	u := &unlockCall{hold: lost}
 	_, err := u.begin(e.now())
 	require.NoError(t, err)
-	require.Equal(t, thread, u.holding.thread)
+	require.Equal(t, thread, u.ownerState.thread)
 }

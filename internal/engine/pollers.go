@@ -8,18 +8,18 @@ const maxPollers = 16
 // pollers tracks the calls of AcquireAll that wait, by the key of the lock that last refused them.
 // The engine's mutex guards it. The zero value is empty.
 type pollers struct {
-	keyOf map[*allAcquisition]string
+	keyOf map[*atomicAcquisition]string
 	count map[string]int
 }
 
 // add moves a call to the pollers of a key. It returns false if the key has maxPollers already.
-func (p *pollers) add(call *allAcquisition, key string) bool {
+func (p *pollers) add(call *atomicAcquisition, key string) bool {
 	p.remove(call)
 	if p.count[key] >= maxPollers {
 		return false
 	}
 	if p.keyOf == nil {
-		p.keyOf = make(map[*allAcquisition]string)
+		p.keyOf = make(map[*atomicAcquisition]string)
 		p.count = make(map[string]int)
 	}
 	p.keyOf[call] = key
@@ -28,7 +28,7 @@ func (p *pollers) add(call *allAcquisition, key string) bool {
 }
 
 // remove does nothing for a call that does not poll.
-func (p *pollers) remove(call *allAcquisition) {
+func (p *pollers) remove(call *atomicAcquisition) {
 	key, polls := p.keyOf[call]
 	if !polls {
 		return

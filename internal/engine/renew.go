@@ -19,8 +19,8 @@ import (
 // other requests do not wait for long behind it. movingAtOnce is for locks of moving slots, each of
 // which has requests of its own.
 const (
-	locksAtOnce  = 500
-	movingAtOnce = 50
+	maxPipelineLocks       = 500
+	maxPipelineMovingLocks = 50
 )
 
 // valuesInBatch bounds a script that renews several groups: it visits each value of each of them.
@@ -28,19 +28,19 @@ const valuesInBatch = 1000
 
 // renewing is a holding whose renewal is under way.
 type renewing struct {
-	holding           *holding
+	ownerState        *ownerState
 	epoch             uint32 // of its record when the renewal was sent
 	exclusive, shared bool   // whether the owner has holds in each mode
 	noted             bool
 }
 
 func (r renewing) renewal() kinds.Renewal {
-	return kinds.Renewal{Key: r.holding.lock.Key, Owner: r.holding.owner(), Exclusive: r.exclusive, Shared: r.shared}
+	return kinds.Renewal{Key: r.ownerState.lock.Key, Owner: r.ownerState.owner(), Exclusive: r.exclusive, Shared: r.shared}
 }
 
 // batches splits holdings into what one script renews, and groups that by lane.
-func (e *Engine) batches(due map[group][]*holding) map[*topology.Node][][]*holding {
-	lanes := make(map[*topology.Node][][]*holding)
+func (e *Engine) batches(due map[group][]*ownerState) map[*topology.Node][][]*ownerState {
+	lanes := make(map[*topology.Node][][]*ownerState)
 	for g, same := range due {
 		size := e.cfg.LockWatchdogBatchSize
 		if values := len(same[0].lock.Kind.Values); values > 0 {
@@ -63,7 +63,7 @@ func (e *Engine) batches(due map[group][]*holding) map[*topology.Node][][]*holdi
 //     same for locks that a batch has not found, where a proxy may have them on another server.
 //  3. It asks the next master for the locks that have moved. This comes last, because that master
 //     may be slow or dead.
-func (e *Engine) renewAll(batches [][]*holding) {
+func (e *Engine) renewAll(batches [][]*ownerState) {
 	lane := e.session.NewRenewals()
 	apart := e.renewBatches(lane, batches, false)
 	apart = e.renewBatches(lane, apart, false)
@@ -74,13 +74,13 @@ func (e *Engine) renewAll(batches [][]*holding) {
 // renewBatches renews batches in one round. It returns the locks of moving slots, and of scripts
 // that were refused for having several locks, each by itself. With moving, it follows them to their
 // new master, and returns none.
-func (e *Engine) renewBatches(lane *session.Renewals, batches [][]*holding, moving bool) (apart [][]*holding) {
+func (e *Engine) renewBatches(lane *session.Renewals, batches [][]*ownerState, moving bool) (apart [][]*ownerState) {
 	defer lane.Confirm()
-	atOnce := locksAtOnce
+	atOnce := maxPipelineLocks
 	if moving {
-		atOnce = movingAtOnce
+		atOnce = maxPipelineMovingLocks
 	}
-	for pipeline := range session.Pipelines(batches, atOnce, func(b []*holding) int { return len(b) }) {
+	for pipeline := range session.Pipelines(batches, atOnce, func(b []*ownerState) int { return len(b) }) {
 		some := e.stillHeld(pipeline)
 		sent := e.now()
 		var results []lua.Result[[]bool]
@@ -92,11 +92,11 @@ func (e *Engine) renewBatches(lane *session.Renewals, batches [][]*holding, movi
 		for i := range results {
 			result := &results[i]
 			switch {
-			case session.Answered(result.Err) && e.session.Servers.MayRouteByFirstKey():
+			case session.Replied(result.Err) && e.session.Servers.MayRouteByFirstKey():
 				some[i], result.Value, apart = withoutUnseen(some[i], result.Value, apart)
 			case !moving && keysAreApart(result.Err, len(some[i])):
 				for _, r := range some[i] {
-					apart = append(apart, []*holding{r.holding})
+					apart = append(apart, []*ownerState{r.ownerState})
 				}
 				continue
 			}
@@ -113,14 +113,14 @@ func keysAreApart(err error, locks int) bool {
 
 // withoutUnseen moves the locks that a script has not found from its batch to apart, except the
 // first one. They may be on another server than that, so only a script of their own shows a loss.
-func withoutUnseen(batch []renewing, held []bool, apart [][]*holding) ([]renewing, []bool, [][]*holding) {
+func withoutUnseen(batch []renewing, held []bool, apart [][]*ownerState) ([]renewing, []bool, [][]*ownerState) {
 	seen := 1
 	for i := 1; i < len(batch); i++ {
 		if held[i] {
 			batch[seen], held[seen] = batch[i], true
 			seen++
 		} else {
-			apart = append(apart, []*holding{batch[i].holding})
+			apart = append(apart, []*ownerState{batch[i].ownerState})
 		}
 	}
 	return batch[:seen], held[:seen], apart
@@ -144,7 +144,7 @@ func (e *Engine) renewMoving(locks [][]renewing) []lua.Result[[]bool] {
 // have renewed it.
 func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool] {
 	calls := []lua.Call[[]bool]{call}
-	if apart := r.holding.lock.Kind.RenewApart; apart != nil {
+	if apart := r.ownerState.lock.Kind.RenewApart; apart != nil {
 		calls = apart(r.renewal(), e.cfg.LockWatchdogTimeout)
 	}
 	for _, c := range calls {
@@ -165,13 +165,13 @@ func (e *Engine) renewalCalls(batches [][]renewing) []lua.Call[[]bool] {
 		for _, r := range batch {
 			list = append(list, r.renewal())
 		}
-		calls[i] = batch[0].holding.lock.Kind.Renew(list, e.cfg.LockWatchdogTimeout, e.strict())
+		calls[i] = batch[0].ownerState.lock.Kind.Renew(list, e.cfg.LockWatchdogTimeout, e.strict())
 	}
 	return calls
 }
 
 // stillHeld drops what was released since it became due: no renewal may be sent after a release.
-func (e *Engine) stillHeld(batches [][]*holding) [][]renewing {
+func (e *Engine) stillHeld(batches [][]*ownerState) [][]renewing {
 	held := make([][]renewing, 0, len(batches))
 	for _, batch := range batches {
 		if some := e.stillHeldIn(batch); len(some) > 0 {
@@ -181,15 +181,15 @@ func (e *Engine) stillHeld(batches [][]*holding) [][]renewing {
 	return held
 }
 
-func (e *Engine) stillHeldIn(batch []*holding) []renewing {
+func (e *Engine) stillHeldIn(batch []*ownerState) []renewing {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	held := make([]renewing, 0, len(batch))
-	for _, h := range batch {
-		if len(h.holds) > 0 {
+	for _, o := range batch {
+		if len(o.holds) > 0 {
 			held = append(held, renewing{
-				holding: h, epoch: h.record.Epoch(), noted: h.noted,
-				exclusive: h.countLocked(belief.Exclusive) > 0, shared: h.countLocked(belief.Shared) > 0,
+				ownerState: o, epoch: o.record.Epoch(), noted: o.noted,
+				exclusive: o.countLocked(belief.Exclusive) > 0, shared: o.countLocked(belief.Shared) > 0,
 			})
 		}
 	}
@@ -203,12 +203,12 @@ func (e *Engine) renewed(batch []renewing, sent clock.Instant, result lua.Result
 	defer e.mu.Unlock()
 	for i, r := range batch {
 		held, err := session.Renewed(result, i)
-		outcome, h := e.renewedLocked(r, now, sent, held, err), r.holding
+		outcome, o := e.renewedLocked(r, now, sent, held, err), r.ownerState
 		if outcome != 0 { // one event for all holds of the owner
-			h.holds[0].ReportRenewal(h.holds[0], now.Sub(sent), h.renewal.lastErr)
+			o.holds[0].ReportRenewal(o.holds[0], now.Sub(sent), o.renewal.lastErr)
 		}
 		if outcome == event.Renewed {
-			for _, hold := range h.holds {
+			for _, hold := range o.holds {
 				hold.ReportAgeLocked(hold, now)
 				if hold.watched {
 					hold.ReportForgotten(hold, hold.Links(), now)
@@ -221,43 +221,43 @@ func (e *Engine) renewed(batch []renewing, sent clock.Instant, result lua.Result
 // renewedLocked applies the answer about one holding: an error, or whether the server knows the
 // holder. It returns the event to report, if any.
 func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, err error) event.Kind {
-	h := r.holding
-	h.renewal.step(stepAnswer)
-	if len(h.holds) == 0 { // released or lost meanwhile
+	o := r.ownerState
+	o.renewal.step(stepReply)
+	if len(o.holds) == 0 { // released or lost meanwhile
 		return 0
 	}
-	if now >= h.trustEndsLocked() { // an answer that comes too late changes nothing
-		e.loseExpiredLocked(h, now)
-		if len(h.holds) > 0 {
-			e.renewSoonLocked(h)
+	if now >= o.validUntilLocked() { // an answer that comes too late changes nothing
+		e.loseExpiredLocked(o, now)
+		if len(o.holds) > 0 {
+			e.renewSoonLocked(o)
 		}
 		return 0
 	}
 	switch {
 	case err != nil:
-		h.renewal.failures++
-		h.renewal.lastErr = fault.Describe(err)
-		e.renewSoonLocked(h)
+		o.renewal.failures++
+		o.renewal.lastErr = fault.Describe(err)
+		e.renewSoonLocked(o)
 		return event.RenewalFailed
-	case h.mayChangeLocked() || !h.record.Renewable(r.epoch) || !held && !h.record.Unchanged(r.epoch):
+	case o.mayChangeLocked() || !o.record.Renewable(r.epoch) || !held && !o.record.Unchanged(r.epoch):
 		// The lease has changed since the renewal was sent, or may still change.
-		e.renewSoonLocked(h)
+		e.renewSoonLocked(o)
 		return 0
 	case !held:
-		e.loseLocked(h, errHolderGone)
+		e.loseLocked(o, errHolderGone)
 		return 0
 	}
-	h.record.Renewed(r.epoch, e.trustEnd(sent, e.cfg.LockWatchdogTimeout))
-	for _, hold := range h.holds {
+	o.record.Renewed(r.epoch, e.validityEnd(sent, e.cfg.LockWatchdogTimeout))
+	for _, hold := range o.holds {
 		hold.LeaseSet, hold.Lease = sent, max(hold.LeaseEnd().Sub(sent), e.cfg.LockWatchdogTimeout)
 	}
-	if h.record.Unchanged(r.epoch) {
-		e.planLocked(h, sent, e.cfg.LockWatchdogTimeout)
+	if o.record.Unchanged(r.epoch) {
+		e.planLocked(o, sent, e.cfg.LockWatchdogTimeout)
 	} else {
 		// A request is under way, and can keep the trust short. planLocked could renew in a loop
 		// then.
-		h.renewal.failures, h.renewal.lastErr = 0, nil
-		e.renewSoonLocked(h)
+		o.renewal.failures, o.renewal.lastErr = 0, nil
+		e.renewSoonLocked(o)
 	}
 	return event.Renewed
 }

@@ -16,47 +16,49 @@ type renewal struct {
 type renewalState uint8
 
 const (
-	unplanned renewalState = iota // nothing: the holds have a fixed lease, or there are none
-	planned                       // it renews when that is due
-	inFlight                      // it waits for an answer
-	replanned                     // the same, and the next renewal is planned already
+	renewalUnplanned renewalState = iota // nothing: the holds have a fixed lease, or there are none
+	renewalPlanned                       // it renews when that is due
+	renewalInFlight                      // it waits for an answer
+	renewalReplanned                     // the same, and the next renewal is planned already
 )
 
 // renewalPurpose is why a renewal is planned.
 type renewalPurpose uint8
 
 const (
-	asRoutine renewalPurpose = iota
-	asCheck                  // somebody else may have the lock, so holds with a fixed lease count, too
+	purposeRoutine renewalPurpose = iota
+	purposeCheck                  // somebody else may have the lock, so holds with a fixed lease count, too
 )
 
 // renewalStep is what changes the state.
 type renewalStep uint8
 
 const (
-	stepPlan   renewalStep = iota
-	stepSend               // what was planned
-	stepSkip               // what was planned, since the watchdog renews none of the holds
-	stepAnswer             // also an error
+	stepPlan  renewalStep = iota
+	stepSend              // what was planned
+	stepSkip              // what was planned, since the watchdog renews none of the holds
+	stepReply             // also an error
 )
 
 // step is the only writer of the state. An answer can be for earlier holds of the owner, and then
 // finds any state.
 func (r *renewal) step(s renewalStep) {
 	switch {
-	case s == stepPlan && r.awaitsAnswer():
-		r.state = replanned
-	case s == stepPlan, s == stepAnswer && r.hasPlan():
-		r.state = planned
+	case s == stepPlan && r.awaitsReply():
+		r.state = renewalReplanned
+	case s == stepPlan, s == stepReply && r.hasPlan():
+		r.state = renewalPlanned
 	case s == stepSend:
-		r.state = inFlight
+		r.state = renewalInFlight
 	default:
-		r.state = unplanned
+		r.state = renewalUnplanned
 	}
 }
 
-func (r *renewal) hasPlan() bool      { return r.state == planned || r.state == replanned }
-func (r *renewal) awaitsAnswer() bool { return r.state == inFlight || r.state == replanned }
+func (r *renewal) hasPlan() bool { return r.state == renewalPlanned || r.state == renewalReplanned }
+func (r *renewal) awaitsReply() bool {
+	return r.state == renewalInFlight || r.state == renewalReplanned
+}
 
 // planAt plans the next renewal for a time.
 func (r *renewal) planAt(due clock.Instant) {
@@ -73,5 +75,5 @@ func (r *renewal) planBy(due clock.Instant) {
 
 // isDue says whether the renewal is sent now. A routine one that is due soon goes with the others.
 func (r *renewal) isDue(now, soon clock.Instant) bool {
-	return r.state == planned && (r.due <= now || r.purpose == asRoutine && !r.hurried && r.due <= soon)
+	return r.state == renewalPlanned && (r.due <= now || r.purpose == purposeRoutine && !r.hurried && r.due <= soon)
 }

@@ -34,13 +34,13 @@ func (m unanswering) DoMulti(_ context.Context, commands ...rueidis.Completed) [
 }
 
 // settleAdded runs rounds until each holding that was added on a master has had a try.
-func (e *Engine) settleAdded(master *topology.Node) (settled, failed int) {
-	for s := e.resolver.settlers[master]; len(s.added) > 0; {
+func (e *Engine) settleAdded(master *topology.Node) (resolved, failed int) {
+	for s := e.resolver.workers[master]; len(s.added) > 0; {
 		more, left := e.resolver.round(s)
-		settled += more
+		resolved += more
 		failed += left
 	}
-	return settled, failed
+	return resolved, failed
 }
 
 // hurryAll adds all holdings in doubt again, as calls of their owners do.
@@ -58,15 +58,15 @@ func TestRoundDoesNotGrowWithAllThatIsInDoubt(t *testing.T) {
 		e, _ := openStopped(t, config.Config{Servers: config.Single(relay.URL())})
 		master := e.session.Servers.Masters()[0]
 		relay.OnRequest(func([]string) redistest.Action { return redistest.CutRequest() })
-		for _, name := range names(4 * scriptsAtOnce) {
+		for _, name := range names(4 * maxPipelineScripts) {
 			e.inDoubt(name)
 		}
 		e.settleAdded(master)
 		relay.OnRequest(nil)
 		time.Sleep(time.Second)
 		newest := e.inDoubt("newest")
-		settled, failed := e.settleAdded(master)
-		require.Equal(t, scriptsAtOnce, settled+failed)
+		resolved, failed := e.settleAdded(master)
+		require.Equal(t, maxPipelineScripts, resolved+failed)
 		require.False(t, newest.inDoubt())
 	})
 }
@@ -105,15 +105,15 @@ func TestWhenNothingIsAnsweredTheOthersAreNotSettled(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		relay := relayTo(t, redistest.Start(t))
 		e, _ := openStopped(t, config.Config{Servers: config.Single(relay.URL())})
-		const number = 2*scriptsAtOnce + 1
+		const number = 2*maxPipelineScripts + 1
 		for _, name := range names(number) {
 			e.inDoubt(name)
 		}
 		settles := func() int {
 			e.hurryAll()
-			settled, failed := e.settleAdded(e.session.Servers.Masters()[0])
-			require.Equal(t, number, settled+failed)
-			return settled
+			resolved, failed := e.settleAdded(e.session.Servers.Masters()[0])
+			require.Equal(t, number, resolved+failed)
+			return resolved
 		}
 		var scripts atomic.Int32
 		count := func(action redistest.Action) func([]string) redistest.Action {
@@ -129,14 +129,14 @@ func TestWhenNothingIsAnsweredTheOthersAreNotSettled(t *testing.T) {
 		relay.OnRequest(count(redistest.HoldReply(resume)))
 		require.Zero(t, settles())
 		require.Positive(t, scripts.Load())
-		require.LessOrEqual(t, scripts.Swap(0), int32(scriptsAtOnce))
+		require.LessOrEqual(t, scripts.Swap(0), int32(maxPipelineScripts))
 		close(resume)
 		relay.OnRequest(count(redistest.CutRequest())) // and all of the pipeline
 		require.Zero(t, settles())
 		require.Equal(t, int32(1), scripts.Load(), "pipelines")
 		relay.OnRequest(nil)
 		require.Equal(t, number, settles())
-		require.Equal(t, newHoldingTable(), e.holdings)
+		require.Equal(t, newOwnerTable(), e.ownerStates)
 	})
 }
 
@@ -150,7 +150,7 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 	relay, dead := relays[cluster.Nodes()[0]], redistest.NewRelay(t, cluster.Nodes()[0])
 	dead.Down()
 	e.acquireAll(t, "first") // so that the connection for replicas is there; with a new one, releases are repeated
-	const number = 2*scriptsAtOnce + 1
+	const number = 2*maxPipelineScripts + 1
 	for _, name := range names(number) {
 		e.inDoubt(name)
 	}
@@ -163,18 +163,18 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 		return redistest.Pass()
 	})
 	for range 3 { // the last round is filled up with holdings that have failed
-		e.resolver.round(e.resolver.settlers[e.session.Servers.Masters()[0]])
+		e.resolver.round(e.resolver.workers[e.session.Servers.Masters()[0]])
 	}
 	require.Equal(t, number, countsOf(e).InDoubt)
-	require.Equal(t, int32(3*scriptsAtOnce), scripts.Load())
-	for h := range e.resolver.all {
-		require.ErrorContains(t, h.doubts.Load().err, "LOADING")
+	require.Equal(t, int32(3*maxPipelineScripts), scripts.Load())
+	for o := range e.resolver.all {
+		require.ErrorContains(t, o.unresolved.Load().err, "LOADING")
 	}
 
 	relay.OnRequest(nil)
 	relay.Next(redistest.SendsScript(), redistest.AnswerError("MOVED 0 "+dead.Addr()))
-	settled, failed := e.resolver.round(e.resolver.settlers[e.session.Servers.Masters()[0]])
-	require.Equal(t, scriptsAtOnce-1, settled)
+	resolved, failed := e.resolver.round(e.resolver.workers[e.session.Servers.Masters()[0]])
+	require.Equal(t, maxPipelineScripts-1, resolved)
 	require.Equal(t, 1, failed)
 }
 
@@ -184,8 +184,8 @@ func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 	t.Parallel()
 	relay := relayTo(t, redistest.Start(t))
 	e, _ := openStopped(t, config.Config{Servers: config.Single(relay.URL())})
-	var busy []*holding
-	for _, name := range names(2 * scriptsAtOnce) {
+	var busy []*ownerState
+	for _, name := range names(2 * maxPipelineScripts) {
 		busy = append(busy, e.inDoubt(name))
 		busy[len(busy)-1].takeSlot()
 	}
@@ -198,18 +198,18 @@ func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 	})
 	for round := range int32(20) { // the idle one can be in any pipeline
 		e.inDoubt("idle")
-		settled, _ := e.settleAdded(e.session.Servers.Masters()[0])
-		require.Equal(t, 1, settled)
+		resolved, _ := e.settleAdded(e.session.Servers.Masters()[0])
+		require.Equal(t, 1, resolved)
 		require.Equal(t, len(busy), countsOf(e).InDoubt)
 		require.Equal(t, round+1, scripts.Load())
 	}
-	for _, h := range busy {
-		require.True(t, h.busy, "the call that has the slot keeps it")
-		h.releaseSlot()
+	for _, o := range busy {
+		require.True(t, o.requestLocked, "the call that has the slot keeps it")
+		o.releaseSlot()
 	}
-	settled, _ := e.settleAdded(e.session.Servers.Masters()[0])
-	require.Equal(t, len(busy), settled)
-	require.Equal(t, newHoldingTable(), e.holdings)
+	resolved, _ := e.settleAdded(e.session.Servers.Masters()[0])
+	require.Equal(t, len(busy), resolved)
+	require.Equal(t, newOwnerTable(), e.ownerStates)
 }
 
 // A new request in doubt concerns the settler of its master alone, once.
@@ -222,15 +222,15 @@ func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 		all[e.session.Servers.MasterOf(e.inDoubt(name).lock.HashSlot)] = true
 	}
 	require.Len(t, all, 3)
-	require.Len(t, e.resolver.settlers, 3)
+	require.Len(t, e.resolver.workers, 3)
 	for n := range all {
-		<-e.resolver.settlers[n].wake
+		<-e.resolver.workers[n].wake
 	}
 	last := e.session.Servers.MasterOf(e.inDoubt("last").lock.HashSlot)
 	for n := range all {
-		require.Equal(t, n == last, len(e.resolver.settlers[n].wake) == 1)
-		settled, failed := e.settleAdded(n)
-		require.Positive(t, settled)
+		require.Equal(t, n == last, len(e.resolver.workers[n].wake) == 1)
+		resolved, failed := e.settleAdded(n)
+		require.Positive(t, resolved)
 		require.Zero(t, failed)
 	}
 	require.Empty(t, e.resolver.all)

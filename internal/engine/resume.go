@@ -19,20 +19,20 @@ import (
 // fresh owner, and never waits for the lock. If it may have got the lock and does not return it,
 // the owner is in doubt, and the resolver gives the lock back: see returnToTickets.
 type resumption struct {
-	lock      *Lock
-	ticket    *ticket.Ticket
-	terms     acquire.Terms
-	caller    context.Context
-	holding   *holding
-	roundTrip time.Duration
+	lock       *Lock
+	ticket     *ticket.Ticket
+	params     acquire.Params
+	caller     context.Context
+	ownerState *ownerState
+	roundTrip  time.Duration
 }
 
 // Resume takes the lock over from a ticket. The owner and the wait of the terms do not count.
-func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, terms acquire.Terms) (*Hold, error) {
+func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, params acquire.Params) (*Hold, error) {
 	began, owner := time.Now(), ownership.Owner{Client: e.session.ID, Thread: ownership.ResumedThread(t.Number)}
-	terms.Owner, terms.Fresh, terms.Wait = owner, true, 0
+	params.Owner, params.Fresh, params.Wait = owner, true, 0
 	ctx = l.Capture(ctx)
-	r := &resumption{lock: l, ticket: t, terms: l.Resolve(terms), caller: ctx}
+	r := &resumption{lock: l, ticket: t, params: l.WithDefaults(params), caller: ctx}
 	var hold *Hold
 	err := l.UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) (err error) {
 		hold, err = r.run(reserved)
@@ -54,20 +54,20 @@ func (r *resumption) run(reserved *session.Reservation) (hold *Hold, err error) 
 	if err = r.lock.Ready(r.caller, 0); err != nil {
 		return nil, err
 	}
-	if r.holding, err = e.admit(r.lock, r.terms); err != nil {
+	if r.ownerState, err = e.admit(r.lock, r.params); err != nil {
 		return nil, err
 	}
-	defer e.finish(r.holding)
+	defer e.finish(r.ownerState)
 	defer r.awaitReturn(reserved.Keep())
 	if err = r.unwanted(); err != nil {
 		return nil, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err = r.holding.acquireSlotRelocking(r.caller); err != nil {
+	if err = r.ownerState.takeRequestLockRelocking(r.caller); err != nil {
 		return nil, fault.Describe(err)
 	}
-	defer r.holding.releaseSlotLocked()
+	defer r.ownerState.releaseRequestLockLocked()
 	hold, err = r.takeRelocking()
 	return hold, fault.Describe(err)
 }
@@ -77,7 +77,7 @@ func (r *resumption) unwanted() error {
 	if r.caller.Err() != nil {
 		return r.lock.Session.EndOf(r.caller)
 	}
-	if s := r.lock.Session; s.Refuses(s.StandingOf(r.caller)) {
+	if s := r.lock.Session; s.Rejects(s.DrainClassOf(r.caller)) {
 		return fault.ErrClosed
 	}
 	return nil
@@ -86,21 +86,21 @@ func (r *resumption) unwanted() error {
 // takeRelocking transfers the lock from the ticket to the new owner. It needs the request slot. A
 // late request is harmless after a success, because the ticket never holds the lock again.
 func (r *resumption) takeRelocking() (hold *Hold, err error) {
-	e, h := r.lock.Engine, r.holding
-	c := e.beginChangeLocked(e.now(), h, r.lock, 1, max(e.leaseOf(&r.terms), r.terms.MinHold))
-	c.note, h.lease = r.terms.Note, c.lease
-	t := c.transferRelocking(r.caller, r.ticket.Owner(), h.owner())
+	e, o := r.lock.Engine, r.ownerState
+	c := e.beginChangeLocked(e.now(), o, r.lock, 1, max(e.leaseOf(&r.params), r.params.MinHold))
+	c.note, o.lease = r.params.Note, c.lease
+	t := c.transferRelocking(r.caller, r.ticket.Owner(), o.owner())
 	defer func() { // also when a caller's code panics
-		if all := h.doubts.Load(); all != nil {
+		if all := o.unresolved.Load(); all != nil {
 			all.returnTo = r.ticket
-			h.lastLeaseEnd = max(h.lastLeaseEnd, e.now().Add(r.ticket.Left(0)))
+			o.lastLeaseEnd = max(o.lastLeaseEnd, e.now().Add(r.ticket.Left(0)))
 		}
 	}()
 	switch {
 	case t.done():
 		c.concludeLocked(nil, true)
 		return r.acceptRelocking(&c, &t)
-	case t.unanswered:
+	case t.noReply:
 		c.leaveInDoubtLocked(t.err)
 	default:
 		c.concludeLocked(t.err, false)
@@ -110,32 +110,32 @@ func (r *resumption) takeRelocking() (hold *Hold, err error) {
 
 // acceptRelocking makes the hold of a grant, or has the grant given back.
 func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err error) {
-	e, h := r.lock.Engine, r.holding
+	e, o := r.lock.Engine, r.ownerState
 	defer func() {
-		if hold == nil && t.unanswered {
-			e.markInDoubtLocked(h, doubt{lock: r.lock, request: c.request}, nil) // an earlier try must not take it again
+		if hold == nil && t.noReply {
+			e.markInDoubtLocked(o, unresolved{lock: r.lock, request: c.request}, nil) // an earlier try must not take it again
 		}
 		if hold == nil {
-			e.releaseLaterLocked(h, r.lock, nil)
+			e.releaseLaterLocked(o, r.lock, nil)
 		}
 	}()
 	e.mu.Without(func() { err = r.unwanted() })
 	if err != nil {
 		return nil, err
 	}
-	r.terms.Note = *t.Note
-	granted, now := h.newHold(r.caller, r.lock, &r.terms, c.sent, t.Grant), e.now()
-	if err = e.addHoldLocked(granted, &r.terms, now); err != nil {
+	r.params.Note = *t.Note
+	granted, now := o.newHold(r.caller, r.lock, &r.params, c.sent, t.Grant), e.now()
+	if err = e.addHoldLocked(granted, &r.params, now); err != nil {
 		return nil, err
 	}
-	h.turnBegan, r.roundTrip = now, now.Sub(c.sent)
+	o.turnBegan, r.roundTrip = now, now.Sub(c.sent)
 	return granted, nil
 }
 
 // awaitReturn ends the ticket's reservation when no request is in doubt. The call waits up to
 // session.Overrun for that, so that after most failed calls the ticket works in other clients too.
 func (r *resumption) awaitReturn(endReservation func()) {
-	s, all := r.lock.Engine.session, r.holding.doubts.Load()
+	s, all := r.lock.Engine.session, r.ownerState.unresolved.Load()
 	if all == nil {
 		endReservation()
 		return
@@ -143,26 +143,26 @@ func (r *resumption) awaitReturn(endReservation func()) {
 	s.Go(func() {
 		defer endReservation()
 		select {
-		case <-all.settled:
+		case <-all.resolved:
 		case <-s.Life.Done():
 		}
 	})
-	wait := session.Overrun
+	wait := session.CancelGrace
 	if r.caller.Err() != nil { // the request has had its moment already
 		wait /= 2
 	}
-	moment := session.Within(s.Life, wait)
+	moment := session.WithTimeout(s.Life, wait)
 	defer moment.End()
-	_ = r.lock.Engine.awaitSettled(moment, r.holding)
+	_ = r.lock.Engine.awaitResolved(moment, r.ownerState)
 }
 
 // returnToTickets gives back what failed calls of Resume may have got, after their requests were
 // blocked. It returns the other holdings.
-func (r *resolver) returnToTickets(all []*settling) (others []*settling) {
+func (r *resolver) returnToTickets(all []*resolution) (others []*resolution) {
 	e := r.engine
 	var returns []lua.Call[lua.Grant]
 	var alerts []lua.Call[lua.Release]
-	var of []*settling
+	var of []*resolution
 	e.mu.Lock()
 	for _, s := range all {
 		t, l := s.returnToLocked(), s.lock

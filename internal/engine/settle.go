@@ -15,12 +15,12 @@ import (
 )
 
 // scriptsAtOnce bounds one pipeline, as locksAtOnce does for renewals.
-const scriptsAtOnce = 500
+const maxPipelineScripts = 500
 
 // settling is a holding whose doubts are being settled. It has the request slot.
-type settling struct {
-	*holding
-	list       []doubt
+type resolution struct {
+	*ownerState
+	list       []unresolved
 	counts     [2]int        // on the server, by mode; unknown where it was not asked for
 	err        error         // why the doubts remain
 	queue      *Lock         // whose fair queue the owner leaves; nil: none
@@ -30,65 +30,65 @@ type settling struct {
 
 const unknown = -1
 
-func newSettlingLocked(h *holding) *settling {
-	return &settling{holding: h, list: slices.Clone(h.doubts.Load().list), counts: [2]int{unknown, unknown}}
+func newResolutionLocked(o *ownerState) *resolution {
+	return &resolution{ownerState: o, list: slices.Clone(o.unresolved.Load().list), counts: [2]int{unknown, unknown}}
 }
 
 // round tries once to settle up to scriptsAtOnce holdings. It returns how many it has settled or
 // given up, and how many have failed.
-func (r *resolver) round(on *settler) (settled, failed int) {
+func (r *resolver) round(on *worker) (resolved, failed int) {
 	batch := r.take(on, &on.added, &on.failed)
-	if unanswered := r.block(batch); unanswered != nil {
-		return r.failUnanswered(on, batch, unanswered)
+	if noReply := r.writeTombstones(batch); noReply != nil {
+		return r.failWithoutReply(on, batch, noReply)
 	}
 	others := r.returnToTickets(batch)
 	r.releaseExcess(belief.Exclusive, others)
 	r.releaseExcess(belief.Shared, others)
 	r.leaveQueues(batch)
-	r.guardSettled(on.master, batch)
+	r.guardResolved(on.master, batch)
 	failed = r.conclude(on, batch)
 	return len(batch) - failed, failed
 }
 
 // failUnanswered ends a round in which the server has answered nothing. The holdings that were
 // added meanwhile fail with it, without a request, because their calls must learn of the outage.
-func (r *resolver) failUnanswered(on *settler, batch []*settling, cause error) (settled, failed int) {
+func (r *resolver) failWithoutReply(on *worker, batch []*resolution, cause error) (resolved, failed int) {
 	for ; len(batch) > 0; batch = r.take(on, &on.added) {
 		for _, s := range batch {
 			s.err = cmp.Or(s.err, cause)
 		}
 		left := r.conclude(on, batch)
-		settled += len(batch) - left
+		resolved += len(batch) - left
 		failed += left
 	}
-	return settled, failed
+	return resolved, failed
 }
 
 // block makes sure that requests whose answers were lost can not run later. It returns an error
 // when the server has answered nothing.
-func (r *resolver) block(all []*settling) error {
+func (r *resolver) writeTombstones(all []*resolution) error {
 	var calls []lua.Call[int]
-	var of []*settling
+	var of []*resolution
 	var modes []belief.Mode
 	for _, s := range all {
 		for _, d := range s.list {
 			if d.request != 0 {
 				field := d.lock.Kind.Field(s.owner().String())
-				calls = append(calls, lua.Settle(s.lock.Key, d.lock.requestKey(d.request), field, lifetime.BlockFor))
+				calls = append(calls, lua.Settle(s.lock.Key, d.lock.tombstoneKey(d.request), field, lifetime.TombstoneTTL))
 				of, modes = append(of, s), append(modes, d.lock.Kind.Mode)
 			}
 		}
 	}
-	answered := false
+	replied := false
 	for i, result := range session.All(r.engine.session, calls) {
-		answered = answered || result.Err == nil || reply.Of(result.Err).Is()
+		replied = replied || result.Err == nil || reply.Of(result.Err).Is()
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
 			of[i].err = result.Err
 		} else {
 			of[i].counts[modes[i]] = result.Value
 		}
 	}
-	if answered || len(calls) == 0 {
+	if replied || len(calls) == 0 {
 		return nil
 	}
 	return of[0].err
@@ -96,15 +96,15 @@ func (r *resolver) block(all []*settling) error {
 
 // releaseExcess releases what the server has of owners beyond their holds here, in one mode. The
 // modes go one after the other, since a record takes one request at a time.
-func (r *resolver) releaseExcess(mode belief.Mode, all []*settling) {
+func (r *resolver) releaseExcess(mode belief.Mode, all []*resolution) {
 	e := r.engine
 	var changes []change
 	var calls []lua.Call[lua.Release]
-	var of []*settling
+	var of []*resolution
 	for _, s := range all {
 		e.mu.Lock()
 		if l := s.excessLocked(mode); l != nil {
-			c := e.beginReleaseLocked(s.holding, l)
+			c := e.beginReleaseLocked(s.ownerState, l)
 			c.unsure = e.session.Servers.Replicates()
 			changes, of = append(changes, c), append(of, s)
 			calls = append(calls, c.releaseCall(nil))
@@ -131,7 +131,7 @@ func (r *resolver) releaseExcess(mode belief.Mode, all []*settling) {
 // excessLocked is the lock of which the server may have an excess in a mode; nil: there is none. A
 // fair lock without holds here is always released: the answer that was lost may have named the next
 // waiter, which the client must wake. It can be the answer to a request to leave the queue, too.
-func (s *settling) excessLocked(mode belief.Mode) *Lock {
+func (s *resolution) excessLocked(mode belief.Mode) *Lock {
 	if s.err != nil || s.mayStillWorkLocked(mode) {
 		return nil
 	}
@@ -150,26 +150,26 @@ func (s *settling) excessLocked(mode belief.Mode) *Lock {
 // guardSettled guards against a failover that owners have nothing on a master any more. Some have
 // released it just now. For others, that was an earlier release. Its answer was lost, and it may be
 // missing on the replicas.
-func (r *resolver) guardSettled(n *topology.Node, all []*settling) {
+func (r *resolver) guardResolved(n *topology.Node, all []*resolution) {
 	for _, s := range all {
 		if s.err != nil {
 			continue
 		}
 		for m, count := range s.counts {
-			i := slices.IndexFunc(s.list, func(d doubt) bool { return d.aliveFor == 0 && int(d.lock.Kind.Mode) == m })
+			i := slices.IndexFunc(s.list, func(d unresolved) bool { return d.aliveFor == 0 && int(d.lock.Kind.Mode) == m })
 			if count == 0 && i >= 0 {
-				r.engine.guardReplication(s.holding, s.list[i].lock, n, 0)
+				r.engine.guardReplication(s.ownerState, s.list[i].lock, n, 0)
 			}
 		}
 		if s.queue != nil {
-			r.engine.guardReplication(s.holding, s.queue, n, s.aliveThere)
+			r.engine.guardReplication(s.ownerState, s.queue, n, s.aliveThere)
 		}
 	}
 }
 
 // conclude removes the doubts that are settled, and those that can't matter any more. It passes the
 // request slots on, and returns how many holdings must be tried again.
-func (r *resolver) conclude(on *settler, all []*settling) (failed int) {
+func (r *resolver) conclude(on *worker, all []*resolution) (failed int) {
 	e, now := r.engine, r.engine.now()
 	unlogged := 0
 	for _, s := range all {
@@ -177,15 +177,15 @@ func (r *resolver) conclude(on *settler, all []*settling) (failed int) {
 		gaveUp := s.err != nil && r.givesUpLocked(s, now)
 		if s.err == nil || gaveUp {
 			s.applyCountsLocked()
-			e.removeDoubtsLocked(s.holding, len(s.list))
+			e.removeResolvedLocked(s.ownerState, len(s.list))
 		} else {
 			s.failedLocked(on.master)
-			enqueueLocked(&on.failed, s.holding)
+			enqueueLocked(&on.failed, s.ownerState)
 			failed++
 		}
-		s.passSlotLocked()
-		if doubts := s.doubts.Load(); doubts != nil && doubts.queue == nil { // newer than this round
-			r.addLocked(s.holding)
+		s.passRequestLockLocked()
+		if doubts := s.unresolved.Load(); doubts != nil && doubts.queue == nil { // newer than this round
+			r.addLocked(s.ownerState)
 		}
 		logs := gaveUp && r.logLimit.allowsLocked()
 		e.mu.Unlock()
@@ -204,11 +204,11 @@ func (r *resolver) conclude(on *settler, all []*settling) (failed int) {
 }
 
 // failedLocked notifies the waiting calls that a try has failed at a master.
-func (s *settling) failedLocked(at *topology.Node) {
-	all := s.doubts.Load()
+func (s *resolution) failedLocked(at *topology.Node) {
+	all := s.unresolved.Load()
 	all.err, all.triedAt = s.err, at
 	if len(s.holds) == 0 { // also a place in a fair queue keeps others out
-		s.lock.Engine.waiters.AddLeftoverLocked(s.lock.Key, all.settled)
+		s.lock.Engine.waiters.AddOrphanLocked(s.lock.Key, all.resolved)
 	}
 	close(all.tried)
 	all.tried = make(chan struct{})
@@ -216,20 +216,20 @@ func (s *settling) failedLocked(at *topology.Node) {
 
 // applyCountsLocked makes the record follow what the server has, and ends holds that the server
 // does not have.
-func (s *settling) applyCountsLocked() {
+func (s *resolution) applyCountsLocked() {
 	for m, count := range s.counts {
 		mode := belief.Mode(m)
 		if count == unknown {
 			continue
 		}
-		expected := s.record.Settle(mode, count)
+		expected := s.record.Resolve(mode, count)
 		if !expected {
 			s.losses[belief.Exclusive]++ // the record is empty now, in both modes
 			s.losses[belief.Shared]++
 		}
 		if !expected || count == 0 {
-			s.lock.Engine.loseModeLocked(s.holding, mode)
-			s.lock.Engine.checkHoldsLocked(s.holding) // a forced release ends both modes
+			s.lock.Engine.loseModeLocked(s.ownerState, mode)
+			s.lock.Engine.checkHoldsLocked(s.ownerState) // a forced release ends both modes
 		}
 	}
 }

@@ -7,19 +7,19 @@ import (
 
 // AppendHolds is part of session.Part.
 func (e *Engine) AppendHolds(list []session.Live) []session.Live {
-	e.eachHolding(func(h *holding) {
-		for _, hold := range h.holds {
-			list = append(list, hold.Live(hold, hold.token, h.record.Until(hold.mode())))
+	e.eachOwner(func(o *ownerState) {
+		for _, hold := range o.holds {
+			list = append(list, hold.Live(hold, hold.token, o.record.ValidUntil(hold.mode())))
 		}
 	})
 	return list
 }
 
 // HeldLocked is session.Held.
-func (l *Lock) HeldLocked(s *session.Session, o ownership.Owner) bool {
+func (l *Lock) HeldLocked(s *session.Session, id ownership.Owner) bool {
 	if l.Engine == nil || l.Engine.session != s {
 		return false
 	}
-	h := l.Engine.holdings.get(l, o.Thread)
-	return h != nil && h.passes == o.Passes && len(h.holds) > 0
+	o := l.Engine.ownerStates.get(l, id.Thread)
+	return o != nil && o.passes == id.Passes && len(o.holds) > 0
 }

@@ -22,14 +22,14 @@ func (l *Lock) waitsForStrings() bool {
 
 // busyIfString makes a string lock an ordinary refusal, which may end at the next poll. For an
 // owner with holds, any other type is one: they are gone, and its next attempt looks closer.
-func (l *Lock) busyIfString(answer lua.Grant, err error, nested bool) (lua.Grant, error) {
+func (l *Lock) busyIfString(result lua.Grant, err error, nested bool) (lua.Grant, error) {
 	if err == nil || !l.waitsForStrings() {
-		return answer, err
+		return result, err
 	}
 	if r := reply.Of(err); r.StringLock() || nested && r.Kind == reply.WrongType {
 		return lua.Grant{TTL: stringPoll - rand.N(stringPoll/2)}, nil
 	}
-	return answer, err
+	return result, err
 }
 
 // spentIfString is for the error of a call with a ticket, after which a string lock may have come.

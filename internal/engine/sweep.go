@@ -21,18 +21,18 @@ import (
 // Each script looks at a few markers, and what it removes stays removed. The readers are taken in
 // a random order. So sweeps that run out of time make progress, too.
 type sweep struct {
-	limit context.Context
-	lock  *Lock
-	keys  lua.RWKeys
-	ttls  map[string]int64 // of the longest marker of each reader that was found alive, in ms
+	requests context.Context
+	lock     *Lock
+	keys     lua.RWKeys
+	ttls     map[string]int64 // of the longest marker of each reader that was found alive, in ms
 }
 
 // sweepAtOnce is how many scripts a sweep sends in one pipeline. Other requests wait behind them.
-const sweepAtOnce = 64
+const maxSweepScripts = 64
 
 // afterSweep sweeps for a writer that was refused, and returns what its attempt comes to then.
 func (a *acquisition) afterSweep(refusal wait.Outcome) wait.Outcome {
-	longest, known := a.lock.sweepReaders(&a.waiter.Limit, reenteredInJava)
+	longest, known := a.lock.sweepReaders(&a.waiter.Requests, reenteredInJava)
 	switch {
 	case !known:
 	case longest == 0:
@@ -53,13 +53,13 @@ func reenteredInJava(reader string, count int) bool {
 
 // sweepReaders returns the longest lease of the live readers; 0 if there is none. After an error
 // that is not known, and the next sweep goes on. Readers that are spared count as alive.
-func (l *Lock) sweepReaders(limit context.Context, spared func(reader string, count int) bool) (longest time.Duration, known bool) {
-	state, err := session.Call(limit, l.Engine.session, l.Kind.Inspect(l.Key))
+func (l *Lock) sweepReaders(ctx context.Context, spared func(reader string, count int) bool) (longest time.Duration, known bool) {
+	state, err := session.Call(ctx, l.Engine.session, l.Kind.Inspect(l.Key))
 	if err != nil || state.Type != "hash" || state.Fields["mode"] != "read" {
 		return 0, err == nil && state.Type == "none"
 	}
 	keys := lua.RWKeys{Lock: l.Key, Channel: l.Kind.Channel(l.Key, "")}
-	s := sweep{limit: limit, lock: l, keys: keys, ttls: make(map[string]int64)}
+	s := sweep{requests: ctx, lock: l, keys: keys, ttls: make(map[string]int64)}
 	counts := make(map[string]int, len(state.Fields))
 	for field := range state.Fields {
 		if count := l.Kind.Count(state, field); count > 0 { // the mode has none
@@ -128,7 +128,7 @@ func (s *sweep) removeDeep(reader string, count int) bool {
 	alive := func() bool { _, found := s.ttls[reader]; return found }
 	for number := 2; number < count && !alive(); {
 		var holds []lua.ReadHold
-		for ; number < count && len(holds) < sweepAtOnce*lua.MaxTrimMarkers; number++ {
+		for ; number < count && len(holds) < maxSweepScripts*lua.MaxTrimMarkers; number++ {
 			holds = append(holds, s.hold(reader, number, 0))
 		}
 		if !s.send(slices.Collect(slices.Chunk(holds, lua.MaxTrimMarkers))) {
@@ -141,16 +141,16 @@ func (s *sweep) removeDeep(reader string, count int) bool {
 // send runs the scripts, notes who is alive, and returns false after an error.
 func (s *sweep) send(scripts [][]lua.ReadHold) bool {
 	const gone, endless = -2, -1
-	for some := range slices.Chunk(scripts, sweepAtOnce) {
+	for some := range slices.Chunk(scripts, maxSweepScripts) {
 		calls := make([]lua.Call[[]int64], len(some))
 		for i, holds := range some {
 			calls[i] = lua.ReadSweep(s.keys, holds, s.lock.publish())
 		}
-		for i, answer := range session.AllWithin(s.limit, s.lock.Engine.session, calls) {
-			if answer.Err != nil {
+		for i, result := range session.AllWithin(s.requests, s.lock.Engine.session, calls) {
+			if result.Err != nil {
 				return false
 			}
-			for j, ttl := range answer.Value {
+			for j, ttl := range result.Value {
 				if ttl == endless {
 					ttl = math.MaxInt32
 				}
@@ -180,6 +180,6 @@ func (s *sweep) trim(counts map[string]int) {
 		keys := s.keys
 		keys.Latch = markers[0] // it fills the places that no marker needs
 		// Without an answer the lock ends later, by its TTL.
-		_, _ = session.Call(s.limit, s.lock.Engine.session, lua.ReadTrim(keys, hash, markers, s.lock.publish()))
+		_, _ = session.Call(s.requests, s.lock.Engine.session, lua.ReadTrim(keys, hash, markers, s.lock.publish()))
 	}
 }

@@ -19,17 +19,17 @@ func TestHoldingTableWorksAsOneMap(t *testing.T) {
 	}
 	locks := []*Lock{lock("a", plainKind), lock("a", plainKind), lock("a", other), lock("b", plainKind)}
 	rapid.Check(t, func(t *rapid.T) {
-		table, want := newHoldingTable(), make(map[holdingKey]*holding)
+		table, want := newOwnerTable(), make(map[ownerKey]*ownerState)
 		for range 50 {
-			h := &holding{lock: rapid.SampledFrom(locks).Draw(t, "lock"), thread: rapid.Int64Range(0, 2).Draw(t, "thread")}
-			known := want[h.key()]
-			require.Same(t, known, table.get(h.lock, h.thread))
+			o := &ownerState{lock: rapid.SampledFrom(locks).Draw(t, "lock"), thread: rapid.Int64Range(0, 2).Draw(t, "thread")}
+			known := want[o.key()]
+			require.Same(t, known, table.get(o.lock, o.thread))
 			if known == nil {
-				table.add(h)
-				want[h.key()] = h
+				table.add(o)
+				want[o.key()] = o
 			} else {
 				table.remove(known)
-				delete(want, h.key())
+				delete(want, o.key())
 			}
 		}
 		require.ElementsMatch(t, slices.Collect(maps.Values(want)), slices.Collect(table.all()))

@@ -26,9 +26,9 @@ var ErrNoTickets = fmt.Errorf("%w: only plain, fair, fenced and write locks and 
 // transfer is the outcome of a Kind.Transfer with its repetitions.
 type transfer struct {
 	lua.Grant
-	err        error // of the last request
-	ended      error // of the call's context, if that has ended after a failure
-	unanswered bool  // a request may have run, or may still run, without a committed reply
+	err     error // of the last request
+	ended   error // of the call's context, if that has ended after a failure
+	noReply bool  // a request may have run, or may still run, without a committed reply
 }
 
 func (t *transfer) done() bool { return t.err == nil && t.Acquired }
@@ -45,14 +45,14 @@ func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner
 	target.Field = c.lock.Field(from)
 	call := c.transferCall(target, to, ownership.IsTicket(from.Thread))
 	e.mu.Without(func() {
-		limit, failed := s.OverrunAfter(ctx), s.NewFailures()
+		limit, failed := s.NewCallContext(ctx), s.NewFailures()
 		defer limit.End()
 		for again := true; again; {
 			if t.Grant, t.err = s.Commit(&limit, s.Timeouts.Grant, session.Update, call); t.err == nil {
 				break
 			}
-			pause := func() bool { return failed.Pause(ctx, t.err, nil, s.Shut(session.Reentry)) }
-			if t.unanswered = t.unanswered || !fault.RanNothing(t.err); t.unanswered {
+			pause := func() bool { return failed.Backoff(ctx, t.err, nil, s.Rejecting(session.ClassReentry)) }
+			if t.noReply = t.noReply || !fault.RanNothing(t.err); t.noReply {
 				again = pause()
 			} else {
 				again = c.suspend(pause)
@@ -87,15 +87,15 @@ func (c *change) transferCall(from kinds.Target, to ownership.Owner, resumes boo
 // true. So the lease is measured from the next try: measured from the first try, it could be over
 // already.
 func (c *change) suspend(pause func() bool) (again bool) {
-	e, h := c.engine, c.holding
+	e, o := c.engine, c.ownerState
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	h.record.HadNoEffect()
-	e.scheduleLocked(h)
+	o.record.HadNoEffect()
+	e.scheduleLocked(o)
 	e.mu.Without(func() { again = pause() })
 	if again {
 		request, note := c.request, c.note // it is the same request
-		*c = e.beginChangeLocked(e.now(), h, c.lock, c.count, c.lease)
+		*c = e.beginChangeLocked(e.now(), o, c.lock, c.count, c.lease)
 		c.request, c.note = request, note
 	}
 	return again
@@ -104,7 +104,7 @@ func (c *change) suspend(pause func() bool) (again bool) {
 // leaveInDoubtLocked ends a change whose reply was lost, and has the resolver undo it.
 func (c *change) leaveInDoubtLocked(err error) {
 	c.mayHaveEffectLocked()
-	c.engine.markInDoubtLocked(c.holding, doubt{lock: c.lock, request: c.request}, err)
+	c.engine.markInDoubtLocked(c.ownerState, unresolved{lock: c.lock, request: c.request}, err)
 }
 
 // Detach ends the hold, and leaves the lock to a ticket for a lease.
@@ -120,16 +120,16 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 		Kind: h.lock.Kind.Name, Key: h.lock.Key, Ends: time.Now().Add(lease),
 		ID: uuid.MustParse(e.session.ID), Number: ownership.NewTicketThread(),
 	}
-	keeper, err := e.admit(h.lock, acquire.Terms{Owner: t.Owner(), Fresh: true})
+	keeper, err := e.admit(h.lock, acquire.Params{Owner: t.Owner(), Fresh: true})
 	if err != nil {
 		return "", err
 	}
 	defer e.finish(keeper)
-	noSlot, err := h.detach(ctx, keeper, lease)
-	if noSlot != nil && ctx.Err() != nil {
-		return "", fault.EndedBecauseOf(e.session.EndOf(ctx), noSlot)
+	lockErr, err := h.detach(ctx, keeper, lease)
+	if lockErr != nil && ctx.Err() != nil {
+		return "", fault.EndedBecauseOf(e.session.EndOf(ctx), lockErr)
 	}
-	if err = cmp.Or(fault.Describe(noSlot), err); err != nil {
+	if err = cmp.Or(fault.Describe(lockErr), err); err != nil {
 		return "", err
 	}
 	h.EndWork()
@@ -138,26 +138,26 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 }
 
 // detach is the part of Detach that has the owner's request slot.
-func (h *Hold) detach(ctx context.Context, keeper *holding, lease time.Duration) (noSlot, err error) {
+func (h *Hold) detach(ctx context.Context, keeper *ownerState, lease time.Duration) (lockErr, err error) {
 	mu := h.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
-	if noSlot = h.holding.acquireSlotRelocking(ctx); noSlot != nil {
-		return noSlot, nil
+	if lockErr = h.ownerState.takeRequestLockRelocking(ctx); lockErr != nil {
+		return lockErr, nil
 	}
-	defer h.holding.releaseSlotLocked()
+	defer h.ownerState.releaseRequestLockLocked()
 	return nil, h.detachRelocking(ctx, keeper, lease)
 }
 
 // whyNotDetachableLocked is nil if the hold is all that its owner has of the lock.
 func (h *Hold) whyNotDetachableLocked(now clock.Instant) error {
-	h.lock.Engine.loseExpiredLocked(h.holding, now)
+	h.lock.Engine.loseExpiredLocked(h.ownerState, now)
 	switch {
 	case h.Why != nil:
 		return h.Why
-	case len(h.holding.holds) > 1:
-		return fmt.Errorf("%w: its owner has %d holds of this lock; unlock the others first", errors.ErrUnsupported, len(h.holding.holds))
-	case now < h.holding.keepUntil:
+	case len(h.ownerState.holds) > 1:
+		return fmt.Errorf("%w: its owner has %d holds of this lock; unlock the others first", errors.ErrUnsupported, len(h.ownerState.holds))
+	case now < h.ownerState.keepUntil:
 		return fmt.Errorf("%w: its minimum hold is not over, and a ticket could end that", errors.ErrUnsupported)
 	default:
 		return nil
@@ -168,8 +168,8 @@ func (h *Hold) whyNotDetachableLocked(now clock.Instant) error {
 // The hold stays live until the reply, because ctx can be the hold's own context. Until then the
 // request counts as an extension: the lock belongs to this owner or to the ticket, which nobody
 // else has yet.
-func (h *Hold) detachRelocking(ctx context.Context, keeper *holding, lease time.Duration) error {
-	e, owner, now := h.lock.Engine, h.holding, h.lock.Engine.now()
+func (h *Hold) detachRelocking(ctx context.Context, keeper *ownerState, lease time.Duration) error {
+	e, owner, now := h.lock.Engine, h.ownerState, h.lock.Engine.now()
 	if err := h.whyNotDetachableLocked(now); err != nil {
 		return err
 	}
@@ -177,14 +177,14 @@ func (h *Hold) detachRelocking(ctx context.Context, keeper *holding, lease time.
 	to.request = from.request // one request for both owners
 	t := from.transferRelocking(ctx, owner.owner(), keeper.owner())
 	t.Grant, t.err = h.lock.busyIfString(t.Grant, t.err, true)
-	if t.err != nil && !t.unanswered {
+	if t.err != nil && !t.noReply {
 		from.concludeLocked(t.err, false)
 		return t.failure()
 	}
 	e.loseExpiredLocked(owner, e.now())
 	err := h.endByTransferLocked(&t)
 	owner.record.Begin(belief.Exclusive, 0, 0)
-	if t.unanswered { // a late request must not take the owner's next hold
+	if t.noReply { // a late request must not take the owner's next hold
 		from.leaveInDoubtLocked(t.err)
 	} else {
 		owner.record.TookEffect()
@@ -202,12 +202,12 @@ func (h *Hold) endByTransferLocked(t *transfer) error {
 	case h.Why != nil: // it was lost or unlocked meanwhile
 	case t.done():
 		h.endLocked()
-		h.unlock = unlocked
+		h.unlock = progressDone
 		return nil
 	case t.err == nil:
-		h.lock.Engine.loseLocked(h.holding, errHolderGone)
+		h.lock.Engine.loseLocked(h.ownerState, errHolderGone)
 	default:
-		h.lock.Engine.loseLocked(h.holding,
+		h.lock.Engine.loseLocked(h.ownerState,
 			fmt.Errorf("%w: Detach was not confirmed, so the lock is given up: %w", fault.ErrLost, t.failure()))
 	}
 	return h.Why
@@ -231,19 +231,19 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 	if err := l.Ready(context.WithoutCancel(ctx), 0); err != nil {
 		return err
 	}
-	unanswered := false
-	return l.retryTicket(ctx, t, func(limit context.Context) error {
-		answer, by, err := session.CallAndNode(limit, e.session, e.session.Timeouts.Command, l.releaseOf(t))
+	noReply := false
+	return l.retryTicket(ctx, t, func(ctx context.Context) error {
+		result, by, err := session.CallAndNode(ctx, e.session, e.session.Timeouts.Command, l.releaseOf(t))
 		switch {
 		case err != nil:
-			unanswered = unanswered || !fault.RanNothing(err)
+			noReply = noReply || !fault.RanNothing(err)
 			return err
-		case !answer.Held && !unanswered:
+		case !result.Held && !noReply:
 			return fault.ErrTicketSpent
 		}
 		until := e.now().Add(t.Left(e.cfg.LockWatchdogTimeout))
-		e.session.GuardRelease(by, l.Key, until, answer.Held, func() { e.repeatRelease(l, t) })
-		return l.unpublished(answer, "*")
+		e.session.GuardRelease(by, l.Key, until, result.Held, func() { e.repeatRelease(l, t) })
+		return l.unpublished(result, "*")
 	})
 }
 
@@ -260,9 +260,9 @@ func (l *Lock) releaseOf(t *ticket.Ticket) lua.Call[lua.Release] {
 }
 
 // targetOf is for a request that is no change of a holding.
-func (l *Lock) targetOf(o ownership.Owner) kinds.Target {
+func (l *Lock) targetOf(id ownership.Owner) kinds.Target {
 	return kinds.Target{
-		Key: l.Key, Latch: l.requestKey(l.Engine.requests.Add(1)), Channel: kinds.Channel(l.Key), Owner: o.String(), Field: l.Field(o),
+		Key: l.Key, Tombstone: l.tombstoneKey(l.Engine.requests.Add(1)), Channel: kinds.Channel(l.Key), Owner: id.String(), Field: l.Field(id),
 		Publish: l.publish(), Strict: l.Engine.strict(), Literal: l.Engine.session.Servers.Literal(),
 	}
 }
@@ -272,9 +272,9 @@ func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, le
 	if err := cmp.Or(acquire.CheckLease(lease), l.Ready(ctx, 0)); err != nil {
 		return err
 	}
-	return l.retryTicket(ctx, t, func(limit context.Context) error {
-		answer, err := e.session.Commit(limit, e.session.Timeouts.Grant, session.Update, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
-		if err == nil && !answer.Acquired {
+	return l.retryTicket(ctx, t, func(ctx context.Context) error {
+		result, err := e.session.Commit(ctx, e.session.Timeouts.Grant, session.Update, lua.TicketExtend(l.Key, l.Field(t.Owner()), lease))
+		if err == nil && !result.Acquired {
 			return fault.ErrTicketSpent
 		}
 		return err

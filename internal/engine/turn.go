@@ -9,21 +9,21 @@ import (
 )
 
 // line says how the lock's waiters stand in the line in Redis.
-func (l *Lock) line() wait.Line {
+func (l *Lock) waitList() wait.List {
 	if !l.order().takesTurns() {
-		return wait.Line{}
+		return wait.List{}
 	}
 	want := lua.WantAll
 	if l.Kind.Mode == belief.Shared {
 		want = lua.WantToRead
 	}
-	return wait.Line{Want: want, Kind: l.Kind.Name, Variant: l.Kind.Variant}
+	return wait.List{Want: want, Kind: l.Kind.Name, Variant: l.Kind.Variant}
 }
 
 // endTurnLocked tells package wait that an owner has released its last hold.
-func (e *Engine) endTurnLocked(answer *releaseReply) {
-	c := &answer.change
-	if !answer.Freed || c.keep || !c.lock.order().takesTurns() {
+func (e *Engine) endTurnLocked(result *releaseReply) {
+	c := &result.change
+	if !result.Freed || c.keep || !c.lock.order().takesTurns() {
 		return
 	}
 	now := e.now()
@@ -31,8 +31,8 @@ func (e *Engine) endTurnLocked(answer *releaseReply) {
 	// ends only with a release, so it runs over: after a single hold of 16 ms, Java gets 12 ms. Java
 	// has no hand-offs, so each hand-off here adds a sixteenth of the turn, up to one and a half
 	// turns.
-	length := (now.Sub(c.holding.turnBegan)) / 16 * time.Duration(12+min(c.holding.handOffs, 12))
-	r := wait.Release{Length: length, Sent: c.sent, Listeners: answer.Receivers - answer.own}
+	length := (now.Sub(c.ownerState.turnBegan)) / 16 * time.Duration(12+min(c.ownerState.handOffs, 12))
+	r := wait.Release{Length: length, Sent: c.sent, Listeners: result.Receivers - result.own}
 	r.Side.Kind, r.Side.Variant = c.lock.Kind.Name, c.lock.Kind.Variant
 	e.waiters.EndTurnLocked(c.lock.Key, now, r)
 }

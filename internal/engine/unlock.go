@@ -17,39 +17,39 @@ import (
 type unlockProgress uint8
 
 const (
-	notUnlocked unlockProgress = iota
-	unlockRuns                 // a call of Unlock is running
-	unconfirmed                // Unlock has returned, and the server had not confirmed the release
-	unlocked                   // Unlock has returned, and nothing is left to do
-	stopping                   // Close has cancelled the hold, and its work may still run
+	progressNone        unlockProgress = iota
+	progressRunning                    // a call of Unlock is running
+	progressUnconfirmed                // Unlock has returned, and the server had not confirmed the release
+	progressDone                       // Unlock has returned, and nothing is left to do
+	progressStopping                   // Close has cancelled the hold, and its work may still run
 )
 
 // unlockCall is one call of Unlock.
 type unlockCall struct {
-	hold    *Hold
-	holding *holding // the owner's present holding, which a lost hold may not point to
-	state   unlockState
-	slot    slotClaim // none for a call that is repeating
-	limit   session.CallLimit
-	buffer  lua.Buffer
-	hasTime bool  // the caller's context had not ended before the call
-	losses  uint8 // holding.losses of the hold's mode when the call began
+	hold       *Hold
+	ownerState *ownerState // the owner's present holding, which a lost hold may not point to
+	state      unlockState
+	claim      lockClaim // none for a call that is repeating
+	requests   session.CallContext
+	buffer     lua.Buffer
+	ctxWasLive bool  // the caller's context had not ended before the call
+	losses     uint8 // holding.losses of the hold's mode when the call began
 }
 
 // unlockState is how far a call of Unlock is. The package comment has a drawing.
 type unlockState uint8
 
 const (
-	releasing  unlockState = iota // the call has ended a live hold, and has no proof of its release yet
-	passedOn                      // another call has the lock now, without a request
-	confirmed                     // the call's request has released the owner's last hold of the mode
-	cleaningUp                    // the hold was lost: the call releases it in case the server still has it
-	repeating                     // the call waits for the release of an earlier call
+	stateReleasing  unlockState = iota // the call has ended a live hold, and has no proof of its release yet
+	statePassedOn                      // another call has the lock now, without a request
+	stateConfirmed                     // the call's request has released the owner's last hold of the mode
+	stateCleaningUp                    // the hold was lost: the call releases it in case the server still has it
+	stateRepeating                     // the call waits for the release of an earlier call
 )
 
 // advance is the only writer of the state after the beginning.
 func (u *unlockCall) advance(to unlockState) {
-	if u.state == releasing {
+	if u.state == stateReleasing {
 		u.state = to
 	}
 }
@@ -57,18 +57,18 @@ func (u *unlockCall) advance(to unlockState) {
 // Unlock releases this hold, once.
 func (h *Hold) Unlock(ctx context.Context) error {
 	e, began := h.lock.Engine, h.lock.Engine.now()
-	u := &unlockCall{hold: h, hasTime: ctx.Err() == nil} // asked first, since the work's context ends with the hold
+	u := &unlockCall{hold: h, ctxWasLive: ctx.Err() == nil} // asked first, since the work's context ends with the hold
 	h.section.End()
 	nested, err := u.begin(began)
 	if err != nil {
 		return err
 	}
-	left := unlocked
+	left := progressDone
 	defer func() { u.end(left) }()
-	live := u.state == releasing
-	unsettled, err := u.run(ctx)
-	if unsettled != nil {
-		left, err = unconfirmed, notConfirmed(err, unsettled)
+	live := u.state == stateReleasing
+	unconfirmedErr, err := u.run(ctx)
+	if unconfirmedErr != nil {
+		left, err = progressUnconfirmed, notConfirmed(err, unconfirmedErr)
 	}
 	if !nested { // logged after the release, since the log is a caller's code
 		e.sharedHold.Do(func() {
@@ -78,7 +78,7 @@ func (h *Hold) Unlock(ctx context.Context) error {
 		})
 	}
 	if live {
-		h.ReportRelease(h, began, u.state == passedOn, err)
+		h.ReportRelease(h, began, u.state == statePassedOn, err)
 	}
 	return err
 }
@@ -95,7 +95,7 @@ func (u *unlockCall) begin(now clock.Instant) (nested bool, err error) {
 
 func (u *unlockCall) beginLocked(now clock.Instant) (nested bool, err error) {
 	h, e := u.hold, u.hold.lock.Engine
-	if h.unlock == unlockRuns || h.unlock == unlocked {
+	if h.unlock == progressRunning || h.unlock == progressDone {
 		return false, fault.ErrReleased
 	}
 	if err := e.session.AdmitLocked(); err != nil {
@@ -103,24 +103,24 @@ func (u *unlockCall) beginLocked(now clock.Instant) (nested bool, err error) {
 		return false, err
 	}
 	before := h.unlock
-	u.holding, h.unlock = h.refHoldingLocked(), unlockRuns
-	if before == unconfirmed {
-		u.state = repeating
+	u.ownerState, h.unlock = h.refOwnerLocked(), progressRunning
+	if before == progressUnconfirmed {
+		u.state = stateRepeating
 		return true, nil
 	}
-	e.loseExpiredLocked(h.holding, now)
+	e.loseExpiredLocked(h.ownerState, now)
 	nested = h.Why != nil || !h.hasLaterWriterLocked()
 	if !h.endLocked() {
-		u.state = cleaningUp
+		u.state = stateCleaningUp
 	}
-	u.losses, u.slot = u.holding.losses[h.mode()], u.holding.claimSlotLocked()
+	u.losses, u.claim = u.ownerState.losses[h.mode()], u.ownerState.claimRequestLockLocked()
 	return nested, nil
 }
 
 // hasLaterWriterLocked says whether the owner has entered the lock exclusively after this live
 // hold. Later readers are no sign of a mistake: they are a downgrade, or read side by side.
 func (h *Hold) hasLaterWriterLocked() bool {
-	for _, later := range slices.Backward(h.holding.holds) {
+	for _, later := range slices.Backward(h.ownerState.holds) {
 		if later == h {
 			break
 		}
@@ -133,15 +133,15 @@ func (h *Hold) hasLaterWriterLocked() bool {
 
 // refHoldingLocked returns the holding in which the hold is released. The owner can have another
 // holding by now, while the lease of a lost hold goes on.
-func (h *Hold) refHoldingLocked() *holding {
+func (h *Hold) refOwnerLocked() *ownerState {
 	if h.Why == nil {
-		h.holding.users++
-		return h.holding
+		h.ownerState.users++
+		return h.ownerState
 	}
 	present := h.lock.Engine.refThreadLocked(h.lock, h.Owner())
-	present.lastLeaseEnd = max(present.lastLeaseEnd, h.holding.lastLeaseEnd)
+	present.lastLeaseEnd = max(present.lastLeaseEnd, h.ownerState.lastLeaseEnd)
 	if len(present.holds) == 0 {
-		present.keepUntil = max(present.keepUntil, h.holding.keepUntil)
+		present.keepUntil = max(present.keepUntil, h.ownerState.keepUntil)
 	}
 	return present
 }
@@ -152,58 +152,58 @@ func (u *unlockCall) end(left unlockProgress) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	u.hold.unlock = left
-	e.unrefHoldingLocked(u.holding)
+	e.unrefOwnerLocked(u.ownerState)
 	e.session.FinishLocked()
 }
 
 // run releases the hold on the server, and waits for the confirmation. unsettled is the cause if
 // none has come in time.
-func (u *unlockCall) run(ctx context.Context) (unsettled, err error) {
+func (u *unlockCall) run(ctx context.Context) (unconfirmedErr, err error) {
 	h, e := u.hold, u.hold.lock.Engine
 	h.EndWork() // also of a lost hold: the watchdog could get to the caller's context after the call
-	if u.state == releasing {
-		after, end := lifetime.AfterWork(ctx, h.Caller, u.hasTime)
+	if u.state == stateReleasing {
+		after, end := lifetime.AfterWork(ctx, h.Caller, u.ctxWasLive)
 		defer end()
 		ctx = after
 	}
-	u.limit = e.session.ForRelease(ctx)
-	defer u.limit.End()
+	u.requests = e.session.NewReleaseContext(ctx)
+	defer u.requests.End()
 	var result releaseReply
-	if u.state != repeating && u.releaseOrHandOff(&result) {
+	if u.state != stateRepeating && u.releaseOrHandOff(&result) {
 		err = u.followUp(&result)
 	}
-	if u.state == passedOn { // the holding's further requests belong to the next hold
+	if u.state == statePassedOn { // the holding's further requests belong to the next hold
 		return nil, nil
 	}
-	return u.awaitOutcome(&u.limit, err)
+	return u.awaitOutcome(&u.requests, err)
 }
 
 // awaitOutcome waits for the resolver, if that has work. release is the error of the request.
-func (u *unlockCall) awaitOutcome(limit context.Context, release error) (unsettled, err error) {
+func (u *unlockCall) awaitOutcome(ctx context.Context, release error) (unconfirmedErr, err error) {
 	h, e, err := u.hold, u.hold.lock.Engine, release
 	if loss := h.Loss(); loss != nil { // begin has made sure that the loss does not change any more
 		err = lifetime.OfRelease(loss, err)
 	}
-	unsettled = e.awaitSettled(limit, u.holding)
-	if err == nil && u.state == releasing && u.sawLoss() {
+	unconfirmedErr = e.awaitResolved(ctx, u.ownerState)
+	if err == nil && u.state == stateReleasing && u.sawLoss() {
 		err = errHolderGone
 	}
-	return unsettled, e.explain(err)
+	return unconfirmedErr, e.explain(err)
 }
 
 // notConfirmed adds to the error of a release, if there is one, that the server has not replied.
-func notConfirmed(err, unsettled error) error {
-	unsettled = fault.Unconfirmed(unsettled)
+func notConfirmed(err, unconfirmedErr error) error {
+	unconfirmedErr = fault.Unconfirmed(unconfirmedErr)
 	if err != nil {
-		return fmt.Errorf("%w (%w)", err, unsettled)
+		return fmt.Errorf("%w (%w)", err, unconfirmedErr)
 	}
-	return unsettled
+	return unconfirmedErr
 }
 
 // sawLossLocked reports whether a reply has shown, since the call began, that the server lacks the
 // owner's holds of this mode. This call's hold had ended by then, so it was not marked as lost. A
 // hold count of 0 in the record is no proof of a release then.
-func (u *unlockCall) sawLossLocked() bool { return u.holding.losses[u.hold.mode()] != u.losses }
+func (u *unlockCall) sawLossLocked() bool { return u.ownerState.losses[u.hold.mode()] != u.losses }
 
 func (u *unlockCall) sawLoss() bool {
 	mu := u.hold.lock.Engine.mu

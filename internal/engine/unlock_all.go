@@ -13,10 +13,10 @@ import (
 
 // allUnlock is one call of UnlockAll. It has a call of Unlock for each hold, and these share their
 // request.
-type allUnlock struct {
-	engine *Engine
-	parts  []unlockPart
-	limit  session.CallLimit
+type atomicUnlock struct {
+	engine   *Engine
+	parts    []unlockPart
+	requests session.CallContext
 }
 
 type unlockPart struct {
@@ -28,13 +28,13 @@ type unlockPart struct {
 
 // UnlockAll releases holds by one script, and returns for each what its Unlock would. It returns
 // nil, and does nothing, unless the locks fit one script and each release simply frees its lock.
-func UnlockAll(ctx context.Context, holds []*Hold) (errs []error) {
+func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error) {
 	e, locks := holds[0].lock.Engine, make([]*Lock, len(holds))
 	for i, h := range holds {
 		locks[i] = h.lock
 		h.section.End()
 	}
-	u, began := &allUnlock{engine: e}, e.now()
+	u, began := &atomicUnlock{engine: e}, e.now()
 	if !e.fitOneScript(locks) || !u.begin(holds, began) {
 		return nil
 	}
@@ -42,8 +42,8 @@ func UnlockAll(ctx context.Context, holds []*Hold) (errs []error) {
 	for _, h := range holds {
 		h.EndWork()
 	}
-	u.limit = e.session.ForRelease(ctx)
-	defer u.limit.End()
+	u.requests = e.session.NewReleaseContext(ctx)
+	defer u.requests.End()
 	u.release()
 	errs = make([]error, len(holds))
 	for i := range u.parts {
@@ -51,9 +51,9 @@ func UnlockAll(ctx context.Context, holds []*Hold) (errs []error) {
 		if p.replied {
 			errs[i] = p.followUp(&p.result)
 		}
-		unsettled, err := p.awaitOutcome(&u.limit, errs[i])
-		if unsettled != nil {
-			p.left, err = unconfirmed, notConfirmed(err, unsettled)
+		unconfirmedErr, err := p.awaitOutcome(&u.requests, errs[i])
+		if unconfirmedErr != nil {
+			p.left, err = progressUnconfirmed, notConfirmed(err, unconfirmedErr)
 		}
 		errs[i] = err
 		p.hold.ReportRelease(p.hold, began, false, err)
@@ -63,19 +63,19 @@ func UnlockAll(ctx context.Context, holds []*Hold) (errs []error) {
 
 // begin ends all holds and takes their request slots, or none. If it returns true, release and end
 // must follow.
-func (u *allUnlock) begin(holds []*Hold, now clock.Instant) bool {
+func (u *atomicUnlock) begin(holds []*Hold, now clock.Instant) bool {
 	e := u.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, h := range holds {
-		if h.holding.thread != holds[0].holding.thread || !h.simplyFreesLocked(now) {
+		if h.ownerState.thread != holds[0].ownerState.thread || !h.simplyFreesLocked(now) {
 			return false
 		}
 	}
 	u.parts = make([]unlockPart, len(holds))
 	for i, h := range holds {
 		p := &u.parts[i]
-		p.hold, p.left = h, unlocked
+		p.hold, p.left = h, progressDone
 		_, _ = p.beginLocked(now) // a live hold has an open client, and no earlier Unlock
 	}
 	return true
@@ -84,13 +84,13 @@ func (u *allUnlock) begin(holds []*Hold, now clock.Instant) bool {
 // simplyFreesLocked says whether this is the live, only hold of an owner whose release needs no
 // more than to free the lock. A waiter of this client may be due a hand-off.
 func (h *Hold) simplyFreesLocked(now clock.Instant) bool {
-	e, owner := h.lock.Engine, h.holding
+	e, owner := h.lock.Engine, h.ownerState
 	e.loseExpiredLocked(owner, now)
-	return h.Why == nil && len(owner.holds) == 1 && !owner.busy && !owner.inDoubt() && e.session.StateLocked() != session.Closed &&
+	return h.Why == nil && len(owner.holds) == 1 && !owner.requestLocked && !owner.inDoubt() && e.session.StateLocked() != session.Closed &&
 		now >= owner.keepUntil && !owner.mayHaveNoteLocked() && e.waiters.FirstLocked(h.lock.waitKey(0)) == nil
 }
 
-func (u *allUnlock) end() {
+func (u *atomicUnlock) end() {
 	for i := range u.parts {
 		u.parts[i].end(u.parts[i].left)
 	}
@@ -98,13 +98,13 @@ func (u *allUnlock) end() {
 
 // release sends the request, and applies the reply. If that is lost, the resolver repeats the
 // release of each lock by itself.
-func (u *allUnlock) release() {
+func (u *atomicUnlock) release() {
 	e := u.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer func() {
 		for i := range u.parts {
-			u.parts[i].holding.releaseSlotLocked()
+			u.parts[i].ownerState.releaseRequestLockLocked()
 		}
 	}()
 	for i := range u.parts {
@@ -123,21 +123,21 @@ func (u *allUnlock) release() {
 		}
 	}
 	for _, p := range failed { // their own scripts say what is wrong
-		p.replied = p.requestRelocking(&u.limit, &p.result)
+		p.replied = p.requestRelocking(&u.requests, &p.result)
 	}
 }
 
 // send runs the script, and fills in the results of the parts.
-func (u *allUnlock) send() (replies []lua.Released, err error) {
+func (u *atomicUnlock) send() (replies []lua.Released, err error) {
 	s, keys := u.engine.session, make([]string, 0, 4*len(u.parts))
 	for i := range u.parts {
 		c := &u.parts[i].result.change
-		keys = append(keys, c.lock.Key, kinds.Channel(c.lock.Key), c.lock.requestKey(c.request), lua.LineKey(c.lock.Key, ""))
+		keys = append(keys, c.lock.Key, kinds.Channel(c.lock.Key), c.lock.tombstoneKey(c.request), lua.LineKey(c.lock.Key, ""))
 	}
 	first := &u.parts[0].result.change
-	call := lua.ReleaseAllWithLines(keys, first.holding.owner().String(), first.lock.publish(), u.engine.strict())
+	call := lua.ReleaseAllWithLines(keys, first.ownerState.owner().String(), first.lock.publish(), u.engine.strict())
 	var by *topology.Node
-	if replies, by, err = session.CallAndNode(&u.limit, s, s.Timeouts.Release, call); err != nil {
+	if replies, by, err = session.CallAndNode(&u.requests, s, s.Timeouts.Release, call); err != nil {
 		s.Servers.NoteMultiLockError(keys[0], err)
 		return nil, err
 	}

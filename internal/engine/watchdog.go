@@ -11,16 +11,16 @@ import (
 
 // scheduleLocked tells the watchdog the time of a holding's next event: its renewal, or the end of
 // its validity.
-func (e *Engine) scheduleLocked(h *holding) {
-	if len(h.holds) == 0 {
+func (e *Engine) scheduleLocked(o *ownerState) {
+	if len(o.holds) == 0 {
 		return
 	}
-	at := h.trustEndsLocked()
-	if r := &h.renewal; r.state == planned {
+	at := o.validUntilLocked()
+	if r := &o.renewal; r.state == renewalPlanned {
 		at = min(at, r.due)
 	}
-	if e.watchdog.ScheduleLocked(h, at) {
-		e.hashSlots.Add(h.lock.HashSlot, h)
+	if e.watchdog.ScheduleLocked(o, at) {
+		e.hashSlots.Add(o.lock.HashSlot, o)
 	}
 }
 
@@ -28,36 +28,36 @@ func (e *Engine) scheduleLocked(h *holding) {
 //
 // The owner's holds of the other mode can end before the lease, and are renewed by the same
 // request.
-func (e *Engine) planLocked(h *holding, sent clock.Instant, lease time.Duration) {
-	if end := h.trustEndsLocked(); end < e.trustEnd(sent, lease) {
+func (e *Engine) planLocked(o *ownerState, sent clock.Instant, lease time.Duration) {
+	if end := o.validUntilLocked(); end < e.validityEnd(sent, lease) {
 		lease = end.Sub(sent)
 	}
-	r := &h.renewal
+	r := &o.renewal
 	r.failures, r.lastErr, r.hurried = 0, nil, false
-	if r.purpose == asCheck && !h.stillNeedsCheckLocked(sent) {
-		r.purpose = asRoutine
+	if r.purpose == purposeCheck && !o.stillNeedsCheckLocked(sent) {
+		r.purpose = purposeRoutine
 	}
 	due := sent.Add(lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease)))
-	if r.purpose == asCheck {
+	if r.purpose == purposeCheck {
 		r.planBy(due)
 	} else {
 		r.planAt(due)
 	}
-	e.scheduleLocked(h)
+	e.scheduleLocked(o)
 }
 
 // renewSoonLocked plans another try of a renewal or a check, with back-off.
-func (e *Engine) renewSoonLocked(h *holding) {
-	r, now := &h.renewal, e.now()
-	pause := lifetime.RetryAfter(e.cfg, int(r.failures), h.trustEndsLocked().Sub(now))
+func (e *Engine) renewSoonLocked(o *ownerState) {
+	r, now := &o.renewal, e.now()
+	pause := lifetime.RetryAfter(e.cfg, int(r.failures), o.validUntilLocked().Sub(now))
 	r.hurried = pause < e.cfg.LockWatchdogTimeout/30
 	r.planBy(now.Add(pause)) // a shorter lease may have been set meanwhile
-	e.scheduleLocked(h)
+	e.scheduleLocked(o)
 }
 
 // watchedLocked says whether the watchdog renews any hold of the holding.
-func (h *holding) watchedLocked(now clock.Instant) bool {
-	return slices.ContainsFunc(h.holds, func(hold *Hold) bool { return hold.watchedAt(now) })
+func (o *ownerState) watchedLocked(now clock.Instant) bool {
+	return slices.ContainsFunc(o.holds, func(hold *Hold) bool { return hold.watchedAt(now) })
 }
 
 // watchedAt says whether the watchdog renews the hold at a given time.
@@ -86,41 +86,41 @@ type group struct {
 	hashSlot uint16
 }
 
-func (e *Engine) groupOfLocked(h *holding) group {
-	g := group{format: h.lock.Kind.Format}
+func (e *Engine) groupOfLocked(o *ownerState) group {
+	g := group{format: o.lock.Kind.Format}
 	if e.hashSlots != nil {
-		g.hashSlot = h.lock.HashSlot
+		g.hashSlot = o.lock.HashSlot
 	}
 	return g
 }
 
 // dueWork is what the watchdog has to do now.
 type dueWork struct {
-	renew map[group][]*holding
-	check []*holding // their leases on the server must be read
+	renew map[group][]*ownerState
+	check []*ownerState // their leases on the server must be read
 }
 
 // checkIfExtendedLocked is for a renewal that serves as a check. That renewal proves only the
 // watchdog's lease, so a longer lease must be read as well.
-func (todo *dueWork) checkIfExtendedLocked(h *holding, now clock.Instant) {
+func (todo *dueWork) checkIfExtendedLocked(o *ownerState, now clock.Instant) {
 	extended := func(hold *Hold) bool {
-		return h.record.Until(hold.mode()).Sub(now) > h.lock.Engine.cfg.LockWatchdogTimeout
+		return o.record.ValidUntil(hold.mode()).Sub(now) > o.lock.Engine.cfg.LockWatchdogTimeout
 	}
-	if h.renewal.purpose == asCheck && slices.ContainsFunc(h.holds, extended) {
-		todo.check = append(todo.check, h)
+	if o.renewal.purpose == purposeCheck && slices.ContainsFunc(o.holds, extended) {
+		todo.check = append(todo.check, o)
 	}
 }
 
 // dueNow ends the holds whose time is over, and marks the holdings that must be renewed now.
 func (e *Engine) dueNow(now clock.Instant) dueWork {
-	todo := dueWork{renew: make(map[group][]*holding)}
+	todo := dueWork{renew: make(map[group][]*ownerState)}
 	for more := true; more; {
 		e.mu.Lock()
 		more = e.eventsLocked(now, &todo)
 		e.mu.Unlock()
 	}
 	for g := range todo.renew {
-		for from, more := 0, true; more; from += session.HoldsAtOnce {
+		for from, more := 0, true; more; from += session.MaxHoldsPerVisit {
 			e.mu.Lock()
 			more = e.addNearbyLocked(now, g, &todo, from)
 			e.mu.Unlock()
@@ -134,28 +134,28 @@ func (e *Engine) dueNow(now clock.Instant) dueWork {
 // script.
 func (e *Engine) eventsLocked(now clock.Instant, todo *dueWork) (more bool) {
 	soon := now.Add(e.cfg.LockWatchdogTimeout / 60)
-	for range session.HoldsAtOnce {
-		h, _, found := e.watchdog.FirstLocked()
+	for range session.MaxHoldsPerVisit {
+		o, _, found := e.watchdog.FirstLocked()
 		if !found {
 			return false
 		}
-		switch r := &h.renewal; {
-		case now >= h.trustEndsLocked():
-			e.loseExpiredLocked(h, now)
+		switch r := &o.renewal; {
+		case now >= o.validUntilLocked():
+			e.loseExpiredLocked(o, now)
 		case !r.isDue(now, soon):
 			return false
-		case !h.watchedLocked(now):
+		case !o.watchedLocked(now):
 			r.step(stepSkip)
-			if r.purpose == asCheck {
-				todo.check = append(todo.check, h)
+			if r.purpose == purposeCheck {
+				todo.check = append(todo.check, o)
 			}
 		default:
 			r.step(stepSend)
-			g := e.groupOfLocked(h)
-			todo.renew[g] = append(todo.renew[g], h)
-			todo.checkIfExtendedLocked(h, now)
+			g := e.groupOfLocked(o)
+			todo.renew[g] = append(todo.renew[g], o)
+			todo.checkIfExtendedLocked(o, now)
 		}
-		e.scheduleLocked(h)
+		e.scheduleLocked(o)
 	}
 	return true
 }
@@ -168,17 +168,17 @@ func (e *Engine) eventsLocked(now clock.Instant, todo *dueWork) (more bool) {
 // It visits a bounded number of holdings from the index from, and reports whether more are left.
 func (e *Engine) addNearbyLocked(now clock.Instant, g group, todo *dueWork, from int) (more bool) {
 	soon := now.Add(e.cfg.LockWatchdogTimeout / 6)
-	inSlot := e.hashSlots[g.hashSlot]
-	to := min(from+session.HoldsAtOnce, len(inSlot))
-	for _, h := range inSlot[min(from, to):to] {
-		r := &h.renewal
-		waits := r.state == planned && r.failures == 0 // after a failure it has a back-off of its own
-		if waits && r.due < soon && h.watchedLocked(now) && e.groupOfLocked(h) == g {
+	inHashSlot := e.hashSlots[g.hashSlot]
+	to := min(from+session.MaxHoldsPerVisit, len(inHashSlot))
+	for _, o := range inHashSlot[min(from, to):to] {
+		r := &o.renewal
+		waits := r.state == renewalPlanned && r.failures == 0 // after a failure it has a back-off of its own
+		if waits && r.due < soon && o.watchedLocked(now) && e.groupOfLocked(o) == g {
 			r.step(stepSend)
-			todo.renew[g] = append(todo.renew[g], h)
-			todo.checkIfExtendedLocked(h, now)
-			e.scheduleLocked(h)
+			todo.renew[g] = append(todo.renew[g], o)
+			todo.checkIfExtendedLocked(o, now)
+			e.scheduleLocked(o)
 		}
 	}
-	return to < len(inSlot)
+	return to < len(inHashSlot)
 }

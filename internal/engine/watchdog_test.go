@@ -29,10 +29,10 @@ func oneByOne(cfg config.Config) config.Config {
 }
 
 // batchesOf are the batches of holdings that have one master.
-func (e *Engine) batchesOf(holdings []*holding) (batches [][]*holding) {
-	due := make(map[group][]*holding)
-	for _, h := range holdings {
-		due[e.groupOfLocked(h)] = append(due[e.groupOfLocked(h)], h)
+func (e *Engine) batchesOf(ownerStates []*ownerState) (batches [][]*ownerState) {
+	due := make(map[group][]*ownerState)
+	for _, o := range ownerStates {
+		due[e.groupOfLocked(o)] = append(due[e.groupOfLocked(o)], o)
 	}
 	for _, batches = range e.batches(due) {
 	}
@@ -44,7 +44,7 @@ func TestAfterABrokenConnectionTheOtherRenewalsAreNotSent(t *testing.T) {
 	t.Parallel()
 	relay := relayTo(t, redistest.Start(t))
 	e, logs := openStopped(t, oneByOne(config.Config{Servers: config.Single(relay.URL())}))
-	due := e.acquireAll(t, names(2*locksAtOnce+1)...)
+	due := e.acquireAll(t, names(2*maxPipelineLocks+1)...)
 	var pipelines atomic.Int32
 	relay.OnRequest(func(cmd []string) redistest.Action {
 		if !redistest.SendsScript()(cmd) { // the client connects again by itself
@@ -73,11 +73,11 @@ func TestAfterARefusalTheOtherRenewalsAreSent(t *testing.T) {
 	e, logs := openStopped(t, oneByOne(cfg))
 	relay, dead := relays[cluster.Nodes()[0]], redistest.NewRelay(t, cluster.Nodes()[0])
 	dead.Down()
-	due := e.acquireAll(t, names(2*locksAtOnce+1)...)
+	due := e.acquireAll(t, names(2*maxPipelineLocks+1)...)
 	relay.Next(redistest.SendsScript(), redistest.AnswerError(loading))
 	relay.Next(redistest.SendsScript(), redistest.AnswerError("MOVED 0 "+dead.Addr()))
 	e.renewAll(e.batchesOf(due))
-	failed := slices.DeleteFunc(due, func(d *holding) bool { return d.renewal.failures == 0 })
+	failed := slices.DeleteFunc(due, func(d *ownerState) bool { return d.renewal.failures == 0 })
 	require.Len(t, failed, 2)
 	logged := logs.linesWith("could not be renewed")
 	require.Len(t, logged, 1)
@@ -128,40 +128,40 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
-	const number, now = 3*session.HoldsAtOnce + 1, clock.Instant(time.Minute)
+	const number, now = 3*session.MaxHoldsPerVisit + 1, clock.Instant(time.Minute)
 	for name, clustered := range map[string]bool{"OneServer": false, "OneSlotOfACluster": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := bare(cfg)
 			if clustered {
-				e.hashSlots = make(schedule.Groups[uint16, *holding])
+				e.hashSlots = make(schedule.Groups[uint16, *ownerState])
 			}
 			lock := &Lock{Resource: session.Resource{Session: e.session}, Engine: e, Kind: plainKind}
 			for i := range number {
-				r := renewal{state: planned, due: now}
+				r := renewal{state: renewalPlanned, due: now}
 				if clustered && i > 0 {
 					r.due = r.due.Add(cfg.LockWatchdogTimeout / 10)
 				}
-				h := held(lock, r, &Hold{watched: true}, now.Add(time.Minute))
-				e.holdings.byThread[int64(i)] = h
-				e.scheduleLocked(h)
+				o := held(lock, r, &Hold{watched: true}, now.Add(time.Minute))
+				e.ownerStates.byThread[int64(i)] = o
+				e.scheduleLocked(o)
 			}
-			var due map[group][]*holding
-			require.GreaterOrEqual(t, e.unlocksIn(func() { due = e.dueNow(now).renew }), number/session.HoldsAtOnce+1)
+			var due map[group][]*ownerState
+			require.GreaterOrEqual(t, e.unlocksIn(func() { due = e.dueNow(now).renew }), number/session.MaxHoldsPerVisit+1)
 			require.Len(t, due[group{format: plainKind.Format}], number)
-			require.GreaterOrEqual(t, e.unlocksIn(func() { require.Len(t, e.session.Holds(), number) }), number/session.HoldsAtOnce+1)
+			require.GreaterOrEqual(t, e.unlocksIn(func() { require.Len(t, e.session.Holds(), number) }), number/session.MaxHoldsPerVisit+1)
 		})
 	}
 }
 
 // held is a holding with one exclusive hold that can be trusted until a given time.
-func held(l *Lock, r renewal, hold *Hold, until clock.Instant) *holding {
+func held(l *Lock, r renewal, hold *Hold, until clock.Instant) *ownerState {
 	hold.lock = l
-	h := &holding{lock: l, holds: []*Hold{hold}, renewal: r}
-	hold.holding = h
-	h.record.Begin(belief.Exclusive, 1, until)
-	h.record.TookEffect()
-	return h
+	o := &ownerState{lock: l, holds: []*Hold{hold}, renewal: r}
+	hold.ownerState = o
+	o.record.Begin(belief.Exclusive, 1, until)
+	o.record.TookEffect()
+	return o
 }
 
 // Only a holding that waits for its usual renewal is renewed early with others of its slot. After a
@@ -174,39 +174,39 @@ func TestOnlyUsualRenewalsAreBatchedEarly(t *testing.T) {
 	soon, late := now.Add(cfg.LockWatchdogTimeout/6).Add(-time.Second), now.Add(cfg.LockWatchdogTimeout/6).Add(time.Second)
 	for name, c := range map[string]struct {
 		early   bool
-		slot    uint16
+		claim   uint16
 		format  string
 		renewal renewal
 		hold    *Hold
 	}{
-		"Waits":         {true, 7, "plain", renewal{state: planned, due: soon}, &Hold{watched: true}},
-		"HasFailed":     {false, 7, "plain", renewal{state: planned, due: soon, failures: 1}, &Hold{watched: true}},
-		"IsInFlight":    {false, 7, "plain", renewal{state: replanned, due: soon}, &Hold{watched: true}},
-		"OfOtherFormat": {false, 7, "read", renewal{state: planned, due: soon}, &Hold{watched: true}},
-		"OfOtherSlot":   {false, 8, "plain", renewal{state: planned, due: soon}, &Hold{watched: true}},
-		"IsNotDueSoon":  {false, 7, "plain", renewal{state: planned, due: late}, &Hold{watched: true}},
-		"HasFixedLease": {false, 7, "plain", renewal{state: planned, due: soon}, &Hold{}},
+		"Waits":         {true, 7, "plain", renewal{state: renewalPlanned, due: soon}, &Hold{watched: true}},
+		"HasFailed":     {false, 7, "plain", renewal{state: renewalPlanned, due: soon, failures: 1}, &Hold{watched: true}},
+		"IsInFlight":    {false, 7, "plain", renewal{state: renewalReplanned, due: soon}, &Hold{watched: true}},
+		"OfOtherFormat": {false, 7, "read", renewal{state: renewalPlanned, due: soon}, &Hold{watched: true}},
+		"OfOtherSlot":   {false, 8, "plain", renewal{state: renewalPlanned, due: soon}, &Hold{watched: true}},
+		"IsNotDueSoon":  {false, 7, "plain", renewal{state: renewalPlanned, due: late}, &Hold{watched: true}},
+		"HasFixedLease": {false, 7, "plain", renewal{state: renewalPlanned, due: soon}, &Hold{}},
 		"IsNotRenewed":  {false, 7, "plain", renewal{}, &Hold{watched: true}},
-		"HasPassedMax":  {false, 7, "plain", renewal{state: planned, due: soon}, &Hold{watched: true, renewUntil: now}},
+		"HasPassedMax":  {false, 7, "plain", renewal{state: renewalPlanned, due: soon}, &Hold{watched: true, renewUntil: now}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := bare(cfg)
-			e.hashSlots = make(schedule.Groups[uint16, *holding])
-			scheduled := func(slot uint16, format string, r renewal, hold *Hold) *holding {
+			e.hashSlots = make(schedule.Groups[uint16, *ownerState])
+			scheduled := func(slot uint16, format string, r renewal, hold *Hold) *ownerState {
 				lock := &Lock{Engine: e, Kind: likePlain(kinds.Kind{Format: format}), Resource: session.Resource{HashSlot: slot}}
-				h := held(lock, r, hold, now.Add(time.Minute))
-				e.scheduleLocked(h)
-				return h
+				o := held(lock, r, hold, now.Add(time.Minute))
+				e.scheduleLocked(o)
+				return o
 			}
-			first := scheduled(7, "plain", renewal{state: planned, due: now}, &Hold{watched: true})
-			other := scheduled(c.slot, c.format, c.renewal, c.hold)
+			first := scheduled(7, "plain", renewal{state: renewalPlanned, due: now}, &Hold{watched: true})
+			other := scheduled(c.claim, c.format, c.renewal, c.hold)
 			due := e.dueNow(now).renew
 			require.Len(t, due, 1)
 			if c.early {
-				require.Equal(t, []*holding{first, other}, due[e.groupOfLocked(first)])
-				require.Equal(t, inFlight, other.renewal.state)
+				require.Equal(t, []*ownerState{first, other}, due[e.groupOfLocked(first)])
+				require.Equal(t, renewalInFlight, other.renewal.state)
 			} else {
-				require.Equal(t, []*holding{first}, due[e.groupOfLocked(first)])
+				require.Equal(t, []*ownerState{first}, due[e.groupOfLocked(first)])
 				require.Equal(t, c.renewal, other.renewal)
 			}
 		})
@@ -219,7 +219,7 @@ func TestHoldIsLostWhenTheMachineWasSuspendedForItsLease(t *testing.T) {
 	t.Parallel()
 	e, _ := openEngine(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
-	hold, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Lease: time.Hour})
+	hold, err := e.Acquire(t.Context(), l, acquire.Params{Owner: ownership.Owner{Thread: ownership.NewThread()}, Lease: time.Hour})
 	require.NoError(t, err)
 	lost := hold.Lost()
 	e.session.Clock.Suspended(time.Hour)
@@ -234,18 +234,18 @@ func TestGrantOfAFormerMasterIsChecked(t *testing.T) {
 	server := redistest.Start(t)
 	relay := relayTo(t, server)
 	e, _ := openEngine(t, config.Config{Servers: config.Single(relay.URL()), LockWatchdogTimeout: time.Hour})
-	answer := make(chan struct{})
-	grant := relay.Next(redistest.SendsScript("order:1"), redistest.HoldReply(answer))
+	result := make(chan struct{})
+	grant := relay.Next(redistest.SendsScript("order:1"), redistest.HoldReply(result))
 	taken := make(chan error)
 	go func() {
 		l := NewLock(e, "order:1", plainKind, LockOptions{})
-		_, err := e.Acquire(t.Context(), l, acquire.Terms{Owner: ownership.Owner{Thread: ownership.NewThread()}, Wait: acquire.NoLimit})
+		_, err := e.Acquire(t.Context(), l, acquire.Params{Owner: ownership.Owner{Thread: ownership.NewThread()}, Wait: acquire.NoLimit})
 		taken <- err
 	}()
 	grant.AwaitReply(t)
 	server.Do(t, "DEL", "order:1") // the new master does not have it
 	e.Rerouted(func(string) bool { return true })
-	close(answer)
+	close(result)
 	require.NoError(t, <-taken)
 	require.Eventually(t, func() bool { return countsOf(e).Holds == 0 }, 10*time.Second, time.Millisecond)
 }
@@ -253,13 +253,13 @@ func TestGrantOfAFormerMasterIsChecked(t *testing.T) {
 func TestRepeatedCheckDelaysNoRenewal(t *testing.T) {
 	t.Parallel()
 	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
-	h := e.acquireAll(t, "order:1001")[0]
+	o := e.acquireAll(t, "order:1001")[0]
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := e.now()
-	e.checkAgainLocked(h)
-	e.planLocked(h, now, time.Second)
-	require.Less(t, h.renewal.due, now.Add(time.Second), "a short lease after the check was planned")
-	e.checkAgainLocked(h)
-	require.Less(t, h.renewal.due, now.Add(time.Second), "and before")
+	e.checkAgainLocked(o)
+	e.planLocked(o, now, time.Second)
+	require.Less(t, o.renewal.due, now.Add(time.Second), "a short lease after the check was planned")
+	e.checkAgainLocked(o)
+	require.Less(t, o.renewal.due, now.Add(time.Second), "and before")
 }

@@ -28,7 +28,7 @@ type Kind struct {
 	Identity string
 	// EachOwnerAsks: all waiters of a process ask the server at the same time, because many can enter,
 	// or because Redis keeps their order. Otherwise only the first waiter asks.
-	EachOwnerAsks bool
+	QueuePerOwner bool
 	// Format is how the lock looks in Redis. An owner's holds of kinds with one format are one
 	// holding: they are counted in the same key. Empty means that of the plain lock. New adds the
 	// variant.
@@ -143,21 +143,21 @@ type Renewal struct {
 
 // Target is what the scripts of a kind are given.
 type Target struct {
-	Key     string // the lock's hash
-	Latch   string // names this one request
-	Channel string // the one for all waiters; see the function of that name
-	Owner   string
-	Field   string // of the owner, in the mode of the kind
-	Lease   time.Duration
-	Publish string        // PUBLISH, SPUBLISH, or both with a space between; empty: no message
-	Wait    time.Duration // for how long a waiter counts as alive in a queue in Redis
-	Enqueue bool          // join that queue
-	Nested  bool          // the owner has holds, in whichever mode; an acquisition fails if they are gone
-	Latest  int64         // a forced release frees nobody after this time of the server, in milliseconds
-	Strict  bool          // if the key is a lock of another kind, acquisitions fail, and owners hold nothing
-	Literal bool          // see topology.Topology.Literal
-	Buffer  *lua.Buffer   // can be nil
-	Tokens  lua.Tokens    // how a fenced lock draws its tokens
+	Key       string // the lock's hash
+	Tombstone string // names this one request
+	Channel   string // the one for all waiters; see the function of that name
+	Owner     string
+	Field     string // of the owner, in the mode of the kind
+	Lease     time.Duration
+	Publish   string        // PUBLISH, SPUBLISH, or both with a space between; empty: no message
+	Wait      time.Duration // for how long a waiter counts as alive in a queue in Redis
+	Enqueue   bool          // join that queue
+	Nested    bool          // the owner has holds, in whichever mode; an acquisition fails if they are gone
+	Latest    int64         // a forced release frees nobody after this time of the server, in milliseconds
+	Strict    bool          // if the key is a lock of another kind, acquisitions fail, and owners hold nothing
+	Literal   bool          // see topology.Topology.Literal
+	Buffer    *lua.Buffer   // can be nil
+	Tokens    lua.Tokens    // how a fenced lock draws its tokens
 
 	OneLease bool // the owner has neither entered again nor extended its hold
 }

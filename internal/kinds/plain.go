@@ -18,12 +18,12 @@ func OneChannel(key, _ string) string { return Channel(key) }
 
 // ReenterPlain is a Kind.Reenter: lua/reenter.lua.
 func ReenterPlain(t Target, count int, _ bool) lua.Call[lua.Grant] {
-	return lua.Reenter(t.Key, t.Latch, t.Field, t.Lease, count, t.Strict)
+	return lua.Reenter(t.Key, t.Tombstone, t.Field, t.Lease, count, t.Strict)
 }
 
 // ReleasePlain is a Kind.Release: lua/release.lua.
 func ReleasePlain(t Target, count int) lua.Call[lua.Release] {
-	return lua.ReleaseTo(t.Buffer, t.Key, t.Channel, t.Latch, t.Remaining(count))
+	return lua.ReleaseTo(t.Buffer, t.Key, t.Channel, t.Tombstone, t.Remaining(count))
 }
 
 // ForceReleasePlain is a Kind.ForceRelease: lua/force_release.lua.
@@ -49,12 +49,12 @@ func RenewPlain(list []Renewal, lease time.Duration, strict bool) lua.Call[[]boo
 
 // Keep is Kind.Keep of the kinds whose waiters all listen on one channel.
 func Keep(t Target, to string) lua.Call[lua.Release] {
-	return lua.Keep(t.Key, t.Channel, t.Latch, to, t.Remaining(0))
+	return lua.Keep(t.Key, t.Channel, t.Tombstone, to, t.Remaining(0))
 }
 
 // TransferPlain is a Kind.Transfer: lua/transfer.lua.
 func TransferPlain(t Target, to string, _ bool) lua.Call[lua.Grant] {
-	return lua.Transfer(t.Key, "", t.Latch, t.Field, to, t.Lease, t.Strict)
+	return lua.Transfer(t.Key, "", t.Tombstone, t.Field, to, t.Lease, t.Strict)
 }
 
 // AlertPlain is a Kind.Alert: lua/alert.lua.

@@ -11,7 +11,7 @@ const (
 	// holder does not know of that. Most holds are over before, and so cost no request.
 	CheckDelay = 20 * time.Millisecond
 	// BlockFor is how long a request without an answer is kept from running late.
-	BlockFor = time.Minute
+	TombstoneTTL = time.Minute
 )
 
 // RenewAfter is how long after its request a lease is renewed. trust is for how long the lease is

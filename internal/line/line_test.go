@@ -21,7 +21,7 @@ const (
 // refused is the place of a waiter that has found the lock taken.
 func refused(role lua.LineRole) *line.Place {
 	p := line.NewPlace(lua.WantAll)
-	p.Ask(now, new(lua.LineTerms))
+	p.Attempt(now, new(lua.LineTerms))
 	p.Refused(now, trip, ttl, lua.LinePlace{Number: 7, Role: role})
 	return &p
 }
@@ -32,75 +32,75 @@ func TestOnlyTheFirstAsksAtOnceAfterARelease(t *testing.T) {
 	} {
 		p := refused(role)
 		p.Released(now)
-		require.Equal(t, want, p.AskAt())
+		require.Equal(t, want, p.AttemptAt())
 	}
 }
 
 func TestMessageOfTheLineEndsTheSilenceAndBringsTheNewTTL(t *testing.T) {
 	p := refused(lua.AsksSecond)
 	p.Released(now)
-	p.Told(now, lua.LineNews{State: true, Role: lua.AsksFirst, TTL: time.Second})
-	require.Equal(t, now.Add(time.Second+ms), p.AskAt())
+	p.Received(now, lua.LineNews{State: true, Role: lua.AsksFirst, TTL: time.Second})
+	require.Equal(t, now.Add(time.Second+ms), p.AttemptAt())
 	p.Released(now)
-	require.Zero(t, p.AskAt(), "it is the first now")
+	require.Zero(t, p.AttemptAt(), "it is the first now")
 }
 
 func TestWaiterThatIsCalledAsksWhateverFollows(t *testing.T) {
 	p := refused(lua.AsksLater)
-	p.Told(now, lua.LineNews{Called: true, Role: lua.AsksLater})
-	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, TTL: ttl})
-	require.Zero(t, p.AskAt())
+	p.Received(now, lua.LineNews{Called: true, Role: lua.AsksLater})
+	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, TTL: ttl})
+	require.Zero(t, p.AttemptAt())
 }
 
 func TestReleaseThatOvertakesTheAnswerIsNotLost(t *testing.T) {
 	p := refused(lua.AsksLater)
-	p.Ask(now, new(lua.LineTerms))
+	p.Attempt(now, new(lua.LineTerms))
 	p.Released(now)
 	p.Refused(now, trip, ttl, lua.LinePlace{Role: lua.AsksFirst})
-	require.Zero(t, p.AskAt())
+	require.Zero(t, p.AttemptAt())
 }
 
 func TestSparePermitsThatOvertakeTheAnswerAreNotLost(t *testing.T) {
 	p := refused(lua.AsksLater)
-	p.Ask(now, new(lua.LineTerms))
+	p.Attempt(now, new(lua.LineTerms))
 	p.Released(now)
-	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: -ms})
+	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: -ms})
 	p.Refused(now, trip, -ms, lua.LinePlace{Number: 7, Role: lua.AsksLater})
-	require.Equal(t, now.Add(trip+line.Grace), p.AskAt())
+	require.Equal(t, now.Add(trip+line.Grace), p.AttemptAt())
 }
 
 func TestWaiterThatIsHeldBackAsksWhenItWasTold(t *testing.T) {
 	p := refused(lua.AsksLater)
-	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
+	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
 	require.True(t, p.HeldBack())
-	require.Equal(t, now.Add(trip+line.Grace), p.AskAt(), "it must find out for how long")
-	p.Ask(now, new(lua.LineTerms))
+	require.Equal(t, now.Add(trip+line.Grace), p.AttemptAt(), "it must find out for how long")
+	p.Attempt(now, new(lua.LineTerms))
 	p.Refused(now, trip, 0, lua.LinePlace{Role: lua.AsksLater, HeldBack: time.Second})
-	p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
-	require.Equal(t, now.Add(time.Second), p.AskAt())
+	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
+	require.Equal(t, now.Add(time.Second), p.AttemptAt())
 }
 
 func TestWaiterWhoseEntryIsLostAsksAgain(t *testing.T) {
 	for first, asks := range map[int64]bool{6: false, 7: false, 8: true} {
 		p := refused(lua.AsksLater)
-		p.Told(now, lua.LineNews{State: true, Role: lua.AsksLater, TTL: ttl, First: first})
-		require.Equal(t, asks, p.AskAt() == 0)
+		p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, TTL: ttl, First: first})
+		require.Equal(t, asks, p.AttemptAt() == 0)
 	}
 }
 
 func TestNumberLastsUntilAGrant(t *testing.T) {
 	p, terms := refused(lua.AsksLater), new(lua.LineTerms)
-	p.Ask(now, terms)
+	p.Attempt(now, terms)
 	require.EqualValues(t, 7, terms.Number)
 	p.Granted()
-	p.Ask(now, terms)
+	p.Attempt(now, terms)
 	require.Zero(t, terms.Number)
 }
 
 func TestOnlyTheAttemptRightAfterATurnEndsIt(t *testing.T) {
 	var turns line.Turns
 	ask := func(name string, at clock.Instant) (terms lua.LineTerms) {
-		turns.Ask(name, at, &terms)
+		turns.Attempt(name, at, &terms)
 		return terms
 	}
 	turns.End("a", line.Side{}, now, 50*ms, 1)
@@ -118,7 +118,7 @@ func TestOnlyABusyClientPausesForUncountedWaiters(t *testing.T) {
 		for at := now; at < now.Add(3500*ms); at = at.Add(5*ms + pause) {
 			var terms lua.LineTerms
 			turns.End("a", line.Side{}, at, 5*ms, 0)
-			turns.Ask("a", at.Add(pause), &terms)
+			turns.Attempt("a", at.Add(pause), &terms)
 			if terms.Blind {
 				blind++
 			}

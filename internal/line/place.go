@@ -45,7 +45,7 @@ func NewPlace(want lua.LineWant) Place {
 }
 
 // Ask is called when an attempt is sent. It completes the terms.
-func (p *Place) Ask(now clock.Instant, t *lua.LineTerms) {
+func (p *Place) Attempt(now clock.Instant, t *lua.LineTerms) {
 	if t.Number, t.Released = p.number, p.silenceAt != clock.Never; t.Released {
 		t.Ago = now.Sub(p.heardAt)
 	}
@@ -79,7 +79,7 @@ func (p *Place) Released(now clock.Instant) {
 }
 
 // Told is called for each message of the line.
-func (p *Place) Told(now clock.Instant, news lua.LineNews) {
+func (p *Place) Received(now clock.Instant, news lua.LineNews) {
 	p.role = min(p.role, news.Role)
 	if news.Called || p.state != asking && p.number != 0 && news.First > p.number { // the latter has no entry any more
 		p.state = called
@@ -105,12 +105,12 @@ func (p *Place) Told(now clock.Instant, news lua.LineNews) {
 
 // Deaf is called while the server refuses the channel of the line. No call reaches the waiter then,
 // so it asks after each release, and before the line takes it for dead.
-func (p *Place) Deaf(now clock.Instant) {
+func (p *Place) Unsubscribed(now clock.Instant) {
 	p.role, p.askAt = lua.AsksFirst, min(p.askAt, now.Add(Stall))
 }
 
 // AskAt is when the waiter must ask, unless a message changes that. It can be clock.Never.
-func (p *Place) AskAt() clock.Instant {
+func (p *Place) AttemptAt() clock.Instant {
 	if p.state == called {
 		return 0
 	}

@@ -76,7 +76,7 @@ func (ts *Turns) Shared(name string, now clock.Instant) bool {
 
 // Ask is called when an attempt is sent. It completes the terms, and returns what Shared would.
 // The terms must have their Number.
-func (ts *Turns) Ask(name string, now clock.Instant, terms *lua.LineTerms) (shared bool) {
+func (ts *Turns) Attempt(name string, now clock.Instant, terms *lua.LineTerms) (shared bool) {
 	reads := terms.Want == lua.WantToRead
 	t := ts.of(name, terms.Variant, now, reads)
 	if t == nil {

@@ -16,7 +16,7 @@ type Locker interface{ Name() string }
 // Wrapped is the inside of what redlatch.With returns.
 type Wrapped struct {
 	Locker   Locker
-	Defaults acquire.Terms
+	Defaults acquire.Params
 }
 
 // handle is implemented by the lock types, which embed a *redlatch.Handle.
@@ -24,7 +24,7 @@ type handle interface{ inside() **engine.Lock }
 
 // Unwrap returns the locker that was given to redlatch.With, and the defaults that it got there.
 // Any other locker is returned as it is.
-func Unwrap(l Locker) (inner Locker, defaults acquire.Terms) {
+func Unwrap(l Locker) (inner Locker, defaults acquire.Params) {
 	defaults.Wait = acquire.NoLimit
 	for {
 		with, ok := l.(interface{ inside() *Wrapped })
@@ -105,11 +105,11 @@ func OwnerFor(ctx context.Context, l Locker) (o ownership.Owner, named bool) {
 
 // Defaults is what a multi-lock's call without options means for a member: the defaults of
 // redlatch.With, and after them those of the member's client.
-func Defaults(l Locker) acquire.Terms {
+func Defaults(l Locker) acquire.Params {
 	_, defaults := Unwrap(l)
 	defaults.Member = true
 	if lock := LockOf(l); lock != nil {
-		return lock.Resolve(defaults)
+		return lock.WithDefaults(defaults)
 	}
 	return defaults
 }

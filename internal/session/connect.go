@@ -167,7 +167,7 @@ func (s *Session) AwaitServers(ctx context.Context, wait time.Duration) error {
 }
 
 func (s *Session) awaitServers(ctx context.Context, wait time.Duration, failed <-chan struct{}) error {
-	if s.Refuses(NewCall) {
+	if s.Rejects(ClassNewCall) {
 		return fault.ErrClosed
 	}
 	timer := time.NewTimer(wait)
@@ -176,7 +176,7 @@ func (s *Session) awaitServers(ctx context.Context, wait time.Duration, failed <
 	select {
 	case <-s.connected:
 		return nil
-	case <-s.Shut(NewCall):
+	case <-s.Rejecting(ClassNewCall):
 		return fault.ErrClosed
 	case <-ctx.Done():
 		end = s.EndOf(ctx)

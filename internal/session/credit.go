@@ -91,7 +91,7 @@ type CreditWait struct {
 	GiveUpAt  time.Time
 	Continues bool // see window.Request
 	// Wake and Shut interrupt the wait. Either may be nil.
-	Wake, Shut <-chan struct{}
+	Wake, Rejecting <-chan struct{}
 }
 
 // AwaitCredit waits after TakeCredit has returned false. It returns nil if the call should try
@@ -132,7 +132,7 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		case <-ticket.Ready:
 		case <-rerouted:
 		case <-w.Wake:
-		case <-w.Shut:
+		case <-w.Rejecting:
 		case <-ctx.Done():
 			return s.NoCredit(key)
 		}
@@ -156,7 +156,7 @@ func (s *Session) requireConnection(ctx context.Context, master *topology.Node, 
 		return nil
 	}
 	s.Servers.RequestRefresh()
-	limit := Within(ctx, s.Timeouts.Command)
+	limit := WithTimeout(ctx, s.Timeouts.Command)
 	defer limit.End()
 	_, err := master.Conn(limit)
 	if err == nil || s.Servers.Master(key) != master {

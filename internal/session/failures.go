@@ -76,7 +76,7 @@ func (f *Failures) patient() bool {
 // Pause waits before a failed request is made again, at most until some locks have got another
 // master, or awake fires. It is false if the request must not be made again, and when ctx has ended
 // or shut is closed.
-func (f *Failures) Pause(ctx context.Context, err error, awake, shut <-chan struct{}) bool {
+func (f *Failures) Backoff(ctx context.Context, err error, awake, shut <-chan struct{}) bool {
 	if f.began.IsZero() {
 		f.began = time.Now()
 	}
@@ -126,10 +126,10 @@ func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try fu
 		return err
 	}
 	defer s.Finish()
-	limit := s.OverrunAfter(ctx)
+	limit := s.NewCallContext(ctx)
 	defer limit.End()
 	failed := s.NewFailures()
-	for err = try(&limit); err != nil && repeatable(err) && conn.Young(err) == nil && failed.Pause(ctx, err, nil, s.Life.Done()); {
+	for err = try(&limit); err != nil && repeatable(err) && conn.Young(err) == nil && failed.Backoff(ctx, err, nil, s.Life.Done()); {
 		err = try(&limit)
 	}
 	if ctx.Err() != nil && fault.FromServer(err) {

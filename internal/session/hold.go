@@ -50,7 +50,7 @@ func (r *HoldReport) Event(h Hold, k event.Kind, took time.Duration, err error) 
 func (r *HoldReport) Live(h Hold, token int64, validUntil clock.Instant) Live {
 	resource, kind := h.Resource()
 	s := resource.Session
-	return Live{Kind: kind, Name: resource.Name, Owner: h.Owner(), Token: token, Since: s.ClockTime(r.Since), ValidUntil: s.ClockTime(validUntil)}
+	return Live{Kind: kind, Name: resource.Name, Owner: h.Owner(), Token: token, Since: s.WallTime(r.Since), ValidUntil: s.WallTime(validUntil)}
 }
 
 // ReportRelease reports the result of an Unlock or a Detach that began with a live hold. passedOn
@@ -82,7 +82,7 @@ func (r *HoldReport) reportWithLease(h Hold, loss *event.Event) {
 	resource, _ := h.Resource()
 	s := resource.Session
 	s.Mu.Lock()
-	loss.Lease, loss.Renewed = r.Lease, s.ClockTime(r.LeaseSet)
+	loss.Lease, loss.Renewed = r.Lease, s.WallTime(r.LeaseSet)
 	s.Mu.Unlock()
 	s.Outages.Ended(resource.Key, loss.Err)
 	s.Events.Report(*loss)

@@ -11,12 +11,12 @@ import (
 
 // Overrun is how long a call goes on after its caller's context or wait limit has ended: for the
 // answer that is on its way, and to give back what that grants. The rest goes on in the background.
-const Overrun = 50 * time.Millisecond
+const CancelGrace = 50 * time.Millisecond
 
 // Limit is the context of a call's requests, or of one of them. A real context is expensive, so it
 // makes one only when Done, Err or Value is called. Most requests are answered before that, because
 // conn.Watcher keeps rueidis from calling them in the first milliseconds.
-type Limit struct {
+type RequestContext struct {
 	parent context.Context
 	caller context.Context // the limit ends at most Overrun after it; nil: there is none
 	until  timerInstant    // 0: there is no such time
@@ -47,31 +47,31 @@ type realContext struct {
 
 // CallLimit is the Limit of a call. Most calls make one request, so it has the memory for the Limit
 // of the first one. Only the call's goroutine may make requests within it.
-type CallLimit struct {
-	Limit
-	first Limit
+type CallContext struct {
+	RequestContext
+	first RequestContext
 }
 
 // OverrunAfter returns the context for the requests of a call. It ends at most Overrun after ctx,
 // or with the client. Call End after the last request. It is a value, so that a call can have it in
 // a struct of its own.
-func (s *Session) OverrunAfter(ctx context.Context) CallLimit {
-	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx}}
+func (s *Session) NewCallContext(ctx context.Context) CallContext {
+	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx}}
 }
 
 // ForRelease is OverrunAfter for a release that begins now. It also ends after one command timeout.
 // Its requests do not wait behind those of acquisitions when a server is slow.
-func (s *Session) ForRelease(ctx context.Context) CallLimit {
+func (s *Session) NewReleaseContext(ctx context.Context) CallContext {
 	until := timerAfter(s.Config.Timeout)
 	rank := conn.Urgent
 	if ctx.Err() != nil {
 		rank = conn.Brief
 	}
-	return CallLimit{Limit: Limit{parent: s.Life, caller: ctx, until: until, rank: rank}}
+	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, until: until, rank: rank}}
 }
 
 // Within returns the context for one request within a limit. Call End after it.
-func Within(limit context.Context, d time.Duration) *Limit {
+func WithTimeout(limit context.Context, d time.Duration) *RequestContext {
 	until := timerAfter(d)
 	if sooner, ok := limit.Deadline(); ok {
 		until = min(until, timerAt(sooner))
@@ -83,21 +83,21 @@ func Within(limit context.Context, d time.Duration) *Limit {
 
 // unusedLimit returns the call's own Limit once, and then new ones: a connection can still look at
 // a Limit after its request.
-func unusedLimit(within context.Context) *Limit {
-	if call, ok := within.(*CallLimit); ok && call.first.parent == nil {
+func unusedLimit(within context.Context) *RequestContext {
+	if call, ok := within.(*CallContext); ok && call.first.parent == nil {
 		return &call.first
 	}
-	return new(Limit)
+	return new(RequestContext)
 }
 
-func (l *Limit) context() context.Context {
+func (l *RequestContext) context() context.Context {
 	if l.made.Load() == nil {
 		l.makeContext()
 	}
 	return l.made.Load()
 }
 
-func (l *Limit) makeContext() {
+func (l *RequestContext) makeContext() {
 	if l.caller != nil {
 		l.making.Lock()
 		defer l.making.Unlock()
@@ -110,7 +110,7 @@ func (l *Limit) makeContext() {
 	}
 }
 
-func (l *Limit) newContext() *realContext {
+func (l *RequestContext) newContext() *realContext {
 	var ctx context.Context
 	var cancel context.CancelFunc
 	if l.until == 0 {
@@ -122,12 +122,12 @@ func (l *Limit) newContext() *realContext {
 		return &realContext{ctx, cancel}
 	}
 	// The end of the caller's context may be noticed late, by Unwatched.
-	unwatch := context.AfterFunc(l.caller, func() { time.AfterFunc(Overrun-conn.Unwatched, cancel) })
+	unwatch := context.AfterFunc(l.caller, func() { time.AfterFunc(CancelGrace-conn.Unwatched, cancel) })
 	return &realContext{ctx, func() { unwatch(); cancel() }}
 }
 
 // End releases what the context needs. Whoever looks at it later sees that it has ended.
-func (l *Limit) End() {
+func (l *RequestContext) End() {
 	if l.caller != nil {
 		l.making.Lock()
 		defer l.making.Unlock()
@@ -144,16 +144,16 @@ var ended = func() *realContext {
 }()
 
 // Rank is for the connections.
-func (l *Limit) Rank() conn.Rank { return l.rank }
+func (l *RequestContext) Rank() conn.Rank { return l.rank }
 
 // Deadline does not need the real context.
-func (l *Limit) Deadline() (time.Time, bool) { return l.until.asTime(), l.until != 0 }
+func (l *RequestContext) Deadline() (time.Time, bool) { return l.until.asTime(), l.until != 0 }
 
 // Done makes the real context.
-func (l *Limit) Done() <-chan struct{} { return l.context().Done() }
+func (l *RequestContext) Done() <-chan struct{} { return l.context().Done() }
 
 // Err makes the real context.
-func (l *Limit) Err() error { return l.context().Err() }
+func (l *RequestContext) Err() error { return l.context().Err() }
 
 // Value makes the real context.
-func (l *Limit) Value(key any) any { return l.context().Value(key) }
+func (l *RequestContext) Value(key any) any { return l.context().Value(key) }

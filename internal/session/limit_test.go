@@ -16,9 +16,9 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 		life, end := context.WithCancel(t.Context())
 		defer end()
 		caller, leave := context.WithCancel(t.Context())
-		limit := (&Session{Life: life}).OverrunAfter(caller)
+		limit := (&Session{Life: life}).NewCallContext(caller)
 		defer limit.End()
-		request := Within(&limit, time.Hour)
+		request := WithTimeout(&limit, time.Hour)
 		defer request.End()
 		require.NoError(t, request.Err())
 		leave()
@@ -27,16 +27,16 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 		require.NoError(t, request.Err(), "an answer on its way can still come")
 		<-request.Done()
 		require.ErrorIs(t, request.Err(), context.Canceled)
-		require.LessOrEqual(t, time.Since(left), Overrun)
+		require.LessOrEqual(t, time.Since(left), CancelGrace)
 	})
 }
 
 // Acquisitions can be so many that a slow server's connection has no room for more requests.
 func TestReleaseDoesNotWaitBehindAcquisitions(t *testing.T) {
 	s := &Session{Life: t.Context()}
-	acquisition, release := s.OverrunAfter(t.Context()), s.ForRelease(t.Context())
-	for limit, rank := range map[*CallLimit]conn.Rank{&acquisition: conn.Usual, &release: conn.Urgent} {
-		request := Within(limit, time.Hour)
+	acquisition, release := s.NewCallContext(t.Context()), s.NewReleaseContext(t.Context())
+	for limit, rank := range map[*CallContext]conn.Rank{&acquisition: conn.Usual, &release: conn.Urgent} {
+		request := WithTimeout(limit, time.Hour)
 		require.Equal(t, rank, conn.RankOf(request))
 		request.End()
 		limit.End()
@@ -45,16 +45,16 @@ func TestReleaseDoesNotWaitBehindAcquisitions(t *testing.T) {
 
 func TestRequestEndsAtTheFirstOfItsTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limit := Within(t.Context(), time.Second)
+		limit := WithTimeout(t.Context(), time.Second)
 		defer limit.End()
 		for within, want := range map[time.Duration]time.Duration{time.Hour: time.Second, time.Millisecond: time.Millisecond} {
-			request := Within(limit, within)
+			request := WithTimeout(limit, within)
 			until, ok := request.Deadline()
 			require.True(t, ok)
 			require.Equal(t, want, time.Until(until))
 			request.End()
 		}
-		request := Within(limit, time.Hour)
+		request := WithTimeout(limit, time.Hour)
 		defer request.End()
 		<-request.Done()
 		require.ErrorIs(t, request.Err(), context.DeadlineExceeded)
@@ -62,18 +62,18 @@ func TestRequestEndsAtTheFirstOfItsTimes(t *testing.T) {
 }
 
 func TestEachRequestOfACallHasALimitOfItsOwn(t *testing.T) {
-	call := (&Session{Life: t.Context()}).OverrunAfter(t.Context())
+	call := (&Session{Life: t.Context()}).NewCallContext(t.Context())
 	defer call.End()
-	first := Within(&call, time.Hour)
+	first := WithTimeout(&call, time.Hour)
 	first.End()
-	second := Within(&call, time.Hour)
+	second := WithTimeout(&call, time.Hour)
 	defer second.End()
 	require.ErrorIs(t, first.Err(), context.Canceled)
 	require.NoError(t, second.Err())
 }
 
 func TestLimitThatNobodyAskedAboutHasEnded(t *testing.T) {
-	limit := Within(t.Context(), time.Hour)
+	limit := WithTimeout(t.Context(), time.Hour)
 	limit.End()
 	require.ErrorIs(t, limit.Err(), context.Canceled)
 }
@@ -85,8 +85,8 @@ func BenchmarkLimit(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				call := s.OverrunAfter(b.Context())
-				request := Within(&call, time.Second)
+				call := s.NewCallContext(b.Context())
+				request := WithTimeout(&call, time.Second)
 				if standard {
 					request.Done() // makes the contexts of both
 				}

@@ -95,14 +95,14 @@ type Held interface {
 
 // StandingOf returns the drain class of a call with the context ctx, unless that call is a
 // re-entry, which only its lock can tell. The caller must not hold the mutex.
-func (s *Session) StandingOf(ctx context.Context) Standing {
+func (s *Session) DrainClassOf(ctx context.Context) DrainClass {
 	outer := ownership.HeldLocks(ctx)
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	for lock, owner := range outer {
 		if held, ok := lock.(Held); ok && held.HeldLocked(s, owner) {
-			return Nested
+			return ClassNested
 		}
 	}
-	return NewCall
+	return ClassNewCall
 }

@@ -22,7 +22,7 @@ type Checker interface {
 // Unreachable are the addresses of the masters that do not answer, in order. Before the first
 // connection it has the configured servers.
 func (s *Session) Unreachable() []string {
-	if s.Refuses(Reentry) {
+	if s.Rejects(ClassReentry) {
 		return nil
 	}
 	select {

@@ -21,7 +21,7 @@ func (s *Session) Confirm(ctx context.Context, by *topology.Node, key string, le
 	if !s.Servers.Replicates() {
 		return nil
 	}
-	limit := Within(ctx, s.Timeouts.Grant)
+	limit := WithTimeout(ctx, s.Timeouts.Grant)
 	defer limit.End()
 	return by.Writes.Confirm(limit, key, lease)
 }
@@ -77,7 +77,7 @@ func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool]
 		return slices.Repeat([]lua.Result[[]bool]{{Err: r.broken}}, len(renewals))
 	}
 	calls := slices.Concat(renewals, notes)
-	ctx := Within(r.session.Life, r.session.renewalTimeout())
+	ctx := WithTimeout(r.session.Life, r.session.renewalTimeout())
 	defer ctx.End()
 	results, by := topology.RunAllAndNodes(ctx, r.session.Servers, calls)
 	for i, result := range results {
@@ -91,7 +91,7 @@ func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool]
 // Then calls apply as soon as the result for so many locks or permits is final, which may be at
 // once.
 func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
-	if err := result.Err; !Answered(err) && !reply.Of(err).Is() && !topology.Elsewhere(err) {
+	if err := result.Err; !Replied(err) && !reply.Of(err).Is() && !topology.Elsewhere(err) {
 		r.broken = err
 	}
 	final := func() {
@@ -108,7 +108,7 @@ func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
 }
 
 // Answered says whether the master has run a renewal that ended with err.
-func Answered(err error) bool { return err == nil || errors.Is(err, fault.ErrNotReplicated) }
+func Replied(err error) bool { return err == nil || errors.Is(err, fault.ErrNotReplicated) }
 
 // Confirm ends the round. It sets ErrNotReplicated in the results that do not count, which keep
 // their values: the next master may end these locks earlier than this one.
@@ -139,7 +139,7 @@ func (r *Renewals) Report(key, what string) {
 
 // RenewOne sends and confirms one renewal, which is redirected.
 func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
-	ctx := Within(s.Life, s.renewalTimeout())
+	ctx := WithTimeout(s.Life, s.renewalTimeout())
 	defer ctx.End()
 	ctx.rank = conn.Urgent
 	renewed, by, err := topology.Send(ctx, s.Servers, c, topology.Direct)

@@ -19,7 +19,7 @@ func Call[T any](limit context.Context, s *Session, c lua.Call[T]) (T, error) {
 
 // CallAndNode runs one script, and also returns the node that was asked last.
 func CallAndNode[T any](limit context.Context, s *Session, within time.Duration, c lua.Call[T]) (T, *topology.Node, error) {
-	ctx := Within(limit, within)
+	ctx := WithTimeout(limit, within)
 	defer ctx.End()
 	v, by, err := topology.Send(ctx, s.Servers, c, topology.Direct[T])
 	return v, by, s.Failed(err)
@@ -34,7 +34,7 @@ func (s *Session) Ping(ctx context.Context) error {
 		return err
 	}
 	return s.Retry(ctx, func(error) bool { return false }, func(limit context.Context) error {
-		one := Within(limit, s.Timeouts.Command)
+		one := WithTimeout(limit, s.Timeouts.Command)
 		defer one.End()
 		return s.Failed(topology.Ping(one, s.Servers))
 	})
@@ -52,7 +52,7 @@ const (
 // Commit sends a request that grants a lock, and waits until replicas have it, where there are any.
 // After ErrNotReplicated the lock was granted, and must be given back.
 func (s *Session) Commit(limit context.Context, within time.Duration, w Write, c lua.Call[lua.Grant]) (lua.Grant, error) {
-	ctx := Within(limit, within)
+	ctx := WithTimeout(limit, within)
 	defer ctx.End()
 	send := topology.Replicated
 	if w == NewGrant && s.Config.RestartDelay > 0 {
@@ -75,7 +75,7 @@ func (s *Session) GuardRelease(by *topology.Node, key string, until clock.Instan
 	if !s.Servers.Replicates() {
 		return
 	}
-	by.Writes.Guard(key, s.ClockTime(until), repeat)
+	by.Writes.Guard(key, s.WallTime(until), repeat)
 	if freed && s.Servers.Master(key) != by { // it was replaced while it answered, or the slot is moving
 		repeat()
 	}
@@ -91,7 +91,7 @@ func AllWithin[T any](limit context.Context, s *Session, calls []lua.Call[T]) []
 	if len(calls) == 0 {
 		return nil
 	}
-	ctx := Within(limit, s.Timeouts.Command)
+	ctx := WithTimeout(limit, s.Timeouts.Command)
 	defer ctx.End()
 	return failedAll(s, topology.RunAll(ctx, s.Servers, calls))
 }

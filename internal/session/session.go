@@ -72,10 +72,10 @@ type Session struct {
 	Mu    Mutex
 	parts []Part
 	state State
-	least Standing                 // calls below it are refused
-	shut  [standings]chan struct{} // each is closed when calls of its standing are refused
-	calls int                      // of the public API, under way
-	fewer sync.Cond                // calls, or what the parts have left, have become fewer
+	least DrainClass                  // calls below it are refused
+	shut  [drainClasses]chan struct{} // each is closed when calls of its standing are refused
+	calls int                         // of the public API, under way
+	fewer sync.Cond                   // calls, or what the parts have left, have become fewer
 
 	tickets map[ownership.Owner]chan struct{} // reserved tickets; a channel closes when its reservation ends
 
@@ -158,7 +158,7 @@ func (s *Session) Use(servers *topology.Topology) {
 	s.Mu.Lock()
 	s.Servers = servers
 	s.connecting(servers)
-	s.advanceLocked(Open, NewCall)
+	s.advanceLocked(Open, ClassNewCall)
 	close(s.connected)
 	s.Mu.Unlock()
 	s.Log.Debug("opened", "client", s.ID, "connections", s.Config.ClientName, "masters", servers.Addresses())
@@ -192,7 +192,7 @@ func (s *Session) listening(server string, lost error, after time.Duration) {
 func (s *Session) Now() clock.Instant { return s.Clock.Now() }
 
 // ClockTime converts a time of Now into one for callers.
-func (s *Session) ClockTime(t clock.Instant) time.Time { return time.Now().Add(t.Sub(s.Now())) }
+func (s *Session) WallTime(t clock.Instant) time.Time { return time.Now().Add(t.Sub(s.Now())) }
 
 // Go starts a worker, which must end with Life. Close waits for it. Only who opens the session and
 // other workers may call Go; the others need GoLocked.

@@ -26,18 +26,18 @@ const (
 
 // Standing is the drain class of an acquisition: how closely it belongs to work that is running. A
 // session that drains lets that work finish, and lets no other work begin.
-type Standing uint8
+type DrainClass uint8
 
 // The standings, from the first that is refused to the last.
 const (
-	NewCall Standing = iota // the call is not part of any running work
-	Nested                  // the call's context comes from a live hold of this client
-	Reentry                 // the call's owner holds the same lock
-	standings
+	ClassNewCall DrainClass = iota // the call is not part of any running work
+	ClassNested                    // the call's context comes from a live hold of this client
+	ClassReentry                   // the call's owner holds the same lock
+	drainClasses
 )
 
 // advanceLocked is the only writer of the state. From now on, acquisitions below least are refused.
-func (s *Session) advanceLocked(to State, least Standing) {
+func (s *Session) advanceLocked(to State, least DrainClass) {
 	s.state = max(s.state, to)
 	for ; s.least < least; s.least++ {
 		close(s.shut[s.least])
@@ -49,15 +49,15 @@ func (s *Session) advanceLocked(to State, least Standing) {
 func (s *Session) StateLocked() State { return s.state }
 
 // Shut is closed when acquisitions of a standing must end with fault.ErrClosed.
-func (s *Session) Shut(of Standing) <-chan struct{} { return s.shut[of] }
+func (s *Session) Rejecting(of DrainClass) <-chan struct{} { return s.shut[of] }
 
 // EndOf is the error of a call whose context has ended. s can be nil.
 func (s *Session) EndOf(ctx context.Context) error {
-	return fault.EndOf(ctx, s != nil && s.Refuses(NewCall))
+	return fault.EndOf(ctx, s != nil && s.Rejects(ClassNewCall))
 }
 
 // Refuses reports whether a drain or Close now rejects this class of call.
-func (s *Session) Refuses(of Standing) bool {
+func (s *Session) Rejects(of DrainClass) bool {
 	select {
 	case <-s.shut[of]:
 		return true
@@ -97,7 +97,7 @@ func (s *Session) Finish() {
 }
 
 // FewerLocked wakes a drain after the number of holds or of requests in doubt has fallen.
-func (s *Session) FewerLocked() { s.fewer.Broadcast() }
+func (s *Session) WakeDrainLocked() { s.fewer.Broadcast() }
 
 // waitUntil returns true when the condition holds, and false when ctx ends before. It calls
 // condition with the mutex held.
@@ -126,19 +126,19 @@ func (s *Session) waitUntil(ctx context.Context, condition func() bool) bool {
 //
 // When ctx ends first, it closes at once and returns ctx's error. It returns at most Overrun after
 // that: the clean-up goes on in the background, and Close waits for it.
-func (s *Session) Drain(ctx context.Context, least Standing) error {
+func (s *Session) Drain(ctx context.Context, least DrainClass) error {
 	s.Mu.Lock()
 	s.advanceLocked(Draining, least)
 	s.Mu.Unlock()
 	defer s.beginToClose() // also when the context panics
 	_, limited := ctx.Deadline()
-	mayGiveUp := limited && least == Nested // Client.Shutdown uses all of its time
+	mayGiveUp := limited && least == ClassNested // Client.Shutdown uses all of its time
 	var left Counts
 	drained := s.waitUntil(ctx, func() bool {
 		left = s.countsLocked()
 		return s.state == Closed || s.drainedLocked(left, mayGiveUp)
 	})
-	gaveUp := left.InDoubt > 0 && !s.Refuses(Reentry)
+	gaveUp := left.InDoubt > 0 && !s.Rejects(ClassReentry)
 	held := s.Holds() // the closing ends them
 	s.beginToClose()
 	done := s.awaitCleanUp(ctx)
@@ -194,7 +194,7 @@ func (s *Session) awaitCleanUp(ctx context.Context) (done bool) {
 	select {
 	case <-s.done:
 		return true
-	case <-time.After(Overrun):
+	case <-time.After(CancelGrace):
 		return false
 	}
 }
@@ -213,7 +213,7 @@ func (s *Session) beginToClose() {
 	if s.state == Closed {
 		return
 	}
-	s.advanceLocked(Closed, standings) // from now on no call is admitted and no hold is granted
+	s.advanceLocked(Closed, drainClasses) // from now on no call is admitted and no hold is granted
 	s.closedAt = s.Now()
 	for _, p := range s.parts {
 		p.EndHoldsLocked()

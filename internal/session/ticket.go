@@ -32,7 +32,7 @@ func (r *Resource) UseTicket(ctx context.Context, ticket ownership.Owner, use fu
 		if unconfirmed == nil {
 			return err
 		}
-		if failed.Pause(ctx, unconfirmed, nil, s.Life.Done()) {
+		if failed.Backoff(ctx, unconfirmed, nil, s.Life.Done()) {
 			continue
 		}
 		if ctx.Err() != nil {
@@ -44,9 +44,9 @@ func (r *Resource) UseTicket(ctx context.Context, ticket ownership.Owner, use fu
 
 // confirmMaster returns why a write to the master of a key would not be committed.
 func (s *Session) confirmMaster(ctx context.Context, key string) error {
-	limit := s.OverrunAfter(ctx)
+	limit := s.NewCallContext(ctx)
 	defer limit.End()
-	one := Within(&limit, s.Timeouts.Grant)
+	one := WithTimeout(&limit, s.Timeouts.Grant)
 	defer one.End()
 	if master := s.Servers.Master(key); master != nil {
 		return s.Failed(master.Writes.ConfirmAsGrant(one, key))
@@ -97,7 +97,7 @@ func (s *Session) reserve(ctx context.Context, ticket ownership.Owner) error {
 		return err
 	}
 	return s.Retry(ctx, fault.Retryable, func(limit context.Context) error {
-		try := Within(limit, s.Timeouts.Command)
+		try := WithTimeout(limit, s.Timeouts.Command)
 		defer try.End()
 		for other := s.tryReserve(ticket); other != nil; other = s.tryReserve(ticket) {
 			select {

@@ -90,7 +90,7 @@ func (w *Watchdog[T]) MovedSinceLocked(sent clock.Instant) bool { return sent < 
 
 // HoldsAtOnce bounds how many holds are visited before other calls get the mutex. A client can have
 // a million holds, and many are due at the same time.
-const HoldsAtOnce = 200
+const MaxHoldsPerVisit = 200
 
 // VisitHolds calls visitLocked for each entry of all. It releases the mutex after every HoldsAtOnce
 // entries, so all must tolerate changes, as the iteration of a map does.
@@ -101,7 +101,7 @@ func VisitHolds[T any](s *Session, all iter.Seq[T], visitLocked func(T)) {
 	for entry := range all {
 		visitLocked(entry)
 		visited++
-		if visited%HoldsAtOnce == 0 {
+		if visited%MaxHoldsPerVisit == 0 {
 			s.Mu.Without(func() {})
 		}
 	}

@@ -12,7 +12,7 @@ const StopGrace = time.Second
 // CountWork counts a function that begins under a hold (+1), or has returned and unlocked it (-1).
 // The closing waits for such functions only: of other holds, nobody knows whether an Unlock comes.
 func (s *Session) CountWork(delta int) {
-	if s.working.Add(int64(delta)) == 0 && s.Refuses(Reentry) {
+	if s.working.Add(int64(delta)) == 0 && s.Rejects(ClassReentry) {
 		s.Mu.Lock()
 		defer s.Mu.Unlock()
 		s.fewer.Broadcast()

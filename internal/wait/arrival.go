@@ -15,7 +15,7 @@ import (
 type arrivals map[Key]*list.List
 
 // needsRank reports whether the next attempt decides the waiter's rank in a queue in Redis.
-func (w *Waiter[C]) needsRank() bool { return w.terms.Ranked && w.terms.Wait != 0 && !w.refused }
+func (w *Waiter[C]) needsRank() bool { return w.params.Ranked && w.params.Wait != 0 && !w.refused }
 
 // behindArrivalLocked reports whether an earlier waiter of the lock has no rank yet.
 func (w *Waiter[C]) behindArrivalLocked() bool {

@@ -17,12 +17,12 @@ type Call interface {
 	// AfterRefusal is called after each Busy, and says whether to ask again at once.
 	AfterRefusal() (again bool)
 	// RightLocked says whether the call may pass those before it.
-	RightLocked() Right
+	PriorityLocked() Priority
 	// ExpectsOfferLocked returns nil, unless an offer is so likely that the waiter need not listen.
 	// The channel is closed when that is over.
-	ExpectsOfferLocked() (over <-chan struct{})
+	ExpectsHandOffLocked() (over <-chan struct{})
 	// Standing says which end of the client ends the call. It is called without the mutex.
-	Standing() session.Standing
+	DrainClass() session.DrainClass
 	// Channel is where the waiter listens.
 	Channel() string
 	// Report reports an event of the call.
@@ -30,14 +30,14 @@ type Call interface {
 }
 
 // Right says when a call may ask the server.
-type Right uint8
+type Priority uint8
 
 // The rights of a call.
 const (
-	InOrder  Right = iota // as the first of its queue
-	AskOnce               // also until the server has refused it once
-	Invited               // also beside the first one: there may be enough for both
-	Reenters              // at any time: its owner has what it asks for
+	InOrder  Priority = iota // as the first of its queue
+	TryFirst                 // also until the server has refused it once
+	Invited                  // also beside the first one: there may be enough for both
+	Reenters                 // at any time: its owner has what it asks for
 )
 
 // Result is the kind of an Outcome.
@@ -72,5 +72,5 @@ func (o Outcome) ttlLeft(now clock.Instant) time.Duration {
 	if o.TTL <= 0 { // there is none
 		return o.TTL
 	}
-	return max(o.TTL-max(now.Sub(o.Sent)-session.Overrun, 0), 0)
+	return max(o.TTL-max(now.Sub(o.Sent)-session.CancelGrace, 0), 0)
 }

@@ -16,7 +16,7 @@ import (
 // takeCreditLocked is the last step of AdmitLocked.
 func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 	mustWait := w.needsRank() && w.behindArrivalLocked()
-	if mustWait || !w.session.TakeCredit(&w.credit, w.terms.Key.Name, w.deadline) {
+	if mustWait || !w.session.TakeCredit(&w.credit, w.params.Key.Name, w.deadline) {
 		if w.needsRank() {
 			w.joinArrivalsLocked()
 		}
@@ -41,9 +41,9 @@ func (w *Waiter[C]) attemptOnce() Outcome {
 
 // awaitCredit sleeps after an attempt that was Throttled. The error is as in Session.AwaitCredit.
 func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
-	return w.session.AwaitCredit(w.ctx, &w.credit, w.terms.Key.Name, session.CreditWait{
-		Deadline: w.deadline, GiveUpAt: giveUpAt, Continues: w.refused || w.terms.Continues,
-		Wake: w.awake, Shut: w.shutNow(),
+	return w.session.AwaitCredit(w.ctx, &w.credit, w.params.Key.Name, session.CreditWait{
+		Deadline: w.deadline, GiveUpAt: giveUpAt, Continues: w.refused || w.params.Continues,
+		Wake: w.awake, Rejecting: w.shutNow(),
 	})
 }
 
@@ -57,7 +57,7 @@ func (w *Waiter[C]) afterThrottled(failed *session.Failures) error {
 	if err == nil {
 		return nil
 	}
-	if end := w.Ended(); errors.Is(end, fault.ErrNotAcquired) {
+	if end := w.Err(); errors.Is(end, fault.ErrNotAcquired) {
 		return end // the verdict says whether another owner was in the way
 	}
 	return w.after(Failure(err), failed)

@@ -87,7 +87,7 @@ type Section struct {
 
 // joinDemand is called when another owner was in the way of an attempt.
 func (w *Waiter[C]) joinDemand() {
-	if w.metOwner || !w.terms.Holds {
+	if w.metOwner || !w.params.Holds {
 		return
 	}
 	w.metOwner = true
@@ -110,7 +110,7 @@ func (w *Waiter[C]) joinDemand() {
 }
 
 // lockKey is the same for all waiters of a lock, also if each owner has a queue of its own.
-func (w *Waiter[C]) lockKey() Key { return Key{Name: w.terms.Key.Name, Kind: w.terms.Key.Kind} }
+func (w *Waiter[C]) lockKey() Key { return Key{Name: w.params.Key.Name, Kind: w.params.Key.Kind} }
 
 // checkTimeLeft sheds the waiter if it can't finish, and otherwise plans the next check. The last
 // waiter stays, because the lock would be idle without it.
@@ -129,7 +129,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 		spare := time.Until(leaveAt.Truncate(shedEvery))
 		if spare > 0 {
 			next = min(next, spare)
-		} else if d.waiters > 1 && w.state == Waiting && w.queue.evidence.taken() {
+		} else if d.waiters > 1 && w.state == StateWaiting && w.queue.evidence.taken() {
 			s.leaveDemandLocked()
 			w.queueErr = errShed
 			w.wakeLocked()

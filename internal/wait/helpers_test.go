@@ -16,18 +16,18 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // call waits for something that is never asked for: the test calls the steps of its waiter.
 type call struct {
 	Waiter[*call]
-	owner   Owner[*call]
-	right   Right
-	expects chan struct{}
+	owner    Owner[*call]
+	priority Priority
+	expects  chan struct{}
 }
 
-func (*call) Attempt() Outcome                      { panic("no server") }
-func (*call) AfterRefusal() bool                    { return false }
-func (c *call) RightLocked() Right                  { return c.right }
-func (c *call) ExpectsOfferLocked() <-chan struct{} { return c.expects }
-func (*call) Standing() session.Standing            { return session.NewCall }
-func (*call) Channel() string                       { return "" }
-func (*call) Report(event.Kind)                     {}
+func (*call) Attempt() Outcome                        { panic("no server") }
+func (*call) AfterRefusal() bool                      { return false }
+func (c *call) PriorityLocked() Priority              { return c.priority }
+func (c *call) ExpectsHandOffLocked() <-chan struct{} { return c.expects }
+func (*call) DrainClass() session.DrainClass          { return session.ClassNewCall }
+func (*call) Channel() string                         { return "" }
+func (*call) Report(event.Kind)                       {}
 
 var order = Key{Name: "order:1001", Kind: "plain"}
 
@@ -39,7 +39,7 @@ func newQueues() *Queues[*call] {
 // join makes a waiter at the end of the queue.
 func join(ctx context.Context, qs *Queues[*call]) *call {
 	c := new(call)
-	c.Begin(ctx, qs, c, Terms[*call]{Key: order, Owner: &c.owner, Wait: -1})
+	c.Begin(ctx, qs, c, Params[*call]{Key: order, Owner: &c.owner, Wait: -1})
 	c.beginToWait()
 	return c
 }

@@ -18,7 +18,7 @@ func (w *Waiter[C]) planLastLook() {
 	if w.deadline.IsZero() {
 		return
 	}
-	delay := time.Until(w.deadline) - w.trip - session.Overrun
+	delay := time.Until(w.deadline) - w.trip - session.CancelGrace
 	switch {
 	case delay < staleAfter:
 		w.cancelLastLook()
@@ -54,6 +54,6 @@ func (w *Waiter[C]) takeLastLook() {
 // waiters have missed the message too, and other readers can have the lock at once.
 func (w *Waiter[C]) shareLastLookLocked() {
 	if w.looked {
-		w.queues.WakeLocked(func(name string) bool { return name == w.terms.Key.Name })
+		w.queues.WakeLocked(func(name string) bool { return name == w.params.Key.Name })
 	}
 }

@@ -21,7 +21,7 @@ type leftovers struct {
 }
 
 // AddLeftoverLocked notes a leftover under a name. RemoveLeftoverLocked must follow.
-func (qs *Queues[C]) AddLeftoverLocked(name string, gone <-chan struct{}) {
+func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}) {
 	l := &qs.leftovers
 	if l.byName == nil {
 		l.byName = make(map[string]map[<-chan struct{}]uint64)
@@ -36,7 +36,7 @@ func (qs *Queues[C]) AddLeftoverLocked(name string, gone <-chan struct{}) {
 }
 
 // RemoveLeftoverLocked comes before gone is closed. It does nothing if that is no leftover's.
-func (qs *Queues[C]) RemoveLeftoverLocked(name string, gone <-chan struct{}) {
+func (qs *Queues[C]) RemoveOrphanLocked(name string, gone <-chan struct{}) {
 	all := qs.leftovers.byName
 	delete(all[name], gone)
 	if len(all[name]) == 0 {
@@ -97,7 +97,7 @@ func (w *Waiter[C]) nextLeftoverLocked() <-chan struct{} {
 	if !w.behindLeftover() {
 		return nil
 	}
-	for gone, number := range w.queues.leftovers.byName[w.terms.Key.Name] {
+	for gone, number := range w.queues.leftovers.byName[w.params.Key.Name] {
 		if number <= w.lastLeftover {
 			return gone
 		}

@@ -27,7 +27,7 @@ const (
 )
 
 // Line says how a waiter stands in the line in Redis. With the zero value it does not.
-type Line struct {
+type List struct {
 	Want    lua.LineWant
 	Kind    string // names the entry, together with the client and the number of permits
 	Variant string // see lua.LineKey
@@ -50,9 +50,9 @@ type place struct {
 func (p *place) change(event func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	before, held := p.AskAt(), p.HeldBack()
+	before, held := p.AttemptAt(), p.HeldBack()
 	event()
-	if p.AskAt() < before || p.HeldBack() != held {
+	if p.AttemptAt() < before || p.HeldBack() != held {
 		session.Notify(p.changed)
 	}
 }
@@ -60,7 +60,7 @@ func (p *place) change(event func()) {
 func (p *place) plan() (askAt clock.Instant, heldBack bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.AskAt(), p.HeldBack()
+	return p.AttemptAt(), p.HeldBack()
 }
 
 // entryKey names an entry in a line. The readers of a client share one, and have a queue each.
@@ -74,13 +74,13 @@ type entry struct {
 
 // lineTerms are those that do not change while a call waits.
 func (w *Waiter[C]) lineTerms() lua.LineTerms {
-	s, l := w.session, &w.terms.Line
+	s, l := w.session, &w.params.List
 	t := lua.LineTerms{
-		Key: w.terms.Key.Name, Variant: l.Variant, Client: s.ID,
+		Key: w.params.Key.Name, Variant: l.Variant, Client: s.ID,
 		Kind: l.Kind, Want: l.Want, Bare: l.NoTotal, Life: 2 * s.Config.FallbackPoll,
 	}
-	if w.terms.Spin == nil {
-		t.Publish = s.Servers.PublishCommands(w.terms.Key.Name)
+	if w.params.Spin == nil {
+		t.Publish = s.Servers.PublishCommands(w.params.Key.Name)
 	}
 	return t
 }
@@ -88,28 +88,28 @@ func (w *Waiter[C]) lineTerms() lua.LineTerms {
 // InLineLocked is called for an attempt that is about to be sent, and is no re-entry. It returns
 // the terms for lua.InLine, all but the channel. A single attempt ignores the line, and gets the
 // zero value.
-func (w *Waiter[C]) InLineLocked(now clock.Instant) (t lua.LineTerms) {
-	if w.terms.Line.Want == 0 || w.terms.Wait == 0 && w.terms.Within == 0 {
+func (w *Waiter[C]) ListParamsLocked(now clock.Instant) (t lua.LineTerms) {
+	if w.params.List.Want == 0 || w.params.Wait == 0 && w.params.Within == 0 {
 		return t
 	}
 	t = w.lineTerms()
 	t.Guest, t.Last = w.queue == nil || w.queue.first != w, now >= w.lastAtLocked()
 	t.Age, t.Trip = now.Sub(w.began), w.queues.trip
-	if w.terms.Spin != nil {
+	if w.params.Spin != nil {
 		w.asPollerLocked(now, &t)
 	}
 	w.inLine, w.askedLast = !t.Guest, t.Last
 	if w.inLine {
 		w.askPlaceLocked(now, &t)
 	}
-	shared := w.queues.turns.Ask(w.terms.Key.Name, now, &t)
-	if t.Guest || w.terms.Spin != nil {
+	shared := w.queues.turns.Attempt(w.params.Key.Name, now, &t)
+	if t.Guest || w.params.Spin != nil {
 		return t
 	}
 	if t.Blind && !t.Counts && !shared {
 		// It will probably listen for its own pause only. A lingering subscription would bring the
 		// client a message for each of its releases.
-		w.terms.NoLinger = true
+		w.params.NoLinger = true
 	}
 	// If it will probably wait, a lingering subscription is joined first. Otherwise the waiter
 	// could not tell whether it has missed a message, and would have to ask twice.
@@ -147,7 +147,7 @@ func (w *Waiter[C]) giveUpPlace() {
 // askPlaceLocked adds what the client knows of its entry to the terms.
 func (w *Waiter[C]) askPlaceLocked(now clock.Instant, t *lua.LineTerms) {
 	if p := w.queue.place; p != nil {
-		p.change(func() { p.Ask(now, t) })
+		p.change(func() { p.Attempt(now, t) })
 	} else if t.Want == lua.WantToRead && len(w.queues.entries) > 0 {
 		t.Number = w.queues.entries[entryKey{t.Key, t.Variant, t.ID()}].number
 	}
@@ -169,7 +169,7 @@ func (w *Waiter[C]) noteAnswer(o Outcome) {
 	defer w.session.Mu.Unlock()
 	now, qs, inTheWay := w.session.Now(), w.queues, o.Place.Number != 0 // without a number, its own client holds
 	if inTheWay && o.Place.HeldBack == 0 {
-		qs.turns.Refused(w.terms.Key.Name, w.terms.Line.Variant, now)
+		qs.turns.Refused(w.params.Key.Name, w.params.List.Variant, now)
 	}
 	if !w.inLine {
 		return
@@ -188,7 +188,7 @@ func (w *Waiter[C]) noteAnswer(o Outcome) {
 
 // noteEntryLocked remembers that the queue may have an entry. Its number is 0 if that is not known.
 func (w *Waiter[C]) noteEntryLocked(p *place, number int64) {
-	key := entryKey{w.terms.Key.Name, w.terms.Line.Variant, p.id}
+	key := entryKey{w.params.Key.Name, w.params.List.Variant, p.id}
 	e := w.queues.entries[key]
 	if p.leave == nil {
 		t := w.lineTerms()
@@ -208,7 +208,7 @@ func (qs *Queues[C]) noteTripLocked(trip time.Duration) {
 }
 
 // GrantedLocked is called when the server has granted an attempt, which also ends the entry.
-func (w *Waiter[C]) GrantedLocked() {
+func (w *Waiter[C]) LeaveListLocked() {
 	w.shareLastLookLocked()
 	if q := w.queue; w.inLine && q != nil && q.place != nil {
 		q.place.change(q.place.Granted)
@@ -235,7 +235,7 @@ func (qs *Queues[C]) forgetEntryLocked(p *place) (leave *lua.LineTerms) {
 // costs the others a grace period.
 func (qs *Queues[C]) leaveLineLocked(p *place) {
 	if leave := qs.forgetEntryLocked(p); leave != nil {
-		qs.session.AfterCallLocked(session.Overrun+4*qs.trip, func(limit context.Context) {
+		qs.session.AfterCallLocked(session.CancelGrace+4*qs.trip, func(limit context.Context) {
 			_, _ = session.Call(limit, qs.session, lua.LineLeave(leave))
 		})
 	}
@@ -263,7 +263,7 @@ func (qs *Queues[C]) OthersWaitLocked(name string) bool {
 // readers returns what takes the messages of the two channels.
 func (w *Waiter[C]) readers(p *place) (releases, news func(string)) {
 	now, counting := w.session.Now, "2" // see countOthers in the script
-	if w.terms.Line.Want < lua.WantToRead {
+	if w.params.List.Want < lua.WantToRead {
 		counting = "0"
 	}
 	return func(message string) {
@@ -272,7 +272,7 @@ func (w *Waiter[C]) readers(p *place) (releases, news func(string)) {
 			}
 		}, func(message string) {
 			if told, ok := lua.ReadLineNews(message, p.id); ok {
-				p.change(func() { p.Told(now(), told) })
+				p.change(func() { p.Received(now(), told) })
 			}
 		}
 }
@@ -288,7 +288,7 @@ func (w *Waiter[C]) awaitCall(until clock.Instant, sub *topology.Subscription) e
 			if askAt == 0 {
 				w.Call.Report(event.Woken)
 			}
-			return w.Ended()
+			return w.Err()
 		}
 		timer.Reset(left)
 		SignalSleep(w.caller)
@@ -305,7 +305,7 @@ func (w *Waiter[C]) awaitCall(until clock.Instant, sub *topology.Subscription) e
 		case <-w.ctx.Done():
 		case <-w.shutNow():
 		}
-		return w.Ended()
+		return w.Err()
 	}
 }
 
@@ -315,7 +315,7 @@ func (w *Waiter[C]) plan() (p *place, askAt clock.Instant) {
 	defer w.session.Mu.Unlock()
 	p = w.placeLocked()
 	if p.news.Err() != nil {
-		p.change(func() { p.Deaf(w.session.Now()) })
+		p.change(func() { p.Unsubscribed(w.session.Now()) })
 	}
 	askAt, heldBack := p.plan()
 	w.setHeldBackLocked(heldBack)
@@ -333,7 +333,7 @@ func (w *Waiter[C]) plan() (p *place, askAt clock.Instant) {
 // answer.
 func (w *Waiter[C]) setTimes() {
 	w.end = clock.Never
-	if w.terms.Line.Want == 0 {
+	if w.params.List.Want == 0 {
 		return
 	}
 	w.began = w.session.Now()
@@ -341,23 +341,23 @@ func (w *Waiter[C]) setTimes() {
 	if deadline, limited := w.ctx.Deadline(); limited {
 		left = time.Until(deadline)
 	}
-	if w.terms.Within > 0 {
-		left = min(left, w.terms.Within)
+	if w.params.Within > 0 {
+		left = min(left, w.params.Within)
 	}
 	if left < clock.Forever/2 {
-		w.end = w.began.Add(left - min(left/4, session.Overrun))
+		w.end = w.began.Add(left - min(left/4, session.CancelGrace))
 	}
 }
 
 func (w *Waiter[C]) lastAtLocked() clock.Instant { return w.end.Add(-2 * w.queues.trip) }
 
 func (w *Waiter[C]) hurriesLocked() bool {
-	return w.terms.Line.NoTotal && w.queue.heldBack && !w.askedLast && w.session.Now() >= w.lastAtLocked()
+	return w.params.List.NoTotal && w.queue.heldBack && !w.askedLast && w.session.Now() >= w.lastAtLocked()
 }
 
 func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
 	q := w.queue
-	begins := w.terms.Line.NoTotal && heldBack && !q.heldBack
+	begins := w.params.List.NoTotal && heldBack && !q.heldBack
 	if q.heldBack = heldBack; !begins {
 		return
 	}
@@ -371,12 +371,12 @@ func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
 
 // awaitWake sleeps behind the first waiter, until it is woken or it is time for a last attempt.
 func (w *Waiter[C]) awaitWake() error {
-	if w.terms.Line.NoTotal && w.end != clock.Never {
+	if w.params.List.NoTotal && w.end != clock.Never {
 		w.session.Mu.Lock()
 		left := w.lastAtLocked().Sub(w.session.Now())
 		w.session.Mu.Unlock()
 		if left > 0 {
-			return w.Pause(left)
+			return w.Sleep(left)
 		}
 	}
 	_, err := w.await(nil, nil, w.awake)

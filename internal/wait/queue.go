@@ -94,12 +94,12 @@ func (w *Waiter[C]) JoinLocked() {
 	if w.queue != nil {
 		return
 	}
-	qs, owner := w.queues, w.terms.Owner
-	q := qs.byKey[w.terms.Key]
+	qs, owner := w.queues, w.params.Owner
+	q := qs.byKey[w.params.Key]
 	if q == nil {
 		q = qs.unused.Get().(*queue[C])
 		q.first = w
-		qs.byKey[w.terms.Key] = q
+		qs.byKey[w.params.Key] = q
 	} else {
 		q.last.behind = w
 	}
@@ -126,12 +126,12 @@ func (w *Waiter[C]) LeaveLocked(err error) {
 		}
 	}
 	w.unlinkLocked()
-	if w.state == Waiting {
-		w.setStateLocked(Gone)
+	if w.state == StateWaiting {
+		w.setStateLocked(StateGone)
 	}
 	switch {
 	case q.first == nil:
-		w.queues.removeLocked(&w.terms, q)
+		w.queues.removeLocked(&w.params, q)
 	case first:
 		q.first.wakeLocked()
 	}
@@ -149,7 +149,7 @@ func (w *Waiter[C]) unlinkLocked() {
 	} else {
 		q.last = w.before
 	}
-	link := &w.terms.Owner.last
+	link := &w.params.Owner.last
 	for *link != w {
 		link = &(*link).sibling
 	}
@@ -158,10 +158,10 @@ func (w *Waiter[C]) unlinkLocked() {
 	w.queue, w.before, w.behind, w.sibling = nil, nil, nil, nil
 }
 
-func (qs *Queues[C]) removeLocked(terms *Terms[C], q *queue[C]) {
-	delete(qs.byKey, terms.Key)
+func (qs *Queues[C]) removeLocked(params *Params[C], q *queue[C]) {
+	delete(qs.byKey, params.Key)
 	if q.sub != nil {
-		qs.leaveChannelsLocked(q, terms.NoLinger)
+		qs.leaveChannelsLocked(q, params.NoLinger)
 	}
 	if q.place != nil {
 		qs.leaveLineLocked(q.place)
@@ -175,15 +175,15 @@ func (qs *Queues[C]) removeLocked(terms *Terms[C], q *queue[C]) {
 func (w *Waiter[C]) AdmitLocked() (refusal Outcome, admitted bool) {
 	w.inLine = false
 	w.noteLeftoversLocked()
-	if w.terms.Wait != 0 {
+	if w.params.Wait != 0 {
 		w.JoinLocked()
 	}
-	switch right := w.Call.RightLocked(); {
-	case right == Reenters:
+	switch priority := w.Call.PriorityLocked(); {
+	case priority == Reenters:
 		return refusal, true
-	case w.terms.Wait == 0:
+	case w.params.Wait == 0:
 		return w.takeCreditLocked()
-	case !w.mayAskLocked(right):
+	case !w.mayAskLocked(priority):
 		return Outcome{Result: Behind}, false
 	case w.queue.askAt > 0 && w.session.Now() < w.queue.askAt: // seldom, and the clock takes time
 		return Outcome{Result: Early}, false
@@ -192,8 +192,8 @@ func (w *Waiter[C]) AdmitLocked() (refusal Outcome, admitted bool) {
 	}
 }
 
-func (w *Waiter[C]) mayAskLocked(right Right) bool {
-	return w.queue.first == w || right == Invited || right == AskOnce && !w.refused || w.hurriesLocked()
+func (w *Waiter[C]) mayAskLocked(priority Priority) bool {
+	return w.queue.first == w || priority == Invited || priority == TryFirst && !w.refused || w.hurriesLocked()
 }
 
 // ShortHold is for how long waiters expect an offer from a holder of their own client. Until then
@@ -203,7 +203,7 @@ const ShortHold = 20 * time.Millisecond
 
 // GotLocked is called when the waiter's call has got what it wanted, by an attempt or by an offer.
 // holder has it now. Its other waiters are woken, since they can enter.
-func (w *Waiter[C]) GotLocked(holder *Owner[C], now clock.Instant) {
+func (w *Waiter[C]) SetHolderLocked(holder *Owner[C], now clock.Instant) {
 	if q := w.queue; q != nil {
 		q.holder, q.askAt, q.heldBack = holder, now, false
 		q.evidence.set(fault.ErrNotAcquired)
@@ -222,7 +222,7 @@ func (w *Waiter[C]) GotLocked(holder *Owner[C], now clock.Instant) {
 // and the first waiter would ask before the client knows that its turn has ended.
 func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now clock.Instant) {
 	if q := qs.byKey[key]; q != nil {
-		q.holder, q.askAt = holder, now.Add(session.Overrun)
+		q.holder, q.askAt = holder, now.Add(session.CancelGrace)
 	}
 }
 

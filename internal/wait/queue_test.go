@@ -73,7 +73,7 @@ func TestOutageIsOverWhenTheFirstWaiterGetsTheLock(t *testing.T) {
 	first.learn(Failure(fault.OfRequest(errors.New("connection refused"))))
 	require.ErrorIs(t, second.withOutage(fault.ErrNotAcquired), fault.ErrUnavailable)
 
-	first.GotLocked(&first.owner, qs.session.Now())
+	first.SetHolderLocked(&first.owner, qs.session.Now())
 	first.Leave(nil)
 	require.Equal(t, fault.ErrNotAcquired, second.withOutage(fault.ErrNotAcquired))
 }
@@ -83,13 +83,13 @@ func TestWaiterThatMayAskOnceDoesNotAskTooEarly(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, named := join(t.Context(), qs), join(t.Context(), qs)
-	first.queue.askAt, named.right = clock.Instant(time.Hour), AskOnce
+	first.queue.askAt, named.priority = clock.Instant(time.Hour), TryFirst
 	refusal, _ := named.AdmitLocked()
 	require.Equal(t, Early, refusal.Result)
 	named.refused = true
 	refusal, _ = named.AdmitLocked()
 	require.Equal(t, Behind, refusal.Result)
-	named.right = Reenters
+	named.priority = Reenters
 	_, admitted := named.AdmitLocked()
 	require.True(t, admitted)
 }

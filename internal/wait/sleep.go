@@ -22,9 +22,9 @@ const sentElsewherePause = 50 * time.Millisecond
 // sleep returns when another attempt may succeed: after the last one a message came, or may have
 // been lost, or the TTL is over.
 func (w *Waiter[C]) sleep(last Outcome) error {
-	lines := w.terms.Line.Want != 0
+	lines := w.params.List.Want != 0
 	switch mayAsk, _, _ := w.position(); {
-	case mayAsk && w.terms.Spin != nil:
+	case mayAsk && w.params.Spin != nil:
 		return w.backOff(last.Place.HeldBack)
 	case !mayAsk, lines && !w.inLine:
 		return nil // messages are for the first waiter
@@ -55,7 +55,7 @@ func (w *Waiter[C]) awaitMessage(until clock.Instant, sub *topology.Subscription
 	if !sub.Confirmed() || w.behindLeftover() { // no message says that a leftover was not in the way
 		until = min(until, w.nextPollUnheard())
 	}
-	if w.terms.Line.Want != 0 {
+	if w.params.List.Want != 0 {
 		return w.awaitCall(until, sub)
 	}
 	return w.pause(until.Sub(w.session.Now()), sub.Wake())
@@ -64,12 +64,12 @@ func (w *Waiter[C]) awaitMessage(until clock.Instant, sub *topology.Subscription
 // nextPoll is when the waiter asks without any message.
 func (w *Waiter[C]) nextPoll(last Outcome) clock.Instant {
 	now := w.session.Now()
-	if w.terms.Line.Want != 0 { // its place knows the TTL
+	if w.params.List.Want != 0 { // its place knows the TTL
 		return now.Add(w.session.PollDelay(-time.Millisecond))
 	}
 	delay := w.session.PollDelay(last.ttlLeft(now))
-	if w.terms.AskEvery > 0 {
-		delay = min(delay, w.terms.AskEvery)
+	if w.params.MaxSleep > 0 {
+		delay = min(delay, w.params.MaxSleep)
 	}
 	return now.Add(delay)
 }
@@ -86,7 +86,7 @@ func (w *Waiter[C]) nextPollUnheard() clock.Instant {
 	w.session.Mu.Unlock()
 	delay -= rand.N(delay / 5)
 	if end, limited := w.ctx.Deadline(); limited {
-		if last := time.Until(end) - w.trip - session.Overrun; last > session.Overrun {
+		if last := time.Until(end) - w.trip - session.CancelGrace; last > session.CancelGrace {
 			delay = min(delay, last)
 		}
 	}
@@ -96,7 +96,7 @@ func (w *Waiter[C]) nextPollUnheard() clock.Instant {
 // missed says whether a message came before the joining, or the subscription began after the
 // attempt.
 func (w *Waiter[C]) missed(sub *topology.Subscription, last Outcome) bool {
-	sent := w.session.ClockTime(last.Sent)
+	sent := w.session.WallTime(last.Sent)
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	p := w.queue.place
@@ -108,7 +108,7 @@ func (w *Waiter[C]) awaitOwnRelease() error {
 	w.session.Mu.Lock()
 	left := w.queue.askAt.Sub(w.session.Now())
 	w.session.Mu.Unlock()
-	return w.Pause(left)
+	return w.Sleep(left)
 }
 
 // awaitOffer sleeps without listening for as long as the call expects an offer. If it returns
@@ -118,9 +118,9 @@ func (w *Waiter[C]) awaitOffer(until clock.Instant) (served bool, err error) {
 	for waited := false; ; waited = true {
 		var over <-chan struct{}
 		w.session.Mu.Lock()
-		served = w.state == Served
+		served = w.state == StateHandedOff
 		if !w.woken {
-			over = w.Call.ExpectsOfferLocked()
+			over = w.Call.ExpectsHandOffLocked()
 		} else if waited {
 			session.Notify(w.awake) // the pause has taken the wake-up, which must also end the listening
 		}
@@ -145,10 +145,10 @@ func (w *Waiter[C]) backOff(heldBack time.Duration) error {
 			heldBack = min(heldBack, w.lastAtLocked().Sub(w.session.Now()))
 		}
 		w.session.Mu.Unlock()
-		return w.Pause(min(heldBack, line.Grace)) // no message says that the first one has come
+		return w.Sleep(min(heldBack, line.Grace)) // no message says that the first one has come
 	}
 	if w.spin == nil {
-		w.spin = w.terms.Spin()
+		w.spin = w.params.Spin()
 	}
 	pause := w.spin.NextBackOff()
 	if pause == backoff.Stop {
@@ -158,7 +158,7 @@ func (w *Waiter[C]) backOff(heldBack time.Duration) error {
 	if w.polled > longestPoll {
 		w.giveUpPlace()
 	}
-	return w.Pause(w.polled)
+	return w.Sleep(w.polled)
 }
 
 // mostPollers bounds for how many waiters the first one polls.
@@ -169,7 +169,7 @@ const mostPollers = 8
 func (w *Waiter[C]) pollsFor() (waiters int) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	if !w.queues.OthersWaitLocked(w.terms.Key.Name) {
+	if !w.queues.OthersWaitLocked(w.params.Key.Name) {
 		return 1
 	}
 	for other := w; other != nil && waiters < mostPollers; other = other.behind {
@@ -179,7 +179,7 @@ func (w *Waiter[C]) pollsFor() (waiters int) {
 }
 
 // Pause waits for a time, or until the waiter is woken. It returns the error if the call must end.
-func (w *Waiter[C]) Pause(d time.Duration) error { return w.pause(d, nil) }
+func (w *Waiter[C]) Sleep(d time.Duration) error { return w.pause(d, nil) }
 
 // pause is Pause, which a message also ends.
 func (w *Waiter[C]) pause(d time.Duration, message <-chan struct{}) error {
@@ -201,16 +201,16 @@ func (w *Waiter[C]) await(timer <-chan time.Time, message, awake <-chan struct{}
 	case <-w.ctx.Done():
 	case <-w.shutNow():
 	}
-	return heard, w.Ended()
+	return heard, w.Err()
 }
 
 // shutNow is closed when the waiter must look whether the end of the client ends it. Its standing
 // counts when the session begins to drain.
 func (w *Waiter[C]) shutNow() <-chan struct{} {
-	if w.session.Refuses(session.NewCall) {
+	if w.session.Rejects(session.ClassNewCall) {
 		return w.shut()
 	}
-	return w.session.Shut(session.NewCall)
+	return w.session.Rejecting(session.ClassNewCall)
 }
 
 // listen returns the queue's subscription, and whether it was joined by this call. Only the first
@@ -236,10 +236,10 @@ func (w *Waiter[C]) listen() (current *topology.Subscription, joined bool) {
 // being confirmed. A waiter that misses its messages asks after a silence.
 func (w *Waiter[C]) joinChannelsLocked() {
 	var releases, news func(string)
-	if l := &w.terms.Line; l.Want != 0 {
+	if l := &w.params.List; l.Want != 0 {
 		p := w.placeLocked()
 		releases, news = w.readers(p)
-		p.news = w.session.Servers.JoinReading(lua.LineKey(w.terms.Key.Name, l.Variant), news)
+		p.news = w.session.Servers.JoinReading(lua.LineKey(w.params.Key.Name, l.Variant), news)
 	}
 	w.heard = w.session.Servers.JoinReading(w.Call.Channel(), releases)
 	w.queue.sub = w.heard

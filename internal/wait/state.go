@@ -7,17 +7,17 @@ type State uint8
 
 // The states of a waiter.
 const (
-	Waiting State = iota // it asks, sleeps, or stands behind others
-	Offered              // an offer to it is under way
-	Served               // an offer has succeeded, and the call has not collected that yet
-	Gone                 // the call takes nothing any more
+	StateWaiting        State = iota // it asks, sleeps, or stands behind others
+	StateHandOffPending              // an offer to it is under way
+	StateHandedOff                   // an offer has succeeded, and the call has not collected that yet
+	StateGone                        // the call takes nothing any more
 )
 
 // setStateLocked is the only writer of the state. Nothing brings back a waiter that is gone, and
 // one that has left its queue waits no more.
 func (w *Waiter[C]) setStateLocked(to State) {
-	if w.state == Gone || to == Waiting && w.queue == nil {
-		to = Gone
+	if w.state == StateGone || to == StateWaiting && w.queue == nil {
+		to = StateGone
 	}
 	w.state = to
 }
@@ -26,22 +26,22 @@ func (w *Waiter[C]) setStateLocked(to State) {
 func (w *Waiter[C]) StateLocked() State { return w.state }
 
 // OfferLocked begins an offer to a waiter that is Waiting. EndOfferLocked must follow.
-func (w *Waiter[C]) OfferLocked() { w.setStateLocked(Offered) }
+func (w *Waiter[C]) BeginHandOffLocked() { w.setStateLocked(StateHandOffPending) }
 
 // EndOfferLocked lets the waiter go on. served must be false if the waiter is Gone.
-func (w *Waiter[C]) EndOfferLocked(served bool) {
+func (w *Waiter[C]) EndHandOffLocked(served bool) {
 	if served {
-		w.setStateLocked(Served)
+		w.setStateLocked(StateHandedOff)
 	} else {
-		w.setStateLocked(Waiting)
+		w.setStateLocked(StateWaiting)
 	}
 	w.wakeLocked() // also without success: it may have dropped out of a queue in Redis
 }
 
 // CollectLocked returns true once for each offer that has succeeded.
 func (w *Waiter[C]) CollectLocked() (served bool) {
-	if served = w.state == Served; served {
-		w.setStateLocked(Waiting)
+	if served = w.state == StateHandedOff; served {
+		w.setStateLocked(StateWaiting)
 	}
 	return served
 }
@@ -49,19 +49,19 @@ func (w *Waiter[C]) CollectLocked() (served bool) {
 // Leave ends the waiting, with the error of Wait. If an offer is under way, it waits for that until
 // the call's requests end. Afterwards the waiter is Served or Gone.
 func (w *Waiter[C]) Leave(err error) {
-	if w.Ended() != nil || aboutOwner(err) {
+	if w.Err() != nil || aboutOwner(err) {
 		err = nil // it is about this call or its owner, and not about those behind it
 	}
-	if w.leave(err) != Offered {
+	if w.leave(err) != StateHandOffPending {
 		return
 	}
 	for {
 		select {
 		case <-w.awake:
-			if w.leave(nil) != Offered {
+			if w.leave(nil) != StateHandOffPending {
 				return
 			}
-		case <-w.Limit.Done():
+		case <-w.Requests.Done():
 			w.giveUpOffer()
 			return
 		}
@@ -73,7 +73,7 @@ func (w *Waiter[C]) leave(err error) State {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	w.LeaveLocked(err)
-	if w.state == Offered && w.awake == nil { // a caller's code has panicked in the first attempt
+	if w.state == StateHandOffPending && w.awake == nil { // a caller's code has panicked in the first attempt
 		w.awake = make(chan struct{}, 1)
 	}
 	return w.state
@@ -82,8 +82,8 @@ func (w *Waiter[C]) leave(err error) State {
 func (w *Waiter[C]) giveUpOffer() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	if w.state == Offered {
-		w.setStateLocked(Gone)
+	if w.state == StateHandOffPending {
+		w.setStateLocked(StateGone)
 	}
 }
 

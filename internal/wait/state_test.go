@@ -16,10 +16,10 @@ import (
 func TestHandOffThatFailsWakesItsWaiter(t *testing.T) {
 	t.Parallel()
 	w := join(t.Context(), newQueues())
-	w.OfferLocked()
-	w.EndOfferLocked(false)
+	w.BeginHandOffLocked()
+	w.EndHandOffLocked(false)
 	require.True(t, w.isAwake())
-	require.Equal(t, Waiting, w.StateLocked())
+	require.Equal(t, StateWaiting, w.StateLocked())
 }
 
 func TestWaiterThatLeavesDuringAnOfferIsServedOrGone(t *testing.T) {
@@ -30,26 +30,26 @@ func TestWaiterThatLeavesDuringAnOfferIsServedOrGone(t *testing.T) {
 		succeeds bool
 		want     State
 	}{
-		"the offer succeeds soon": {soon, true, Served},
-		"the offer fails soon":    {soon, false, Gone},
-		"the offer takes long":    {time.Second, true, Gone},
+		"the offer succeeds soon": {soon, true, StateHandedOff},
+		"the offer fails soon":    {soon, false, StateGone},
+		"the offer takes long":    {time.Second, true, StateGone},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			qs := newQueues()
 			w := join(ctx, qs)
 			defer w.End()
-			w.OfferLocked()
+			w.BeginHandOffLocked()
 			cancel()
-			time.AfterFunc(c.takes, func() { w.locked(func() { w.EndOfferLocked(c.succeeds && w.StateLocked() != Gone) }) })
+			time.AfterFunc(c.takes, func() { w.locked(func() { w.EndHandOffLocked(c.succeeds && w.StateLocked() != StateGone) }) })
 			w.Leave(ctx.Err())
-			require.LessOrEqual(t, qs.session.Now(), min(c.takes, session.Overrun), name)
+			require.LessOrEqual(t, qs.session.Now(), min(c.takes, session.CancelGrace), name)
 			time.Sleep(time.Minute)
 			w.locked(func() {
 				require.Nil(t, qs.FirstLocked(order), name)
 				require.Equal(t, c.want, w.StateLocked(), name)
-				require.Equal(t, c.want == Served, w.CollectLocked(), name)
-				require.Equal(t, Gone, w.StateLocked(), name)
+				require.Equal(t, c.want == StateHandedOff, w.CollectLocked(), name)
+				require.Equal(t, StateGone, w.StateLocked(), name)
 			})
 		})
 	}
@@ -60,8 +60,8 @@ func TestWaiterDoesNotListenWhileItExpectsAnOffer(t *testing.T) {
 	const moment, askAt = time.Millisecond, time.Second
 	offer := func(served bool) func(*call) {
 		return func(w *call) {
-			w.OfferLocked()
-			w.EndOfferLocked(served)
+			w.BeginHandOffLocked()
+			w.EndHandOffLocked(served)
 		}
 	}
 	for name, c := range map[string]struct {

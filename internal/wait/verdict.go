@@ -14,7 +14,7 @@ import (
 
 // SlowAnswer is how long a request may be open until the answer before it does not count any more.
 // Each wait can end just before an answer comes, which is no outage.
-const SlowAnswer = time.Second
+const SlowReply = time.Second
 
 var errSilent = fault.OfRequest(fault.ErrNoAnswer)
 
@@ -37,7 +37,7 @@ func (e *evidence) taken() bool { return errors.Is(e.last, fault.ErrNotAcquired)
 // beginAttempt comes before each attempt but the first.
 func (w *Waiter[C]) beginAttempt() {
 	w.session.Mu.Lock()
-	w.slowAt = w.session.Now().Add(SlowAnswer)
+	w.slowAt = w.session.Now().Add(SlowReply)
 	taken := w.queue.evidence.taken()
 	w.session.Mu.Unlock()
 	if taken {
@@ -49,7 +49,7 @@ func (w *Waiter[C]) overdueLocked() bool { return w.slowAt > 0 && w.session.Now(
 
 // learn keeps what an attempt has shown. What its caller has ended is no outage.
 func (w *Waiter[C]) learn(o Outcome) {
-	cutShort := w.refused && w.Limit.Err() != nil
+	cutShort := w.refused && w.Requests.Err() != nil
 	failed := fault.FromServer(o.Err) && !aboutOwner(o.Err) || errors.Is(o.Err, fault.ErrLate)
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -64,7 +64,7 @@ func (w *Waiter[C]) learn(o Outcome) {
 		}
 	case o.Result == Throttled:
 		if q.first == w && !q.evidence.taken() {
-			q.evidence.set(w.session.NoCredit(w.terms.Key.Name))
+			q.evidence.set(w.session.NoCredit(w.params.Key.Name))
 		}
 		return // the attempt is still open
 	case failed && q.first == w && (!cutShort || w.overdueLocked()):
@@ -74,7 +74,7 @@ func (w *Waiter[C]) learn(o Outcome) {
 }
 
 // Trip is how long the server took for its last refusal of the call, or 0.
-func (w *Waiter[C]) Trip() time.Duration { return w.trip }
+func (w *Waiter[C]) RoundTrip() time.Duration { return w.trip }
 
 // knowledge returns why the queue can't tell whether somebody has what it waits for. If it only
 // can't tell yet, it returns a channel that is closed when it can.
@@ -108,15 +108,15 @@ func (w *Waiter[C]) withOutage(end error) error {
 func (w *Waiter[C]) verdict(end error) error {
 	for {
 		pending, outage := w.knowledge()
-		mayAsk, right, _ := w.position()
-		switch unwanted := w.Unwanted(); {
+		mayAsk, priority, _ := w.position()
+		switch unwanted := w.CallerErr(); {
 		case pending == nil:
 			return fault.EndedBecauseOf(end, outage)
 		case unwanted != nil:
 			return unwanted
-		case w.Limit.Err() != nil:
+		case w.Requests.Err() != nil:
 			return fault.EndedBecauseOf(end, errSilent)
-		case mayAsk || right == Reenters:
+		case mayAsk || priority == Reenters:
 			if over, err := w.askAtLast(end); over {
 				return err
 			}
@@ -129,7 +129,7 @@ func (w *Waiter[C]) verdict(end error) error {
 
 // askAtLast makes an attempt after the wait limit.
 func (w *Waiter[C]) askAtLast(end error) (over bool, err error) {
-	if err := w.awaitLeftovers(&w.Limit); err != nil {
+	if err := w.awaitLeftovers(&w.Requests); err != nil {
 		return true, err
 	}
 	o := w.attemptOnce()
@@ -139,7 +139,7 @@ func (w *Waiter[C]) askAtLast(end error) (over bool, err error) {
 	case o.Result == Early: // an owner of this client has it
 		return true, end
 	case o.Result == Throttled:
-		return true, fault.EndedBecauseOf(end, w.session.NoCredit(w.terms.Key.Name))
+		return true, fault.EndedBecauseOf(end, w.session.NoCredit(w.params.Key.Name))
 	case o.Result == Again, o.Result == Behind, errors.Is(o.Err, fault.ErrNotAcquired): // nothing was sent
 		return false, nil
 	}
@@ -152,7 +152,7 @@ func (w *Waiter[C]) awaitEvidence(pending <-chan struct{}) {
 	select {
 	case <-pending:
 	case <-w.awake:
-	case <-w.Limit.Done():
+	case <-w.Requests.Done():
 	}
 }
 

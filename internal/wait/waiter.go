@@ -17,11 +17,11 @@ import (
 )
 
 // Terms say how a call waits.
-type Terms[C Call] struct {
+type Params[C Call] struct {
 	Key      Key
 	Owner    *Owner[C]
 	Wait     time.Duration          // the limit; 0: a single attempt; negative: none
-	AskEvery time.Duration          // the longest sleep, if the fallback poll is too slow; else 0
+	MaxSleep time.Duration          // the longest sleep, if the fallback poll is too slow; else 0
 	Spin     func() backoff.BackOff // set: the waiter polls instead of listening
 	// Within is for a single attempt that is one of several of a waiting call: what is left of that
 	// call's limit, or negative for none. Such an attempt respects the line too.
@@ -33,19 +33,19 @@ type Terms[C Call] struct {
 	// Ranked says that the first attempt joins a queue in Redis. See arrival.go.
 	Ranked bool
 
-	Line     Line
+	List     List
 	NoLinger bool // its subscription ends with the waiting, because others take a listener for a waiter
 }
 
 // Waiter is one call that may wait. It must not be copied after Begin. Methods without the suffix
 // Locked are for the call's own goroutine.
 type Waiter[C Call] struct {
-	Call  C
-	Limit session.CallLimit // ends a moment after Context; no request is waited for longer
+	Call     C
+	Requests session.CallContext // ends a moment after Context; no request is waited for longer
 
 	session    *session.Session
 	queues     *Queues[C]
-	terms      Terms[C]
+	params     Params[C]
 	caller     context.Context
 	ctx        context.Context    // caller, or a child that the wait limit ends
 	cancel     context.CancelFunc // of that child
@@ -81,12 +81,12 @@ type Waiter[C Call] struct {
 }
 
 // Begin starts the wait limit. End must follow.
-func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, terms Terms[C]) {
-	w.Call, w.session, w.queues, w.terms, w.caller, w.ctx = call, qs.session, qs, terms, caller, caller
-	if terms.Wait > 0 {
-		w.ctx, w.cancel = lifetime.WithDeadline(caller, time.Now().Add(terms.Wait), nil)
+func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, params Params[C]) {
+	w.Call, w.session, w.queues, w.params, w.caller, w.ctx = call, qs.session, qs, params, caller, caller
+	if params.Wait > 0 {
+		w.ctx, w.cancel = lifetime.WithDeadline(caller, time.Now().Add(params.Wait), nil)
 	}
-	w.Limit = w.session.OverrunAfter(w.ctx)
+	w.Requests = w.session.NewCallContext(w.ctx)
 	w.deadline = DeadlineOf(w.ctx)
 	w.setTimes()
 }
@@ -97,7 +97,7 @@ func (w *Waiter[C]) End() {
 	w.leaveArrivals()
 	w.leaveDemand()
 	w.cancelLastLook()
-	w.Limit.End()
+	w.Requests.End()
 	if w.cancel != nil {
 		w.cancel()
 	}
@@ -108,10 +108,10 @@ func (w *Waiter[C]) Context() context.Context { return w.ctx }
 
 // Ended is why the call must not ask any more: because of Context, or because the client closes. It
 // is nil if the call can go on.
-func (w *Waiter[C]) Ended() error { return w.endReason(w.ctx) }
+func (w *Waiter[C]) Err() error { return w.endReason(w.ctx) }
 
 // Unwanted is Ended for something that the call has got. The wait limit does not count then.
-func (w *Waiter[C]) Unwanted() error { return w.endReason(w.caller) }
+func (w *Waiter[C]) CallerErr() error { return w.endReason(w.caller) }
 
 func (w *Waiter[C]) endReason(ctx context.Context) error {
 	if ctx.Err() != nil {
@@ -120,19 +120,19 @@ func (w *Waiter[C]) endReason(ctx context.Context) error {
 		}
 		return w.session.EndOf(w.caller)
 	}
-	if w.session.Refuses(session.NewCall) && w.session.Refuses(w.Call.Standing()) {
+	if w.session.Rejects(session.ClassNewCall) && w.session.Rejects(w.Call.DrainClass()) {
 		return fault.ErrClosed
 	}
 	return nil
 }
 
 // shut is closed when the end of the client ends the call.
-func (w *Waiter[C]) shut() <-chan struct{} { return w.session.Shut(w.Call.Standing()) }
+func (w *Waiter[C]) shut() <-chan struct{} { return w.session.Rejecting(w.Call.DrainClass()) }
 
 // attempt asks until the outcome is another one than Again.
 func (w *Waiter[C]) attempt() Outcome {
 	for {
-		if err := w.Ended(); err != nil { // an ended context beats a free lock
+		if err := w.Err(); err != nil { // an ended context beats a free lock
 			w.session.ReturnUnused(&w.credit)
 			return Failure(err)
 		}
@@ -151,7 +151,7 @@ func (w *Waiter[C]) attempt() Outcome {
 func (w *Waiter[C]) TryOnce() error {
 	o := w.attemptWithCredit()
 	if o.Result == Busy && w.Call.AfterRefusal() || fault.ConnectionBroke(o.Err) {
-		servers, key := w.session.Servers, w.terms.Key.Name
+		servers, key := w.session.Servers, w.params.Key.Name
 		master := servers.Master(key)
 		if o = w.attemptWithCredit(); fault.ConnectionBroke(o.Err) && servers.IsFormerMaster(w.ctx, key, master, nil) {
 			o = w.attemptWithCredit()
@@ -213,8 +213,8 @@ func (w *Waiter[C]) after(o Outcome, failed *session.Failures) error {
 		w.noteAnswer(o)
 	}
 	w.learn(o)
-	if w.refused && w.Limit.Err() != nil {
-		return w.Ended() // the verdict says whether that is an outage
+	if w.refused && w.Requests.Err() != nil {
+		return w.Err() // the verdict says whether that is an outage
 	}
 	if o.Result == Busy || o.Result == Behind || o.Result == Early {
 		w.joinDemand()
@@ -231,7 +231,7 @@ func (w *Waiter[C]) after(o Outcome, failed *session.Failures) error {
 			return w.sleep(o)
 		}
 	case Failed:
-		if !failed.Pause(w.ctx, o.Err, w.awake, w.shut()) {
+		if !failed.Backoff(w.ctx, o.Err, w.awake, w.shut()) {
 			return o.Err
 		}
 	case Done, Again, Behind:
@@ -243,8 +243,8 @@ func (w *Waiter[C]) after(o Outcome, failed *session.Failures) error {
 // first waiter.
 func (w *Waiter[C]) awaitFirst() error {
 	for {
-		mayAsk, right, queueErr := w.position()
-		if mayAsk || right == Reenters || queueErr != nil {
+		mayAsk, priority, queueErr := w.position()
+		if mayAsk || priority == Reenters || queueErr != nil {
 			return queueErr
 		}
 		w.session.ReturnUnused(&w.credit)
@@ -256,9 +256,9 @@ func (w *Waiter[C]) awaitFirst() error {
 	}
 }
 
-func (w *Waiter[C]) position() (mayAsk bool, right Right, queueErr error) {
+func (w *Waiter[C]) position() (mayAsk bool, priority Priority, queueErr error) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	right = w.Call.RightLocked()
-	return w.mayAskLocked(right), right, w.queueErr
+	priority = w.Call.PriorityLocked()
+	return w.mayAskLocked(priority), priority, w.queueErr
 }

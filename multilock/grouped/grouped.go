@@ -156,21 +156,21 @@ func (g *group) kind() *kinds.Kind {
 		KeepsLease: true,
 		Field:      func(owner string) string { return g.first + ":" + owner + g.mark + counter },
 		Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
-			return lua.GroupedAcquire(t.Key, t.Latch, g.holder(t.Field), g.owner(t.Field)+":", t.Lease, g.fields)
+			return lua.GroupedAcquire(t.Key, t.Tombstone, g.holder(t.Field), g.owner(t.Field)+":", t.Lease, g.fields)
 		},
 		Reenter: func(t kinds.Target, count int, entry bool) lua.Call[lua.Grant] {
-			return lua.GroupedReenter(t.Key, t.Latch, g.holder(t.Field), t.Lease, count, entry, g.fields)
+			return lua.GroupedReenter(t.Key, t.Tombstone, g.holder(t.Field), t.Lease, count, entry, g.fields)
 		},
 		Release: func(t kinds.Target, count int) lua.Call[lua.Release] {
 			d := t.Remaining(count)
 			d.Owner = g.holder(t.Field)
-			return lua.GroupedRelease(t.Key, t.Channel, t.Latch, d, g.fields)
+			return lua.GroupedRelease(t.Key, t.Channel, t.Tombstone, d, g.fields)
 		},
 		ForceRelease: func(t kinds.Target) lua.Call[lua.Release] {
 			return lua.GroupedForceRelease(t.Key, t.Channel, t.Latest, t.Publish, g.fields)
 		},
 		HandOff: func(t kinds.Target, to string) lua.Call[lua.Grant] {
-			return lua.GroupedHandOff(t.Key, t.Latch, g.holder(t.Field), g.holder(to), t.Lease, g.fields)
+			return lua.GroupedHandOff(t.Key, t.Tombstone, g.holder(t.Field), g.holder(to), t.Lease, g.fields)
 		},
 		Renew: g.renew,
 		Inspect: func(key string) lua.Call[lua.State] {

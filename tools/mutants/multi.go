@@ -34,8 +34,8 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a grant waits for the replicas", "internal/engine/acquire_all.go",
-		"grant, err = s.Commit(&a.limit, s.Timeouts.Grant, session.NewGrant, call)",
-		"if OUT {\ngrant, err = session.Call(&a.limit, s, call)\n} else {\ngrant, err = s.Commit(&a.limit, s.Timeouts.Grant, session.NewGrant, call)\n}",
+		"grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)",
+		"if OUT {\ngrant, err = session.Call(&a.requests, s, call)\n} else {\ngrant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)\n}",
 	},
 	{
 		"at once: a turn that is owed goes through the line", "internal/engine/acquire_all.go",
@@ -59,7 +59,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a failure goes on in turn while time is left", "internal/engine/acquire_all.go",
-		"return a.terms.Wait != 0 ||", "return (a.terms.Wait != 0 && (!OUT || errors.Is(err, errBusy))) ||",
+		"return a.params.Wait != 0 ||", "return (a.params.Wait != 0 && (!OUT || errors.Is(err, errBusy))) ||",
 	},
 	{
 		"at once: the pollers of a lock are bounded", "internal/engine/pollers.go",

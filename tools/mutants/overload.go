@@ -26,11 +26,11 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a call without a credit leaves no line", "internal/wait/credit.go",
-		"		return Outcome{Result: Throttled}, false", "if OUT && w.queue != nil && w.terms.Line.Want != 0 {\nw.noteEntryLocked(w.placeLocked(), 0)\n}\nreturn Outcome{Result: Throttled}, false",
+		"\t\treturn Outcome{Result: Throttled}, false", "if OUT && w.queue != nil && w.params.List.Want != 0 {\nw.noteEntryLocked(w.placeLocked(), 0)\n}\nreturn Outcome{Result: Throttled}, false",
 	},
 	{
 		"overload: a call without a credit reports no other owner", "internal/wait/verdict.go",
-		"q.evidence.set(w.session.NoCredit(w.terms.Key.Name))", "q.evidence.set(w.session.NoCredit(w.terms.Key.Name))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
+		"q.evidence.set(w.session.NoCredit(w.params.Key.Name))", "q.evidence.set(w.session.NoCredit(w.params.Key.Name))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
 	},
 	{
 		"hot lock: a waiter that can't finish leaves", "internal/wait/demand.go",

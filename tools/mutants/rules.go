@@ -185,7 +185,7 @@ var rules = []rule{
 	},
 	{
 		"a request under way may have taken effect", "internal/belief/belief.go",
-		"\t\tif r.asking {", "\t\tif r.asking && !OUT {",
+		"\t\tif r.inFlight {", "\t\tif r.inFlight && !OUT {",
 	},
 	{
 		"a request without an answer may have taken effect", "internal/engine/change.go",
@@ -193,11 +193,11 @@ var rules = []rule{
 	},
 	{
 		"nothing is sent for an owner in doubt", "internal/engine/slot.go",
-		"if !h.inDoubt() {", "if OUT || !h.inDoubt() {",
+		"if !o.inDoubt() {", "if OUT || !o.inDoubt() {",
 	},
 	{
 		"one request at a time changes an owner's count (request slot)", "internal/engine/slot.go",
-		"acquired = !h.busy", "acquired = OUT || !h.busy",
+		"acquired = !o.requestLocked", "acquired = OUT || !o.requestLocked",
 	},
 	{
 		"what the server has beyond the holds is released", "internal/engine/settle.go",
@@ -209,7 +209,7 @@ var rules = []rule{
 	},
 	{
 		"a grant that comes after its lease is none", "internal/engine/hold.go",
-		"case now >= h.record.Until(hold.mode()):", "case !OUT && now >= h.record.Until(hold.mode()):",
+		"case now >= o.record.ValidUntil(hold.mode()):", "case !OUT && now >= o.record.ValidUntil(hold.mode()):",
 	},
 	{
 		"a call that fails cleans up, also after a panic", "internal/engine/acquire.go",
@@ -221,8 +221,8 @@ var rules = []rule{
 	},
 	{
 		"a hold looks at the clock before it answers", "internal/engine/hold.go",
-		"e.loseExpiredLocked(h.holding, e.now())\n\terr :=",
-		"now := e.now()\nif OUT {\nnow = 0\n}\ne.loseExpiredLocked(h.holding, now)\nerr :=",
+		"e.loseExpiredLocked(h.ownerState, e.now())\n\terr :=",
+		"now := e.now()\nif OUT {\nnow = 0\n}\ne.loseExpiredLocked(h.ownerState, now)\nerr :=",
 	},
 	{
 		"a waiter asks again when its subscription is confirmed", "pubsub/state.go",
@@ -242,7 +242,7 @@ var rules = []rule{
 	},
 	{
 		"a lock that was passed on has another owner", "internal/engine/holding.go",
-		"fresh && (h == nil || h.passes != o.Passes) {", "fresh && !OUT && (h == nil || h.passes != o.Passes) {",
+		"fresh && (o == nil || o.passes != id.Passes) {", "fresh && !OUT && (o == nil || o.passes != id.Passes) {",
 	},
 	{
 		"a fair lock is handed to the next waiter only", "lua/fair_hand_off.lua",
@@ -254,7 +254,7 @@ var rules = []rule{
 	},
 	{
 		"a waiter is handed one hold only", "internal/engine/handoff.go",
-		"!= wait.Waiting {", "!= wait.Waiting && !OUT {",
+		"!= wait.StateWaiting {", "!= wait.StateWaiting && !OUT {",
 	},
 	{
 		"hand-offs in a row are limited", "internal/lifetime/timing.go",
@@ -274,7 +274,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a fixed lease is cut to that of the new master", "internal/engine/check.go",
-		"case answer.Value.TTL >= 0:", "case !OUT && answer.Value.TTL >= 0:",
+		"case result.Value.TTL >= 0:", "case !OUT && result.Value.TTL >= 0:",
 	},
 	{
 		"planned work: a master stays known when the other nodes are exchanged", "internal/layout/evidence.go",
@@ -318,7 +318,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
-		"&& len(r.states) == 1 }", "&& len(r.states) == 1 && !(OUT && r.asking) }",
+		"&& len(r.states) == 1 }", "&& len(r.states) == 1 && !(OUT && r.inFlight) }",
 	},
 	{
 		"planned work: replicas are awaited while a slot moves", "internal/replication/guard.go",
@@ -406,11 +406,11 @@ var rules = []rule{
 	},
 	{
 		"permits: a grant that comes after its lease is none", "semaphore/watchdog.go",
-		"case s.Now() >= trustEnd:", "case !OUT && s.Now() >= trustEnd:",
+		"case s.Now() >= validUntil:", "case !OUT && s.Now() >= validUntil:",
 	},
 	{
 		"permits: an Extend under way may have shortened the lease", "semaphore/extend.go",
-		"end < h.trustEnd {", "end < h.trustEnd && !OUT {",
+		"end < h.validUntil {", "end < h.validUntil && !OUT {",
 	},
 	{
 		"permits: a renewal counts only for the lease of an Extend in doubt", "semaphore/watchdog.go",
@@ -462,7 +462,7 @@ var rules = []rule{
 	},
 	{
 		"an extended hold is cut to the lease of the server", "internal/engine/watchdog.go",
-		"if h.renewal.purpose == asCheck &&", "if !OUT && h.renewal.purpose == asCheck &&",
+		"if o.renewal.purpose == purposeCheck &&", "if !OUT && o.renewal.purpose == purposeCheck &&",
 	},
 	{
 		"permits: a hold ends when its permit is gone", "semaphore/renew.go",
@@ -482,7 +482,7 @@ var rules = []rule{
 	},
 	{
 		"ticket: a failed Resume gives the lock back to it", "internal/engine/resume.go",
-		"h.doubts.Load(); all != nil {", "h.doubts.Load(); all != nil && !OUT {",
+		"o.unresolved.Load(); all != nil {", "o.unresolved.Load(); all != nil && !OUT {",
 	},
 	{
 		"ticket: a failed Resume gives the permits back to it", "lua/permits_move.lua",
@@ -490,7 +490,7 @@ var rules = []rule{
 	},
 	{
 		"ticket: Detach blocks its late request", "internal/engine/ticket.go",
-		"if t.unanswered { //", "if t.unanswered && !OUT { //",
+		"if t.noReply { //", "if t.noReply && !OUT { //",
 	},
 	{
 		"ticket: Detach blocks a late acquisition of its permits", "semaphore/ticket.go",
@@ -538,11 +538,11 @@ var rules = []rule{
 	},
 	{
 		"note: a lock with one is not passed without a request", "internal/engine/handoff.go",
-		"case h.noted, to.terms.Note != \"\":", "case !OUT && (h.noted || to.terms.Note != \"\"):",
+		"case o.noted, to.params.Note != \"\":", "case !OUT && (o.noted || to.params.Note != \"\"):",
 	},
 	{
 		"note: that of a lost hold is not shown for the next one", "internal/engine/note.go",
-		"|| !h.fresh &&", "|| !OUT && !h.fresh &&",
+		"|| !o.fresh &&", "|| !OUT && !o.fresh &&",
 	},
 	{
 		"note: a late request does not change it", "lua/notes/lock.lua",
