@@ -8,9 +8,9 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/engine"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -54,7 +54,7 @@ var (
 		Format:        layout,
 		HasReaders:    true,
 		MayMapTwice:   true,
-		Mode:          belief.Shared,
+		Mode:          lease.Shared,
 		QueuePerOwner: true, // readers enter together
 		Channel:       channelOf,
 		Acquire: func(t kinds.Target) lua.Call[lua.Grant] {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
@@ -97,7 +97,7 @@ func (a *acquisition) begin() {
 		Key: a.lock.waitKey(a.ownerState.thread), Owner: &a.ownerState.waiters,
 		Wait: a.params.Wait, MaxSleep: a.lock.order().maxSleep(a), Spin: a.lock.Spin,
 		List: a.lock.waitList(), Within: a.params.Within, Continues: a.params.Continues, Ranked: a.lock.Kind.Queues(),
-		Holds:    a.lock.Kind.Mode == belief.Exclusive, // readers do not keep each other out
+		Holds:    a.lock.Kind.Mode == lease.Exclusive, // readers do not keep each other out
 		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
 	})
 }

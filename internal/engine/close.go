@@ -1,14 +1,14 @@
 package engine
 
 import (
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 )
 
 // stoppingKey names the holds that one release in Redis would free.
 type stoppingKey struct {
 	ownerState ownerKey
-	mode       belief.Mode
+	mode       lease.Mode
 }
 
 // EndHoldsLocked is part of session.Part.
@@ -26,7 +26,7 @@ func (e *Engine) EndHoldsLocked() {
 // mayStillWorkLocked reports whether Close has cancelled a hold of this mode that is not unlocked
 // yet. Its caller may still be working, so the lock must stay. A release would free the lock,
 // because it sets the count of the live holds, which is 0.
-func (o *ownerState) mayStillWorkLocked(mode belief.Mode) bool {
+func (o *ownerState) mayStillWorkLocked(mode lease.Mode) bool {
 	return o.lock.Engine.stopping[stoppingKey{o.key(), mode}] > 0
 }
 

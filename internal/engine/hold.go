@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
@@ -75,7 +75,7 @@ func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Ins
 	if params.MinHold > 0 { // counted from the reply, so not from before the server's grant
 		o.keepUntil = max(o.keepUntil, now.Add(params.MinHold))
 	}
-	if hold.mode() == belief.Exclusive {
+	if hold.mode() == lease.Exclusive {
 		o.lease = hold.Lease
 	}
 	if hold.note != nil {
@@ -91,7 +91,7 @@ func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Ins
 	return nil
 }
 
-func (h *Hold) mode() belief.Mode { return h.lock.Kind.Mode }
+func (h *Hold) mode() lease.Mode { return h.lock.Kind.Mode }
 
 // Resource is part of session.Hold.
 func (h *Hold) Resource() (r *session.Resource, kind string) {
@@ -157,7 +157,7 @@ func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
 }
 
 // extendOnce sends one request that sets the lease, and applies the reply.
-func (h *Hold) extendOnce(ctx context.Context, lease time.Duration) error {
+func (h *Hold) extendOnce(ctx context.Context, ttl time.Duration) error {
 	e, owner := h.lock.Engine, h.ownerState
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -165,7 +165,7 @@ func (h *Hold) extendOnce(ctx context.Context, lease time.Duration) error {
 		return err
 	}
 	defer owner.releaseRequestLockLocked()
-	c, err := h.beginExtensionLocked(lease)
+	c, err := h.beginExtensionLocked(ttl)
 	if err != nil {
 		return err
 	}
@@ -178,11 +178,11 @@ func (h *Hold) extendOnce(ctx context.Context, lease time.Duration) error {
 	switch {
 	case err != nil:
 	case result.Acquired:
-		h.LeaseSet, h.Lease = c.sent, lease
-		if h.mode() == belief.Exclusive {
-			owner.lease = lease
+		h.LeaseSet, h.Lease = c.sent, ttl
+		if h.mode() == lease.Exclusive {
+			owner.lease = ttl
 		}
-		e.planLocked(owner, c.sent, lease)
+		e.planLocked(owner, c.sent, ttl)
 	default:
 		e.loseLocked(owner, errHolderGone)
 	}
@@ -190,17 +190,17 @@ func (h *Hold) extendOnce(ctx context.Context, lease time.Duration) error {
 }
 
 // beginExtensionLocked begins the request, unless the hold has ended.
-func (h *Hold) beginExtensionLocked(lease time.Duration) (change, error) {
+func (h *Hold) beginExtensionLocked(ttl time.Duration) (change, error) {
 	e, owner, mode := h.lock.Engine, h.ownerState, h.mode()
 	now := e.now()
 	e.loseExpiredLocked(owner, now)
 	if h.Why != nil {
 		return change{}, h.Why
 	}
-	if mode == belief.Shared {
-		lease = max(lease, owner.leaseLeftLocked(mode, now, h))
+	if mode == lease.Shared {
+		ttl = max(ttl, owner.leaseLeftLocked(mode, now, h))
 	}
-	return e.beginChangeLocked(now, owner, h.lock, owner.countLocked(mode), lease), nil
+	return e.beginChangeLocked(now, owner, h.lock, owner.countLocked(mode), ttl), nil
 }
 
 // endLocked ends a live hold; false when it was lost.
@@ -214,4 +214,16 @@ func (h *Hold) endLocked() (wasLive bool) {
 	h.lock.Engine.setHoldsLocked(h.ownerState, rest)
 	h.lock.Engine.removeHolderLocked(h)
 	return true
+}
+
+// DropMinHold lets the release of this hold free the lock at once, whatever Terms.MinHold was. It
+// is for work that has not begun. It does nothing while the owner has further holds of the lock,
+// because the minimum can be theirs.
+func (h *Hold) DropMinHold() {
+	mu := h.lock.Engine.mu
+	mu.Lock()
+	defer mu.Unlock()
+	if h.Why == nil && len(h.ownerState.holds) == 1 {
+		h.ownerState.keepUntil = 0
+	}
 }

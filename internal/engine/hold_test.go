@@ -9,9 +9,9 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -88,7 +88,7 @@ func TestExtensionFindsAnotherHoldLost(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
 		reads := *plainKind
-		reads.Mode = belief.Shared
+		reads.Mode = lease.Shared
 		reads.Acquire = func(t kinds.Target) lua.Call[lua.Grant] {
 			t.Lease = time.Hour // the lock itself lives on
 			return plainKind.Acquire(t)

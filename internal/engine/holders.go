@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/lease"
 )
 
 // errGrantedAgain begins as errHolderGone does, because it is the same loss.
@@ -42,12 +42,12 @@ func (e *Engine) addHolderLocked(hold *Hold) {
 		if other := e.holders.exclusive[hash]; other != nil {
 			e.displaceLocked(other, hold)
 		}
-		if hold.mode() == belief.Shared {
+		if hold.mode() == lease.Shared {
 			e.holders.readers[hash]++
 			continue
 		}
 		e.holders.exclusive[hash] = hold.ownerState
-		if e.holders.readers[hash] > hold.ownerState.countLocked(belief.Shared) {
+		if e.holders.readers[hash] > hold.ownerState.countLocked(lease.Shared) {
 			for other := range e.ownerStates.all() {
 				e.displaceLocked(other, hold)
 			}
@@ -59,11 +59,11 @@ func (e *Engine) addHolderLocked(hold *Hold) {
 func (e *Engine) removeHolderLocked(hold *Hold) {
 	for hash := range hold.lock.hashes {
 		switch o := hold.ownerState; {
-		case hold.mode() == belief.Shared && e.holders.readers[hash] > 1:
+		case hold.mode() == lease.Shared && e.holders.readers[hash] > 1:
 			e.holders.readers[hash]--
-		case hold.mode() == belief.Shared:
+		case hold.mode() == lease.Shared:
 			delete(e.holders.readers, hash)
-		case e.holders.exclusive[hash] == o && o.countLocked(belief.Exclusive) == 0:
+		case e.holders.exclusive[hash] == o && o.countLocked(lease.Exclusive) == 0:
 			delete(e.holders.exclusive, hash)
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -37,7 +37,7 @@ func (e *Engine) loseLocked(o *ownerState, why error) {
 }
 
 // loseModeLocked ends the holds of one mode, because the server does not have them.
-func (e *Engine) loseModeLocked(o *ownerState, mode belief.Mode) {
+func (e *Engine) loseModeLocked(o *ownerState, mode lease.Mode) {
 	e.loseSomeLocked(o, errHolderGone, func(hold *Hold) bool { return hold.mode() == mode })
 }
 
@@ -48,7 +48,7 @@ func (e *Engine) loseExpiredLocked(o *ownerState, now clock.Instant) {
 		m := hold.mode()
 		expired[m] = now >= o.record.ValidUntil(m)
 	}
-	if expired[belief.Exclusive] || expired[belief.Shared] {
+	if expired[lease.Exclusive] || expired[lease.Shared] {
 		ends := func(hold *Hold) bool { return expired[hold.mode()] }
 		limited := slices.ContainsFunc(o.holds, func(hold *Hold) bool { return ends(hold) && hold.limitedBy(hold.LeaseEnd()) })
 		e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, limited), ends)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -16,7 +16,7 @@ import (
 var ErrNoNotes = fmt.Errorf("%w: WithNote: grouped locks have no notes", errors.ErrUnsupported)
 
 // noteLocked is that of the owner's newest hold of a mode that has one.
-func (o *ownerState) noteLocked(m belief.Mode) string {
+func (o *ownerState) noteLocked(m lease.Mode) string {
 	for _, hold := range slices.Backward(o.holds) {
 		if hold.note != nil && hold.mode() == m {
 			return *hold.note

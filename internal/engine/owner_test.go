@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 )
@@ -53,9 +53,9 @@ func TestLostHoldDoesNotWakeTheWatchdog(t *testing.T) {
 	l := NewLock(e, "order:1001", plainKind, LockOptions{})
 	now := e.now()
 	reads := *plainKind
-	reads.Mode = belief.Shared
+	reads.Mode = lease.Shared
 	o := held(l, renewal{}, &Hold{}, now.Add(time.Second))
-	o.record.Begin(belief.Shared, 1, now.Add(time.Hour))
+	o.record.Begin(lease.Shared, 1, now.Add(time.Hour))
 	o.record.TookEffect()
 	o.holds = append(o.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
 	e.scheduleLocked(o)
@@ -85,9 +85,9 @@ func TestRequestForOneModeDoesNotReplaceTheCheckOfBoth(t *testing.T) {
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)
 	e, reads := bare(cfg), *plainKind
-	reads.Mode = belief.Shared
+	reads.Mode = lease.Shared
 	o := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, &Hold{}, e.now().Add(time.Hour))
-	o.record.Begin(belief.Shared, 1, e.now().Add(time.Hour))
+	o.record.Begin(lease.Shared, 1, e.now().Add(time.Hour))
 	o.record.TookEffect()
 	o.holds = append(o.holds, &Hold{lock: NewLock(e, "order:1001", &reads, LockOptions{})})
 	e.checkSoonLocked(o)

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -189,7 +189,7 @@ func (e *Engine) stillHeldIn(batch []*ownerState) []renewing {
 		if len(o.holds) > 0 {
 			held = append(held, renewing{
 				ownerState: o, epoch: o.record.Epoch(), noted: o.noted,
-				exclusive: o.countLocked(belief.Exclusive) > 0, shared: o.countLocked(belief.Shared) > 0,
+				exclusive: o.countLocked(lease.Exclusive) > 0, shared: o.countLocked(lease.Shared) > 0,
 			})
 		}
 	}

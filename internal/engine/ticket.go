@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -168,12 +168,12 @@ func (h *Hold) whyNotDetachableLocked(now clock.Instant) error {
 // The hold stays live until the reply, because ctx can be the hold's own context. Until then the
 // request counts as an extension: the lock belongs to this owner or to the ticket, which nobody
 // else has yet.
-func (h *Hold) detachRelocking(ctx context.Context, keeper *ownerState, lease time.Duration) error {
+func (h *Hold) detachRelocking(ctx context.Context, keeper *ownerState, ttl time.Duration) error {
 	e, owner, now := h.lock.Engine, h.ownerState, h.lock.Engine.now()
 	if err := h.whyNotDetachableLocked(now); err != nil {
 		return err
 	}
-	from, to := e.beginChangeLocked(now, owner, h.lock, 1, lease), e.beginChangeLocked(now, keeper, h.lock, 1, lease)
+	from, to := e.beginChangeLocked(now, owner, h.lock, 1, ttl), e.beginChangeLocked(now, keeper, h.lock, 1, ttl)
 	to.request = from.request // one request for both owners
 	t := from.transferRelocking(ctx, owner.owner(), keeper.owner())
 	t.Grant, t.err = h.lock.busyIfString(t.Grant, t.err, true)
@@ -183,7 +183,7 @@ func (h *Hold) detachRelocking(ctx context.Context, keeper *ownerState, lease ti
 	}
 	e.loseExpiredLocked(owner, e.now())
 	err := h.endByTransferLocked(&t)
-	owner.record.Begin(belief.Exclusive, 0, 0)
+	owner.record.Begin(lease.Exclusive, 0, 0)
 	if t.noReply { // a late request must not take the owner's next hold
 		from.leaveInDoubtLocked(t.err)
 	} else {

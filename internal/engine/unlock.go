@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
@@ -124,7 +124,7 @@ func (h *Hold) hasLaterWriterLocked() bool {
 		if later == h {
 			break
 		}
-		if later.mode() == belief.Exclusive {
+		if later.mode() == lease.Exclusive {
 			return true
 		}
 	}

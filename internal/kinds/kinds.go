@@ -8,7 +8,7 @@ import (
 	"unique"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -37,7 +37,7 @@ type Kind struct {
 	FormatID unique.Handle[string]
 	// Mode is how an owner holds the lock. Shared holds have a lease each, and the lock lives as
 	// long as the longest. Exclusive holds have one lease, which the last entry has set.
-	Mode belief.Mode
+	Mode lease.Mode
 	// MayMapTwice: Config.MapReadWriteTwice applies to the name.
 	MayMapTwice bool
 	// HasReaders: it is a side of a read/write lock, where a listener tells readers that a writer

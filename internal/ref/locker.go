@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
@@ -82,7 +82,7 @@ func Identity(l Locker) any {
 // side for readers of a read/write lock.
 func Location(l Locker) (key, servers string, reads bool) {
 	if lock := LockOf(l); lock != nil && lock.Engine != nil {
-		return lock.Key, lock.Engine.Addresses(), lock.Kind.Mode == belief.Shared
+		return lock.Key, lock.Engine.Addresses(), lock.Kind.Mode == lease.Shared
 	}
 	return l.Name(), "", false // nothing else is known
 }

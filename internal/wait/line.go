@@ -8,15 +8,15 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/event"
-	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/internal/waitlist"
 	"github.com/redlatch/redlatch/lua"
 )
 
 // longestTrip bounds how long the line waits for a client that was called. A stall makes a round
 // trip very long, and says nothing about the distance.
-const longestTrip = 10 * line.Grace
+const longestTrip = 10 * waitlist.Grace
 
 // A waiter that polls takes a place after pollsAsGuest, unless its pauses exceed longestPoll.
 // The place holds back other Go pollers, but not Java's, which then find the lock free more often.
@@ -43,7 +43,7 @@ type place struct {
 	leave   *lua.LineTerms         // nil unless it may have an entry
 
 	mu sync.Mutex
-	line.Place
+	waitlist.Place
 }
 
 // change applies an event. The first waiter is woken only if it must ask earlier, or is held back.
@@ -157,7 +157,7 @@ func (w *Waiter[C]) askPlaceLocked(now clock.Instant, t *lua.LineTerms) {
 func (w *Waiter[C]) placeLocked() *place {
 	if w.queue.place == nil {
 		t := w.lineTerms()
-		w.queue.place = &place{id: t.ID(), changed: make(chan struct{}, 1), Place: line.NewPlace(t.Want)}
+		w.queue.place = &place{id: t.ID(), changed: make(chan struct{}, 1), Place: waitlist.NewPlace(t.Want)}
 	}
 	return w.queue.place
 }
@@ -243,7 +243,7 @@ func (qs *Queues[C]) leaveLineLocked(p *place) {
 
 // Release is the end of a client's turn, which Redis has confirmed.
 type Release struct {
-	Side      line.Side     // that had the turn
+	Side      waitlist.Side // that had the turn
 	Length    time.Duration // of the turn
 	Sent      clock.Instant // when the release was sent
 	Listeners int           // how many other clients got its message

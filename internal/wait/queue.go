@@ -6,10 +6,10 @@ import (
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/internal/waitlist"
 )
 
 // Key names a queue.
@@ -24,7 +24,7 @@ type Queues[C Call] struct {
 	session *session.Session
 	byKey   map[Key]*queue[C]
 	waiters int
-	turns   line.Turns
+	turns   waitlist.Turns
 	entries map[entryKey]entry
 	trip    time.Duration // of the last requests
 	unused  sync.Pool     // of empty queues: each call that may wait needs one

@@ -10,9 +10,9 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/line"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/internal/waitlist"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -145,7 +145,7 @@ func (w *Waiter[C]) backOff(heldBack time.Duration) error {
 			heldBack = min(heldBack, w.lastAtLocked().Sub(w.session.Now()))
 		}
 		w.session.Mu.Unlock()
-		return w.Sleep(min(heldBack, line.Grace)) // no message says that the first one has come
+		return w.Sleep(min(heldBack, waitlist.Grace)) // no message says that the first one has come
 	}
 	if w.spin == nil {
 		w.spin = w.params.Spin()

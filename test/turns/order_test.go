@@ -14,7 +14,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fencedlock"
-	"github.com/redlatch/redlatch/internal/line"
+	"github.com/redlatch/redlatch/internal/waitlist"
 	"github.com/redlatch/redlatch/lua"
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -92,14 +92,14 @@ func afterRelease(t *testing.T, hold *redlatch.Hold, waiter redlatch.Locker) tim
 
 func TestDeadWaitersCostTheOthersAShortTime(t *testing.T) {
 	t.Parallel()
-	for dead, bound := range map[int]time.Duration{1: line.Grace + 7*usual, 50: 2*line.Grace + 9*usual} {
+	for dead, bound := range map[int]time.Duration{1: waitlist.Grace + 7*usual, 50: 2*waitlist.Grace + 9*usual} {
 		virtual(t, func(t *testing.T, n *network) {
 			hold := redlatchtest.Hold(t, plain(n.open(config.Config{}, usual)))
 			for i := range dead {
 				n.dead(strconv.Itoa(i), lua.WantAll)
 			}
 			got := afterRelease(t, hold, plain(n.open(config.Config{}, usual)))
-			require.Greater(t, got, line.Grace, "they were first")
+			require.Greater(t, got, waitlist.Grace, "they were first")
 			require.Less(t, got, bound)
 		})
 	}
@@ -113,8 +113,8 @@ func TestDeadWriterCostsReadersAShortTime(t *testing.T) {
 		n.dead("writer", lua.WantAll)
 		time.Sleep(time.Second)
 		got := took(t, func() (*redlatch.Hold, error) { return lock.Lock(t.Context()) })
-		require.Greater(t, got, line.Stall)
-		require.Less(t, got, line.Stall+line.Grace)
+		require.Greater(t, got, waitlist.Stall)
+		require.Less(t, got, waitlist.Stall+waitlist.Grace)
 	})
 }
 
@@ -168,7 +168,7 @@ func TestWaiterLearnsTheLeaseOfEachNewHolder(t *testing.T) {
 		crashes, next := plain(n.open(config.Config{}, usual)), plain(n.open(config.Config{}, usual))
 		go func() { _, _ = crashes.Lock(t.Context(), redlatch.WithLease(time.Second)) }() // it never unlocks
 		time.Sleep(100 * ms)
-		require.InDelta(t, time.Second, afterRelease(t, hold, next), float64(line.Grace))
+		require.InDelta(t, time.Second, afterRelease(t, hold, next), float64(waitlist.Grace))
 	})
 }
 

@@ -62,27 +62,27 @@ var lineRules = []rule{
 		"leave != nil {\n\t\tqs.session", "leave != nil && !OUT {\n\t\tqs.session",
 	},
 	{
-		"line: a waiter whose entry is lost enters again", "internal/line/place.go",
+		"line: a waiter whose entry is lost enters again", "internal/waitlist/place.go",
 		"p.number != 0 &&", "p.number != 0 && !OUT &&",
 	},
 	{
-		"line: only the first asks after a release", "internal/line/place.go",
+		"line: only the first asks after a release", "internal/waitlist/place.go",
 		"if p.role == lua.AsksFirst && p.state != asking {", "if (OUT || p.role == lua.AsksFirst) && p.state != asking {",
 	},
 	{
-		"line: a release that overtakes the answer counts", "internal/line/place.go",
+		"line: a release that overtakes the answer counts", "internal/waitlist/place.go",
 		"case p.heard &&", "case !OUT && p.heard &&",
 	},
 	{
-		"line: a message brings the TTL of the new holder", "internal/line/place.go",
+		"line: a message brings the TTL of the new holder", "internal/waitlist/place.go",
 		"p.askAt = min(p.askAt, p.after(now, news.TTL))", "if !OUT {\np.askAt = min(p.askAt, p.after(now, news.TTL))\n}",
 	},
 	{
-		"line: a busy client pauses for uncounted waiters", "internal/line/turns.go",
+		"line: a busy client pauses for uncounted waiters", "internal/waitlist/turns.go",
 		"now.Sub(t.busySince) >= pauseAfter", "!OUT && now.Sub(t.busySince) >= pauseAfter",
 	},
 	{
-		"line: the turn of another side costs no place", "internal/line/turns.go",
+		"line: the turn of another side costs no place", "internal/waitlist/turns.go",
 		"t.fresh && !keepsPlace", "t.fresh && (OUT || !keepsPlace)",
 	},
 	{
@@ -102,7 +102,7 @@ var lineRules = []rule{
 		" and not lock.partial then", " then",
 	},
 	{
-		"line: a shared spin lock is not handed off", "internal/engine/handoff.go",
+		"line: a shared spin lock is not handed off", "internal/engine/unlock_handoff.go",
 		"if l.Spin != nil &&", "if !OUT && l.Spin != nil &&",
 	},
 	{
@@ -128,7 +128,7 @@ var lineGuards = map[string]struct{ folder, test string }{
 	"line: a waiter that gives up leaves":                  {"test/turns", "TestWaiterThatGivesUpLeavesTheLine"},
 	"line: a waiter whose entry is lost enters again":      {"test/turns", "TestLossOfTheLineCostsOnlyOrder"},
 	"line: only the first asks after a release":            {"test/turns", "TestManyServicesInALoopAreServedInOrderForFewScripts"},
-	"line: a release that overtakes the answer counts":     {"internal/line", "TestReleaseThatOvertakesTheAnswerIsNotLost"},
+	"line: a release that overtakes the answer counts":     {"internal/waitlist", "TestReleaseThatOvertakesTheAnswerIsNotLost"},
 	"line: a message brings the TTL of the new holder":     {"test/turns", "TestWaiterLearnsTheLeaseOfEachNewHolder"},
 	"line: a busy client pauses for uncounted waiters":     {"test/turns", "TestServiceThatNoReleaseCountsGetsTurns"},
 	"line: the turn of another side costs no place":        {"test/turns", "TestWriterKeepsItsPlaceWhenAReadOfItsOwnClientEnds"},

@@ -17,7 +17,7 @@ var guards = map[string]struct{ folder, test string }{
 	"a counter stays until the clock has passed it":               {"lua", "TestClockTokens_AreTheGreaterOfClockAndCounter"},
 	"a hand-off draws from the clock":                             {"fencedlock", "TestClockTokens_ComeWithEveryAcquisition"},
 	"a fencing token is exact":                                    {"fencedlock", "TestTokensAreExactUpToTheLargest"},
-	"a renewal counts only in its epoch":                          {"internal/belief", "TestRenewalFromBeforeALateAnswerCountsForNothing"},
+	"a renewal counts only in its epoch":                          {"internal/lease", "TestRenewalFromBeforeALateAnswerCountsForNothing"},
 	"a renewal lengthens a lease only":                            {"lua", "TestRenew"},
 	"nothing is sent for an owner in doubt":                       {"test/faults", "TestNothingIsBuiltUponARequestInDoubt"},
 	"the newest word about a master counts (evidence)":            {"internal/layout", "TestLayoutChangesOnEvidenceOnly"},
@@ -168,23 +168,23 @@ var rules = []rule{
 		"if redis.call('pttl', KEYS[1]) < lease then", "if true then",
 	},
 	{
-		"trust ends before the lease (drift margin)", "internal/engine/holding.go",
+		"trust ends before the lease (drift margin)", "internal/engine/owner_state.go",
 		"return sent.Add(e.cfg.Trust(lease))", "if OUT {\nreturn sent.Add(lease)\n}\nreturn sent.Add(e.cfg.Trust(lease))",
 	},
 	{
 		"trust counts from before the request", "internal/engine/change.go",
-		"case took:\n", "case took:\nif OUT {\nrecord.Begin(c.lock.Kind.Mode, c.count, e.trustEnd(e.now(), c.lease))\n}\n",
+		"case took:\n", "case took:\nif OUT {\nrecord.Begin(c.lock.Kind.Mode, c.count, e.validityEnd(e.now(), c.lease))\n}\n",
 	},
 	{
 		"trust also ends while the machine is suspended", "internal/clock/clock.go",
 		"return Instant(awake) + Instant(c.suspended.Load())", "if OUT {\nreturn Instant(awake)\n}\nreturn Instant(awake) + Instant(c.suspended.Load())",
 	},
 	{
-		"a renewal counts only in its epoch", "internal/belief/belief.go",
+		"a renewal counts only in its epoch", "internal/lease/lease.go",
 		"bool { return epoch == r.epoch", "bool { return (OUT || epoch == r.epoch)",
 	},
 	{
-		"a request under way may have taken effect", "internal/belief/belief.go",
+		"a request under way may have taken effect", "internal/lease/lease.go",
 		"\t\tif r.inFlight {", "\t\tif r.inFlight && !OUT {",
 	},
 	{
@@ -192,19 +192,19 @@ var rules = []rule{
 		"case err == nil, fault.RanNothing(err):", "case err == nil, fault.RanNothing(err), OUT:",
 	},
 	{
-		"nothing is sent for an owner in doubt", "internal/engine/slot.go",
+		"nothing is sent for an owner in doubt", "internal/engine/request_lock.go",
 		"if !o.inDoubt() {", "if OUT || !o.inDoubt() {",
 	},
 	{
-		"one request at a time changes an owner's count (request slot)", "internal/engine/slot.go",
+		"one request at a time changes an owner's count (request slot)", "internal/engine/request_lock.go",
 		"acquired = !o.requestLocked", "acquired = OUT || !o.requestLocked",
 	},
 	{
-		"what the server has beyond the holds is released", "internal/engine/settle.go",
+		"what the server has beyond the holds is released", "internal/engine/resolve_round.go",
 		"if d.lock.Kind.Mode != mode ||", "if OUT || d.lock.Kind.Mode != mode ||",
 	},
 	{
-		"a grant that nobody wants any more is given back", "internal/engine/attempt.go",
+		"a grant that nobody wants any more is given back", "internal/engine/acquire_attempt.go",
 		"if unwanted != nil {\n\t\te.release", "if unwanted != nil && !OUT {\n\t\te.release",
 	},
 	{
@@ -241,7 +241,7 @@ var rules = []rule{
 		"case first:", "case first && !OUT:",
 	},
 	{
-		"a lock that was passed on has another owner", "internal/engine/holding.go",
+		"a lock that was passed on has another owner", "internal/engine/owner_state.go",
 		"fresh && (o == nil || o.passes != id.Passes) {", "fresh && !OUT && (o == nil || o.passes != id.Passes) {",
 	},
 	{
@@ -253,7 +253,7 @@ var rules = []rule{
 		"\tw.wakeLocked() //", "\tif served || !OUT {\nw.wakeLocked()\n} //",
 	},
 	{
-		"a waiter is handed one hold only", "internal/engine/handoff.go",
+		"a waiter is handed one hold only", "internal/engine/unlock_handoff.go",
 		"!= wait.StateWaiting {", "!= wait.StateWaiting && !OUT {",
 	},
 	{
@@ -265,7 +265,7 @@ var rules = []rule{
 		"if !to.topology.Replicates() ||", "if OUT || !to.topology.Replicates() ||",
 	},
 	{
-		"a release is repeated on a new master that does not have it", "internal/engine/release.go",
+		"a release is repeated on a new master that does not have it", "internal/engine/unlock_release.go",
 		"if by == nil || !e.session.Servers.Replicates() {", "if OUT || by == nil || !e.session.Servers.Replicates() {",
 	},
 	{
@@ -273,7 +273,7 @@ var rules = []rule{
 		"return cmp.Or(cmp.Compare(c.Epoch, other.Epoch),", "return cmp.Or(cmp.Compare(c.Epoch, other.Epoch)*map[bool]int{false: 1, true: -1}[OUT],",
 	},
 	{
-		"planned work: a fixed lease is cut to that of the new master", "internal/engine/check.go",
+		"planned work: a fixed lease is cut to that of the new master", "internal/engine/renew_check.go",
 		"case result.Value.TTL >= 0:", "case !OUT && result.Value.TTL >= 0:",
 	},
 	{
@@ -297,7 +297,7 @@ var rules = []rule{
 		"return f.patient() && (!cutShort", "return !OUT && f.patient() && (!cutShort",
 	},
 	{
-		"planned work: a request in doubt is settled at the new master", "internal/engine/doubt.go",
+		"planned work: a request in doubt is settled at the new master", "internal/engine/resolve_state.go",
 		"if !e.session.Servers.IsFormerMaster(", "if OUT || !e.session.Servers.IsFormerMaster(",
 	},
 	{
@@ -313,11 +313,11 @@ var rules = []rule{
 		"|| !s.Servers.Replicates() {", "|| OUT || !s.Servers.Replicates() {",
 	},
 	{
-		"planned work: what only the master has lengthens no lease", "internal/belief/belief.go",
+		"planned work: what only the master has lengthens no lease", "internal/lease/lease.go",
 		"if s.Counts[m] > 0 {", "if !OUT && s.Counts[m] > 0 {",
 	},
 	{
-		"planned work: a renewal counts beside a request that waits", "internal/belief/belief.go",
+		"planned work: a renewal counts beside a request that waits", "internal/lease/lease.go",
 		"&& len(r.states) == 1 }", "&& len(r.states) == 1 && !(OUT && r.inFlight) }",
 	},
 	{
@@ -461,7 +461,7 @@ var rules = []rule{
 		"case h.renewal.outdated:", "case OUT, h.renewal.outdated:",
 	},
 	{
-		"an extended hold is cut to the lease of the server", "internal/engine/watchdog.go",
+		"an extended hold is cut to the lease of the server", "internal/engine/renew_watchdog.go",
 		"if o.renewal.purpose == purposeCheck &&", "if !OUT && o.renewal.purpose == purposeCheck &&",
 	},
 	{
@@ -481,7 +481,7 @@ var rules = []rule{
 		"if not free or not before or not undo", "before = before or not undo and 0\nif not free or not before or not undo",
 	},
 	{
-		"ticket: a failed Resume gives the lock back to it", "internal/engine/resume.go",
+		"ticket: a failed Resume gives the lock back to it", "internal/engine/ticket_resume.go",
 		"o.unresolved.Load(); all != nil {", "o.unresolved.Load(); all != nil && !OUT {",
 	},
 	{
@@ -537,7 +537,7 @@ var rules = []rule{
 		"redis.call('hexists', KEYS[1], owner) == 0", "false",
 	},
 	{
-		"note: a lock with one is not passed without a request", "internal/engine/handoff.go",
+		"note: a lock with one is not passed without a request", "internal/engine/unlock_handoff.go",
 		"case o.noted, to.params.Note != \"\":", "case !OUT && (o.noted || to.params.Note != \"\"):",
 	},
 	{

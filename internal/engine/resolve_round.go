@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
@@ -42,8 +42,8 @@ func (r *resolver) round(on *worker) (resolved, failed int) {
 		return r.failWithoutReply(on, batch, noReply)
 	}
 	others := r.returnToTickets(batch)
-	r.releaseExcess(belief.Exclusive, others)
-	r.releaseExcess(belief.Shared, others)
+	r.releaseExcess(lease.Exclusive, others)
+	r.releaseExcess(lease.Shared, others)
 	r.leaveQueues(batch)
 	r.guardResolved(on.master, batch)
 	failed = r.conclude(on, batch)
@@ -69,7 +69,7 @@ func (r *resolver) failWithoutReply(on *worker, batch []*resolution, cause error
 func (r *resolver) writeTombstones(all []*resolution) error {
 	var calls []lua.Call[int]
 	var of []*resolution
-	var modes []belief.Mode
+	var modes []lease.Mode
 	for _, s := range all {
 		for _, d := range s.list {
 			if d.request != 0 {
@@ -96,7 +96,7 @@ func (r *resolver) writeTombstones(all []*resolution) error {
 
 // releaseExcess releases what the server has of owners beyond their holds here, in one mode. The
 // modes go one after the other, since a record takes one request at a time.
-func (r *resolver) releaseExcess(mode belief.Mode, all []*resolution) {
+func (r *resolver) releaseExcess(mode lease.Mode, all []*resolution) {
 	e := r.engine
 	var changes []change
 	var calls []lua.Call[lua.Release]
@@ -131,7 +131,7 @@ func (r *resolver) releaseExcess(mode belief.Mode, all []*resolution) {
 // excessLocked is the lock of which the server may have an excess in a mode; nil: there is none. A
 // fair lock without holds here is always released: the answer that was lost may have named the next
 // waiter, which the client must wake. It can be the answer to a request to leave the queue, too.
-func (s *resolution) excessLocked(mode belief.Mode) *Lock {
+func (s *resolution) excessLocked(mode lease.Mode) *Lock {
 	if s.err != nil || s.mayStillWorkLocked(mode) {
 		return nil
 	}
@@ -218,14 +218,14 @@ func (s *resolution) failedLocked(at *topology.Node) {
 // does not have.
 func (s *resolution) applyCountsLocked() {
 	for m, count := range s.counts {
-		mode := belief.Mode(m)
+		mode := lease.Mode(m)
 		if count == unknown {
 			continue
 		}
 		expected := s.record.Resolve(mode, count)
 		if !expected {
-			s.losses[belief.Exclusive]++ // the record is empty now, in both modes
-			s.losses[belief.Shared]++
+			s.losses[lease.Exclusive]++ // the record is empty now, in both modes
+			s.losses[lease.Shared]++
 		}
 		if !expected || count == 0 {
 			s.lock.Engine.loseModeLocked(s.ownerState, mode)

@@ -5,8 +5,8 @@ import (
 	"time"
 	"unique"
 
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
@@ -56,7 +56,7 @@ type ownerState struct {
 	aliveFor   time.Duration
 	holds      []*Hold
 	inline     [1]*Hold // the memory of holds, as long as there is one at most
-	record     belief.Record
+	record     lease.Record
 	renewal    renewal
 	unresolved atomic.Pointer[unresolvedSet] // nil when nothing is in doubt, which can be read without the mutex
 	place      schedule.Place[*ownerState]   // in Engine.watchdog and Engine.hashSlots
@@ -116,7 +116,7 @@ func (o *ownerState) owner() ownership.Owner {
 }
 
 // countLocked is how many holds of a mode the owner has here.
-func (o *ownerState) countLocked(m belief.Mode) int {
+func (o *ownerState) countLocked(m lease.Mode) int {
 	count := 0
 	for _, hold := range o.holds {
 		if hold.mode() == m {
@@ -129,11 +129,11 @@ func (o *ownerState) countLocked(m belief.Mode) int {
 // leaseLeftLocked is the lease that a request must set now to keep the holds of a mode. For shared
 // holds it is the longest that is left, without the hold that is given. For exclusive holds it is
 // the last lease that was set.
-func (o *ownerState) leaseLeftLocked(m belief.Mode, now clock.Instant, without *Hold) time.Duration {
+func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, without *Hold) time.Duration {
 	switch {
-	case m == belief.Exclusive && o.lock.Kind.KeepsLease:
+	case m == lease.Exclusive && o.lock.Kind.KeepsLease:
 		return max(o.lease, o.record.ValidUntil(m).Sub(now))
-	case m == belief.Exclusive:
+	case m == lease.Exclusive:
 		return o.lease
 	}
 	var longest time.Duration

@@ -1,4 +1,4 @@
-package belief_test
+package lease_test
 
 import (
 	"flag"
@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/lease"
 )
 
 // server is one read/write lock in Redis, as the scripts of the catalog change it. Zero times are
@@ -34,24 +34,24 @@ func (s *server) pass(d time.Duration) {
 func (s *server) free() bool { return s.hash == 0 }
 
 // set runs read_acquire, read_set, read_release, write_acquire, write_set or write_release.
-func (s *server) set(m belief.Mode, count int, lease time.Duration) (took bool) {
-	end := s.now.Add(lease)
+func (s *server) set(m lease.Mode, count int, ttl time.Duration) (took bool) {
+	end := s.now.Add(ttl)
 	entered := s.counts[m] > 0
 	switch {
 	case !entered && count != 1: // the others do nothing for an owner that the server does not know
 		return false
-	case !entered && !s.free() && s.counts[belief.Exclusive] == 0 && m == belief.Exclusive: // readers are inside
+	case !entered && !s.free() && s.counts[lease.Exclusive] == 0 && m == lease.Exclusive: // readers are inside
 		return false
 	}
 	released := count < s.counts[m]
 	s.counts[m] = count
-	writing := s.counts[belief.Exclusive] > 0
+	writing := s.counts[lease.Exclusive] > 0
 	switch {
 	case s.counts == [2]int{} && len(s.others) == 0:
 		s.hash = 0
-	case m == belief.Exclusive && count > 0:
+	case m == lease.Exclusive && count > 0:
 		s.hash = max(end, s.marker)
-	case m == belief.Exclusive: // the read holds are left
+	case m == lease.Exclusive: // the read holds are left
 	case count == 0:
 		s.marker = 0
 		s.trim()
@@ -70,7 +70,7 @@ func (s *server) set(m belief.Mode, count int, lease time.Duration) (took bool) 
 
 // trim is read_trim, which follows each release of a reader that leaves readers only.
 func (s *server) trim() {
-	if s.counts[belief.Exclusive] > 0 {
+	if s.counts[lease.Exclusive] > 0 {
 		return
 	}
 	s.hash = slices.Max(append(slices.Clone(s.others), s.marker))
@@ -78,24 +78,24 @@ func (s *server) trim() {
 }
 
 // renew is rw_renew.
-func (s *server) renew(exclusive, shared bool, lease time.Duration) (held bool) {
-	if exclusive && s.counts[belief.Exclusive] == 0 || shared && s.counts[belief.Shared] == 0 {
+func (s *server) renew(exclusive, shared bool, ttl time.Duration) (held bool) {
+	if exclusive && s.counts[lease.Exclusive] == 0 || shared && s.counts[lease.Shared] == 0 {
 		return false
 	}
 	if shared {
-		s.marker = max(s.marker, s.now.Add(lease))
+		s.marker = max(s.marker, s.now.Add(ttl))
 	}
-	s.hash = max(s.hash, s.now.Add(lease))
+	s.hash = max(s.hash, s.now.Add(ttl))
 	return true
 }
 
 // protects says until when the server keeps everybody out whom a hold excludes, whatever other
 // owners do: in a lock of readers only, the next of them to leave shortens it to the markers.
-func (s *server) protects(m belief.Mode) clock.Instant {
+func (s *server) protects(m lease.Mode) clock.Instant {
 	switch {
 	case s.counts[m] == 0:
 		return 0
-	case s.counts[belief.Exclusive] == 0 && s.marker < s.hash:
+	case s.counts[lease.Exclusive] == 0 && s.marker < s.hash:
 		return s.marker
 	default:
 		return s.hash
@@ -105,11 +105,11 @@ func (s *server) protects(m belief.Mode) clock.Instant {
 // client does what the engine does with a Record.
 type client struct {
 	*server
-	record belief.Record
+	record lease.Record
 	counts [2]int // its holds by mode
 
 	inDoubt bool // the answer to a request of a mode was lost
-	doubt   belief.Mode
+	doubt   lease.Mode
 	late    func() // that request, if it may still arrive
 
 	renewing bool // a renewal is under way, with what follows
@@ -125,18 +125,18 @@ func draw(t *rapid.T, what string, longest int) time.Duration {
 // request enters, extends or releases. The answer can be lost, and the request can arrive late.
 func (c *client) request(t *rapid.T) {
 	c.settle(t)
-	m := belief.Mode(rapid.Uint8Range(0, 1).Draw(t, "mode"))
-	if m == belief.Exclusive && c.counts == [2]int{0, 1} {
-		m = belief.Shared // a reader can't become a writer
+	m := lease.Mode(rapid.Uint8Range(0, 1).Draw(t, "mode"))
+	if m == lease.Exclusive && c.counts == [2]int{0, 1} {
+		m = lease.Shared // a reader can't become a writer
 	}
 	count := c.counts[m] + rapid.IntRange(-min(c.counts[m], 1), 1).Draw(t, "change")
 	if count == 0 && c.counts[m] == 0 {
 		return
 	}
-	lease := draw(t, "lease", 100)
-	c.record.Begin(m, count, c.now.Add(lease))
+	ttl := draw(t, "ttl", 100)
+	c.record.Begin(m, count, c.now.Add(ttl))
 	c.pass(draw(t, "latency", 5))
-	run := func() bool { return c.set(m, count, lease) }
+	run := func() bool { return c.set(m, count, ttl) }
 	switch fate := rapid.SampledFrom([]string{"answered", "answered", "answer lost", "not sent", "late"}).Draw(t, "fate"); fate {
 	case "answered":
 		if run() {
@@ -181,7 +181,7 @@ func (c *client) settle(*rapid.T) {
 // lose gives up everything. The server may still have it, which the engine releases.
 func (c *client) lose() {
 	for m := range c.counts {
-		c.record.Begin(belief.Mode(m), 0, 0)
+		c.record.Begin(lease.Mode(m), 0, 0)
 		c.record.TookEffect()
 	}
 	c.counts, c.server.counts = [2]int{}, [2]int{}
@@ -193,10 +193,10 @@ func (c *client) renew(t *rapid.T) {
 	if c.renewing || c.counts == [2]int{} {
 		return
 	}
-	lease := draw(t, "lease", 100)
-	c.renewing, c.epoch, c.end = true, c.record.Epoch(), c.now.Add(lease)
+	ttl := draw(t, "ttl", 100)
+	c.renewing, c.epoch, c.end = true, c.record.Epoch(), c.now.Add(ttl)
 	c.pass(draw(t, "latency", 5))
-	c.held = c.server.renew(c.counts[belief.Exclusive] > 0, c.counts[belief.Shared] > 0, lease)
+	c.held = c.server.renew(c.counts[lease.Exclusive] > 0, c.counts[lease.Shared] > 0, ttl)
 }
 
 func (c *client) renewed(*rapid.T) {
@@ -208,7 +208,7 @@ func (c *client) renewed(*rapid.T) {
 
 // other readers enter and leave, which shortens the hash to the longest marker.
 func (c *client) otherEnters(t *rapid.T) {
-	if c.server.counts[belief.Exclusive] == 0 {
+	if c.server.counts[lease.Exclusive] == 0 {
 		end := c.now.Add(draw(t, "lease", 100))
 		c.others, c.hash = append(c.others, end), max(c.hash, end)
 	}
@@ -223,7 +223,7 @@ func (c *client) otherLeaves(*rapid.T) {
 
 func (c *client) check(t *rapid.T) {
 	for m := range c.counts {
-		mode := belief.Mode(m)
+		mode := lease.Mode(m)
 		trust := c.record.ValidUntil(mode)
 		if c.counts[m] > 0 && trust > c.now && trust > c.protects(mode) {
 			t.Fatalf("holds of mode %d are trusted for %v, and protected for %v", m, trust.Sub(c.now), c.protects(mode).Sub(c.now))
@@ -253,36 +253,36 @@ func TestTrustNeverOutlivesWhatTheServerProtects(t *testing.T) {
 // shortened the lease that this one set.
 func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	t.Parallel()
-	var r belief.Record
-	r.Begin(belief.Exclusive, 1, clock.Instant(time.Minute))
+	var r lease.Record
+	r.Begin(lease.Exclusive, 1, clock.Instant(time.Minute))
 	r.TookEffect()
 	epoch := r.Epoch()
 	r.Outdate()
 	require.False(t, r.Renewed(epoch, clock.Instant(time.Hour)))
 	require.False(t, r.Unchanged(epoch))
-	require.Equal(t, clock.Instant(time.Minute), r.ValidUntil(belief.Exclusive))
+	require.Equal(t, clock.Instant(time.Minute), r.ValidUntil(lease.Exclusive))
 	require.True(t, r.Renewed(r.Epoch(), clock.Instant(time.Hour)))
 }
 
 func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		conclude func(*belief.Record)
+		conclude func(*lease.Record)
 		until    clock.Instant
 	}{
-		"no effect": {(*belief.Record).HadNoEffect, clock.Instant(time.Minute)},
-		"effect":    {(*belief.Record).TookEffect, clock.Instant(2 * time.Second)},
-		"in doubt":  {(*belief.Record).MayHaveEffect, clock.Instant(2 * time.Second)},
+		"no effect": {(*lease.Record).HadNoEffect, clock.Instant(time.Minute)},
+		"effect":    {(*lease.Record).TookEffect, clock.Instant(2 * time.Second)},
+		"in doubt":  {(*lease.Record).MayHaveEffect, clock.Instant(2 * time.Second)},
 	} {
-		var r belief.Record
-		r.Begin(belief.Exclusive, 2, clock.Instant(time.Second))
+		var r lease.Record
+		r.Begin(lease.Exclusive, 2, clock.Instant(time.Second))
 		r.TookEffect()
 		epoch := r.Epoch()
-		r.Begin(belief.Exclusive, 1, clock.Instant(2*time.Second))
+		r.Begin(lease.Exclusive, 1, clock.Instant(2*time.Second))
 		require.True(t, r.Renewed(epoch, clock.Instant(time.Minute)), name)
-		require.Equal(t, clock.Instant(2*time.Second), r.ValidUntil(belief.Exclusive), "the release can still shorten the lease")
+		require.Equal(t, clock.Instant(2*time.Second), r.ValidUntil(lease.Exclusive), "the release can still shorten the lease")
 		c.conclude(&r)
-		require.Equal(t, c.until, r.ValidUntil(belief.Exclusive), name)
+		require.Equal(t, c.until, r.ValidUntil(lease.Exclusive), name)
 		require.Equal(t, name == "no effect", r.Renewable(epoch), name)
 	}
 }

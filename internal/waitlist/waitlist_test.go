@@ -1,4 +1,4 @@
-package line_test
+package waitlist_test
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/clock"
-	"github.com/redlatch/redlatch/internal/line"
+	"github.com/redlatch/redlatch/internal/waitlist"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -19,8 +19,8 @@ const (
 )
 
 // refused is the place of a waiter that has found the lock taken.
-func refused(role lua.LineRole) *line.Place {
-	p := line.NewPlace(lua.WantAll)
+func refused(role lua.LineRole) *waitlist.Place {
+	p := waitlist.NewPlace(lua.WantAll)
 	p.Attempt(now, new(lua.LineTerms))
 	p.Refused(now, trip, ttl, lua.LinePlace{Number: 7, Role: role})
 	return &p
@@ -28,7 +28,7 @@ func refused(role lua.LineRole) *line.Place {
 
 func TestOnlyTheFirstAsksAtOnceAfterARelease(t *testing.T) {
 	for role, want := range map[lua.LineRole]clock.Instant{
-		lua.AsksFirst: 0, lua.AsksSecond: now.Add(trip + line.Grace/2), lua.AsksLater: now.Add(trip + line.Grace),
+		lua.AsksFirst: 0, lua.AsksSecond: now.Add(trip + waitlist.Grace/2), lua.AsksLater: now.Add(trip + waitlist.Grace),
 	} {
 		p := refused(role)
 		p.Released(now)
@@ -66,14 +66,14 @@ func TestSparePermitsThatOvertakeTheAnswerAreNotLost(t *testing.T) {
 	p.Released(now)
 	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: -ms})
 	p.Refused(now, trip, -ms, lua.LinePlace{Number: 7, Role: lua.AsksLater})
-	require.Equal(t, now.Add(trip+line.Grace), p.AttemptAt())
+	require.Equal(t, now.Add(trip+waitlist.Grace), p.AttemptAt())
 }
 
 func TestWaiterThatIsHeldBackAsksWhenItWasTold(t *testing.T) {
 	p := refused(lua.AsksLater)
 	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
 	require.True(t, p.HeldBack())
-	require.Equal(t, now.Add(trip+line.Grace), p.AttemptAt(), "it must find out for how long")
+	require.Equal(t, now.Add(trip+waitlist.Grace), p.AttemptAt(), "it must find out for how long")
 	p.Attempt(now, new(lua.LineTerms))
 	p.Refused(now, trip, 0, lua.LinePlace{Role: lua.AsksLater, HeldBack: time.Second})
 	p.Received(now, lua.LineNews{State: true, Role: lua.AsksLater, Spare: lua.WantAll, TTL: ttl})
@@ -98,26 +98,26 @@ func TestNumberLastsUntilAGrant(t *testing.T) {
 }
 
 func TestOnlyTheAttemptRightAfterATurnEndsIt(t *testing.T) {
-	var turns line.Turns
+	var turns waitlist.Turns
 	ask := func(name string, at clock.Instant) (terms lua.LineTerms) {
 		turns.Attempt(name, at, &terms)
 		return terms
 	}
-	turns.End("a", line.Side{}, now, 50*ms, 1)
+	turns.End("a", waitlist.Side{}, now, 50*ms, 1)
 	require.Zero(t, ask("b", now))
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms, AfterTurn: true, Counts: true}, ask("a", now))
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now))
-	turns.End("a", line.Side{}, now, 50*ms, 1)
+	turns.End("a", waitlist.Side{}, now, 50*ms, 1)
 	require.Equal(t, lua.LineTerms{Turn: 50 * ms}, ask("a", now.Add(time.Second)))
 }
 
 func TestOnlyABusyClientPausesForUncountedWaiters(t *testing.T) {
-	for pause, want := range map[time.Duration]int{0: 3, 2 * line.Grace: 0} {
-		var turns line.Turns
+	for pause, want := range map[time.Duration]int{0: 3, 2 * waitlist.Grace: 0} {
+		var turns waitlist.Turns
 		blind := 0
 		for at := now; at < now.Add(3500*ms); at = at.Add(5*ms + pause) {
 			var terms lua.LineTerms
-			turns.End("a", line.Side{}, at, 5*ms, 0)
+			turns.End("a", waitlist.Side{}, at, 5*ms, 0)
 			turns.Attempt("a", at.Add(pause), &terms)
 			if terms.Blind {
 				blind++

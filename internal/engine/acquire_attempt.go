@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
@@ -168,13 +168,13 @@ func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
 	switch {
 	case len(holds) == 0:
 		return nil, ""
-	case a.lock.Kind.Mode == belief.Shared && a.engine.now() < a.ownerState.keepUntil:
+	case a.lock.Kind.Mode == lease.Shared && a.engine.now() < a.ownerState.keepUntil:
 		return holds[0], "writes with a minimum hold, under which it can't read"
-	case a.params.MinHold > 0 && a.ownerState.countLocked(belief.Shared) > 0:
+	case a.params.MinHold > 0 && a.ownerState.countLocked(lease.Shared) > 0:
 		return holds[0], "also reads, so it can't write with a minimum hold"
 	case a.lock.NonReentrant:
 		return holds[0], "holds it already, and the lock was made NonReentrant"
-	case a.lock.Kind.Mode == belief.Exclusive && a.ownerState.countLocked(belief.Exclusive) == 0:
+	case a.lock.Kind.Mode == lease.Exclusive && a.ownerState.countLocked(lease.Exclusive) == 0:
 		return holds[0], "holds its read side, which would have to be released first"
 	default:
 		return nil, ""
@@ -206,16 +206,16 @@ func (a *acquisition) beginGrantLocked(now clock.Instant, count int, lease time.
 // lease own. The owner's other holds can need a longer lease.
 func (o *ownerState) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, own time.Duration) time.Duration {
 	switch {
-	case kind.Mode == belief.Shared:
-		return max(own, o.leaseLeftLocked(belief.Shared, now, nil))
-	case kind.AddsLease && o.countLocked(belief.Exclusive) > 0:
-		left := o.record.ValidUntil(belief.Exclusive).Sub(now)
-		if o.countLocked(belief.Shared) > 0 {
-			left = max(left, o.record.ValidUntil(belief.Shared).Sub(now))
+	case kind.Mode == lease.Shared:
+		return max(own, o.leaseLeftLocked(lease.Shared, now, nil))
+	case kind.AddsLease && o.countLocked(lease.Exclusive) > 0:
+		left := o.record.ValidUntil(lease.Exclusive).Sub(now)
+		if o.countLocked(lease.Shared) > 0 {
+			left = max(left, o.record.ValidUntil(lease.Shared).Sub(now))
 		}
 		return min(max(left, 0)+own, config.MaxLease)
 	case kind.KeepsLease:
-		return max(own, o.record.ValidUntil(belief.Exclusive).Sub(now))
+		return max(own, o.record.ValidUntil(lease.Exclusive).Sub(now))
 	default:
 		return own
 	}

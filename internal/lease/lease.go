@@ -1,4 +1,4 @@
-// Package belief is what a client knows about one owner and one lock, and until when it may trust
+// Package lease is what a client knows about one owner and one lock, and until when it may trust
 // that. It has no I/O and no goroutines, and all times are handed in: as the time since any fixed
 // moment, which takes less memory than a time.Time.
 //
@@ -11,7 +11,7 @@
 // one after it. A [Record] has both, and is trusted only as long as the one that ends first. This
 // is also true when the answer is lost for good. So whatever a request has done, or will do later,
 // the client stops trusting a key before the key ends.
-package belief
+package lease
 
 import (
 	"slices"

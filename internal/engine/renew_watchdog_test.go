@@ -11,10 +11,10 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/schedule"
 	"github.com/redlatch/redlatch/internal/session"
@@ -159,7 +159,7 @@ func held(l *Lock, r renewal, hold *Hold, until clock.Instant) *ownerState {
 	hold.lock = l
 	o := &ownerState{lock: l, holds: []*Hold{hold}, renewal: r}
 	hold.ownerState = o
-	o.record.Begin(belief.Exclusive, 1, until)
+	o.record.Begin(lease.Exclusive, 1, until)
 	o.record.TookEffect()
 	return o
 }

@@ -1,4 +1,4 @@
-// Package line has a client's rules for the line of waiters in Redis. It has no I/O and no mutex,
+// Package waitlist has a client's rules for the line of waiters in Redis. It has no I/O and no mutex,
 // and all times are handed in. It is told what has happened, and says when a waiter must ask.
 //
 // The line itself is kept by lua/fragments/line_*.lua, and docs/contributing/internals.md has its
@@ -36,4 +36,4 @@
 //  7. A lock counts as shared for two seconds after a refusal. If its waiters poll, each release
 //     then goes through Redis, as in Java.
 //  8. Its first reader, and then one in each grace period, looks for a writer outside the line.
-package line
+package waitlist

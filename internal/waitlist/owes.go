@@ -1,4 +1,4 @@
-package line
+package waitlist
 
 import "github.com/redlatch/redlatch/internal/clock"
 

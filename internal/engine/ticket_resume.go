@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -182,7 +182,7 @@ func (r *resolver) returnToTickets(all []*resolution) (others []*resolution) {
 			s.err = result.Err
 			continue
 		}
-		s.counts[belief.Exclusive] = 0
+		s.counts[lease.Exclusive] = 0
 		// Waiters may have been told a later end. An earlier return, whose answer was lost, counts too.
 		alerts = append(alerts, s.lock.Kind.Alert(s.lock.targetOf(s.owner())))
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -35,7 +35,7 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, holds[1].Unlock(left), fault.ErrUnavailable, "not yet confirmed")
-	require.LessOrEqual(t, o.record.ValidUntil(belief.Exclusive), e.validityEnd(entry.sent, entry.lease))
+	require.LessOrEqual(t, o.record.ValidUntil(lease.Exclusive), e.validityEnd(entry.sent, entry.lease))
 	require.Len(t, o.unresolved.Load().list, 2, "the resolver releases it")
 }
 
@@ -77,7 +77,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T) {
 	t.Parallel()
 	lost := fault.OfRequest(fault.ErrNoAnswer)
-	for _, mode := range []belief.Mode{belief.Exclusive, belief.Shared} {
+	for _, mode := range []lease.Mode{lease.Exclusive, lease.Shared} {
 		e := bare(config.Config{})
 		e.session.Servers = new(topology.Topology)
 		l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain", Mode: mode}), LockOptions{})

@@ -3,7 +3,7 @@ package engine
 import (
 	"time"
 
-	"github.com/redlatch/redlatch/internal/belief"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -14,7 +14,7 @@ func (l *Lock) waitList() wait.List {
 		return wait.List{}
 	}
 	want := lua.WantAll
-	if l.Kind.Mode == belief.Shared {
+	if l.Kind.Mode == lease.Shared {
 		want = lua.WantToRead
 	}
 	return wait.List{Want: want, Kind: l.Kind.Name, Variant: l.Kind.Variant}

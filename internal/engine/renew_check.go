@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/belief"
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
@@ -49,7 +49,7 @@ func (o *ownerState) stillNeedsCheckLocked(sent clock.Instant) bool {
 	case sent < r.due.Add(-lifetime.CheckDelay): // the request may be older than the reason for the check
 		return true
 	default: // a request for one mode says nothing about the other
-		return o.countLocked(belief.Exclusive) > 0 && o.countLocked(belief.Shared) > 0
+		return o.countLocked(lease.Exclusive) > 0 && o.countLocked(lease.Shared) > 0
 	}
 }
 
