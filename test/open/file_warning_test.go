@@ -1,4 +1,4 @@
-package redlatch_test
+package open_test
 
 import (
 	"bytes"
