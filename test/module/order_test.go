@@ -71,7 +71,7 @@ func TestPackagesImportOnlyWhatIsFurtherDown(t *testing.T) {
 	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
 		from, own := placeOf(paths[0])
-		assert.GreaterOrEqual(t, own, 0, "%s needs a place in layers, and in CONTRIBUTING.md", from)
+		assert.GreaterOrEqual(t, own, 0, "%s needs a place in layers, and in docs/contributing/packages.md", from)
 		for _, path := range paths[1:] {
 			if to, other := placeOf(path); other >= 0 && to != from {
 				allowed := other > own && (!slices.Contains(noLocks, from) || !slices.Contains(onlyLocks, to))

@@ -46,9 +46,11 @@ nav:
       - how-it-works.md
       - benchmarks.md
   - For contributors:
+      - contributing/packages.md
       - contributing/testing.md
       - contributing/promises.md
       - contributing/internals.md
       - contributing/wire-protocol.md
       - contributing/multi-locks.md
       - contributing/grouped-locks.md
+      - contributing/releasing.md
