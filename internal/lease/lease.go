@@ -1,16 +1,16 @@
-// Package lease is what a client knows about one owner and one lock, and until when it may trust
-// that. It has no I/O and no goroutines, and all times are handed in: as the time since any fixed
-// moment, which takes less memory than a time.Time.
+// Package lease tracks which hold counts Redis may have for one owner of one lock, and until when
+// the client may rely on them. It does no I/O and starts no goroutines. The caller passes in all
+// times as clock.Instant values, which are smaller than a time.Time.
 //
-// A client can't look at the server all the time, so it keeps a copy: a [State] has the hold counts
-// exactly, and the ends of the keys as lower bounds. An end is counted from before the request was
-// sent, so the key on the server can only end later. For each change that a script makes on the
-// server, one function makes the same change to a State.
+// The client cannot query the server all the time, so it keeps a local copy. A [State] stores the
+// exact hold counts, and lower bounds for the expiry times of the keys. An expiry is counted from
+// before the request was sent, so the key in Redis can only expire later. Each change that a script
+// makes in Redis has a function here that makes the same change to a State.
 //
-// While the answer to a request is missing, the server may have the state before the request or the
-// one after it. A [Record] has both, and is trusted only as long as the one that ends first. This
-// is also true when the answer is lost for good. So whatever a request has done, or will do later,
-// the client stops trusting a key before the key ends.
+// While a reply is outstanding, Redis may be in the state before the request or in the state after
+// it. A [Record] keeps both states, and is valid only until the earlier of their expiries. The same
+// applies if the reply is lost. So whatever a request has done or will still do, the client stops
+// relying on a key before that key expires.
 package lease
 
 import (
@@ -19,42 +19,47 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-// Mode is how an owner holds a lock. Most locks know exclusive holds only.
+// Mode tells whether a hold is exclusive or shared. Most kinds of lock have only exclusive holds.
 type Mode uint8
 
-// The modes. One owner can have holds of both in a read/write lock.
+// The modes of a hold. In a read/write lock, one owner can have holds in both modes at the same
+// time.
 const (
 	Exclusive Mode = iota
 	Shared
-	modes // how many there are
+	modes // the number of modes, used as an array length
 )
 
-// State is what the server has of one owner in one lock. The zero State is: nothing.
+// State describes what Redis stores for one owner of one lock. The zero State means that the owner
+// holds nothing.
 type State struct {
-	// Counts are the hold counts by mode.
+	// Counts stores the owner's hold count for each Mode.
 	Counts [modes]int32
-	// Ends are the earliest times at which the holds of each mode can end. The modes do not depend
-	// on each other: the scripts let a lock live for as long as the longest lease in it. For shared
-	// holds this is the end of their marker. When another reader leaves, the lock itself lives on
-	// only as long as the longest marker.
+	// Ends stores, for each Mode, the earliest time at which the holds can expire. The modes are
+	// independent, because the scripts keep a lock alive for the longest lease in it. For shared
+	// holds, the time is the expiry of the reader's own marker key: when another reader leaves, the
+	// lock's TTL is cut to that of the longest-lived marker.
 	Ends [modes]clock.Instant
 }
 
-// change is what a script does that sets the count and the lease of one mode: an acquisition, a
-// re-entry, an extension, or a release, which sets what is left.
+// change describes the effect of a script that sets the hold count and the lease of one mode.
+// Acquisitions, re-entries, extensions and releases all do that: a release sets the count that
+// remains.
 type change struct {
-	end   clock.Instant // when the lease is over; 0 if the count is 0
+	end   clock.Instant // when the new lease expires; 0 if count is 0
 	count int32
 	mode  Mode
 }
 
+// after returns the state that results from applying c to s.
 func (s State) after(c change) State {
-	s.Counts[c.mode], s.Ends[c.mode] = c.count, c.end
+	s.Counts[c.mode] = c.count
+	s.Ends[c.mode] = c.end
 	return s
 }
 
-// afterAtMaster is after for a change that the next master may lack. There the old leases go on, so
-// it lengthens none.
+// afterAtMaster returns the state after a change that the replicas may not have received. After a
+// failover the old leases would apply again, so the result extends no existing lease.
 func (s State) afterAtMaster(c change) State {
 	next := s.after(c)
 	for m, end := range s.Ends {
@@ -65,7 +70,8 @@ func (s State) afterAtMaster(c change) State {
 	return next
 }
 
-// Renew is what the watchdog's script does: it only lengthens leases.
+// Renew returns the state after the watchdog's renewal script has run. Each mode with holds then
+// lasts at least until end: a renewal never shortens a lease.
 func (s State) Renew(end clock.Instant) State {
 	for m, count := range s.Counts {
 		if count > 0 {
@@ -75,29 +81,34 @@ func (s State) Renew(end clock.Instant) State {
 	return s
 }
 
-// Record has every State that the server may have. Its zero value is: nothing. One request at a
-// time may change it, and renewals may run beside that. A Record must not be copied.
+// Record tracks every State that Redis may currently have for one owner of one lock. The zero value
+// means that the owner holds nothing. Only one request that changes the Record may be in flight at
+// a time, but renewals may overlap with that request. A Record must not be copied.
 type Record struct {
-	states   []State  // before the request under way; more than one while an earlier one is in doubt
-	inline   [1]State // the memory for that one state that there is most of the time
-	request  change   // the request under way, while asking is true
-	inFlight bool
-	epoch    uint32 // counts the changes, so that a renewal knows whether one came between
+	states   []State  // the possible states before the request in flight; several if in doubt
+	inline   [1]State // backs the states slice, so that the usual single state needs no allocation
+	request  change   // the change that the request in flight makes; valid only if inFlight
+	inFlight bool     // true from Begin until the request's outcome is recorded
+	epoch    uint32   // counts the changes, so that a renewal can detect a concurrent change
 }
 
-// Epoch is the number of changes so far. A renewal that is sent now passes it to Renewed.
+// Epoch returns a counter that grows with each change of the Record. Read it before sending a
+// renewal, and pass it to Renewed with the reply.
 func (r *Record) Epoch() uint32 { return r.epoch }
 
-// Outdate makes renewals that were sent before count for nothing. It is for the late answer to a
-// request that may have had an effect: the request may have run behind them.
+// Outdate advances the epoch, so that the replies to renewals in flight are ignored. Call it when
+// the reply to an unresolved request arrives late: that request may have run after the renewals and
+// overwritten their lease.
 func (r *Record) Outdate() { r.epoch++ }
 
-// Unchanged says that nothing has changed since an epoch, and that nothing may change later.
+// Unchanged reports whether the Record has not changed since epoch, and no request that is in
+// flight or in doubt can still change it.
 func (r *Record) Unchanged(epoch uint32) bool {
 	return epoch == r.epoch && !r.inFlight && len(r.states) == 1
 }
 
-// Until is when the trust in the holds of a mode ends: the earliest end in all possible states.
+// ValidUntil returns the time until which the client may rely on the holds in mode m. That is the
+// earliest expiry among all possible states, including the states after the request in flight.
 func (r *Record) ValidUntil(m Mode) (until clock.Instant) {
 	for i, s := range r.states {
 		if i == 0 {
@@ -111,8 +122,9 @@ func (r *Record) ValidUntil(m Mode) (until clock.Instant) {
 	return until
 }
 
-// Begin must be called before a request is sent that sets the count and the lease of one mode. end
-// is when the lease is over. TookEffect, HadNoEffect or MayHaveEffect must follow.
+// Begin records that a request is about to be sent that sets the hold count of mode m, with a lease
+// that expires at end. The caller must report the outcome with TookEffect, HadNoEffect,
+// MayHaveEffect, or one of their AtMaster variants.
 func (r *Record) Begin(m Mode, count int, end clock.Instant) {
 	if count == 0 {
 		end = 0
@@ -120,10 +132,11 @@ func (r *Record) Begin(m Mode, count int, end clock.Instant) {
 	if len(r.states) == 0 {
 		r.states = append(r.inline[:0], State{})
 	}
-	r.request, r.inFlight = change{end, int32(count), m}, true //nolint:gosec // nobody enters a lock two thousand million times
+	r.request = change{end: end, count: int32(count), mode: m} //nolint:gosec // a hold count never reaches 2^31
+	r.inFlight = true
 }
 
-// TookEffect says that the request took effect.
+// TookEffect records that Redis has applied the request in flight.
 func (r *Record) TookEffect() {
 	for i, s := range r.states {
 		r.states[i] = s.after(r.request)
@@ -131,7 +144,8 @@ func (r *Record) TookEffect() {
 	r.conclude()
 }
 
-// TookEffectAtMaster is TookEffect for a request that the next master may lack.
+// TookEffectAtMaster records that the master has applied the request in flight, but that a failover
+// may undo it. Unlike TookEffect, it extends no existing lease.
 func (r *Record) TookEffectAtMaster() {
 	for i, s := range r.states {
 		r.states[i] = s.afterAtMaster(r.request)
@@ -139,13 +153,15 @@ func (r *Record) TookEffectAtMaster() {
 	r.conclude()
 }
 
-// HadNoEffect says that the request had no effect and never will. So a renewal that overlaps it
-// still counts. Otherwise a release that is refused again and again, as while a slot moves, could
-// cost the owner its other holds.
+// HadNoEffect records that the request in flight had no effect and never will. It leaves the epoch
+// unchanged, so that a renewal that overlapped with the request still counts. Otherwise a release
+// that is rejected repeatedly, as happens while a hash slot moves, could let the owner's other
+// holds expire.
 func (r *Record) HadNoEffect() { r.inFlight = false }
 
-// MayHaveEffect says that the request may have taken effect, or may still do so. Until Settle
-// nothing else may change the Record: what is confirmed now, the request could undo later.
+// MayHaveEffect records that the request in flight may have run, or may still run. The Record then
+// keeps the states both before and after the request. No other request may change the Record until
+// Resolve is called, because the lost request could later undo that change.
 func (r *Record) MayHaveEffect() {
 	for _, s := range r.states {
 		r.states = append(r.states, s.after(r.request))
@@ -153,7 +169,8 @@ func (r *Record) MayHaveEffect() {
 	r.conclude()
 }
 
-// MayHaveEffectAtMaster is MayHaveEffect for a request that the next master may lack.
+// MayHaveEffectAtMaster is like MayHaveEffect, but also allows for a failover that undoes the
+// request. It therefore extends no existing lease.
 func (r *Record) MayHaveEffectAtMaster() {
 	for _, s := range r.states {
 		r.states = append(r.states, s.afterAtMaster(r.request))
@@ -161,8 +178,8 @@ func (r *Record) MayHaveEffectAtMaster() {
 	r.conclude()
 }
 
-// conclude ends the request under way. Of states with the same counts one is enough, with the
-// earlier ends.
+// conclude clears the request in flight and advances the epoch. It merges states with equal hold
+// counts into one state with the earlier expiry times.
 func (r *Record) conclude() {
 	r.epoch++
 	r.inFlight = false
@@ -180,42 +197,48 @@ func (r *Record) conclude() {
 	r.states = kept
 }
 
-// Settle says which count the server has in one mode, after nothing in doubt can take effect any
-// more. It returns false when no possible state has that count: then nothing is to be trusted.
+// Resolve discards the possible states in which mode m does not have the given hold count. Call it
+// with the count read from Redis, once no lost request can run any more. It reports whether any
+// state is left. If not, the client cannot rely on any of the owner's holds.
 func (r *Record) Resolve(m Mode, count int) bool {
 	r.states = slices.DeleteFunc(r.states, func(s State) bool { return int(s.Counts[m]) != count })
 	r.conclude()
 	return len(r.states) > 0
 }
 
-// Has says whether the server certainly has that count in a mode. A Record that no request has
-// changed yet knows nothing for certain: the owner may have been here before.
+// Has reports whether Redis certainly has the given hold count in mode m. It returns false for a
+// Record that has seen no request yet, because Redis may still have a count from the owner's
+// earlier use of the lock.
 func (r *Record) Has(m Mode, count int) bool {
-	other := func(s State) bool { return int(s.Counts[m]) != count }
-	return !r.inFlight && len(r.states) > 0 && !slices.ContainsFunc(r.states, other)
+	hasOtherCount := func(s State) bool { return int(s.Counts[m]) != count }
+	return !r.inFlight && len(r.states) > 0 && !slices.ContainsFunc(r.states, hasOtherCount)
 }
 
-// MayHave says whether the server can have that count in a mode.
+// MayHave reports whether any possible state has the given hold count in mode m.
 func (r *Record) MayHave(m Mode, count int) bool {
 	return slices.ContainsFunc(r.states, func(s State) bool { return int(s.Counts[m]) == count })
 }
 
-// Limit says that the server has the lock until end at most. The Record must be Unchanged since it
-// was asked. A new master can lack the last request that lengthened the lease.
+// Shorten caps the expiry of both modes at end, after the lock's TTL was read from Redis. The TTL
+// can be shorter than expected, because a new master may have missed the last request that extended
+// the lease. The Record must be Unchanged since the read was sent.
 func (r *Record) Shorten(end clock.Instant) {
 	for m := range r.states[0].Ends {
 		r.states[0].Ends[m] = min(r.states[0].Ends[m], end)
 	}
 }
 
-// Renewable says whether a successful renewal counts that was sent in an epoch. It does not if the
-// lease has changed since: nobody knows then which came first. But it counts while a request is
-// under way, which can take long while a slot moves. The Record then takes the request to come
-// last. Of the two orders, that one has the earlier end.
+// Renewable reports whether a successful renewal that was sent in the given epoch may extend the
+// validity. It may not if the lease has changed since, because the order of the renewal and the
+// change is unknown.
+//
+// A request that is still in flight does not prevent the renewal, since such a request can take
+// long while a hash slot moves. The Record then assumes that the request runs after the renewal,
+// which is the order with the earlier expiry.
 func (r *Record) Renewable(epoch uint32) bool { return epoch == r.epoch && len(r.states) == 1 }
 
-// Renewed applies a renewal that was sent in the given epoch, with a lease until end. It returns
-// false, and changes nothing, when the Record is not Renewable.
+// Renewed extends the leases until end, after a successful renewal that was sent in the given
+// epoch. It returns false and changes nothing if the Record is not Renewable.
 func (r *Record) Renewed(epoch uint32, end clock.Instant) bool {
 	if !r.Renewable(epoch) {
 		return false
