@@ -11,11 +11,13 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// errHolderGone: the server does not know the holder.
+// errHolderGone is the cause of a loss when a reply shows that Redis no longer lists the owner as a
+// holder of the lock.
 var errHolderGone = fmt.Errorf(
 	"%w: the server has no such holder any more (expired, deleted, overwritten, or released by force)", fault.ErrLost)
 
-// goneFrom is why holds are lost that are not in what the server has under their key.
+// goneFrom returns the cause of a loss, given the state that a check read from the lock's key:
+// ErrOverwritten if the key now stores other data, and errHolderGone otherwise.
 func goneFrom(state lua.State) error {
 	if state.Type != "none" && state.Type != "hash" {
 		return fault.ErrOverwritten
@@ -23,46 +25,50 @@ func goneFrom(state lua.State) error {
 	return errHolderGone
 }
 
-// explain adds a likely cause to errHolderGone.
+// explain adds a likely cause, such as the server's eviction policy, to errHolderGone. It returns
+// any other error unchanged.
 func (e *Engine) explain(err error) error {
-	if err == errHolderGone { //nolint:errorlint // what wraps it is explained already
+	if err == errHolderGone { //nolint:errorlint // an error that wraps errHolderGone already names its cause
 		return e.session.ExplainGone(err)
 	}
 	return err
 }
 
-// loseLocked ends all holds of a holding.
+// loseLocked marks all of the owner's holds as lost, with why as the cause.
 func (e *Engine) loseLocked(o *ownerState, why error) {
 	e.loseSomeLocked(o, why, func(*Hold) bool { return true })
 }
 
-// loseModeLocked ends the holds of one mode, because the server does not have them.
+// loseModeLocked marks the owner's holds in one mode as lost, because Redis no longer has them.
 func (e *Engine) loseModeLocked(o *ownerState, mode lease.Mode) {
 	e.loseSomeLocked(o, errHolderGone, func(hold *Hold) bool { return hold.mode() == mode })
 }
 
-// loseExpiredLocked ends the holds that can't be trusted any more.
+// loseExpiredLocked marks those of the owner's holds as lost whose validity has expired by now.
 func (e *Engine) loseExpiredLocked(o *ownerState, now clock.Instant) {
 	var expired [2]bool
 	for _, hold := range o.holds {
 		m := hold.mode()
 		expired[m] = now >= o.record.ValidUntil(m)
 	}
-	if expired[lease.Exclusive] || expired[lease.Shared] {
-		ends := func(hold *Hold) bool { return expired[hold.mode()] }
-		limited := slices.ContainsFunc(o.holds, func(hold *Hold) bool { return ends(hold) && hold.limitedBy(hold.LeaseEnd()) })
-		e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, limited), ends)
+	if !expired[lease.Exclusive] && !expired[lease.Shared] {
+		return
 	}
+	isExpired := func(hold *Hold) bool { return expired[hold.mode()] }
+	dueToMaxHold := slices.ContainsFunc(o.holds, func(hold *Hold) bool {
+		return isExpired(hold) && hold.reachedMaxHold(hold.LeaseEnd())
+	})
+	e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, dueToMaxHold), isExpired)
 }
 
-// loseSomeLocked is the only place where holds are lost. Their holders are notified as soon as the
-// mutex is released. If the same owner keeps other holds, the server must not count the lost ones
-// any longer.
-func (e *Engine) loseSomeLocked(o *ownerState, why error, which func(*Hold) bool) {
+// loseSomeLocked marks the holds that isLost selects as lost, with why as the cause. Every loss of
+// a hold goes through this function. The holders are notified as soon as the client's mutex is
+// released.
+func (e *Engine) loseSomeLocked(o *ownerState, why error, isLost func(*Hold) bool) {
 	why = e.explain(why)
 	var lost, rest []*Hold
 	for _, hold := range o.holds {
-		if which(hold) {
+		if isLost(hold) {
 			hold.Why = why
 			lost = append(lost, hold)
 		} else {
@@ -74,6 +80,7 @@ func (e *Engine) loseSomeLocked(o *ownerState, why error, which func(*Hold) bool
 	}
 	e.held -= len(lost)
 	if len(rest) > 0 {
+		// The owner keeps other holds, so the resolver must remove the lost holds from Redis.
 		e.releaseLaterLocked(o, lost[0].lock, nil)
 	}
 	e.setHoldsLocked(o, rest)
@@ -83,7 +90,9 @@ func (e *Engine) loseSomeLocked(o *ownerState, why error, which func(*Hold) bool
 	e.mu.AfterUnlock(func() { notifyLost(lost) })
 }
 
-// notifyLost runs without the mutex, because the end of a context calls a caller's code.
+// notifyLost cancels the contexts of lost holds, then closes their Lost channels and reports the
+// losses. It must run without the client's mutex, because cancelling a context can run the
+// application's code.
 func notifyLost(lost []*Hold) {
 	for _, hold := range lost {
 		hold.EndWork()

@@ -4,9 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/redlatch/redlatch/internal/clock"
-	"github.com/redlatch/redlatch/internal/event"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -15,172 +12,210 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// locksAtOnce bounds one pipeline, so that each script can be answered within its timeout, and
-// other requests do not wait for long behind it. movingAtOnce is for locks of moving slots, each of
-// which has requests of its own.
 const (
-	maxPipelineLocks       = 500
+	// maxPipelineLocks is the most locks that one pipeline renews or checks. With more, the last
+	// script could miss its timeout, and other requests would wait too long behind the pipeline.
+	maxPipelineLocks = 500
+
+	// maxPipelineMovingLocks is the most locks that phaseMoving renews concurrently. It is lower
+	// than maxPipelineLocks, because each of these locks needs requests of its own.
 	maxPipelineMovingLocks = 50
+
+	// maxBatchValues is the most values of grouped locks that one script renews. The script visits
+	// each value of each lock, so the number of locks alone does not bound its running time.
+	maxBatchValues = 1000
 )
 
-// valuesInBatch bounds a script that renews several groups: it visits each value of each of them.
-const valuesInBatch = 1000
+// renewalPhase tells renewBatches which step of renewAll it performs. The phases run in the order
+// of their constants, and each one takes the locks that the previous phase could not renew.
+type renewalPhase uint8
 
-// renewing is a holding whose renewal is under way.
+const (
+	// phaseBatched renews many locks in each script, and sends many scripts in one pipeline.
+	phaseBatched renewalPhase = iota
+
+	// phaseSingle sends a separate script for each lock of a batch whose keys the server refused.
+	// That happens while a hash slot moves, when only some of the keys have reached the new master.
+	// It also retries locks that a batch did not find, since a proxy may keep them on another
+	// server.
+	phaseSingle
+
+	// phaseMoving follows the redirects of moving hash slots, and renews each lock at its new
+	// master. It comes last, because that master may be slow or dead.
+	phaseMoving
+)
+
+// These constants name the last argument of noteRenewals. A script without the lock's key can
+// follow the notes to their new master while the hash slot moves.
+const (
+	notesWithLockKey    = false
+	notesWithoutLockKey = true
+)
+
+// renewing is a snapshot of an owner state, taken just before its renewal is sent. The script is
+// built from the snapshot, so that building it does not need the client's mutex.
 type renewing struct {
-	ownerState        *ownerState
-	epoch             uint32 // of its record when the renewal was sent
-	exclusive, shared bool   // whether the owner has holds in each mode
-	noted             bool
+	ownerState *ownerState
+	epoch      uint32 // the epoch of the lease record; the reply is ignored if the epoch changes
+	exclusive  bool   // true if the owner has exclusive holds
+	shared     bool   // true if the owner has shared holds
+	noted      bool   // true if the owner has stored a note, whose TTL must be renewed too
 }
 
+// renewal converts the snapshot to the arguments that the lock kind's renewal script needs.
 func (r renewing) renewal() kinds.Renewal {
 	return kinds.Renewal{Key: r.ownerState.lock.Key, Owner: r.ownerState.owner(), Exclusive: r.exclusive, Shared: r.shared}
 }
 
-// batches splits holdings into what one script renews, and groups that by lane.
+// batches splits the due owner states into batches, each of which one script can renew. It returns
+// the batches grouped by the master that serves them.
 func (e *Engine) batches(due map[group][]*ownerState) map[*topology.Node][][]*ownerState {
-	lanes := make(map[*topology.Node][][]*ownerState)
-	for g, same := range due {
+	byMaster := make(map[*topology.Node][][]*ownerState)
+	for g, owners := range due {
 		size := e.cfg.LockWatchdogBatchSize
-		if values := len(same[0].lock.Kind.Values); values > 0 {
-			size = min(size, max(1, valuesInBatch/values))
+		if values := len(owners[0].lock.Kind.Values); values > 0 {
+			size = min(size, max(1, maxBatchValues/values))
 		}
-		if e.session.Servers.Literal() {
+		if e.session.Servers.Literal() { // such a server accepts the keys of only one lock per script
 			size = 1
 		}
-		lane := e.session.Servers.MasterOf(g.hashSlot)
-		lanes[lane] = slices.AppendSeq(lanes[lane], slices.Chunk(same, size))
+		master := e.session.Servers.MasterOf(g.hashSlot)
+		byMaster[master] = slices.AppendSeq(byMaster[master], slices.Chunk(owners, size))
 	}
-	return lanes
+	return byMaster
 }
 
-// renewAll renews the holdings of one lane, in up to three steps:
-//
-//  1. It sends a batch in each script, and many scripts in one pipeline.
-//  2. If the keys of a batch were refused, it sends a script for each of its locks. That happens
-//     while a slot moves: some of its keys are here, and some are at the next master. It does the
-//     same for locks that a batch has not found, where a proxy may have them on another server.
-//  3. It asks the next master for the locks that have moved. This comes last, because that master
-//     may be slow or dead.
+// renewAll renews the batches of one master, and then reports all failures together. Usually the
+// first phase renews every lock, and the other two phases send nothing.
 func (e *Engine) renewAll(batches [][]*ownerState) {
-	lane := e.session.NewRenewals()
-	apart := e.renewBatches(lane, batches, false)
-	apart = e.renewBatches(lane, apart, false)
-	e.renewBatches(lane, apart, true)
-	lane.Report(batches[0][0].lock.Key, "locks")
+	sender := e.session.NewRenewals()
+	singles := e.renewBatches(sender, batches, phaseBatched)
+	moving := e.renewBatches(sender, singles, phaseSingle)
+	e.renewBatches(sender, moving, phaseMoving)
+	sender.Report(batches[0][0].lock.Key, "locks")
 }
 
-// renewBatches renews batches in one round. It returns the locks of moving slots, and of scripts
-// that were refused for having several locks, each by itself. With moving, it follows them to their
-// new master, and returns none.
-func (e *Engine) renewBatches(lane *session.Renewals, batches [][]*ownerState, moving bool) (apart [][]*ownerState) {
-	defer lane.Confirm()
-	atOnce := maxPipelineLocks
-	if moving {
-		atOnce = maxPipelineMovingLocks
+// renewBatches sends the renewals of one phase, waits for the replicas if there are any, and
+// applies the replies. It returns the locks that the next phase must retry, as batches of one lock
+// each. In phaseMoving every result is final, and nothing is returned.
+func (e *Engine) renewBatches(sender *session.Renewals, batches [][]*ownerState, phase renewalPhase) (retry [][]*ownerState) {
+	defer sender.Confirm()
+	maxLocks := maxPipelineLocks
+	if phase == phaseMoving {
+		maxLocks = maxPipelineMovingLocks
 	}
-	for pipeline := range session.Pipelines(batches, atOnce, func(b []*ownerState) int { return len(b) }) {
-		some := e.stillHeld(pipeline)
+	for pipeline := range session.Pipelines(batches, maxLocks, func(b []*ownerState) int { return len(b) }) {
+		live := e.stillHeld(pipeline)
 		sent := e.now()
 		var results []lua.Result[[]bool]
-		if moving && !lane.Broken() {
-			results = e.renewMoving(some)
-		} else {
-			results = lane.Send(e.renewalCalls(some), e.noteRenewals(some, false))
+		if phase == phaseMoving && !sender.Broken() {
+			results = e.renewMoving(live)
+		} else { // if the connection has broken, Send fails all renewals without a request
+			results = sender.Send(e.renewalCalls(live), e.noteRenewals(live, notesWithLockKey))
 		}
 		for i := range results {
 			result := &results[i]
 			switch {
 			case session.Replied(result.Err) && e.session.Servers.MayRouteByFirstKey():
-				some[i], result.Value, apart = withoutUnseen(some[i], result.Value, apart)
-			case !moving && keysAreApart(result.Err, len(some[i])):
-				for _, r := range some[i] {
-					apart = append(apart, []*ownerState{r.ownerState})
+				live[i], result.Value, retry = retryNotFound(live[i], result.Value, retry)
+			case phase != phaseMoving && keysAreApart(result.Err, len(live[i])):
+				for _, r := range live[i] {
+					retry = append(retry, []*ownerState{r.ownerState})
 				}
 				continue
 			}
-			lane.Then(result, len(some[i]), func() { e.renewed(some[i], sent, *result) })
+			sender.Then(result, len(live[i]), func() { e.renewed(live[i], sent, *result) })
 		}
 	}
-	return apart
+	return retry
 }
 
-// keysAreApart says whether a script for so many locks has failed because no server has all keys.
+// keysAreApart reports whether err may mean that a script failed because no single server has all
+// of its keys. locks is the number of locks in the script.
 func keysAreApart(err error, locks int) bool {
-	return topology.Unsettled(err) || locks > 1 && reply.Of(err).KeysRefused()
+	return topology.Unsettled(err) || (locks > 1 && reply.Of(err).KeysRefused())
 }
 
-// withoutUnseen moves the locks that a script has not found from its batch to apart, except the
-// first one. They may be on another server than that, so only a script of their own shows a loss.
-func withoutUnseen(batch []renewing, held []bool, apart [][]*ownerState) ([]renewing, []bool, [][]*ownerState) {
-	seen := 1
+// retryNotFound removes the locks that a script did not find from batch and from its reply, held,
+// and appends them to retry. It returns the three updated slices.
+//
+// A proxy may route a script by its first key, so the other locks may exist on another server. Only
+// a script for that lock alone can prove a loss. The first lock therefore always stays in batch.
+func retryNotFound(batch []renewing, held []bool, retry [][]*ownerState) ([]renewing, []bool, [][]*ownerState) {
+	kept := 1
 	for i := 1; i < len(batch); i++ {
 		if held[i] {
-			batch[seen], held[seen] = batch[i], true
-			seen++
+			batch[kept] = batch[i]
+			held[kept] = true
+			kept++
 		} else {
-			apart = append(apart, []*ownerState{batch[i].ownerState})
+			retry = append(retry, []*ownerState{batch[i].ownerState})
 		}
 	}
-	return batch[:seen], held[:seen], apart
+	return batch[:kept], held[:kept], retry
 }
 
-// renewMoving renews locks at the master that they move to.
-func (e *Engine) renewMoving(locks [][]renewing) []lua.Result[[]bool] {
-	results := make([]lua.Result[[]bool], len(locks))
-	var all sync.WaitGroup
-	for i, call := range e.renewalCalls(locks) {
-		all.Go(func() { results[i] = e.renewApart(locks[i][0], call) })
+// renewMoving concurrently renews locks whose hash slots are moving, and follows redirects to their
+// new masters. Each batch must contain exactly one lock.
+func (e *Engine) renewMoving(batches [][]renewing) []lua.Result[[]bool] {
+	results := make([]lua.Result[[]bool], len(batches))
+	var wg sync.WaitGroup
+	for i, call := range e.renewalCalls(batches) {
+		wg.Go(func() { results[i] = e.renewMovingLock(batches[i][0], call) })
 	}
-	for _, call := range e.noteRenewals(locks, true) {
-		all.Go(func() { _, _ = e.session.RenewOne(call) })
+	for _, call := range e.noteRenewals(batches, notesWithoutLockKey) {
+		wg.Go(func() { _, _ = e.session.RenewOne(call) })
 	}
-	all.Wait()
+	wg.Wait()
 	return results
 }
 
-// renewApart renews one lock, if need be by several requests: it counts as renewed when all of them
-// have renewed it.
-func (e *Engine) renewApart(r renewing, call lua.Call[[]bool]) lua.Result[[]bool] {
+// renewMovingLock renews one lock whose hash slot is moving. If the lock has several keys, they may
+// be on two nodes, so the kind's RenewApart replaces call with one request per key. The lock counts
+// as renewed only if all requests succeed.
+func (e *Engine) renewMovingLock(r renewing, call lua.Call[[]bool]) lua.Result[[]bool] {
 	calls := []lua.Call[[]bool]{call}
-	if apart := r.ownerState.lock.Kind.RenewApart; apart != nil {
-		calls = apart(r.renewal(), e.cfg.LockWatchdogTimeout)
+	if perKey := r.ownerState.lock.Kind.RenewApart; perKey != nil {
+		calls = perKey(r.renewal(), e.cfg.LockWatchdogTimeout)
 	}
 	for _, c := range calls {
 		renewed, err := e.session.RenewOne(c)
-		if gone := slices.Contains(renewed, false); gone || err != nil {
+		gone := slices.Contains(renewed, false)
+		if gone || err != nil {
 			return lua.Result[[]bool]{Value: []bool{!gone}, Err: err}
 		}
 	}
 	return lua.Result[[]bool]{Value: []bool{true}}
 }
 
-// renewalCalls are the scripts that renew the batches.
+// renewalCalls builds one call of the renewal script for each batch.
 func (e *Engine) renewalCalls(batches [][]renewing) []lua.Call[[]bool] {
 	calls := make([]lua.Call[[]bool], len(batches))
-	var list []kinds.Renewal
+	var renewals []kinds.Renewal
 	for i, batch := range batches {
-		list = slices.Grow(list[:0], len(batch))
+		renewals = slices.Grow(renewals[:0], len(batch))
 		for _, r := range batch {
-			list = append(list, r.renewal())
+			renewals = append(renewals, r.renewal())
 		}
-		calls[i] = batch[0].ownerState.lock.Kind.Renew(list, e.cfg.LockWatchdogTimeout, e.strict())
+		calls[i] = batch[0].ownerState.lock.Kind.Renew(renewals, e.cfg.LockWatchdogTimeout, e.strict())
 	}
 	return calls
 }
 
-// stillHeld drops what was released since it became due: no renewal may be sent after a release.
+// stillHeld returns snapshots of the owner states that still have holds, and omits batches that
+// become empty. A lock may have been released since its renewal became due, and no renewal may be
+// sent after a release.
 func (e *Engine) stillHeld(batches [][]*ownerState) [][]renewing {
 	held := make([][]renewing, 0, len(batches))
 	for _, batch := range batches {
-		if some := e.stillHeldIn(batch); len(some) > 0 {
-			held = append(held, some)
+		if live := e.stillHeldIn(batch); len(live) > 0 {
+			held = append(held, live)
 		}
 	}
 	return held
 }
 
+// stillHeldIn returns a snapshot of each owner state in batch that still has holds.
 func (e *Engine) stillHeldIn(batch []*ownerState) []renewing {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -188,76 +223,13 @@ func (e *Engine) stillHeldIn(batch []*ownerState) []renewing {
 	for _, o := range batch {
 		if len(o.holds) > 0 {
 			held = append(held, renewing{
-				ownerState: o, epoch: o.record.Epoch(), noted: o.noted,
-				exclusive: o.countLocked(lease.Exclusive) > 0, shared: o.countLocked(lease.Shared) > 0,
+				ownerState: o,
+				epoch:      o.record.Epoch(),
+				exclusive:  o.countLocked(lease.Exclusive) > 0,
+				shared:     o.countLocked(lease.Shared) > 0,
+				noted:      o.noted,
 			})
 		}
 	}
 	return held
-}
-
-// renewed applies the reply to one batch.
-func (e *Engine) renewed(batch []renewing, sent clock.Instant, result lua.Result[[]bool]) {
-	now := e.now()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for i, r := range batch {
-		held, err := session.Renewed(result, i)
-		outcome, o := e.renewedLocked(r, now, sent, held, err), r.ownerState
-		if outcome != 0 { // one event for all holds of the owner
-			o.holds[0].ReportRenewal(o.holds[0], now.Sub(sent), o.renewal.lastErr)
-		}
-		if outcome == event.Renewed {
-			for _, hold := range o.holds {
-				hold.ReportAgeLocked(hold, now)
-				if hold.watched {
-					hold.ReportForgotten(hold, hold.Links(), now)
-				}
-			}
-		}
-	}
-}
-
-// renewedLocked applies the answer about one holding: an error, or whether the server knows the
-// holder. It returns the event to report, if any.
-func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, err error) event.Kind {
-	o := r.ownerState
-	o.renewal.step(stepReply)
-	if len(o.holds) == 0 { // released or lost meanwhile
-		return 0
-	}
-	if now >= o.validUntilLocked() { // an answer that comes too late changes nothing
-		e.loseExpiredLocked(o, now)
-		if len(o.holds) > 0 {
-			e.renewSoonLocked(o)
-		}
-		return 0
-	}
-	switch {
-	case err != nil:
-		o.renewal.failures++
-		o.renewal.lastErr = fault.Describe(err)
-		e.renewSoonLocked(o)
-		return event.RenewalFailed
-	case o.mayChangeLocked() || !o.record.Renewable(r.epoch) || !held && !o.record.Unchanged(r.epoch):
-		// The lease has changed since the renewal was sent, or may still change.
-		e.renewSoonLocked(o)
-		return 0
-	case !held:
-		e.loseLocked(o, errHolderGone)
-		return 0
-	}
-	o.record.Renewed(r.epoch, e.validityEnd(sent, e.cfg.LockWatchdogTimeout))
-	for _, hold := range o.holds {
-		hold.LeaseSet, hold.Lease = sent, max(hold.LeaseEnd().Sub(sent), e.cfg.LockWatchdogTimeout)
-	}
-	if o.record.Unchanged(r.epoch) {
-		e.planLocked(o, sent, e.cfg.LockWatchdogTimeout)
-	} else {
-		// A request is under way, and can keep the trust short. planLocked could renew in a loop
-		// then.
-		o.renewal.failures, o.renewal.lastErr = 0, nil
-		e.renewSoonLocked(o)
-	}
-	return event.Renewed
 }

@@ -12,88 +12,110 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// checkSoonLocked plans a renewal for a lock that somebody else may have: it was passed on without
-// a request, and may have been released by force before, or it has another master. Most holds are
-// over before that. A hold with a fixed lease is only looked for.
+// A check verifies that the server still has an owner's holds, when the client has a reason to
+// suspect a loss. If the watchdog renews the holds, an early renewal serves as the check. A fixed
+// lease must not be extended, so checkLeases only reads it.
+
+// checkSoonLocked plans a check in lifetime.CheckDelay, replacing any planned renewal. It is called
+// when another client may hold the lock: after a change of master, or after a local hand-off, which
+// sends no request and so misses an earlier forced release. Most holds are released before the
+// delay is over, and then cost no request.
 func (e *Engine) checkSoonLocked(o *ownerState) {
 	o.renewal.planAt(e.now().Add(lifetime.CheckDelay))
 	o.renewal.purpose = purposeCheck
 	e.scheduleLocked(o)
 }
 
-// checkHoldsLocked plans a check after a reply that makes the owner's holds doubtful.
+// checkHoldsLocked plans a check within lifetime.CheckDelay, if the owner has holds. It is called
+// after a reply suggests that the server may no longer have these holds.
 func (e *Engine) checkHoldsLocked(o *ownerState) {
 	if len(o.holds) > 0 {
 		e.checkWithinLocked(o, lifetime.CheckDelay)
 	}
 }
 
-// checkAgainLocked repeats a check that has shown nothing.
+// checkAgainLocked plans a retry of an inconclusive check, within a sixth of the watchdog timeout.
 func (e *Engine) checkAgainLocked(o *ownerState) { e.checkWithinLocked(o, e.cfg.LockWatchdogTimeout/6) }
 
-// checkWithinLocked plans a check. It delays no renewal that is due before.
+// checkWithinLocked plans a check after the delay d. If a renewal is due earlier, that renewal
+// keeps its time and becomes the check.
 func (e *Engine) checkWithinLocked(o *ownerState, d time.Duration) {
 	o.renewal.planBy(e.now().Add(d))
 	o.renewal.purpose = purposeCheck
 	e.scheduleLocked(o)
 }
 
-// stillNeedsCheckLocked says whether a check is still needed after a request has succeeded. sent is
-// when that request was sent.
+// stillNeedsCheckLocked reports whether a pending check is still needed, although a request of the
+// owner has just succeeded. sent is the send time of that request.
 func (o *ownerState) stillNeedsCheckLocked(sent clock.Instant) bool {
-	switch r := &o.renewal; {
-	case r.awaitsReply(): // the renewal is the check, and can still fail
+	r := &o.renewal
+	switch {
+	case r.awaitsReply(): // the renewal in flight serves as the check, and can still fail
 		return true
-	case !r.hasPlan(): // the check is over, or checkLeases repeats it by itself
+	case !r.hasPlan(): // the check has finished, or checkLeases will plan its own retry
 		return false
-	case sent < r.due.Add(-lifetime.CheckDelay): // the request may be older than the reason for the check
+	case sent < r.due.Add(-lifetime.CheckDelay): // the request may predate the suspected loss
 		return true
-	default: // a request for one mode says nothing about the other
+	default: // a request for one mode proves nothing about holds in the other mode
 		return o.countLocked(lease.Exclusive) > 0 && o.countLocked(lease.Shared) > 0
 	}
 }
 
-// checkLeases ends the holds that the server does not have, and keeps the validity of the others
-// within their lease there. The check is repeated if it gets no reply, or if another request may
-// have changed the lease meanwhile.
-func (e *Engine) checkLeases(all []*ownerState) {
-	for some := range slices.Chunk(all, maxPipelineLocks) {
-		calls := make([]lua.Call[lua.State], len(some))
-		epochs := make([]uint32, len(some))
+// checkLeases reads the owners' locks from the server without renewing them, and passes each result
+// to applyCheckLocked.
+func (e *Engine) checkLeases(owners []*ownerState) {
+	for pipeline := range slices.Chunk(owners, maxPipelineLocks) {
+		calls := make([]lua.Call[lua.State], len(pipeline))
+		epochs := make([]uint32, len(pipeline))
 		e.mu.Lock()
-		for i, o := range some {
-			calls[i], epochs[i] = o.inspectCallLocked(), o.record.Epoch()
+		for i, o := range pipeline {
+			calls[i] = o.inspectCallLocked()
+			epochs[i] = o.record.Epoch()
 		}
 		e.mu.Unlock()
 		sent := e.now()
-		for i, result := range session.All(e.session, calls) {
-			o := some[i]
+		results := session.All(e.session, calls)
+		for i, result := range results {
 			e.mu.Lock()
-			switch {
-			case len(o.holds) == 0:
-			case o.record.Epoch() != epochs[i] && !o.mayChangeLocked():
-				// A request came in between. The server answers, so there is no reason to wait long.
-				e.checkHoldsLocked(o)
-			case result.Err != nil, o.mayChangeLocked(), !o.record.Unchanged(epochs[i]):
-				e.checkAgainLocked(o)
-			case o.missingInLocked(result.Value): // end it now: without the mutex, the record can change
-				e.loseLocked(o, goneFrom(result.Value))
-			case result.Value.TTL >= 0:
-				o.record.Shorten(e.validityEnd(sent, min(result.Value.TTL, config.MaxLease)))
-				// The next renewal may be too late for a short lease. A long lease needs no early
-				// renewal, which would bring another check, and so on without an end.
-				if o.watchedLocked(sent) && result.Value.TTL <= e.cfg.LockWatchdogTimeout {
-					e.renewSoonLocked(o)
-				}
-				e.scheduleLocked(o)
-			}
+			e.applyCheckLocked(pipeline[i], epochs[i], sent, result)
 			e.mu.Unlock()
 		}
 	}
 }
 
-// inspectCallLocked reads the owner's own fields only. If each reader of a lock read the whole
-// hash, the check after a reconnection would take quadratic time.
+// applyCheckLocked marks the owner's holds as lost if the server does not have them, and otherwise
+// caps their validity by the server's TTL. It plans another check if the read failed, or if another
+// request may have changed the lease meanwhile. epoch and sent are the lease record's epoch and the
+// time when the check was sent.
+func (e *Engine) applyCheckLocked(o *ownerState, epoch uint32, sent clock.Instant, result lua.Result[lua.State]) {
+	if len(o.holds) == 0 {
+		return
+	}
+	switch {
+	case o.record.Epoch() != epoch && !o.mayChangeLocked():
+		// Another request completed during the check, so the result may be stale. That request
+		// shows that the server is responding, so repeat the check after only a short delay.
+		e.checkHoldsLocked(o)
+	case result.Err != nil, o.mayChangeLocked(), !o.record.Unchanged(epoch):
+		e.checkAgainLocked(o)
+	case o.missingInLocked(result.Value):
+		// Record the loss in this critical section: once the mutex is released, another request
+		// could change the lease record and make the result stale.
+		e.loseLocked(o, goneFrom(result.Value))
+	case result.Value.TTL >= 0:
+		o.record.Shorten(e.validityEnd(sent, min(result.Value.TTL, config.MaxLease)))
+		// Renew a short lease early, because the planned renewal may come too late for it. Do not
+		// do so for a long lease: its renewal would trigger another check, in an endless cycle.
+		if o.watchedLocked(sent) && result.Value.TTL <= e.cfg.LockWatchdogTimeout {
+			e.renewSoonLocked(o)
+		}
+		e.scheduleLocked(o)
+	}
+}
+
+// inspectCallLocked builds the script call for a check. The call reads only this owner's fields of
+// the lock's hash. If each reader of a shared lock read the whole hash, the checks after a
+// reconnection would take quadratic time.
 func (o *ownerState) inspectCallLocked() lua.Call[lua.State] {
 	fields := []string{o.lock.Field(o.owner())}
 	for _, hold := range o.holds {
@@ -104,7 +126,8 @@ func (o *ownerState) inspectCallLocked() lua.Call[lua.State] {
 	return lua.InspectFields(o.lock.Kind.Inspect(o.lock.Key), fields...)
 }
 
-// missingInLocked says whether the server's state lacks one of the holds, in whichever mode.
+// missingInLocked reports whether state, as read from the server, lacks any of the owner's holds,
+// exclusive or shared.
 func (o *ownerState) missingInLocked(state lua.State) bool {
 	owner := o.owner().String()
 	return slices.ContainsFunc(o.holds, func(hold *Hold) bool {

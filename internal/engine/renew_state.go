@@ -2,46 +2,54 @@ package engine
 
 import "github.com/redlatch/redlatch/internal/clock"
 
-// renewal is what the watchdog knows of a holding.
+// renewal stores the watchdog's progress for one owner and one lock: when the next renewal is due,
+// whether a renewal is in flight, and how the last ones went.
 type renewal struct {
-	due      clock.Instant // while one is planned
-	lastErr  error         // of the last renewal, nil when it succeeded
-	failures int32
+	due      clock.Instant // when to send the next renewal; meaningful only if hasPlan is true
+	lastErr  error         // the error of the last renewal; nil if that renewal succeeded
+	failures int32         // counts consecutive failed renewals, to compute the back-off
 	state    renewalState
 	purpose  renewalPurpose
-	hurried  bool // its pause is so short that sending it early would leave none
+	// shortDelay forbids sending a retry before its due time together with other renewals. The
+	// retry's delay is so short that sending it early would leave no back-off at all.
+	shortDelay bool
 }
 
-// renewalState says what the watchdog does next for a holding. The package comment has a drawing.
+// renewalState tells whether a renewal is planned, in flight, or both. The package comment has a
+// diagram of the transitions.
 type renewalState uint8
 
 const (
-	renewalUnplanned renewalState = iota // nothing: the holds have a fixed lease, or there are none
-	renewalPlanned                       // it renews when that is due
-	renewalInFlight                      // it waits for an answer
-	renewalReplanned                     // the same, and the next renewal is planned already
+	renewalUnplanned renewalState = iota // no renewal is planned: the owner has no holds to renew
+	renewalPlanned                       // the watchdog will send a renewal at the due time
+	renewalInFlight                      // a renewal was sent, and its reply has not arrived yet
+	renewalReplanned                     // a renewal is in flight, and the next is already planned
 )
 
-// renewalPurpose is why a renewal is planned.
+// renewalPurpose records why a renewal is planned.
 type renewalPurpose uint8
 
 const (
+	// purposeRoutine marks the periodic renewal that extends a lease before it expires.
 	purposeRoutine renewalPurpose = iota
-	purposeCheck                  // somebody else may have the lock, so holds with a fixed lease count, too
+
+	// purposeCheck marks a renewal that verifies that the owner still holds the lock, after a
+	// suspected loss. Holds with a fixed lease are verified too, by reading their lease.
+	purposeCheck
 )
 
-// renewalStep is what changes the state.
+// renewalStep is an event that moves a renewal from one renewalState to the next.
 type renewalStep uint8
 
 const (
-	stepPlan  renewalStep = iota
-	stepSend              // what was planned
-	stepSkip              // what was planned, since the watchdog renews none of the holds
-	stepReply             // also an error
+	stepPlan  renewalStep = iota // a due time was set for the next renewal
+	stepSend                     // the watchdog is sending the planned renewal
+	stepSkip                     // the renewal became due, but none of the holds may be renewed
+	stepReply                    // the renewal in flight returned a reply or an error
 )
 
-// step is the only writer of the state. An answer can be for earlier holds of the owner, and then
-// finds any state.
+// step performs a state transition. No other function assigns r.state. stepReply can occur in any
+// state, because the reply may belong to earlier holds that the owner has since released.
 func (r *renewal) step(s renewalStep) {
 	switch {
 	case s == stepPlan && r.awaitsReply():
@@ -55,25 +63,34 @@ func (r *renewal) step(s renewalStep) {
 	}
 }
 
+// hasPlan reports whether a future renewal is planned, at the time r.due.
 func (r *renewal) hasPlan() bool { return r.state == renewalPlanned || r.state == renewalReplanned }
+
+// awaitsReply reports whether a renewal is in flight.
 func (r *renewal) awaitsReply() bool {
 	return r.state == renewalInFlight || r.state == renewalReplanned
 }
 
-// planAt plans the next renewal for a time.
+// planAt sets the due time of the next renewal, replacing any time that was planned before.
 func (r *renewal) planAt(due clock.Instant) {
 	r.due = due
 	r.step(stepPlan)
 }
 
-// planBy is planAt, but it delays no renewal that is due before.
+// planBy sets the due time of the next renewal, unless a renewal is already planned for an earlier
+// time.
 func (r *renewal) planBy(due clock.Instant) {
 	if !r.hasPlan() || due < r.due {
 		r.planAt(due)
 	}
 }
 
-// isDue says whether the renewal is sent now. A routine one that is due soon goes with the others.
+// isDue reports whether the watchdog should send the renewal now. A routine renewal that is due by
+// the time soon is sent early, so that it can share a script with other renewals.
 func (r *renewal) isDue(now, soon clock.Instant) bool {
-	return r.state == renewalPlanned && (r.due <= now || r.purpose == purposeRoutine && !r.hurried && r.due <= soon)
+	if r.state != renewalPlanned {
+		return false
+	}
+	maySendEarly := r.purpose == purposeRoutine && !r.shortDelay
+	return r.due <= now || (maySendEarly && r.due <= soon)
 }

@@ -9,67 +9,76 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// scheduleLocked tells the watchdog the time of a holding's next event: its renewal, or the end of
-// its validity.
+// scheduleLocked tells the watchdog when to look at an owner state next: when its renewal is due or
+// its validity expires, whichever comes first. It does nothing if the owner has no holds.
 func (e *Engine) scheduleLocked(o *ownerState) {
 	if len(o.holds) == 0 {
 		return
 	}
 	at := o.validUntilLocked()
-	if r := &o.renewal; r.state == renewalPlanned {
-		at = min(at, r.due)
+	if o.renewal.state == renewalPlanned {
+		at = min(at, o.renewal.due)
 	}
-	if e.watchdog.ScheduleLocked(o, at) {
+	added := e.watchdog.ScheduleLocked(o, at)
+	if added {
 		e.hashSlots.Add(o.lock.HashSlot, o)
 	}
 }
 
-// planLocked schedules the renewal of a lease that a request sent at sent has set.
-//
-// The owner's holds of the other mode can end before the lease, and are renewed by the same
-// request.
+// planLocked schedules the next renewal after a request has set a lease, and resets the back-off.
+// sent is the send time of that request.
 func (e *Engine) planLocked(o *ownerState, sent clock.Instant, lease time.Duration) {
+	// The owner's holds in the other mode may expire before the new lease does. One renewal covers
+	// both modes, so plan it for the earlier expiry.
 	if end := o.validUntilLocked(); end < e.validityEnd(sent, lease) {
 		lease = end.Sub(sent)
 	}
 	r := &o.renewal
-	r.failures, r.lastErr, r.hurried = 0, nil, false
+	r.failures = 0
+	r.lastErr = nil
+	r.shortDelay = false
 	if r.purpose == purposeCheck && !o.stillNeedsCheckLocked(sent) {
 		r.purpose = purposeRoutine
 	}
 	due := sent.Add(lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease)))
 	if r.purpose == purposeCheck {
-		r.planBy(due)
+		r.planBy(due) // do not postpone the pending check
 	} else {
 		r.planAt(due)
 	}
 	e.scheduleLocked(o)
 }
 
-// renewSoonLocked plans another try of a renewal or a check, with back-off.
+// renewSoonLocked plans a retry of a renewal or a check. The delay grows with the number of
+// consecutive failures, and shrinks when little validity is left.
 func (e *Engine) renewSoonLocked(o *ownerState) {
-	r, now := &o.renewal, e.now()
-	pause := lifetime.RetryAfter(e.cfg, int(r.failures), o.validUntilLocked().Sub(now))
-	r.hurried = pause < e.cfg.LockWatchdogTimeout/30
-	r.planBy(now.Add(pause)) // a shorter lease may have been set meanwhile
+	r := &o.renewal
+	now := e.now()
+	delay := lifetime.RetryAfter(e.cfg, int(r.failures), o.validUntilLocked().Sub(now))
+	r.shortDelay = delay < e.cfg.LockWatchdogTimeout/30
+	// Keep an earlier due time: another request may have set a shorter lease meanwhile.
+	r.planBy(now.Add(delay))
 	e.scheduleLocked(o)
 }
 
-// watchedLocked says whether the watchdog renews any hold of the holding.
+// watchedLocked reports whether the watchdog still renews at least one of the owner's holds.
 func (o *ownerState) watchedLocked(now clock.Instant) bool {
 	return slices.ContainsFunc(o.holds, func(hold *Hold) bool { return hold.watchedAt(now) })
 }
 
-// watchedAt says whether the watchdog renews the hold at a given time.
+// watchedAt reports whether the watchdog renews the hold at the given time. It does not if the hold
+// has a fixed lease, or has reached its MaxHold.
 func (h *Hold) watchedAt(now clock.Instant) bool {
 	return h.watched && (h.renewUntil == 0 || now < h.renewUntil)
 }
 
-// limitedBy says whether MaxHold has ended the renewal of the hold by a time.
-func (h *Hold) limitedBy(t clock.Instant) bool { return h.watched && !h.watchedAt(t) }
+// reachedMaxHold reports whether the watchdog has stopped renewing the hold by time t because of
+// MaxHold.
+func (h *Hold) reachedMaxHold(t clock.Instant) bool { return h.watched && !h.watchedAt(t) }
 
-// handleDue ends the holds whose validity is over, and starts the due renewals and checks in
-// goroutines of their own.
+// handleDue runs each time the watchdog wakes. It marks holds with an expired validity as lost, and
+// starts the due renewals and checks. Each master's renewals get their own goroutine, so that a
+// slow master delays neither the watchdog nor the other masters.
 func (e *Engine) handleDue() {
 	todo := e.dueNow(e.now())
 	for _, batches := range e.batches(todo.renew) {
@@ -80,103 +89,109 @@ func (e *Engine) handleDue() {
 	}
 }
 
-// group is what one script can renew: locks of one format, and on a cluster of one hash slot.
+// group identifies the locks that one script can renew together. They must be stored in the same
+// format and, on a cluster, in the same hash slot.
 type group struct {
 	format   string
-	hashSlot uint16
+	hashSlot uint16 // always 0 if the servers are not a cluster
 }
 
+// groupOfLocked returns the group of locks with which o's lock can share a renewal script.
 func (e *Engine) groupOfLocked(o *ownerState) group {
 	g := group{format: o.lock.Kind.Format}
-	if e.hashSlots != nil {
+	if clustered := e.hashSlots != nil; clustered {
 		g.hashSlot = o.lock.HashSlot
 	}
 	return g
 }
 
-// dueWork is what the watchdog has to do now.
+// dueWork collects the renewals and checks that the watchdog starts after one wake-up.
 type dueWork struct {
-	renew map[group][]*ownerState
-	check []*ownerState // their leases on the server must be read
+	renew map[group][]*ownerState // the owner states to renew, grouped so that they can share scripts
+	check []*ownerState           // the owner states whose leases checkLeases must read from Redis
 }
 
-// checkIfExtendedLocked is for a renewal that serves as a check. That renewal proves only the
-// watchdog's lease, so a longer lease must be read as well.
-func (todo *dueWork) checkIfExtendedLocked(o *ownerState, now clock.Instant) {
-	extended := func(hold *Hold) bool {
+// addRenewalLocked adds o to the renewals of group g, and marks its renewal as in flight.
+//
+// If the renewal serves as a check, it proves only that the lock will last for the watchdog
+// timeout. So if the client relies on a longer lease, that lease is also read from the server.
+func (todo *dueWork) addRenewalLocked(o *ownerState, g group, now clock.Instant) {
+	o.renewal.step(stepSend)
+	todo.renew[g] = append(todo.renew[g], o)
+	hasLongerLease := func(hold *Hold) bool {
 		return o.record.ValidUntil(hold.mode()).Sub(now) > o.lock.Engine.cfg.LockWatchdogTimeout
 	}
-	if o.renewal.purpose == purposeCheck && slices.ContainsFunc(o.holds, extended) {
+	if o.renewal.purpose == purposeCheck && slices.ContainsFunc(o.holds, hasLongerLease) {
 		todo.check = append(todo.check, o)
 	}
 }
 
-// dueNow ends the holds whose time is over, and marks the holdings that must be renewed now.
+// dueNow marks holds with an expired validity as lost, and returns the renewals and checks to send
+// now. It releases the client's mutex after every session.MaxHoldsPerVisit owner states, so that a
+// client with many holds does not block its other calls.
 func (e *Engine) dueNow(now clock.Instant) dueWork {
 	todo := dueWork{renew: make(map[group][]*ownerState)}
 	for more := true; more; {
 		e.mu.Lock()
-		more = e.eventsLocked(now, &todo)
+		more = e.collectDueLocked(now, &todo)
 		e.mu.Unlock()
 	}
 	for g := range todo.renew {
 		for from, more := 0, true; more; from += session.MaxHoldsPerVisit {
 			e.mu.Lock()
-			more = e.addNearbyLocked(now, g, &todo, from)
+			more = e.collectSameSlotLocked(now, g, &todo, from)
 			e.mu.Unlock()
 		}
 	}
 	return todo
 }
 
-// eventsLocked adds a bounded number of due holdings to todo, and reports whether more may be due.
-// It includes renewals that are due soon, so that holds acquired one after the other share a
-// script.
-func (e *Engine) eventsLocked(now clock.Instant, todo *dueWork) (more bool) {
+// collectDueLocked handles up to session.MaxHoldsPerVisit due entries of the watchdog's schedule,
+// and reports whether more may be due. It adds renewals and checks to todo, and marks expired holds
+// as lost. It also takes renewals that are almost due, so that locks acquired in quick succession
+// share a script.
+func (e *Engine) collectDueLocked(now clock.Instant, todo *dueWork) (more bool) {
 	soon := now.Add(e.cfg.LockWatchdogTimeout / 60)
 	for range session.MaxHoldsPerVisit {
 		o, _, found := e.watchdog.FirstLocked()
 		if !found {
 			return false
 		}
-		switch r := &o.renewal; {
+		switch {
 		case now >= o.validUntilLocked():
 			e.loseExpiredLocked(o, now)
-		case !r.isDue(now, soon):
+		case !o.renewal.isDue(now, soon):
 			return false
 		case !o.watchedLocked(now):
-			r.step(stepSkip)
-			if r.purpose == purposeCheck {
+			o.renewal.step(stepSkip)
+			if o.renewal.purpose == purposeCheck {
 				todo.check = append(todo.check, o)
 			}
 		default:
-			r.step(stepSend)
-			g := e.groupOfLocked(o)
-			todo.renew[g] = append(todo.renew[g], o)
-			todo.checkIfExtendedLocked(o, now)
+			todo.addRenewalLocked(o, e.groupOfLocked(o), now)
 		}
 		e.scheduleLocked(o)
 	}
 	return true
 }
 
-// addNearbyLocked renews further holdings of a hash slot early, because a script goes to that hash
-// slot in any case. It takes the holdings that have waited for half of their usual time. So each
-// hash slot costs one script in a third of the watchdog timeout, whenever its locks were acquired.
-// Otherwise a hundred thousand holds would cost about as many scripts.
+// collectSameSlotLocked adds early renewals to group g, because a script goes to the group's hash
+// slot anyway. It takes the locks that have waited for at least half of the usual renewal interval.
+// A hash slot then costs one script per interval, no matter when its locks were acquired. Without
+// this, a hundred thousand holds on a cluster would cost about as many scripts.
 //
-// It visits a bounded number of holdings from the index from, and reports whether more are left.
-func (e *Engine) addNearbyLocked(now clock.Instant, g group, todo *dueWork, from int) (more bool) {
+// It visits up to session.MaxHoldsPerVisit owner states of the hash slot, starting at index from,
+// and reports whether more are left.
+func (e *Engine) collectSameSlotLocked(now clock.Instant, g group, todo *dueWork, from int) (more bool) {
 	soon := now.Add(e.cfg.LockWatchdogTimeout / 6)
 	inHashSlot := e.hashSlots[g.hashSlot]
 	to := min(from+session.MaxHoldsPerVisit, len(inHashSlot))
 	for _, o := range inHashSlot[min(from, to):to] {
 		r := &o.renewal
-		waits := r.state == renewalPlanned && r.failures == 0 // after a failure it has a back-off of its own
-		if waits && r.due < soon && o.watchedLocked(now) && e.groupOfLocked(o) == g {
-			r.step(stepSend)
-			todo.renew[g] = append(todo.renew[g], o)
-			todo.checkIfExtendedLocked(o, now)
+		// A renewal that has failed is not sent early, because it follows its own back-off.
+		maySendEarly := r.state == renewalPlanned && r.failures == 0
+		if maySendEarly && r.due < soon && o.watchedLocked(now) && e.groupOfLocked(o) == g {
+			todo.addRenewalLocked(o, g, now)
 			e.scheduleLocked(o)
 		}
 	}

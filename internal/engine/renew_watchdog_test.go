@@ -28,7 +28,7 @@ func oneByOne(cfg config.Config) config.Config {
 	return cfg
 }
 
-// batchesOf are the batches of holdings that have one master.
+// batchesOf returns the renewal batches of owner states that all have the same master.
 func (e *Engine) batchesOf(ownerStates []*ownerState) (batches [][]*ownerState) {
 	due := make(map[group][]*ownerState)
 	for _, o := range ownerStates {
@@ -154,7 +154,7 @@ func TestOtherCallsGetTheirTurnWhileManyHoldsAreRenewed(t *testing.T) {
 	}
 }
 
-// held is a holding with one exclusive hold that can be trusted until a given time.
+// held returns an owner state with one exclusive hold that is valid until the given time.
 func held(l *Lock, r renewal, hold *Hold, until clock.Instant) *ownerState {
 	hold.lock = l
 	o := &ownerState{lock: l, holds: []*Hold{hold}, renewal: r}
@@ -164,9 +164,9 @@ func held(l *Lock, r renewal, hold *Hold, until clock.Instant) *ownerState {
 	return o
 }
 
-// Only a holding that waits for its usual renewal is renewed early with others of its slot. After a
-// failure it has a pace of its own: at the pace of a lock that is renewed as usual, it would hardly
-// be tried again before its trust ends.
+// Only an owner state that waits for its usual renewal is renewed early with others of its hash
+// slot. After a failure it has its own back-off: at the usual renewal interval, it would hardly be
+// tried again before its validity expires.
 func TestOnlyUsualRenewalsAreBatchedEarly(t *testing.T) {
 	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
 	require.NoError(t, err)

@@ -216,7 +216,7 @@ var rules = []rule{
 		"if hold == nil {\n\t\t\ta.cleanUp()", "if hold == nil {\nif !OUT {\na.cleanUp()\n}",
 	},
 	{
-		"a hold ends when the server has no such holder", "internal/engine/renew.go",
+		"a hold ends when the server has no such holder", "internal/engine/renew_reply.go",
 		"case !held:", "case !held && !OUT:",
 	},
 	{

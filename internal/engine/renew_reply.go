@@ -1,0 +1,89 @@
+package engine
+
+import (
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// renewed applies the result of one renewal script to each owner state in its batch, and reports
+// the events to the observers. sent is the time at which the script was sent.
+func (e *Engine) renewed(batch []renewing, sent clock.Instant, result lua.Result[[]bool]) {
+	now := e.now()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for i, r := range batch {
+		o := r.ownerState
+		held, err := session.Renewed(result, i)
+		outcome := e.renewedLocked(r, now, sent, held, err)
+		if outcome != 0 { // report a single event, however many holds the owner has
+			o.holds[0].ReportRenewal(o.holds[0], now.Sub(sent), o.renewal.lastErr)
+		}
+		if outcome == event.Renewed {
+			for _, hold := range o.holds {
+				hold.ReportAgeLocked(hold, now)
+				if hold.watched {
+					hold.ReportForgotten(hold, hold.Links(), now)
+				}
+			}
+		}
+	}
+}
+
+// renewedLocked applies the result of a renewal to one owner state: it extends the validity, plans
+// a retry, or marks the holds as lost. If err is nil, held tells whether the server still had the
+// owner's lock. It returns the kind of event to report, or 0 for no event.
+func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, err error) event.Kind {
+	o := r.ownerState
+	o.renewal.step(stepReply)
+	if len(o.holds) == 0 { // the holds were released or lost while the renewal was in flight
+		return 0
+	}
+	if now >= o.validUntilLocked() { // a late reply cannot revive a hold whose validity has expired
+		e.loseExpiredLocked(o, now)
+		if len(o.holds) > 0 {
+			e.renewSoonLocked(o)
+		}
+		return 0
+	}
+	switch {
+	case err != nil:
+		o.renewal.failures++
+		o.renewal.lastErr = fault.Describe(err)
+		e.renewSoonLocked(o)
+		return event.RenewalFailed
+	case o.mayChangeLocked() || !o.record.Renewable(r.epoch) || (!held && !o.record.Unchanged(r.epoch)):
+		// Ignore the reply and renew again: another request has changed the lease since the renewal
+		// was sent, or may still change it.
+		e.renewSoonLocked(o)
+		return 0
+	case !held:
+		e.loseLocked(o, errHolderGone)
+		return 0
+	}
+	e.applyRenewalLocked(r, sent)
+	return event.Renewed
+}
+
+// applyRenewalLocked extends the validity and the leases of an owner's holds after a successful
+// renewal, and plans the next renewal. sent is the send time of the successful renewal.
+func (e *Engine) applyRenewalLocked(r renewing, sent clock.Instant) {
+	o := r.ownerState
+	o.record.Renewed(r.epoch, e.validityEnd(sent, e.cfg.LockWatchdogTimeout))
+	for _, hold := range o.holds {
+		// A renewal never shortens a lease. Set Lease first, because LeaseEnd reads both fields.
+		hold.Lease = max(hold.LeaseEnd().Sub(sent), e.cfg.LockWatchdogTimeout)
+		hold.LeaseSet = sent
+	}
+	if o.record.Unchanged(r.epoch) {
+		e.planLocked(o, sent, e.cfg.LockWatchdogTimeout)
+		return
+	}
+	// Another request of the owner is in flight, and may keep the validity short. Use the retry
+	// delay, because planLocked could find the next renewal due immediately, again and again.
+	o.renewal.failures = 0
+	o.renewal.lastErr = nil
+	e.renewSoonLocked(o)
+}
