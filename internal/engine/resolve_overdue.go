@@ -9,44 +9,55 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// maxOverdue is how many holdings stay in doubt beyond their leases. It bounds the memory in a long
-// outage, and is ten times the requests that one connection can have open.
+// maxOverdue is the most owner states that the resolver keeps retrying after their leases have
+// expired. It bounds the memory used during a long outage. The value is ten times the number of
+// requests that one connection can have in flight.
 const maxOverdue = 10_000
 
-// givesUpLocked says whether to forget doubts that could not be settled. That is safe when their
-// leases are over, with one exception. A frozen server can have a request in its input buffer, and
-// the lease begins when it runs that. So such a holding is kept as overdue, unless the server
-// refuses for good, or the client is shutting down.
-func (r *resolver) givesUpLocked(s *resolution, now clock.Instant) bool {
-	if slices.ContainsFunc(s.list, func(d unresolved) bool { return now < d.until }) {
+// givesUpLocked reports whether the resolver should stop retrying an owner's requests after a
+// failed try.
+//
+// Giving up is safe once their leases have expired, with one exception: a frozen server may have a
+// request in its input buffer, and the lease starts only when the server runs it. The resolver
+// therefore marks such an owner as overdue and keeps retrying, unless the server's error is
+// permanent, the client is shutting down, or maxOverdue is reached.
+func (r *resolver) givesUpLocked(res *resolution, now clock.Instant) bool {
+	if slices.ContainsFunc(res.list, func(u unresolved) bool { return now < u.until }) {
 		return false
 	}
-	if result := reply.Of(s.err); !s.mayChangeLocked() || result.Is() && !result.Retryable() {
+	errReply := reply.Of(res.err)
+	permanentError := errReply.Is() && !errReply.Retryable()
+	if !res.mayChangeLocked() || permanentError {
 		return true
 	}
 	if r.engine.session.StateLocked() >= session.Draining {
 		return true
 	}
 	if len(r.overdue) < maxOverdue {
-		r.overdue[s.ownerState] = true
+		r.overdue[res.ownerState] = true
 	}
-	return !r.overdue[s.ownerState]
+	return !r.overdue[res.ownerState]
 }
 
-// logLimit keeps an outage from filling the log: each call can leave a request in doubt.
+// logLimit rate-limits the warnings about requests that the resolver gives up on. During an outage
+// every call can leave such a request, and a warning for each would flood the log.
 type logLimit struct {
-	logged int
-	since  time.Time
+	logged int       // counts the warnings in the current window, including suppressed warnings
+	since  time.Time // when the current window started
 }
 
+// The resolver logs at most maxLogged individual warnings per logWindow. It sums up further
+// warnings in one log line per round.
 const (
-	maxLogged = 100 // one by one, the others in one line for each round
+	maxLogged = 100
 	logWindow = 10 * time.Second
 )
 
+// allowsLocked counts a warning, and reports whether the warning may be logged individually.
 func (l *logLimit) allowsLocked() bool {
 	if now := time.Now(); now.Sub(l.since) >= logWindow {
-		l.logged, l.since = 0, now
+		l.logged = 0
+		l.since = now
 	}
 	l.logged++
 	return l.logged <= maxLogged

@@ -14,187 +14,220 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// scriptsAtOnce bounds one pipeline, as locksAtOnce does for renewals.
+// maxPipelineScripts is the most owner states that the resolver handles in one round. It keeps the
+// round's pipelines short, so that each script gets its reply within the timeout, and other
+// requests do not wait long behind them.
 const maxPipelineScripts = 500
 
-// settling is a holding whose doubts are being settled. It has the request slot.
+// resolution tracks one owner state through one round of the resolver. The resolver has the owner's
+// request lock for the whole round.
 type resolution struct {
 	*ownerState
-	list       []unresolved
-	counts     [2]int        // on the server, by mode; unknown where it was not asked for
-	err        error         // why the doubts remain
-	queue      *Lock         // whose fair queue the owner leaves; nil: none
-	aliveThere time.Duration // for how long the owner counts as alive in that queue
-	at         int           // the index in list of the doubt about the queue
+	list       []unresolved  // a copy of the owner's unresolved requests from the start of the round
+	counts     [2]int        // the owner's hold counts in Redis by lease.Mode, or unknownCount
+	err        error         // the error that failed this round for the owner; nil if none so far
+	queue      *Lock         // the fair lock whose queue the owner must leave; nil if there is none
+	aliveThere time.Duration // how long the owner counts as a live waiter in that fair queue
+	at         int           // the index of the entry in list that concerns the fair queue
 }
 
-const unknown = -1
+// unknownCount marks a hold count that the current round has not read from Redis.
+const unknownCount = -1
 
 func newResolutionLocked(o *ownerState) *resolution {
-	return &resolution{ownerState: o, list: slices.Clone(o.unresolved.Load().list), counts: [2]int{unknown, unknown}}
+	return &resolution{
+		ownerState: o,
+		list:       slices.Clone(o.unresolved.Load().list),
+		counts:     [2]int{unknownCount, unknownCount},
+	}
 }
 
-// round tries once to settle up to scriptsAtOnce holdings. It returns how many it has settled or
-// given up, and how many have failed.
-func (r *resolver) round(on *worker) (resolved, failed int) {
-	batch := r.take(on, &on.added, &on.failed)
-	if noReply := r.writeTombstones(batch); noReply != nil {
-		return r.failWithoutReply(on, batch, noReply)
+// round makes one try to resolve up to maxPipelineScripts of the worker's owner states. It first
+// keeps lost requests from running later, and then undoes their effects in Redis. It returns how
+// many owner states it resolved or gave up on, and how many must be retried.
+func (r *resolver) round(w *worker) (resolved, failed int) {
+	batch := r.take(w, &w.added, &w.failed)
+	noReply := r.writeTombstones(batch)
+	if noReply != nil {
+		return r.failWithoutReply(w, batch, noReply)
 	}
-	others := r.returnToTickets(batch)
-	r.releaseExcess(lease.Exclusive, others)
-	r.releaseExcess(lease.Shared, others)
+	withoutTicket := r.returnToTickets(batch)
+	r.releaseExcess(lease.Exclusive, withoutTicket)
+	r.releaseExcess(lease.Shared, withoutTicket)
 	r.leaveQueues(batch)
-	r.guardResolved(on.master, batch)
-	failed = r.conclude(on, batch)
+	r.guardResolved(w.master, batch)
+	failed = r.conclude(w, batch)
 	return len(batch) - failed, failed
 }
 
-// failUnanswered ends a round in which the server has answered nothing. The holdings that were
-// added meanwhile fail with it, without a request, because their calls must learn of the outage.
-func (r *resolver) failWithoutReply(on *worker, batch []*resolution, cause error) (resolved, failed int) {
-	for ; len(batch) > 0; batch = r.take(on, &on.added) {
-		for _, s := range batch {
-			s.err = cmp.Or(s.err, cause)
+// failWithoutReply finishes a round in which the server replied to no request. It also fails the
+// owner states that were queued meanwhile, without sending anything for them, so that their waiting
+// calls learn of the outage.
+func (r *resolver) failWithoutReply(w *worker, batch []*resolution, cause error) (resolved, failed int) {
+	for len(batch) > 0 {
+		for _, res := range batch {
+			res.err = cmp.Or(res.err, cause)
 		}
-		left := r.conclude(on, batch)
-		resolved += len(batch) - left
-		failed += left
+		toRetry := r.conclude(w, batch)
+		resolved += len(batch) - toRetry
+		failed += toRetry
+		batch = r.take(w, &w.added)
 	}
 	return resolved, failed
 }
 
-// block makes sure that requests whose answers were lost can not run later. It returns an error
-// when the server has answered nothing.
-func (r *resolver) writeTombstones(all []*resolution) error {
+// writeTombstones writes a tombstone for each request whose reply was lost, so that the request
+// does nothing if it reaches the server later. The same script reads the owner's hold count. The
+// result is an error only if scripts were sent and the server replied to none of them.
+func (r *resolver) writeTombstones(batch []*resolution) error {
 	var calls []lua.Call[int]
-	var of []*resolution
+	var owners []*resolution // owners[i] and modes[i] belong to calls[i]
 	var modes []lease.Mode
-	for _, s := range all {
-		for _, d := range s.list {
-			if d.request != 0 {
-				field := d.lock.Kind.Field(s.owner().String())
-				calls = append(calls, lua.Settle(s.lock.Key, d.lock.tombstoneKey(d.request), field, lifetime.TombstoneTTL))
-				of, modes = append(of, s), append(modes, d.lock.Kind.Mode)
+	for _, res := range batch {
+		for _, u := range res.list {
+			if u.request != 0 {
+				field := u.lock.Kind.Field(res.owner().String())
+				calls = append(calls, lua.Settle(res.lock.Key, u.lock.tombstoneKey(u.request), field, lifetime.TombstoneTTL))
+				owners = append(owners, res)
+				modes = append(modes, u.lock.Kind.Mode)
 			}
 		}
 	}
 	replied := false
-	for i, result := range session.All(r.engine.session, calls) {
-		replied = replied || result.Err == nil || reply.Of(result.Err).Is()
+	results := session.All(r.engine.session, calls)
+	for i, result := range results {
+		replied = replied || result.Err == nil || reply.Of(result.Err).Is() // an error reply counts
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
-			of[i].err = result.Err
+			owners[i].err = result.Err
 		} else {
-			of[i].counts[modes[i]] = result.Value
+			owners[i].counts[modes[i]] = result.Value
 		}
 	}
 	if replied || len(calls) == 0 {
 		return nil
 	}
-	return of[0].err
+	return owners[0].err
 }
 
-// releaseExcess releases what the server has of owners beyond their holds here, in one mode. The
-// modes go one after the other, since a record takes one request at a time.
-func (r *resolver) releaseExcess(mode lease.Mode, all []*resolution) {
+// releaseExcess lowers each owner's hold count in Redis to the number of its live holds in this
+// client. It handles one mode per call, because a lease.Record allows only one request in flight.
+func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
 	e := r.engine
-	var changes []change
 	var calls []lua.Call[lua.Release]
-	var of []*resolution
-	for _, s := range all {
+	var owners []*resolution // owners[i] and changes[i] belong to calls[i]
+	var changes []change
+	for _, res := range batch {
 		e.mu.Lock()
-		if l := s.excessLocked(mode); l != nil {
-			c := e.beginReleaseLocked(s.ownerState, l)
+		if l := res.excessLocked(mode); l != nil {
+			c := e.beginReleaseLocked(res.ownerState, l)
 			c.unsure = e.session.Servers.Replicates()
-			changes, of = append(changes, c), append(of, s)
+			changes = append(changes, c)
+			owners = append(owners, res)
 			calls = append(calls, c.releaseCall(nil))
 		}
 		e.mu.Unlock()
 	}
-	for i, result := range session.All(e.session, calls) {
+	results := session.All(e.session, calls)
+	for i, result := range results {
 		c := &changes[i]
-		if fault.IsOtherThing(result.Err) {
+		if fault.IsOtherThing(result.Err) { // the key is not this lock, so the owner holds nothing
 			result = lua.Result[lua.Release]{}
 		}
 		e.mu.Lock()
 		c.concludeReleaseLocked(result.Value, result.Err)
 		e.mu.Unlock()
-		if of[i].err = result.Err; result.Err != nil {
+		res := owners[i]
+		res.err = result.Err
+		if result.Err != nil {
 			continue
 		}
-		if of[i].counts[mode] = 0; result.Value.Held {
-			of[i].counts[mode] = c.count
+		if result.Value.Held {
+			res.counts[mode] = c.count
+		} else {
+			res.counts[mode] = 0
 		}
 	}
 }
 
-// excessLocked is the lock of which the server may have an excess in a mode; nil: there is none. A
-// fair lock without holds here is always released: the answer that was lost may have named the next
-// waiter, which the client must wake. It can be the answer to a request to leave the queue, too.
+// excessLocked returns the lock to release if Redis may count more holds of the owner in this mode
+// than the client has. It returns nil if no release should be sent in this round.
 func (s *resolution) excessLocked(mode lease.Mode) *Lock {
 	if s.err != nil || s.mayStillWorkLocked(mode) {
 		return nil
 	}
-	count := s.countLocked(mode)
-	for _, d := range s.list {
-		if d.lock.Kind.Mode != mode || d.aliveFor > 0 && d.request == 0 { // the latter is about the fair queue only
+	liveHolds := s.countLocked(mode)
+	for _, u := range s.list {
+		onlyInFairQueue := u.aliveFor > 0 && u.request == 0
+		if u.lock.Kind.Mode != mode || onlyInFairQueue {
 			continue
 		}
-		if d.request == 0 || s.counts[mode] > count || count == 0 && d.lock.order().repeatsReleases() {
-			return d.lock
+		if u.request == 0 || s.counts[mode] > liveHolds {
+			return u.lock
+		}
+		// Release a fair lock even if Redis counts no holds. The lost reply, to a release or to a
+		// request to leave the queue, may have named the next waiter, which this client must wake.
+		if liveHolds == 0 && u.lock.order().repeatsReleases() {
+			return u.lock
 		}
 	}
 	return nil
 }
 
-// guardSettled guards against a failover that owners have nothing on a master any more. Some have
-// released it just now. For others, that was an earlier release. Its answer was lost, and it may be
-// missing on the replicas.
-func (r *resolver) guardResolved(n *topology.Node, all []*resolution) {
-	for _, s := range all {
-		if s.err != nil {
+// guardResolved arranges to repeat the releases and fair-queue removals after a failover, in case
+// the replicas did not receive them. It covers every owner whose hold count on master is now 0,
+// even if this round sent no release: an earlier release with a lost reply may also be missing on
+// the replicas.
+func (r *resolver) guardResolved(master *topology.Node, batch []*resolution) {
+	for _, res := range batch {
+		if res.err != nil {
 			continue
 		}
-		for m, count := range s.counts {
-			i := slices.IndexFunc(s.list, func(d unresolved) bool { return d.aliveFor == 0 && int(d.lock.Kind.Mode) == m })
+		for mode, count := range res.counts {
+			concernsHolds := func(u unresolved) bool { return u.aliveFor == 0 && int(u.lock.Kind.Mode) == mode }
+			i := slices.IndexFunc(res.list, concernsHolds)
 			if count == 0 && i >= 0 {
-				r.engine.guardReplication(s.ownerState, s.list[i].lock, n, 0)
+				r.engine.guardReplication(res.ownerState, res.list[i].lock, master, 0)
 			}
 		}
-		if s.queue != nil {
-			r.engine.guardReplication(s.ownerState, s.queue, n, s.aliveThere)
+		if res.queue != nil {
+			r.engine.guardReplication(res.ownerState, res.queue, master, res.aliveThere)
 		}
 	}
 }
 
-// conclude removes the doubts that are settled, and those that can't matter any more. It passes the
-// request slots on, and returns how many holdings must be tried again.
-func (r *resolver) conclude(on *worker, all []*resolution) (failed int) {
-	e, now := r.engine, r.engine.now()
+// conclude finishes a round. It removes the requests that were resolved or given up on, queues the
+// other owner states for a retry, and releases all request locks. It returns the number of owner
+// states to retry.
+func (r *resolver) conclude(w *worker, batch []*resolution) (failed int) {
+	e := r.engine
+	now := e.now()
 	unlogged := 0
-	for _, s := range all {
+	for _, res := range batch {
 		e.mu.Lock()
-		gaveUp := s.err != nil && r.givesUpLocked(s, now)
-		if s.err == nil || gaveUp {
-			s.applyCountsLocked()
-			e.removeResolvedLocked(s.ownerState, len(s.list))
+		gaveUp := false
+		if res.err != nil {
+			gaveUp = r.givesUpLocked(res, now)
+		}
+		if res.err == nil || gaveUp {
+			res.applyCountsLocked()
+			e.removeResolvedLocked(res.ownerState, len(res.list))
 		} else {
-			s.failedLocked(on.master)
-			enqueueLocked(&on.failed, s.ownerState)
+			res.failedLocked(w.master)
+			enqueueLocked(&w.failed, res.ownerState)
 			failed++
 		}
-		s.passRequestLockLocked()
-		if doubts := s.unresolved.Load(); doubts != nil && doubts.queue == nil { // newer than this round
-			r.addLocked(s.ownerState)
+		res.passRequestLockLocked()
+		// Queue the owner again if it got further unresolved requests during this round.
+		if set := res.unresolved.Load(); set != nil && set.queue == nil {
+			r.addLocked(res.ownerState)
 		}
-		logs := gaveUp && r.logLimit.allowsLocked()
+		mayLog := gaveUp && r.logLimit.allowsLocked()
 		e.mu.Unlock()
-		switch {
-		case gaveUp && !logs:
-			unlogged++
-		case gaveUp:
+		if mayLog {
 			e.session.Log.Warn("a server did not say what became of a request; what it may have locked ends with its lease",
-				"lock", s.lock.Name, "owner", s.owner(), "error", fault.Describe(s.err))
+				"lock", res.lock.Name, "owner", res.owner(), "error", fault.Describe(res.err))
+		} else if gaveUp {
+			unlogged++
 		}
 	}
 	if unlogged > 0 {
@@ -203,33 +236,40 @@ func (r *resolver) conclude(on *worker, all []*resolution) (failed int) {
 	return failed
 }
 
-// failedLocked notifies the waiting calls that a try has failed at a master.
-func (s *resolution) failedLocked(at *topology.Node) {
-	all := s.unresolved.Load()
-	all.err, all.triedAt = s.err, at
-	if len(s.holds) == 0 { // also a place in a fair queue keeps others out
-		s.lock.Engine.waiters.AddOrphanLocked(s.lock.Key, all.resolved)
+// failedLocked records that this round's try failed on master, and wakes the calls that wait in
+// awaitOneTry.
+func (s *resolution) failedLocked(master *topology.Node) {
+	set := s.unresolved.Load()
+	set.err = s.err
+	set.triedAt = master
+	// Register an orphaned grant even if the owner has only an entry in the fair queue, because
+	// that entry also keeps other owners from acquiring the lock.
+	if len(s.holds) == 0 {
+		s.lock.Engine.waiters.AddOrphanLocked(s.lock.Key, set.resolved)
 	}
-	close(all.tried)
-	all.tried = make(chan struct{})
+	close(set.tried)
+	set.tried = make(chan struct{})
 }
 
-// applyCountsLocked makes the record follow what the server has, and ends holds that the server
-// does not have.
+// applyCountsLocked updates the owner's lease record with the hold counts that this round read from
+// Redis. It marks the holds of a mode as lost if their count is 0, or if no request of this client
+// explains the count.
 func (s *resolution) applyCountsLocked() {
+	e := s.lock.Engine
 	for m, count := range s.counts {
 		mode := lease.Mode(m)
-		if count == unknown {
+		if count == unknownCount {
 			continue
 		}
 		expected := s.record.Resolve(mode, count)
 		if !expected {
-			s.losses[lease.Exclusive]++ // the record is empty now, in both modes
+			// An unexpected count empties the lease record, so count a loss in both modes.
+			s.losses[lease.Exclusive]++
 			s.losses[lease.Shared]++
 		}
 		if !expected || count == 0 {
-			s.lock.Engine.loseModeLocked(s.ownerState, mode)
-			s.lock.Engine.checkHoldsLocked(s.ownerState) // a forced release ends both modes
+			e.loseModeLocked(s.ownerState, mode)
+			e.checkHoldsLocked(s.ownerState) // a forced release would have removed the other mode too
 		}
 	}
 }

@@ -13,85 +13,105 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// doubt is something that the server may have of an owner beyond its holds in this client.
+// unresolved records state that Redis may still keep for an owner: a hold count above the owner's
+// live holds, or an entry in the fair queue. The resolver removes that state.
 type unresolved struct {
-	lock    *Lock
-	request uint64 // the number of the last one whose answer was lost; 0: the count is to be set right
-	// awaited: the answer may still come, though the call has ended. It saves a request key, which
-	// stays in Redis for a minute: callers can cancel thousands of requests a second.
+	lock *Lock
+
+	// request is the number of the request whose reply was lost, and which a tombstone must keep
+	// from running later. It is 0 if no request can still run, and only the clean-up remains.
+	request uint64
+
+	// awaited is true while awaitLateReply waits for the reply to a cancelled call's request. If
+	// the reply arrives, no tombstone is needed. That matters because a tombstone stays in Redis
+	// for lifetime.TombstoneTTL, and callers can cancel thousands of requests a second.
 	awaited bool
-	keeps   bool // the request was a release that keeps the lock
-	// aliveFor is for how long the owner counts as alive in the fair queue, where it may still be.
-	// It is 0 when the doubt is about holds.
+
+	// keeps is true if the request was a release that leaves the lock taken until MinHold is over.
+	keeps bool
+
+	// aliveFor is how long other clients treat the owner's entry in the fair queue as a live
+	// waiter. It is 0 if this record concerns a hold count and not the fair queue.
 	aliveFor time.Duration
-	// until is when the server has nothing left that the doubt is about, if it ran the request in
-	// time.
+
+	// until is the time by which the state in Redis has expired by itself, provided that the server
+	// ran the request within the command timeout. The resolver never gives up before that time.
 	until clock.Instant
 }
 
-// doubts are those of one holding.
+// unresolvedSet collects the unresolved requests of one owner state, and lets calls wait for the
+// resolver. The owner is "in doubt" for as long as it has such a set.
 type unresolvedSet struct {
-	resolved chan struct{} // closed when all of them are settled
+	resolved chan struct{} // closed when the resolver has removed the last entry of list
 
-	// Guarded by engine.mu.
+	// The client's mutex guards the fields below.
 
-	list    []unresolved
-	queue   *[]*ownerState // the settler's list that has the holding; nil: none
-	err     error          // why they could not be settled yet
-	triedAt *topology.Node // the master at which the last try has failed
-	// returnTo gets the lock instead of its release, after a Resume has failed; nil: no ticket does.
+	list    []unresolved   // the unresolved requests, oldest first
+	queue   *[]*ownerState // points to the worker's queue that contains the owner state; nil if none
+	err     error          // the latest error that has kept the requests unresolved
+	triedAt *topology.Node // the master on which the resolver's last try failed
+	tried   chan struct{}  // closed and replaced each time that a try of the resolver fails
+
+	// returnTo is the ticket of a failed Resume. The resolver gives the lock back to this ticket
+	// instead of releasing it. It is nil in all other cases.
 	returnTo *ticket.Ticket
-	tried    chan struct{} // closed, and replaced, when a try to settle them has failed
 }
 
-func (e *Engine) markInDoubtLocked(o *ownerState, d unresolved, err error) {
-	d.until = o.expiresOnServerLocked(d.aliveFor).Add(e.cfg.Timeout)
-	all := o.unresolved.Load()
-	if all == nil {
-		all = &unresolvedSet{resolved: make(chan struct{}), tried: make(chan struct{}), err: fault.ErrNoAnswer}
-		o.unresolved.Store(all)
+// markInDoubtLocked adds u to the owner's unresolved requests. If u is the first of them, it hands
+// the owner to the resolver. err, if not nil, is the cause that waiting calls will report.
+func (e *Engine) markInDoubtLocked(o *ownerState, u unresolved, err error) {
+	u.until = o.expiresOnServerLocked(u.aliveFor).Add(e.cfg.Timeout)
+	set := o.unresolved.Load()
+	if set == nil {
+		set = &unresolvedSet{resolved: make(chan struct{}), tried: make(chan struct{}), err: fault.ErrNoAnswer}
+		o.unresolved.Store(set)
 		e.resolver.addLocked(o)
 	}
-	all.list = append(all.list, d)
-	if len(o.holds) == 0 && d.aliveFor == 0 {
-		e.waiters.AddOrphanLocked(o.lock.Key, all.resolved)
+	set.list = append(set.list, u)
+	if len(o.holds) == 0 && u.aliveFor == 0 { // Redis may have a grant that no hold accounts for
+		e.waiters.AddOrphanLocked(o.lock.Key, set.resolved)
 	}
 	if err != nil {
-		all.err = err
+		set.err = err
 	}
 }
 
-// releaseLaterLocked has the resolver release what the server has of an owner beyond its holds
-// here.
+// releaseLaterLocked makes the resolver lower the owner's hold count in Redis to the number of live
+// holds in this client. If the owner has no holds, that releases the lock.
 func (e *Engine) releaseLaterLocked(o *ownerState, l *Lock, err error) {
 	e.markInDoubtLocked(o, unresolved{lock: l}, err)
 }
 
-// awaitsReplyLocked reports whether awaitAnswer is still at work for one of the doubts.
-func (all *unresolvedSet) awaitsReplyLocked() bool {
-	return slices.ContainsFunc(all.list, func(d unresolved) bool { return d.awaited })
+// awaitsReplyLocked reports whether awaitLateReply is still waiting for the reply to any request in
+// the set.
+func (set *unresolvedSet) awaitsReplyLocked() bool {
+	return slices.ContainsFunc(set.list, func(u unresolved) bool { return u.awaited })
 }
 
+// inDoubt reports whether the owner has unresolved requests. It does not need the client's mutex.
 func (o *ownerState) inDoubt() bool { return o.unresolved.Load() != nil }
 
+// returnToLocked returns the ticket to which the resolver must give the lock back after a failed
+// Resume, or nil if there is no such ticket.
 func (o *ownerState) returnToLocked() *ticket.Ticket {
-	if all := o.unresolved.Load(); all != nil {
-		return all.returnTo
+	if set := o.unresolved.Load(); set != nil {
+		return set.returnTo
 	}
 	return nil
 }
 
-// mayChangeLocked says whether a request whose answer was lost can still change what the server
-// has. Until it can't, an answer to a renewal says nothing. If only a release is due, it does: that
-// release is not sent yet.
+// mayChangeLocked reports whether a request with a lost reply can still run and change the owner's
+// lock in Redis. While it can, the reply to a renewal proves nothing. A release that the resolver
+// has yet to send does not count, because it cannot have overtaken a renewal.
 func (o *ownerState) mayChangeLocked() bool {
-	all := o.unresolved.Load()
-	return all != nil && slices.ContainsFunc(all.list, func(d unresolved) bool { return d.request != 0 || d.awaited })
+	set := o.unresolved.Load()
+	return set != nil && slices.ContainsFunc(set.list, func(u unresolved) bool { return u.request != 0 || u.awaited })
 }
 
-// awaitAnswer waits for the answer to a request whose call has ended before. If it comes, the
-// request needs no blocking any more, but what it granted is not wanted. On a dead connection it
-// never comes, and the resolver can ask the server on another one.
+// awaitLateReply waits up to one command timeout for the reply to a cancelled call's request, and
+// then queues the owner for the resolver. If the reply arrives, the request needs no tombstone, but
+// the resolver must still release any lock that it acquired. On a dead connection the reply never
+// arrives, and the resolver queries the server on another connection.
 func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.UnansweredError) {
 	ctx, cancel := context.WithTimeout(e.session.Life, e.cfg.Timeout)
 	defer cancel()
@@ -100,10 +120,10 @@ func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.Unansw
 	defer e.mu.Unlock()
 	list := o.unresolved.Load().list
 	for i := range list {
-		if d := &list[i]; d.request == request && d.awaited {
-			d.awaited = false
+		if u := &list[i]; u.request == request && u.awaited {
+			u.awaited = false
 			if replied {
-				d.request = 0
+				u.request = 0
 				o.record.Outdate()
 			}
 		}
@@ -111,73 +131,79 @@ func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.Unansw
 	e.resolver.addLocked(o)
 }
 
-// awaitSettled waits until nothing of a holding is in doubt. If ctx ends before, it returns why it
-// takes so long. The caller must not have the request slot.
+// awaitResolved waits until the owner's unresolved requests are resolved. If ctx is done first, it
+// returns the error that is holding up the resolver. The caller must not have the owner's request
+// lock, because the resolver needs it.
 func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
-	all := o.unresolved.Load()
-	if all == nil {
+	set := o.unresolved.Load()
+	if set == nil {
 		return nil
 	}
 	select {
-	case <-all.resolved:
+	case <-set.resolved:
 		return nil
 	case <-ctx.Done():
-		return e.whyInDoubt(all)
+		return e.whyInDoubt(set)
 	}
 }
 
-// awaitOneTry is awaitSettled for a caller that tries again by itself: it also ends with the first
-// try of the resolver that fails. One that has gone to a former master does not count.
+// awaitOneTry waits like awaitResolved, but also returns an error as soon as one try of the
+// resolver fails, so that the caller can apply its own retry policy. A failure on a node that is no
+// longer the lock's master is ignored, because the resolver will try the new master.
 func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
-	all := o.unresolved.Load()
-	if all == nil {
+	set := o.unresolved.Load()
+	if set == nil {
 		return nil
 	}
 	for {
 		e.mu.Lock()
-		tried := all.tried
+		tried := set.tried
 		e.mu.Unlock()
 		select {
-		case <-all.resolved:
+		case <-set.resolved:
 			return nil
 		case <-ctx.Done():
-			return e.whyInDoubt(all)
-		case <-e.session.Life.Done(): // the resolver has ended
+			return e.whyInDoubt(set)
+		case <-e.session.Life.Done(): // the client has closed, which stops the resolver
 			return fault.ErrClosed
 		case <-tried:
 		}
 		e.mu.Lock()
-		master := all.triedAt
+		master := set.triedAt
 		e.mu.Unlock()
-		if !e.session.Servers.IsFormerMaster(ctx, o.lock.Key, master, all.resolved) {
-			return e.whyInDoubt(all)
+		if !e.session.Servers.IsFormerMaster(ctx, o.lock.Key, master, set.resolved) {
+			return e.whyInDoubt(set)
 		}
 	}
 }
 
-// whyInDoubt is nil when the doubts have just been settled.
-func (e *Engine) whyInDoubt(all *unresolvedSet) error {
+// whyInDoubt returns the error for a call that stops waiting for the resolver. It returns nil if
+// all requests in the set have been resolved meanwhile.
+func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(all.list) == 0 {
+	if len(set.list) == 0 {
 		return nil
 	}
-	return fault.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", all.err))
+	return fault.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
 }
 
-// removeDoubtsLocked removes the first n doubts of a holding. Needs the slot.
+// removeResolvedLocked removes the owner's n oldest unresolved requests. If none is left, the owner
+// is no longer in doubt, and the calls that wait for the resolver are woken. The caller must have
+// the owner's request lock.
 func (e *Engine) removeResolvedLocked(o *ownerState, n int) {
-	all := o.unresolved.Load()
-	if all.list = all.list[n:]; len(all.list) > 0 {
+	set := o.unresolved.Load()
+	set.list = set.list[n:]
+	if len(set.list) > 0 {
 		return
 	}
 	o.unresolved.Store(nil)
-	e.waiters.RemoveOrphanLocked(o.lock.Key, all.resolved)
-	close(all.resolved)
+	e.waiters.RemoveOrphanLocked(o.lock.Key, set.resolved)
+	close(set.resolved)
 	delete(e.resolver.all, o)
 	delete(e.resolver.overdue, o)
 	if len(o.holds) > 0 {
-		e.renewSoonLocked(o) // for the trust that was lowered meanwhile
+		e.renewSoonLocked(o) // restore the validity, which the lost request may have shortened
 	}
 	e.session.WakeDrainLocked()
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // An entry in doubt can arrive after a release that leaves a hold, and shorten the lease of that
-// hold. So the release must not restore the trust.
+// hold. So the release must not restore the validity.
 func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	t.Parallel()
 	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL())})
@@ -96,8 +96,8 @@ func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T
 	}
 }
 
-// The release sets the short lease of the inner hold again. So no renewal can lengthen the trust
-// until it is over.
+// The release sets the short lease of the inner hold again. So no renewal can lengthen the
+// validity until it is over.
 func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
 	t.Parallel()
 	e, _ := openStopped(t, config.Config{Servers: config.Single(redistest.Start(t).URL()), LockWatchdogTimeout: time.Hour})

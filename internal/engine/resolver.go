@@ -5,31 +5,35 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// resolver settles requests in doubt in the background. Each master with holdings in doubt has a
-// settler, a goroutine of its own, so that a slow or dead master delays only its own holdings. The
-// engine's mutex guards all fields.
+// resolver cleans up in the background after requests whose outcome is unknown, and retries failed
+// releases. It runs one worker goroutine for each master with owners in doubt, so that a slow or
+// dead master delays only its own locks. The client's mutex guards all fields.
 type resolver struct {
 	engine *Engine
-	// These are functions, so that a test can run the rounds itself, and needs no server.
-	spawnLocked func(run func())
-	masterOf    func(*ownerState) *topology.Node
 
-	all      map[*ownerState]struct{}   // the holdings with requests in doubt
-	overdue  map[*ownerState]bool       // of all, those that are kept beyond their leases
-	workers  map[*topology.Node]*worker // the key nil stands for a master that is not known now
-	logLimit logLimit
+	// spawnLocked starts a worker's goroutine. Tests replace it to run the rounds themselves.
+	spawnLocked func(run func())
+	// masterOf returns the master that serves an owner's lock. Tests replace it to run without a
+	// server.
+	masterOf func(*ownerState) *topology.Node
+
+	all      map[*ownerState]struct{}   // contains every owner state that has unresolved requests
+	overdue  map[*ownerState]bool       // marks owner states still in doubt after their leases expired
+	workers  map[*topology.Node]*worker // the worker under the key nil takes locks with no known master
+	logLimit logLimit                   // limits the warnings about requests that were never resolved
 }
 
-// settler has the holdings in doubt on one master. A holding belongs to the list that its
-// doubts.queue points to; its entries in other lists are stale.
+// worker holds the queues of the goroutine that resolves requests on one master. An owner state
+// belongs only to the queue that its unresolvedSet.queue points to. Its entries in other queues are
+// stale, and take skips them.
 type worker struct {
 	master *topology.Node
-	wake   chan struct{} // capacity one: a holding was added
+	wake   chan struct{} // signals that an owner state was appended to added; has a buffer of one
 
-	// Guarded by engine.mu.
+	// The client's mutex guards the two queues.
 
-	added  []*ownerState // served first, because a call may be waiting for the next try
-	failed []*ownerState // in the order of their last tries
+	added  []*ownerState // newly queued owner states; served first, as a call may be waiting for them
+	failed []*ownerState // owner states whose last try failed, with the oldest failure first
 }
 
 func (r *resolver) init(e *Engine) {
@@ -41,31 +45,35 @@ func (r *resolver) init(e *Engine) {
 	r.workers = make(map[*topology.Node]*worker)
 }
 
-// addLocked has a holding in doubt tried soon.
+// addLocked queues an owner state with unresolved requests for the worker of its master, and starts
+// that worker if it is not running.
 func (r *resolver) addLocked(o *ownerState) {
 	r.all[o] = struct{}{}
 	if o.requestLocked {
-		return // releaseSlotLocked calls again
+		return // releaseRequestLockLocked calls addLocked again when the request lock is free
 	}
 	master := r.masterOf(o)
-	s := r.workers[master]
-	if s == nil {
-		s = &worker{master: master, wake: make(chan struct{}, 1)}
-		r.workers[master] = s
-		r.spawnLocked(func() { r.run(s) })
+	w := r.workers[master]
+	if w == nil {
+		w = &worker{master: master, wake: make(chan struct{}, 1)}
+		r.workers[master] = w
+		r.spawnLocked(func() { r.run(w) })
 	}
-	enqueueLocked(&s.added, o)
-	session.Notify(s.wake)
+	enqueueLocked(&w.added, o)
+	session.Notify(w.wake)
 }
 
+// enqueueLocked appends o to a worker's queue, unless o already belongs to that queue. If o has an
+// entry in another queue, that entry becomes stale.
 func enqueueLocked(queue *[]*ownerState, o *ownerState) {
-	if all := o.unresolved.Load(); all.queue != queue {
-		all.queue = queue
+	if set := o.unresolved.Load(); set.queue != queue {
+		set.queue = queue
 		*queue = append(*queue, o)
 	}
 }
 
-// rerouteLocked gives the holdings whose keys have moved to the settlers of their new masters.
+// rerouteLocked queues each owner state whose lock has moved for the worker of the lock's new
+// master.
 func (r *resolver) rerouteLocked(moved func(key string) bool) {
 	for o := range r.all {
 		if moved(o.lock.Key) {
@@ -74,42 +82,47 @@ func (r *resolver) rerouteLocked(moved func(key string) bool) {
 	}
 }
 
-// run works in rounds until the settler has no holdings left. Only a failure causes a pause.
-func (r *resolver) run(s *worker) {
-	pace := session.NewRounds()
-	defer pace.Due.Stop()
+// run is the body of a worker's goroutine. It runs rounds until the worker's queues are empty or
+// the client closes, and backs off only after a round with failures.
+func (r *resolver) run(w *worker) {
+	timer := session.NewRounds()
+	defer timer.Due.Stop()
 	for r.engine.session.Life.Err() == nil {
-		resolved, failed := r.round(s)
-		if r.retireIfIdle(s) {
+		resolved, failed := r.round(w)
+		if r.retireIfIdle(w) {
 			return
 		}
 		if failed > 0 {
-			pace.Again(resolved > 0)
-			r.pause(s, pace)
+			madeProgress := resolved > 0
+			timer.Again(madeProgress)
+			r.backOff(w, timer)
 		}
 	}
 }
 
-func (r *resolver) retireIfIdle(s *worker) (retired bool) {
+// retireIfIdle unregisters the worker if both of its queues are empty, and reports whether it did.
+func (r *resolver) retireIfIdle(w *worker) (retired bool) {
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()
-	if len(s.added) > 0 {
-		session.Notify(s.wake) // shortens the pause
+	if len(w.added) > 0 {
+		session.Notify(w.wake) // shorten the next back-off, because new owner states are waiting
 		return false
 	}
-	if len(s.failed) > 0 {
+	if len(w.failed) > 0 {
 		return false
 	}
-	delete(r.workers, s.master)
+	delete(r.workers, w.master)
 	return true
 }
 
-func (r *resolver) pause(s *worker, pace *session.Rounds) {
+// backOff sleeps until the worker's next round is due or the client closes. A newly queued owner
+// state shortens the sleep to the minimum delay.
+func (r *resolver) backOff(w *worker, timer *session.Rounds) {
 	for {
 		select {
-		case <-s.wake:
-			pace.Hurry()
-		case <-pace.Due.C:
+		case <-w.wake:
+			timer.Hurry()
+		case <-timer.Due.C:
 			return
 		case <-r.engine.session.Life.Done():
 			return
@@ -117,10 +130,10 @@ func (r *resolver) pause(s *worker, pace *session.Rounds) {
 	}
 }
 
-// take removes up to scriptsAtOnce entries from the queues. It returns the holdings that can be
-// settled now, and takes their request slots: the slot orders the settling before or after the
-// owner's own requests. Whoever keeps a holding from being settled adds that holding again later.
-func (r *resolver) take(s *worker, queues ...*[]*ownerState) (batch []*resolution) {
+// take removes up to maxPipelineScripts entries from the queues, and returns the owner states that
+// can be resolved now. It takes the request lock of each, so that the resolver's requests do not
+// overlap with the owner's own requests.
+func (r *resolver) take(w *worker, queues ...*[]*ownerState) (batch []*resolution) {
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()
 	room := maxPipelineScripts
@@ -129,14 +142,20 @@ func (r *resolver) take(s *worker, queues ...*[]*ownerState) (batch []*resolutio
 			o := (*queue)[0]
 			(*queue)[0] = nil
 			*queue = (*queue)[1:]
-			all := o.unresolved.Load()
-			if all == nil || all.queue != queue {
+			set := o.unresolved.Load()
+			if set == nil || set.queue != queue {
+				continue // the entry is stale: o was resolved, or has moved to another queue
+			}
+			set.queue = nil
+			if r.masterOf(o) != w.master {
+				r.addLocked(o) // the lock has moved, so queue o for the new master's worker
 				continue
 			}
-			all.queue = nil
-			if r.masterOf(o) != s.master {
-				r.addLocked(o)
-			} else if !all.awaitsReplyLocked() && o.tryRequestLockLocked() {
+			if set.awaitsReplyLocked() {
+				continue // awaitLateReply queues o again when it stops waiting
+			}
+			// If a call has the request lock, releaseRequestLockLocked queues o again later.
+			if o.tryRequestLockLocked() {
 				batch = append(batch, newResolutionLocked(o))
 			}
 		}

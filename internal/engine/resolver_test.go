@@ -23,7 +23,7 @@ type unanswering struct {
 	asked          func(requests int)
 }
 
-// shortest is the shortest pause of a settler, with its jitter.
+// shortest is the shortest back-off of a worker, with its jitter.
 const shortest = 15 * time.Millisecond
 
 func (unanswering) Do(context.Context, rueidis.Completed) (r rueidis.RedisResult) { return r }
@@ -33,7 +33,7 @@ func (m unanswering) DoMulti(_ context.Context, commands ...rueidis.Completed) [
 	return make([]rueidis.RedisResult, len(commands))
 }
 
-// settleAdded runs rounds until each holding that was added on a master has had a try.
+// settleAdded runs rounds until each owner state that was added on a master has had a try.
 func (e *Engine) settleAdded(master *topology.Node) (resolved, failed int) {
 	for s := e.resolver.workers[master]; len(s.added) > 0; {
 		more, left := e.resolver.round(s)
@@ -43,14 +43,14 @@ func (e *Engine) settleAdded(master *topology.Node) (resolved, failed int) {
 	return resolved, failed
 }
 
-// hurryAll adds all holdings in doubt again, as calls of their owners do.
+// hurryAll adds all owner states in doubt again, as calls of their owners do.
 func (e *Engine) hurryAll() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.resolver.rerouteLocked(func(string) bool { return true })
 }
 
-// However many holdings are in doubt, a round touches only one batch, and a new holding is in it.
+// However many owners are in doubt, a round touches only one batch, and a new owner is in it.
 func TestRoundDoesNotGrowWithAllThatIsInDoubt(t *testing.T) {
 	t.Parallel()
 	virtual(t, func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 		}
 		return redistest.Pass()
 	})
-	for range 3 { // the last round is filled up with holdings that have failed
+	for range 3 { // the last round is filled up with owner states that have failed
 		e.resolver.round(e.resolver.workers[e.session.Servers.Masters()[0]])
 	}
 	require.Equal(t, number, countsOf(e).InDoubt)
@@ -178,8 +178,8 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 	require.Equal(t, 1, failed)
 }
 
-// A holding whose slot is taken is left for the next round, so that its requests stay in order. It
-// does not keep others from being settled, not even when a whole pipeline of them is busy.
+// An owner whose request lock is taken is left for the next round, so that its requests stay in
+// order. It does not keep others from being resolved, not even when a whole pipeline is busy.
 func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 	t.Parallel()
 	relay := relayTo(t, redistest.Start(t))
@@ -212,7 +212,7 @@ func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 	require.Equal(t, newOwnerTable(), e.ownerStates)
 }
 
-// A new request in doubt concerns the settler of its master alone, once.
+// A new request in doubt concerns the worker of its master alone, once.
 func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, redistest.WithReplicas(0))
@@ -236,8 +236,8 @@ func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 	require.Empty(t, e.resolver.all)
 }
 
-// A holding whose slot moves away from a master that settles nothing is settled on the new master,
-// even when the old one gets new requests in doubt all the time.
+// If a hash slot moves away from a master that resolves nothing, its owners are resolved on the new
+// master, even when the old one gets new requests in doubt all the time.
 func TestHoldingWhoseSlotMovesIsSettledOnTheNewMaster(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, redistest.WithReplicas(0))
@@ -262,7 +262,7 @@ func TestHoldingWhoseSlotMovesIsSettledOnTheNewMaster(t *testing.T) {
 	asked := relays[to].Next(redistest.SendsScript(moving), redistest.Pass())
 	e.inDoubt(moving)
 	e.inDoubt(staying[0])
-	relay.Next(redistest.SendsScript(moving), redistest.AnswerError(loading)).AwaitRequest(t) // the settler is at work
+	relay.Next(redistest.SendsScript(moving), redistest.AnswerError(loading)).AwaitRequest(t) // the worker is running
 	cluster.MoveSlot(t, cluster.Slot(moving), to)
 	require.Eventually(t, func() bool {
 		e.inDoubt(staying[0])
@@ -274,7 +274,7 @@ func TestHoldingWhoseSlotMovesIsSettledOnTheNewMaster(t *testing.T) {
 		}
 	}, 20*time.Second, 20*time.Millisecond)
 	relay.OnRequest(nil)
-	for range 2 { // again when the settlers have ended
+	for range 2 { // again when the workers have exited
 		e.awaitNoDoubts(t)
 		e.inDoubt(moving)
 	}

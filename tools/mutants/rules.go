@@ -201,7 +201,7 @@ var rules = []rule{
 	},
 	{
 		"what the server has beyond the holds is released", "internal/engine/resolve_round.go",
-		"if d.lock.Kind.Mode != mode ||", "if OUT || d.lock.Kind.Mode != mode ||",
+		"if u.lock.Kind.Mode != mode ||", "if OUT || u.lock.Kind.Mode != mode ||",
 	},
 	{
 		"a grant that nobody wants any more is given back", "internal/engine/acquire_attempt.go",
