@@ -8,25 +8,32 @@ import (
 	"github.com/redlatch/redlatch/internal/lease"
 )
 
-// errGrantedAgain begins as errHolderGone does, because it is the same loss.
+// errGrantedAgain is the cause of a loss when Redis grants the lock to another owner in this
+// client. It wraps errHolderGone, because the grant proves that Redis no longer has the earlier
+// holder.
 var errGrantedAgain = fmt.Errorf("%w; it has granted the lock to another owner of this client", errHolderGone)
 
-// holders finds live holds by their lock, so that one client never trusts two owners of it.
+// holders indexes the live holds by lock, so that a client never treats two conflicting owners of
+// one lock as valid holders at the same time.
 //
-// Its keys are hashes, which take half of the memory of strings. So what it finds must be compared.
-// Readers are only counted: they are searched for after a loss alone.
+// The map keys are hashes from Lock.hashes, which take half the memory of strings. Hashes can
+// collide, so displaceLocked compares the locks themselves. Shared holds are only counted, because
+// their owners have to be found only after a loss.
 type holders struct {
-	exclusive map[uint64]*ownerState // by the key, or for a group by the key and each value
-	readers   map[uint64]int         // by the key
+	exclusive map[uint64]*ownerState // maps a lock's hash to the owner that holds it exclusively
+	readers   map[uint64]int         // maps a lock's hash to the number of its shared holds
 }
 
 var holdersSeed = maphash.MakeSeed()
 
-func newHolders() holders { return holders{make(map[uint64]*ownerState), make(map[uint64]int)} }
+func newHolders() holders {
+	return holders{exclusive: make(map[uint64]*ownerState), readers: make(map[uint64]int)}
+}
 
-// hashes yields the keys of a lock in holders.
+// hashes yields the map keys under which holders indexes the lock: the hash of the lock's key or,
+// for a grouped lock, one hash for each of its values.
 func (l *Lock) hashes(yield func(uint64) bool) {
-	if l.Kind.Values == nil {
+	if grouped := l.Kind.Values != nil; !grouped {
 		yield(maphash.String(holdersSeed, l.Key))
 	}
 	for _, value := range l.Kind.Values {
@@ -36,7 +43,8 @@ func (l *Lock) hashes(yield func(uint64) bool) {
 	}
 }
 
-// addHolderLocked enters a new hold, and ends the holds that its grant has disproved.
+// addHolderLocked adds a new hold to Engine.holders. If another owner in this client has a
+// conflicting hold, Redis cannot have both, and displaceLocked decides which hold is lost.
 func (e *Engine) addHolderLocked(hold *Hold) {
 	for hash := range hold.lock.hashes {
 		if other := e.holders.exclusive[hash]; other != nil {
@@ -47,7 +55,8 @@ func (e *Engine) addHolderLocked(hold *Hold) {
 			continue
 		}
 		e.holders.exclusive[hash] = hold.ownerState
-		if e.holders.readers[hash] > hold.ownerState.countLocked(lease.Shared) {
+		hasOtherReaders := e.holders.readers[hash] > hold.ownerState.countLocked(lease.Shared)
+		if hasOtherReaders {
 			for other := range e.ownerStates.all() {
 				e.displaceLocked(other, hold)
 			}
@@ -55,10 +64,12 @@ func (e *Engine) addHolderLocked(hold *Hold) {
 	}
 }
 
-// removeHolderLocked is for a hold that its holding does not list any more.
+// removeHolderLocked removes a released or lost hold from Engine.holders. The caller must already
+// have removed the hold from ownerState.holds.
 func (e *Engine) removeHolderLocked(hold *Hold) {
+	o := hold.ownerState
 	for hash := range hold.lock.hashes {
-		switch o := hold.ownerState; {
+		switch {
 		case hold.mode() == lease.Shared && e.holders.readers[hash] > 1:
 			e.holders.readers[hash]--
 		case hold.mode() == lease.Shared:
@@ -69,13 +80,19 @@ func (e *Engine) removeHolderLocked(hold *Hold) {
 	}
 }
 
-// displaceLocked ends the holds of another owner that can't exist beside a grant. Answers can
-// overtake each other, so the grant may be the older one of the two: the server is asked about it.
+// displaceLocked handles a conflict between a newly granted hold and another owner's holds. It does
+// nothing if other is the same owner, or if the two locks do not overlap.
+//
+// Normally the grant proves that the other owner's holds are lost. But replies can arrive out of
+// order, so the grant may be the older of the two. The granted hold is therefore always checked
+// against Redis. If the other owner sent its request later, its holds are checked too, instead of
+// being marked as lost.
 func (e *Engine) displaceLocked(other *ownerState, granted *Hold) {
 	if other.thread == granted.ownerState.thread || !other.lock.Overlaps(granted.lock) {
 		return
 	}
-	if slices.ContainsFunc(other.holds, func(hold *Hold) bool { return hold.Since > granted.Since }) {
+	otherIsNewer := slices.ContainsFunc(other.holds, func(hold *Hold) bool { return hold.Since > granted.Since })
+	if otherIsNewer {
 		e.checkHoldsLocked(other)
 	} else {
 		e.loseLocked(other, errGrantedAgain)

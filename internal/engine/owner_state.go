@@ -13,60 +13,84 @@ import (
 	"github.com/redlatch/redlatch/internal/wait"
 )
 
-// holdingKey names one owner and one lock.
+// ownerKey identifies an owner state by the lock's key, the lock's storage format and the owner's
+// thread id.
 type ownerKey struct {
 	lock   string
-	format unique.Handle[string] // takes half of the memory of a string
+	format unique.Handle[string] // interned, because a handle is half the size of a string header
 	thread int64
 }
 
-// holding is all that this client knows about one owner and one lock, in all modes. It exists while
-// the owner holds the lock, a call works on it, or a request of it is in doubt.
+// ownerState stores everything that this client knows about one owner of one lock, for both
+// exclusive and shared holds. It exists while the owner holds the lock, while a call uses it, and
+// while one of the owner's requests is unresolved.
 type ownerState struct {
-	lock   *Lock // the one that it was made for; others of the same key and format use it too
-	thread int64 // of the owner
+	// lock is the Lock through which the state was created. Other Lock values with the same key and
+	// format share the state.
+	lock   *Lock
+	thread int64 // the thread id that identifies the owner within this client
 
-	// Guarded by engine.mu.
+	// The client's mutex guards the fields below.
 
-	// The request slot. Requests that set an owner's count or lease run one after the other: the
-	// count to set is known only when the request before is final. busy says that a call has the
-	// slot, and slotQueue is the calls that wait for it.
-	requestQueue  []chan struct{}
-	requestLocked bool
+	// These two fields form the request lock, which serialises the requests that set the owner's
+	// hold count or lease. A request can compute the new count only after the previous request's
+	// outcome is known.
+	requestQueue  []chan struct{} // has one channel for each call that waits for the request lock
+	requestLocked bool            // true while a call or the resolver has the request lock
 
-	dropped bool     // it is not in engine.holdings any more
-	fresh   bool     // the last call that got the holding has made the owner, too
-	noted   bool     // one of its holds has had a note
-	changed bool     // a request other than a renewal has set a lease while it had holds
-	losses  [2]uint8 // by mode: how often holds were found gone, see sawLossLocked
-	passes  uint32   // how often the lock was passed on without a request, see passLocked
-	users   int32    // calls that work on it
-	// handOffs is how many there were in a row. turnBegan is when the answer came that brought
-	// the lock to this client. Hand-offs skip the waiters of other processes, so they are bounded,
-	// except for a fair lock.
-	handOffs  int32
+	dropped bool // true once the state has been removed from Engine.ownerStates
+	fresh   bool // true if the latest call generated this owner, and did not get it from its caller
+	noted   bool // true once any hold of this owner has stored a note in Redis
+	changed bool // true once a request other than a renewal has set a lease while holds existed
+
+	// losses counts, for each lease.Mode, the replies that showed the owner's holds missing in
+	// Redis. Unlock compares the counter before and after its release; see sawLossLocked.
+	losses [2]uint8
+	// passes counts the local hand-offs, which give the lock to a waiter without a request. The new
+	// owner keeps the thread id, so only this counter tells it from its predecessors.
+	passes uint32
+	users  int32 // counts the calls that reference this state and keep it from being dropped
+
+	// handOffs counts the consecutive hand-offs in this client's current turn with the lock.
+	// Hand-offs skip the waiters of other processes, so a turn is bounded, except for a fair lock.
+	handOffs int32
+	// turnBegan is the arrival time of the reply that granted the lock to this client and so
+	// started its current turn.
 	turnBegan clock.Instant
-	waiters   wait.Owner[*acquisition] // its calls in the wait queues
-	lease     time.Duration            // the last one set for exclusive holds; a partial release sets it again
-	// lastLeaseEnd is when every lease is over that a request has set, granted or not.
+
+	waiters wait.Owner[*acquisition] // tracks the owner's calls that are in this client's wait queues
+
+	// lease is the duration that was last set for the exclusive holds. A release that leaves holds
+	// sets this lease again.
+	lease time.Duration
+	// lastLeaseEnd is the latest expiry of any lease that the owner has requested, whether or not
+	// the request is known to have succeeded.
 	lastLeaseEnd clock.Instant
-	// keepUntil is when the lock may be free at the earliest, because of Terms.MinHold.
+	// keepUntil is the earliest time at which a release may free the lock, as set by the MinHold
+	// option. It is 0 if there is no minimum.
 	keepUntil clock.Instant
-	// aliveFor is for how long the owner counts as alive in the fair queue; 0: it is in none.
-	aliveFor   time.Duration
-	holds      []*Hold
-	inline     [1]*Hold // the memory of holds, as long as there is one at most
-	record     lease.Record
-	renewal    renewal
-	unresolved atomic.Pointer[unresolvedSet] // nil when nothing is in doubt, which can be read without the mutex
-	place      schedule.Place[*ownerState]   // in Engine.watchdog and Engine.hashSlots
+	// aliveFor is how long other clients treat the owner's entry in the fair queue as a live
+	// waiter. It is 0 if the owner is not in a fair queue.
+	aliveFor time.Duration
+
+	holds   []*Hold      // the owner's live holds, oldest first
+	inline  [1]*Hold     // backs the holds slice, so that a single hold needs no extra allocation
+	record  lease.Record // tracks the hold counts that Redis may have, and how long they are valid
+	renewal renewal      // tracks the watchdog's next renewal of the holds
+
+	// unresolved points to the owner's unresolved requests, and is nil if there are none. It is
+	// atomic so that it can be tested for nil without the mutex.
+	unresolved atomic.Pointer[unresolvedSet]
+	// place stores the state's position in Engine.watchdog and Engine.hashSlots.
+	place schedule.Place[*ownerState]
 }
 
-// refHoldingLocked finds or makes the holding of an owner. The caller must call unrefHoldingLocked.
+// refOwnerLocked finds or creates the state of owner id for lock l, and takes a reference to it.
+// The caller must call unrefOwnerLocked.
 //
-// When a lock is passed on, the new owner gets the thread id of the old one. If a call still names
-// the old one, it must not enter the new hold: so it acts for [ownership.Owner.Past], which has a
-// thread id of its own.
+// After a local hand-off, the new owner has the previous owner's thread id. A call that still names
+// the previous owner must not re-enter the new owner's hold. Such a call therefore gets the state
+// of [ownership.Owner.Past], which has a different thread id.
 func (e *Engine) refOwnerLocked(l *Lock, id ownership.Owner) *ownerState {
 	o := e.ownerStates.get(l, id.Thread)
 	if past, fresh := id.Past(); fresh && (o == nil || o.passes != id.Passes) {
@@ -77,8 +101,9 @@ func (e *Engine) refOwnerLocked(l *Lock, id ownership.Owner) *ownerState {
 	return e.refThreadLocked(l, id)
 }
 
-// refThreadLocked is refHoldingLocked for what Redis has of a thread id, whoever has that id now. A
-// release sets the count of its present holds.
+// refThreadLocked finds or creates the state for id's thread id, and takes a reference to it.
+// Unlike refOwnerLocked, it ignores local hand-offs. A clean-up needs that: Redis knows only the
+// thread id, so a release must set the hold count of the owner that has this id now.
 func (e *Engine) refThreadLocked(l *Lock, id ownership.Owner) *ownerState {
 	o := e.ownerStates.get(l, id.Thread)
 	if o == nil {
@@ -90,32 +115,37 @@ func (e *Engine) refThreadLocked(l *Lock, id ownership.Owner) *ownerState {
 	return o
 }
 
+// unrefOwnerLocked releases a reference to an owner state, and drops the state if it is now unused.
 func (e *Engine) unrefOwnerLocked(o *ownerState) {
 	o.users--
 	e.dropIfUnusedLocked(o)
 }
 
+// dropIfUnusedLocked removes an owner state from the engine, unless the state is still referenced
+// by a call, or has holds, unresolved requests or a taken request lock.
 func (e *Engine) dropIfUnusedLocked(o *ownerState) {
 	if o.users > 0 || o.requestLocked || len(o.holds) > 0 || o.inDoubt() {
 		return
 	}
-	if !o.dropped { // the owner can have another holding since
-		o.dropped = true
-		e.fairHeld.forgetLocked(o)
-		e.ownerStates.remove(o)
+	if o.dropped {
+		return // a second removal could delete a newer state of the same owner
 	}
+	o.dropped = true
+	e.fairHeld.forgetLocked(o)
+	e.ownerStates.remove(o)
 }
 
-// Place is for the schedule.
+// Place returns the field in which package schedule stores the owner state's position.
 func (o *ownerState) Place() *schedule.Place[*ownerState] { return &o.place }
 
 func (o *ownerState) key() ownerKey { return ownerKey{o.lock.Key, o.lock.Kind.FormatID, o.thread} }
 
+// owner returns the owner as Redis knows it: the client id and the thread id.
 func (o *ownerState) owner() ownership.Owner {
 	return ownership.Owner{Client: o.lock.Engine.session.ID, Thread: o.thread}
 }
 
-// countLocked is how many holds of a mode the owner has here.
+// countLocked returns the number of the owner's live holds in mode m.
 func (o *ownerState) countLocked(m lease.Mode) int {
 	count := 0
 	for _, hold := range o.holds {
@@ -126,10 +156,11 @@ func (o *ownerState) countLocked(m lease.Mode) int {
 	return count
 }
 
-// leaseLeftLocked is the lease that a request must set now to keep the holds of a mode. For shared
-// holds it is the longest that is left, without the hold that is given. For exclusive holds it is
-// the last lease that was set.
-func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, without *Hold) time.Duration {
+// leaseLeftLocked returns the lease that a request must set now to preserve the owner's holds in
+// mode m. For exclusive holds, that is the last lease that was set, or the remaining validity if
+// that is longer and the kind has KeepsLease. For shared holds, it is the longest remaining lease
+// of any hold other than except, which may be nil.
+func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, except *Hold) time.Duration {
 	switch {
 	case m == lease.Exclusive && o.lock.Kind.KeepsLease:
 		return max(o.lease, o.record.ValidUntil(m).Sub(now))
@@ -138,9 +169,11 @@ func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, without *H
 	}
 	var longest time.Duration
 	for _, hold := range o.holds {
-		if hold.mode() == m && hold != without {
+		if hold.mode() == m && hold != except {
 			longest = max(longest, hold.LeaseEnd().Sub(now))
-			if hold.watchedAt(now) { // a longer lease may have postponed its renewal
+			// Give a hold that the watchdog renews a full watchdog timeout, because another hold's
+			// longer lease may have postponed its renewal.
+			if hold.watchedAt(now) {
 				longest = max(longest, o.lock.Engine.cfg.LockWatchdogTimeout)
 			}
 		}
@@ -148,7 +181,8 @@ func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, without *H
 	return longest
 }
 
-// trustEndsLocked is when the trust in the owner's holds ends, in the mode where it ends first.
+// validUntilLocked returns the earliest time at which the validity of any of the owner's holds
+// expires. It returns 0 if the owner has no holds.
 func (o *ownerState) validUntilLocked() (until clock.Instant) {
 	for i, hold := range o.holds {
 		if end := o.record.ValidUntil(hold.mode()); i == 0 || end < until {
@@ -158,32 +192,40 @@ func (o *ownerState) validUntilLocked() (until clock.Instant) {
 	return until
 }
 
-// serverForgetsLocked is when the server has nothing of the owner any more, if nobody releases or
-// renews it.
+// expiresOnServerLocked returns the time by which the owner's state in Redis has expired, if no
+// further request releases or renews it. aliveFor is the lifetime of the owner's entry in the fair
+// queue, or 0 if it has no entry.
 func (o *ownerState) expiresOnServerLocked(aliveFor time.Duration) clock.Instant {
 	e := o.lock.Engine
-	return max(o.lastLeaseEnd, e.now().Add(max(aliveFor, e.cfg.LockWatchdogTimeout))) // a renewal may have set that lease
+	// lastLeaseEnd does not cover renewals, so assume that a renewal has set its lease just now.
+	return max(o.lastLeaseEnd, e.now().Add(max(aliveFor, e.cfg.LockWatchdogTimeout)))
 }
 
-// trustEnd is when the trust ends in a lease that a request sent at sent has set.
+// validityEnd returns the time until which the client may rely on a lease: the lease minus a margin
+// for clock drift, counted from sent, the send time of the request that set the lease.
 func (e *Engine) validityEnd(sent clock.Instant, lease time.Duration) clock.Instant {
 	return sent.Add(e.cfg.Trust(lease))
 }
 
-// setHoldsLocked sets fewer holds. Without any there is no trust, and no event in the schedule.
+// setHoldsLocked replaces the owner's holds with those that remain after a release or a loss. If
+// none remains, it removes the owner from the watchdog's schedule.
 func (e *Engine) setHoldsLocked(o *ownerState, holds []*Hold) {
 	o.holds = holds
 	if len(holds) == 0 {
 		o.renewal = renewal{}
-		if e.watchdog.RemoveLocked(o) {
+		wasScheduled := e.watchdog.RemoveLocked(o)
+		if wasScheduled {
 			e.hashSlots.Remove(o.lock.HashSlot, o)
 		}
 		e.dropIfUnusedLocked(o)
-		if e.session.StateLocked() == session.Draining { // some may have waited only by right of this hold
+		// During a drain, a call may keep waiting only if it is nested in a live hold. Wake all
+		// waiters, so that those that depended on this owner's holds notice that they must stop.
+		if e.session.StateLocked() == session.Draining {
 			e.waiters.WakeLocked(func(string) bool { return true })
 		}
 	} else {
-		e.scheduleLocked(o) // the trust in a lost hold would wake the watchdog again and again
+		// Reschedule, or the expired validity of a lost hold would keep waking the watchdog.
+		e.scheduleLocked(o)
 	}
 	e.session.WakeDrainLocked()
 }

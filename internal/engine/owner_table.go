@@ -6,18 +6,21 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// holdingTable has all holdings of a client. Nearly every owner is made for one lock, so its thread
-// id alone finds the holding. That takes less than half of the memory of a whole key.
+// ownerTable maps a lock and a thread id to their owner state. Nearly every owner uses only one
+// lock, so the main map is keyed by thread id alone, which takes less than half the memory of a map
+// keyed by ownerKey.
 type ownerTable struct {
 	byThread map[int64]*ownerState
-	overflow map[ownerKey]*ownerState // those whose thread was in byThread when they were added
+	// overflow stores the owner states whose thread id was already in byThread, for another lock,
+	// when they were added.
+	overflow map[ownerKey]*ownerState
 }
 
 func newOwnerTable() ownerTable {
-	return ownerTable{make(map[int64]*ownerState), make(map[ownerKey]*ownerState)}
+	return ownerTable{byThread: make(map[int64]*ownerState), overflow: make(map[ownerKey]*ownerState)}
 }
 
-// get returns the holding of a thread for a lock, or nil.
+// get returns the owner state of a thread id for lock l, or nil if there is none.
 func (t ownerTable) get(l *Lock, thread int64) *ownerState {
 	key := ownerKey{l.Key, l.Kind.FormatID, thread}
 	if o := t.byThread[thread]; o != nil && o.key() == key {
@@ -26,7 +29,7 @@ func (t ownerTable) get(l *Lock, thread int64) *ownerState {
 	return t.overflow[key]
 }
 
-// add adds a holding that get has not found.
+// add inserts an owner state. The table must not contain another state with the same ownerKey.
 func (t ownerTable) add(o *ownerState) {
 	if t.byThread[o.thread] == nil {
 		t.byThread[o.thread] = o
@@ -35,7 +38,7 @@ func (t ownerTable) add(o *ownerState) {
 	}
 }
 
-// remove removes a holding that is in the table.
+// remove deletes an owner state, which must be in the table.
 func (t ownerTable) remove(o *ownerState) {
 	if t.byThread[o.thread] == o {
 		delete(t.byThread, o.thread)
@@ -44,7 +47,8 @@ func (t ownerTable) remove(o *ownerState) {
 	}
 }
 
-// all yields each holding. The table may change meanwhile, as a map may.
+// all returns an iterator over all owner states. As with a map, entries may be added or removed
+// during the iteration.
 func (t ownerTable) all() iter.Seq[*ownerState] {
 	return func(yield func(*ownerState) bool) {
 		for _, o := range t.byThread {
@@ -60,7 +64,8 @@ func (t ownerTable) all() iter.Seq[*ownerState] {
 	}
 }
 
-// eachHolding visits all holdings; see session.VisitHolds.
+// eachOwner calls visitLocked for each owner state, with the client's mutex held. It releases the
+// mutex at intervals, so that other calls can proceed; see session.VisitHolds.
 func (e *Engine) eachOwner(visitLocked func(*ownerState)) {
 	session.VisitHolds(e.session, e.ownerStates.all(), visitLocked)
 }

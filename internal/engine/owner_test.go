@@ -15,8 +15,8 @@ import (
 )
 
 // Calls of owners begin and end in any order. Some owners have had a lock that was passed on, and
-// others have numbers that the caller chose. Two of them with one holding would enter each other's
-// lock.
+// others have numbers that the caller chose. Two of them with one owner state would enter each
+// other's lock.
 func TestNoTwoOwnersHaveOneHolding(t *testing.T) {
 	t.Parallel()
 	thread := ownership.NewThread()
