@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// AfterCallLocked runs the last request of a call in the background, within a time. A shutdown
-// waits for it as for the call, which must not have finished yet.
-func (s *Session) AfterCallLocked(within time.Duration, request func(limit context.Context)) {
+// AfterCallLocked runs a call's final request in the background, with the given timeout, so that
+// the call can return without waiting for the reply. The request counts as a call in flight, so a
+// shutdown waits for it. Call AfterCallLocked before the call's own FinishLocked.
+func (s *Session) AfterCallLocked(timeout time.Duration, request func(ctx context.Context)) {
 	if s.Life.Err() != nil {
 		return
 	}
 	s.calls++
 	s.GoLocked(func() {
-		limit, cancel := context.WithTimeout(s.Life, within)
+		ctx, cancel := context.WithTimeout(s.Life, timeout)
 		defer cancel()
-		request(limit)
+		request(ctx)
 		s.Mu.Lock()
 		defer s.Mu.Unlock()
 		s.FinishLocked()

@@ -13,8 +13,8 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// connect finds the servers, and checks that locks can work there, before anybody relies on it. A
-// failover closes the connections of all clients, so one closed connection is no error yet.
+// connect discovers the servers and checks that they can serve locks. It tries a second time if a
+// server closes the connection, because a failover closes the connections of all clients.
 func (s *Session) connect(ctx context.Context, o topology.Options) (*topology.Topology, error) {
 	servers, err := s.connectOnce(ctx, o)
 	if conn.ClosedByServer(err) && ctx.Err() == nil {
@@ -23,15 +23,20 @@ func (s *Session) connect(ctx context.Context, o topology.Options) (*topology.To
 	return servers, err
 }
 
+// connectOnce opens the topology and checks its masters. After an error no connection stays open.
 func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topology.Topology, error) {
 	servers, err := topology.Open(ctx, s.Config, o)
 	if err != nil {
 		return nil, conn.Explain(err)
 	}
 	masters := servers.Masters()
-	err = s.check(ctx, servers)
-	if err != nil && servers.AwaitOtherMasters(ctx, masters) { // a failover has come between
-		err = s.check(ctx, servers)
+	err = s.checkMasters(ctx, servers)
+	if err != nil {
+		// A failover may have caused the failure. If the masters have changed, check the new masters.
+		failedOver := servers.AwaitOtherMasters(ctx, masters)
+		if failedOver {
+			err = s.checkMasters(ctx, servers)
+		}
 	}
 	if err != nil {
 		servers.Close()
@@ -41,7 +46,8 @@ func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topolog
 	return servers, nil
 }
 
-// warnOfReplicas logs if the configured master is a replica, or if config.Single ignores a replica.
+// warnOfReplicas logs a warning if the configured master is really a replica, or if the server has
+// a replica that config.Single will not wait for.
 func (s *Session) warnOfReplicas(servers *topology.Topology) {
 	mode := s.Config.Servers.Mode()
 	if mode != config.ModeSingle && mode != config.ModeMasterSlave {
@@ -58,34 +64,38 @@ func (s *Session) warnOfReplicas(servers *topology.Topology) {
 	}
 }
 
-// check tries on every master what locks need. One answer is enough: others may be unreachable now.
-func (s *Session) check(ctx context.Context, servers *topology.Topology) error {
+// checkMasters probes every master with the commands that locks need. It fails if any master
+// replies with a permanent error, or if no probe succeeds. One success is enough, because the other
+// masters may be unreachable only for now.
+func (s *Session) checkMasters(ctx context.Context, servers *topology.Topology) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Config.Timeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	var evictionChecks sync.WaitGroup
+	defer evictionChecks.Wait()
 	for _, master := range servers.Masters() {
-		asking.Go(func() { s.checkEviction(ctx, servers, master) })
+		evictionChecks.Go(func() { s.checkEviction(ctx, servers, master) })
 	}
-	answered, unreachable := false, error(nil)
+	succeeded := false
+	var temporaryErr error
 	for _, err := range topology.Probe(ctx, servers) {
 		switch r := reply.Of(err); {
 		case err == nil:
-			answered = true
+			succeeded = true
 		case r.Is() && !r.Retryable():
 			return conn.Explain(err)
 		default:
-			unreachable = err
+			temporaryErr = err
 		}
 	}
-	if !answered {
-		return conn.Explain(unreachable)
+	if !succeeded {
+		return conn.Explain(temporaryErr)
 	}
 	return servers.RequireAges()
 }
 
-// connectLate repeats connectOnce until it succeeds. It returns nil if the client is closed first.
-func (s *Session) connectLate(o topology.Options) *topology.Topology {
+// connectLazily repeats connectOnce until it succeeds, for a client with LazyOpen. It returns nil
+// if the client closes first.
+func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 	for try := 0; ; try++ {
 		servers, err := s.connectOnce(s.Life, o)
 		if err == nil && try > 0 {
@@ -94,37 +104,43 @@ func (s *Session) connectLate(o topology.Options) *topology.Topology {
 		if err == nil || s.Life.Err() != nil {
 			return servers
 		}
-		if s.failure.Swap(&err) == nil {
+		previousErr := s.connectErr.Swap(&err)
+		if previousErr == nil {
 			o.Log.Warn("can't connect yet; tried again and again", "servers", s.Config.Servers.String(), "error", err)
 		}
 		if r := reply.Of(err); r.Is() && !r.Retryable() && !conn.LoginMayChange(err) {
-			s.refuse()
+			s.markRefused()
 		}
-		if !s.pauseConnecting(s.Config.RetryDelay.Next(try)) {
+		if !s.backOffConnecting(s.Config.RetryDelay.Next(try)) {
 			return nil
 		}
 	}
 }
 
-// These two make a single attempt cost what it costs a client that was connected before.
+// These constants bound the cost of TryServers while the servers are down. A call that does not
+// wait then costs about as much as on a client that was connected before the outage.
 const (
-	// leastPause is for how long the failure of an attempt to connect is the answer to all.
-	leastPause = 50 * time.Millisecond
-	// answerSoon is how long a single attempt waits for a server that has failed before.
-	answerSoon = 250 * time.Millisecond
+	// minConnectDelay is how long TryServers keeps returning the error of a failed connection
+	// attempt before it may trigger the next attempt.
+	minConnectDelay = 50 * time.Millisecond
+	// quickConnectTimeout is the longest time that TryServers waits for a connection attempt if an
+	// earlier attempt has failed.
+	quickConnectTimeout = 250 * time.Millisecond
 )
 
-// pauseConnecting follows a failed attempt to connect. It is false when the client was closed.
-func (s *Session) pauseConnecting(d time.Duration) bool {
-	close(*s.tried.Load())
+// backOffConnecting wakes the calls that wait for the connection attempt that has just failed, and
+// then sleeps for delay. After minConnectDelay, TryServers can cut the sleep short. The result is
+// false if the client has closed.
+func (s *Session) backOffConnecting(delay time.Duration) bool {
+	close(*s.attemptFailed.Load())
 	select {
-	case <-time.After(min(d, leastPause)):
+	case <-time.After(min(delay, minConnectDelay)):
 	case <-s.Life.Done():
 	}
-	s.tried.Store(new(make(chan struct{})))
+	s.attemptFailed.Store(new(make(chan struct{})))
 	select {
-	case <-time.After(d - leastPause):
-	case <-s.hurry:
+	case <-time.After(delay - minConnectDelay):
+	case <-s.connectNow:
 	case <-s.Life.Done():
 	}
 	return s.Life.Err() == nil
@@ -139,58 +155,61 @@ func (s *Session) isConnected() bool {
 	}
 }
 
-// TryServers is AwaitServers for a call that asks once. It has the client connect now, and waits
-// for that attempt only.
+// TryServers replaces AwaitServers for a call that makes only one attempt. If the client is not
+// connected yet, TryServers triggers a connection attempt and waits for that attempt only.
 func (s *Session) TryServers(ctx context.Context) error {
 	if s.isConnected() {
 		return nil
 	}
-	wait, tried := s.Config.Timeout, *s.tried.Load()
-	if s.failure.Load() != nil {
-		wait = min(wait, answerSoon)
-		Notify(s.hurry)
+	timeout := s.Config.Timeout
+	attemptFailed := *s.attemptFailed.Load()
+	if s.connectErr.Load() != nil {
+		timeout = min(timeout, quickConnectTimeout)
+		Notify(s.connectNow)
 	}
-	return s.awaitServers(ctx, wait, tried)
+	return s.awaitServers(ctx, timeout, attemptFailed)
 }
 
-// AwaitServers waits until there are servers, for wait or else for ConnectTimeout. It ends
-// sooner with ctx, when a server has refused the client, and when the session drains: with
-// ErrClosed.
-func (s *Session) AwaitServers(ctx context.Context, wait time.Duration) error {
+// AwaitServers blocks until the client has connected for the first time. It waits at most for
+// timeout, or for Config.ConnectTimeout if timeout is not positive. It fails early if ctx is done,
+// if a server has refused the client, or, with fault.ErrClosed, if the session starts to drain.
+func (s *Session) AwaitServers(ctx context.Context, timeout time.Duration) error {
 	if s.isConnected() {
 		return nil
 	}
-	if wait <= 0 {
-		wait = s.Config.ConnectTimeout
+	if timeout <= 0 {
+		timeout = s.Config.ConnectTimeout
 	}
-	return s.awaitServers(ctx, wait, nil)
+	return s.awaitServers(ctx, timeout, nil)
 }
 
-func (s *Session) awaitServers(ctx context.Context, wait time.Duration, failed <-chan struct{}) error {
+// awaitServers does the waiting for AwaitServers and TryServers. It also gives up when
+// attemptFailed is closed; pass nil to keep waiting across failed connection attempts.
+func (s *Session) awaitServers(ctx context.Context, timeout time.Duration, attemptFailed <-chan struct{}) error {
 	if s.Rejects(ClassNewCall) {
 		return fault.ErrClosed
 	}
-	timer := time.NewTimer(wait)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	var end error // of ctx
+	var ctxErr error
 	select {
 	case <-s.connected:
 		return nil
 	case <-s.Rejecting(ClassNewCall):
 		return fault.ErrClosed
 	case <-ctx.Done():
-		end = s.EndOf(ctx)
+		ctxErr = s.EndOf(ctx)
 	case <-s.refused:
-	case <-failed:
+	case <-attemptFailed:
 	case <-timer.C:
 	}
 	outage := fault.ErrNoAnswer
-	if failure := s.failure.Load(); failure != nil && !fault.IsEndOfContext(*failure) {
-		outage = *failure
+	if last := s.connectErr.Load(); last != nil && !fault.IsEndOfContext(*last) {
+		outage = *last
 	}
 	outage = fault.Describe(fault.OfRequest(fmt.Errorf("not connected yet: %w", outage)))
-	if end == nil {
+	if ctxErr == nil {
 		return outage
 	}
-	return fault.EndedBecauseOf(end, outage)
+	return fault.EndedBecauseOf(ctxErr, outage)
 }

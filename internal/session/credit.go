@@ -12,26 +12,30 @@ import (
 	"github.com/redlatch/redlatch/internal/window"
 )
 
-// errServerSlow is why a call has ended without a credit.
+// errServerSlow reports that a call gave up waiting for a credit while the server was still
+// replying to other requests.
 var errServerSlow = errors.New("the server is slow to answer, so new calls wait in the client")
 
-// Credit allows a call to send one request for a new grant; see package window. The zero value is
-// no credit. Only the call's goroutine may use it.
+// Credit permits a call to send one acquisition request to a master. Each master has a limited
+// number of credits, which protects it from overload; see package window. The zero value holds no
+// credit. Only the call's goroutine may use a Credit.
 type Credit struct {
 	credit window.Credit
-	master *topology.Node
+	master *topology.Node // the master whose window issued the credit, or was last tried for a credit
 }
 
-// TakeCredit reports whether the call may send a request to the master of a key now. c may have a
-// credit from AwaitCredit. After true, ReturnCredit or ReturnUnused must follow. deadline is that of
-// the call, or zero.
+// TakeCredit tries to get a credit for the master of key without blocking, and reports whether the
+// call may send its request now. A credit that AwaitCredit has put into c is used first. After a
+// true result the caller must call ReturnCredit or ReturnUnused. deadline is the call's deadline,
+// or zero if there is none.
 func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
 	master := s.Servers.Master(key)
 	if c.credit.Valid() && c.master == master {
 		return true
 	}
 	s.ReturnUnused(c)
-	if master == nil { // the request reports that
+	if master == nil {
+		// Let the request go ahead: it will fail with the error that no master is known.
 		return true
 	}
 	c.master = master
@@ -40,7 +44,8 @@ func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
 	return c.credit.Valid()
 }
 
-// ReturnUnused returns a credit for which no request was sent. It does nothing without a credit.
+// ReturnUnused returns a credit to its window when no request was sent. It does nothing if c holds
+// no credit.
 func (s *Session) ReturnUnused(c *Credit) {
 	if c.credit.Valid() {
 		c.credit.Return(s.Now())
@@ -48,9 +53,9 @@ func (s *Session) ReturnUnused(c *Credit) {
 	}
 }
 
-// ReturnCredit returns a credit after its request, which has ended with err. If the caller has left
-// before the reply, the server still has the request, so the credit is returned only with that
-// reply. The caller must not hold the mutex.
+// ReturnCredit returns a credit to its window after a request; err is the request's error. If the
+// call stopped waiting before the reply came, the request still loads the server, so the credit is
+// returned only when the reply arrives. The caller must not hold the client's mutex.
 func (s *Session) ReturnCredit(c *Credit, err error) {
 	if !c.credit.Valid() {
 		return
@@ -58,7 +63,7 @@ func (s *Session) ReturnCredit(c *Credit, err error) {
 	used := *c
 	c.credit = window.Credit{}
 	if err == nil {
-		s.replied(used)
+		s.returnReplied(used)
 		return
 	}
 	var pending *conn.UnansweredError
@@ -69,36 +74,47 @@ func (s *Session) ReturnCredit(c *Credit, err error) {
 	s.returnAfterReply(used, pending)
 }
 
+// returnAfterReply starts a goroutine that returns the credit when the pending reply arrives, or
+// when it is clear that no reply will be seen.
 func (s *Session) returnAfterReply(c Credit, pending *conn.UnansweredError) {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	s.GoLocked(func() {
-		if pending.Answered(s.Life.Done()) {
-			s.replied(c)
+		replied := pending.Answered(s.Life.Done())
+		if replied {
+			s.returnReplied(c)
 		} else {
 			c.credit.Return(s.Now())
 		}
 	})
 }
 
-func (s *Session) replied(c Credit) { c.credit.Replied(s.Now(), c.master.Writes.BatchTrip()) }
+// returnReplied returns the credit of a request that got a reply. The window uses the request's
+// latency to adjust its number of credits.
+func (s *Session) returnReplied(c Credit) { c.credit.Replied(s.Now(), c.master.Writes.BatchTrip()) }
 
-// CreditWait describes a call that waits for a credit.
+// CreditWait holds the parameters of AwaitCredit.
 type CreditWait struct {
-	// Deadline is when the call's time is over; zero: never. It only orders the calls.
+	// Deadline is the call's deadline, or zero if there is none. It affects only the order in which
+	// waiting calls get credits, and does not stop the wait.
 	Deadline time.Time
-	// GiveUpAt ends the wait although the context goes on; zero: never.
-	GiveUpAt  time.Time
-	Continues bool // see window.Request
-	// Wake and Shut interrupt the wait. Either may be nil.
+	// GiveUpAt stops the wait with an error, even if the context is still live. Zero means never.
+	GiveUpAt time.Time
+	// Continues is true if the call has already sent a request: it is retrying after a refusal, or
+	// holds part of a multi-lock. The window favours such calls; see window.Request.
+	Continues bool
+	// Wake and Rejecting interrupt the wait: AwaitCredit returns nil when it receives from either
+	// channel. Either may be nil.
 	Wake, Rejecting <-chan struct{}
 }
 
-// AwaitCredit waits after TakeCredit has returned false. It returns nil if the call should try
-// TakeCredit again: c has a credit, the key has another master, or the wait was interrupted.
+// AwaitCredit waits for a credit after TakeCredit has returned false. It returns nil when the call
+// should try TakeCredit again: c now holds a credit, the key may have a new master, or the wait was
+// interrupted.
 //
-// An error is that of a request which was not sent. Either the server is slow, and ctx has ended or
-// w.GiveUpAt has passed. Or the server does not answer at all, which counts as a failed try.
+// An error is marked as a request that was not sent, and has one of two causes. Either the server
+// is slow, and ctx is done or w.GiveUpAt has passed. Or the server does not reply at all, which
+// counts as a failed attempt.
 func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w CreditWait) (err error) {
 	rerouted := s.LayoutChanged()
 	master := c.master
@@ -114,7 +130,7 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		if err != nil {
 			s.ReturnUnused(c)
 		}
-		s.overloads.note(master, began, errors.Is(err, errServerSlow))
+		s.overloads.recordWait(master, began, errors.Is(err, errServerSlow))
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -122,7 +138,9 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		if err := s.requireConnection(ctx, master, key); err != nil {
 			return err
 		}
-		if s.Now().Sub(max(began, master.Window.LastReply())) >= s.Timeouts.Grant { // a request would have timed out
+		// Give up if the master has been silent for so long that a request would have timed out.
+		silence := s.Now().Sub(max(began, master.Window.LastReply()))
+		if silence >= s.Timeouts.Grant {
 			break
 		}
 		timer.Reset(min(giveUpAt.Sub(s.Now()), s.Timeouts.Rest))
@@ -141,7 +159,8 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 	return s.NoCredit(key)
 }
 
-// windowTime converts a deadline, of which zero means never, to the session's time.
+// windowTime converts a deadline to an instant on the session's clock, whose current reading is
+// now. The zero time becomes window.NoDeadline. A distant deadline is capped to avoid overflow.
 func windowTime(now clock.Instant, deadline time.Time) clock.Instant {
 	if deadline.IsZero() {
 		return window.NoDeadline
@@ -149,28 +168,31 @@ func windowTime(now clock.Instant, deadline time.Time) clock.Instant {
 	return now.Add(min(time.Until(deadline), clock.Forever/2))
 }
 
-// requireConnection returns nil if the master's connection works, or a new connection does. Without
-// this check, a frozen master would look like a slow master for as long as it keeps all credits.
+// requireConnection reconnects to master if its connection is broken or silent. It returns an error
+// if that fails and the key has no new master. Without this check, a frozen master would look
+// merely slow for as long as its unanswered requests hold all the credits.
 func (s *Session) requireConnection(ctx context.Context, master *topology.Node, key string) error {
 	if master.Current() != nil {
 		return nil
 	}
 	s.Servers.RequestRefresh()
-	limit := WithTimeout(ctx, s.Timeouts.Command)
-	defer limit.End()
-	_, err := master.Conn(limit)
+	reqCtx := WithTimeout(ctx, s.Timeouts.Command)
+	defer reqCtx.End()
+	_, err := master.Conn(reqCtx)
 	if err == nil || s.Servers.Master(key) != master {
 		return nil
 	}
 	err = s.Failed(err)
-	s.Outages.asked(key, err)
+	s.Outages.recordAttempt(key, err)
 	return err
 }
 
-// silentAfter is how long a master must be without a reply until it no longer counts as slow.
+// silentAfter is the time without any reply after which NoCredit reports a master as not replying,
+// rather than as slow.
 const silentAfter = 400 * time.Millisecond
 
-// NoCredit returns the error of a call that ends before it has got a credit for a key.
+// NoCredit returns the error for a call that gives up before it gets a credit for key. The error
+// tells whether the key's master is unknown, silent or slow.
 func (s *Session) NoCredit(key string) error {
 	master := s.Servers.Master(key)
 	switch {

@@ -8,26 +8,31 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// checkEviction warns once if a master deletes keys with a TTL when it is full: every lock is one.
-// A server that does not tell is taken for one that keeps them.
+// checkEviction logs a warning, once per client, if the master evicts keys when its memory is full.
+// Every eviction policy can delete a held lock, because lock keys have a TTL. A server that does
+// not reveal its policy is assumed not to evict.
 func (s *Session) checkEviction(ctx context.Context, servers *topology.Topology, master *topology.Node) {
-	answers, err := servers.Ask(ctx, master, []string{"INFO", "memory"})
+	replies, err := servers.Ask(ctx, master, []string{"INFO", "memory"})
 	if err != nil {
 		return
 	}
-	text, _ := answers[0].ToString() // a refusal names no policy
+	text, _ := replies[0].ToString() // an error reply leaves the policy empty, which means unknown
 	info := layout.Info(text)
 	policy := info.Field("maxmemory_policy")
-	if policy != "" && policy != "noeviction" && info.Field("maxmemory") != "0" && s.eviction.CompareAndSwap(nil, &policy) {
+	evicts := policy != "" && policy != "noeviction" && info.Field("maxmemory") != "0"
+	if !evicts {
+		return
+	}
+	if s.evictionPolicy.CompareAndSwap(nil, &policy) {
 		s.Log.Warn("the server deletes held locks when its memory is full; set maxmemory-policy to noeviction",
 			"server", master.Address(), "policy", policy)
 	}
 }
 
-// ExplainGone adds a likely cause, if the client knows one, to the loss of a hold that the server
-// does not have any more.
+// ExplainGone takes the error for a hold that has vanished from Redis, and adds eviction as a
+// likely cause if a master is known to evict keys. Otherwise it returns loss unchanged.
 func (s *Session) ExplainGone(loss error) error {
-	if policy := s.eviction.Load(); policy != nil {
+	if policy := s.evictionPolicy.Load(); policy != nil {
 		return fmt.Errorf("%w; it may have been evicted: maxmemory-policy is %s", loss, *policy)
 	}
 	return loss

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/conn"
@@ -12,30 +11,34 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// Failures counts the failed requests of one call in a row.
+// Failures tracks the consecutive failed requests of one call, and decides whether and when the
+// call retries.
 type Failures struct {
 	session  *Session
-	count    int
-	began    time.Time       // when the first one was over
-	rerouted <-chan struct{} // from before the request; closed when some locks get another master
+	count    int             // failures so far that count against Config.RetryAttempts
+	began    time.Time       // when the first failure was seen; zero before any failure
+	rerouted <-chan struct{} // closed if keys have moved to a new master since the last back-off
 }
 
-// NewFailures is for the requests of a new call.
+// NewFailures returns the retry state for a new call. Call it before the first request, so that a
+// change of master during that request cuts the first back-off short.
 func (s *Session) NewFailures() Failures { return Failures{session: s, rerouted: s.LayoutChanged()} }
 
-// replicasPause is the pause after a write that has not counted. The server is well, and the try
-// itself has waited for the replicas.
-const replicasPause = 100 * time.Millisecond
+// replicasDelay is the back-off after a write that replicas did not confirm. It is short, because
+// the master is healthy and the failed attempt has already waited for the replicas.
+const replicasDelay = 100 * time.Millisecond
 
-// delay says whether a failed request is made again, and after which pause.
-func (f *Failures) delay(ctx context.Context, err error) (d time.Duration, again bool) {
-	switch young := conn.Young(err); {
-	case young != nil:
-		return time.Until(young.Until), true
+// retryDelay returns the back-off for a request that failed with err, and whether to retry at all.
+func (f *Failures) retryDelay(ctx context.Context, err error) (delay time.Duration, retry bool) {
+	switch restarted := conn.Young(err); {
+	case restarted != nil:
+		// The server has restarted recently. Wait until Config.RestartDelay has passed.
+		return time.Until(restarted.Until), true
 	case replication.AwaitsReplicas(err):
-		return min(replicasPause, f.session.Config.RetryDelay.Max), f.worthAwaitingReplicas(ctx, err)
+		return min(replicasDelay, f.session.Config.RetryDelay.Max), f.worthAwaitingReplicas(ctx, err)
 	case f.count == 0 && fault.ConnectionBroke(err):
-		return 0, true // it says nothing about the server
+		// Retry immediately: a single broken connection does not mean that the server is down.
+		return 0, true
 	case !f.worthRetrying(err):
 		return 0, false
 	default:
@@ -43,10 +46,12 @@ func (f *Failures) delay(ctx context.Context, err error) (d time.Duration, again
 	}
 }
 
-// worthRetrying says whether another try can help, and RetryAttempts are not used up. Where masters
-// can change, a failover causes many quick failures. There a call goes on for as long as
-// RetryAttempts slow failures would take, so that it survives the failover. The same is true when a
-// server refuses to write, because its host name may soon lead to the new master.
+// worthRetrying reports whether err is temporary and the call has retries left.
+//
+// A failover causes many quick failures, which would use up Config.RetryAttempts too early. So if
+// the master can change, a request that had no effect is retried for the whole time budget (see
+// withinTimeBudget). The same applies after a READONLY reply, because the server's host name may
+// soon resolve to the new master.
 func (f *Failures) worthRetrying(err error) bool {
 	s := f.session
 	if !fault.Retryable(err) && !errors.Is(err, fault.ErrLate) {
@@ -55,82 +60,86 @@ func (f *Failures) worthRetrying(err error) bool {
 	if f.count < s.Config.Retries() {
 		return true
 	}
-	changes := s.Servers.MayFailOver() || reply.Of(err).Kind == reply.ReadOnly
-	return changes && fault.RanNothing(err) && f.patient()
+	masterMayChange := s.Servers.MayFailOver() || reply.Of(err).Kind == reply.ReadOnly
+	return masterMayChange && fault.RanNothing(err) && f.withinTimeBudget()
 }
 
-// worthAwaitingReplicas says whether to try again after a write that has not counted. Where
-// replicas are silent, a try that ctx would cut short could only hide the reason.
+// worthAwaitingReplicas reports whether to retry a write that replicas did not confirm. Unless a
+// failover is in progress, it skips a retry that ctx's deadline would cut short: the deadline's
+// error would only hide the real cause, the silent replicas.
 func (f *Failures) worthAwaitingReplicas(ctx context.Context, err error) bool {
-	end, limited := ctx.Deadline()
-	cutShort := limited && time.Until(end) < 2*replicasPause+f.session.Config.SlavesSyncTimeout
-	return f.patient() && (!cutShort || replication.FailingOver(err))
+	deadline, hasDeadline := ctx.Deadline()
+	cutShort := hasDeadline && time.Until(deadline) < 2*replicasDelay+f.session.Config.SlavesSyncTimeout
+	return f.withinTimeBudget() && (!cutShort || replication.FailingOver(err))
 }
 
-// patient says whether less time has passed than RetryAttempts slow failures would take.
-func (f *Failures) patient() bool {
+// withinTimeBudget reports whether the call has been failing for less time than all its retries
+// would take if each retry timed out after the longest back-off.
+func (f *Failures) withinTimeBudget() bool {
 	cfg := &f.session.Config
 	return time.Since(f.began) < time.Duration(cfg.Retries())*(cfg.Timeout+cfg.RetryDelay.Max)
 }
 
-// Pause waits before a failed request is made again, at most until some locks have got another
-// master, or awake fires. It is false if the request must not be made again, and when ctx has ended
-// or shut is closed.
-func (f *Failures) Backoff(ctx context.Context, err error, awake, shut <-chan struct{}) bool {
+// Backoff records a request that failed with err, sleeps until the retry is due, and reports
+// whether the call should retry. A change of master or a signal on wake shortens the sleep. The
+// result is false if a retry is not allowed, if ctx is done, or if stop is closed during the sleep.
+func (f *Failures) Backoff(ctx context.Context, err error, wake, stop <-chan struct{}) bool {
 	if f.began.IsZero() {
 		f.began = time.Now()
 	}
-	d, again := f.delay(ctx, err)
-	if !again || ctx.Err() != nil {
+	delay, retry := f.retryDelay(ctx, err)
+	if !retry || ctx.Err() != nil {
 		return false
 	}
-	if d > 0 {
-		timer := time.NewTimer(d)
+	if delay > 0 {
+		timer := time.NewTimer(delay)
 		defer timer.Stop()
 		select {
 		case <-timer.C:
 		case <-f.rerouted:
-		case <-awake:
+		case <-wake:
 		case <-ctx.Done():
 			return false
-		case <-shut:
+		case <-stop:
 			return false
 		}
 		f.rerouted = f.session.LayoutChanged()
 	}
 	switch {
-	case conn.Young(err) != nil: // the server has answered, which ends the row of failures
-		f.count, f.began = 0, time.Time{}
-	case !replication.AwaitsReplicas(err): // these are bounded by time alone
+	case conn.Young(err) != nil:
+		// The recently restarted server is reachable, so start counting failures from zero again.
+		f.count = 0
+		f.began = time.Time{}
+	case !replication.AwaitsReplicas(err):
+		// Count every failure except a wait for replicas, which only the time budget limits.
 		f.count++
 	}
 	return true
 }
 
-// PollDelay is the fallback poll, a fifth more or less, or the lock's TTL if that is shorter.
-func (s *Session) PollDelay(ttl time.Duration) time.Duration {
-	poll := s.Config.FallbackPoll
-	delay := poll - poll/5 + rand.N(2*poll/5+1)
-	if ttl != -time.Millisecond { // it has a TTL
-		delay = min(delay, max(ttl, 0)+time.Millisecond) // Redis expires a key at the end of its last millisecond
-	}
-	return delay
-}
-
-// Retry runs a whole call that is neither an acquisition nor Unlock. It repeats try until that
-// succeeds, its error is not repeatable, or another try can't help. try gets a context that ends a
-// moment after ctx. If ctx has already ended, there is one try. RestartDelay is not waited for.
+// Retry runs a complete call other than an acquisition or an Unlock. It admits the call, and then
+// repeats try until try succeeds, repeatable returns false for the error, or Failures gives up.
+// Retry does not wait for Config.RestartDelay to pass.
+//
+// The context passed to try outlives ctx by up to CancelGrace. try runs once even if ctx is already
+// done.
 func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try func(context.Context) error) error {
 	err := s.Admit()
 	if err != nil {
 		return err
 	}
 	defer s.Finish()
-	limit := s.NewCallContext(ctx)
-	defer limit.End()
-	failed := s.NewFailures()
-	for err = try(&limit); err != nil && repeatable(err) && conn.Young(err) == nil && failed.Backoff(ctx, err, nil, s.Life.Done()); {
-		err = try(&limit)
+	callCtx := s.NewCallContext(ctx)
+	defer callCtx.End()
+	failures := s.NewFailures()
+	for {
+		err = try(&callCtx)
+		if err == nil || !repeatable(err) || conn.Young(err) != nil {
+			break
+		}
+		if !failures.Backoff(ctx, err, nil, s.Life.Done()) {
+			break
+		}
 	}
 	if ctx.Err() != nil && fault.FromServer(err) {
 		err = fault.EndedBecauseOf(s.EndOf(ctx), err)

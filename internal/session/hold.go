@@ -11,23 +11,23 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
-// HoldReport has the facts that the events of a hold show, and reports these events. The holds of
-// locks and of permits embed it. Times are those of Session.Now.
+// HoldReport stores the data that a hold's events need, and reports these events. The hold types of
+// locks and of permits embed it. Its instants come from Session.Now.
 type HoldReport struct {
-	Caller context.Context // of the acquisition, and the parent of the work's context
+	Caller context.Context // the acquiring call's context, and the parent of the hold's context
 	Since  clock.Instant   // when the hold began
 
-	// Guarded by the session's mutex, once the hold is live.
+	// The client's mutex guards the following fields once the hold is live.
 
-	Lease    time.Duration // the last lease that the server has confirmed
-	LeaseSet clock.Instant // when the request for that lease was sent
-	heldLong bool          // event.HeldLong was reported
+	Lease    time.Duration // length of the latest lease that Redis has confirmed
+	LeaseSet clock.Instant // send time of the request that set Lease
+	heldLong bool          // true once event.HeldLong has been reported for this hold
 }
 
-// Hold names the hold of a HoldReport. The report has no copy of the name and the owner, because a
-// client can have a million holds.
+// Hold gives a HoldReport access to the name and the owner of its hold. The report does not store
+// copies of them, to save memory: a client can have a million holds.
 type Hold interface {
-	// Resource returns the lock or the semaphore, and its kind as events name it.
+	// Resource returns the held lock or semaphore, and the name of its kind for events.
 	Resource() (r *Resource, kind string)
 	Owner() ownership.Owner
 }
@@ -37,31 +37,48 @@ func sessionOf(h Hold) *Session {
 	return r.Session
 }
 
-// LeaseEnd is when the last lease ends. The hold's validity ends earlier.
+// LeaseEnd returns when the latest lease expires, counted from the send time of its request. The
+// hold's validity expires earlier, by a safety margin.
 func (r *HoldReport) LeaseEnd() clock.Instant { return r.LeaseSet.Add(r.Lease) }
 
-// Event makes an event of the hold.
+// Event builds an event of kind k about the hold, without reporting it.
 func (r *HoldReport) Event(h Hold, k event.Kind, took time.Duration, err error) event.Event {
 	resource, kind := h.Resource()
-	return event.Event{Kind: k, Context: r.Caller, Lock: resource.Name, LockKind: kind, Owner: h.Owner(), Took: took, Err: err}
+	return event.Event{
+		Kind:     k,
+		Context:  r.Caller,
+		Lock:     resource.Name,
+		LockKind: kind,
+		Owner:    h.Owner(),
+		Took:     took,
+		Err:      err,
+	}
 }
 
-// Live describes the hold for Session.Holds.
+// Live builds the hold's entry for the list that Session.Holds returns.
 func (r *HoldReport) Live(h Hold, token int64, validUntil clock.Instant) Live {
 	resource, kind := h.Resource()
 	s := resource.Session
-	return Live{Kind: kind, Name: resource.Name, Owner: h.Owner(), Token: token, Since: s.WallTime(r.Since), ValidUntil: s.WallTime(validUntil)}
+	return Live{
+		Kind:       kind,
+		Name:       resource.Name,
+		Owner:      h.Owner(),
+		Token:      token,
+		Since:      s.WallTime(r.Since),
+		ValidUntil: s.WallTime(validUntil),
+	}
 }
 
-// ReportRelease reports the result of an Unlock or a Detach that began with a live hold. passedOn
-// says that a waiter got the lock without a request. The caller must not hold the mutex.
-func (r *HoldReport) ReportRelease(h Hold, began clock.Instant, passedOn bool, err error) {
+// ReportRelease reports the result of an Unlock or a Detach that started, at began, while the hold
+// was live. localHandOff is true if a waiter in this client got the lock without any request, so
+// that there is no round trip to report. The caller must not hold the client's mutex.
+func (r *HoldReport) ReportRelease(h Hold, began clock.Instant, localHandOff bool, err error) {
 	s := sessionOf(h)
 	if err == nil && !s.Events.Wants(event.Released) {
 		return
 	}
 	released := r.Event(h, event.Released, began.Sub(r.Since), err)
-	if !passedOn {
+	if !localHandOff {
 		released.RoundTrip = s.Now().Sub(began)
 	}
 	if released.IsLoss() {
@@ -71,47 +88,57 @@ func (r *HoldReport) ReportRelease(h Hold, began clock.Instant, passedOn bool, e
 	}
 }
 
-// ReportLoss reports a hold that has ended before its release. The caller must not hold the mutex.
+// ReportLoss reports that the hold was lost before its owner released it. The caller must not hold
+// the client's mutex.
 func (r *HoldReport) ReportLoss(h Hold, cause error) {
 	loss := r.Event(h, event.Lost, sessionOf(h).Now().Sub(r.Since), cause)
 	r.reportWithLease(h, &loss)
 }
 
-// reportWithLease adds the last lease to the event of a loss, and counts the loss for an outage.
+// reportWithLease adds the latest lease to the event of a lost hold, and reports the event. If the
+// hold's master has an outage, the loss is also counted for that outage's log lines.
 func (r *HoldReport) reportWithLease(h Hold, loss *event.Event) {
 	resource, _ := h.Resource()
 	s := resource.Session
 	s.Mu.Lock()
-	loss.Lease, loss.Renewed = r.Lease, s.WallTime(r.LeaseSet)
+	loss.Lease = r.Lease
+	loss.Renewed = s.WallTime(r.LeaseSet)
 	s.Mu.Unlock()
 	s.Outages.Ended(resource.Key, loss.Err)
 	s.Events.Report(*loss)
 }
 
-// ReportRenewal reports a renewal, which has failed unless err is nil.
+// ReportRenewal reports event.Renewed if err is nil, and event.RenewalFailed otherwise.
 func (r *HoldReport) ReportRenewal(h Hold, roundTrip time.Duration, err error) {
 	k := event.Renewed
 	if err != nil {
 		k = event.RenewalFailed
 	}
-	if s := sessionOf(h); s.Events.Wants(k) {
-		renewal := r.Event(h, k, 0, err)
-		renewal.Context, renewal.RoundTrip = context.Background(), roundTrip
-		s.Events.Report(renewal)
+	s := sessionOf(h)
+	if !s.Events.Wants(k) {
+		return
 	}
+	renewal := r.Event(h, k, 0, err)
+	renewal.Context = context.Background()
+	renewal.RoundTrip = roundTrip
+	s.Events.Report(renewal)
 }
 
-// ReportAgeLocked reports once that the hold has become older than the config's LongHold.
+// ReportAgeLocked reports event.HeldLong, once per hold, if the hold has lasted for at least
+// Config.LongHold.
 func (r *HoldReport) ReportAgeLocked(h Hold, now clock.Instant) {
 	s := sessionOf(h)
-	if age, long := now.Sub(r.Since), s.Config.LongHold; long > 0 && age >= long && !r.heldLong {
+	age := now.Sub(r.Since)
+	threshold := s.Config.LongHold
+	if threshold > 0 && age >= threshold && !r.heldLong {
 		r.heldLong = true
 		s.Events.Report(r.Event(h, event.HeldLong, age, nil))
 	}
 }
 
-// ReportForgotten follows the renewal of a hold. It logs once that the program can't release the
-// hold any more. The lock stays, because its work may still run.
+// ReportForgotten logs a warning, once per hold, if the program has dropped every reference to the
+// hold and so can never unlock it. Call it after each renewal. The client keeps the lock, because
+// the work that the lock protects may still be running.
 func (r *HoldReport) ReportForgotten(h Hold, links *lifetime.Links, now clock.Instant) {
 	s := sessionOf(h)
 	if !s.Events.Logs() {

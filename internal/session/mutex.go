@@ -2,21 +2,21 @@ package session
 
 import "sync"
 
-// Mutex is the one mutex of a client. It is never held over network I/O, nor while a caller's code
-// runs. A change that needs either of them leaves that to AfterUnlock.
+// Mutex is the type of the client's mutex, Session.Mu. It must never be held during network I/O or
+// while the user's code runs. A critical section postpones such work with AfterUnlock.
 type Mutex struct {
 	mu    sync.Mutex
-	after []func() // guarded by mu
+	after []func() // functions that the next Unlock will run; guarded by mu
 }
 
-// Lock takes the mutex.
+// Lock blocks until the calling goroutine holds the mutex.
 func (m *Mutex) Lock() { m.mu.Lock() }
 
-// AfterUnlock makes the Unlock that follows call do, without the mutex and before it returns. The
-// caller must hold the mutex. Several functions run in their order.
+// AfterUnlock queues do for the next Unlock, which calls it after releasing the mutex and before
+// returning. Queued functions run in order. The caller must hold the mutex.
 func (m *Mutex) AfterUnlock(do func()) { m.after = append(m.after, do) }
 
-// Unlock releases the mutex, and then runs what was given to AfterUnlock.
+// Unlock releases the mutex, and then runs the functions that AfterUnlock has queued.
 func (m *Mutex) Unlock() {
 	after := m.after
 	m.after = nil
@@ -26,12 +26,12 @@ func (m *Mutex) Unlock() {
 	}
 }
 
-// Without releases the mutex for do, and takes it again however do ends. The caller must hold the
-// mutex, and must expect that anything has changed meanwhile. So a function that is called with the
-// mutex and releases it in between has the suffix Relocking instead of Locked.
+// Without releases the mutex, calls do, and locks the mutex again, even if do panics. The caller
+// must hold the mutex, and must assume afterwards that any guarded state has changed. As a warning,
+// a function that releases its caller's mutex in this way has the suffix Relocking, not Locked.
 //
-// A function that needs no mutex for the rest of its body has the two lines of Without itself. Lock
-// is deferred first, because Unlock can run code that panics.
+// Lock is deferred before Unlock is called, because Unlock runs queued functions that can panic. A
+// function that needs no mutex for the rest of its body may use these two lines directly.
 func (m *Mutex) Without(do func()) {
 	defer m.Lock()
 	m.Unlock()

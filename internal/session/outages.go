@@ -16,52 +16,55 @@ import (
 )
 
 const (
-	// summaryEvery is how often an outage that goes on is logged.
+	// summaryEvery is the interval between the log lines about a continuing outage.
 	summaryEvery = 30 * time.Second
-	// overAfter is how long a server must work before its outage is logged as over. So one that fails
-	// every other request has one outage, and the check of the holds has found what they cost.
+	// overAfter is how long a server must work without a failure before its outage is logged as over.
+	// The delay merges intermittent failures into one outage, and gives the check of the holds time
+	// to find the lost holds that the log line counts.
 	overAfter = 2 * time.Second
 
 	outageGoesOn = "an outage goes on"
-	// noMaster stands for the address of keys that no server has.
+	// noMaster replaces the server's address in the outage of keys that have no known master.
 	noMaster = "(no master)"
 )
 
-// Outages keeps one account of each master's trouble, however many requests meet it: a line when it
-// begins, a summary now and then, and a line when it is over. Its methods never block, and may be
-// called with the session's mutex.
+// Outages merges all failures at one master into one outage, so that they do not flood the log. It
+// logs when the outage begins, a summary at intervals, and when the outage is over. Its methods
+// never block, and may be called with the client's mutex held.
 type Outages struct {
 	session *Session
-	begun   chan struct{} // capacity one: there is something to review
-	some    atomic.Bool   // open is not empty; a client that is well takes no mutex here
+	begun   chan struct{} // wakes watchMasters when an outage or an overload begins; capacity one
+	anyOpen atomic.Bool   // true if open is not empty; lets successful requests skip mu
 
 	mu   sync.Mutex
-	open map[string]*outage // by address; guarded by mu
+	open map[string]*outage // the current outages by server address; guarded by mu
 }
 
 type outageState uint8
 
 const (
-	failing     outageState = iota // requests fail, but the server may answer
-	unreachable                    // it does not answer
-	recovering                     // it has worked or was replaced, and nothing has failed since
+	outageFailing     outageState = iota // requests fail, but the server may still be reachable
+	outageUnreachable                    // the latest probe of the server got no reply
+	outageRecovering                     // the server works again or was replaced; no failure since
 )
 
-// outage is that of one server. Times are those of the session.
+// outage records the current outage of one server. Its instants come from Session.Now.
 type outage struct {
-	state        outageState
-	since        clock.Instant // in that state
-	began        clock.Instant
-	logged       clock.Instant
-	err          error    // the last one since the last line; nil: there is nothing new to say
-	key          string   // of the last request that failed
-	unrenewed    []string // "locks" and "permits", once that was logged
-	failed, lost int      // requests for locks, and holds
+	state     outageState
+	since     clock.Instant // when the outage entered its current state
+	began     clock.Instant // when the first failure was recorded
+	logged    clock.Instant // when the outage was last logged
+	err       error         // the latest failure; nil if nothing has failed since the last summary
+	key       string        // the Redis key of the latest failed request
+	unrenewed []string      // the kinds ("locks", "permits") whose failed renewal was already logged
+	failed    int           // number of failed attempts to acquire
+	lost      int           // number of holds lost during the outage
 }
 
 func (o *outage) enter(state outageState, now clock.Instant) {
 	if o.state != state {
-		o.state, o.since = state, now
+		o.state = state
+		o.since = now
 	}
 }
 
@@ -72,116 +75,138 @@ func addressOf(n *topology.Node) string {
 	return n.Address()
 }
 
-// Renewed notes the outcome of the renewals of some "locks" or "permits" at the master of a key.
-// failed is how many were not renewed, because of err.
+// Renewed records the result of renewals at the master of key. err is nil if all succeeded;
+// otherwise failed is the number of holds that were not renewed. what is "locks" or "permits", and
+// a warning is logged once per outage for each of the two.
 func (a *Outages) Renewed(key, what string, failed int, err error) {
 	if err == nil || a.session.Life.Err() != nil {
-		a.worked(key)
+		a.recordSuccess(key)
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if o := a.requestFailedLocked(key, err); !slices.Contains(o.unrenewed, what) {
+	o := a.requestFailedLocked(key, err)
+	if !slices.Contains(o.unrenewed, what) {
 		o.unrenewed = append(o.unrenewed, what)
 		a.session.Log.Warn(what+" could not be renewed; tried again while they can be trusted", what, failed, "error", o.err)
 	}
 }
 
-// asked notes the outcome of a request for a lock. What no waiting can mend is no outage: each
-// caller gets that error.
-func (a *Outages) asked(key string, err error) {
-	switch {
-	case err == nil, conn.Young(err) != nil: // the delay has a log line of its own
-		a.worked(key)
-	case errors.Is(err, context.Canceled), !fault.WaitingHelps(fault.Describe(err)):
-	case fault.ConnectionBroke(err): // the next connection shows whether it is an outage
+// recordAttempt records the result of an attempt to acquire key; err is nil if the server replied
+// normally.
+func (a *Outages) recordAttempt(key string, err error) {
+	// A recently restarted server counts as working. Its RestartDelay is logged elsewhere.
+	if err == nil || conn.Young(err) != nil {
+		a.recordSuccess(key)
+		return
+	}
+	// A cancelled call or a permanent error is not an outage. Each caller gets such an error itself.
+	if errors.Is(err, context.Canceled) || !fault.WaitingHelps(fault.Describe(err)) {
+		return
+	}
+	// A broken connection is not an outage yet. Make watchMaster reconnect, which will show whether
+	// the server is down.
+	if fault.ConnectionBroke(err) {
 		if n := a.session.Servers.Master(key); n != nil {
 			n.Doubt()
 		}
-	default:
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.requestFailedLocked(key, err).failed++
+		return
 	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	o := a.requestFailedLocked(key, err)
+	o.failed++
 }
 
+// requestFailedLocked records a failed request in the outage of key's master, and returns that
+// outage. If the master did not reply, it also makes watchMaster probe the master.
 func (a *Outages) requestFailedLocked(key string, err error) *outage {
 	n := a.session.Servers.Master(key)
 	o := a.failedLocked(addressOf(n), err)
 	o.key = key
-	answered := reply.Of(err).Is() || errors.Is(err, fault.ErrNotReplicated)
-	if n != nil && !answered && o.state != unreachable {
+	replied := reply.Of(err).Is() || errors.Is(err, fault.ErrNotReplicated)
+	if n != nil && !replied && o.state != outageUnreachable {
 		n.Doubt()
 	}
 	return o
 }
 
-// failedLocked begins an outage, unless there is one.
+// failedLocked records err in the outage of the server at address, and returns that outage. If the
+// server has no outage yet, failedLocked creates the outage and logs its beginning.
 func (a *Outages) failedLocked(address string, err error) *outage {
-	o, now := a.open[address], a.session.Now()
-	if err = fault.Describe(err); o == nil {
+	o := a.open[address]
+	now := a.session.Now()
+	err = fault.Describe(err)
+	if o == nil {
 		o = &outage{began: now, since: now, logged: now}
 		a.open[address] = o
-		a.some.Store(true)
+		a.anyOpen.Store(true)
 		a.session.Log.Warn("an outage has begun", "server", address, "error", err)
 		Notify(a.begun)
 	}
-	if o.err = err; o.state == recovering {
-		o.enter(failing, now)
+	o.err = err
+	if o.state == outageRecovering {
+		o.enter(outageFailing, now)
 	}
 	return o
 }
 
-func (a *Outages) worked(key string) {
+// recordSuccess starts the recovery of key's master after a successful request, if that master has
+// an outage.
+func (a *Outages) recordSuccess(key string) {
 	a.ifOpen(key, func(n *topology.Node, o *outage) {
-		if o.state == unreachable { // its watcher ends that, and has the holds checked
+		if o.state == outageUnreachable {
+			// Wake watchMaster and let it change the state, because it must also check the holds.
 			n.Doubt()
 		} else {
-			o.enter(recovering, a.session.Now())
+			o.enter(outageRecovering, a.session.Now())
 		}
 	})
 }
 
-// Ended counts a hold that has ended for a reason, if that is a loss during an outage.
-func (a *Outages) Ended(key string, why error) {
-	if errors.Is(why, fault.ErrLost) {
+// Ended adds a hold to the count of lost holds in the outage of key's master. It does nothing if
+// cause is not fault.ErrLost, or if the master has no outage.
+func (a *Outages) Ended(key string, cause error) {
+	if errors.Is(cause, fault.ErrLost) {
 		a.ifOpen(key, func(_ *topology.Node, o *outage) { o.lost++ })
 	}
 }
 
-// ifOpen calls noteLocked if the master of a key has an outage.
-func (a *Outages) ifOpen(key string, noteLocked func(*topology.Node, *outage)) {
-	if !a.some.Load() {
+// ifOpen calls updateLocked, with a.mu held, if the master of key has an outage.
+func (a *Outages) ifOpen(key string, updateLocked func(*topology.Node, *outage)) {
+	if !a.anyOpen.Load() {
 		return
 	}
 	n := a.session.Servers.Master(key)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if o := a.open[addressOf(n)]; o != nil {
-		noteLocked(n, o)
+		updateLocked(n, o)
 	}
 }
 
-// reached notes whether a master answers. back says that it did not before.
-func (a *Outages) reached(n *topology.Node, err error) (back bool) {
+// recordProbe records the result of watchMaster's probe of n. It reports whether n was unreachable
+// before and has now replied.
+func (a *Outages) recordProbe(n *topology.Node, err error) (cameBack bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch o := a.open[n.Address()]; {
 	case err != nil:
-		a.failedLocked(n.Address(), err).enter(unreachable, a.session.Now())
-	case o != nil && o.state == unreachable:
-		o.enter(recovering, a.session.Now())
+		a.failedLocked(n.Address(), err).enter(outageUnreachable, a.session.Now())
+	case o != nil && o.state == outageUnreachable:
+		o.enter(outageRecovering, a.session.Now())
 		return true
 	}
 	return false
 }
 
-// unreachable are the masters that have not answered for some time, in order.
+// unreachable returns the sorted addresses of the masters that have been unreachable for at least
+// the given time.
 func (a *Outages) unreachable(atLeast time.Duration) (addresses []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for address, o := range a.open {
-		if o.state == unreachable && a.session.Now().Sub(o.since) >= atLeast {
+		if o.state == outageUnreachable && a.session.Now().Sub(o.since) >= atLeast {
 			addresses = append(addresses, address)
 		}
 	}
@@ -189,30 +214,33 @@ func (a *Outages) unreachable(atLeast time.Duration) (addresses []string) {
 	return addresses
 }
 
-// review logs the summaries and the ends that are due, and says whether outages are left.
-func (a *Outages) review() (left bool) {
+// review logs and removes the outages that are over, and logs the summaries that are due. It
+// reports whether any outage remains.
+func (a *Outages) review() (remaining bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s, now := a.session, a.session.Now()
+	s := a.session
+	now := s.Now()
 	for address, o := range a.open {
 		replaced := a.replaced(address, o)
 		if replaced {
-			o.enter(recovering, now)
+			o.enter(outageRecovering, now)
 		}
 		switch {
-		case o.state == recovering && now.Sub(o.since) >= overAfter:
-			s.Log.Info("an outage is over", append(o.account(address, o.since), "replaced", replaced)...)
+		case o.state == outageRecovering && now.Sub(o.since) >= overAfter:
+			s.Log.Info("an outage is over", append(o.logAttrs(address, o.since), "replaced", replaced)...)
 			delete(a.open, address)
 		case o.err != nil && now.Sub(o.logged) >= summaryEvery:
-			s.Log.Warn(outageGoesOn, append(o.account(address, now), "error", o.err)...)
-			o.logged, o.err = now, nil
+			s.Log.Warn(outageGoesOn, append(o.logAttrs(address, now), "error", o.err)...)
+			o.logged = now
+			o.err = nil
 		}
 	}
-	a.some.Store(len(a.open) > 0)
+	a.anyOpen.Store(len(a.open) > 0)
 	return len(a.open) > 0
 }
 
-// replaced says whether another server has the keys now.
+// replaced reports whether a different master now serves the keys that the outage affected.
 func (a *Outages) replaced(address string, o *outage) bool {
 	servers := a.session.Servers
 	if address == noMaster {
@@ -221,6 +249,7 @@ func (a *Outages) replaced(address string, o *outage) bool {
 	return !slices.ContainsFunc(servers.Masters(), func(n *topology.Node) bool { return n.Address() == address })
 }
 
-func (o *outage) account(address string, until clock.Instant) []any {
-	return []any{"server", address, "lasted", (until.Sub(o.began)).Round(time.Millisecond), "lost_holds", o.lost, "failed_attempts", o.failed}
+func (o *outage) logAttrs(address string, until clock.Instant) []any {
+	lasted := until.Sub(o.began).Round(time.Millisecond)
+	return []any{"server", address, "lasted", lasted, "lost_holds", o.lost, "failed_attempts", o.failed}
 }

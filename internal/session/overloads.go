@@ -9,37 +9,45 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// A wait for a credit is a sign of overload if the call has failed after failedAfter, or has waited
-// for delayedAfter. A burst of calls at a healthy server waits less.
+// A master counts as overloaded when a call fails after waiting at least failedAfter for a credit,
+// or when any call waits at least delayedAfter. A burst of calls at a healthy server waits less.
 const (
 	failedAfter  = 100 * time.Millisecond
 	delayedAfter = time.Second
 )
 
-// overloads logs when calls begin to queue up for a master, and when that has ended.
+// overloads logs one line when calls start to queue up for a master's credits, and another line
+// when the queueing has stopped.
 type overloads struct {
 	session *Session
 
 	mu   sync.Mutex
-	open map[*topology.Node]*overload // guarded by mu
+	open map[*topology.Node]*overload // the current overloads by master; guarded by mu
 }
 
-// overload counts the waits for one master's credits.
+// overload collects the figures for the log line at the end of one master's overload.
 type overload struct {
-	began, last     clock.Instant
-	delayed, failed int
+	began   clock.Instant // when the first long wait for a credit started
+	last    clock.Instant // when the latest wait for a credit finished
+	delayed int           // number of waits that did not fail with errServerSlow
+	failed  int           // number of waits that failed with errServerSlow
 }
 
-// note records the end of a wait for a credit. failed says that the call has ended without one.
-func (a *overloads) note(master *topology.Node, waitBegan clock.Instant, failed bool) {
+// recordWait records a finished wait for a credit, and logs the start of an overload if the wait
+// was long. failed is true if the call gave up because the server was slow.
+func (a *overloads) recordWait(master *topology.Node, waitBegan clock.Instant, failed bool) {
 	now := a.session.Now()
 	waited := now.Sub(waitBegan)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := a.open[master]
 	if o == nil {
-		lasting := waited >= delayedAfter || (failed && waited >= failedAfter)
-		if !lasting || master.Window.LastReply() <= waitBegan { // a silent server has an outage
+		longWait := waited >= delayedAfter || (failed && waited >= failedAfter)
+		if !longWait {
+			return
+		}
+		// A server that sent no reply during the whole wait has an outage, not an overload.
+		if master.Window.LastReply() <= waitBegan {
 			return
 		}
 		o = &overload{began: waitBegan}
@@ -56,18 +64,19 @@ func (a *overloads) note(master *topology.Node, waitBegan clock.Instant, failed 
 	}
 }
 
-// review logs the ends that are due, and reports whether overloads are left.
-func (a *overloads) review() (left bool) {
+// review logs and removes the overloads that are over. It reports whether any overload remains.
+func (a *overloads) review() (remaining bool) {
 	now := a.session.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for master, o := range a.open {
 		calm := now.Sub(o.last) >= overAfter && master.Window.Waiting() == 0
-		// Calls also stop waiting for credits when the server freezes, which is no recovery.
+		// Also require a recent reply or a new master. An empty queue alone proves no recovery,
+		// because calls stop waiting for credits when the server freezes, too.
 		recovered := master.Window.LastReply() >= o.last || !slices.Contains(a.session.Servers.Masters(), master)
 		if calm && recovered {
 			a.session.Log.Info("an overload is over", "server", master.Address(),
-				"lasted", (o.last.Sub(o.began)).Round(time.Millisecond), "delayed_calls", o.delayed, "failed_calls", o.failed)
+				"lasted", o.last.Sub(o.began).Round(time.Millisecond), "delayed_calls", o.delayed, "failed_calls", o.failed)
 			delete(a.open, master)
 		}
 	}

@@ -8,26 +8,33 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
-// Part is one thing that a client does with its session: locks, counters or permits.
+// Part is a subsystem that keeps state in a session: the locks, the counters or the permits. The
+// session calls its parts to announce a change of master, to collect statistics, and to shut down.
 type Part interface {
-	// Rerouted is called when some keys have got another master.
+	// Rerouted tells the part that some keys have a new master. moved reports whether a given key is
+	// among them.
 	Rerouted(moved func(key string) bool)
-	// CountsLocked has what a shutdown waits for. Call FewerLocked when Holds or InDoubt fall.
+	// CountsLocked returns the part's current counts. A shutdown waits for Holds and InDoubt to reach
+	// zero, so the part must call Session.WakeDrainLocked when either of them falls.
 	CountsLocked() Counts
-	// AppendHolds appends the live holds, in any order.
+	// AppendHolds appends the part's live holds to list, in any order.
 	AppendHolds(list []Live) []Live
-	// EndHoldsLocked is called once, when the session closes.
+	// EndHoldsLocked cancels all of the part's holds. The session calls it once, when it closes.
 	EndHoldsLocked()
 }
 
-// Counts are what a Part has now. The root package documents the fields.
+// Counts is a snapshot of the activity of one Part, or of all parts together.
 type Counts struct {
-	Holds, Waiters, InDoubt int
-	// Expiring are those in doubt that end with a lease which is running.
+	Holds   int // holds that are not released yet
+	Waiters int // calls that wait for a lock, for permits or for a countdown latch
+	InDoubt int // requests with an unknown outcome, which are being resolved in the background
+	// Expiring counts the requests in InDoubt whose lease is still running. Redis removes their state
+	// by itself when the lease expires.
 	Expiring int
 }
 
-// Live is a hold that has not ended. The root package documents the fields.
+// Live describes one current hold. The root package publishes it as HoldInfo, and documents the
+// fields there.
 type Live struct {
 	Kind, Name        string
 	Owner             ownership.Owner
@@ -35,8 +42,9 @@ type Live struct {
 	Since, ValidUntil time.Time
 }
 
-// PartOf returns the session's part of a type, and makes it at the first call. So a program has
-// only the parts that it uses. makeLocked must start nothing.
+// PartOf returns the session's part of type P, and creates it with makeLocked at the first call. So
+// a program pays only for the parts that it uses. makeLocked runs with the client's mutex held, and
+// must not start goroutines or requests.
 func PartOf[P Part](s *Session, makeLocked func(*Session) P) P {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -50,6 +58,7 @@ func PartOf[P Part](s *Session, makeLocked func(*Session) P) P {
 	return made
 }
 
+// allParts returns a copy of the list of parts, so that the caller can use it without the mutex.
 func (s *Session) allParts() []Part {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -59,17 +68,22 @@ func (s *Session) allParts() []Part {
 func (s *Session) countsLocked() (sum Counts) {
 	for _, p := range s.parts {
 		c := p.CountsLocked()
-		sum = Counts{sum.Holds + c.Holds, sum.Waiters + c.Waiters, sum.InDoubt + c.InDoubt, sum.Expiring + c.Expiring}
+		sum.Holds += c.Holds
+		sum.Waiters += c.Waiters
+		sum.InDoubt += c.InDoubt
+		sum.Expiring += c.Expiring
 	}
 	return sum
 }
 
-// Stats counts what all parts have, and the channels where the client listens.
+// Stats returns the summed counts of all parts, and the number of subscribed pub/sub channels.
 func (s *Session) Stats() (counts Counts, channels int) {
 	s.Mu.Lock()
-	counts, servers := s.countsLocked(), s.Servers
+	counts = s.countsLocked()
+	servers := s.Servers
 	s.Mu.Unlock()
-	if s.Life.Err() != nil { // what is in doubt then stays so, and nobody works on it
+	if s.Life.Err() != nil {
+		// A closed client reports zeros. Requests may remain in doubt, but nothing resolves them now.
 		return Counts{}, 0
 	}
 	if servers != nil {
@@ -78,7 +92,7 @@ func (s *Session) Stats() (counts Counts, channels int) {
 	return counts, channels
 }
 
-// Holds are the live holds of all parts, in any order.
+// Holds returns the live holds of all parts, in any order.
 func (s *Session) Holds() []Live {
 	counts, _ := s.Stats()
 	list := make([]Live, 0, counts.Holds)
@@ -88,13 +102,15 @@ func (s *Session) Holds() []Live {
 	return list
 }
 
-// Held is an ownership.Lock that knows whether an owner still holds it in a session.
+// Held is implemented by an ownership.Lock that can report whether owner o still holds it in
+// session s. DrainClassOf uses it to recognise a call that runs under a hold.
 type Held interface {
 	HeldLocked(s *Session, o ownership.Owner) bool
 }
 
-// StandingOf returns the drain class of a call with the context ctx, unless that call is a
-// re-entry, which only its lock can tell. The caller must not hold the mutex.
+// DrainClassOf returns ClassNested if ctx derives from a live hold of this client, and ClassNewCall
+// otherwise. It never returns ClassReentry, because only the lock being acquired can detect a
+// re-entry. The caller must not hold the client's mutex.
 func (s *Session) DrainClassOf(ctx context.Context) DrainClass {
 	outer := ownership.HeldLocks(ctx)
 	s.Mu.Lock()

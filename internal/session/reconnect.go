@@ -9,38 +9,40 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// reachGap is the least time between two looks at a master. It bounds the checks of the holds where
-// each new connection breaks again.
-const reachGap = 50 * time.Millisecond
+// minProbeInterval is the shortest time between two probes of a master. It limits how often the
+// holds are checked when every new connection breaks again.
+const minProbeInterval = 50 * time.Millisecond
 
-// Checker is a Part with holds.
+// Checker is implemented by a Part whose holds must be verified after a reconnection.
 type Checker interface {
-	// CheckHolds asks soon whether the servers still have the holds of some keys.
-	CheckHolds(of func(key string) bool)
+	// CheckHolds schedules a check that Redis still has the part's holds. It covers the keys for
+	// which affected returns true.
+	CheckHolds(affected func(key string) bool)
 }
 
-// Unreachable are the addresses of the masters that do not answer, in order. Before the first
-// connection it has the configured servers.
+// Unreachable returns the sorted addresses of the masters that do not reply. It returns the
+// configured servers before the first connection, and nil after the session has closed.
 func (s *Session) Unreachable() []string {
-	if s.Rejects(ClassReentry) {
+	if s.isClosed() {
 		return nil
 	}
-	select {
-	case <-s.connected:
-		return s.Outages.unreachable(0)
-	default:
+	if !s.isConnected() {
 		return []string{s.Config.Servers.String()}
 	}
+	return s.Outages.unreachable(0)
 }
 
-// watchMasters keeps one goroutine for each master, and logs how the outages go on.
+// watchMasters runs until the client closes. It keeps one watchMaster goroutine running for each
+// current master, and reviews the open outages and overloads once a second to log their progress.
 func (s *Session) watchMasters() {
 	if !s.awaitFirstConnection() {
 		return
 	}
 	watched := make(map[*topology.Node]context.CancelFunc)
 	for {
-		changed, masters := s.LayoutChanged(), s.Servers.Masters()
+		// Get the channel before the masters, so that no change between the two calls is missed.
+		changed := s.LayoutChanged()
+		masters := s.Servers.Masters()
 		for n, stop := range watched {
 			if !slices.Contains(masters, n) {
 				stop()
@@ -49,19 +51,20 @@ func (s *Session) watchMasters() {
 		}
 		for _, n := range masters {
 			if watched[n] == nil {
-				var ctx context.Context
-				ctx, watched[n] = context.WithCancel(s.Life)
+				ctx, stop := context.WithCancel(s.Life)
+				watched[n] = stop
 				s.Go(func() { s.watchMaster(ctx, n) })
 			}
 		}
-		var again <-chan time.Time
-		outagesLeft := s.Outages.review()
-		if s.overloads.review() || outagesLeft {
-			again = time.After(time.Second)
+		var nextReview <-chan time.Time
+		outagesRemain := s.Outages.review()
+		overloadsRemain := s.overloads.review()
+		if outagesRemain || overloadsRemain {
+			nextReview = time.After(time.Second)
 		}
 		select {
 		case <-changed:
-		case <-again:
+		case <-nextReview:
 		case <-s.Outages.begun:
 		case <-s.Life.Done():
 			return
@@ -69,7 +72,8 @@ func (s *Session) watchMasters() {
 	}
 }
 
-// awaitFirstConnection is false if the client was closed before.
+// awaitFirstConnection blocks until the client has connected, and meanwhile logs the latest
+// connection error at intervals. It returns false if the client closes first.
 func (s *Session) awaitFirstConnection() bool {
 	for {
 		select {
@@ -78,70 +82,68 @@ func (s *Session) awaitFirstConnection() bool {
 		case <-s.Life.Done():
 			return false
 		case <-time.After(summaryEvery):
-			if failure := s.failure.Load(); failure != nil {
-				s.Log.Warn(outageGoesOn, "server", s.Config.Servers.String(), "lasted", s.Now().Sub(0).Round(time.Second), "error", *failure)
+			if err := s.connectErr.Load(); err != nil {
+				lasted := s.Now().Sub(0).Round(time.Second) // the clock read 0 when the session was created
+				s.Log.Warn(outageGoesOn, "server", s.Config.Servers.String(), "lasted", lasted, "error", *err)
 			}
 		}
 	}
 }
 
-// watchMaster connects again when a master's connection has ended, also if no request needs it.
-// Then it has the holds checked, because the server may have lost its data. It sends nothing to a
-// master that is well.
+// watchMaster reconnects to a master whenever its connection breaks, even if no request needs the
+// connection. It then tells the parts to check their holds, because the server may have restarted
+// and lost its data. It sends nothing while the master is healthy.
 func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 	rounds := NewRounds()
 	defer rounds.Due.Stop()
-	if n.Connections() > 0 && !slices.Contains(s.Unreachable(), n.Address()) { // an earlier node can have left that
+	// Skip the initial probe if the node has connected before. Do probe if an earlier node at the
+	// same address has left the address marked as unreachable, so that the mark is cleared.
+	if n.Connections() > 0 && !slices.Contains(s.Unreachable(), n.Address()) {
 		rounds.Due.Stop()
 	}
-	for checked := int64(1); ; {
+	// checked is the value of n.Connections at the latest check of the holds. The first connection
+	// needs no check.
+	checked := int64(1)
+	for {
 		select {
 		case <-n.Doubts():
 		case <-rounds.Due.C:
 		case <-ctx.Done():
 		}
-		if !conn.Sleep(ctx, reachGap) {
+		if !conn.Sleep(ctx, minProbeInterval) {
 			return
 		}
-		limit, cancel := context.WithTimeout(ctx, s.Timeouts.Command)
-		err := n.Reach(limit)
+		probeCtx, cancel := context.WithTimeout(ctx, s.Timeouts.Command)
+		err := n.Reach(probeCtx)
 		cancel()
 		if ctx.Err() != nil {
 			return
 		}
-		back := s.Outages.reached(n, s.Failed(err))
-		rounds.Again(err == nil)
-		if err != nil {
+		cameBack := s.Outages.recordProbe(n, s.Failed(err))
+		reached := err == nil
+		rounds.Again(reached)
+		if !reached {
+			// Wake a waiting Drain, which may give up on a master that stays unreachable.
 			s.Mu.Lock()
-			s.fewer.Broadcast() // a shutdown does not wait for a server that is gone
+			s.drainCond.Broadcast()
 			s.Mu.Unlock()
 			continue
 		}
 		rounds.Due.Stop()
-		if now := n.Connections(); back || now != checked {
-			checked = now
+		connections := n.Connections()
+		if cameBack || connections != checked {
+			checked = connections
 			n.Window.Forget(s.Now())
 			s.checkHolds(n)
 		}
 	}
 }
 
-func (s *Session) checkHolds(on *topology.Node) {
+// checkHolds tells every part to verify its holds on the given master.
+func (s *Session) checkHolds(master *topology.Node) {
 	for _, p := range s.allParts() {
-		if checker, is := p.(Checker); is {
-			checker.CheckHolds(func(key string) bool { return s.Servers.Master(key) == on })
+		if checker, ok := p.(Checker); ok {
+			checker.CheckHolds(func(key string) bool { return s.Servers.Master(key) == master })
 		}
 	}
-}
-
-// successorWithin is how long a shutdown hopes for a failover after a master has fallen silent.
-const successorWithin = 10 * time.Second
-
-// masterIsGoneLocked says whether a shutdown should give up on some master.
-func (s *Session) masterIsGoneLocked() bool {
-	patience := s.Config.Timeout
-	if s.Servers != nil && s.Servers.MayFailOver() {
-		patience = max(patience, successorWithin)
-	}
-	return len(s.Outages.unreachable(patience)) > 0
 }

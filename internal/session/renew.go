@@ -15,48 +15,51 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Confirm waits until a lease counts that a master has just set on a key. The error wraps
-// ErrNotReplicated.
-func (s *Session) Confirm(ctx context.Context, by *topology.Node, key string, lease time.Duration) error {
+// Confirm waits until a lease that master has just set on key is safe against a failover. It
+// returns nil immediately if the topology has no replicas. An error wraps fault.ErrNotReplicated.
+func (s *Session) Confirm(ctx context.Context, master *topology.Node, key string, lease time.Duration) error {
 	if !s.Servers.Replicates() {
 		return nil
 	}
-	limit := WithTimeout(ctx, s.Timeouts.Grant)
-	defer limit.End()
-	return by.Writes.Confirm(limit, key, lease)
+	reqCtx := WithTimeout(ctx, s.Timeouts.Grant)
+	defer reqCtx.End()
+	return master.Writes.Confirm(reqCtx, key, lease)
 }
 
-// Renewals sends the renewals of one lane, for locks or for permits. It works in rounds, each of
-// which one WAIT for each master confirms. It is for one goroutine.
+// Renewals sends the renewals of a group of locks or permits, in rounds. In each round the caller
+// calls Send, passes each result to Then, and finally calls Confirm, which needs only one WAIT per
+// master. Renewals is not safe for concurrent use.
 type Renewals struct {
-	session *Session
-	renewed map[*topology.Node]unconfirmed
-	then    []func()
-	broken  error // of the connection in this round; further scripts would fail too
+	session      *Session
+	renewed      map[*topology.Node]unconfirmed // this round's successful renewals, by master
+	afterConfirm []func()                       // callbacks from Then that Confirm will run
+	broken       error                          // the connection error of this round, or nil
 
-	failed  int // locks or permits, in all rounds
-	lastErr error
+	failed  int   // number of locks or permits whose renewal failed, over all rounds
+	lastErr error // the error of the latest failed renewal, or nil
 }
 
-// unconfirmed are the renewals that one master has answered.
+// unconfirmed collects the renewals that one master has applied, and that still await Confirm.
 type unconfirmed struct {
-	key     string // of one of them
+	key     string // any one of the renewed keys; Session.Confirm needs a key of this master
 	results []*lua.Result[[]bool]
 }
 
-// NewRenewals begins the first round.
+// NewRenewals returns a Renewals that is ready for its first round.
 func (s *Session) NewRenewals() *Renewals {
 	return &Renewals{session: s, renewed: make(map[*topology.Node]unconfirmed)}
 }
 
-// Pipelines splits batches into parts whose sizes add up to atOnce at most. A larger batch is a
-// part by itself.
-func Pipelines[B any](batches []B, atOnce int, size func(B) int) iter.Seq[[]B] {
+// Pipelines splits batches into consecutive groups, one per pipeline, whose sizes add up to at most
+// maxSize. A batch that is larger than maxSize forms a group by itself.
+func Pipelines[B any](batches []B, maxSize int, size func(B) int) iter.Seq[[]B] {
 	return func(yield func([]B) bool) {
 		for rest := batches; len(rest) > 0; {
-			n, sum := 1, size(rest[0])
-			for ; n < len(rest) && sum+size(rest[n]) <= atOnce; n++ {
+			n := 1
+			sum := size(rest[0])
+			for n < len(rest) && sum+size(rest[n]) <= maxSize {
 				sum += size(rest[n])
+				n++
 			}
 			if !yield(rest[:n]) {
 				return
@@ -66,12 +69,15 @@ func Pipelines[B any](batches []B, atOnce int, size func(B) int) iter.Seq[[]B] {
 	}
 }
 
-// Broken says whether a connection broke in this round. Then Send sends nothing any more.
+// Broken reports whether a connection has failed in this round. Further scripts would fail too, so
+// Send then returns that error without sending anything.
 func (r *Renewals) Broken() bool { return r.broken != nil }
 
-// Send is All for renewals. The caller gives each result to Then. notes renew the notes of the
-// holders, and have no results: what becomes of them says nothing about the holds, and the next
-// renewal makes up for one that fails.
+// Send runs the renewal scripts in one pipeline per master, and returns one result per renewal. The
+// caller must pass each result to Then.
+//
+// The scripts in notes travel in the same pipelines, and renew the notes that describe the holders.
+// Their results are dropped: a failure does not affect the holds, and the next renewal repairs it.
 func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool] {
 	if r.Broken() {
 		return slices.Repeat([]lua.Result[[]bool]{{Err: r.broken}}, len(renewals))
@@ -79,78 +85,96 @@ func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool]
 	calls := slices.Concat(renewals, notes)
 	ctx := WithTimeout(r.session.Life, r.session.renewalTimeout())
 	defer ctx.End()
-	results, by := topology.RunAllAndNodes(ctx, r.session.Servers, calls)
-	for i, result := range results {
-		if result.Err == nil && slices.Contains(result.Value, true) {
-			r.renewed[by[i]] = unconfirmed{calls[i].Keys[0], append(r.renewed[by[i]].results, &results[i])}
+	results, masters := topology.RunAllAndNodes(ctx, r.session.Servers, calls)
+	for i := range results {
+		if renewedAny(&results[i]) {
+			master := masters[i]
+			r.renewed[master] = unconfirmed{
+				key:     calls[i].Keys[0],
+				results: append(r.renewed[master].results, &results[i]),
+			}
 		}
 	}
 	return failedAll(r.session, results[:len(renewals)])
 }
 
-// Then calls apply as soon as the result for so many locks or permits is final, which may be at
-// once.
+// renewedAny reports whether a renewal script succeeded and extended at least one lease.
+func renewedAny(result *lua.Result[[]bool]) bool {
+	return result.Err == nil && slices.Contains(result.Value, true)
+}
+
+// Then calls apply as soon as result is final: during Confirm if replicas must confirm the renewal,
+// and immediately otherwise. size is the number of locks or permits that the result covers.
 func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
-	if err := result.Err; !Replied(err) && !reply.Of(err).Is() && !topology.Elsewhere(err) {
+	err := result.Err
+	connectionFailed := !Replied(err) && !reply.Of(err).Is() && !topology.Elsewhere(err)
+	if connectionFailed {
 		r.broken = err
 	}
-	final := func() {
+	finish := func() {
+		// Read result.Err again, because Confirm may have set it in the meantime.
 		if result.Err != nil {
-			r.failed, r.lastErr = r.failed+size, result.Err
+			r.failed += size
+			r.lastErr = result.Err
 		}
 		apply()
 	}
-	if r.session.Servers.Replicates() && result.Err == nil && slices.Contains(result.Value, true) {
-		r.then = append(r.then, final)
+	if r.session.Servers.Replicates() && renewedAny(result) {
+		r.afterConfirm = append(r.afterConfirm, finish)
 	} else {
-		final()
+		finish()
 	}
 }
 
-// Answered says whether the master has run a renewal that ended with err.
+// Replied reports whether the master ran a renewal, given the renewal's error. That includes a
+// renewal that the replicas did not confirm.
 func Replied(err error) bool { return err == nil || errors.Is(err, fault.ErrNotReplicated) }
 
-// Confirm ends the round. It sets ErrNotReplicated in the results that do not count, which keep
-// their values: the next master may end these locks earlier than this one.
+// Confirm finishes the round: it waits until each master's renewals are confirmed, and then runs
+// the callbacks that Then has postponed. An unconfirmed result keeps its Value but gets the error
+// fault.ErrNotReplicated, because after a failover the new master may expire these locks earlier.
 func (r *Renewals) Confirm() {
 	s := r.session
-	var all sync.WaitGroup
-	for by, u := range r.renewed {
-		all.Go(func() {
-			err := s.Failed(s.Confirm(s.Life, by, u.key, s.Config.LockWatchdogTimeout))
+	var confirmations sync.WaitGroup
+	for master, u := range r.renewed {
+		confirmations.Go(func() {
+			err := s.Failed(s.Confirm(s.Life, master, u.key, s.Config.LockWatchdogTimeout))
 			for _, result := range u.results {
 				result.Err = err
 			}
 		})
 	}
-	all.Wait()
-	for _, apply := range r.then {
-		apply()
+	confirmations.Wait()
+	for _, finish := range r.afterConfirm {
+		finish()
 	}
 	clear(r.renewed)
-	r.then, r.broken = nil, nil
+	r.afterConfirm = nil
+	r.broken = nil
 }
 
-// Report adds the failures of all rounds to the account of an outage. key is any of the lane, and
-// what names the holds in the log.
+// Report passes the outcome of all rounds to Outages. key is any key of the renewed group, and
+// identifies the master. what names the holds in the log: "locks" or "permits".
 func (r *Renewals) Report(key, what string) {
 	r.session.Outages.Renewed(key, what, r.failed, r.lastErr)
 }
 
-// RenewOne sends and confirms one renewal, which is redirected.
+// RenewOne sends a single renewal script and waits for its confirmation. Unlike Renewals.Send, it
+// follows the cluster's redirections while the key's hash slot is moving.
 func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
 	ctx := WithTimeout(s.Life, s.renewalTimeout())
 	defer ctx.End()
 	ctx.rank = conn.Urgent
-	renewed, by, err := topology.Send(ctx, s.Servers, c, topology.Direct)
+	renewed, master, err := topology.Send(ctx, s.Servers, c, topology.Direct)
 	if err == nil {
-		err = s.Confirm(s.Life, by, c.Keys[0], s.Config.LockWatchdogTimeout)
+		err = s.Confirm(s.Life, master, c.Keys[0], s.Config.LockWatchdogTimeout)
 	}
 	return renewed, s.Failed(err)
 }
 
-// Renewed reads the answer about one hold of a renewal. That the master does not have the hold is
-// true whatever its replicas say.
+// Renewed extracts the outcome for hold i from the result of a renewal script. If the master does
+// not have the hold, Renewed returns false and no error even when the replicas did not confirm the
+// script: the hold is lost either way.
 func Renewed(result lua.Result[[]bool], i int) (held bool, err error) {
 	switch {
 	case result.Err == nil:
@@ -162,8 +186,8 @@ func Renewed(result lua.Result[[]bool], i int) (held bool, err error) {
 	}
 }
 
-// renewalTimeout is for the script of a renewal. With a short watchdog timeout it is shorter than
-// a command's, so that there is time for another try.
+// renewalTimeout returns the timeout of a renewal request: the command timeout, but at most a sixth
+// of the lease. The cap leaves time for a retry before a short lease expires.
 func (s *Session) renewalTimeout() time.Duration {
 	return min(s.Config.Timeout, s.Config.LockWatchdogTimeout/6)
 }

@@ -9,29 +9,36 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
-// Overrun is how long a call goes on after its caller's context or wait limit has ended: for the
-// answer that is on its way, and to give back what that grants. The rest goes on in the background.
+// CancelGrace is how long a call may keep running after its caller's context is done or its wait
+// limit has passed. The call uses this time to receive a reply that is in flight, and to release a
+// lock that the reply grants. Any remaining work continues in the background.
 const CancelGrace = 50 * time.Millisecond
 
-// Limit is the context of a call's requests, or of one of them. A real context is expensive, so it
-// makes one only when Done, Err or Value is called. Most requests are answered before that, because
-// conn.Watcher keeps rueidis from calling them in the first milliseconds.
+// RequestContext is a lazy context.Context for one request, or for all requests of a call. A
+// standard context is expensive, so RequestContext creates one only at the first call of Done, Err
+// or Value. Most requests never need it, because conn.Watcher keeps rueidis from calling these
+// methods during a request's first milliseconds.
 type RequestContext struct {
+	// parent cancels this context immediately, and supplies its values.
 	parent context.Context
-	caller context.Context // the limit ends at most Overrun after it; nil: there is none
-	until  timerInstant    // 0: there is no such time
-	made   atomic.Pointer[realContext]
-	rank   conn.Rank // of the requests
-	// making is held while the real context is made of caller. A connection's goroutine can do that
-	// just when the call ends, and End must wait for it: the caller may reuse its context afterwards.
-	making sync.Mutex
+	// caller is the user's context, which cancels this context within CancelGrace. It may be nil.
+	caller context.Context
+	// deadline is when this context expires. Zero means no deadline.
+	deadline timerInstant
+	// inner points to the standard context that does the work. It is nil until first use, or End.
+	inner atomic.Pointer[innerContext]
+	// rank is the priority of the requests when they wait for room on a busy connection.
+	rank conn.Rank
+	// creating is locked while inner is being derived from caller. A connection's goroutine can do
+	// that just as the call returns. End waits for it, because the user may reuse caller afterwards.
+	creating sync.Mutex
 }
 
 // timerInstant is a point in time on Go's monotonic clock, which timers and contexts follow. Unlike
 // a clock.Instant it does not count a suspension of the machine, so it must never measure a lease.
 type timerInstant int64
 
-// timerZero is the zero of timerInstant.
+// timerZero is the origin of timerInstant, which counts the nanoseconds since this time.
 var timerZero = time.Now()
 
 func timerAfter(d time.Duration) timerInstant { return timerInstant(time.Since(timerZero) + d) }
@@ -40,120 +47,137 @@ func timerAt(t time.Time) timerInstant { return timerInstant(t.Sub(timerZero)) }
 
 func (t timerInstant) asTime() time.Time { return timerZero.Add(time.Duration(t)) }
 
-type realContext struct {
+// innerContext pairs the standard context inside a RequestContext with its cancel function.
+type innerContext struct {
 	context.Context
-	end func()
+	cancel func()
 }
 
-// CallLimit is the Limit of a call. Most calls make one request, so it has the memory for the Limit
-// of the first one. Only the call's goroutine may make requests within it.
+// CallContext is the RequestContext that spans a whole call. Only the call's goroutine may derive
+// request contexts from it with WithTimeout.
 type CallContext struct {
 	RequestContext
+	// first is storage for the context of the call's first request. It saves an allocation, and most
+	// calls send only one request.
 	first RequestContext
 }
 
-// OverrunAfter returns the context for the requests of a call. It ends at most Overrun after ctx,
-// or with the client. Call End after the last request. It is a value, so that a call can have it in
-// a struct of its own.
+// NewCallContext returns the context for the requests of a call. The context is cancelled at most
+// CancelGrace after ctx, or together with Session.Life. Call End after the last request. The result
+// is a value, so that a call can store it in its own struct without a further allocation.
 func (s *Session) NewCallContext(ctx context.Context) CallContext {
 	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx}}
 }
 
-// ForRelease is OverrunAfter for a release that begins now. It also ends after one command timeout.
-// Its requests do not wait behind those of acquisitions when a server is slow.
+// NewReleaseContext is like NewCallContext, for a release that starts now. The context also expires
+// after one command timeout. Its requests get a higher rank, so that they do not queue behind
+// acquisitions when a server is slow.
 func (s *Session) NewReleaseContext(ctx context.Context) CallContext {
-	until := timerAfter(s.Config.Timeout)
+	deadline := timerAfter(s.Config.Timeout)
 	rank := conn.Urgent
 	if ctx.Err() != nil {
 		rank = conn.Brief
 	}
-	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, until: until, rank: rank}}
+	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, deadline: deadline, rank: rank}}
 }
 
-// Within returns the context for one request within a limit. Call End after it.
-func WithTimeout(limit context.Context, d time.Duration) *RequestContext {
-	until := timerAfter(d)
-	if sooner, ok := limit.Deadline(); ok {
-		until = min(until, timerAt(sooner))
+// WithTimeout returns a lazy context for one request. The context inherits parent's rank, and is
+// done after timeout or when parent is done. Call End after the request.
+func WithTimeout(parent context.Context, timeout time.Duration) *RequestContext {
+	deadline := timerAfter(timeout)
+	if parentDeadline, ok := parent.Deadline(); ok {
+		deadline = min(deadline, timerAt(parentDeadline))
 	}
-	l := unusedLimit(limit)
-	l.parent, l.until, l.rank = limit, until, conn.RankOf(limit)
-	return l
+	c := allocRequestContext(parent)
+	c.parent = parent
+	c.deadline = deadline
+	c.rank = conn.RankOf(parent)
+	return c
 }
 
-// unusedLimit returns the call's own Limit once, and then new ones: a connection can still look at
-// a Limit after its request.
-func unusedLimit(within context.Context) *RequestContext {
-	if call, ok := within.(*CallContext); ok && call.first.parent == nil {
+// allocRequestContext returns an unused RequestContext. The first request of a CallContext gets the
+// storage inside that CallContext, and all other requests allocate. The storage is never reused,
+// because a connection may still read a context after its request has returned.
+func allocRequestContext(parent context.Context) *RequestContext {
+	if call, ok := parent.(*CallContext); ok && call.first.parent == nil {
 		return &call.first
 	}
 	return new(RequestContext)
 }
 
-func (l *RequestContext) context() context.Context {
-	if l.made.Load() == nil {
-		l.makeContext()
+// context returns the inner standard context, and creates it at the first call.
+func (c *RequestContext) context() context.Context {
+	if c.inner.Load() == nil {
+		c.initInner()
 	}
-	return l.made.Load()
+	return c.inner.Load()
 }
 
-func (l *RequestContext) makeContext() {
-	if l.caller != nil {
-		l.making.Lock()
-		defer l.making.Unlock()
-		if l.made.Load() != nil {
+// initInner sets c.inner unless it is already set. Several goroutines may call it concurrently.
+func (c *RequestContext) initInner() {
+	if c.caller != nil {
+		c.creating.Lock()
+		defer c.creating.Unlock()
+		if c.inner.Load() != nil {
 			return
 		}
 	}
-	if made := l.newContext(); !l.made.CompareAndSwap(nil, made) {
-		made.end() // another goroutine was faster
+	inner := c.newInner()
+	if !c.inner.CompareAndSwap(nil, inner) {
+		inner.cancel() // another goroutine has set c.inner first, so discard this context
 	}
 }
 
-func (l *RequestContext) newContext() *realContext {
+func (c *RequestContext) newInner() *innerContext {
 	var ctx context.Context
 	var cancel context.CancelFunc
-	if l.until == 0 {
-		ctx, cancel = context.WithCancel(l.parent)
+	if c.deadline == 0 {
+		ctx, cancel = context.WithCancel(c.parent)
 	} else {
-		ctx, cancel = context.WithDeadline(l.parent, l.until.asTime())
+		ctx, cancel = context.WithDeadline(c.parent, c.deadline.asTime())
 	}
-	if l.caller == nil {
-		return &realContext{ctx, cancel}
+	if c.caller == nil {
+		return &innerContext{ctx, cancel}
 	}
-	// The end of the caller's context may be noticed late, by Unwatched.
-	unwatch := context.AfterFunc(l.caller, func() { time.AfterFunc(CancelGrace-conn.Unwatched, cancel) })
-	return &realContext{ctx, func() { unwatch(); cancel() }}
+	// Cancel ctx a grace period after the caller's context. Subtract conn.Unwatched from the period,
+	// because the caller's cancellation may have gone unnoticed for that long already.
+	unwatch := context.AfterFunc(c.caller, func() { time.AfterFunc(CancelGrace-conn.Unwatched, cancel) })
+	return &innerContext{ctx, func() {
+		unwatch()
+		cancel()
+	}}
 }
 
-// End releases what the context needs. Whoever looks at it later sees that it has ended.
-func (l *RequestContext) End() {
-	if l.caller != nil {
-		l.making.Lock()
-		defer l.making.Unlock()
+// End cancels the context and frees its resources, like a context.CancelFunc.
+func (c *RequestContext) End() {
+	if c.caller != nil {
+		c.creating.Lock()
+		defer c.creating.Unlock()
 	}
-	if !l.made.CompareAndSwap(nil, ended) {
-		l.made.Load().end()
+	if !c.inner.CompareAndSwap(nil, cancelledContext) {
+		c.inner.Load().cancel()
 	}
 }
 
-var ended = func() *realContext {
+// cancelledContext is a shared context that is already cancelled. End installs it in a
+// RequestContext that never needed an inner context, so that later readers see the cancellation.
+var cancelledContext = func() *innerContext {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	return &realContext{ctx, cancel}
+	return &innerContext{ctx, cancel}
 }()
 
-// Rank is for the connections.
-func (l *RequestContext) Rank() conn.Rank { return l.rank }
+// Rank implements conn.Ranked: it returns the priority of the requests on a busy connection.
+func (c *RequestContext) Rank() conn.Rank { return c.rank }
 
-// Deadline does not need the real context.
-func (l *RequestContext) Deadline() (time.Time, bool) { return l.until.asTime(), l.until != 0 }
+// Deadline implements context.Context. It is cheap, because it does not create the inner context.
+func (c *RequestContext) Deadline() (time.Time, bool) { return c.deadline.asTime(), c.deadline != 0 }
 
-// Done makes the real context.
-func (l *RequestContext) Done() <-chan struct{} { return l.context().Done() }
+// Done implements context.Context. It creates the inner standard context if there is none yet.
+func (c *RequestContext) Done() <-chan struct{} { return c.context().Done() }
 
-// Err makes the real context.
-func (l *RequestContext) Err() error { return l.context().Err() }
+// Err implements context.Context. It creates the inner standard context if there is none yet.
+func (c *RequestContext) Err() error { return c.context().Err() }
 
-// Value makes the real context.
-func (l *RequestContext) Value(key any) any { return l.context().Value(key) }
+// Value implements context.Context. It creates the inner standard context if there is none yet.
+func (c *RequestContext) Value(key any) any { return c.context().Value(key) }

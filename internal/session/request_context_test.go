@@ -61,7 +61,7 @@ func TestRequestEndsAtTheFirstOfItsTimes(t *testing.T) {
 	})
 }
 
-func TestEachRequestOfACallHasALimitOfItsOwn(t *testing.T) {
+func TestEachRequestOfACallHasAContextOfItsOwn(t *testing.T) {
 	call := (&Session{Life: t.Context()}).NewCallContext(t.Context())
 	defer call.End()
 	first := WithTimeout(&call, time.Hour)
@@ -72,14 +72,14 @@ func TestEachRequestOfACallHasALimitOfItsOwn(t *testing.T) {
 	require.NoError(t, second.Err())
 }
 
-func TestLimitThatNobodyAskedAboutHasEnded(t *testing.T) {
+func TestUnusedRequestContextIsCancelledByEnd(t *testing.T) {
 	limit := WithTimeout(t.Context(), time.Hour)
 	limit.End()
 	require.ErrorIs(t, limit.Err(), context.Canceled)
 }
 
-// The contexts of a call with one request that is answered at once.
-func BenchmarkLimit(b *testing.B) {
+// BenchmarkRequestContext measures the contexts of a call whose only request gets a quick reply.
+func BenchmarkRequestContext(b *testing.B) {
 	s := &Session{Life: b.Context()}
 	for name, standard := range map[string]bool{"lazy": false, "standard": true} {
 		b.Run(name, func(b *testing.B) {

@@ -9,26 +9,28 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// Resource is a lock, a semaphore or a latch under its name. It decides whether a call on that name
-// can begin. Constructors have no error to return, so each call returns the error of a bad name.
+// Resource holds the name and the Redis key of a lock, a semaphore or a countdown latch, and checks
+// whether a call on that name may start. The public constructors return no error, so a Resource
+// stores the error for an invalid name, and every call returns that error.
 type Resource struct {
-	Session *Session // nil if the resource was made without a client
-	Name    string   // as the caller gave it
-	Key     string   // in Redis, after the name mapper
+	Session *Session // the client's session; nil if the resource was created without a client
+	Name    string   // the name as the user gave it
+	Key     string   // the Redis key: Name after the configured name mapper was applied
 
-	invalid     error  // why no call can succeed
-	HashSlot    uint16 // of Key on a cluster
-	clusterOnly bool   // invalid applies on a cluster only
-	warns       bool   // see Naming.Warn
+	invalid     error  // the error that every call returns; nil if the resource is valid
+	HashSlot    uint16 // the cluster hash slot of Key
+	clusterOnly bool   // true if invalid applies only when the servers are a cluster
+	warns       bool   // true to log a name that works here but would be invalid on a cluster
 }
 
-// Naming has the ways in which kinds treat their names differently.
+// Naming holds the options of NewResource, which differ between the kinds of resources.
 type Naming struct {
 	MapTwice bool // apply the name mapper twice; see config.Config.MapReadWriteTwice
-	Warn     bool // without a cluster, log the first name that a cluster would reject
+	Warn     bool // when not on a cluster, log the first name that a cluster would reject
 }
 
-// NewResource maps and checks a name. s can be nil.
+// NewResource maps name to its Redis key and validates it. If s is nil, every call on the resource
+// fails with fault.ErrClosed.
 func NewResource(s *Session, name string, naming Naming) Resource {
 	r := Resource{Session: s, Name: name, warns: naming.Warn}
 	if s == nil {
@@ -39,30 +41,37 @@ func NewResource(s *Session, name string, naming Naming) Resource {
 	if err == nil && naming.MapTwice {
 		key, err = s.Config.MapName(key)
 	}
-	if r.invalid = err; err == nil {
-		r.Key, r.HashSlot = key, config.Slot(key)
-		r.RefuseOnCluster(config.SlotSafe(key))
+	if err != nil {
+		r.invalid = err
+		return r
 	}
+	r.Key = key
+	r.HashSlot = config.Slot(key)
+	r.RefuseOnCluster(config.SlotSafe(key))
 	return r
 }
 
-// Refuse makes each call fail with err, unless err is nil. It is for constructors: no other
-// goroutine may have the resource yet.
+// Refuse makes every call on the resource fail with err. It does nothing if err is nil. Only
+// constructors may call it, before other goroutines can see the resource.
 func (r *Resource) Refuse(err error) {
 	if err != nil {
-		r.Key, r.invalid, r.clusterOnly = "", err, false
+		r.Key = ""
+		r.invalid = err
+		r.clusterOnly = false
 	}
 }
 
-// RefuseOnCluster is Refuse for an error that applies only if the servers turn out to be a cluster.
-// An earlier error stays.
+// RefuseOnCluster is like Refuse, but calls fail only if the servers turn out to be a cluster. It
+// does not replace an earlier error.
 func (r *Resource) RefuseOnCluster(err error) {
 	if r.invalid == nil {
-		r.invalid, r.clusterOnly = err, true
+		r.invalid = err
+		r.clusterOnly = true
 	}
 }
 
-// Invalid returns why no call can succeed on any topology, or nil.
+// Invalid returns the error that makes the resource unusable on every topology, or nil. It omits an
+// error that applies only to a cluster.
 func (r *Resource) Invalid() error {
 	if r.clusterOnly {
 		return nil
@@ -70,21 +79,25 @@ func (r *Resource) Invalid() error {
 	return r.invalid
 }
 
-// Usable returns nil if the name is valid on the client's servers. It waits for the first
-// connection as Session.AwaitServers does. A connected client ignores ctx, as a release must.
+// Usable returns nil if the name is valid on the client's servers. It first waits for the client's
+// initial connection, as Session.AwaitServers does. Once the client is connected, Usable ignores
+// ctx, because a release must run even if its context is done.
 func (r *Resource) Usable(ctx context.Context, wait time.Duration) error {
 	if err := r.Invalid(); err != nil {
 		return err
 	}
 	s := r.Session
-	if err := s.AwaitServers(ctx, wait); err != nil || r.invalid == nil {
+	if err := s.AwaitServers(ctx, wait); err != nil {
 		return err
+	}
+	if r.invalid == nil {
+		return nil
 	}
 	if s.Servers.Clustered() {
 		return r.invalid
 	}
 	if r.warns {
-		s.unsafeName.Do(func() {
+		s.unsafeNameWarning.Do(func() {
 			s.Log.Warn("a lock's name works on this server, and would not on a cluster; other such names are not logged",
 				"error", r.invalid)
 		})
@@ -92,7 +105,8 @@ func (r *Resource) Usable(ctx context.Context, wait time.Duration) error {
 	return nil
 }
 
-// Capture returns the context for the events of a call: see event.Queue.Capture.
+// Capture returns the context to attach to a call's events. It lets observers take what they need
+// from ctx while the call is still running; see event.Queue.Capture.
 func (r *Resource) Capture(ctx context.Context) context.Context {
 	if r.Session == nil {
 		return ctx
@@ -100,7 +114,7 @@ func (r *Resource) Capture(ctx context.Context) context.Context {
 	return r.Session.Events.Capture(ctx)
 }
 
-// Ready is Usable for a call that must not begin after ctx has ended.
+// Ready is like Usable, but also fails if ctx is already done.
 func (r *Resource) Ready(ctx context.Context, wait time.Duration) error {
 	if r.Invalid() == nil && ctx.Err() != nil {
 		return r.Session.EndOf(ctx)
@@ -108,8 +122,8 @@ func (r *Resource) Ready(ctx context.Context, wait time.Duration) error {
 	return r.Usable(ctx, wait)
 }
 
-// ReadyToAcquire is Ready for an acquisition with the wait limit wait. With a limit of 0, a client
-// that is not connected yet makes a single attempt to connect.
+// ReadyToAcquire is like Ready, for an acquisition whose wait limit is wait. If wait is 0 and the
+// client is not connected yet, it waits for a single connection attempt only.
 func (r *Resource) ReadyToAcquire(ctx context.Context, wait time.Duration) error {
 	if wait == 0 && r.Invalid() == nil && ctx.Err() == nil {
 		if err := r.Session.TryServers(ctx); err != nil {

@@ -6,46 +6,50 @@ import (
 	"github.com/cenkalti/backoff/v4"
 )
 
-// longestPause is between two rounds, on average. What is in doubt can keep a lock from others, so
-// a server that is back must be asked soon.
-const longestPause = time.Second
+// maxRoundDelay caps the delay between two rounds, before jitter. The cap is low because an
+// unresolved request can block a lock for other owners, so a recovered server must be tried soon.
+const maxRoundDelay = time.Second
 
-// Rounds sets the pace of repeated requests: a server that can't answer is asked less and less
-// often, down to once a second.
+// Rounds times the rounds of a background retry loop with exponential back-off. While a server
+// keeps failing, the delay between rounds grows to maxRoundDelay.
 type Rounds struct {
-	pace *backoff.ExponentialBackOff
-	Due  *time.Timer // of the next round; the first one is due at once
-	at   time.Time   // when it fires
+	delays *backoff.ExponentialBackOff
+	Due    *time.Timer // fires when the next round should start; immediately for the first round
+	dueAt  time.Time   // the time for which Due was last set
 }
 
-// NewRounds makes a pace. The caller must stop Due.
+// NewRounds returns a Rounds whose first round is due immediately. The caller must stop the timer
+// Due when it has finished.
 func NewRounds() *Rounds {
 	return &Rounds{
-		pace: backoff.NewExponentialBackOff(backoff.WithInitialInterval(10*time.Millisecond),
-			backoff.WithMaxInterval(longestPause), backoff.WithMaxElapsedTime(0)),
-		Due: time.NewTimer(0), at: time.Now(),
+		delays: backoff.NewExponentialBackOff(backoff.WithInitialInterval(10*time.Millisecond),
+			backoff.WithMaxInterval(maxRoundDelay), backoff.WithMaxElapsedTime(0)),
+		Due:   time.NewTimer(0),
+		dueAt: time.Now(),
 	}
 }
 
-// Again plans the next round. progress says that the last one was of any use.
+// Again schedules the next round. If the last round made progress, the back-off restarts at its
+// shortest delay.
 func (r *Rounds) Again(progress bool) {
 	if progress {
-		r.pace.Reset()
+		r.delays.Reset()
 	}
-	r.plan(r.pace.NextBackOff())
+	r.schedule(r.delays.NextBackOff())
 }
 
-// Hurry is for something new. It does not wait at the pace of the others, but for the shortest
-// pause, so that a broken server is not asked in a loop. A round that comes sooner is not
-// postponed: a stream of new ones would keep it from ever coming.
+// Hurry resets the back-off when new work arrives, and brings the next round forward. The round
+// still waits for the shortest delay, so that a failing server is not tried in a tight loop. A
+// round that is due sooner is not postponed, or a stream of new work would delay it for ever.
 func (r *Rounds) Hurry() {
-	r.pace.Reset()
-	if pause := r.pace.NextBackOff(); time.Now().Add(pause).Before(r.at) {
-		r.plan(pause)
+	r.delays.Reset()
+	delay := r.delays.NextBackOff()
+	if time.Now().Add(delay).Before(r.dueAt) {
+		r.schedule(delay)
 	}
 }
 
-func (r *Rounds) plan(pause time.Duration) {
-	r.at = time.Now().Add(pause)
-	r.Due.Reset(pause)
+func (r *Rounds) schedule(delay time.Duration) {
+	r.dueAt = time.Now().Add(delay)
+	r.Due.Reset(delay)
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// shortest is the shortest pause of a settler, with its jitter.
+// shortest is the shortest delay between two rounds, with its largest jitter.
 const shortest = 15 * time.Millisecond
 
-// slowRounds has the pace of a settler whose server has failed for long.
+// slowRounds returns a Rounds that has backed off to its longest delay.
 func slowRounds() *Rounds {
 	r := NewRounds()
 	<-r.Due.C
@@ -25,8 +25,8 @@ func TestServerThatCanNotSettleIsAskedLessAndLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := slowRounds(), time.Now()
 		<-r.Due.C
-		require.GreaterOrEqual(t, time.Since(began), longestPause/2)
-		require.LessOrEqual(t, time.Since(began), longestPause*3/2, "it may be back, and others wait for the lock")
+		require.GreaterOrEqual(t, time.Since(began), maxRoundDelay/2)
+		require.LessOrEqual(t, time.Since(began), maxRoundDelay*3/2, "it may be back, and others wait for the lock")
 	})
 }
 

@@ -11,21 +11,23 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Call runs one script within the command timeout and limit.
-func Call[T any](limit context.Context, s *Session, c lua.Call[T]) (T, error) {
-	v, _, err := CallAndNode(limit, s, s.Timeouts.Command, c)
+// Call runs one script on the master of its keys. It fails after the command timeout, or when ctx
+// is done.
+func Call[T any](ctx context.Context, s *Session, c lua.Call[T]) (T, error) {
+	v, _, err := CallAndNode(ctx, s, s.Timeouts.Command, c)
 	return v, err
 }
 
-// CallAndNode runs one script, and also returns the node that was asked last.
-func CallAndNode[T any](limit context.Context, s *Session, within time.Duration, c lua.Call[T]) (T, *topology.Node, error) {
-	ctx := WithTimeout(limit, within)
-	defer ctx.End()
-	v, by, err := topology.Send(ctx, s.Servers, c, topology.Direct[T])
-	return v, by, s.Failed(err)
+// CallAndNode is like Call with an explicit timeout. It also returns the node that the script was
+// last sent to, after any redirections.
+func CallAndNode[T any](ctx context.Context, s *Session, timeout time.Duration, c lua.Call[T]) (T, *topology.Node, error) {
+	reqCtx := WithTimeout(ctx, timeout)
+	defer reqCtx.End()
+	v, node, err := topology.Send(reqCtx, s.Servers, c, topology.Direct[T])
+	return v, node, s.Failed(err)
 }
 
-// Ping returns nil if every master runs a script now. It asks once.
+// Ping runs a script on every master, and returns nil if all succeed. It does not retry.
 func (s *Session) Ping(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return s.EndOf(ctx)
@@ -33,83 +35,91 @@ func (s *Session) Ping(ctx context.Context) error {
 	if err := s.TryServers(ctx); err != nil {
 		return err
 	}
-	return s.Retry(ctx, func(error) bool { return false }, func(limit context.Context) error {
-		one := WithTimeout(limit, s.Timeouts.Command)
-		defer one.End()
-		return s.Failed(topology.Ping(one, s.Servers))
+	neverRepeat := func(error) bool { return false }
+	return s.Retry(ctx, neverRepeat, func(callCtx context.Context) error {
+		reqCtx := WithTimeout(callCtx, s.Timeouts.Command)
+		defer reqCtx.End()
+		return s.Failed(topology.Ping(reqCtx, s.Servers))
 	})
 }
 
-// Write says whether RestartDelay applies to a request.
+// Write classifies a request for Commit, and so decides whether Config.RestartDelay applies to it.
 type Write uint8
 
-// The kinds of writes.
 const (
-	Update   Write = iota // changes, passes on or releases something that is held already
-	NewGrant              // takes a lock or permits anew, which a young server must not grant
+	// Update changes, hands off or releases a lock or permits that are already held.
+	Update Write = iota
+	// NewGrant acquires a lock or permits anew. It is not sent to a server that has been running for
+	// less than Config.RestartDelay, because the restart may have erased another owner's hold.
+	NewGrant
 )
 
-// Commit sends a request that grants a lock, and waits until replicas have it, where there are any.
-// After ErrNotReplicated the lock was granted, and must be given back.
-func (s *Session) Commit(limit context.Context, within time.Duration, w Write, c lua.Call[lua.Grant]) (lua.Grant, error) {
-	ctx := WithTimeout(limit, within)
-	defer ctx.End()
+// Commit sends a script that may grant a lock, and waits until replicas confirm the write, if there
+// are replicas. If the error is fault.ErrNotReplicated, the master has granted the lock, and the
+// caller must release it.
+func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c lua.Call[lua.Grant]) (lua.Grant, error) {
+	reqCtx := WithTimeout(ctx, timeout)
+	defer reqCtx.End()
 	send := topology.Replicated
 	if w == NewGrant && s.Config.RestartDelay > 0 {
 		send = topology.NewGrant
 	}
-	granted, _, err := topology.Send(ctx, s.Servers, c, send)
+	granted, _, err := topology.Send(reqCtx, s.Servers, c, send)
 	err = s.Failed(err)
-	s.Outages.asked(c.Keys[0], err)
+	s.Outages.recordAttempt(c.Keys[0], err)
 	return granted, err
 }
 
-// GuardRelease makes a release survive a failover. by is the master that has answered it. repeat is
-// called if the next master may not have the release, until the session's time until. It must not
-// block, and must do no harm if it is called twice.
+// GuardRelease makes a release survive a failover. master is the node that ran the release. If that
+// node fails or is replaced before its replicas have the release, and before the instant until,
+// repeat is called to resend the release. repeat must not block, and must be safe to call twice.
 //
-// With freed, the release may have had an effect, and is repeated at once if the layout names
-// another master. A repetition that found nothing must not say so: while a slot moves, each one
-// would cause the next.
-func (s *Session) GuardRelease(by *topology.Node, key string, until clock.Instant, freed bool, repeat func()) {
+// freed is true if the release may have changed anything. In that case repeat is also called
+// immediately if key already belongs to a different master. A repeated release that found nothing
+// must pass false; otherwise, while a hash slot moves, each repetition would trigger the next.
+func (s *Session) GuardRelease(master *topology.Node, key string, until clock.Instant, freed bool, repeat func()) {
 	if !s.Servers.Replicates() {
 		return
 	}
-	by.Writes.Guard(key, s.WallTime(until), repeat)
-	if freed && s.Servers.Master(key) != by { // it was replaced while it answered, or the slot is moving
+	master.Writes.Guard(key, s.WallTime(until), repeat)
+	if freed && s.Servers.Master(key) != master {
+		// The master was replaced during the request, or the key's hash slot is moving.
 		repeat()
 	}
 }
 
-// All runs scripts within the command timeout, in one pipeline for each master. A script whose slot
-// is moving is not redirected, see [topology.Unsettled]: most scripts have several keys, and until
-// the move is over no server has all of them.
+// All runs scripts in one pipeline per master, within the command timeout. A script whose hash slot
+// is moving fails instead of being redirected (see [topology.Unsettled]): most scripts use several
+// keys, and no server has all of these keys until the move is complete.
 func All[T any](s *Session, calls []lua.Call[T]) []lua.Result[T] { return AllWithin(s.Life, s, calls) }
 
-// AllWithin is All for a call's requests, which end with limit.
-func AllWithin[T any](limit context.Context, s *Session, calls []lua.Call[T]) []lua.Result[T] {
+// AllWithin is like All, but also stops waiting for the replies when ctx is done.
+func AllWithin[T any](ctx context.Context, s *Session, calls []lua.Call[T]) []lua.Result[T] {
 	if len(calls) == 0 {
 		return nil
 	}
-	ctx := WithTimeout(limit, s.Timeouts.Command)
-	defer ctx.End()
-	return failedAll(s, topology.RunAll(ctx, s.Servers, calls))
+	reqCtx := WithTimeout(ctx, s.Timeouts.Command)
+	defer reqCtx.End()
+	return failedAll(s, topology.RunAll(reqCtx, s.Servers, calls))
 }
 
-// Failed marks the error of a request.
+// Failed wraps the raw error of a request with fault.OfRequest, so that package fault recognises it
+// as a failed request. It returns nil for nil, and fault.ErrClosed once the client has closed.
 func (s *Session) Failed(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case s.Life.Err() != nil:
 		return fault.ErrClosed
-	case errors.Is(err, fault.ErrNotReplicated): // the request itself did not fail
+	case errors.Is(err, fault.ErrNotReplicated):
+		// Leave the error unwrapped: only the replication failed, not the request.
 		return err
 	default:
 		return fault.OfRequest(err)
 	}
 }
 
+// failedAll applies Session.Failed to the error of each result, in place.
 func failedAll[T any](s *Session, results []lua.Result[T]) []lua.Result[T] {
 	for i := range results {
 		results[i].Err = s.Failed(results[i].Err)

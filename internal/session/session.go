@@ -19,124 +19,159 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// Session is one open client. It is safe for concurrent use.
+// Session holds the state that all locks, counters and permits of one client share. It is safe for
+// concurrent use.
 type Session struct {
-	ID      string // the client's part of its owners
-	Config  config.Config
-	Clock   *clock.Clock     // of all times that are a time.Duration since the opening
-	Wall    func() time.Time // the time of day, by which Java ends permits; a test can replace it before the first call
+	ID     string // the client's random UUID, which is part of the name of each of its owners
+	Config config.Config
+	Clock  *clock.Clock // the source of every clock.Instant in this client; see Now
+	// Wall returns the time of day. Permits need it, because Redisson stores their expiry as a
+	// timestamp. It may be replaced before the client's first call, for example by a test.
+	Wall    func() time.Time
 	Events  *event.Queue
 	Outages *Outages
 	Log     *slog.Logger
-	Life    context.Context    // every request and every goroutine ends with it
-	Servers *topology.Topology // nil until the client is connected
+	Life    context.Context    // cancelled at the end of Close, which stops all requests and goroutines
+	Servers *topology.Topology // the Redis servers; nil until the client has connected
 
-	// Timeouts are those of requests by their purpose.
+	// Timeouts holds the timeout for each kind of request. Use sets them when the client connects.
 	Timeouts struct {
+		// Command is the timeout of an ordinary request, and equals Config.Timeout.
 		Command time.Duration
-		// Grant adds the time that replicas have to acknowledge a grant, where there are any.
+		// Grant is the timeout of an acquisition: Command, plus the time that replicas get to
+		// acknowledge the write if there are replicas.
 		Grant time.Duration
-		// Release and Rest add up to one command timeout, the most that Unlock may take. Rest is for
-		// what follows a release, and for the resolver, which can ask on another connection.
-		Release, Rest time.Duration
-		// HandOff is a release and a grant.
+		// Release is the timeout of Unlock's release request: two thirds of Command.
+		Release time.Duration
+		// Rest is the remaining third of Command, so that Unlock takes at most one command timeout. It
+		// bounds what follows the release request, such as the resolver's try on another connection.
+		Rest time.Duration
+		// HandOff is the timeout of a request that releases a lock and grants it to a waiter: Release,
+		// plus the time for replicas.
 		HandOff time.Duration
 	}
 
 	overloads overloads
 
-	connecting func(*topology.Topology) // see New
-	redis      rueidis.Client           // see Options
-	end        context.CancelFunc       // ends Life
-	workers    sync.WaitGroup
-	done       chan struct{} // closed when the clean-up after Close is over
+	connectedLocked func(*topology.Topology) // called once, with Mu held, when the client connects
+	redis           rueidis.Client           // the user's own Redis client; nil to dial from Config
+	cancelLife      context.CancelFunc
+	workers         sync.WaitGroup // counts the goroutines that Go and GoLocked have started
+	done            chan struct{}  // closed when the clean-up after Close has finished
 
-	connected chan struct{}         // closed when there are servers, which is after Open with LazyOpen
-	refused   chan struct{}         // closed when a server has refused the client: calls do not wait then
-	refuse    func()                // closes it
-	failure   atomic.Pointer[error] // of the last attempt to connect; nil: none
-	hurry     chan struct{}         // ends the pause before the next attempt to connect
-	// tried has a channel that closes when an attempt to connect fails. A new one replaces it when
-	// the next attempt may begin.
-	tried atomic.Pointer[chan struct{}]
+	// connected is closed once Servers is set. With LazyOpen that can be after Open has returned.
+	connected chan struct{}
+	// refused is closed when a server rejects a connection attempt with a permanent error, such as a
+	// wrong password. Calls then fail immediately instead of waiting for the connection.
+	refused     chan struct{}
+	markRefused func()                // closes refused; safe to call more than once
+	connectErr  atomic.Pointer[error] // the error of the latest failed connection attempt, or nil
+	connectNow  chan struct{}         // a signal here skips the back-off before the next attempt
+	// attemptFailed points to a channel that is closed when the current connection attempt fails. A
+	// fresh channel replaces it when the next attempt may start.
+	attemptFailed atomic.Pointer[chan struct{}]
 
-	eviction atomic.Pointer[string] // the policy by which a master deletes locks; nil: none is known
+	// evictionPolicy is the maxmemory-policy of a master that may evict locks, or nil if no such
+	// master is known.
+	evictionPolicy atomic.Pointer[string]
 
-	// rerouted has a channel that closes when some locks get another master. A new one replaces it.
+	// rerouted points to a channel that is closed, and replaced by a fresh channel, whenever keys
+	// move to a different master.
 	rerouted atomic.Pointer[chan struct{}]
 
-	working    atomic.Int64 // see CountWork
-	unsafeName sync.Once    // see Naming.Warn
+	working           atomic.Int64 // number of user functions running under a hold; see CountWork
+	unsafeNameWarning sync.Once    // logs only the first name that a cluster would reject
 
-	// Mu guards the fields below, and what the parts have.
-	Mu    Mutex
-	parts []Part
-	state State
-	least DrainClass                  // calls below it are refused
-	shut  [drainClasses]chan struct{} // each is closed when calls of its standing are refused
-	calls int                         // of the public API, under way
-	fewer sync.Cond                   // calls, or what the parts have left, have become fewer
+	// Mu is the client's mutex. It guards the fields below, and the state of all parts.
+	Mu       Mutex
+	parts    []Part
+	state    State
+	minClass DrainClass // the lowest drain class that may still acquire; lower classes are rejected
+	// rejecting[c] is closed when the client starts to reject calls of drain class c.
+	rejecting [drainClasses]chan struct{}
+	calls     int // number of public API calls in flight
+	// drainCond wakes a shutdown when its wait may be over, for example because a call has finished
+	// or a hold was released.
+	drainCond sync.Cond
 
-	tickets map[ownership.Owner]chan struct{} // reserved tickets; a channel closes when its reservation ends
+	// tickets maps each ticket that a call has reserved to a channel, which is closed when the
+	// reservation is released.
+	tickets map[ownership.Owner]chan struct{}
 
-	closedAt clock.Instant // when the state became Closed
-	left     Counts        // when Life ended; fixed once done is closed
+	closedAt    clock.Instant // when the state became Closed
+	finalCounts Counts        // the parts' counts when Life was cancelled; constant once done is closed
 }
 
-// Options are what a session needs besides the config.
+// Options holds the settings of a session that are not part of config.Config.
 type Options struct {
 	Log     *slog.Logger
 	Observe func(event.Event)
 	Capture func(context.Context) []context.Context
-	Redis   rueidis.Client // nil: connect as the config says
+	Redis   rueidis.Client // the user's own Redis client; nil to dial the configured servers
 }
 
-// New makes a session that does nothing yet. cfg must have its defaults. connectedLocked is called
-// once, before the first request.
+// New creates a session without connecting or starting goroutines; call Open next. cfg must have
+// its defaults filled in. connectedLocked is called once, with the client's mutex held, when the
+// client has connected and before any call sends a request.
 func New(cfg config.Config, o Options, connectedLocked func(*topology.Topology)) *Session {
 	s := &Session{
-		ID: uuid.NewString(), Config: cfg, Clock: clock.New(), Events: event.NewQueue(o.Observe, o.Capture, o.Log),
-		Wall: time.Now, connecting: connectedLocked, redis: o.Redis, done: make(chan struct{}), connected: make(chan struct{}), refused: make(chan struct{}),
+		ID:              uuid.NewString(),
+		Config:          cfg,
+		Clock:           clock.New(),
+		Wall:            time.Now,
+		Events:          event.NewQueue(o.Observe, o.Capture, o.Log),
+		connectedLocked: connectedLocked,
+		redis:           o.Redis,
+		done:            make(chan struct{}),
+		connected:       make(chan struct{}),
+		refused:         make(chan struct{}),
+		connectNow:      make(chan struct{}, 1),
+		tickets:         make(map[ownership.Owner]chan struct{}),
 	}
 	if cfg.ClientName == "" && o.Redis == nil {
 		s.Config.ClientName = clientname.Of(cfg.OwnerLabel, s.ID)
 	}
-	s.Log, s.fewer.L = s.Events.Logger(), &s.Mu
+	s.Log = s.Events.Logger()
+	s.drainCond.L = &s.Mu
 	s.Outages = &Outages{session: s, begun: make(chan struct{}, 1), open: make(map[string]*outage)}
 	s.overloads = overloads{session: s, open: make(map[*topology.Node]*overload)}
-	s.Life, s.end = context.WithCancel(context.Background())
-	s.refuse = sync.OnceFunc(func() { close(s.refused) })
-	for i := range s.shut {
-		s.shut[i] = make(chan struct{})
+	s.Life, s.cancelLife = context.WithCancel(context.Background())
+	s.markRefused = sync.OnceFunc(func() { close(s.refused) })
+	for class := range s.rejecting {
+		s.rejecting[class] = make(chan struct{})
 	}
-	next := make(chan struct{})
-	s.rerouted.Store(&next)
-	s.tickets = make(map[ownership.Owner]chan struct{})
-	s.hurry = make(chan struct{}, 1)
-	s.tried.Store(new(make(chan struct{})))
+	s.rerouted.Store(new(make(chan struct{})))
+	s.attemptFailed.Store(new(make(chan struct{})))
 	return s
 }
 
-// Open connects and checks that scripts may run, with LazyOpen in the background. ctx is for the
-// opening only. After an error nothing is left to close.
+// Open connects to the servers and checks that they run scripts. With Config.LazyOpen it returns
+// immediately and connects in the background. ctx bounds only the opening, not the session's life.
+// After an error the caller need not call Close.
 func (s *Session) Open(ctx context.Context) error {
 	s.Events.Run(s.Life.Done())
-	for _, doubt := range s.Config.Doubts() {
-		s.Log.Warn("the Java service may mean another lock; FileOptions.Strict refuses its file", "reason", doubt.String())
+	for _, warning := range s.Config.Doubts() {
+		s.Log.Warn("the Java service may mean another lock; FileOptions.Strict refuses its file", "reason", warning.String())
 	}
-	find := topology.Options{Log: s.Log, Redis: s.redis, Changed: s.reroute, Listening: s.listening, Reload: conn.ReloadOf(ctx)}
+	options := topology.Options{
+		Log:       s.Log,
+		Redis:     s.redis,
+		Changed:   s.reroute,
+		Listening: s.reportSubscription,
+		Reload:    conn.ReloadOf(ctx),
+	}
 	if s.Config.LazyOpen {
 		s.Go(func() {
-			if servers := s.connectLate(find); servers != nil {
+			if servers := s.connectLazily(options); servers != nil {
 				s.Use(servers)
 			}
 		})
 		s.Go(s.watchMasters)
 		return nil
 	}
-	servers, err := s.connect(ctx, find)
+	servers, err := s.connect(ctx, options)
 	if err != nil {
-		s.end()
+		s.cancelLife()
 		s.Events.AwaitEnd()
 		return err
 	}
@@ -145,27 +180,30 @@ func (s *Session) Open(ctx context.Context) error {
 	return nil
 }
 
-// Use begins to use the servers, after they were found.
+// Use installs the connected servers: it computes the Timeouts, advances the state to Open, and
+// wakes the calls that wait for the first connection.
 func (s *Session) Use(servers *topology.Topology) {
-	forReplicas := time.Duration(0)
+	var replicaWait time.Duration
 	if servers.Replicates() {
-		forReplicas = s.Config.SlavesSyncTimeout
+		replicaWait = s.Config.SlavesSyncTimeout
 	}
-	t, timeout := &s.Timeouts, s.Config.Timeout
-	t.Command, t.Grant = timeout, timeout+forReplicas
-	t.Release, t.Rest = timeout*2/3, timeout/3
-	t.HandOff = t.Release + forReplicas
+	timeout := s.Config.Timeout
+	s.Timeouts.Command = timeout
+	s.Timeouts.Grant = timeout + replicaWait
+	s.Timeouts.Release = timeout * 2 / 3
+	s.Timeouts.Rest = timeout / 3
+	s.Timeouts.HandOff = s.Timeouts.Release + replicaWait
 	s.Mu.Lock()
 	s.Servers = servers
-	s.connecting(servers)
+	s.connectedLocked(servers)
 	s.advanceLocked(Open, ClassNewCall)
 	close(s.connected)
 	s.Mu.Unlock()
 	s.Log.Debug("opened", "client", s.ID, "connections", s.Config.ClientName, "masters", servers.Addresses())
 }
 
-// reroute is called when some keys have got another master. It ends the pauses after failures of
-// the old one.
+// reroute handles the topology's notice that some keys have a new master. It wakes the calls that
+// are backing off after failures at the old master, reports an event, and informs the parts.
 func (s *Session) reroute(moved func(key string) bool) {
 	next := make(chan struct{})
 	close(*s.rerouted.Swap(&next))
@@ -175,37 +213,41 @@ func (s *Session) reroute(moved func(key string) bool) {
 	}
 }
 
-// LayoutChanged returns a channel that is closed when some keys get another master.
+// LayoutChanged returns a channel that is closed the next time that keys move to another master.
 func (s *Session) LayoutChanged() <-chan struct{} { return *s.rerouted.Load() }
 
-// listening is called when the connection for a server's messages is lost, and when it is back.
-func (s *Session) listening(server string, lost error, after time.Duration) {
-	change := event.Event{Kind: event.SubscriptionBack, Context: context.Background(), Server: server, Took: after, Err: lost}
+// reportSubscription reports an event when the pub/sub connection to a server is lost, with the
+// reason in lost, or when it is restored, with a nil lost and the length of the gap in downtime.
+func (s *Session) reportSubscription(server string, lost error, downtime time.Duration) {
+	change := event.Event{Kind: event.SubscriptionBack, Context: context.Background(), Server: server, Took: downtime, Err: lost}
 	if lost != nil {
 		change.Kind = event.SubscriptionLost
 	}
 	s.Events.Report(change)
 }
 
-// Now is the time since the client was opened, also of a machine that was suspended meanwhile. Such
-// times take a third of the memory of a time.Time.
+// Now reads the session's clock, which started when the session was created. The clock also counts
+// the time for which the machine was suspended, so it can measure leases.
 func (s *Session) Now() clock.Instant { return s.Clock.Now() }
 
-// ClockTime converts a time of Now into one for callers.
+// WallTime converts an instant of the session's clock to a time.Time.
 func (s *Session) WallTime(t clock.Instant) time.Time { return time.Now().Add(t.Sub(s.Now())) }
 
-// Go starts a worker, which must end with Life. Close waits for it. Only who opens the session and
-// other workers may call Go; the others need GoLocked.
+// Go runs work in a goroutine that Close waits for. work must return when Life is cancelled. Call
+// Go only while opening the session, or from another such goroutine. All other callers could race
+// with Close, and must use GoLocked.
 func (s *Session) Go(work func()) { s.workers.Go(work) }
 
-// GoLocked starts a worker, unless Close already waits for the last ones to end.
+// GoLocked is like Go, for a caller that holds the client's mutex. It does nothing once Life is
+// cancelled, because Close is then already waiting for the last goroutines.
 func (s *Session) GoLocked(work func()) {
 	if s.Life.Err() == nil {
 		s.workers.Go(work)
 	}
 }
 
-// Notify signals a channel of capacity one. It never blocks: one signal is enough for many events.
+// Notify sends a signal on a channel of capacity one without blocking. If a signal is already
+// pending, the new signal is dropped, because one wake-up covers both.
 func Notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -9,70 +9,75 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
-// UseTicket runs a call with a ticket of this resource. use runs while no other call of the client
-// uses the same ticket.
+// UseTicket reserves a ticket of this resource and calls use. The reservation keeps the client's
+// other calls from using the same ticket at the same time.
 //
-// fault.ErrTicketSpent is believed only from a master that can still commit writes. Otherwise use
-// is repeated: a replaced master lacks the tickets of its successor, and a caller drops a ticket
-// that is said to be spent.
+// If use returns fault.ErrTicketSpent, UseTicket verifies that the master can still commit writes,
+// and otherwise calls use again. A replaced master does not know the tickets that its successor has
+// issued, and its wrong reply would make the caller discard a valid ticket.
 func (r *Resource) UseTicket(ctx context.Context, ticket ownership.Owner, use func(*Reservation) error) error {
 	s := r.Session
-	for failed := s.NewFailures(); ; {
+	failures := s.NewFailures()
+	for {
 		rerouted := s.LayoutChanged()
 		err := s.useReserved(ctx, ticket, use)
 		if !errors.Is(err, fault.ErrTicketSpent) || !s.Servers.Replicates() {
 			return err
 		}
-		unconfirmed := s.confirmMaster(ctx, r.Key)
+		confirmErr := s.confirmMaster(ctx, r.Key)
 		select {
 		case <-rerouted:
-			continue
+			continue // the reply may have come from a former master, so try the current master
 		default:
 		}
-		if unconfirmed == nil {
+		if confirmErr == nil {
 			return err
 		}
-		if failed.Backoff(ctx, unconfirmed, nil, s.Life.Done()) {
+		if failures.Backoff(ctx, confirmErr, nil, s.Life.Done()) {
 			continue
 		}
 		if ctx.Err() != nil {
-			return fault.EndedBecauseOf(s.EndOf(ctx), unconfirmed)
+			return fault.EndedBecauseOf(s.EndOf(ctx), confirmErr)
 		}
-		return fault.Describe(unconfirmed)
+		return fault.Describe(confirmErr)
 	}
 }
 
-// confirmMaster returns why a write to the master of a key would not be committed.
+// confirmMaster checks that the master of key can still commit a write, including the confirmation
+// by replicas that a grant needs. It returns the reason if the master can't.
 func (s *Session) confirmMaster(ctx context.Context, key string) error {
-	limit := s.NewCallContext(ctx)
-	defer limit.End()
-	one := WithTimeout(&limit, s.Timeouts.Grant)
-	defer one.End()
-	if master := s.Servers.Master(key); master != nil {
-		return s.Failed(master.Writes.ConfirmAsGrant(one, key))
+	callCtx := s.NewCallContext(ctx)
+	defer callCtx.End()
+	reqCtx := WithTimeout(&callCtx, s.Timeouts.Grant)
+	defer reqCtx.End()
+	master := s.Servers.Master(key)
+	if master == nil {
+		// The key has lost its master since the reply. UseTicket notices that change and retries.
+		return nil
 	}
-	return nil // the layout has changed since the reply
+	return s.Failed(master.Writes.ConfirmAsGrant(reqCtx, key))
 }
 
-// Reservation keeps the client's other calls away from a ticket.
+// Reservation gives one call exclusive use of a ticket within this client.
 type Reservation struct {
-	end  func()
-	kept bool
+	release func() // releases the reservation; safe to call more than once
+	kept    bool   // true if Keep has made the caller responsible for calling release
 }
 
-// Keep makes the reservation last until end is called. A failed Resume needs that: until its grant
-// has gone back to the ticket, the server would tell the next call that the ticket is spent. end
-// must be called without the mutex, and can be called twice.
-func (r *Reservation) Keep() (end func()) {
+// Keep extends the reservation beyond UseTicket, until the returned function is called. A failed
+// Resume needs this: until its grant is rolled back to the ticket, Redis would tell the next call
+// that the ticket is spent. Call release without the client's mutex; calling it twice is harmless.
+func (r *Reservation) Keep() (release func()) {
 	r.kept = true
-	return r.end
+	return r.release
 }
 
+// useReserved reserves the ticket, calls use, and releases the reservation unless use has kept it.
 func (s *Session) useReserved(ctx context.Context, ticket ownership.Owner, use func(*Reservation) error) error {
 	if err := s.reserve(ctx, ticket); err != nil {
 		return err
 	}
-	r := &Reservation{end: sync.OnceFunc(func() {
+	r := &Reservation{release: sync.OnceFunc(func() {
 		s.Mu.Lock()
 		defer s.Mu.Unlock()
 		close(s.tickets[ticket])
@@ -80,7 +85,7 @@ func (s *Session) useReserved(ctx context.Context, ticket ownership.Owner, use f
 	})}
 	defer func() {
 		if !r.kept {
-			r.end()
+			r.release()
 		}
 	}()
 	return use(r)
@@ -88,34 +93,41 @@ func (s *Session) useReserved(ctx context.Context, ticket ownership.Owner, use f
 
 var errTicketInUse = errors.New("the outcome of an earlier call with the same ticket is not known yet")
 
-// reserve waits for another call's reservation for as long as a request and its retries would take.
+// reserve reserves the ticket. If another call has reserved it, reserve waits for at most as long
+// as a request and its retries would take.
 func (s *Session) reserve(ctx context.Context, ticket ownership.Owner) error {
 	if s.tryReserve(ticket) == nil {
 		return nil
 	}
-	if err := s.AwaitServers(ctx, 0); err != nil { // the timeouts and retries depend on the servers
+	// Wait for the first connection, because the timeouts and the retry rules depend on the servers.
+	if err := s.AwaitServers(ctx, 0); err != nil {
 		return err
 	}
-	return s.Retry(ctx, fault.Retryable, func(limit context.Context) error {
-		try := WithTimeout(limit, s.Timeouts.Command)
-		defer try.End()
-		for other := s.tryReserve(ticket); other != nil; other = s.tryReserve(ticket) {
+	return s.Retry(ctx, fault.Retryable, func(callCtx context.Context) error {
+		tryCtx := WithTimeout(callCtx, s.Timeouts.Command)
+		defer tryCtx.End()
+		for {
+			released := s.tryReserve(ticket)
+			if released == nil {
+				return nil
+			}
 			select {
-			case <-other:
-			case <-try.Done():
+			case <-released:
+			case <-tryCtx.Done():
 				return s.Failed(errTicketInUse)
 			}
 		}
-		return nil
 	})
 }
 
-// tryReserve returns nil after a success, or a channel that closes when the other reservation ends.
-func (s *Session) tryReserve(ticket ownership.Owner) (other <-chan struct{}) {
+// tryReserve reserves the ticket and returns nil if the ticket is free. Otherwise it returns a
+// channel that is closed when the other call releases its reservation.
+func (s *Session) tryReserve(ticket ownership.Owner) <-chan struct{} {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	if other = s.tickets[ticket]; other == nil {
-		s.tickets[ticket] = make(chan struct{})
+	if released := s.tickets[ticket]; released != nil {
+		return released
 	}
-	return other
+	s.tickets[ticket] = make(chan struct{})
+	return nil
 }

@@ -8,28 +8,28 @@ import (
 	"github.com/redlatch/redlatch/internal/schedule"
 )
 
-// Watchdog is the timer loop that ends and renews holds. Locks have one, and permits have another.
-// It knows only when each entry is due: its user builds the requests and reads the replies. The
-// session's mutex guards it.
+// Watchdog is the timer loop that triggers the renewal and the expiry of holds. Locks and permits
+// each have their own Watchdog. It knows only when each entry is due; the Part that owns it builds
+// the requests and handles the replies. The client's mutex guards its fields.
 type Watchdog[T schedule.Placed[T]] struct {
-	session  *Session
-	schedule schedule.Queue[T] // by the next event: a renewal, or the end of the validity
-	wakeAt   clock.Instant     // when the timer fires
-	earlier  chan struct{}     // capacity one: an entry is due before the timer fires
-	moved    clock.Instant     // when some keys last got another master or connection
+	session   *Session
+	schedule  schedule.Queue[T] // the entries, ordered by their next renewal or end of validity
+	wakeAt    clock.Instant     // when Run will next wake up
+	wakeEarly chan struct{}     // wakes Run when an entry is due before its timer; capacity one
+	movedAt   clock.Instant     // when any key last got a new master or a new connection
 }
 
-// NewWatchdog makes a watchdog, which does nothing before Run.
+// NewWatchdog returns an empty watchdog. The caller must start Run in a goroutine.
 func NewWatchdog[T schedule.Placed[T]](s *Session) *Watchdog[T] {
-	return &Watchdog[T]{session: s, earlier: make(chan struct{}, 1)}
+	return &Watchdog[T]{session: s, wakeEarly: make(chan struct{}, 1)}
 }
 
 // Run calls handleDue whenever an entry is due, until the client has closed. handleDue runs without
-// the mutex, and must reschedule or remove each due entry. It must not wait for a server, or a slow
-// renewal would delay the notice that another hold has ended.
+// the client's mutex, and must reschedule or remove each due entry. It must not wait for a server,
+// or a slow renewal would delay the notice that another hold has expired.
 //
-// The loop also wakes at least every second, because timers stand still while the machine is
-// suspended, and leases do not. A new hold is seldom due sooner, so it need not wake the loop.
+// The loop also wakes at least once a second, because timers stop while the machine is suspended
+// and leases do not. As a side effect, a new hold rarely has to wake the loop early.
 func (w *Watchdog[T]) Run(handleDue func()) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -38,13 +38,15 @@ func (w *Watchdog[T]) Run(handleDue func()) {
 		timer.Reset(w.planSleep())
 		select {
 		case <-timer.C:
-		case <-w.earlier:
+		case <-w.wakeEarly:
 		case <-w.session.Life.Done():
 			return
 		}
 	}
 }
 
+// planSleep sets wakeAt and returns how long Run should sleep: until the earliest entry is due, but
+// no longer than a second or a third of Config.LockWatchdogTimeout.
 func (w *Watchdog[T]) planSleep() time.Duration {
 	s := w.session
 	s.Mu.Lock()
@@ -57,43 +59,48 @@ func (w *Watchdog[T]) planSleep() time.Duration {
 	return w.wakeAt.Sub(now)
 }
 
-// ScheduleLocked sets the time of an entry's next event, and reports whether the entry is new.
+// ScheduleLocked sets when an entry is next due, and wakes Run if Run would sleep past that time.
+// It reports whether the entry is new to the schedule.
 func (w *Watchdog[T]) ScheduleLocked(entry T, at clock.Instant) (added bool) {
 	if at < w.wakeAt {
 		w.wakeAt = at
-		Notify(w.earlier)
+		Notify(w.wakeEarly)
 	}
 	return w.schedule.Set(entry, at)
 }
 
-// RemoveLocked removes an entry, and reports whether it was scheduled.
+// RemoveLocked removes an entry from the schedule, and reports whether it was scheduled.
 func (w *Watchdog[T]) RemoveLocked(entry T) bool { return w.schedule.Remove(entry) }
 
-// FirstLocked returns the entry with the earliest event.
+// FirstLocked returns the entry that is due first, and its due time. found is false if the schedule
+// is empty.
 func (w *Watchdog[T]) FirstLocked() (entry T, at clock.Instant, found bool) {
-	if found = w.schedule.Len() > 0; found {
-		entry, at = w.schedule.First()
+	if w.schedule.Len() == 0 {
+		return entry, 0, false
 	}
-	return entry, at, found
+	entry, at = w.schedule.First()
+	return entry, at, true
 }
 
-// Moved records that some keys have just got another master or connection.
+// Moved records the current time for MovedSinceLocked. Call it when some keys get a new master or a
+// new connection.
 func (w *Watchdog[T]) Moved() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	w.moved = w.session.Now()
+	w.movedAt = w.session.Now()
 }
 
-// MovedSinceLocked reports whether the reply to a request may come from a former master. Its hold
-// then needs a check.
-func (w *Watchdog[T]) MovedSinceLocked(sent clock.Instant) bool { return sent < w.moved }
+// MovedSinceLocked reports whether any key got a new master or connection after a request was sent.
+// If so, the reply may come from a former master, and the caller must check the hold again.
+func (w *Watchdog[T]) MovedSinceLocked(sent clock.Instant) bool { return sent < w.movedAt }
 
-// HoldsAtOnce bounds how many holds are visited before other calls get the mutex. A client can have
-// a million holds, and many are due at the same time.
+// MaxHoldsPerVisit limits how many holds a loop handles before it releases the client's mutex to
+// let other calls run. A client can have a million holds, and many can be due at the same time.
 const MaxHoldsPerVisit = 200
 
-// VisitHolds calls visitLocked for each entry of all. It releases the mutex after every HoldsAtOnce
-// entries, so all must tolerate changes, as the iteration of a map does.
+// VisitHolds calls visitLocked for each entry of all, with the client's mutex held. It briefly
+// releases the mutex after every MaxHoldsPerVisit entries, so the iterator must tolerate changes to
+// its collection, as the iteration of a map does.
 func VisitHolds[T any](s *Session, all iter.Seq[T], visitLocked func(T)) {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()

@@ -5,25 +5,30 @@ import (
 	"time"
 )
 
-// StopGrace is how long work has to stop after the closing has ended its hold. If it does, its lock
-// is released, and the next process need not wait for the lease.
+// StopGrace is how long a function that runs under a hold may take to return after Close has
+// cancelled the hold. If the function returns in time, its lock is released, so that the next
+// process need not wait for the lease to expire.
 const StopGrace = time.Second
 
-// CountWork counts a function that begins under a hold (+1), or has returned and unlocked it (-1).
-// The closing waits for such functions only: of other holds, nobody knows whether an Unlock comes.
+// CountWork tracks the functions that the library runs under a hold, as redlatch.Run does. Pass +1
+// when such a function starts, and -1 when it has returned and its hold is unlocked. Close waits
+// only for these functions, because for any other hold an Unlock may never come.
 func (s *Session) CountWork(delta int) {
-	if s.working.Add(int64(delta)) == 0 && s.Rejects(ClassReentry) {
+	running := s.working.Add(int64(delta))
+	if running == 0 && s.isClosed() {
 		s.Mu.Lock()
 		defer s.Mu.Unlock()
-		s.fewer.Broadcast()
+		s.drainCond.Broadcast()
 	}
 }
 
-// InStopGraceLocked says whether a closed session still releases what is unlocked.
+// InStopGraceLocked reports whether a closed session is still within StopGrace, during which an
+// Unlock still releases its lock in Redis.
 func (s *Session) InStopGraceLocked() bool {
 	return s.Life.Err() == nil && s.Now() < s.closedAt.Add(StopGrace)
 }
 
+// awaitWork waits, for at most StopGrace, until all functions that CountWork tracks have returned.
 func (s *Session) awaitWork() {
 	grace, cancel := context.WithTimeout(s.Life, StopGrace)
 	defer cancel()

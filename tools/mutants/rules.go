@@ -294,7 +294,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a call waits until a replica is accounted for", "internal/session/failures.go",
-		"return f.patient() && (!cutShort", "return !OUT && f.patient() && (!cutShort",
+		"return f.withinTimeBudget() && (!cutShort", "return !OUT && f.withinTimeBudget() && (!cutShort",
 	},
 	{
 		"planned work: a request in doubt is settled at the new master", "internal/engine/resolve_state.go",

@@ -1,0 +1,189 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// Drain shuts the session down gracefully. New and waiting acquisitions of a class below minClass
+// fail with fault.ErrClosed. Drain waits until all holds are released, all calls have returned and
+// all requests in doubt are resolved, and then closes the session.
+//
+// If ctx is done first, Drain closes the session immediately and returns ctx's error, at most
+// CancelGrace later. The clean-up then continues in the background, and Close waits for it.
+func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
+	s.Mu.Lock()
+	s.advanceLocked(Draining, minClass)
+	s.Mu.Unlock()
+	defer s.beginToClose() // closes the session even if a method of the user's ctx panics
+
+	// Only Client.Drain, which passes ClassNested, may give up on an unreachable master before its
+	// deadline. Client.Shutdown uses all of its time.
+	_, hasDeadline := ctx.Deadline()
+	mayGiveUp := hasDeadline && minClass == ClassNested
+	var left Counts
+	drained := s.waitUntil(ctx, func() bool {
+		left = s.countsLocked()
+		return s.state == Closed || s.drainedLocked(left, mayGiveUp)
+	})
+	gaveUp := left.InDoubt > 0 && !s.isClosed()
+	held := s.Holds() // list the holds for the error now, because closing cancels them
+	s.beginToClose()
+	cleanedUp := s.awaitCleanUp(ctx)
+	switch {
+	case !drained || (gaveUp && !cleanedUp):
+		return withLockNames(left.abandoned(s.EndOf(ctx)), held)
+	case gaveUp && s.finalCounts.InDoubt > 0:
+		// Make the error match context.DeadlineExceeded although the deadline may not have passed.
+		// Programs test for that error to recognise an incomplete drain.
+		return s.finalCounts.abandoned(fault.Marked(fault.ErrUnavailable, context.DeadlineExceeded))
+	default:
+		return nil
+	}
+}
+
+// drainedLocked reports whether Drain can stop waiting, given the parts' current counts. With
+// mayGiveUp, Drain does not wait for requests in doubt if a master is gone and all these requests
+// will expire with their leases. cleanUp still gives them one command timeout.
+func (s *Session) drainedLocked(left Counts, mayGiveUp bool) bool {
+	if left.Holds+s.calls != 0 {
+		return false
+	}
+	if left.InDoubt == 0 {
+		return true
+	}
+	return mayGiveUp && left.InDoubt == left.Expiring && s.masterIsGoneLocked()
+}
+
+// failoverWait is how long Drain waits for a failover after a master has become unreachable.
+const failoverWait = 10 * time.Second
+
+// masterIsGoneLocked reports whether some master has been unreachable for so long that Drain should
+// stop waiting for it: one command timeout, and at least failoverWait if a failover is possible.
+func (s *Session) masterIsGoneLocked() bool {
+	threshold := s.Config.Timeout
+	if s.Servers != nil && s.Servers.MayFailOver() {
+		threshold = max(threshold, failoverWait)
+	}
+	return len(s.Outages.unreachable(threshold)) > 0
+}
+
+// abandoned returns the error of an incomplete drain, which wraps cause and states the counts.
+func (c Counts) abandoned(cause error) error {
+	return fmt.Errorf("closed with %d holds and %d requests in doubt left, which expire by themselves: %w", c.Holds, c.InDoubt, cause)
+}
+
+// withLockNames adds the names of a few held locks to the error of a drain. The oldest holds come
+// first, because they most likely lack an Unlock.
+func withLockNames(err error, held []Live) error {
+	const maxNames = 3
+	if len(held) == 0 {
+		return err
+	}
+	var names []string
+	for len(held) > 0 && len(names) < maxNames {
+		oldest := slices.MinFunc(held, func(a, b Live) int { return a.Since.Compare(b.Since) }).Name
+		names = append(names, strconv.Quote(clip.Text(oldest)))
+		held = slices.DeleteFunc(held, func(h Live) bool { return h.Name == oldest })
+	}
+	list := strings.Join(names, ", ")
+	if len(held) > 0 {
+		list += " and others"
+	}
+	return fmt.Errorf("%w; still held: %s", err, list)
+}
+
+// awaitCleanUp waits for cleanUp to finish, and reports whether it did. It gives up CancelGrace
+// after ctx is done.
+func (s *Session) awaitCleanUp(ctx context.Context) (finished bool) {
+	select {
+	case <-s.done:
+		return true
+	case <-ctx.Done():
+	}
+	select {
+	case <-s.done:
+		return true
+	case <-time.After(CancelGrace):
+		return false
+	}
+}
+
+// Close closes the session without draining: waiting calls fail, and holds are cancelled, with
+// fault.ErrClosed. A held lock is left to expire in Redis, unless the work under it stops within
+// StopGrace. Close blocks until the client's goroutines have returned, and can be called again.
+func (s *Session) Close() {
+	s.beginToClose()
+	<-s.done
+}
+
+// beginToClose advances the state to Closed, cancels all holds, and starts cleanUp in the
+// background. From then on no call is admitted and no hold is granted. Further calls do nothing.
+func (s *Session) beginToClose() {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if s.state == Closed {
+		return
+	}
+	s.advanceLocked(Closed, drainClasses)
+	s.closedAt = s.Now()
+	for _, p := range s.parts {
+		p.EndHoldsLocked()
+	}
+	// Queue the clean-up last, so that it starts after the holders have been notified.
+	s.Mu.AfterUnlock(func() { go s.cleanUp() })
+}
+
+// cleanUp finishes the closing in three steps. First, functions that run under a hold get StopGrace
+// to return. Next, releases and calls in flight get one command timeout to roll back late grants
+// and to leave the queues in Redis. Finally, it stops the goroutines and closes the connections.
+func (s *Session) cleanUp() {
+	defer close(s.done)
+	s.awaitWork()
+	ctx, cancel := context.WithTimeout(s.Life, s.Config.Timeout)
+	defer cancel()
+	s.waitUntil(ctx, func() bool { return s.calls+s.countsLocked().InDoubt == 0 })
+	// Cancel Life under the mutex, so that GoLocked can't add a goroutine during workers.Wait.
+	s.Mu.Lock()
+	s.finalCounts = s.countsLocked()
+	s.cancelLife()
+	s.Mu.Unlock()
+	s.workers.Wait()
+	s.Events.AwaitEnd()
+	if s.Servers != nil {
+		s.Servers.Close()
+	}
+}
+
+// waitUntil blocks until conditionLocked returns true or ctx is done, and reports whether the
+// condition was met. It evaluates the condition with the client's mutex held, at the start and
+// after each broadcast on drainCond.
+func (s *Session) waitUntil(ctx context.Context, conditionLocked func() bool) bool {
+	// Track ctx in a flag instead of calling ctx.Err under the mutex. ctx may be a hold's context,
+	// whose methods lock the same mutex.
+	ctxDone := ctx.Err() != nil
+	stop := context.AfterFunc(ctx, func() {
+		// Take the mutex, so that the broadcast can't fall between the loop's check and its Wait.
+		s.Mu.Lock()
+		defer s.Mu.Unlock()
+		ctxDone = true
+		s.drainCond.Broadcast()
+	})
+	defer stop()
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	for !conditionLocked() {
+		if ctxDone {
+			return false
+		}
+		s.drainCond.Wait()
+	}
+	return true
+}
