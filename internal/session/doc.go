@@ -1,30 +1,63 @@
-// Package session is one open client: its servers, clock and events, the sending of scripts and
-// their retries, the admission of calls, and the shutdown. It knows no locks. What the client holds
-// belongs to its parts, which share the session's mutex: see [Part].
+// Package session implements the half of a client that does not depend on the kind of lock. A
+// [Session] owns the client's connections, clock, event queue, background goroutines and mutex. It
+// sends scripts, decides on retries, counts the calls in flight, and shuts the client down.
 //
-// Locks and permits share the code around a hold: [Resource] checks a name and uses tickets,
-// [HoldReport] makes the events, and [Watchdog] times the renewals.
+// The session does not store holds. Locks, counters and permits each register a [Part], which keeps
+// its own state under the session's mutex.
+//
+// # Where to start
+//
+// Read session.go first, for the Session's fields and [Session.Open]. Then follow one request
+// through send.go, request_context.go and failures.go. The other files cover these topics:
+//
+//	connecting              connect.go, eviction.go
+//	admission and shutdown  state.go, shutdown.go, work.go, after.go
+//	overload protection     credit.go, overloads.go
+//	outages                 reconnect.go, outages.go
+//	retry and poll delays   rounds.go, poll.go
+//	parts and their mutex   part.go, mutex.go
+//
+// Locks and permits also share the code around a hold. [Resource] validates a name and reserves
+// tickets, [HoldReport] builds a hold's events, [Watchdog] schedules the renewals, and [Renewals]
+// sends them.
+//
+// # Two clocks
+//
+// Go's monotonic clock stops while the machine is suspended, but leases keep running out in Redis.
+// So the package uses two clocks, whose readings have different types and different zero points:
+//
+//   - [Session.Now] returns a [clock.Instant], which counts the time of a suspension. Leases,
+//     validity and renewals use this clock, so that a client that wakes up sees its holds expired.
+//   - The deadline of a [RequestContext] is a timerInstant, which does not count a suspension,
+//     because Go's timers and contexts do not. It must never measure a lease.
+//
+// [Session.WallTime] converts a clock.Instant to a time.Time for callers.
 //
 // # States
 //
-//	            the servers answer         Drain, Shutdown
+//	            the servers reply          Drain, Shutdown
 //	Connecting ───────────────────► Open ─────────────────► Draining
-//	     │                           │                         │ nothing is left, or ctx ends
+//	     │                           │                         │ nothing is left, or ctx is done
 //	     └───────────── Close ───────┴──────► Closed ◄─────────┘
 //
-// Only a client with config.Config.LazyOpen is seen in Connecting. It can go on to Draining from
-// there, too. While the session drains, the [Standing] of a call decides whether it may still
-// acquire anything. Closed admits no call. Work has [StopGrace] to stop, and calls under way have
-// one command timeout to clean up. Then Life ends, and with it each request and each goroutine.
+// Callers see the state Connecting only with config.Config.LazyOpen. Such a client can also go
+// straight from Connecting to Draining. While the session drains, the [DrainClass] of a call
+// decides whether the call may still acquire anything.
+//
+// A Closed session admits no call. Functions that run under a hold get [StopGrace] to return, and
+// calls in flight then get one command timeout to clean up. Finally the context Session.Life is
+// cancelled, which stops every request and every goroutine.
 //
 // # Requests
 //
-// There is one way to send for each purpose, with its timeout: [Call], [All], [Session.Commit] and
-// [Session.Renew]. [Failures] says when a failed request is made again. What a lost answer means is
-// the business of each Part.
+// Each kind of request has its own function: [Call] runs one script, [All] runs a pipeline,
+// [Session.Commit] acquires and waits for replicas, and [Renewals] and [Session.RenewOne] renew.
+// [Failures] decides whether and when to retry. If a reply is lost, the Part that sent the request
+// must find out what the request did.
 //
 // # Outages
 //
-// Each master has a goroutine that connects again when its connection has ended, and then has the
-// holds checked. It, the renewals and the requests for locks report to [Outages], which logs.
+// One goroutine per master reconnects after the connection breaks, and then tells the parts to
+// check their holds. These goroutines, the renewals and the acquisitions all report failures to
+// [Outages], which logs them as one outage per master.
 package session
