@@ -1,36 +1,40 @@
 package engine
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
-	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/kinds"
-	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Attempt is part of wait.Call. It sends at most one request for the lock.
-func (a *acquisition) Attempt() wait.Outcome {
-	outcome, lockErr := a.tryAcquire()
-	switch {
-	case lockErr != nil:
-		return wait.Failure(a.requestLockError(lockErr))
-	case a.crowded:
-		a.crowded = false
-		return a.afterSweep(outcome)
-	default:
-		return outcome
-	}
+// acquireReply is the server's reply to a request for the lock.
+type acquireReply struct {
+	lua.Grant
+	// unwanted is non-nil if the lock was granted after the caller's context was done, or after the
+	// client began to close. The call then fails with this error, and the lock is released again.
+	unwanted error
 }
 
-// tryAcquire is the part of an attempt that has the owner's request slot. If the reply to an
-// earlier attempt was lost, it first waits until the resolver has undone that attempt.
+// Attempt implements wait.Call: it tries once to take the lock, and sends at most one acquire
+// request. If a writer is refused because of many readers, it also removes the dead readers.
+func (a *acquisition) Attempt() wait.Outcome {
+	outcome, lockErr := a.tryAcquire()
+	if lockErr != nil {
+		return wait.Failure(a.requestLockError(lockErr))
+	}
+	if a.crowded {
+		a.crowded = false
+		return a.afterSweep(outcome)
+	}
+	return outcome
+}
+
+// tryAcquire makes the attempt while it holds the owner's request lock. If the reply to an earlier
+// attempt was lost, it first waits until the resolver has undone that attempt. lockErr is non-nil
+// only if the request lock could not be taken; all other failures are in outcome.
 func (a *acquisition) tryAcquire() (outcome wait.Outcome, lockErr error) {
 	e, o := a.engine, a.ownerState
 	e.mu.Lock()
@@ -40,7 +44,9 @@ func (a *acquisition) tryAcquire() (outcome wait.Outcome, lockErr error) {
 	}
 	defer o.releaseRequestLockLocked()
 	outcome, ready := a.readyLocked()
-	if !ready { // so a waiter behind others never needs the stack of a request
+	if !ready {
+		// Return before calling requestRelocking, whose stack frames are large. A call that only
+		// queues behind other waiters then keeps a small goroutine stack.
 		return outcome, nil
 	}
 	if blocking, reason := a.blockedByLocked(); blocking != nil {
@@ -49,197 +55,181 @@ func (a *acquisition) tryAcquire() (outcome wait.Outcome, lockErr error) {
 	return a.requestRelocking(), nil
 }
 
-// requestRelocking sends the request for the lock, and applies the reply. It needs the request
-// slot.
+// readyLocked reports whether the call must send a request now. If ready is false, the attempt is
+// finished, and outcome is its result.
+func (a *acquisition) readyLocked() (outcome wait.Outcome, ready bool) {
+	a.hold = a.collectLocked()
+	if a.hold != nil { // a hand-off has delivered the lock since the last attempt
+		return wait.Outcome{Result: wait.Done}, false
+	}
+	if a.ownerState.inDoubt() {
+		// A hand-off delivered a hold that has since been lost. Try again after the resolver has
+		// released that hold in Redis.
+		return wait.Outcome{Result: wait.Again}, false
+	}
+	return a.waiter.AdmitLocked()
+}
+
+// requestRelocking sends the request for the lock and applies the reply. The caller must hold the
+// owner's request lock.
 //
 // If the reply is lost, the attempt fails, and concludeLocked marks the owner as in doubt. The
 // resolver then keeps the request from running late, and releases the lock if it was granted.
 func (a *acquisition) requestRelocking() wait.Outcome {
-	nested := len(a.ownerState.holds) > 0
-	aliveBefore := a.ownerState.aliveFor
+	o := a.ownerState
+	hasHolds := len(o.holds) > 0
+	aliveBefore := o.aliveFor
 	c := a.beginEntryLocked()
-	grant, unwanted, err := a.sendRelocking(&c, nested)
-	if err != nil && conn.NotSent(err) { // so the owner has not joined the fair queue
-		a.ownerState.aliveFor = aliveBefore
+	var reply acquireReply
+	err := a.sendRelocking(&c, hasHolds, &reply)
+	if err != nil && conn.NotSent(err) {
+		// The request never left the client, so it cannot have added the owner to the fair queue.
+		o.aliveFor = aliveBefore
 	}
-	grant, err = a.lock.busyIfString(grant, err, nested)
-	granted := err == nil && grant.Acquired
+	reply.Grant, err = a.lock.busyIfString(reply.Grant, err, hasHolds)
+	granted := err == nil && reply.Acquired
 	c.concludeLocked(err, granted)
 	switch {
 	case granted:
-		return a.grantLocked(&c, grant, unwanted)
+		return a.grantLocked(&c, &reply)
 	case err != nil:
 		return wait.Failure(err)
-	case nested: // the server would not turn a holder away, so the owner's holds are gone
-		a.engine.loseLocked(a.ownerState, errHolderGone)
+	case hasHolds:
+		// The server never refuses a current holder, so the owner's earlier holds are gone from
+		// Redis. Mark them as lost, and try again as an owner without holds.
+		a.engine.loseLocked(o, errHolderGone)
 		return wait.Outcome{Result: wait.Again}
 	default:
-		a.head, a.crowded = grant.Next, grant.Crowded
-		return wait.Outcome{Result: wait.Busy, TTL: grant.TTL, Sent: c.sent, Place: grant.Place}
+		a.head = reply.Next
+		a.crowded = reply.Crowded
+		return wait.Outcome{Result: wait.Busy, TTL: reply.TTL, Sent: c.sent, Place: reply.Place}
 	}
 }
 
-// sendRelocking runs the script that takes or re-enters the lock, without the mutex. nested says
-// that the owner has holds in some mode. unwanted is set if the lock was granted after the caller's
-// context had ended, or after the client had begun to close.
-func (a *acquisition) sendRelocking(c *change, nested bool) (grant lua.Grant, unwanted, err error) {
-	var line lua.LineTerms
+// sendRelocking runs the script that takes or re-enters the lock, and fills in reply. It releases
+// the client's mutex during the request. hasHolds is true if the owner already holds the lock, in
+// any mode; such an owner bypasses the wait list.
+func (a *acquisition) sendRelocking(c *change, hasHolds bool, reply *acquireReply) (err error) {
+	var listParams lua.LineTerms
 	write := session.Update
-	if !nested {
-		write, line = session.NewGrant, a.waiter.ListParamsLocked(c.sent)
+	if !hasHolds {
+		write = session.NewGrant
+		listParams = a.waiter.ListParamsLocked(c.sent)
 	}
 	s := a.engine.session
+	// Unlock the client's mutex for the rest of this function, and lock it again on return. This is
+	// Mutex.Without written out, because its closure would enlarge the stack of every waiting call.
+	// The defer comes first, because Unlock runs queued callbacks, which can panic.
 	defer s.Mu.Lock()
 	s.Mu.Unlock()
-	grant, err = s.Commit(&a.waiter.Requests, s.Timeouts.Grant, write, a.acquireCall(c, nested, &line))
-	if err == nil && grant.Acquired {
-		unwanted = a.waiter.CallerErr() // calls the caller's context, which may need the mutex
+	reply.Grant, err = s.Commit(&a.waiter.Requests, s.Timeouts.Grant, write, a.acquireCall(c, hasHolds, &listParams))
+	if err == nil && reply.Acquired {
+		// Check the caller's context before locking again: its Err method may need the mutex.
+		reply.unwanted = a.waiter.CallerErr()
 	}
-	return grant, unwanted, err
+	return err
 }
 
-// acquireCall builds the script call for a first hold or a re-entry.
-func (a *acquisition) acquireCall(c *change, nested bool, line *lua.LineTerms) lua.Call[lua.Grant] {
+// acquireCall builds the script call for a first hold or a re-entry. For a first hold, it also sets
+// the channel in listParams.
+func (a *acquisition) acquireCall(c *change, hasHolds bool, listParams *lua.LineTerms) lua.Call[lua.Grant] {
 	target := c.target()
-	target.Enqueue, target.Nested, target.Buffer = a.waiter.Queued(), nested, &a.buffer
+	target.Enqueue = a.waiter.Queued()
+	target.Nested = hasHolds
+	target.Buffer = &a.buffer
 	if c.count > 1 {
-		return noted(c, a.lock.Kind.Reenter(target, c.count, true))
+		const isEntry = true
+		return noted(c, a.lock.Kind.Reenter(target, c.count, isEntry))
 	}
-	if line.Channel = target.Channel; a.lock.Kind.HasReaders {
-		line.Channel = a.Channel()
+	listParams.Channel = target.Channel
+	if a.lock.Kind.HasReaders {
+		listParams.Channel = a.Channel()
 	}
-	return noted(c, lua.InLine(&a.buffer, a.lock.Kind.Acquire(target), line))
+	return noted(c, lua.InLine(&a.buffer, a.lock.Kind.Acquire(target), listParams))
 }
 
-// whyNoSlot returns the error of a call that did not get the request slot. If the call has ended,
-// the owner's earlier request still gets session.Overrun for its reply: a request that was only
-// just sent is no sign of an outage.
-func (a *acquisition) requestLockError(outage error) error {
-	if a.waiter.Context().Err() == nil || !a.requestLockBecomesFree() {
-		return outage
+// requestLockError chooses the error for a call that did not get the owner's request lock. lockErr
+// blames the server for not replying to the owner's earlier request.
+//
+// That request may only just have been sent when this call's context expired, which is no sign of
+// an outage. So the reply gets session.CancelGrace more time. If it arrives by then, the call fails
+// with its own timeout or cancellation instead of lockErr.
+func (a *acquisition) requestLockError(lockErr error) error {
+	if a.waiter.Context().Err() == nil {
+		return lockErr
+	}
+	if !a.awaitFreeRequestLock() {
+		return lockErr
 	}
 	return a.waiter.Err()
 }
 
-func (a *acquisition) requestLockBecomesFree() bool {
+// awaitFreeRequestLock reports whether the owner's request lock becomes available before the call's
+// request context expires. It does not keep the request lock.
+func (a *acquisition) awaitFreeRequestLock() bool {
 	a.engine.mu.Lock()
 	defer a.engine.mu.Unlock()
-	if a.ownerState.takeRequestLockRelocking(&a.waiter.Requests) != nil {
+	if err := a.ownerState.takeRequestLockRelocking(&a.waiter.Requests); err != nil {
 		return false
 	}
 	a.ownerState.releaseRequestLockLocked()
 	return true
 }
 
-// readyLocked reports whether the call must send a request now. If not, o is the attempt's outcome.
-func (a *acquisition) readyLocked() (outcome wait.Outcome, ready bool) {
-	if a.hold = a.collectLocked(); a.hold != nil { // a hand-off has delivered the lock meanwhile
-		return wait.Outcome{Result: wait.Done}, false
-	}
-	if a.ownerState.inDoubt() { // a hand-off delivered a hold that was lost; the resolver releases it first
-		return wait.Outcome{Result: wait.Again}, false
-	}
-	return a.waiter.AdmitLocked()
-}
-
-// checkReentryRelocking fails with fault.ErrReentry if the owner's own hold blocks this
-// acquisition, because the call would wait for ever. It reads the lock first, since the server may
-// have lost that hold. It needs the request slot.
-func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.Outcome {
-	e, o, kind := a.engine, a.ownerState, blocking.lock.Kind
-	var state lua.State
-	var err error
-	e.mu.Without(func() { state, err = session.Call(&a.waiter.Requests, e.session, kind.Inspect(o.lock.Key)) })
-	if err != nil {
-		return wait.Failure(err)
-	}
-	if owner := o.owner().String(); kind.Count(state, kind.Field(owner)) > 0 && e.checkKind(blocking.lock, state) == nil {
-		return wait.Failure(fmt.Errorf("%w: owner %s %s", fault.ErrReentry, owner, reason))
-	}
-	e.loseLocked(o, errHolderGone)
-	return wait.Outcome{Result: wait.Again}
-}
-
-// blockedByLocked is a hold of the owner that prevents this acquisition: any hold, if the lock is
-// non-reentrant, or a read hold, if the owner wants to write and has no write hold. Reading also
-// excludes writing with a minimum hold, whichever comes first.
-func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
-	holds := a.ownerState.holds
-	switch {
-	case len(holds) == 0:
-		return nil, ""
-	case a.lock.Kind.Mode == lease.Shared && a.engine.now() < a.ownerState.keepUntil:
-		return holds[0], "writes with a minimum hold, under which it can't read"
-	case a.params.MinHold > 0 && a.ownerState.countLocked(lease.Shared) > 0:
-		return holds[0], "also reads, so it can't write with a minimum hold"
-	case a.lock.NonReentrant:
-		return holds[0], "holds it already, and the lock was made NonReentrant"
-	case a.lock.Kind.Mode == lease.Exclusive && a.ownerState.countLocked(lease.Exclusive) == 0:
-		return holds[0], "holds its read side, which would have to be released first"
-	default:
-		return nil, ""
-	}
-}
-
-// beginEntryLocked begins the request that raises the owner's hold count by one.
+// beginEntryLocked prepares the request that raises the owner's hold count by one. If the request
+// can add the owner to a fair queue, it records that, so that a failed call leaves the queue again.
 func (a *acquisition) beginEntryLocked() change {
 	o, kind := a.ownerState, a.lock.Kind
 	now := a.engine.now()
-	c := a.beginGrantLocked(now, o.countLocked(kind.Mode)+1, o.leaseAfterEntryLocked(now, kind, a.lease()))
+	count := o.countLocked(kind.Mode) + 1
+	lease := o.leaseAfterEntryLocked(now, kind, a.lease())
+	c := a.beginGrantLocked(now, count, lease)
 	if a.waiter.Queued() && c.aliveFor > 0 {
 		o.aliveFor = c.aliveFor
 	}
 	return c
 }
 
-// beginGrantLocked begins the request that can bring the call its hold. A minimum hold is part of
-// the lease, so that the lock is kept also when nobody releases it.
+// beginGrantLocked prepares a request that can grant this call the lock: its own attempt, or a
+// hand-off. The lease is raised to the call's MinHold, so that Redis keeps the lock for that long
+// even if the holder dies without a release.
 func (a *acquisition) beginGrantLocked(now clock.Instant, count int, lease time.Duration) change {
-	e, o := a.engine, a.ownerState
-	c := e.beginChangeLocked(now, o, a.lock, count, max(lease, a.params.MinHold))
+	c := a.engine.beginChangeLocked(now, a.ownerState, a.lock, count, max(lease, a.params.MinHold))
 	c.aliveFor = a.lock.order().aliveForLocked(a)
 	c.setNoteLocked(a.params.Note)
 	return c
 }
 
-// leaseAfterEntryLocked returns the lease that an acquisition must set, if its caller wants the
-// lease own. The owner's other holds can need a longer lease.
-func (o *ownerState) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, own time.Duration) time.Duration {
-	switch {
-	case kind.Mode == lease.Shared:
-		return max(own, o.leaseLeftLocked(lease.Shared, now, nil))
-	case kind.AddsLease && o.countLocked(lease.Exclusive) > 0:
-		left := o.record.ValidUntil(lease.Exclusive).Sub(now)
-		if o.countLocked(lease.Shared) > 0 {
-			left = max(left, o.record.ValidUntil(lease.Shared).Sub(now))
-		}
-		return min(max(left, 0)+own, config.MaxLease)
-	case kind.KeepsLease:
-		return max(own, o.record.ValidUntil(lease.Exclusive).Sub(now))
-	default:
-		return own
-	}
-}
-
-// grantLocked turns a grant into a live hold. If the grant is unwanted or has come after its
-// validity, the resolver releases the lock instead.
-func (a *acquisition) grantLocked(c *change, grant lua.Grant, unwanted error) wait.Outcome {
+// grantLocked turns a grant into a live hold. If the caller no longer wants the lock, or the reply
+// arrived after the lease's validity ran out, the attempt fails and the resolver releases the lock.
+func (a *acquisition) grantLocked(c *change, reply *acquireReply) wait.Outcome {
 	e, o := a.engine, a.ownerState
-	hold := a.newHold(c.sent, grant)
-	now := e.now() // last, since the caller's context and the mutex can take long
-	a.roundTrip, o.aliveFor = now.Sub(c.sent), 0
+	hold := a.newHold(c.sent, reply.Grant)
+	// Read the clock as late as possible: checking the caller's context and waiting for the mutex
+	// may have used up the lease's validity.
+	now := e.now()
+	a.roundTrip = now.Sub(c.sent)
+
+	// The script that granted the lock also removed the call from the fair queue or the wait list
+	// in Redis. Record that, whether or not the call keeps the lock.
+	o.aliveFor = 0
 	a.waiter.LeaveListLocked()
-	if unwanted == nil {
-		if len(o.holds) == 0 {
-			o.turnBegan, o.handOffs = now, 0
+
+	err := reply.unwanted
+	if err == nil {
+		if len(o.holds) == 0 { // the owner's first hold starts a new turn of this client
+			o.turnBegan = now
+			o.handOffs = 0
 		}
-		unwanted = a.addHoldLocked(hold, now)
+		err = a.addHoldLocked(hold, now)
 	}
-	if unwanted != nil {
+	if err != nil {
 		e.releaseLaterLocked(o, a.lock, nil)
-		return wait.Failure(unwanted)
+		return wait.Failure(err)
 	}
 	a.hold = hold
+	// Leave this client's wait queue last, when addHoldLocked has told the queue who holds the
+	// lock. The next waiter then expects a hand-off instead of sending a request that must fail.
 	a.waiter.LeaveLocked(nil)
 	return wait.Outcome{Result: wait.Done}
 }
@@ -248,7 +238,8 @@ func (a *acquisition) newHold(sent clock.Instant, grant lua.Grant) *Hold {
 	return a.ownerState.newHold(a.caller, a.lock, &a.params, sent, grant)
 }
 
-// addHoldLocked makes a hold live, and tells the wait queue that this client has the lock.
+// addHoldLocked makes hold live, and tells the wait queue that an owner in this client now holds
+// the lock.
 func (a *acquisition) addHoldLocked(hold *Hold, now clock.Instant) error {
 	if err := a.engine.addHoldLocked(hold, &a.params, now); err != nil {
 		return err

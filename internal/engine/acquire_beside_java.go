@@ -6,22 +6,26 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-// javaRemembered is for how long at most a client knows that it has met Java at a lock. It then
-// meets Java again, which costs a waiter there a second at most.
+// javaRemembered is the longest time for which the client remembers that a Java process held a
+// lock. Forgetting is cheap: until the client sees a Java holder again, a Java waiter is delayed by
+// a second at most.
 const javaRemembered = 10 * time.Second
 
-// besideJava has the locks at which AcquireAll has lately met a holder in Java. The master can't
-// count all of Java's waiters, such as those that listen at a replica or poll. They get in between
-// the requests of a call that takes its members in turn, and one script would leave them no such
-// gap. The engine's mutex guards it.
+// besideJava is the set of locks that AcquireAtomic has recently found held by a Java process. A
+// waiting multi-lock takes such locks one after the other instead of in one script.
+//
+// The reason is fairness. The master cannot count Java waiters that poll or that subscribe at a
+// replica. They get the lock in the gaps between a multi-lock's requests, and a single script would
+// leave no gaps. The client's mutex guards the set.
 type besideJava struct {
 	keys  map[string]bool
-	until clock.Instant // when all keys are forgotten
+	until clock.Instant // the whole set expires at this time
 }
 
 func (b *besideJava) add(key string, now clock.Instant) {
 	if now >= b.until {
-		b.keys, b.until = make(map[string]bool), now.Add(javaRemembered)
+		b.keys = make(map[string]bool)
+		b.until = now.Add(javaRemembered)
 	}
 	b.keys[key] = true
 }

@@ -13,93 +13,133 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// change is a request that sets the hold count and the lease of an owner in one mode. Each such
-// request needs the request slot of the holding.
+// change describes one request that sets an owner's hold count and lease in one mode, such as an
+// acquisition, an extension or a release. The sender holds the owner's request lock from
+// beginChangeLocked until concludeLocked.
 type change struct {
 	engine     *Engine
 	ownerState *ownerState
 	lock       *Lock
-	count      int           // the hold count that the request sets
-	lease      time.Duration // the lease that the request sets
-	keep       bool          // a release that keeps the lock for the lease; see Terms.MinHold
-	unsure     bool          // a release that the next master may lack, and that must not lengthen the validity
-	oneLease   bool          // see kinds.Target
-	noted      bool          // the request sets the note, too
-	note       string
-	repeats    bool          // an earlier release may have freed the lock, so "not held" is no loss
-	request    uint64        // names the request, so that it can be blocked
-	aliveFor   time.Duration // see holding
-	sent       clock.Instant
+	count      int           // the hold count that the request sets in Redis
+	lease      time.Duration // the lease that the request sets in Redis
+
+	// keep is true for a last release that comes before the end of the caller's MinHold. Such a
+	// release leaves the lock taken in Redis for the duration of lease.
+	keep bool
+	// unsure is true for a release that the replicas have not confirmed. A failover could undo the
+	// release, so the lease that it sets must not extend the validity of the remaining holds.
+	unsure   bool
+	oneLease bool // true if the owner has neither re-entered the lock nor extended its hold
+
+	noted bool   // true if the request also sets or deletes the owner's note in Redis
+	note  string // the note's text if noted is true; an empty text deletes the note
+
+	// repeats is true if an earlier release may already have freed the lock. A reply of "not held"
+	// then does not mean that the hold was lost.
+	repeats bool
+	// request is the request's unique number. If the reply is lost, the resolver writes a tombstone
+	// key with this number, which keeps the request from running late.
+	request uint64
+	// aliveFor is how long the fair queue treats the waiting owner as alive. It is 0 unless the
+	// request acquires a fair lock.
+	aliveFor time.Duration
+	sent     clock.Instant // the time just before sending; the lease's validity counts from here
 }
 
-// beginChangeLocked must be called right before the request is sent; now is that time.
+// beginChangeLocked prepares a request that sets the owner's hold count and lease, and records it
+// as in flight. Call it just before sending, with the current time. The lease is raised to cover
+// the rest of the owner's minimum hold.
 func (e *Engine) beginChangeLocked(now clock.Instant, o *ownerState, l *Lock, count int, lease time.Duration) change {
 	c := change{engine: e, ownerState: o, lock: l, count: count, request: e.requests.Add(1), sent: now}
-	if len(o.holds) == 0 && count > 0 {
-		o.keepUntil = 0 // it was for an earlier acquisition
+	if len(o.holds) > 0 {
+		o.changed = true
+	} else if count > 0 {
+		o.keepUntil = 0 // a new acquisition does not inherit the minimum hold of an earlier one
 	}
-	o.changed = o.changed || len(o.holds) > 0
 	c.oneLease = !o.changed
-	if c.noted = o.mayHaveNoteLocked(); c.noted {
+	c.noted = o.mayHaveNoteLocked()
+	if c.noted {
 		c.note = o.noteLocked(l.Kind.Mode)
 	}
 	c.lease = max(lease, o.keepUntil.Sub(c.sent))
 	o.lastLeaseEnd = max(o.lastLeaseEnd, c.sent.Add(c.lease))
 	o.record.Begin(l.Kind.Mode, count, e.validityEnd(c.sent, c.lease))
-	e.scheduleLocked(o) // the validity may end sooner now
+	e.scheduleLocked(o) // reschedule the watchdog, because the request may shorten the lease
 	return c
 }
 
+// target returns the keys and arguments from which the lock's kind builds the request's script.
 func (c *change) target() kinds.Target {
-	key := c.lock.appendTombstoneKey(make([]byte, 0, 256), c.request)
-	channel := config.AppendPrefixed(key, config.ChannelPrefix, c.lock.Key)
-	text := string(c.ownerState.owner().Append(channel)) // one string for all three costs one allocation
-	owner := text[len(channel):]
+	// Build the tombstone key, the channel and the owner in one buffer, and slice them from one
+	// string. That takes one allocation instead of three.
+	buf := c.lock.appendTombstoneKey(make([]byte, 0, 256), c.request)
+	tombstoneEnd := len(buf)
+	buf = config.AppendPrefixed(buf, config.ChannelPrefix, c.lock.Key)
+	channelEnd := len(buf)
+	text := string(c.ownerState.owner().Append(buf))
+	owner := text[channelEnd:]
 	return kinds.Target{
-		Key: c.lock.Key, Tombstone: text[:len(key)], Channel: text[len(key):len(channel)], Owner: owner,
-		Field: c.lock.Kind.Field(owner), Lease: c.lease, OneLease: c.oneLease,
-		Publish: c.lock.publish(), Wait: c.aliveFor, Strict: c.engine.strict(), Literal: c.engine.session.Servers.Literal(),
-		Tokens: lua.Tokens{Clock: c.engine.cfg.ClockTokens, IdleAfter: c.engine.cfg.TokenIdleAfter},
+		Key:       c.lock.Key,
+		Tombstone: text[:tombstoneEnd],
+		Channel:   text[tombstoneEnd:channelEnd],
+		Owner:     owner,
+		Field:     c.lock.Kind.Field(owner),
+		Lease:     c.lease,
+		OneLease:  c.oneLease,
+		Publish:   c.lock.publish(),
+		Wait:      c.aliveFor,
+		Strict:    c.engine.strict(),
+		Literal:   c.engine.session.Servers.Literal(),
+		Tokens:    lua.Tokens{Clock: c.engine.cfg.ClockTokens, IdleAfter: c.engine.cfg.TokenIdleAfter},
 	}
 }
 
-// concludeLocked updates the owner's record with the outcome of the request. took says that the
-// server has applied it.
+// concludeLocked updates the owner's lease record with the outcome of the request. applied is true
+// if the server confirmed that it made the change.
 //
 // If the reply was lost, the request may have run or may still run, so the owner is in doubt. The
-// resolver then blocks the request, and lowers the hold count on the server to the live holds of
-// this client: see resolver.round. A grant that no replica has acknowledged is released in the same
-// way.
-func (c *change) concludeLocked(err error, took bool) {
+// resolver then writes the request's tombstone, and lowers the hold count in Redis to the owner's
+// live holds in this client. The resolver also releases a grant that the replicas did not confirm.
+func (c *change) concludeLocked(err error, applied bool) {
 	e, record := c.engine, &c.ownerState.record
 	switch {
-	case took && c.unsure:
+	case applied && c.unsure:
 		record.TookEffectAtMaster()
-	case took:
+	case applied:
 		record.TookEffect()
 	case err == nil, fault.RanNothing(err):
 		record.HadNoEffect()
-		if fault.IsOtherThing(err) { // the holds are gone, unless the error is about a side key
+		if fault.IsOtherThing(err) {
+			// A key holds data of the wrong type. The owner's holds are gone if that is the lock's
+			// own key, but not if it is an auxiliary key, so have the watchdog check.
 			e.checkHoldsLocked(c.ownerState)
 		}
 	case errors.Is(err, fault.ErrNotReplicated):
 		record.TookEffectAtMaster()
 		e.releaseLaterLocked(c.ownerState, c.lock, err)
 	default:
-		c.mayHaveEffectLocked()
-		var late *conn.UnansweredError
-		awaited := errors.As(err, &late) && errors.Is(err, context.Canceled) // after a timeout, a reply hardly still comes
-		e.markInDoubtLocked(c.ownerState, unresolved{lock: c.lock, request: c.request, awaited: awaited, keeps: c.keep}, err)
-		if awaited {
-			o, request := c.ownerState, c.request // c itself must not escape to the heap
-			e.session.GoLocked(func() { e.awaitLateReply(o, request, late) })
-		}
+		c.concludeInDoubtLocked(err)
 	}
 	e.scheduleLocked(c.ownerState)
 }
 
-// mayHaveEffectLocked records a request whose reply was lost. The replicas may lack its effect,
-// because nobody has waited for them.
+// concludeInDoubtLocked hands a request with an unknown outcome to the resolver. If the caller only
+// cancelled the request, a goroutine keeps waiting for the reply, which saves the resolver from
+// writing a tombstone. After a timeout a reply is unlikely, so no goroutine waits.
+func (c *change) concludeInDoubtLocked(err error) {
+	e, o := c.engine, c.ownerState
+	c.mayHaveEffectLocked()
+	var late *conn.UnansweredError
+	awaited := errors.As(err, &late) && errors.Is(err, context.Canceled)
+	e.markInDoubtLocked(o, unresolved{lock: c.lock, request: c.request, awaited: awaited, keeps: c.keep}, err)
+	if awaited {
+		request := c.request // copy the field, so that the closure does not move c to the heap
+		e.session.GoLocked(func() { e.awaitLateReply(o, request, late) })
+	}
+}
+
+// mayHaveEffectLocked records that a request whose reply was lost may have run. If the master has
+// replicas, a failover could also undo the request, because no WAIT has confirmed it.
 func (c *change) mayHaveEffectLocked() {
 	if c.engine.session.Servers.Replicates() {
 		c.ownerState.record.MayHaveEffectAtMaster()

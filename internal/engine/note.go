@@ -9,13 +9,14 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// A note is kept in Redis as a hold count is: each request of its owner sets it, in the same
-// script, to what the holds of this client say. An owner without notes has the plain scripts.
+// A note is a text that a caller attaches to a hold with WithNote. Redis stores it like the hold
+// count: every request of the owner overwrites the note, in the same script, with the value that
+// follows from the owner's live holds. An owner without notes uses the plain scripts.
 
-// ErrNoNotes is a note for a lock that has no place for it.
+// ErrNoNotes is returned when a caller passes WithNote to a grouped lock, which cannot store notes.
 var ErrNoNotes = fmt.Errorf("%w: WithNote: grouped locks have no notes", errors.ErrUnsupported)
 
-// noteLocked is that of the owner's newest hold of a mode that has one.
+// noteLocked returns the newest note among the owner's holds in mode m, or "" if they have no note.
 func (o *ownerState) noteLocked(m lease.Mode) string {
 	for _, hold := range slices.Backward(o.holds) {
 		if hold.note != nil && hold.mode() == m {
@@ -25,22 +26,32 @@ func (o *ownerState) noteLocked(m lease.Mode) string {
 	return ""
 }
 
-// mayHaveNoteLocked says whether Redis may have a note of the owner. One that its caller names can
-// still have that of an earlier hold, which was lost.
-func (o *ownerState) mayHaveNoteLocked() bool { return o.noted || !o.fresh && o.lock.Engine.usesNotes }
-
-// addNoteLocked is called before a note of the owner is sent or believed.
-func (o *ownerState) addNoteLocked() { o.noted, o.lock.Engine.usesNotes = true, true }
-
-// setNoteLocked makes the request set the note of a new hold, if that has one.
-func (c *change) setNoteLocked(note string) {
-	if note != "" {
-		c.note, c.noted = note, true
-		c.ownerState.addNoteLocked()
-	}
+// mayHaveNoteLocked reports whether Redis may store a note for this owner. Once the client has used
+// notes, that includes every owner that the caller supplied: an earlier hold of that owner may have
+// been lost and left its note behind.
+func (o *ownerState) mayHaveNoteLocked() bool {
+	return o.noted || (!o.fresh && o.lock.Engine.usesNotes)
 }
 
-// noted makes a request keep the note of its owner.
+// addNoteLocked records that the owner uses notes, so that its later requests keep the note in
+// Redis up to date. Call it before sending a note, or before adding a hold that has a note.
+func (o *ownerState) addNoteLocked() {
+	o.noted = true
+	o.lock.Engine.usesNotes = true
+}
+
+// setNoteLocked makes the request store the note of a new hold. An empty note changes nothing.
+func (c *change) setNoteLocked(note string) {
+	if note == "" {
+		return
+	}
+	c.note = note
+	c.noted = true
+	c.ownerState.addNoteLocked()
+}
+
+// noted wraps call so that the same script also updates the owner's note. If the owner uses no
+// notes, it returns call unchanged.
 func noted[T any](c *change, call lua.Call[T]) lua.Call[T] {
 	if !c.noted {
 		return call
@@ -48,15 +59,21 @@ func noted[T any](c *change, call lua.Call[T]) lua.Call[T] {
 	return lua.Noted(call, lua.Note{Holder: c.lock.Field(c.ownerState.owner()), Text: c.note})
 }
 
-// notedHandOff makes a request keep the notes of two owners.
+// notedHandOff wraps a hand-off call so that the same script deletes the old owner's note and
+// stores the new owner's note. If neither owner uses notes, it returns call unchanged.
 func notedHandOff(from, to *change, call lua.Call[lua.Grant]) lua.Call[lua.Grant] {
 	if !from.noted && !to.noted {
 		return call
 	}
-	return lua.Noted(call, lua.Note{Holder: to.lock.Field(to.ownerState.owner()), Text: to.note, Gone: from.lock.Field(from.ownerState.owner())})
+	return lua.Noted(call, lua.Note{
+		Holder: to.lock.Field(to.ownerState.owner()),
+		Text:   to.note,
+		Gone:   from.lock.Field(from.ownerState.owner()),
+	})
 }
 
-// noteRenewals renew the notes of those who have one. On apart see lua.RenewNotes.
+// noteRenewals returns the calls that extend the TTL of the notes of the owners in batches. If
+// apart is true, each call names only the notes' key, so that it works while the hash slot moves.
 func (e *Engine) noteRenewals(batches [][]renewing, apart bool) (calls []lua.Call[[]bool]) {
 	for _, batch := range batches {
 		for _, r := range batch {

@@ -8,15 +8,25 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// slotClaim is a call's place in the queue for a request slot, which is a mutex for one owner and
-// one lock. Unlike the client's mutex, the request slot stays taken during a request, so an owner's
-// hold count changes by one request at a time. Each claim must be awaited once.
+// errRequestLockBusy reports that a call's context was done while another call of the same owner
+// still held the request lock.
+var errRequestLockBusy = errors.New("another call of the same owner is still waiting for the server's answer")
+
+// lockClaim is a call's place in the queue for a request lock. Call awaitRelocking exactly once on
+// each claim.
+//
+// A request lock is an in-process FIFO mutex for one owner and one Redis lock. Unlike the client's
+// mutex, it stays locked during a request, so only one request at a time changes the owner's hold
+// count.
 type lockClaim struct {
 	ownerState *ownerState
-	passed     chan struct{} // closed when the call gets the request slot; nil if that was free
+	// passed is closed when the previous call passes the request lock to this claim. It is nil if
+	// the request lock was free and the claim took it immediately.
+	passed chan struct{}
 }
 
-// claimSlotLocked takes the request slot if it is free, and otherwise queues for it.
+// claimRequestLockLocked takes the request lock if it is free, and otherwise joins its queue. It
+// never blocks.
 func (o *ownerState) claimRequestLockLocked() lockClaim {
 	claim := lockClaim{ownerState: o}
 	if !o.tryRequestLockLocked() {
@@ -26,12 +36,14 @@ func (o *ownerState) claimRequestLockLocked() lockClaim {
 	return claim
 }
 
-// awaitRelocking waits for the claimed request slot. If it returns true, the caller must call
-// releaseSlotLocked. If ctx ends first or panics, the claim is withdrawn.
+// awaitRelocking waits for the claimed request lock. If it returns true, the caller must call
+// releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the claim is withdrawn.
 func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	if c.passed == nil {
 		return true
 	}
+	// Release the client's mutex while waiting, and lock it again on return. The defer comes first,
+	// because Unlock runs queued callbacks, which can panic.
 	mu := c.ownerState.lock.Engine.mu
 	defer func() {
 		mu.Lock()
@@ -48,7 +60,8 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	}
 }
 
-// withdrawLocked leaves the queue, or releases the request slot if it has arrived meanwhile.
+// withdrawLocked removes the claim from the queue. If the claim has received the request lock in
+// the meantime, it releases the request lock instead.
 func (c lockClaim) withdrawLocked() {
 	o := c.ownerState
 	if i := slices.Index(o.requestQueue, c.passed); i >= 0 {
@@ -58,39 +71,38 @@ func (c lockClaim) withdrawLocked() {
 	}
 }
 
-// acquireSlotRelocking takes the request slot when no request of the owner is in doubt. The next
-// request sets the hold count, so the count before it must be certain. ctx bounds the waiting.
+// takeRequestLockRelocking waits until the owner has no request in doubt, and takes the request
+// lock. The next request sets an absolute hold count, so the current count must be certain. It
+// fails if ctx is done first, or if the resolver's next try fails.
 //
-// Unless there is an error, the caller must defer releaseSlotLocked. The caller's last change and
-// the release of the request slot are then one step under the mutex.
+// On success, the caller must defer releaseRequestLockLocked. The caller then applies its reply and
+// releases the request lock in one critical section.
 func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	e := o.lock.Engine
 	for err == nil {
-		if !o.claimRequestLockLocked().awaitRelocking(ctx) {
+		claim := o.claimRequestLockLocked()
+		if !claim.awaitRelocking(ctx) {
 			return fault.OfRequest(errRequestLockBusy)
 		}
 		if !o.inDoubt() {
 			return nil
 		}
-		o.releaseRequestLockLocked() // the resolver needs the request slot
+		o.releaseRequestLockLocked() // the resolver needs the request lock to do its work
 		e.mu.Without(func() { err = e.awaitOneTry(ctx, o) })
 	}
 	return err
 }
 
-// errSlotBusy: another call had the request slot until the caller's time was over.
-var errRequestLockBusy = errors.New("another call of the same owner is still waiting for the server's answer")
-
-// tryAcquireSlotLocked takes the request slot if it is free. A hand-off does so for its waiter, and
-// the resolver for one round.
+// tryRequestLockLocked takes the request lock if it is free, and reports whether it did. Hand-offs
+// and the resolver use it, because they must not block.
 func (o *ownerState) tryRequestLockLocked() (acquired bool) {
 	acquired = !o.requestLocked
 	o.requestLocked = true
 	return acquired
 }
 
-// releaseSlotLocked gives the request slot to the next call. If no call waits and a request is in
-// doubt, it wakes the resolver.
+// releaseRequestLockLocked passes the request lock to the next queued call. If no call is queued
+// and the owner has a request in doubt, it wakes the resolver.
 func (o *ownerState) releaseRequestLockLocked() {
 	o.passRequestLockLocked()
 	if !o.requestLocked && o.inDoubt() {
@@ -98,7 +110,8 @@ func (o *ownerState) releaseRequestLockLocked() {
 	}
 }
 
-// passSlotLocked gives the request slot to the next call, or frees it.
+// passRequestLockLocked passes the request lock to the next queued call, or frees it if no call is
+// queued. Unlike releaseRequestLockLocked, it does not wake the resolver.
 func (o *ownerState) passRequestLockLocked() {
 	if len(o.requestQueue) == 0 {
 		o.requestLocked = false

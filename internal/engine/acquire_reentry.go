@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/lease"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// blockedByLocked returns a hold of the same owner that forbids this acquisition, with the reason
+// for the error text. It returns nil if there is no such hold. An owner may not:
+//
+//   - combine a read hold with a write hold that uses MinHold, in either order;
+//   - enter a NonReentrant lock twice;
+//   - upgrade from a read hold to a write hold.
+func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
+	holds := a.ownerState.holds
+	switch {
+	case len(holds) == 0:
+		return nil, ""
+	case a.lock.Kind.Mode == lease.Shared && a.engine.now() < a.ownerState.keepUntil:
+		return holds[0], "writes with a minimum hold, under which it can't read"
+	case a.params.MinHold > 0 && a.ownerState.countLocked(lease.Shared) > 0:
+		return holds[0], "also reads, so it can't write with a minimum hold"
+	case a.lock.NonReentrant:
+		return holds[0], "holds it already, and the lock was made NonReentrant"
+	case a.lock.Kind.Mode == lease.Exclusive && a.ownerState.countLocked(lease.Exclusive) == 0:
+		return holds[0], "holds its read side, which would have to be released first"
+	default:
+		return nil, ""
+	}
+}
+
+// checkReentryRelocking fails an acquisition that the owner's own hold blocks with
+// fault.ErrReentry, because the call would otherwise wait for ever. It first reads the lock from
+// Redis: if the blocking hold is gone there, the owner's holds are marked as lost and the call
+// tries again. The caller must hold the owner's request lock.
+func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.Outcome {
+	e, o, kind := a.engine, a.ownerState, blocking.lock.Kind
+	var state lua.State
+	var err error
+	e.mu.Without(func() {
+		state, err = session.Call(&a.waiter.Requests, e.session, kind.Inspect(o.lock.Key))
+	})
+	if err != nil {
+		return wait.Failure(err)
+	}
+	owner := o.owner().String()
+	stillHeld := kind.Count(state, kind.Field(owner)) > 0 && e.checkKind(blocking.lock, state) == nil
+	if stillHeld {
+		return wait.Failure(fmt.Errorf("%w: owner %s %s", fault.ErrReentry, owner, reason))
+	}
+	e.loseLocked(o, errHolderGone)
+	return wait.Outcome{Result: wait.Again}
+}
+
+// leaseAfterEntryLocked returns the lease that an acquisition must set in Redis. The result can be
+// longer than the lease that the caller wanted, because the owner's existing holds share it.
+func (o *ownerState) leaseAfterEntryLocked(now clock.Instant, kind *kinds.Kind, wanted time.Duration) time.Duration {
+	switch {
+	case kind.Mode == lease.Shared:
+		return max(wanted, o.leaseLeftLocked(lease.Shared, now, nil))
+	case kind.AddsLease && o.countLocked(lease.Exclusive) > 0:
+		left := o.record.ValidUntil(lease.Exclusive).Sub(now)
+		if o.countLocked(lease.Shared) > 0 {
+			left = max(left, o.record.ValidUntil(lease.Shared).Sub(now))
+		}
+		return min(max(left, 0)+wanted, config.MaxLease)
+	case kind.KeepsLease:
+		return max(wanted, o.record.ValidUntil(lease.Exclusive).Sub(now))
+	default:
+		return wanted
+	}
+}
