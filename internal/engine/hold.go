@@ -17,26 +17,38 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Hold is one acquisition. It is safe for concurrent use.
+// Hold represents one successful acquisition of a lock. It is live until it is unlocked or lost,
+// and is safe for concurrent use.
 type Hold struct {
 	lifetime.End
-	session.HoldReport // has this hold's own lease; the validity is in the holding's record
+	// HoldReport stores the lease that was set for this hold. The validity is shared by the owner's
+	// holds of one mode, and is stored in ownerState.record.
+	session.HoldReport
 
 	ownerState *ownerState
 	lock       *Lock
-	token      int64
-	note       *string       // nil: none; a pointer takes half of the memory
-	section    *wait.Section // nil for most holds
+	token      int64   // the fencing token; 0 if this kind of lock has no tokens
+	note       *string // the text from WithNote, or nil; a pointer is half the size of a string
+	// section tracks the hold against its caller's deadline until Unlock. It is nil for most holds:
+	// only a call that had to wait, and whose context has a deadline, gets a section.
+	section *wait.Section
 
-	renewUntil clock.Instant // when the watchdog stops renewing the hold; 0: never
-	next       int64         // the next thread in the fair queue at the grant, or elsewhere; 0: nobody waited
-	passes     uint32        // holding.passes when the hold began, see passLocked
-	watched    bool          // the watchdog renews the hold
+	// renewUntil is the time at which MaxHold makes the watchdog stop renewing the hold. It is 0 if
+	// there is no MaxHold.
+	renewUntil clock.Instant
+	// next is the thread id of the waiter that was next in the fair queue when the lock was
+	// granted. It is the constant elsewhere for a waiter of another client, and 0 for no waiter.
+	next int64
+	// passes is the number of local hand-offs that came before this hold. Owners that share a
+	// thread id through local hand-offs differ in this number; see passLocked.
+	passes  uint32
+	watched bool // true if the watchdog renews the lease; false if the caller chose a fixed lease
 
-	unlock unlockProgress // guarded by engine.mu
+	unlock unlockProgress // records how far Unlock has got; guarded by the client's mutex
 }
 
-// leaseOf is the lease that a call asks for.
+// leaseOf returns the lease for a call with these parameters: the caller's fixed lease, or else the
+// watchdog timeout, capped at MaxHold.
 func (e *Engine) leaseOf(params *acquire.Params) time.Duration {
 	lease := e.cfg.LockWatchdogTimeout
 	if params.MaxHold > 0 {
@@ -45,11 +57,16 @@ func (e *Engine) leaseOf(params *acquire.Params) time.Duration {
 	return cmp.Or(params.Lease, lease)
 }
 
-// newHold makes the hold of a grant. It is not live yet.
-func (o *ownerState) newHold(caller context.Context, l *Lock, params *acquire.Params, sent clock.Instant, result lua.Grant) *Hold {
+// newHold builds the Hold for a grant. sent is the send time of the granted request. The hold is
+// not live until addHoldLocked accepts it.
+func (o *ownerState) newHold(caller context.Context, l *Lock, params *acquire.Params, sent clock.Instant, grant lua.Grant) *Hold {
 	hold := &Hold{
-		ownerState: o, passes: o.passes, lock: l, token: result.Token, next: l.Engine.threadOf(result.Next),
 		HoldReport: session.HoldReport{Caller: caller, Since: sent, LeaseSet: sent, Lease: l.Engine.leaseOf(params)},
+		ownerState: o,
+		lock:       l,
+		token:      grant.Token,
+		next:       l.Engine.threadOf(grant.Next),
+		passes:     o.passes,
 		watched:    params.Lease == 0,
 	}
 	if params.MaxHold > 0 {
@@ -61,8 +78,8 @@ func (o *ownerState) newHold(caller context.Context, l *Lock, params *acquire.Pa
 	return hold
 }
 
-// addHoldLocked makes a hold live, unless its validity is already over or the client is closed. The
-// record must have the grant already.
+// addHoldLocked makes hold live and schedules its renewal. It fails if the client is closed or the
+// lease's validity has already run out. The owner's lease record must already include the grant.
 func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Instant) error {
 	o := hold.ownerState
 	switch {
@@ -72,7 +89,9 @@ func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Ins
 		return fault.ErrLate
 	}
 	o.holds = append(o.holds, hold)
-	if params.MinHold > 0 { // counted from the reply, so not from before the server's grant
+	if params.MinHold > 0 {
+		// Count the minimum hold from the reply. Counted from the send time, it would start before
+		// the server granted the lock, and so be too short.
 		o.keepUntil = max(o.keepUntil, now.Add(params.MinHold))
 	}
 	if hold.mode() == lease.Exclusive {
@@ -84,44 +103,63 @@ func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Ins
 	e.held++
 	hold.lock.order().heldLocked(o)
 	e.planLocked(o, hold.LeaseSet, hold.Lease)
-	if e.watchdog.MovedSinceLocked(hold.LeaseSet) { // the grant may come from the former master
+	if e.watchdog.MovedSinceLocked(hold.LeaseSet) {
+		// A master changed after the request was sent. The grant may come from the old master, so
+		// check that the new master has the hold too.
 		e.checkSoonLocked(o)
 	}
 	e.addHolderLocked(hold)
 	return nil
 }
 
+// endLocked marks a live hold as released and removes it from its owner's holds, without sending a
+// request. It returns false, and does nothing, if the hold was already lost or released.
+func (h *Hold) endLocked() (wasLive bool) {
+	if h.Why != nil {
+		return false
+	}
+	e := h.lock.Engine
+	h.Why = fault.ErrReleased
+	e.held--
+	rest := slices.DeleteFunc(h.ownerState.holds, func(other *Hold) bool { return other == h })
+	e.setHoldsLocked(h.ownerState, rest)
+	e.removeHolderLocked(h)
+	return true
+}
+
 func (h *Hold) mode() lease.Mode { return h.lock.Kind.Mode }
 
-// Resource is part of session.Hold.
+// Resource implements session.Hold: it returns the lock and the name of its kind, for events.
 func (h *Hold) Resource() (r *session.Resource, kind string) {
 	return &h.lock.Resource, h.lock.Kind.Name
 }
 
-// Context is the context of the work done under the lock. Calls with it can enter the lock again.
+// Context returns the context for the work done under the lock. It is cancelled when the hold is
+// unlocked or lost. It carries the hold's owner, so a Lock call with it re-enters the lock.
 func (h *Hold) Context() context.Context {
 	return h.Work(h, func() context.Context { return ownership.WithHold(h.Caller, h.lock, h.Owner()) })
 }
 
-// Lost is closed when the hold was lost before its release.
+// Lost returns a channel that is closed if the hold is lost before it is unlocked.
 func (h *Hold) Lost() <-chan struct{} {
 	h.lock.Engine.mu.Lock()
 	defer h.lock.Engine.mu.Unlock()
 	return h.LostLocked()
 }
 
-// Name is the name of the lock.
+// Name returns the name of the lock.
 func (h *Hold) Name() string { return h.lock.Name }
 
-// Owner is the owner of the hold.
+// Owner returns the identity under which the lock is held: this client's id and a thread id.
 func (h *Hold) Owner() ownership.Owner {
 	return ownership.Owner{Client: h.lock.Engine.session.ID, Thread: h.ownerState.thread, Passes: h.passes}
 }
 
-// Token is the fencing token, or 0.
+// Token returns the fencing token, or 0 if this kind of lock has no tokens.
 func (h *Hold) Token() int64 { return h.token }
 
-// Err is nil while the hold is valid.
+// Err returns nil while the hold is valid, and afterwards the reason why it was released or lost.
+// It reads the clock, so it reports an expired lease even before the watchdog notices.
 func (h *Hold) Err() error {
 	e := h.lock.Engine
 	e.mu.Lock()
@@ -131,7 +169,8 @@ func (h *Hold) Err() error {
 	return err
 }
 
-// ValidUntil is when the hold's validity ends without a renewal; zero after the hold has ended.
+// ValidUntil returns the time at which the hold expires unless it is renewed. It returns the zero
+// time after the hold was released or lost.
 func (h *Hold) ValidUntil() time.Time {
 	e := h.lock.Engine
 	e.mu.Lock()
@@ -143,82 +182,9 @@ func (h *Hold) ValidUntil() time.Time {
 	return e.session.WallTime(h.ownerState.record.ValidUntil(h.mode()))
 }
 
-// Extend gives the lock a new lease, counted from now.
-func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
-	if err := acquire.CheckLease(lease); err != nil {
-		return err
-	}
-	return h.lock.Engine.session.Retry(ctx, fault.Retryable, func(ctx context.Context) error {
-		if err := h.extendOnce(ctx, lease); err != nil {
-			return err
-		}
-		return h.Err()
-	})
-}
-
-// extendOnce sends one request that sets the lease, and applies the reply.
-func (h *Hold) extendOnce(ctx context.Context, ttl time.Duration) error {
-	e, owner := h.lock.Engine, h.ownerState
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if err := owner.takeRequestLockRelocking(ctx); err != nil {
-		return err
-	}
-	defer owner.releaseRequestLockLocked()
-	c, err := h.beginExtensionLocked(ttl)
-	if err != nil {
-		return err
-	}
-	var result lua.Grant
-	e.mu.Without(func() {
-		result, err = e.session.Commit(ctx, e.session.Timeouts.Grant, session.Update, noted(&c, h.lock.Kind.Reenter(c.target(), c.count, false)))
-	})
-	result, err = h.lock.busyIfString(result, err, true)
-	c.concludeLocked(err, err == nil && result.Acquired)
-	switch {
-	case err != nil:
-	case result.Acquired:
-		h.LeaseSet, h.Lease = c.sent, ttl
-		if h.mode() == lease.Exclusive {
-			owner.lease = ttl
-		}
-		e.planLocked(owner, c.sent, ttl)
-	default:
-		e.loseLocked(owner, errHolderGone)
-	}
-	return err
-}
-
-// beginExtensionLocked begins the request, unless the hold has ended.
-func (h *Hold) beginExtensionLocked(ttl time.Duration) (change, error) {
-	e, owner, mode := h.lock.Engine, h.ownerState, h.mode()
-	now := e.now()
-	e.loseExpiredLocked(owner, now)
-	if h.Why != nil {
-		return change{}, h.Why
-	}
-	if mode == lease.Shared {
-		ttl = max(ttl, owner.leaseLeftLocked(mode, now, h))
-	}
-	return e.beginChangeLocked(now, owner, h.lock, owner.countLocked(mode), ttl), nil
-}
-
-// endLocked ends a live hold; false when it was lost.
-func (h *Hold) endLocked() (wasLive bool) {
-	if h.Why != nil {
-		return false
-	}
-	h.Why = fault.ErrReleased
-	h.lock.Engine.held--
-	rest := slices.DeleteFunc(h.ownerState.holds, func(other *Hold) bool { return other == h })
-	h.lock.Engine.setHoldsLocked(h.ownerState, rest)
-	h.lock.Engine.removeHolderLocked(h)
-	return true
-}
-
-// DropMinHold lets the release of this hold free the lock at once, whatever Terms.MinHold was. It
-// is for work that has not begun. It does nothing while the owner has further holds of the lock,
-// because the minimum can be theirs.
+// DropMinHold cancels the hold's MinHold, so that Unlock frees the lock immediately. Callers use it
+// when the protected work never started. It does nothing while the owner has other holds of the
+// lock, because the minimum hold may belong to those.
 func (h *Hold) DropMinHold() {
 	mu := h.lock.Engine.mu
 	mu.Lock()

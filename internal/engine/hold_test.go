@@ -55,12 +55,12 @@ func TestExtendMakesOneTryAlsoWhenItsContextHasEnded(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	extension := relay.Next(redistest.SendsScript("order:1001"), redistest.Pass())
-	_ = hold.Extend(ended, time.Minute) // its answer may take too long
+	_ = hold.Extend(ended, time.Minute) // its reply may take too long
 	extension.AwaitRequest(t)
 }
 
-// The trust in a long lease ends long before the lease. So a release that finds the hold lost must
-// be repeated for longer than the watchdog's timeout.
+// The validity of a long lease ends long before the lease. So a release that finds the hold lost
+// must be repeated for longer than the watchdog's timeout.
 func TestReleaseOfALostHoldIsRepeatedUntilItsLeaseIsOver(t *testing.T) {
 	t.Parallel()
 	const lease = time.Hour

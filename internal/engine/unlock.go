@@ -13,87 +13,117 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// unlockProgress is how far the calls of Unlock have got with a hold.
+// unlockProgress is stored in a Hold, and records how far its release has got across all calls of
+// Unlock. It decides what a further call of Unlock does.
 type unlockProgress uint8
 
 const (
 	progressNone        unlockProgress = iota
 	progressRunning                    // a call of Unlock is running
-	progressUnconfirmed                // Unlock has returned, and the server had not confirmed the release
-	progressDone                       // Unlock has returned, and nothing is left to do
-	progressStopping                   // Close has cancelled the hold, and its work may still run
+	progressUnconfirmed                // Unlock returned before the server confirmed the release
+	progressDone                       // Unlock returned, and nothing is left to release
+	progressStopping                   // Close cancelled the hold, but its holder may still be working
 )
 
-// unlockCall is one call of Unlock.
+// unlockCall stores the state of one call of Unlock.
 type unlockCall struct {
-	hold       *Hold
-	ownerState *ownerState // the owner's present holding, which a lost hold may not point to
+	hold *Hold
+	// ownerState is the owner's current state. It can differ from hold.ownerState if the hold was
+	// lost, because the engine may have dropped that state and created another.
+	ownerState *ownerState
 	state      unlockState
-	claim      lockClaim // none for a call that is repeating
-	requests   session.CallContext
+	claim      lockClaim           // the call's claim on the request lock; unset in stateRepeating
+	requests   session.CallContext // the request context, which bounds all requests of this call
 	buffer     lua.Buffer
-	ctxWasLive bool  // the caller's context had not ended before the call
-	losses     uint8 // holding.losses of the hold's mode when the call began
+	ctxWasLive bool // true if the caller's context was not yet done when Unlock was called
+	// losses is the owner's loss counter for the hold's mode when the call began. sawLossLocked
+	// compares it with the current counter.
+	losses uint8
 }
 
-// unlockState is how far a call of Unlock is. The package comment has a drawing.
+// unlockState is the state of a single call of Unlock. The package comment draws the transitions.
 type unlockState uint8
 
 const (
-	stateReleasing  unlockState = iota // the call has ended a live hold, and has no proof of its release yet
-	statePassedOn                      // another call has the lock now, without a request
-	stateConfirmed                     // the call's request has released the owner's last hold of the mode
-	stateCleaningUp                    // the hold was lost: the call releases it in case the server still has it
-	stateRepeating                     // the call waits for the release of an earlier call
+	// stateReleasing means that the call found a live hold, and has no proof yet of its release.
+	stateReleasing unlockState = iota
+	// statePassedOn means that a local hand-off gave the lock to a waiter, without a request.
+	statePassedOn
+	// stateConfirmed means that the call's request released the owner's last hold of this mode.
+	stateConfirmed
+	// stateCleaningUp means that the hold was lost before the call. The call sends a release
+	// anyway, because Redis may still have the hold.
+	stateCleaningUp
+	// stateRepeating means that an earlier Unlock returned without a confirmation. This call sends
+	// nothing, and only waits for the resolver to finish that release.
+	stateRepeating
 )
 
-// advance is the only writer of the state after the beginning.
+// advance moves the call from stateReleasing to another state. All other states are final, so in
+// those it does nothing. After beginLocked, no other function changes the state.
 func (u *unlockCall) advance(to unlockState) {
 	if u.state == stateReleasing {
 		u.state = to
 	}
 }
 
-// Unlock releases this hold, once.
+// unlockResult is the outcome of one call of Unlock.
+type unlockResult struct {
+	progress unlockProgress // progressUnconfirmed if the release is still pending, else progressDone
+	err      error          // the error that Unlock returns
+}
+
+// Unlock releases this hold. A second call returns fault.ErrReleased, unless the first call
+// returned before the server confirmed the release: then it waits for that confirmation again.
 func (h *Hold) Unlock(ctx context.Context) error {
-	e, began := h.lock.Engine, h.lock.Engine.now()
-	u := &unlockCall{hold: h, ctxWasLive: ctx.Err() == nil} // asked first, since the work's context ends with the hold
+	e := h.lock.Engine
+	began := e.now()
+	// Check ctx before the hold ends: ctx may be the hold's own context, which Unlock cancels.
+	u := &unlockCall{hold: h, ctxWasLive: ctx.Err() == nil}
 	h.section.End()
-	nested, err := u.begin(began)
+	inOrder, err := u.begin(began)
 	if err != nil {
 		return err
 	}
-	left := progressDone
-	defer func() { u.end(left) }()
-	live := u.state == stateReleasing
-	unconfirmedErr, err := u.run(ctx)
-	if unconfirmedErr != nil {
-		left, err = progressUnconfirmed, notConfirmed(err, unconfirmedErr)
+	result := unlockResult{progress: progressDone}
+	defer func() { u.end(result.progress) }()
+	wasLive := u.state == stateReleasing
+	result = u.run(ctx)
+	if !inOrder {
+		// Log only after the release, because the caller's log handler may block or panic.
+		h.warnOutOfOrder()
 	}
-	if !nested { // logged after the release, since the log is a caller's code
-		e.sharedHold.Do(func() {
-			e.session.Log.Warn("a hold was released before one that was entered later with the same owner; if several "+
-				"goroutines use the context of one hold, they do not exclude each other: give each its own by "+
-				"redlatch.WithoutOwner; other such cases are not logged", "lock", h.lock.Name, "owner", h.Owner())
-		})
+	if wasLive {
+		handedOffLocally := u.state == statePassedOn
+		h.ReportRelease(h, began, handedOffLocally, result.err)
 	}
-	if live {
-		h.ReportRelease(h, began, u.state == statePassedOn, err)
-	}
-	return err
+	return result.err
 }
 
-// begin admits the call, ends the hold, and claims the request slot. The hold ends first, because
-// no renewal may be sent after the release. nested is false if a later exclusive hold of the same
-// owner is still live. Unless there is an error, run and end must follow.
-func (u *unlockCall) begin(now clock.Instant) (nested bool, err error) {
+// warnOutOfOrder logs, once per client, that a hold was unlocked before a later hold of the same
+// owner. That order suggests that several goroutines share one owner by mistake.
+func (h *Hold) warnOutOfOrder() {
+	e := h.lock.Engine
+	e.sharedHold.Do(func() {
+		e.session.Log.Warn("a hold was released before one that was entered later with the same owner; if several "+
+			"goroutines use the context of one hold, they do not exclude each other: give each its own by "+
+			"redlatch.WithoutOwner; other such cases are not logged", "lock", h.lock.Name, "owner", h.Owner())
+	})
+}
+
+// begin registers the call with the client, marks the hold as released, and claims the owner's
+// request lock. The hold is marked first, so that the watchdog sends no renewal after the release.
+// If begin succeeds, the caller must call run and then end.
+//
+// inOrder is false if the owner still has an exclusive hold that it acquired after this hold.
+func (u *unlockCall) begin(now clock.Instant) (inOrder bool, err error) {
 	mu := u.hold.lock.Engine.mu
 	mu.Lock()
 	defer mu.Unlock()
 	return u.beginLocked(now)
 }
 
-func (u *unlockCall) beginLocked(now clock.Instant) (nested bool, err error) {
+func (u *unlockCall) beginLocked(now clock.Instant) (inOrder bool, err error) {
 	h, e := u.hold, u.hold.lock.Engine
 	if h.unlock == progressRunning || h.unlock == progressDone {
 		return false, fault.ErrReleased
@@ -103,22 +133,24 @@ func (u *unlockCall) beginLocked(now clock.Instant) (nested bool, err error) {
 		return false, err
 	}
 	before := h.unlock
-	u.ownerState, h.unlock = h.refOwnerLocked(), progressRunning
+	u.ownerState = h.refOwnerLocked()
+	h.unlock = progressRunning
 	if before == progressUnconfirmed {
 		u.state = stateRepeating
 		return true, nil
 	}
 	e.loseExpiredLocked(h.ownerState, now)
-	nested = h.Why != nil || !h.hasLaterWriterLocked()
-	if !h.endLocked() {
+	inOrder = h.Why != nil || !h.hasLaterWriterLocked()
+	if wasLive := h.endLocked(); !wasLive {
 		u.state = stateCleaningUp
 	}
-	u.losses, u.claim = u.ownerState.losses[h.mode()], u.ownerState.claimRequestLockLocked()
-	return nested, nil
+	u.losses = u.ownerState.losses[h.mode()]
+	u.claim = u.ownerState.claimRequestLockLocked()
+	return inOrder, nil
 }
 
-// hasLaterWriterLocked says whether the owner has entered the lock exclusively after this live
-// hold. Later readers are no sign of a mistake: they are a downgrade, or read side by side.
+// hasLaterWriterLocked reports whether the owner has an exclusive hold that is newer than h. Newer
+// read holds are ignored, because they are normal in a downgrade and among concurrent readers.
 func (h *Hold) hasLaterWriterLocked() bool {
 	for _, later := range slices.Backward(h.ownerState.holds) {
 		if later == h {
@@ -131,57 +163,80 @@ func (h *Hold) hasLaterWriterLocked() bool {
 	return false
 }
 
-// refHoldingLocked returns the holding in which the hold is released. The owner can have another
-// holding by now, while the lease of a lost hold goes on.
+// refOwnerLocked returns the owner state through which h must be released, and takes a reference
+// that the caller must drop with unrefOwnerLocked.
+//
+// After a hold is lost, the engine may replace its owner state while the lease still runs in Redis.
+// The current state then inherits the end of that lease and of the minimum hold.
 func (h *Hold) refOwnerLocked() *ownerState {
 	if h.Why == nil {
 		h.ownerState.users++
 		return h.ownerState
 	}
-	present := h.lock.Engine.refThreadLocked(h.lock, h.Owner())
-	present.lastLeaseEnd = max(present.lastLeaseEnd, h.ownerState.lastLeaseEnd)
-	if len(present.holds) == 0 {
-		present.keepUntil = max(present.keepUntil, h.ownerState.keepUntil)
+	current := h.lock.Engine.refThreadLocked(h.lock, h.Owner())
+	current.lastLeaseEnd = max(current.lastLeaseEnd, h.ownerState.lastLeaseEnd)
+	if len(current.holds) == 0 {
+		current.keepUntil = max(current.keepUntil, h.ownerState.keepUntil)
 	}
-	return present
+	return current
 }
 
-// end ends the call, and records how far the release has got.
-func (u *unlockCall) end(left unlockProgress) {
+// end stores the release's progress in the hold, and unregisters the call from the client.
+func (u *unlockCall) end(progress unlockProgress) {
 	e := u.hold.lock.Engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	u.hold.unlock = left
+	u.hold.unlock = progress
 	e.unrefOwnerLocked(u.ownerState)
 	e.session.FinishLocked()
 }
 
-// run releases the hold on the server, and waits for the confirmation. unsettled is the cause if
-// none has come in time.
-func (u *unlockCall) run(ctx context.Context) (unconfirmedErr, err error) {
+// run cancels the hold's context, releases or hands off the lock, and waits until the server has
+// confirmed that or the request context expires.
+func (u *unlockCall) run(ctx context.Context) unlockResult {
 	h, e := u.hold, u.hold.lock.Engine
-	h.EndWork() // also of a lost hold: the watchdog could get to the caller's context after the call
+	// Cancel the context of a lost hold too. The watchdog may not have done so yet, and must not
+	// touch the caller's context after Unlock has returned.
+	h.EndWork()
 	if u.state == stateReleasing {
-		after, end := lifetime.AfterWork(ctx, h.Caller, u.ctxWasLive)
-		defer end()
-		ctx = after
+		// If ctx is the hold's context, it was just cancelled. Send the release with its parent.
+		releaseCtx, cancel := lifetime.AfterWork(ctx, h.Caller, u.ctxWasLive)
+		defer cancel()
+		ctx = releaseCtx
 	}
 	u.requests = e.session.NewReleaseContext(ctx)
 	defer u.requests.End()
-	var result releaseReply
-	if u.state != stateRepeating && u.releaseOrHandOff(&result) {
-		err = u.followUp(&result)
+	var releaseErr error
+	if u.state != stateRepeating {
+		var result releaseReply
+		if replied := u.releaseOrHandOff(&result); replied {
+			releaseErr = u.followUp(&result)
+		}
 	}
-	if u.state == statePassedOn { // the holding's further requests belong to the next hold
-		return nil, nil
+	if u.state == statePassedOn {
+		// Do not wait for the resolver: the owner state and its requests now belong to the waiter.
+		return unlockResult{progress: progressDone}
 	}
-	return u.awaitOutcome(&u.requests, err)
+	return u.awaitResult(&u.requests, releaseErr)
 }
 
-// awaitOutcome waits for the resolver, if that has work. release is the error of the request.
-func (u *unlockCall) awaitOutcome(ctx context.Context, release error) (unconfirmedErr, err error) {
-	h, e, err := u.hold, u.hold.lock.Engine, release
-	if loss := h.Loss(); loss != nil { // begin has made sure that the loss does not change any more
+// awaitResult waits until the owner has no request in doubt, and returns the outcome of Unlock. If
+// ctx is done first, the release counts as unconfirmed. releaseErr is the error from followUp.
+func (u *unlockCall) awaitResult(ctx context.Context, releaseErr error) unlockResult {
+	unconfirmedErr, err := u.awaitOutcome(ctx, releaseErr)
+	if unconfirmedErr != nil {
+		return unlockResult{progress: progressUnconfirmed, err: notConfirmed(err, unconfirmedErr)}
+	}
+	return unlockResult{progress: progressDone, err: err}
+}
+
+// awaitOutcome waits until the owner has no request in doubt. If ctx is done first, unconfirmedErr
+// tells what delays the resolver. err is the hold's loss if it was lost, and otherwise releaseErr.
+func (u *unlockCall) awaitOutcome(ctx context.Context, releaseErr error) (unconfirmedErr, err error) {
+	e := u.hold.lock.Engine
+	err = releaseErr
+	// Reading the loss needs no mutex: begin has ended the hold, so the value no longer changes.
+	if loss := u.hold.Loss(); loss != nil {
 		err = lifetime.OfRelease(loss, err)
 	}
 	unconfirmedErr = e.awaitResolved(ctx, u.ownerState)
@@ -191,18 +246,19 @@ func (u *unlockCall) awaitOutcome(ctx context.Context, release error) (unconfirm
 	return unconfirmedErr, e.explain(err)
 }
 
-// notConfirmed adds to the error of a release, if there is one, that the server has not replied.
-func notConfirmed(err, unconfirmedErr error) error {
-	unconfirmedErr = fault.Unconfirmed(unconfirmedErr)
+// notConfirmed returns the error for a release that the server has not confirmed in time. cause
+// tells why. If the release has another error, err, the result wraps both.
+func notConfirmed(err, cause error) error {
+	unconfirmed := fault.Unconfirmed(cause)
 	if err != nil {
-		return fmt.Errorf("%w (%w)", err, unconfirmedErr)
+		return fmt.Errorf("%w (%w)", err, unconfirmed)
 	}
-	return unconfirmedErr
+	return unconfirmed
 }
 
-// sawLossLocked reports whether a reply has shown, since the call began, that the server lacks the
-// owner's holds of this mode. This call's hold had ended by then, so it was not marked as lost. A
-// hold count of 0 in the record is no proof of a release then.
+// sawLossLocked reports whether, since the call began, a reply has shown that the owner's holds of
+// this mode are missing from Redis. Such a reply cannot mark this call's hold as lost, because
+// begin has already removed the hold. After a loss, a hold count of 0 does not prove a release.
 func (u *unlockCall) sawLossLocked() bool { return u.ownerState.losses[u.hold.mode()] != u.losses }
 
 func (u *unlockCall) sawLoss() bool {

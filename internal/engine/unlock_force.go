@@ -15,27 +15,30 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// ForceRelease frees a lock, no matter who holds it. It returns false when nobody did. A request in
-// doubt is not repeated: it could free the next holder's lock.
+// ForceRelease frees a lock regardless of its holder, and marks this client's holds of it as lost.
+// freed is false if the lock was already free. A request whose reply was lost is not retried,
+// because the retry could free the next holder's lock.
 func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err error) {
 	if err := l.Ready(ctx, 0); err != nil {
 		return false, err
 	}
 	err = e.session.Retry(ctx, fault.RanNothing, func(reqCtx context.Context) error {
 		before := e.holdersOf(l)
-		result, err := e.sendForced(ctx, reqCtx, func(latest int64) lua.Call[lua.Release] {
-			return l.Kind.ForceRelease(kinds.Target{Key: l.Key, Channel: kinds.Channel(l.Key), Publish: l.publish(), Strict: e.strict(), Latest: latest})
-		})
+		result, err := e.sendForced(ctx, reqCtx, l)
 		if err != nil {
 			return err
 		}
+		freed = result.Freed
 		why := errHolderGone
-		if freed = result.Freed; freed {
+		if freed {
 			why = fmt.Errorf("%w: it was released by force", fault.ErrLost)
-			e.endHolders(before, why)
+			e.loseHolders(before, why)
 		}
-		// Also if nothing was freed, holders may have lost the lock earlier.
-		for e.endHolders(e.goneHolders(reqCtx, l), why) { // again if a holder has changed meanwhile
+		// Compare this client's remaining holders with Redis, even if nothing was freed: they may
+		// have lost the lock earlier. Repeat while a holder changes during the comparison.
+		for changed := true; changed; {
+			gone := e.goneHolders(reqCtx, l)
+			changed = e.loseHolders(gone, why)
 		}
 		if result.Unpublished != "" {
 			return fmt.Errorf("released, but the server refused to notify the waiters on %s; add %s to the user's ACL rule: %s",
@@ -46,45 +49,58 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 	return freed, err
 }
 
-// sendForced sends a forced release. A request without an answer can still be in the network, and
-// must not free the next holder's lock when it arrives. So each request has a latest time, after
-// which the server ignores it. If the answer is lost, the call does not return before that. The
-// first request always comes too late: its answer is the server's time, from which the next one
-// gets its latest time. That is at most Grace after the caller's deadline. limit ends the requests.
-func (e *Engine) sendForced(caller, ctx context.Context, release func(latest int64) lua.Call[lua.Release]) (lua.Release, error) {
-	latest, over := int64(0), time.Time{}
-	for allowed := session.CancelGrace / 2; ; allowed *= 2 {
+// sendForced sends a forced release that cannot run after sendForced has returned. A request that
+// is delayed in the network would otherwise free the next holder's lock.
+//
+// Each request carries an expiry in server time, after which the script ignores the request and
+// only returns the server's time. The first request is expired on purpose, to learn that time. If a
+// reply is lost, sendForced sleeps until the request has expired, which is at most
+// session.CancelGrace after the deadline of caller. reqCtx bounds the requests themselves.
+func (e *Engine) sendForced(caller, reqCtx context.Context, l *Lock) (lua.Release, error) {
+	var serverExpiry int64    // the request's expiry on the server's clock, in milliseconds
+	var localExpiry time.Time // by this time on the local clock, serverExpiry has passed
+	for margin := session.CancelGrace / 2; ; margin *= 2 {
 		sent := time.Now()
-		result, err := session.Call(ctx, e.session, release(latest))
+		call := l.Kind.ForceRelease(kinds.Target{
+			Key: l.Key, Channel: kinds.Channel(l.Key), Publish: l.publish(), Strict: e.strict(), Latest: serverExpiry,
+		})
+		result, err := session.Call(reqCtx, e.session, call)
 		if err != nil && !fault.RanNothing(err) {
-			time.Sleep(time.Until(over))
+			time.Sleep(time.Until(localExpiry))
 		}
 		if err != nil || result.TooLate == 0 {
 			return result, err
 		}
-		valid := allowed + time.Since(sent) // the next one may take as long as this one, and more
-		if end, ok := caller.Deadline(); ok {
-			valid = min(valid, time.Until(end)+session.CancelGrace)
+		// Allow the next request this round trip's time, plus a margin that doubles with each try.
+		validFor := margin + time.Since(sent)
+		if deadline, ok := caller.Deadline(); ok {
+			validFor = min(validFor, time.Until(deadline)+session.CancelGrace)
 		}
-		latest, over = result.TooLate+valid.Milliseconds(), time.Now().Add(valid)
+		serverExpiry = result.TooLate + validFor.Milliseconds()
+		localExpiry = time.Now().Add(validFor)
 	}
 }
 
-// holdersOf returns the holdings that hold a lock, or a group with a value in common, each with the
-// epoch of its record. A later hold of the same owner has another epoch.
+// holdersOf returns the owners in this client that hold l. For a grouped lock, it includes the
+// holders of groups that share a value with l. Each owner maps to the current epoch of its lease
+// record, so that loseHolders can recognise an owner that has acquired the lock again since.
 func (e *Engine) holdersOf(l *Lock) map[*ownerState]uint32 {
 	holders := make(map[*ownerState]uint32)
+	grouped := l.Kind.Values != nil
 	e.eachOwner(func(o *ownerState) {
-		same := o.lock.Key == l.Key && (o.lock.Kind.FormatID == l.Kind.FormatID || l.Kind.Values != nil && l.Overlaps(o.lock))
-		if same && len(o.holds) > 0 {
+		if o.lock.Key != l.Key || len(o.holds) == 0 {
+			return
+		}
+		if o.lock.Kind.FormatID == l.Kind.FormatID || (grouped && l.Overlaps(o.lock)) {
 			holders[o] = o.record.Epoch()
 		}
 	})
 	return holders
 }
 
-// goneHolders returns the holdings that the server does not have after a forced release. They got
-// the lock during the release, or lost it earlier. It plans a check for those it can't judge.
+// goneHolders reads l from Redis after a forced release, and returns this client's holders that are
+// missing there. They acquired the lock just before the release ran, or had lost it earlier. If the
+// reply says nothing about a holder, the watchdog checks that holder instead.
 func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*ownerState]uint32 {
 	holders := e.holdersOf(l)
 	if len(holders) == 0 {
@@ -94,7 +110,9 @@ func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*ownerState]uint3
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(holders, func(o *ownerState, _ uint32) bool {
-		if err != nil || len(o.holds) == 0 || o.lock.Kind.Format != l.Kind.Format { // the state has only the owners of these values
+		// For a grouped lock, state lists only the holders of l's own group.
+		otherGroup := o.lock.Kind.Format != l.Kind.Format
+		if err != nil || len(o.holds) == 0 || otherGroup {
 			e.checkHoldsLocked(o)
 			return true
 		}
@@ -103,23 +121,25 @@ func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*ownerState]uint3
 	return holders
 }
 
-// endHolders ends this client's own holds that the server's answer proves to be gone. It returns
-// true if that is not known of some, because they have changed since.
-func (e *Engine) endHolders(holders map[*ownerState]uint32, why error) (changed bool) {
+// loseHolders marks the holds of the given owners as lost. It skips an owner whose epoch has
+// changed, because that owner may have acquired the lock again. It returns true if a skipped owner
+// still has holds, which the caller must then check again.
+func (e *Engine) loseHolders(holders map[*ownerState]uint32, why error) (changed bool) {
 	e.mu.Lock()
 	for o, epoch := range holders {
 		if o.record.Epoch() == epoch {
 			e.loseLocked(o, why)
-		} else {
-			changed = changed || len(o.holds) > 0
+		} else if len(o.holds) > 0 {
+			changed = true
 		}
 	}
 	e.mu.Unlock()
 	return changed
 }
 
-// Forget deletes what a lock leaves behind in Redis, see package fencedlock. A request in doubt is
-// not repeated, as in ForceRelease.
+// Forget deletes the token counter that a fenced lock leaves in Redis. It fails if the lock is
+// held, or if last is not the latest token. As in ForceRelease, a request whose reply was lost is
+// not retried.
 func (e *Engine) Forget(ctx context.Context, l *Lock, last int64) (done bool, err error) {
 	if l.Kind.Forget == nil {
 		return false, errors.New("a lock of this kind leaves nothing behind to forget")

@@ -14,49 +14,72 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// offerToLocked returns the waiter that gets the lock of h, and takes the waiter's request slot. It
-// returns nil if h may not hand the lock off now, or that waiter can't take it. next is the thread
-// whose turn it is, where Redis keeps the order. endOfferLocked must follow.
+// In a hand-off, Unlock gives the lock directly to a waiter of the same client, and the lock is
+// never free in between. The steps are:
+//
+//  1. beginHandOffLocked reserves the waiter.
+//  2. passLocked tries a local hand-off, which needs no request. If that is not possible,
+//     handOffRelocking changes the owner in Redis with one request.
+//  3. endHandOffLocked wakes the waiter, which picks up its hold with collectLocked.
+
+// beginHandOffLocked reserves the first waiter for a hand-off from owner o, takes that waiter's
+// request lock, and returns the waiter. The caller must then call endHandOffLocked. It returns nil
+// if o may not hand the lock off now, or if the waiter cannot take it.
+//
+// For a fair lock, next is the thread id that is next in the fair queue. Otherwise next is 0.
 func (e *Engine) beginHandOffLocked(l *Lock, o *ownerState, next int64) *acquisition {
 	first := e.waiters.FirstLocked(l.waitKey(next))
-	if first == nil || l.Kind.HandOff == nil || len(o.holds) > 0 || o.inDoubt() || e.now() < o.keepUntil ||
-		!e.mayHandOffLocked(l, o) {
+	if first == nil || l.Kind.HandOff == nil {
+		return nil
+	}
+	if len(o.holds) > 0 || o.inDoubt() || e.now() < o.keepUntil || !e.mayHandOffLocked(l, o) {
 		return nil
 	}
 	if first.StateLocked() != wait.StateWaiting {
-		return nil // after a forced release, this client can have two holders that both hand off
+		// Another hand-off has already reserved this waiter. That can happen after a forced
+		// release, when two owners in this client both believe that they hold the lock.
+		return nil
 	}
-	if to := first.Call.ownerState; len(to.holds) > 0 || to.inDoubt() || !to.tryRequestLockLocked() {
-		return nil // it is about to enter what it holds, or is in doubt, or is asking the server itself
+	to := first.Call.ownerState
+	if len(to.holds) > 0 || to.inDoubt() {
+		return nil // the waiter is about to re-enter its own hold, or must wait for the resolver
+	}
+	if !to.tryRequestLockLocked() {
+		return nil // the waiter's owner has a request of its own in flight
 	}
 	first.BeginHandOffLocked()
 	return first.Call
 }
 
-// mayHandOffLocked says whether one more hand-off is within its bounds.
+// mayHandOffLocked reports whether this client's turn may continue with another hand-off. Hand-offs
+// skip the waiters of other processes, so their number and total duration are bounded.
 func (e *Engine) mayHandOffLocked(l *Lock, o *ownerState) bool {
 	if l.Spin != nil && e.waiters.OthersWaitLocked(l.Key) {
-		return false // those who poll find the lock only while it is free
+		return false // other processes poll a spin lock, so they can get it only while it is free
 	}
 	return e.cfg.HandOffLimit > 0 && l.order().turnGoesOnLocked(e, o)
 }
 
-// passLocked gives the lock to the waiter that was offered it, without a request: for the server,
-// the owner stays the same. So the hold count, the lease and the trust stay, too. It needs the
-// request slots of both. It ends the offer, or returns false if the lock can't pass like this.
+// passLocked makes a local hand-off: it gives the lock of the hold last to the reserved waiter
+// without sending a request. Redis still sees the same owner, so the hold count, the lease and the
+// validity carry over. The caller must hold the request locks of both owners. On success, it calls
+// endHandOffLocked. Otherwise it returns false, and the waiter stays reserved.
 //
-// The new owner has the thread id of the old one, and one pass more. refHoldingLocked gives a call
-// with the old number of passes another thread id. So nobody who still has the old owner, or a
-// context of the old hold, can enter the new hold.
-func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
-	o, now := last.ownerState, e.now()
-	if !canPassLocked(now, last, to) {
+// The new owner takes over the old owner's thread id, with passes raised by one.
+// Engine.refOwnerLocked maps a call with the old value of passes to a different thread id. So code
+// that still has the old owner, or the old hold's context, cannot re-enter the new hold.
+func (e *Engine) passLocked(last *Hold, to *acquisition) (handedOff bool) {
+	o := last.ownerState
+	now := e.now()
+	if !canHandOffLocallyLocked(now, last, to) {
 		return false
 	}
 	hold := to.newHold(now, lua.Grant{})
-	hold.ownerState, hold.passes = o, o.passes+1
-	hold.LeaseSet, hold.Lease = last.LeaseSet, last.Lease
-	if !to.acceptLocked(hold, now) {
+	hold.ownerState = o
+	hold.passes = o.passes + 1
+	hold.LeaseSet = last.LeaseSet
+	hold.Lease = last.Lease
+	if !to.deliverLocked(hold, now) {
 		return false
 	}
 	e.checkSoonLocked(o)
@@ -66,26 +89,75 @@ func (e *Engine) passLocked(last *Hold, to *acquisition) (passed bool) {
 	return true
 }
 
-func canPassLocked(now clock.Instant, last *Hold, to *acquisition) bool {
+// canHandOffLocallyLocked reports whether the waiter can take over the hold last exactly as it is
+// stored in Redis, so that the hand-off needs no request.
+func canHandOffLocallyLocked(now clock.Instant, last *Hold, to *acquisition) bool {
 	o, mode, cfg := last.ownerState, last.mode(), last.lock.Engine.cfg
-	switch {
-	case !last.lock.Kind.Passes, o.passes >= ownership.MaxPasses:
+	if !last.lock.Kind.Passes || o.passes >= ownership.MaxPasses {
 		return false
-	case !o.fresh, !to.params.Fresh, o.users > 1: // another call may use one of the two owners
-		return false
-	case o.noted, to.params.Note != "": // the note in Redis must change
-		return false
-	case o.lease != cfg.LockWatchdogTimeout, last.renewUntil != 0, to.params.Lease != 0, to.params.MaxHold != 0, to.params.MinHold != 0:
-		return false // both must have the usual lease
-	default:
-		return o.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, o.record.ValidUntil(mode).Sub(now))
 	}
+	if !o.fresh || !to.params.Fresh || o.users > 1 {
+		return false // another call may be using the old owner or the new owner
+	}
+	if o.noted || to.params.Note != "" {
+		return false // changing the note in Redis takes a request
+	}
+	holderHasDefaultLease := o.lease == cfg.LockWatchdogTimeout && last.renewUntil == 0
+	waiterWantsDefaultLease := to.params.Lease == 0 && to.params.MaxHold == 0 && to.params.MinHold == 0
+	if !holderHasDefaultLease || !waiterWantsDefaultLease {
+		return false
+	}
+	return o.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, o.record.ValidUntil(mode).Sub(now))
 }
 
-// acceptLocked makes the hold that a hand-off has brought live, before the waiter's call goes on.
-// It returns false if the hold can't be trusted any more.
-func (a *acquisition) acceptLocked(hold *Hold, now clock.Instant) bool {
-	if a.addHoldLocked(hold, now) != nil {
+// handOffRelocking gives the lock to the reserved waiter with one request, which makes both
+// changes: from releases the old owner's hold, and to grants the waiter's hold. The caller must
+// hold the request locks of both owners. It always calls endHandOffLocked.
+//
+// If done is false, nothing changed in Redis, and the caller must still release the lock.
+func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, next *acquisition) (done bool) {
+	var grant lua.Grant
+	var err error
+	e.mu.Without(func() {
+		target := from.target()
+		target.Lease = to.lease
+		target.Wait = to.aliveFor
+		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
+		// Stop early enough to leave Unlock half of Timeouts.Rest for resolving a failed hand-off.
+		timeouts := &e.session.Timeouts
+		timeout := min(timeouts.HandOff, timeouts.Command-timeouts.Rest/2)
+		grant, err = e.session.Commit(ctx, timeout, session.Update, call)
+	})
+	granted := err == nil && grant.Acquired
+	from.concludeLocked(err, granted)
+	to.request = from.request // both changes travelled in one request, so they share its tombstone
+	to.concludeLocked(err, granted)
+	if granted {
+		o := next.ownerState
+		o.aliveFor = 0
+		o.turnBegan = from.ownerState.turnBegan
+		o.handOffs = from.ownerState.handOffs + 1
+		hold := next.newHold(to.sent, grant)
+		delivered := false
+		if next.waiter.StateLocked() != wait.StateGone {
+			delivered = next.deliverLocked(hold, e.now())
+		}
+		if !delivered {
+			// The waiter gave up during the request, or the reply came too late to use the lease.
+			e.releaseLaterLocked(o, next.lock, nil)
+		}
+	}
+	next.endHandOffLocked()
+	// If the failed request may have run, both owners are in doubt, and the resolver releases the
+	// lock instead of the caller.
+	inDoubt := err != nil && !fault.RanNothing(err)
+	return granted || inDoubt
+}
+
+// deliverLocked makes a handed-off hold live, and stores it for the waiting call to collect. It
+// returns false if the lease's validity has already run out or the client is closed.
+func (a *acquisition) deliverLocked(hold *Hold, now clock.Instant) bool {
+	if err := a.addHoldLocked(hold, now); err != nil {
 		return false
 	}
 	a.handedOff = hold
@@ -93,9 +165,17 @@ func (a *acquisition) acceptLocked(hold *Hold, now clock.Instant) bool {
 	return true
 }
 
-// collectLocked returns the hold that a hand-off has brought, unless it was lost since: a new
-// master may not have it. Nobody unlocks a lost one, so the resolver releases what the server may
-// still have of it.
+// endHandOffLocked wakes the waiter that beginHandOffLocked reserved, and releases the waiter's
+// request lock. It must be called whether or not the hand-off delivered a hold.
+func (a *acquisition) endHandOffLocked() {
+	delivered := a.handedOff != nil
+	a.waiter.EndHandOffLocked(delivered)
+	a.ownerState.releaseRequestLockLocked()
+}
+
+// collectLocked returns the hold that a hand-off has delivered to this call, or nil if there is no
+// such hold. It also returns nil if the hold has since been lost, for example in a failover. No
+// caller will unlock that hold, so the resolver releases whatever remains of it in Redis.
 func (a *acquisition) collectLocked() *Hold {
 	if !a.waiter.CollectLocked() {
 		return nil
@@ -106,40 +186,6 @@ func (a *acquisition) collectLocked() *Hold {
 		a.engine.rollBackLocked(hold)
 		return nil
 	}
-	a.params.Owner = hold.Owner() // the lock may have kept its last owner's thread id
+	a.params.Owner = hold.Owner() // after a local hand-off, the hold has the old owner's thread id
 	return hold
-}
-
-// endOfferLocked lets a waiter go on after offerToLocked, with the lock or without.
-func (a *acquisition) endHandOffLocked() {
-	a.waiter.EndHandOffLocked(a.handedOff != nil)
-	a.ownerState.releaseRequestLockLocked()
-}
-
-// handOffRelocking gives the lock to a waiter by one request, which makes both changes. It needs
-// the request slots of both, and ends the offer. If done is false, nothing has changed, and the
-// caller must still release the lock.
-func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, w *acquisition) (done bool) {
-	var result lua.Grant
-	var err error
-	e.mu.Without(func() {
-		target := from.target()
-		target.Lease, target.Wait = to.lease, to.aliveFor
-		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
-		t := &e.session.Timeouts // Unlock keeps half of Rest, to settle a hand-off that fails
-		result, err = e.session.Commit(ctx, min(t.HandOff, t.Command-t.Rest/2), session.Update, call)
-	})
-	granted := err == nil && result.Acquired
-	from.concludeLocked(err, granted)
-	to.request = from.request // one request for both owners
-	to.concludeLocked(err, granted)
-	if granted {
-		w.ownerState.aliveFor = 0
-		w.ownerState.turnBegan, w.ownerState.handOffs = from.ownerState.turnBegan, from.ownerState.handOffs+1
-		if hold := w.newHold(to.sent, result); w.waiter.StateLocked() == wait.StateGone || !w.acceptLocked(hold, e.now()) {
-			e.releaseLaterLocked(w.ownerState, w.lock, nil) // the waiter has left, or the hold came too late
-		}
-	}
-	w.endHandOffLocked()
-	return granted || err != nil && !fault.RanNothing(err) // after such an error, both owners are in doubt
 }

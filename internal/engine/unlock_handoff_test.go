@@ -70,7 +70,7 @@ func TestWaiterDoesNotGetALostHold(t *testing.T) {
 	}
 }
 
-// The trust in a hold can end long before the lease does: when a renewal ran whose answer was lost.
+// A hold's validity can end long before the lease does: when a renewal ran whose reply was lost.
 // Who gets such a hold releases it, but here nobody does.
 func TestHoldThatIsLostBeforeItsWaiterGetsItIsReleased(t *testing.T) {
 	t.Parallel()
@@ -241,7 +241,7 @@ func TestReleaseAfterTheHandOffOfItsOwnerIsNoLoss(t *testing.T) {
 		waits(int(thread) + 1)
 	}
 
-	// Another call of the owner has the request slot at first, and again between the releases.
+	// Another call of the owner has the request lock at first, and again between the releases.
 	owner.takeSlot()
 	released, between := make(chan error, 2), make(chan bool)
 	for i, use := range []func(){

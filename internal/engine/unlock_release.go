@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -15,19 +16,21 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// releaseReply is the reply to a release that was sent.
+// releaseReply stores a release request together with the server's reply.
 type releaseReply struct {
 	lua.Release
 	change change
-	by     *topology.Node // the master that has replied
-	own    int            // this client's subscriptions among the receivers of the release's message
+	by     *topology.Node // the master that ran the release
+	// own counts this client's subscriptions among Release.Receivers. The other receivers of the
+	// release message are other clients that wait for the lock.
+	own int
 
-	overwritten bool // the key holds something else than the lock
+	overwritten bool // true if the lock's key now holds data that is not this kind of lock
 }
 
-// releaseOrHandOff hands the lock to the next waiter of this client, or releases it on the server.
-// It returns true if result has the reply to a release. If a reply is lost, the owner is in doubt:
-// the resolver repeats the release, and Unlock waits for the resolver.
+// releaseOrHandOff hands the lock to the next waiter of this client, or releases it in Redis. It
+// returns true if it has stored the reply to a release in result. If a reply is lost, the owner is
+// in doubt: the resolver repeats the release, and Unlock waits for the resolver.
 func (u *unlockCall) releaseOrHandOff(result *releaseReply) (replied bool) {
 	e := u.hold.lock.Engine
 	e.mu.Lock()
@@ -37,55 +40,81 @@ func (u *unlockCall) releaseOrHandOff(result *releaseReply) (replied bool) {
 		return false
 	}
 	defer u.ownerState.releaseRequestLockLocked()
-	next, due := u.decideLocked()
-	switch {
-	case !due:
+	next, mustSend := u.decideLocked()
+	if !mustSend {
 		return false
-	case next == nil:
+	}
+	if next == nil {
 		return u.requestRelocking(&u.requests, result)
 	}
 	now := e.now()
-	from, to := e.beginChangeLocked(now, u.ownerState, u.hold.lock, 0, 0), next.beginGrantLocked(now, 1, next.lease())
-	if e.handOffRelocking(&u.requests, &from, &to, next) {
+	from := e.beginChangeLocked(now, u.ownerState, u.hold.lock, 0, 0)
+	to := next.beginGrantLocked(now, 1, next.lease())
+	if done := e.handOffRelocking(&u.requests, &from, &to, next); done {
 		return false
 	}
-	// The hand-off may have used most of Unlock's time. The release gets the rest.
+	// The hand-off failed, so send an ordinary release. Use the shorter timeout, because the
+	// hand-off may have taken most of the time that Unlock is allowed.
 	rest := session.WithTimeout(&u.requests, e.session.Timeouts.Rest)
 	defer rest.End()
 	return u.requestRelocking(rest, result)
 }
 
-// decideLocked reports whether a request is due, and returns the waiter if that request is a
-// hand-off. If the lock can pass to a waiter without a request, it does so here. A lost hold is
-// always released, because the server may still have it.
-func (u *unlockCall) decideLocked() (next *acquisition, due bool) {
+// decideLocked chooses the request that Unlock must send: a hand-off to next, or a release if next
+// is nil. If mustSend is false, Unlock sends nothing, for example because decideLocked has made a
+// local hand-off. A lost hold needs a request too, because Redis may still have the hold.
+func (u *unlockCall) decideLocked() (next *acquisition, mustSend bool) {
 	e, l, o := u.hold.lock.Engine, u.hold.lock, u.ownerState
-	if u.state == stateReleasing && !u.sawLossLocked() && o.record.Has(l.Kind.Mode, o.countLocked(l.Kind.Mode)) {
-		return nil, false // the resolver or another call of the owner has released the hold already
+	if u.alreadyReleasedLocked() {
+		return nil, false
 	}
 	if o.mayStillWorkLocked(l.Kind.Mode) {
 		return nil, false
 	}
-	if len(o.holds) > 0 && o.inDoubt() { // the request in doubt can still change the other holds' lease
+	if len(o.holds) > 0 && o.inDoubt() {
+		// Leave the release to the resolver. The unresolved request could still run after a release
+		// sent now, and change the lease of the owner's remaining holds.
 		e.releaseLaterLocked(o, l, nil)
 		return nil, false
 	}
-	if thread, may := l.order().nextLocked(u); may {
+	if thread, mayHandOff := l.order().nextLocked(u); mayHandOff {
 		next = e.beginHandOffLocked(l, o, thread)
 	}
-	switch {
-	case next == nil:
-	case u.state == stateReleasing && e.passLocked(u.hold, next):
-		u.advance(statePassedOn)
-		return nil, false
-	case e.session.Timeouts.HandOff > e.cfg.Timeout: // replicas could take all of Unlock's time
+	if next == nil {
+		return nil, true
+	}
+	if u.state == stateReleasing {
+		if handedOff := e.passLocked(u.hold, next); handedOff {
+			u.advance(statePassedOn)
+			return nil, false
+		}
+	}
+	if e.session.Timeouts.HandOff > e.cfg.Timeout {
+		// Release instead: a hand-off waits for the replicas, which could use up Unlock's timeout.
 		next.endHandOffLocked()
 		return nil, true
 	}
 	return next, true
 }
 
-// beginRequestLocked begins the call's own release.
+// alreadyReleasedLocked reports whether the resolver, or another call of the same owner, has
+// already lowered the hold count in Redis to the number of holds that remain.
+func (u *unlockCall) alreadyReleasedLocked() bool {
+	o, mode := u.ownerState, u.hold.mode()
+	return u.state == stateReleasing && !u.sawLossLocked() && o.record.Has(mode, o.countLocked(mode))
+}
+
+// requestRelocking sends the release and applies the reply. The caller must hold the owner's
+// request lock.
+func (u *unlockCall) requestRelocking(ctx context.Context, result *releaseReply) (replied bool) {
+	result.change = u.beginRequestLocked()
+	err := u.sendRelocking(ctx, result)
+	return u.concludeRequestLocked(result, err)
+}
+
+// beginRequestLocked prepares this call's release request. Before a last release, it tells this
+// client's waiters to wait for the reply. Otherwise the release message could wake them before
+// endTurnLocked has run, and they would overtake other clients.
 func (u *unlockCall) beginRequestLocked() change {
 	e, l, o := u.hold.lock.Engine, u.hold.lock, u.ownerState
 	c := e.beginReleaseLocked(o, l)
@@ -95,58 +124,68 @@ func (u *unlockCall) beginRequestLocked() change {
 	return c
 }
 
-// requestRelocking sends the release, and applies the reply. It needs the request slot.
-func (u *unlockCall) requestRelocking(ctx context.Context, result *releaseReply) (replied bool) {
-	result.change = u.beginRequestLocked()
-	return u.concludeRequestLocked(result, u.sendRelocking(ctx, result))
-}
-
-// concludeRequestLocked applies the reply to a release, or its error.
-func (u *unlockCall) concludeRequestLocked(result *releaseReply, err error) (replied bool) {
-	e, c := u.hold.lock.Engine, &result.change
-	e.releasedLocked(c, result.Release, err)
-	if err == nil && result.Held && len(c.ownerState.holds) == 0 {
-		e.endTurnLocked(result)
-	}
-	// If the hold was gone, so are the owner's older holds of the other mode. And a planned check
-	// must not wait any longer: without this hold, other owners can get the lock.
-	if err == nil && (!result.Held || c.count == 0 && c.ownerState.renewal.purpose == purposeCheck) {
-		e.checkHoldsLocked(c.ownerState)
-	}
-	return err == nil
-}
-
-// sendRelocking runs the script of result.change without the mutex, and fills in the rest of
-// result.
+// sendRelocking runs the release script for result.change, and stores the reply in result. It
+// releases the client's mutex during the request.
 func (u *unlockCall) sendRelocking(ctx context.Context, result *releaseReply) (err error) {
 	s, c := u.hold.lock.Engine.session, &result.change
-	defer s.Mu.Lock()
-	s.Mu.Unlock()
-	result.Release, result.by, err = session.CallAndNode(ctx, s, s.Timeouts.Release, c.releaseCall(&u.buffer))
-	if fault.IsOtherThing(err) { // the key holds other data now, so the lock is gone
-		result.Release, result.by, result.overwritten = lua.Release{}, nil, true
-		return nil
-	}
-	// The release of an inner hold sets the lease of the others anew, as a renewal does.
-	if err == nil && result.Held && c.count > 0 {
-		c.unsure = s.Confirm(ctx, result.by, c.lock.Key, c.lease) != nil
-	}
-	if result.Receivers > 0 {
-		result.own = s.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
-	}
+	s.Mu.Without(func() {
+		result.Release, result.by, err = session.CallAndNode(ctx, s, s.Timeouts.Release, c.releaseCall(&u.buffer))
+		if fault.IsOtherThing(err) {
+			// The key was overwritten, so the lock is gone. Treat that as a reply of "not held".
+			result.Release = lua.Release{}
+			result.by = nil
+			result.overwritten = true
+			err = nil
+			return
+		}
+		if err == nil && result.Held && c.count > 0 {
+			// A release that leaves other holds also resets their lease. As after a renewal, the
+			// new lease counts only when the replicas have confirmed it.
+			confirmErr := s.Confirm(ctx, result.by, c.lock.Key, c.lease)
+			c.unsure = confirmErr != nil
+		}
+		if result.Receivers > 0 {
+			result.own = s.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
+		}
+	})
 	return err
 }
 
-// followUp tidies a read lock after a release, guards the release against a failover, and returns
-// Unlock's error. It needs neither the mutex nor the request slot.
+// concludeRequestLocked applies the reply or the error of this call's release request. It reports
+// whether the request succeeded, in which case result holds the reply.
+func (u *unlockCall) concludeRequestLocked(result *releaseReply, err error) (replied bool) {
+	e, c := u.hold.lock.Engine, &result.change
+	e.applyReleaseLocked(c, result.Release, err)
+	if err != nil {
+		return false
+	}
+	if result.Held && len(c.ownerState.holds) == 0 {
+		e.endTurnLocked(result)
+	}
+	// Check the owner's holds of the other mode now, in two cases. If this hold was missing from
+	// Redis, older holds are missing too. If a check was already planned, it cannot wait, because
+	// this hold no longer keeps other owners out.
+	checkPlanned := c.ownerState.renewal.purpose == purposeCheck
+	if !result.Held || (c.count == 0 && checkPlanned) {
+		e.checkHoldsLocked(c.ownerState)
+	}
+	return true
+}
+
+// followUp does the work that remains after a release's reply, and returns the error for Unlock. It
+// cleans up after a reader, and arranges to repeat the release after a failover. It runs without
+// the client's mutex and without the request lock.
 func (u *unlockCall) followUp(result *releaseReply) error {
 	e, c, kind := u.hold.lock.Engine, &result.change, u.hold.lock.Kind
-	if result.Held && c.count == 0 { // other holds can be newer than a loss
+	// Only the release of the last hold proves that this hold was not lost. If holds remain, the
+	// owner may have lost the lock and acquired it again, and the reply is about the newer holds.
+	if result.Held && c.count == 0 {
 		u.advance(stateConfirmed)
 	}
 	if kind.Tidy != nil && len(result.Hash) > 0 {
 		if tidy, due := kind.Tidy(c.target(), result.Release); due {
-			_, _, _ = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.Rest, tidy) // if this fails, the lock ends later, by its TTL
+			// Ignore a failure: the lock then only stays in Redis longer, until its TTL expires.
+			_, _, _ = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.Rest, tidy)
 		}
 	}
 	e.guardReplication(c.ownerState, c.lock, result.by, 0)
@@ -165,7 +204,8 @@ func (u *unlockCall) followUp(result *releaseReply) error {
 	}
 }
 
-// unpublished is the error of a release whose message the server has refused, or nil.
+// unpublished returns an error if the server released the lock but refused to publish the release
+// message. The error names the ACL rule that is missing. Otherwise unpublished returns nil.
 func (l *Lock) unpublished(result lua.Release, field string) error {
 	if result.Unpublished == "" {
 		return nil
@@ -175,55 +215,75 @@ func (l *Lock) unpublished(result lua.Release, field string) error {
 		reply.MessagesRule(config.ChannelPrefix, l.Engine.session.Servers.Sharded(l.Key)), result.Unpublished)
 }
 
-// beginReleaseLocked begins the request that sets the hold count to the owner's live holds. During
-// a minimum hold, the last release keeps the lock in Redis until that time is over.
+// beginReleaseLocked prepares the request that lowers the hold count in Redis to the number of the
+// owner's live holds. During a minimum hold, the last release leaves the lock taken in Redis until
+// the minimum hold is over.
 func (e *Engine) beginReleaseLocked(o *ownerState, l *Lock) change {
-	now, count := e.now(), o.countLocked(l.Kind.Mode)
+	now := e.now()
+	count := o.countLocked(l.Kind.Mode)
 	lease := max(o.leaseLeftLocked(l.Kind.Mode, now, nil), time.Millisecond)
-	keep := count == 0 && l.Kind.Keep != nil && (now < o.keepUntil || l.order().repeatsReleases() && o.keepInDoubtLocked())
+	keep := count == 0 && o.mustKeepLocked(l, now)
 	if keep {
-		lease = time.Millisecond // beginChangeLocked raises it to the rest of the minimum hold
+		lease = time.Millisecond // beginChangeLocked raises the lease to the rest of the minimum hold
 	}
-	// Read this first. beginChangeLocked gives an empty record a count of 0, which would look like
-	// an earlier release.
+	// Read the record before beginChangeLocked, which gives an empty record a hold count of 0. That
+	// count would look like the result of an earlier release.
 	repeats := o.record.MayHave(l.Kind.Mode, 0)
 	c := e.beginChangeLocked(now, o, l, count, lease)
-	c.keep, c.repeats = keep, repeats
+	c.keep = keep
+	c.repeats = repeats
 	return c
 }
 
-// keepInDoubtLocked reports whether the reply was lost to a release that keeps the lock for a
-// minimum hold. If that release was slow, the server keeps the lock beyond keepUntil. Only the same
-// script names the waiters of a fair lock then, so it is repeated. If the first request never ran,
-// the repetition keeps the lock for a millisecond.
+// mustKeepLocked reports whether the owner's last release must use the kind's Keep script, which
+// leaves the lock taken for the rest of the minimum hold.
+func (o *ownerState) mustKeepLocked(l *Lock, now clock.Instant) bool {
+	supportsMinHold := l.Kind.Keep != nil
+	if !supportsMinHold {
+		return false
+	}
+	return now < o.keepUntil || (l.order().repeatsReleases() && o.keepInDoubtLocked())
+}
+
+// keepInDoubtLocked reports whether the reply to a Keep script of this owner was lost.
+//
+// A fair lock must then repeat the Keep script even after the minimum hold. If the first request
+// ran late, Redis keeps the lock beyond keepUntil, and only the Keep script returns the waiters to
+// wake. If the first request never ran, the repetition keeps the lock for just a millisecond.
 func (o *ownerState) keepInDoubtLocked() bool {
 	all := o.unresolved.Load()
 	return all != nil && slices.ContainsFunc(all.list, func(d unresolved) bool { return d.keeps })
 }
 
-// releaseCall builds the script call that sets the hold count to c.count.
+// releaseCall builds the script call that lowers the owner's hold count to c.count.
 func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
-	kind, target := c.lock.Kind, c.target()
+	kind := c.lock.Kind
+	target := c.target()
 	target.Buffer = buffer
 	if c.keep {
-		keeper := ownership.Owner{Client: c.engine.session.ID, Thread: ownership.NewThread()} // nobody uses it
+		// For the rest of the minimum hold, the lock belongs to a new owner that no call uses.
+		keeper := ownership.Owner{Client: c.engine.session.ID, Thread: ownership.NewThread()}
 		return noted(c, kind.Keep(target, kind.Field(keeper.String())))
 	}
 	return noted(c, kind.Release(target, c.count))
 }
 
-// concludeReleaseLocked makes the record follow the outcome of a release, and counts a loss.
+// concludeReleaseLocked updates the owner's lease record with the outcome of a release. If the
+// reply shows that the hold was missing from Redis, it counts a loss for sawLossLocked.
 func (c *change) concludeReleaseLocked(result lua.Release, err error) {
-	c.concludeLocked(err, err == nil) // it took effect also where the owner held nothing
-	if err == nil && !result.Held && !c.repeats {
+	applied := err == nil // a release counts as applied even if the owner held nothing
+	c.concludeLocked(err, applied)
+	if applied && !result.Held && !c.repeats {
 		c.ownerState.losses[c.lock.Kind.Mode]++
 	}
 }
 
-// releasedLocked applies the outcome of a release to the holds that are left.
-func (e *Engine) releasedLocked(c *change, result lua.Release, err error) {
+// applyReleaseLocked applies the outcome of a release to the owner's remaining holds and to this
+// client's waiters. If the release certainly did not run, the resolver sends it again.
+func (e *Engine) applyReleaseLocked(c *change, result lua.Release, err error) {
 	c.concludeReleaseLocked(result, err)
-	switch o, mode := c.ownerState, c.lock.Kind.Mode; {
+	o := c.ownerState
+	switch {
 	case err != nil:
 		if fault.RanNothing(err) {
 			e.releaseLaterLocked(o, c.lock, err)
@@ -232,45 +292,53 @@ func (e *Engine) releasedLocked(c *change, result lua.Release, err error) {
 		e.waiters.ReleasedLocked(c.lock.waitKey(o.thread), &o.waiters)
 	case result.Held && !result.Freed:
 		e.planLocked(o, c.sent, c.lease)
-	default: // the holds that are left had ended on the server
-		e.loseModeLocked(o, mode)
+	default: // the owner's remaining holds of this mode are missing from Redis
+		e.loseModeLocked(o, c.lock.Kind.Mode)
 	}
 }
 
-// guardReplication makes a release survive a failover. by is the master that has run it. If by
-// fails before a replica has the release, the new master still has the owner, and the release is
-// repeated there. aliveFor is for how long the owner would still count as alive in the queue that
-// it has left; 0 when it was in none.
+// guardReplication makes a release survive a failover. by is the master that ran the release. If
+// that master fails before a replica has the release, the new master still shows the owner as a
+// holder, so the resolver repeats the release there.
+//
+// If the owner has left a fair queue, aliveFor is how long that queue would still have treated the
+// owner as alive, and the resolver also repeats the removal from the queue. Otherwise it is 0.
 func (e *Engine) guardReplication(o *ownerState, l *Lock, by *topology.Node, aliveFor time.Duration) {
 	if by == nil || !e.session.Servers.Replicates() {
 		return
 	}
 	e.mu.Lock()
-	held, until, keepUntil, returnTo := len(o.holds) > 0, o.expiresOnServerLocked(aliveFor), o.keepUntil, o.returnToLocked()
+	hasHolds := len(o.holds) > 0
+	until := o.expiresOnServerLocked(aliveFor)
+	keepUntil := o.keepUntil
+	returnTo := o.returnToLocked()
 	owner := ownership.Owner{Thread: o.thread, Passes: o.passes}
 	e.mu.Unlock()
-	if held { // the next release will set the count anew
-		return
+	if hasHolds {
+		return // the owner's next release sets the hold count again, also on a new master
 	}
-	repeat := func() { // idempotent: a release sets the hold count, and does not decrement it
+	// repeat can safely run twice, because a release sets the hold count and does not decrement it.
+	repeat := func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		returned := e.refThreadLocked(l, owner)
-		returned.lastLeaseEnd = max(returned.lastLeaseEnd, until)
-		returned.keepUntil = max(returned.keepUntil, keepUntil)
-		e.releaseLaterLocked(returned, l, nil)
-		returned.unresolved.Load().returnTo = returnTo
+		current := e.refThreadLocked(l, owner)
+		current.lastLeaseEnd = max(current.lastLeaseEnd, until)
+		current.keepUntil = max(current.keepUntil, keepUntil)
+		e.releaseLaterLocked(current, l, nil)
+		current.unresolved.Load().returnTo = returnTo
 		if aliveFor > 0 {
-			e.markInDoubtLocked(returned, unresolved{lock: l, aliveFor: aliveFor}, nil)
+			e.markInDoubtLocked(current, unresolved{lock: l, aliveFor: aliveFor}, nil)
 		}
-		e.unrefOwnerLocked(returned)
+		e.unrefOwnerLocked(current)
 	}
-	// The resolver's repetition names the layout's master as by, so it causes no further repetition.
-	e.session.GuardRelease(by, l.Key, until, true, repeat)
+	// With mayHaveFreed, GuardRelease calls repeat immediately if by is no longer the master. That
+	// cannot loop: when the resolver repeats the release, it passes the current master as by.
+	const mayHaveFreed = true
+	e.session.GuardRelease(by, l.Key, until, mayHaveFreed, repeat)
 }
 
-// giveBackLocked has the resolver release a hold that nobody will unlock. It returns the owner's
-// present holding, because the holding of a lost hold may have been dropped.
+// rollBackLocked ends a hold that no caller will unlock, and has the resolver release it in Redis.
+// It returns the owner's current state, which can differ from hold.ownerState if the hold was lost.
 func (e *Engine) rollBackLocked(hold *Hold) *ownerState {
 	o := e.refThreadLocked(hold.lock, hold.Owner())
 	o.lastLeaseEnd = max(o.lastLeaseEnd, hold.ownerState.lastLeaseEnd)

@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lease"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// Extend gives the lock a new lease, counted from now. It retries after temporary errors, and fails
+// if the hold was released or lost.
+func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
+	if err := acquire.CheckLease(lease); err != nil {
+		return err
+	}
+	return h.lock.Engine.session.Retry(ctx, fault.Retryable, func(ctx context.Context) error {
+		if err := h.extendOnce(ctx, lease); err != nil {
+			return err
+		}
+		return h.Err()
+	})
+}
+
+// extendOnce sends one request that sets the lease to ttl, and applies the reply. If Redis no
+// longer has the hold, it marks the owner's holds as lost and returns nil; h.Err reports the loss.
+func (h *Hold) extendOnce(ctx context.Context, ttl time.Duration) error {
+	e, o := h.lock.Engine, h.ownerState
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := o.takeRequestLockRelocking(ctx); err != nil {
+		return err
+	}
+	defer o.releaseRequestLockLocked()
+	c, err := h.beginExtensionLocked(ttl)
+	if err != nil {
+		return err
+	}
+	var grant lua.Grant
+	e.mu.Without(func() {
+		const isEntry = false
+		call := noted(&c, h.lock.Kind.Reenter(c.target(), c.count, isEntry))
+		grant, err = e.session.Commit(ctx, e.session.Timeouts.Grant, session.Update, call)
+	})
+	const hasHolds = true
+	grant, err = h.lock.busyIfString(grant, err, hasHolds)
+	extended := err == nil && grant.Acquired
+	c.concludeLocked(err, extended)
+	if err != nil {
+		return err
+	}
+	if !extended {
+		e.loseLocked(o, errHolderGone)
+		return nil
+	}
+	h.LeaseSet = c.sent
+	h.Lease = ttl
+	if h.mode() == lease.Exclusive {
+		o.lease = ttl
+	}
+	e.planLocked(o, c.sent, ttl)
+	return nil
+}
+
+// beginExtensionLocked prepares the request for Extend, or fails if the hold was released or lost.
+// For a read hold it raises ttl, so that the request does not shorten the owner's other read holds.
+func (h *Hold) beginExtensionLocked(ttl time.Duration) (change, error) {
+	e, o, mode := h.lock.Engine, h.ownerState, h.mode()
+	now := e.now()
+	e.loseExpiredLocked(o, now)
+	if h.Why != nil {
+		return change{}, h.Why
+	}
+	if mode == lease.Shared {
+		ttl = max(ttl, o.leaseLeftLocked(mode, now, h))
+	}
+	return e.beginChangeLocked(now, o, h.lock, o.countLocked(mode), ttl), nil
+}
