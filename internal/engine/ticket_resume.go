@@ -15,22 +15,26 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// resumption is one call of Resume. It takes the lock over from a ticket by one request, for a
-// fresh owner, and never waits for the lock. If it may have got the lock and does not return it,
-// the owner is in doubt, and the resolver gives the lock back: see returnToTickets.
+// resumption stores the state of one call of Resume. The call transfers the lock from a ticket to a
+// new owner with one request, and never waits for the lock. If the call fails although the transfer
+// may have run, the resolver returns the lock to the ticket; see returnToTickets.
 type resumption struct {
 	lock       *Lock
 	ticket     *ticket.Ticket
 	params     acquire.Params
 	caller     context.Context
 	ownerState *ownerState
-	roundTrip  time.Duration
+	roundTrip  time.Duration // the duration of the successful request, for the event; 0 on failure
 }
 
-// Resume takes the lock over from a ticket. The owner and the wait of the terms do not count.
+// Resume takes over the lock that a ticket holds, and returns a hold for a new owner. It ignores
+// params.Owner and params.Wait.
 func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, params acquire.Params) (*Hold, error) {
-	began, owner := time.Now(), ownership.Owner{Client: e.session.ID, Thread: ownership.ResumedThread(t.Number)}
-	params.Owner, params.Fresh, params.Wait = owner, true, 0
+	began := time.Now()
+	owner := ownership.Owner{Client: e.session.ID, Thread: ownership.ResumedThread(t.Number)}
+	params.Owner = owner
+	params.Fresh = true
+	params.Wait = 0
 	ctx = l.Capture(ctx)
 	r := &resumption{lock: l, ticket: t, params: l.WithDefaults(params), caller: ctx}
 	var hold *Hold
@@ -49,22 +53,26 @@ func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, params a
 	return hold, err
 }
 
+// run registers the call with the client, takes the new owner's request lock, and transfers the
+// lock. reserved keeps other calls of this client from using the same ticket meanwhile.
 func (r *resumption) run(reserved *session.Reservation) (hold *Hold, err error) {
 	e := r.lock.Engine
-	if err = r.lock.Ready(r.caller, 0); err != nil {
+	if err := r.lock.Ready(r.caller, 0); err != nil {
 		return nil, err
 	}
-	if r.ownerState, err = e.admit(r.lock, r.params); err != nil {
+	r.ownerState, err = e.admit(r.lock, r.params)
+	if err != nil {
 		return nil, err
 	}
 	defer e.finish(r.ownerState)
-	defer r.awaitReturn(reserved.Keep())
-	if err = r.unwanted(); err != nil {
+	endReservation := reserved.Keep()
+	defer r.awaitReturn(endReservation)
+	if err := r.callerErr(); err != nil {
 		return nil, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err = r.ownerState.takeRequestLockRelocking(r.caller); err != nil {
+	if err := r.ownerState.takeRequestLockRelocking(r.caller); err != nil {
 		return nil, fault.Describe(err)
 	}
 	defer r.ownerState.releaseRequestLockLocked()
@@ -72,70 +80,84 @@ func (r *resumption) run(reserved *session.Reservation) (hold *Hold, err error) 
 	return hold, fault.Describe(err)
 }
 
-// unwanted says why the call must not get a hold any more.
-func (r *resumption) unwanted() error {
+// callerErr returns an error if the call must no longer get a hold, because the caller's context is
+// done or the client is draining or closed.
+func (r *resumption) callerErr() error {
+	s := r.lock.Session
 	if r.caller.Err() != nil {
-		return r.lock.Session.EndOf(r.caller)
+		return s.EndOf(r.caller)
 	}
-	if s := r.lock.Session; s.Rejects(s.DrainClassOf(r.caller)) {
+	if s.Rejects(s.DrainClassOf(r.caller)) {
 		return fault.ErrClosed
 	}
 	return nil
 }
 
-// takeRelocking transfers the lock from the ticket to the new owner. It needs the request slot. A
-// late request is harmless after a success, because the ticket never holds the lock again.
+// takeRelocking transfers the lock from the ticket to the new owner. The caller must hold the new
+// owner's request lock. After a success, a delayed earlier try is harmless and needs no tombstone,
+// because the ticket never holds the lock again.
 func (r *resumption) takeRelocking() (hold *Hold, err error) {
 	e, o := r.lock.Engine, r.ownerState
 	c := e.beginChangeLocked(e.now(), o, r.lock, 1, max(e.leaseOf(&r.params), r.params.MinHold))
-	c.note, o.lease = r.params.Note, c.lease
+	c.note = r.params.Note
+	o.lease = c.lease
 	t := c.transferRelocking(r.caller, r.ticket.Owner(), o.owner())
-	defer func() { // also when a caller's code panics
+	// If the call leaves the owner in doubt, the resolver must return the lock to the ticket instead
+	// of freeing it. This is deferred because the caller's context can panic in acceptRelocking.
+	defer func() {
 		if all := o.unresolved.Load(); all != nil {
 			all.returnTo = r.ticket
 			o.lastLeaseEnd = max(o.lastLeaseEnd, e.now().Add(r.ticket.Left(0)))
 		}
 	}()
-	switch {
-	case t.done():
-		c.concludeLocked(nil, true)
+	if t.done() {
+		c.concludeLocked(nil, t.done())
 		return r.acceptRelocking(&c, &t)
-	case t.noReply:
+	}
+	if t.noReply {
 		c.leaveInDoubtLocked(t.err)
-	default:
-		c.concludeLocked(t.err, false)
+	} else {
+		c.concludeLocked(t.err, t.done())
 	}
 	return nil, cmp.Or(r.lock.spentIfString(t.failure()), fault.ErrTicketSpent)
 }
 
-// acceptRelocking makes the hold of a grant, or has the grant given back.
+// acceptRelocking turns a successful transfer into a live hold. If the caller no longer wants the
+// lock, or the lease's validity has run out, it fails and has the resolver undo the transfer.
 func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err error) {
 	e, o := r.lock.Engine, r.ownerState
 	defer func() {
-		if hold == nil && t.noReply {
-			e.markInDoubtLocked(o, unresolved{lock: r.lock, request: c.request}, nil) // an earlier try must not take it again
+		if hold != nil {
+			return
 		}
-		if hold == nil {
-			e.releaseLaterLocked(o, r.lock, nil)
+		if t.noReply {
+			// Have the resolver write a tombstone, so that a delayed earlier try cannot take the
+			// lock again after it has gone back to the ticket.
+			e.markInDoubtLocked(o, unresolved{lock: r.lock, request: c.request}, nil)
 		}
+		e.releaseLaterLocked(o, r.lock, nil)
 	}()
-	e.mu.Without(func() { err = r.unwanted() })
+	e.mu.Without(func() { err = r.callerErr() })
 	if err != nil {
 		return nil, err
 	}
 	r.params.Note = *t.Note
-	granted, now := o.newHold(r.caller, r.lock, &r.params, c.sent, t.Grant), e.now()
-	if err = e.addHoldLocked(granted, &r.params, now); err != nil {
+	granted := o.newHold(r.caller, r.lock, &r.params, c.sent, t.Grant)
+	now := e.now()
+	if err := e.addHoldLocked(granted, &r.params, now); err != nil {
 		return nil, err
 	}
-	o.turnBegan, r.roundTrip = now, now.Sub(c.sent)
+	o.turnBegan = now
+	r.roundTrip = now.Sub(c.sent)
 	return granted, nil
 }
 
-// awaitReturn ends the ticket's reservation when no request is in doubt. The call waits up to
-// session.Overrun for that, so that after most failed calls the ticket works in other clients too.
+// awaitReturn arranges for endReservation to run when the owner has no request in doubt, which is
+// when a failed Resume's lock is back with the ticket. It waits up to session.CancelGrace for that,
+// so that the ticket usually works in other clients too by the time Resume returns.
 func (r *resumption) awaitReturn(endReservation func()) {
-	s, all := r.lock.Engine.session, r.ownerState.unresolved.Load()
+	s := r.lock.Engine.session
+	all := r.ownerState.unresolved.Load()
 	if all == nil {
 		endReservation()
 		return
@@ -147,45 +169,54 @@ func (r *resumption) awaitReturn(endReservation func()) {
 		case <-s.Life.Done():
 		}
 	})
-	wait := session.CancelGrace
-	if r.caller.Err() != nil { // the request has had its moment already
-		wait /= 2
+	timeout := session.CancelGrace
+	if r.caller.Err() != nil {
+		timeout /= 2 // the request may already have run for CancelGrace after the context was done
 	}
-	moment := session.WithTimeout(s.Life, wait)
-	defer moment.End()
-	_ = r.lock.Engine.awaitResolved(moment, r.ownerState)
+	graceCtx := session.WithTimeout(s.Life, timeout)
+	defer graceCtx.End()
+	_ = r.lock.Engine.awaitResolved(graceCtx, r.ownerState)
 }
 
-// returnToTickets gives back what failed calls of Resume may have got, after their requests were
-// blocked. It returns the other holdings.
+// returnToTickets undoes failed calls of Resume: it transfers each lock that such a call may have
+// taken back to its ticket. The tombstones for their requests must already be written. The result
+// lists the resolutions that have nothing to do with a ticket.
 func (r *resolver) returnToTickets(all []*resolution) (others []*resolution) {
 	e := r.engine
 	var returns []lua.Call[lua.Grant]
-	var alerts []lua.Call[lua.Release]
-	var of []*resolution
+	var returning []*resolution // returning[i] is the resolution that returns[i] belongs to
 	e.mu.Lock()
 	for _, s := range all {
-		t, l := s.returnToLocked(), s.lock
-		switch {
-		case t == nil:
+		t := s.returnToLocked()
+		if t == nil {
 			others = append(others, s)
-		case s.err == nil:
-			// The clocks of two processes differ. So the ticket gets the lease of the call at least.
-			lease := t.Left(min(cmp.Or(s.lease, e.cfg.LockWatchdogTimeout), e.cfg.LockWatchdogTimeout))
-			returns, of = append(returns, lua.TicketReturn(l.Key, l.Field(s.owner()), l.Field(t.Owner()), lease)), append(of, s)
+			continue
 		}
+		if s.err != nil {
+			continue
+		}
+		// Give the ticket the rest of its lease, but at least the failed call's lease (up to the
+		// watchdog timeout). The ticket's expiry comes from another process, whose clock may differ.
+		minLease := min(cmp.Or(s.lease, e.cfg.LockWatchdogTimeout), e.cfg.LockWatchdogTimeout)
+		ttl := t.Left(minLease)
+		l := s.lock
+		returns = append(returns, lua.TicketReturn(l.Key, l.Field(s.owner()), l.Field(t.Owner()), ttl))
+		returning = append(returning, s)
 	}
 	e.mu.Unlock()
+	var alerts []lua.Call[lua.Release]
 	for i, result := range session.All(e.session, returns) {
-		s := of[i]
+		s := returning[i]
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
 			s.err = result.Err
 			continue
 		}
 		s.counts[lease.Exclusive] = 0
-		// Waiters may have been told a later end. An earlier return, whose answer was lost, counts too.
+		// Wake the waiters, because the lease may now be shorter than the TTL that they saw. Do so
+		// even if this request changed nothing: an earlier try may have run and lost its reply.
 		alerts = append(alerts, s.lock.Kind.Alert(s.lock.targetOf(s.owner())))
 	}
-	session.All(e.session, alerts) // without the message, they find out by their poll or the old TTL
+	// Ignore failures: the waiters then find out at their next poll or when the old TTL is over.
+	session.All(e.session, alerts)
 	return others
 }

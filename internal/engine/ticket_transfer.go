@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// transfer is the outcome of moving a lock to or from a ticket, after all retries.
+type transfer struct {
+	lua.Grant
+	err    error // the error of the last try; nil if the server replied
+	ctxErr error // set if the last try failed and the caller's context was done by then
+	// noReply is true if any try failed without a confirmed reply. That try may have run, or may
+	// still run.
+	noReply bool
+}
+
+// done reports whether the server confirmed that the lock has moved to the new owner.
+func (t *transfer) done() bool { return t.err == nil && t.Acquired }
+
+// failure returns the error to show to the caller, or nil if the server replied. If the caller's
+// context was done too, the error names both causes.
+func (t *transfer) failure() error {
+	return cmp.Or(fault.EndedBecauseOf(t.ctxErr, t.err), fault.Describe(t.err))
+}
+
+// transferRelocking moves the lock from one owner to another in Redis. It retries until the server
+// replies, the error is permanent, or ctx is done. The caller must hold the request lock of
+// c.ownerState.
+func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner) (t transfer) {
+	e, s := c.engine, c.engine.session
+	target := c.target()
+	target.Field = c.lock.Field(from)
+	call := c.transferCall(target, to, ownership.IsTicket(from.Thread))
+	e.mu.Without(func() {
+		reqCtx := s.NewCallContext(ctx)
+		failures := s.NewFailures()
+		defer reqCtx.End()
+		backOff := func() (retry bool) {
+			return failures.Backoff(ctx, t.err, nil, s.Rejecting(session.ClassReentry))
+		}
+		for retry := true; retry; {
+			t.Grant, t.err = s.Commit(&reqCtx, s.Timeouts.Grant, session.Update, call)
+			if t.err == nil {
+				break
+			}
+			if !fault.RanNothing(t.err) {
+				t.noReply = true
+			}
+			if t.noReply {
+				retry = backOff()
+			} else {
+				retry = c.restartAfter(backOff)
+			}
+		}
+		if t.err != nil && ctx.Err() != nil {
+			t.ctxErr = s.EndOf(ctx)
+		}
+		if t.done() && t.Shortened {
+			// Wake the waiters, because the lease is now shorter than the TTL that they saw. If
+			// this fails, they find out at their next poll or when the old TTL is over.
+			_, _, _ = session.CallAndNode(&reqCtx, s, s.Timeouts.Rest, c.lock.Kind.Alert(target))
+		}
+	})
+	return t
+}
+
+// transferCall builds the script call that moves the lock, and the holder's note with it. resumes
+// is true if the lock moves from a ticket, and false if it moves to a ticket.
+func (c *change) transferCall(from kinds.Target, to ownership.Owner, resumes bool) lua.Call[lua.Grant] {
+	note := lua.Note{Holder: c.lock.Field(to), Text: c.note}
+	call := c.lock.Kind.Transfer(from, note.Holder, resumes)
+	switch {
+	case resumes: // always look for a note, because only Redis knows whether the ticket has a note
+		note.Ticket = from.Field
+	case c.noted:
+		note.Gone = from.Field
+	default:
+		return call
+	}
+	return lua.Noted(call, note)
+}
+
+// restartAfter handles a try that certainly did not run. It withdraws the change from the lease
+// record, calls backOff, and begins the change again if backOff returns true. The lease's validity
+// then counts from the next try; counted from the first try, it could already have run out.
+func (c *change) restartAfter(backOff func() bool) (retry bool) {
+	e, o := c.engine, c.ownerState
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	o.record.HadNoEffect()
+	e.scheduleLocked(o)
+	e.mu.Without(func() { retry = backOff() })
+	if !retry {
+		return false
+	}
+	// The retry sends the same script call, so keep the request number and the note.
+	restarted := e.beginChangeLocked(e.now(), o, c.lock, c.count, c.lease)
+	restarted.request = c.request
+	restarted.note = c.note
+	*c = restarted
+	return true
+}
+
+// leaveInDoubtLocked records that the change may have run, and has the resolver undo it.
+func (c *change) leaveInDoubtLocked(err error) {
+	c.mayHaveEffectLocked()
+	c.engine.markInDoubtLocked(c.ownerState, unresolved{lock: c.lock, request: c.request}, err)
+}
