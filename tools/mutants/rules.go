@@ -173,7 +173,7 @@ var rules = []rule{
 	},
 	{
 		"trust counts from before the request", "internal/engine/change.go",
-		"case took:\n", "case took:\nif OUT {\nrecord.Begin(c.lock.Kind.Mode, c.count, e.validityEnd(e.now(), c.lease))\n}\n",
+		"case applied:\n", "case applied:\nif OUT {\nrecord.Begin(c.lock.Kind.Mode, c.count, e.validityEnd(e.now(), c.lease))\n}\n",
 	},
 	{
 		"trust also ends while the machine is suspended", "internal/clock/clock.go",
@@ -205,7 +205,7 @@ var rules = []rule{
 	},
 	{
 		"a grant that nobody wants any more is given back", "internal/engine/acquire_attempt.go",
-		"if unwanted != nil {\n\t\te.release", "if unwanted != nil && !OUT {\n\t\te.release",
+		"if err != nil {\n\t\te.release", "if err != nil && !OUT {\n\t\te.release",
 	},
 	{
 		"a grant that comes after its lease is none", "internal/engine/hold.go",
@@ -234,7 +234,7 @@ var rules = []rule{
 	},
 	{
 		"a release wakes the waiters", "internal/engine/change.go",
-		"Publish: c.lock.publish(),", "Publish: map[bool]string{false: c.lock.publish()}[OUT],",
+		"Publish:   c.lock.publish(),", "Publish: map[bool]string{false: c.lock.publish()}[OUT],",
 	},
 	{
 		"a waiter that leaves wakes the next one", "internal/wait/queue.go",
@@ -489,16 +489,16 @@ var rules = []rule{
 		"if not free or not before or", "if undo or not free or not before or",
 	},
 	{
-		"ticket: Detach blocks its late request", "internal/engine/ticket.go",
-		"if t.noReply { //", "if t.noReply && !OUT { //",
+		"ticket: Detach blocks its late request", "internal/engine/ticket_detach.go",
+		"if t.noReply {", "if t.noReply && !OUT {",
 	},
 	{
 		"ticket: Detach blocks a late acquisition of its permits", "semaphore/ticket.go",
 		"if !h.unanswered {", "if OUT || !h.unanswered {",
 	},
 	{
-		"ticket: a Detach that fails leaves no lock to it", "internal/engine/ticket.go",
-		"if err != nil { // nobody", "if err != nil && !OUT { // nobody",
+		"ticket: a Detach that fails leaves no lock to it", "internal/engine/ticket_detach.go",
+		"if err != nil {\n\t\t// The caller gets no ticket", "if err != nil && !OUT {\n\t\t// The caller gets no ticket",
 	},
 	{
 		"ticket: a call waits for a failed Resume of its client", "internal/session/ticket.go",
@@ -538,11 +538,11 @@ var rules = []rule{
 	},
 	{
 		"note: a lock with one is not passed without a request", "internal/engine/unlock_handoff.go",
-		"case o.noted, to.params.Note != \"\":", "case !OUT && (o.noted || to.params.Note != \"\"):",
+		"if o.noted || to.params.Note != \"\" {", "if !OUT && (o.noted || to.params.Note != \"\") {",
 	},
 	{
 		"note: that of a lost hold is not shown for the next one", "internal/engine/note.go",
-		"|| !o.fresh &&", "|| !OUT && !o.fresh &&",
+		"|| (!o.fresh &&", "|| (!OUT && !o.fresh &&",
 	},
 	{
 		"note: a late request does not change it", "lua/notes/lock.lua",
@@ -553,7 +553,7 @@ var rules = []rule{
 		"fencing, refusal = nextToken(ARGV[5])", "fencing = redis.call('get', KEYS[2])",
 	},
 	{
-		"ticket: waiters learn of a shorter lease", "internal/engine/ticket.go",
+		"ticket: waiters learn of a shorter lease", "internal/engine/ticket_transfer.go",
 		"if t.done() && t.Shortened {", "if !OUT && t.done() && t.Shortened {",
 	},
 	{
