@@ -170,13 +170,14 @@ func (h *Handle) acquireError(op string, request *acquire.Params, err error) err
 	return &Error{Op: op, Name: h.Name(), Err: err, Wait: h.lock().WithDefaults(*request).LimitOf(err)}
 }
 
-// resolve fills in the terms of a call. It is apart from acquire, whose frame each waiter keeps.
+// resolve fills in the parameters of a call. It is apart from acquire, whose frame each waiter
+// keeps.
 func (h *Handle) resolve(ctx context.Context, request *acquire.Params, wait time.Duration, opts []AcquireOption) (err error) {
 	*request, err = acquire.Parse(opts, wait)
-	if request.MinHold > 0 && h.lock().Kind.Keep == nil {
+	if request.MinHold > 0 && !h.lock().Kind.SupportsMinHold() {
 		err = errors.Join(err, fault.ErrNoMinHold)
 	}
-	if request.Note != "" && h.lock().Kind.Values != nil {
+	if request.Note != "" && h.lock().Kind.IsGrouped() {
 		err = errors.Join(err, engine.ErrNoNotes)
 	}
 	owner, given, ownerErr := ownership.Of(ctx, h.lock())

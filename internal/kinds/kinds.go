@@ -1,5 +1,6 @@
-// Package kinds has what is different between the kinds of locks: their traits, their place in
-// Redis, and their scripts. The engine does the same for all of them.
+// Package kinds describes how the kinds of locks (plain, fair, fenced, read, write and grouped)
+// differ: in their properties, their layout in Redis and their scripts. Each lock package fills in
+// a [Kind], and package engine runs the same code for all kinds.
 package kinds
 
 import (
@@ -13,104 +14,120 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Kind says how one kind of lock works: its traits, its place in Redis, and its scripts. It has no
-// state, so locks can share it. New makes one.
+// Kind describes one kind of lock, such as the plain, fair or read lock: its properties, its layout
+// in Redis, and the functions that build its script calls. A Kind has no mutable state, so locks
+// can share it. Create it with New.
 type Kind struct {
-	// Name is used in states and in messages to people, such as "plain".
+	// Name names the kind in inspections, events and error messages, for example "plain".
 	Name string
-	// Variant separates locks of one kind and key that do not exclude each other, such as groups of
-	// different values. Each variant has its own waiters, holds and renewals. Most kinds have none.
+	// Variant distinguishes locks of the same kind and key that need not exclude each other, such as
+	// grouped locks with different values. Each variant has its own waiters, holds and renewals. It
+	// is empty for most kinds.
 	Variant string
-	// Values are those of a group, in order. A hold's context names its owner for groups with a value
-	// in common, and for no others.
+	// Values lists the values that a grouped lock locks, sorted. It is nil for all other kinds. A call
+	// under a hold's context inherits the hold's owner only if the two groups have a value in common.
 	Values []string
-	// Identity is equal for kinds that share waiters. New makes it of the name and the variant.
+	// Identity is the name plus the variant, and is set by New. Locks with the same key and Identity
+	// share their wait queues.
 	Identity string
-	// EachOwnerAsks: all waiters of a process ask the server at the same time, because many can enter,
-	// or because Redis keeps their order. Otherwise only the first waiter asks.
+	// QueuePerOwner gives each owner its own wait queue, so that all waiting owners of a client send
+	// attempts. A kind sets it if many owners can hold the lock together, or if Redis orders the
+	// waiters. Otherwise the owners share one queue, and only its first waiter sends attempts.
 	QueuePerOwner bool
-	// Format is how the lock looks in Redis. An owner's holds of kinds with one format are one
-	// holding: they are counted in the same key. Empty means that of the plain lock. New adds the
-	// variant.
+	// Format names the layout of the lock in Redis, and is empty for the plain lock's layout. Kinds
+	// with the same format, such as the read and the write lock, count an owner's holds in the same
+	// key, so the engine keeps one owner state for them. New appends the variant.
 	Format string
-	// FormatID stands for Format. New makes it.
+	// FormatID is Format as an interned handle, which is smaller than a string. New sets it.
 	FormatID unique.Handle[string]
-	// Mode is how an owner holds the lock. Shared holds have a lease each, and the lock lives as
-	// long as the longest. Exclusive holds have one lease, which the last entry has set.
+	// Mode is the mode of the kind's holds. Each shared hold has its own lease, and the lock lives as
+	// long as the longest lease. An owner's exclusive holds share the lease that the last entry set.
 	Mode lease.Mode
-	// MayMapTwice: Config.MapReadWriteTwice applies to the name.
+	// MayMapTwice is true if Config.MapReadWriteTwice applies to the kind. That setting runs the
+	// lock's name through the name mapper twice.
 	MayMapTwice bool
-	// HasReaders: it is a side of a read/write lock, where a listener tells readers that a writer
-	// waits.
+	// HasReaders is true for both sides of a read/write lock. There, readers take a subscriber on the
+	// lock's channel as a sign that a writer is waiting.
 	HasReaders bool
-	// AddsLease: an entry adds its lease to what is left of the owner's others, in both modes.
-	// Otherwise it replaces the one before.
+	// AddsLease is true if a re-entry adds its lease to the time that the owner's other holds have
+	// left, in either mode. Otherwise the lease of a re-entry replaces the previous lease.
 	AddsLease bool
-	// KeepsLease: neither an entry nor the release of one makes the lease shorter.
+	// KeepsLease is true if neither a re-entry nor the release of a re-entry may shorten the lease.
 	KeepsLease bool
 
-	// Passes: a client can pass the lock from one of its owners to another without a request.
+	// Passes is true if the kind allows local hand-offs, in which the lock moves between two owners
+	// of one client without a request to Redis.
 	Passes bool
 
-	// Each kind has all of these. Those that several kinds share are in plain.go.
+	// Every kind must set the following functions. plain.go contains the implementations that several
+	// kinds share.
 
-	// Field is an owner's field in the lock's hash.
+	// Field returns the name of an owner's field in the lock's Redis hash.
 	Field func(owner string) string
-	// Channel is where the waiter with that field listens.
+	// Channel returns the pub/sub channel to which the waiter with the given field subscribes.
 	Channel func(key, field string) string
-	// Acquire takes the lock for a field without holds.
+	// Acquire builds the call that takes the lock for an owner that has no hold in this mode yet.
 	Acquire func(t Target) lua.Call[lua.Grant]
-	// Reenter sets the lease and the hold count of a field that holds the lock. entry is true for
-	// an acquisition and false for an extension.
+	// Reenter builds the call that sets the lease and the hold count of an owner that holds the lock
+	// already. entry is true for a re-entrant acquisition, and false for Extend.
 	Reenter func(t Target, count int, entry bool) lua.Call[lua.Grant]
-	// Release sets the hold count of a field to what is left. With 0 it frees the lock.
+	// Release builds the call that lowers the owner's hold count to count. With a count of 0, the
+	// owner gives up the lock.
 	Release func(t Target, count int) lua.Call[lua.Release]
-	// ForceRelease frees the lock, no matter who holds it.
+	// ForceRelease builds the call that frees the lock, no matter which owner holds it.
 	ForceRelease func(t Target) lua.Call[lua.Release]
-	// Renew renews the leases of many owners of one client, in one script. strict is as in Target.
-	// It must not keep the list.
+	// Renew builds one call that renews the leases of many owners of one client. strict has the
+	// meaning of Target.Strict. Renew must not retain list, which the caller reuses.
 	Renew func(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool]
-	// Inspect reads the lock.
+	// Inspect builds the call that reads the lock's state without changing it.
 	Inspect func(key string) lua.Call[lua.State]
-	// OtherKind says what a hash is if it can't be a lock of this kind. Empty: it can.
+	// OtherKind returns "" if the hash in s can be a lock of this kind. Otherwise it describes what
+	// the hash is, for an error message.
 	OtherKind func(s lua.State) string
-	// Locked says whether anybody holds the lock.
+	// Locked reports whether any owner holds the lock in the state s.
 	Locked func(s lua.State) bool
-	// Count is the hold count of a field.
+	// Count returns the hold count that the state s shows for an owner's field.
 	Count func(s lua.State, field string) int
 
-	// These are nil where the kind has no such thing.
+	// The following functions are optional. They are nil if the kind lacks the feature.
 
-	// RenewApart are the requests that renew one owner's lease together, with one key each. While a
-	// slot moves, the keys of a lock can be on two nodes, and neither runs a script with both.
+	// RenewApart builds calls that together renew one owner's lease, each with a single key. They are
+	// needed while a hash slot migrates: the lock's keys can then be on two nodes, and neither node
+	// runs a script that uses both keys.
 	RenewApart func(r Renewal, lease time.Duration) []lua.Call[[]bool]
-	// HandOff gives the lock to another field of this client, with a new lease. t.Lease and t.Wait
-	// are those of the new owner. If the reply is not Acquired, nothing has changed.
+	// HandOff builds the call that moves the lock from t.Field to the field to, another owner of this
+	// client. t.Lease and t.Wait belong to the new owner. Unless the reply is Acquired, the script has
+	// changed nothing.
 	HandOff func(t Target, to string) lua.Call[lua.Grant]
-	// Keep releases the lock and keeps it for t.Lease, under a field that nobody uses. Without it
-	// the kind refuses Terms.MinHold.
+	// Keep builds the release for a hold whose minimum hold time (WithMinHold) has not passed. The
+	// lock stays taken for t.Lease, under the field to, which no owner uses. See SupportsMinHold.
 	Keep func(t Target, to string) lua.Call[lua.Release]
-	// Transfer gives the lock from t.Field to another field, for t.Lease. One of the two is a
-	// ticket's; resumes says that it is the first. Without it the kind has no tickets.
+	// Transfer builds the call that moves the lock from t.Field to the field to, with the lease
+	// t.Lease. resumes is true if the lock moves from a ticket to an owner (Resume), and false if it
+	// moves to a ticket (Detach). A kind without Transfer does not support tickets.
 	Transfer func(t Target, to string, resumes bool) lua.Call[lua.Grant]
-	// Alert makes all waiters ask again. A kind with Transfer has it.
+	// Alert builds the call that wakes all waiters, so that they retry and learn the lock's new TTL.
+	// A kind that sets Transfer must set Alert too.
 	Alert func(t Target) lua.Call[lua.Release]
-	// Leave takes waiters that give up out of the queue in Redis.
+	// Leave builds the call that removes the given waiters from the fair queue in Redis.
 	Leave func(t Target, leaving []lua.Waiter) lua.Call[lua.Leaving]
-	// Look wakes the head of that queue, which is t.Field, and says whether it is dead. t.Wait is how
-	// long a free lock waits for a head that does not listen.
+	// Look builds the call that wakes t.Field, the head of the fair queue, and finds out whether the
+	// head is dead. t.Wait is how long a free lock waits for a head that is not subscribed.
 	Look func(t Target) lua.Call[time.Duration]
-	// Tidy makes the script that must follow a release when others still hold the lock. due is
-	// false if none is needed.
+	// Tidy builds the call that follows a release when other readers still hold the lock. That call
+	// fits the lock's TTL to their holds. due is false if no such call is needed.
 	Tidy func(t Target, r lua.Release) (call lua.Call[lua.Release], due bool)
-	// Marker is the key of one of a reader's holds, from 1. The engine needs it where more readers
-	// are left than Tidy can see.
+	// Marker returns the key that expires with the lease of a reader's hold. number counts the
+	// reader's holds from 1. The engine checks these keys itself when more read holds are left than
+	// the script of Tidy can check.
 	Marker func(key, field string, number int) string
-	// Forget deletes what is left in Redis while nobody holds the lock; see package fencedlock.
+	// Forget builds the call that deletes the keys that remain in Redis while the lock is free, such
+	// as the token counter of package fencedlock.
 	Forget func(key string, last int64) lua.Call[lua.Forgetting]
 }
 
-// New makes the names of a kind. It fills in no script: each kind lists its own.
+// New returns a copy of k with Identity, Format and FormatID derived from the other fields. It sets
+// no default for any function: each kind lists all of its own.
 func New(k Kind) *Kind {
 	k.Identity = k.Name + k.Variant
 	k.Format += k.Variant
@@ -118,51 +135,75 @@ func New(k Kind) *Kind {
 	return &k
 }
 
-// Queues says whether the waiters stand in a queue in Redis: those of fair locks.
+// Queues reports whether the kind's waiters join a fair queue in Redis. Only fair locks do that.
 func (k *Kind) Queues() bool { return k.Leave != nil }
 
-// IsPlain says whether this is the plain lock, of which one script can take or release several.
+// IsPlain reports whether k is the plain lock. Only plain locks can be acquired or released several
+// at a time by one script.
 func (k *Kind) IsPlain() bool { return k.Name == "plain" }
 
-// Channel is the one channel for all waiters of a lock (wire-protocol.md §1).
+// IsGrouped reports whether k is a grouped lock, which locks a set of values under one key.
+func (k *Kind) IsGrouped() bool { return k.Values != nil }
+
+// SupportsMinHold reports whether the kind can keep a lock taken after Unlock, as WithMinHold
+// needs.
+func (k *Kind) SupportsMinHold() bool { return k.Keep != nil }
+
+// Channel returns the pub/sub channel that all waiters of the lock with this key share
+// (wire-protocol.md §1).
 func Channel(key string) string { return config.Prefixed(config.ChannelPrefix, key) }
 
-// Count is the number in a field; 0 when the field is absent or no number.
+// Count returns the number that a field of the lock's hash stores, or 0 if the field is absent or
+// not a number.
 func Count(s lua.State, field string) int {
 	n, _ := strconv.Atoi(s.Fields[field])
 	return n
 }
 
-// Renewal is an owner whose holds are to be renewed.
+// Renewal identifies the holds of one owner on one lock, for Kind.Renew.
 type Renewal struct {
 	Key       string
 	Owner     ownership.Owner
-	Exclusive bool // it has exclusive holds
-	Shared    bool // it has shared holds
+	Exclusive bool // true if the owner has exclusive holds to renew
+	Shared    bool // true if the owner has shared (read) holds to renew
 }
 
-// Target is what the scripts of a kind are given.
+// Target carries the arguments from which a kind builds a script call. Each script uses only some
+// of the fields.
 type Target struct {
-	Key       string // the lock's hash
-	Tombstone string // names this one request
-	Channel   string // the one for all waiters; see the function of that name
-	Owner     string
-	Field     string // of the owner, in the mode of the kind
-	Lease     time.Duration
-	Publish   string        // PUBLISH, SPUBLISH, or both with a space between; empty: no message
-	Wait      time.Duration // for how long a waiter counts as alive in a queue in Redis
-	Enqueue   bool          // join that queue
-	Nested    bool          // the owner has holds, in whichever mode; an acquisition fails if they are gone
-	Latest    int64         // a forced release frees nobody after this time of the server, in milliseconds
-	Strict    bool          // if the key is a lock of another kind, acquisitions fail, and owners hold nothing
-	Literal   bool          // see topology.Topology.Literal
-	Buffer    *lua.Buffer   // can be nil
-	Tokens    lua.Tokens    // how a fenced lock draws its tokens
+	Key       string        // the Redis key of the lock's hash
+	Tombstone string        // a key unique to this request; if it exists, the script does nothing
+	Channel   string        // the channel that all waiters of the lock share: Channel(Key)
+	Owner     string        // the owner's name in Redis, "<client id>:<thread id>"
+	Field     string        // the owner's field in the lock's hash: Kind.Field(Owner)
+	Lease     time.Duration // the lease that the script sets
+	// Publish names the commands that notify waiters: "PUBLISH", "SPUBLISH", or both with a space
+	// between them. If it is empty, the script publishes nothing.
+	Publish string
+	Wait    time.Duration // how long the owner's entry in the fair queue lasts
+	Enqueue bool          // true if the owner joins the fair queue when the script refuses it
+	// Nested is true if the owner has holds on this lock, in either mode. The script then refuses an
+	// acquisition if Redis has lost those holds.
+	Nested bool
+	// Latest is the deadline of a forced release, in milliseconds on the server's clock. A script that
+	// runs later frees nothing.
+	Latest int64
+	// Strict makes the script check the kind of the lock. If the key holds a lock of another kind, an
+	// acquisition fails, and other scripts treat the owner as holding nothing.
+	Strict bool
+	// Literal is true if the server analyses scripts before it runs them, as some managed clusters
+	// do. See topology.Topology.Literal.
+	Literal bool
+	Buffer  *lua.Buffer // memory for the call's keys and arguments, to save allocations; may be nil
+	Tokens  lua.Tokens  // the settings by which a fenced lock generates its fencing tokens
 
-	OneLease bool // the owner has neither entered again nor extended its hold
+	// OneLease is true if the owner has neither re-entered the lock nor extended its hold. A reader
+	// can then be released by a simpler script.
+	OneLease bool
 }
 
-// Remaining is what a release of the target sets: the hold count and the lease that are left.
+// Remaining returns the arguments for a release that leaves the owner with count holds and the
+// lease t.Lease.
 func (t Target) Remaining(count int) lua.Remaining {
 	return lua.Remaining{
 		Owner: t.Field, Count: count, Lease: t.Lease, Publish: t.Publish, Strict: t.Strict, Literal: t.Literal,

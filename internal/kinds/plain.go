@@ -8,65 +8,74 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// This file has the parts of the plain lock (wire-protocol.md §3, §4) that other kinds have too.
+// This file contains the functions of the plain lock (wire-protocol.md §3, §4) that other kinds
+// reuse.
 
-// OwnerAsField is a Kind.Field.
+// OwnerAsField implements Kind.Field for kinds whose hash field is just the owner's name.
 func OwnerAsField(owner string) string { return owner }
 
-// OneChannel is a Kind.Channel.
+// OneChannel implements Kind.Channel for kinds whose waiters all subscribe to the same channel.
 func OneChannel(key, _ string) string { return Channel(key) }
 
-// ReenterPlain is a Kind.Reenter: lua/reenter.lua.
+// ReenterPlain implements Kind.Reenter with lua/reenter.lua, which sets the hold count and the
+// lease of an owner that holds the lock.
 func ReenterPlain(t Target, count int, _ bool) lua.Call[lua.Grant] {
 	return lua.Reenter(t.Key, t.Tombstone, t.Field, t.Lease, count, t.Strict)
 }
 
-// ReleasePlain is a Kind.Release: lua/release.lua.
+// ReleasePlain implements Kind.Release with lua/release.lua, which lowers the owner's hold count.
+// At 0, the script deletes the lock and notifies the waiters.
 func ReleasePlain(t Target, count int) lua.Call[lua.Release] {
 	return lua.ReleaseTo(t.Buffer, t.Key, t.Channel, t.Tombstone, t.Remaining(count))
 }
 
-// ForceReleasePlain is a Kind.ForceRelease: lua/force_release.lua.
+// ForceReleasePlain implements Kind.ForceRelease with lua/force_release.lua, which deletes the lock
+// regardless of its holder.
 func ForceReleasePlain(t Target) lua.Call[lua.Release] {
 	return lua.ForceRelease(t.Key, t.Channel, t.Latest, t.Publish, t.Strict)
 }
 
-// RenewPlain is a Kind.Renew: lua/renew.lua.
+// RenewPlain implements Kind.Renew with lua/renew.lua, which resets the TTL of each listed lock
+// that its owner still holds. All owners belong to one client, so the client id is sent only once.
 func RenewPlain(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool] {
-	const longest = len("-9223372036854775808")
+	const maxThreadLen = len("-9223372036854775808")
 	keys := make([]string, len(list))
 	var threads strings.Builder
-	threads.Grow(len(list) * longest)
+	threads.Grow(len(list) * maxThreadLen)
 	for i, r := range list {
 		keys[i] = r.Key
 		if i > 0 {
 			threads.WriteByte(' ')
 		}
-		threads.Write(strconv.AppendInt(make([]byte, 0, longest), r.Owner.Thread, 10))
+		threads.Write(strconv.AppendInt(make([]byte, 0, maxThreadLen), r.Owner.Thread, 10))
 	}
 	return lua.Renew(keys, lua.Fields{Prefix: list[0].Owner.Client + ":", Rests: threads.String()}, lease, strict)
 }
 
-// Keep is Kind.Keep of the kinds whose waiters all listen on one channel.
+// Keep implements Kind.Keep with lua/keep.lua, for kinds whose waiters all subscribe to the same
+// channel. The script replaces the owner by the field to, and keeps the lock for t.Lease.
 func Keep(t Target, to string) lua.Call[lua.Release] {
 	return lua.Keep(t.Key, t.Channel, t.Tombstone, to, t.Remaining(0))
 }
 
-// TransferPlain is a Kind.Transfer: lua/transfer.lua.
+// TransferPlain implements Kind.Transfer with lua/transfer.lua, which moves the lock from t.Field
+// to the field to.
 func TransferPlain(t Target, to string, _ bool) lua.Call[lua.Grant] {
 	return lua.Transfer(t.Key, "", t.Tombstone, t.Field, to, t.Lease, t.Strict)
 }
 
-// AlertPlain is a Kind.Alert: lua/alert.lua.
+// AlertPlain implements Kind.Alert with lua/alert.lua, which wakes the waiters on the lock's
+// channel.
 func AlertPlain(t Target) lua.Call[lua.Release] { return lua.Alert(t.Key, t.Channel, t.Publish) }
 
-// InspectHash is the Kind.Inspect of kinds without a key beside their hash.
+// InspectHash implements Kind.Inspect for kinds that keep their whole state in the lock's hash.
 func InspectHash(key string) lua.Call[lua.State] { return lua.Inspect(key, "") }
 
-// HasFields is a Kind.Locked.
+// HasFields implements Kind.Locked: the lock is held if its hash has any field.
 func HasFields(s lua.State) bool { return len(s.Fields) > 0 }
 
-// OtherThanPlain is OtherKind of the plain, fair and fenced locks, whose hash has one field.
+// OtherThanPlain implements Kind.OtherKind for the plain, fair and fenced locks. Their hash has at
+// most one field, so a hash with more fields belongs to another kind.
 func OtherThanPlain(s lua.State) string {
 	switch {
 	case len(s.Fields) <= 1:
