@@ -8,18 +8,22 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// Options is what a redlatch.AcquireOption changes.
+// Options collects the effects of a call's options. Each redlatch.AcquireOption is a function that
+// modifies an Options.
 type Options struct {
 	Params
-	Defaults []Params // of redlatch.With, the outermost last
-	errs     []error
+	// Defaults lists the default parameters that redlatch.With wrappers have added. The defaults of
+	// the outermost wrapper come last, and take precedence.
+	Defaults []Params
+	errs     []error // the errors that were passed to Refuse
 }
 
-// Refuse makes the call fail with err.
+// Refuse records that an option is invalid. Parse then returns err, and the call fails.
 func (o *Options) Refuse(err error) { o.errs = append(o.errs, err) }
 
-// Resolve reads the options of one acquisition. wait is the limit without WithWait. The terms have
-// no owner yet. The error says everything that is wrong.
+// Parse applies the options of one acquisition, and returns its parameters, with Owner still unset.
+// wait is the wait limit to use if there is no WithWait option. The returned error joins the errors
+// of all invalid options.
 func Parse[Option ~func(*Options)](opts []Option, wait time.Duration) (Params, error) {
 	if len(opts) == 0 {
 		return Params{Wait: wait}, nil
@@ -35,8 +39,8 @@ func Parse[Option ~func(*Options)](opts []Option, wait time.Duration) (Params, e
 	if o.Lease > 0 && o.MaxHold > 0 {
 		o.Refuse(errors.New("WithMaxHold bounds the watchdog and WithLease has none; use one of them"))
 	}
-	for _, d := range slices.Backward(o.Defaults) {
-		o.Params = o.OrDefault(d)
+	for _, defaults := range slices.Backward(o.Defaults) {
+		o.Params = o.OrDefault(defaults)
 	}
 	return o.Params, errors.Join(o.errs...)
 }

@@ -1,5 +1,5 @@
-// Package acquire has what one acquisition asks for, of a lock or of permits: its terms, and how
-// the caller's options become these.
+// Package acquire defines the parameters of one acquisition of a lock or of semaphore permits, and
+// builds them from the caller's options.
 package acquire
 
 import (
@@ -10,60 +10,80 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
-// Terms are what one call of Lock or TryLock asks for.
+// Params are the parameters of one acquisition, such as a call of Lock or TryLock.
 type Params struct {
-	Owner   ownership.Owner // whatever its client
-	Fresh   bool            // the call has made the owner, so nobody else can mean it
-	Lease   time.Duration   // 0: the watchdog renews
-	Wait    time.Duration   // NoLimit, 0 for one attempt, or the limit
-	MaxHold time.Duration   // 0: none; else the watchdog stops renewing after it
-	MinHold time.Duration   // 0: none; else the lock is kept so long, also after its release
-	Note    string          // empty: none
-	Member  bool            // the lock is part of a multi-lock, which has a wait limit of its own
-	// Continues says that the multi-lock holds other members already.
+	// Owner is the owner for which the call acquires. Its Client field is ignored: the owner always
+	// belongs to the lock's client.
+	Owner ownership.Owner
+	// Fresh is true if Owner was created for this call, so that no other call can use the same owner.
+	Fresh bool
+	// Lease is a fixed lease, which is never renewed. With 0, the watchdog renews the hold.
+	Lease time.Duration
+	// Wait is the wait limit. With 0 the call makes a single attempt, and with NoLimit it waits until
+	// its context is done.
+	Wait time.Duration
+	// MaxHold is the time after which the watchdog stops renewing the hold. 0 means never.
+	MaxHold time.Duration
+	// MinHold is the least time for which the lock stays taken in Redis, even if Unlock is called
+	// earlier. 0 means no minimum.
+	MinHold time.Duration
+	// Note is a text that is stored in Redis with the hold, for people who inspect the lock. It is
+	// empty if the call sets no note.
+	Note string
+	// Member is true if a multi-lock makes this call for one of its members. Config.MaxWait does not
+	// apply then, because the multi-lock enforces its own wait limit.
+	Member bool
+	// Continues is true if the multi-lock that makes this call holds other members already.
 	Continues bool
 
-	// Within is what is left of the wait of the multi-lock, as in wait.Terms; 0: it does not wait.
+	// Within is the time that is left of the multi-lock's wait limit. It is negative if the multi-lock
+	// waits without a limit, and 0 if the multi-lock does not wait. It becomes wait.Params.Within.
 	Within time.Duration
-	// Age is how long a red lock was held before this member joins it. Lease and MaxHold count from
-	// then; after the engine's Resolve they are negative if nothing is left of them.
+	// Age is how long a RedLock has been held when it acquires this missing member. Lease and MaxHold
+	// count from the start of the RedLock's hold, so engine.Lock.WithDefaults subtracts Age from them.
+	// They become negative if nothing is left.
 	Age time.Duration
-	// Waited is how long the multi-lock has waited before it asks this member. Only events use it.
+	// Waited is how long the multi-lock has waited before it tries this member. It is only added to
+	// the duration that events report.
 	Waited time.Duration
 }
 
-// Remaining is what Age leaves of a limit: 0 for no limit, and negative if nothing is left.
-func (r Params) Remaining(limit time.Duration) time.Duration {
-	if limit == 0 || r.Age == 0 {
+// Remaining subtracts Age from limit, which is a Lease or a MaxHold. It returns 0 if limit is 0
+// (unset), and a negative value if less than a millisecond is left.
+func (p Params) Remaining(limit time.Duration) time.Duration {
+	if limit == 0 || p.Age == 0 {
 		return limit
 	}
-	if left := (limit - r.Age).Truncate(time.Millisecond); left > 0 {
+	if left := (limit - p.Age).Truncate(time.Millisecond); left > 0 {
 		return left
 	}
 	return -1
 }
 
-// OrDefault fills in what a call has left open.
-func (r Params) OrDefault(d Params) Params {
-	if r.Wait == NoLimit {
-		r.Wait = d.Wait
+// OrDefault returns p with its unset parameters taken from defaults. Lease and MaxHold exclude each
+// other, so they are taken only if p sets neither.
+func (p Params) OrDefault(defaults Params) Params {
+	if p.Wait == NoLimit {
+		p.Wait = defaults.Wait
 	}
-	if r.Lease == 0 && r.MaxHold == 0 {
-		r.Lease, r.MaxHold = d.Lease, d.MaxHold
+	if p.Lease == 0 && p.MaxHold == 0 {
+		p.Lease = defaults.Lease
+		p.MaxHold = defaults.MaxHold
 	}
-	if r.MinHold == 0 {
-		r.MinHold = d.MinHold
+	if p.MinHold == 0 {
+		p.MinHold = defaults.MinHold
 	}
-	if r.Note == "" {
-		r.Note = d.Note
+	if p.Note == "" {
+		p.Note = defaults.Note
 	}
-	return r
+	return p
 }
 
-// NoLimit as Terms.Wait waits until the context ends.
+// NoLimit is the value of Params.Wait for a call that waits until its context is done.
 const NoLimit time.Duration = -1
 
-// CheckLease refuses a lease that Redis can't keep.
+// CheckLease returns an error if lease is outside the range that Redis can keep as a TTL: from one
+// millisecond to config.MaxLease.
 func CheckLease(lease time.Duration) error {
 	if lease < time.Millisecond || lease > config.MaxLease {
 		return fmt.Errorf("lease %v is out of range; allowed is 1ms … %v", lease, config.MaxLease)

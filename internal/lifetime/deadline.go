@@ -5,12 +5,17 @@ import (
 	"time"
 )
 
-// WithDeadline is context.WithDeadlineCause for a caller's context, which may be reused as soon as
-// the call is over. When a deadline passes, package context first closes Done, and then reads the
-// parent from the timer's goroutine. The call may have returned by then. So a further context
-// stands in between: the timer reads that context, and only the call reads the caller's.
-func WithDeadline(caller context.Context, end time.Time, cause error) (context.Context, context.CancelFunc) {
-	own, detach := context.WithCancel(caller)
-	ctx, stop := context.WithDeadlineCause(own, end, cause)
-	return ctx, func() { stop(); detach() }
+// WithDeadline is like context.WithDeadlineCause, but never touches the caller's context after the
+// returned cancel function has run. Some callers reuse their context as soon as a call returns.
+//
+// When a deadline passes, package context first closes Done, and then reads the parent context on
+// the timer's goroutine. The call may have returned by then. So WithDeadline puts a cancellable
+// context in between: the timer reads that context, and only the call reads the caller's context.
+func WithDeadline(caller context.Context, deadline time.Time, cause error) (context.Context, context.CancelFunc) {
+	between, detach := context.WithCancel(caller)
+	ctx, stop := context.WithDeadlineCause(between, deadline, cause)
+	return ctx, func() {
+		stop()
+		detach()
+	}
 }

@@ -1,6 +1,7 @@
-// Package lifetime has what the holds of locks and of permits have in common: when they are
-// renewed or handed off, and how they end. It does no I/O, and has no mutex and no goroutine.
+// Package lifetime contains the rules that the holds of locks and of semaphore permits share: when
+// a hold is renewed, when it may be handed off, and how its holder learns of its release or loss.
+// The package does no I/O, owns no mutex and starts no goroutine.
 //
-// Locks and permits also share session.Watchdog, session.Renewals and session.HoldReport. Their
-// scripts, and the meaning of a reply, differ.
+// Locks and permits also share session.Watchdog, session.Renewals and session.HoldReport. They do
+// not share their scripts or the interpretation of replies.
 package lifetime

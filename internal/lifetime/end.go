@@ -9,59 +9,64 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// End is the end of a hold, and the ways in which its holder learns of it. A hold embeds it. The
-// zero value is a live hold.
+// End records that a hold was released or lost, and notifies the holder through the hold's context,
+// its Lost channel and its multi-lock. Hold types embed it. The zero value describes a live hold.
 //
-// A hold ends in two steps. It sets Why with its mutex, and calls Notify without, because the end
-// of a context runs a caller's code.
+// A hold ends in two steps. First it sets Why while it holds its mutex. Then it calls Notify
+// without the mutex, because cancelling a context can run the caller's code.
 type End struct {
-	// Why is nil while the hold is live, and is set once. All but fault.ErrReleased is a loss. The
-	// hold's mutex guards it.
+	// Why is nil while the hold is live. It is set once: to fault.ErrReleased by Unlock, or to any
+	// other error when the hold is lost. The hold's mutex guards it.
 	Why error
 
-	work  atomic.Pointer[WorkContext] // nil until somebody asks for it
-	lost  chan struct{}               // the same; guarded by the hold's mutex, and fixed after a loss
+	work atomic.Pointer[WorkContext] // the hold's context; nil until the first call of Work
+	// lost is closed when the hold is lost. It is nil until the first call of LostLocked. The hold's
+	// mutex guards it, but it never changes after a loss, so Notify can read it without the mutex.
+	lost  chan struct{}
 	links Links
 }
 
-// Links is part of Holder.
+// Links implements Holder: it returns the hold's links to its public handle and its multi-lock.
 func (e *End) Links() *Links { return &e.links }
 
-// Work returns the context of the work. The first call makes it below parent. hold.Err must look at
-// the clock.
+// Work returns the context for the work that runs under the hold. The first call creates it as a
+// child of parent(). hold.Err must check the clock, so that the context notices an expired lease.
 func (e *End) Work(hold interface{ Err() error }, parent func() context.Context) context.Context {
 	work := e.work.Load()
 	if work == nil {
-		made := NewWorkContext(parent(), hold)
-		if work = &made; !e.work.CompareAndSwap(nil, work) {
-			made.Cancel(nil)
+		created := NewWorkContext(parent(), hold)
+		work = &created
+		if !e.work.CompareAndSwap(nil, work) { // a concurrent call was first, so use its context
+			created.Cancel(nil)
 			work = e.work.Load()
 		}
 	}
-	_ = work.Err() // ends it, if the hold has ended before
+	_ = work.Err() // Err cancels the context if the hold is already released or lost
 	return work
 }
 
-// LostLocked returns a channel that is closed after a loss.
+// LostLocked returns a channel that is closed when the hold is lost. A release does not close it.
 func (e *End) LostLocked() <-chan struct{} {
-	switch {
-	case e.lost != nil:
-	case e.Loss() != nil:
-		return closed
-	default:
-		e.lost = make(chan struct{})
+	if e.lost != nil {
+		return e.lost
 	}
+	if e.Loss() != nil {
+		return closed
+	}
+	e.lost = make(chan struct{})
 	return e.lost
 }
 
-// closed is for a hold that was lost before anybody asked.
+// closed is a channel that is always closed. LostLocked returns it for a hold that was lost before
+// its own channel was created.
 var closed = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// Loss is Why, unless the hold was released. It needs the mutex while the hold is live.
+// Loss returns the reason why the hold was lost, or nil if the hold is live or was released. While
+// the hold may be live, the caller must hold the hold's mutex.
 func (e *End) Loss() error {
 	if errors.Is(e.Why, fault.ErrReleased) {
 		return nil
@@ -69,8 +74,8 @@ func (e *End) Loss() error {
 	return e.Why
 }
 
-// EndWork ends the work's context of a hold that has ended, and tells its multi-lock. It can be
-// repeated.
+// EndWork cancels the context of a hold that was released or lost, and notifies the hold's
+// multi-lock, if there is one. It is safe to call more than once.
 func (e *End) EndWork() {
 	if work := e.work.Load(); work != nil {
 		work.Cancel(e.Why)
@@ -78,7 +83,8 @@ func (e *End) EndWork() {
 	e.links.Ended()
 }
 
-// Notify tells the holder of the end in all ways. It must be called once at most.
+// Notify calls EndWork, and closes the Lost channel if the hold was lost. It must be called at most
+// once, after Why is set.
 func (e *End) Notify() {
 	e.EndWork()
 	if e.Loss() != nil && e.lost != nil {
@@ -86,23 +92,24 @@ func (e *End) Notify() {
 	}
 }
 
-// Expired is why a hold ends with its trust. renewal is the error of the last one, or nil. limited
-// says that MaxHold allowed no further lease.
-func Expired(renewal error, limited bool) error {
+// Expired returns the error for a hold whose validity has run out. renewalErr is the error of the
+// last renewal, or nil. reachedMaxHold is true if MaxHold had stopped the renewals.
+func Expired(renewalErr error, reachedMaxHold bool) error {
 	switch {
-	case renewal != nil:
-		return fmt.Errorf("%w: its lease could not be renewed in time: %w", fault.ErrLost, renewal)
-	case limited:
+	case renewalErr != nil:
+		return fmt.Errorf("%w: its lease could not be renewed in time: %w", fault.ErrLost, renewalErr)
+	case reachedMaxHold:
 		return fmt.Errorf("%w: its lease is over, because WithMaxHold or Config.MaxHold has ended the renewal", fault.ErrLost)
 	default:
 		return fmt.Errorf("%w: its lease is over", fault.ErrLost)
 	}
 }
 
-// OfRelease returns the error of the release of a hold that was lost before. A renewal can't tell
-// an overwritten key from a deleted one, but the release can.
-func OfRelease(loss, release error) error {
-	if errors.Is(release, fault.ErrOverwritten) && !errors.Is(loss, fault.ErrOverwritten) {
+// OfRelease returns the error that Unlock reports for a hold that was already lost. That is loss,
+// marked with fault.ErrOverwritten if the release found other data under the lock's key. Only the
+// release can add this detail: a renewal can't tell an overwritten key from a deleted key.
+func OfRelease(loss, releaseErr error) error {
+	if errors.Is(releaseErr, fault.ErrOverwritten) && !errors.Is(loss, fault.ErrOverwritten) {
 		return fault.Marked(fmt.Errorf("%w; its key was overwritten, and holds other data now", loss), fault.ErrOverwritten)
 	}
 	return loss

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// ReleaseContext is the context in which Run releases a hold. It has the values and the deadline of
-// the caller's context, but ignores a cancellation: a process that shuts down should wait for its
-// releases.
+// ReleaseContext is the context in which redlatch.Run and redlatch.Do release their hold. It keeps
+// the values and the deadline of the caller's context, but ignores its cancellation, so that a
+// process that is shutting down still waits for its releases.
 //
-// A context with a deadline needs a timer and several allocations. Most releases are confirmed
-// before anything asks for Done, so that context is made on demand.
+// The underlying context is created on first use. It costs a timer and several allocations, and
+// most releases are confirmed before any code calls Done.
 type ReleaseContext struct {
 	caller context.Context
 
 	once   sync.Once
-	made   context.Context
-	cancel context.CancelFunc
+	inner  context.Context    // the underlying context, created under once
+	cancel context.CancelFunc // cancels inner; nil unless inner has a deadline
 }
 
 // NewReleaseContext returns the context for a release. The caller must call End after the release.
@@ -25,37 +25,39 @@ func NewReleaseContext(caller context.Context) *ReleaseContext {
 	return &ReleaseContext{caller: caller}
 }
 
+// context returns the underlying context, and creates it at the first call.
 func (c *ReleaseContext) context() context.Context {
 	c.once.Do(func() {
-		c.made = context.WithoutCancel(c.caller)
-		if deadline, limited := c.caller.Deadline(); limited {
-			c.made, c.cancel = context.WithDeadline(c.made, deadline)
+		c.inner = context.WithoutCancel(c.caller)
+		if deadline, ok := c.caller.Deadline(); ok {
+			c.inner, c.cancel = context.WithDeadline(c.inner, deadline)
 		}
 	})
-	return c.made
+	return c.inner
 }
 
-// End stops the timer.
+// End stops the deadline's timer, and keeps a later use of the context from starting a new timer.
 func (c *ReleaseContext) End() {
-	c.once.Do(func() { c.made = context.Background() })
+	c.once.Do(func() { c.inner = context.Background() })
 	if c.cancel != nil {
 		c.cancel()
 	}
 }
 
-// Deadline is the deadline of the caller's context.
+// Deadline returns the deadline of the caller's context.
 func (c *ReleaseContext) Deadline() (time.Time, bool) { return c.caller.Deadline() }
 
-// Done is closed at the deadline.
+// Done returns a channel that is closed at the deadline, but not when the caller cancels.
 func (c *ReleaseContext) Done() <-chan struct{} { return c.context().Done() }
 
-// Err is nil before the deadline.
+// Err returns nil until the deadline has passed, without creating the underlying context. After
+// the deadline it returns that context's error.
 func (c *ReleaseContext) Err() error {
-	if deadline, limited := c.Deadline(); !limited || time.Now().Before(deadline) {
+	if deadline, ok := c.Deadline(); !ok || time.Now().Before(deadline) {
 		return nil
 	}
 	return c.context().Err()
 }
 
-// Value returns the values of the caller's context.
+// Value returns the value that the caller's context has for key.
 func (c *ReleaseContext) Value(key any) any { return c.context().Value(key) }

@@ -7,43 +7,51 @@ import (
 )
 
 const (
-	// CheckDelay is how soon a hold is checked that somebody else may have. It bounds how long its
-	// holder does not know of that. Most holds are over before, and so cost no request.
+	// CheckDelay is the delay before the watchdog verifies a hold that another client may have taken
+	// over, for example after a failover. It bounds how long the holder stays unaware of the loss.
+	// Most holds are released within the delay, so their check costs no request.
 	CheckDelay = 20 * time.Millisecond
-	// BlockFor is how long a request without an answer is kept from running late.
+	// TombstoneTTL is how long a tombstone stays in Redis. For that long, it keeps a request whose
+	// reply was lost from running late.
 	TombstoneTTL = time.Minute
 )
 
-// RenewAfter is how long after its request a lease is renewed. trust is for how long the lease is
-// certainly valid.
+// RenewAfter returns when a lease must be renewed, counted from the send time of the request that
+// set the lease. validity is the part of the lease that the client can rely on (Config.Trust).
 //
-// That is when two thirds of the watchdog timeout are left of the lease: for a lease of the
-// watchdog, after a third of the timeout. A shorter lease is renewed after a third of it. Where a
-// margin takes much of the lease, it is earlier: a third of the timeout must be left of a long
-// trust, and half of a short one.
-func RenewAfter(cfg *config.Config, lease, trust time.Duration) time.Duration {
+// A lease is renewed when two thirds of the watchdog timeout are left of it. So the watchdog's own
+// lease is renewed after a third of the timeout. A shorter lease is renewed after a third of its
+// length. If the drift margin takes much of the lease, the renewal comes earlier: a long validity
+// must have a third of the timeout left, and a short validity half of its length.
+func RenewAfter(cfg *config.Config, lease, validity time.Duration) time.Duration {
 	timeout := cfg.LockWatchdogTimeout
-	return max(min(lease-timeout*2/3, trust-timeout/3), min(lease/3, trust/2))
+	forLongLease := min(lease-timeout*2/3, validity-timeout/3)
+	forShortLease := min(lease/3, validity/2)
+	return max(forLongLease, forShortLease)
 }
 
-// RetryAfter is the pause after a renewal that has failed. failures is how many had failed before
-// it, and left is what remains of the trust.
+// RetryAfter returns the delay before a failed renewal is tried again. failures is the number of
+// renewals that had failed before that renewal, and validityLeft is how long the hold stays valid.
 //
-// The pause doubles from a thirtieth of the watchdog timeout to a sixth. It leaves half of the
-// trust for the next try, so that a server that is back in time saves the hold.
-func RetryAfter(cfg *config.Config, failures int, left time.Duration) time.Duration {
+// The delay starts at 1/30 of the watchdog timeout, and doubles with each failure up to 1/6. It is
+// capped at half of the remaining validity, though not below 1/300 of the timeout, so that a server
+// that comes back in time still saves the hold.
+func RetryAfter(cfg *config.Config, failures int, validityLeft time.Duration) time.Duration {
 	timeout := cfg.LockWatchdogTimeout
-	return min(timeout/30<<min(failures, 3), timeout/6, max(left/2, timeout/300))
+	backOff := (timeout / 30) << min(failures, 3)
+	return min(backOff, timeout/6, max(validityLeft/2, timeout/300))
 }
 
-// TurnGoesOn says whether a turn may have one more hand-off. Hand-offs skip the waiters of other
-// processes, so they are bounded.
+// TurnGoesOn reports whether a client may make another hand-off, after it has kept a lock or permit
+// for the time lasted and made handOffs hand-offs in a row. Both are bounded, because a hand-off
+// skips the waiters of other processes.
 func TurnGoesOn(cfg *config.Config, lasted time.Duration, handOffs int) bool {
 	return lasted < cfg.HandOffWindow && handOffs < cfg.HandOffLimit
 }
 
-// EnoughToPass says whether a hold with so much trust left can go to a waiter without a request.
-// The waiter must have as much time for its first renewal as any other holder.
-func EnoughToPass(cfg *config.Config, trust time.Duration) bool {
-	return trust >= cfg.LockWatchdogTimeout*2/3
+// EnoughToPass reports whether a hold has enough validity left for a local hand-off, which sends no
+// request and so sets no new lease. The next holder must have as much time for its first renewal as
+// any other holder: two thirds of the watchdog timeout.
+func EnoughToPass(cfg *config.Config, validityLeft time.Duration) bool {
+	return validityLeft >= cfg.LockWatchdogTimeout*2/3
 }

@@ -7,38 +7,45 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// WorkContext is the context of the work under a lock. It asks the hold before it answers. After
-// the process was stopped, the code that runs first must not believe in a hold whose time has
-// passed, although no goroutine could cancel the context yet.
+// WorkContext is the context for the work that runs under a hold. It is cancelled when the hold is
+// released or lost. Its Err method checks the hold on each call. That matters after the process was
+// paused: the lease may have expired before any goroutine had a chance to cancel the context.
 type WorkContext struct {
 	context.Context
 	hold   interface{ Err() error }
 	cancel context.CancelCauseFunc
 }
 
-// NewWorkContext makes the context of a hold's work. Cancel must be called when the hold ends.
+// NewWorkContext creates the context for the work under hold, as a child of parent. The caller must
+// call Cancel when the hold is released or lost.
 func NewWorkContext(parent context.Context, hold interface{ Err() error }) WorkContext {
 	ctx, cancel := context.WithCancelCause(parent)
 	return WorkContext{ctx, hold, cancel}
 }
 
-// AfterWork returns the context for the release of a hold that has just ended. hadTime says that
-// ctx was live before. If it has ended with the hold, it is a context of the work, and the release
-// gets the one around the work, with the same deadline. Call the function after the release.
-func AfterWork(ctx, around context.Context, hadTime bool) (context.Context, context.CancelFunc) {
-	if !hadTime || !errors.Is(context.Cause(ctx), fault.ErrReleased) {
+// AfterWork returns the context in which Unlock sends its release, and a function to call after the
+// release. ctx is the context that was passed to Unlock, and ctxWasLive is true if ctx was not done
+// when Unlock began.
+//
+// Usually the result is ctx. But if ctx derives from the hold's own context, Unlock has just
+// cancelled it. The release then runs in outer, the context that was passed to Lock, with the
+// deadline of ctx.
+func AfterWork(ctx, outer context.Context, ctxWasLive bool) (context.Context, context.CancelFunc) {
+	cancelledByUnlock := ctxWasLive && errors.Is(context.Cause(ctx), fault.ErrReleased)
+	if !cancelledByUnlock {
 		return ctx, func() {}
 	}
-	if end, limited := ctx.Deadline(); limited {
-		return WithDeadline(around, end, nil)
+	if deadline, ok := ctx.Deadline(); ok {
+		return WithDeadline(outer, deadline, nil)
 	}
-	return around, func() {}
+	return outer, func() {}
 }
 
-// Cancel ends the context, with a cause.
+// Cancel cancels the context. context.Cause then returns cause.
 func (c *WorkContext) Cancel(cause error) { c.cancel(cause) }
 
-// Err is as in context.Context.
+// Err implements context.Context. It first cancels the context if the hold was released or lost, or
+// if its validity has expired.
 func (c *WorkContext) Err() error {
 	if c.Context.Err() == nil {
 		if why := c.hold.Err(); why != nil {
