@@ -10,11 +10,14 @@ import (
 	"github.com/redlatch/redlatch/internal/wait"
 )
 
-// fairOrder: the waiters stand in a queue in Redis, and the lock goes to the first one. See
-// fair_leave.go for waiters that give up, and fair_dead.go for those that have died.
+// fairOrder is the order of a fair lock: its waiters join the fair queue, a list in Redis that
+// Redisson uses too, and only the head of that queue can get the lock. fair_leave.go removes
+// waiters that give up, and fair_dead.go removes waiters whose process has died.
 type fairOrder struct{}
 
-// By asking, a waiter without a limit stays alive in the queue.
+// maxSleep makes a call without a wait limit retry after a third of FairLockWaitTimeout. Each
+// attempt refreshes its entry in the fair queue, which would otherwise expire. The entry of a call
+// with a wait limit lasts for the whole wait.
 func (fairOrder) maxSleep(a *acquisition) time.Duration {
 	if a.params.Wait == acquire.NoLimit {
 		return a.engine.cfg.FairLockWaitTimeout / 3
@@ -22,36 +25,44 @@ func (fairOrder) maxSleep(a *acquisition) time.Duration {
 	return 0
 }
 
-// It is the same as when the owner joined the queue: leaving needs that time.
+// aliveForLocked returns how long the owner's entry in the fair queue lasts: the call's wait limit,
+// or FairLockWaitTimeout if there is none. An owner that is queued already keeps the duration with
+// which it joined, because the script that removes the entry needs that same duration.
 func (fairOrder) aliveForLocked(a *acquisition) time.Duration {
 	return cmp.Or(a.ownerState.aliveFor, max(a.params.Wait, 0), a.engine.cfg.FairLockWaitTimeout)
 }
 
 func (fairOrder) afterRefusal(a *acquisition) bool { return a.removeDeadWaiters() }
 
-// Redis keeps the order, so a hand-off skips nobody.
+// turnGoesOnLocked allows any number of hand-offs in a row. A fair lock's hand-off follows the
+// queue in Redis, so it never skips a waiter of another client.
 func (fairOrder) turnGoesOnLocked(*Engine, *ownerState) bool { return true }
 
 func (fairOrder) takesTurns() bool { return false }
 
 func (fairOrder) repeatsReleases() bool { return true }
 
-// fairLocks are the fair locks that this client holds, by their keys.
+// fairLocks maps the Redis key of each fair lock that this client holds to its hand-off state.
 type fairLocks map[string]*fairHeld
 
-// fairHeld is a fair lock that this client holds. Each owner hands it to the next one in the queue,
-// if that is one of this client, too. So its waiters here, which are in the queue already, need
-// neither ask again nor listen, as long as this goes on. That saves one of three scripts for a
-// section, and a subscription for each waiter.
+// fairHeld tracks a fair lock while owners of this client hold it. On release, each owner hands the
+// lock directly to the next waiter in the fair queue, if that waiter is in this client too. So the
+// local waiters, once queued in Redis, need not retry or subscribe while the lock stays here. That
+// saves one of the three scripts per critical section, and one subscription per waiter.
 type fairHeld struct {
 	holder *ownerState
-	first  int64         // the thread that has waited longest here since it got the lock; 0: none
-	over   chan struct{} // closed when the waiters must listen
-	timer  *time.Timer   // ends it when one owner has the lock for a wait.ShortHold
+	// first is the thread id of the first local call that began to wait after holder got the lock,
+	// or 0 if no call did.
+	first int64
+	over  chan struct{} // closed when the waiters must stop expecting a hand-off, and subscribe
+	timer *time.Timer   // closes over when one owner has held the lock for wait.ShortHold
 }
 
+// heldLocked records o as the local holder of a fair lock, and restarts the timer that bounds how
+// long local waiters expect a hand-off from o.
 func (fairOrder) heldLocked(o *ownerState) {
-	e, key := o.lock.Engine, o.lock.Key
+	e := o.lock.Engine
+	key := o.lock.Key
 	held := e.fairHeld[key]
 	if held == nil {
 		held = &fairHeld{over: make(chan struct{})}
@@ -64,11 +75,13 @@ func (fairOrder) heldLocked(o *ownerState) {
 	} else {
 		held.timer.Reset(wait.ShortHold)
 	}
-	held.holder, held.first = o, 0
+	held.holder = o
+	held.first = 0
 }
 
-// forgetLocked is called when the client forgets an owner. It does nothing if that one has handed
-// the lock on, or if it was no fair lock.
+// forgetLocked tells the local waiters of a fair lock that no hand-off will come, when the engine
+// drops the state o of the lock's holder. It does nothing if o has handed the lock to another
+// owner, or if o's lock is not a fair lock.
 func (all fairLocks) forgetLocked(o *ownerState) {
 	if held := all[o.lock.Key]; held != nil && held.holder == o {
 		held.timer.Stop()
@@ -76,6 +89,8 @@ func (all fairLocks) forgetLocked(o *ownerState) {
 	}
 }
 
+// endLocked removes held from the map, and wakes the waiters that expected a hand-off. It does
+// nothing if held was removed before, since its timer can fire after that.
 func (all fairLocks) endLocked(key string, held *fairHeld) {
 	if all[key] == held {
 		close(held.over)
@@ -83,6 +98,9 @@ func (all fairLocks) endLocked(key string, held *fairHeld) {
 	}
 }
 
+// expectsHandOffLocked lets a waiter skip its subscription while this client holds the fair lock.
+// It returns a channel that is closed when the waiter must subscribe after all, or nil if no
+// hand-off can be expected. It also remembers the first such waiter for nextLocked.
 func (fairOrder) expectsHandOffLocked(a *acquisition) <-chan struct{} {
 	held := a.engine.fairHeld[a.lock.Key]
 	if held == nil || a.engine.cfg.HandOffLimit <= 0 {
@@ -92,27 +110,37 @@ func (fairOrder) expectsHandOffLocked(a *acquisition) <-chan struct{} {
 	return held.over
 }
 
-// elsewhere as Hold.next is a waiter of another client.
+// elsewhere is the value of Hold.next when the next waiter in the fair queue belongs to another
+// client.
 const elsewhere = -1
 
-// threadOf is Hold.next for the field of a waiter, which is empty if nobody waits.
-func (e *Engine) threadOf(field string) (next int64) {
-	if thread, own := strings.CutPrefix(field, e.session.ID); own && thread != "" {
-		next, _ = strconv.ParseInt(thread[1:], 10, 64) // a colon is between the two
-	} else if field != "" {
-		next = elsewhere
+// threadOf converts a waiter's entry in the fair queue, "<client id>:<thread id>", to a value for
+// Hold.next. It returns the thread id for a waiter of this client, elsewhere for a waiter of
+// another client, and 0 for an empty field, which means that the queue was empty.
+func (e *Engine) threadOf(field string) int64 {
+	if field == "" {
+		return 0
 	}
-	return next
+	suffix, local := strings.CutPrefix(field, e.session.ID)
+	if !local || suffix == "" {
+		return elsewhere
+	}
+	thread, _ := strconv.ParseInt(suffix[1:], 10, 64) // skips the colon after the client id
+	return thread
 }
 
-// If nobody waited when the lock was acquired, the next one is who came first since in this client.
-// Somebody elsewhere can have been faster: then the hand-off changes nothing, and the lock is
-// released. A release without time for an answer tries none, because the waiter would drop out of
-// the queue.
-func (fairOrder) nextLocked(r *unlockCall) (thread int64, may bool) {
-	hold := r.hold
-	if held := hold.lock.Engine.fairHeld[hold.lock.Key]; hold.next == 0 && held != nil && held.holder == hold.ownerState {
-		return held.first, r.ctxWasLive
+// nextLocked returns the thread id of the waiter that should get the fair lock in a hand-off. That
+// is the waiter that Redis named as the next when it granted the hold. If the queue was empty then,
+// it is the first local call that has begun to wait since. Should a waiter of another client have
+// joined before that call, the hand-off script changes nothing, and Unlock sends a normal release.
+//
+// may is false if Unlock's context was already done. There is then no time to wait for the reply,
+// and a hand-off without a reply would cost the waiter its place in the queue.
+func (fairOrder) nextLocked(u *unlockCall) (thread int64, may bool) {
+	hold := u.hold
+	held := hold.lock.Engine.fairHeld[hold.lock.Key]
+	if hold.next == 0 && held != nil && held.holder == hold.ownerState {
+		return held.first, u.ctxWasLive
 	}
-	return hold.next, r.ctxWasLive
+	return hold.next, u.ctxWasLive
 }

@@ -11,45 +11,72 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// removeDeadWaiters is called after each answer to a call that did not get the lock, and says
-// whether to ask again at once. If the lock stays free, because the head of the queue does not take
-// it, that one may have missed its message. So the server asks one caller a second to wake it
-// again. If it still does not listen after 1.2 fallback polls, its process has died: its waiters
-// leave the queue. Otherwise they would keep the lock from all others for as long as they count as
-// alive: 5 minutes for each. The times are kept in Redis, since each caller can be a new process.
+// removeDeadWaiters removes the waiters of a dead process from the head of the fair queue. It runs
+// after each refusal, and reports whether the call should try for the lock again immediately.
+// Without it, each dead waiter would block the free lock until its entry expires, which takes 5
+// minutes by default.
 //
-// A shorter time would remove live waiters. One of Redlatch that can't listen asks only at its
-// poll, and one in Java can need some seconds to listen again after a failover.
+// If the lock stays free because the head of the queue does not take it, the head may only have
+// missed its message. So once a second, Redis names the head in one refusal (a.head), and that call
+// wakes the head again. A head that is still not subscribed after 1.2 times Config.FallbackPoll
+// counts as dead. Redis keeps these times, because each call can come from a new process.
+//
+// A shorter time would remove live waiters. A Redlatch waiter that can't subscribe retries only at
+// its fallback poll, and a Java waiter can need some seconds to subscribe again after a failover.
 func (a *acquisition) removeDeadWaiters() (again bool) {
 	if a.head == "" {
 		return false
 	}
-	left := a.probeHead(a.head)
-	if left < 0 {
+	grace := a.probeHead(a.head)
+	if grace < 0 {
 		return false
 	}
-	// Also a single attempt waits for this moment: the next one can be hours away.
-	if left > 0 && (a.waiter.Sleep(left+left/10) != nil || a.probeHead(a.head) != 0) {
-		return a.waiter.Err() == nil // the pause can have taken a wake-up
+	if grace > 0 && !a.headStaysDead(grace) {
+		// Try again unless the call must return, because the sleep may have consumed a wake-up.
+		return a.waiter.Err() == nil
 	}
-	e, before := a.engine, a.waitersBefore()
-	if len(before) == 0 || before[0] != a.head {
+	return a.evictHead()
+}
+
+// headStaysDead sleeps through the grace period in which the head of the fair queue can react to
+// its last wake-up, and reports whether Redis then declares the head dead. Even a call that makes a
+// single attempt sleeps here, because the next call on this lock may be hours away.
+func (a *acquisition) headStaysDead(grace time.Duration) bool {
+	if err := a.waiter.Sleep(grace + grace/10); err != nil {
+		return false
+	}
+	return a.probeHead(a.head) == 0
+}
+
+// evictHead removes the dead head from the fair queue, together with the waiters of the same client
+// that are ahead of this call and not subscribed. It reports whether the call should try for the
+// lock again immediately. If the request fails, a later refusal starts the removal again.
+func (a *acquisition) evictHead() (again bool) {
+	e := a.engine
+	ahead := a.waitersAhead()
+	if len(ahead) == 0 || ahead[0] != a.head {
 		return true
 	}
-	// Others than its own client can be alive: Redisson can listen at a replica, where the server does
-	// not count it.
-	others := slices.DeleteFunc(before[1:], func(field string) bool { return clientOf(field) != clientOf(before[0]) })
+	// Keep the waiters of other clients, which can be alive even if they seem unsubscribed: Redisson
+	// can subscribe at a replica, and the master does not count those subscribers.
+	head := ahead[0]
+	sameClient := slices.DeleteFunc(ahead[1:], func(field string) bool { return clientOf(field) != clientOf(head) })
+	sameClient = sameClient[:min(len(sameClient), maxPipelineScripts)]
+	dead := append([]string{head}, a.unsubscribed(sameClient)...)
 	var leaving []lua.Waiter
-	for _, field := range append([]string{before[0]}, a.unsubscribed(others[:min(len(others), maxPipelineScripts)])...) {
-		leaving = append(leaving, lua.Waiter{Owner: field, Wait: config.MaxLease}) // it takes all that it had left of its wait with it
+	for _, field := range dead {
+		// The dead waiter's wait limit is unknown. With MaxLease, the script takes all the time that
+		// the waiter had left off the expiry times of the entries behind it.
+		leaving = append(leaving, lua.Waiter{Owner: field, Wait: config.MaxLease})
 	}
 	c := change{engine: e, ownerState: a.ownerState, lock: a.lock, request: e.requests.Add(1)}
 	_, err := session.Call(&a.waiter.Requests, e.session, a.lock.Kind.Leave(c.target(), leaving))
-	return err == nil // otherwise it is tried again after the next answer
+	return err == nil
 }
 
-// waitersBefore are those in the queue before this call, while nobody has the lock.
-func (a *acquisition) waitersBefore() []string {
+// waitersAhead reads the fair queue, and returns the waiters ahead of this call's owner, or all
+// waiters if the owner is not queued. It returns nil if the lock is held or the request fails.
+func (a *acquisition) waitersAhead() []string {
 	l := a.lock
 	state, err := session.Call(&a.waiter.Requests, a.engine.session, l.Kind.Inspect(l.Key))
 	if err != nil || len(state.Fields) > 0 {
@@ -61,19 +88,22 @@ func (a *acquisition) waitersBefore() []string {
 	return state.Queue
 }
 
-// lookAt wakes the head of the queue, and returns the reply of lua.FairLook.
+// probeHead wakes the head of the fair queue again, and returns Redis's verdict (lua.FairLook). 0
+// means that the head is dead. A positive result is the time that the head has left to react. A
+// negative result means that nothing shows the head to be dead.
 func (a *acquisition) probeHead(head string) time.Duration {
-	e, l := a.engine, a.lock
-	target := kinds.Target{Key: l.Key, Field: head, Publish: l.publishToAll(), Wait: e.cfg.FallbackPoll * 6 / 5}
-	left, err := session.Call(&a.waiter.Requests, e.session, l.Kind.Look(target))
-	if err != nil { // another caller looks in a second
-		return -1
+	l := a.lock
+	target := kinds.Target{Key: l.Key, Field: head, Publish: l.publishToAll(), Wait: a.engine.cfg.FallbackPoll * 6 / 5}
+	grace, err := session.Call(&a.waiter.Requests, a.engine.session, l.Kind.Look(target))
+	if err != nil {
+		return -1 // no retry is needed: a second later, Redis tells another call to probe the head
 	}
-	return left
+	return grace
 }
 
-// publishToAll is publish for messages that must be counted. Old services listen to plain messages
-// only: they are slow, but not dead.
+// publishToAll is like publish, but adds PUBLISH where publish returns only SPUBLISH. Use it when
+// the number of subscribers decides whether a waiter is dead: an older service that subscribes only
+// to unsharded messages reacts late, but is alive.
 func (l *Lock) publishToAll() string {
 	if publish := l.publish(); publish != "SPUBLISH" {
 		return publish
@@ -81,20 +111,24 @@ func (l *Lock) publishToAll() string {
 	return "SPUBLISH PUBLISH"
 }
 
-// silent returns the waiters that do not listen. Those of Redisson that do are not woken.
+// unsubscribed returns those of the given waiters whose channel has no subscriber. It counts the
+// subscribers by publishing a message that Redisson's waiters ignore, because it is not their turn.
 func (a *acquisition) unsubscribed(waiters []string) (unsubscribed []string) {
-	l, publish := a.lock, a.lock.publishToAll()
+	const theirTurn = false
+	l := a.lock
+	publish := l.publishToAll()
 	calls := make([]lua.Call[int], len(waiters))
 	for i, field := range waiters {
-		calls[i] = lua.Wake(l.Key, l.Kind.Channel(l.Key, field), publish, false)
+		calls[i] = lua.Wake(l.Key, l.Kind.Channel(l.Key, field), publish, theirTurn)
 	}
-	for i, listeners := range session.AllWithin(&a.waiter.Requests, a.engine.session, calls) {
-		if listeners.Err == nil && listeners.Value == 0 {
+	for i, subscribers := range session.AllWithin(&a.waiter.Requests, a.engine.session, calls) {
+		if subscribers.Err == nil && subscribers.Value == 0 {
 			unsubscribed = append(unsubscribed, waiters[i])
 		}
 	}
 	return unsubscribed
 }
 
-// clientOf is what the fields of all owners of a client begin with.
+// clientOf returns the client id from an owner's field, which has the form "<client id>:<thread
+// id>".
 func clientOf(field string) string { return field[:max(strings.LastIndexByte(field, ':'), 0)] }

@@ -9,73 +9,97 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// leaveFairQueueLater has the resolver take an owner out of the fair queue, if it may be in one,
-// and neither holds nor waits.
+// leaveFairQueueLater tells the resolver to remove an owner from the fair queue in Redis, and
+// reports whether it did so. It does nothing if the owner can't be in the queue, holds the lock, or
+// has another call that still waits.
 func (e *Engine) leaveFairQueueLater(o *ownerState, l *Lock) (leaves bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if leaves = o.aliveFor > 0 && len(o.holds) == 0 && !o.waiters.WaitsLocked(); leaves {
-		e.markInDoubtLocked(o, unresolved{lock: l, aliveFor: o.aliveFor}, nil)
+	mayBeQueued := o.aliveFor > 0
+	if !mayBeQueued || len(o.holds) > 0 || o.waiters.WaitsLocked() {
+		return false
 	}
-	return leaves
+	e.markInDoubtLocked(o, unresolved{lock: l, aliveFor: o.aliveFor}, nil)
+	return true
 }
 
-// awaitLeaving gives a distant server the time to take the owner out of the fair queue. The process
-// may be frozen as soon as the call returns, as a serverless function is, and its place would then
-// block the lock.
+// awaitLeaving waits until the resolver has removed the owner from the fair queue, for a few round
+// trips and at most a second. A distant server needs that extra time. The call must not return
+// earlier, because its process may then be frozen, as a serverless function is, and the entry that
+// it left in the queue would block the lock.
 func (a *acquisition) awaitLeaving() {
-	// An open attempt, the release of what it may bring, the leaving, and the message to the next
-	// waiter. The server may not know the two scripts yet.
-	const trips = 6
-	limit := session.WithTimeout(a.engine.session.Life, min(trips*a.waiter.RoundTrip(), time.Second))
-	defer limit.End()
-	_ = a.engine.awaitResolved(limit, a.ownerState) // the resolver goes on
+	// Four requests may be needed: the attempt in flight, the release of what it was granted, the
+	// removal from the queue, and the message to the next waiter. Two more round trips load the
+	// scripts, in case the server does not know them yet.
+	const roundTrips = 6
+	ctx := session.WithTimeout(a.engine.session.Life, min(roundTrips*a.waiter.RoundTrip(), time.Second))
+	defer ctx.End()
+	_ = a.engine.awaitResolved(ctx, a.ownerState) // after a timeout, the resolver continues alone
 }
 
-// leaveQueues takes owners that neither hold nor wait out of the fair queues. All owners that leave
-// one queue share a script, because many can leave at the same time.
-func (r *resolver) leaveQueues(all []*resolution) {
-	e, leaving := r.engine, make(map[string][]*resolution) // by the lock's key
-	var queues []string
-	for _, s := range all {
+// leaveQueues is the step of a resolver round that removes owners from fair queues, if they neither
+// hold the lock nor wait for it. It sends one script per queue and not per owner, because many
+// waiters can give up at the same time.
+func (r *resolver) leaveQueues(batch []*resolution) {
+	e := r.engine
+	var keys []string                         // the keys of the locks, in the order of their scripts
+	leaving := make(map[string][]*resolution) // maps a lock's key to the owners that leave its queue
+	for _, s := range batch {
 		if s.err == nil {
 			s.findQueue()
 		}
-		if s.queue != nil {
-			if leaving[s.lock.Key] == nil {
-				queues = append(queues, s.lock.Key)
-			}
-			leaving[s.lock.Key] = append(leaving[s.lock.Key], s)
+		if s.queue == nil {
+			continue
 		}
+		if leaving[s.lock.Key] == nil {
+			keys = append(keys, s.lock.Key)
+		}
+		leaving[s.lock.Key] = append(leaving[s.lock.Key], s)
 	}
-	calls, requests := make([]lua.Call[lua.Leaving], len(queues)), make([]uint64, len(queues))
-	for i, q := range queues {
-		some := leaving[q]
-		waiters := make([]lua.Waiter, len(some))
-		for j, s := range some {
+	calls := make([]lua.Call[lua.Leaving], len(keys))
+	requests := make([]uint64, len(keys))
+	for i, key := range keys {
+		owners := leaving[key]
+		waiters := make([]lua.Waiter, len(owners))
+		for j, s := range owners {
 			waiters[j] = lua.Waiter{Owner: s.queue.Kind.Field(s.owner().String()), Wait: s.aliveThere}
 		}
 		requests[i] = e.requests.Add(1)
-		c := change{engine: e, ownerState: some[0].ownerState, lock: some[0].queue, request: requests[i]}
+		c := change{engine: e, ownerState: owners[0].ownerState, lock: owners[0].queue, request: requests[i]}
 		calls[i] = c.lock.Kind.Leave(c.target(), waiters)
 	}
 	for i, result := range session.All(e.session, calls) {
 		e.mu.Lock()
-		for _, s := range leaving[queues[i]] {
-			if s.err = result.Err; s.err == nil {
-				s.aliveFor = 0
-			} else if !fault.RanNothing(s.err) { // it can still arrive, when the owner waits again
-				s.unresolved.Load().list[s.at].request = requests[i]
-			}
+		for _, s := range leaving[keys[i]] {
+			s.concludeLeaveLocked(requests[i], result.Err)
 		}
 		e.mu.Unlock()
 	}
 }
 
-// findQueue finds the fair queue where the owner may still be, though it neither holds nor waits.
-// That can also be an owner that has left it by getting the lock: a new master may not know.
-// How long it waited is forgotten then, so those behind it are taken for alive for a bit longer.
-// If a call of the owner waits, that call leaves the queue when it ends, also if it never asked.
+// concludeLeaveLocked records the outcome of the request that removes the owner from the fair
+// queue.
+func (s *resolution) concludeLeaveLocked(request uint64, err error) {
+	s.err = err
+	switch {
+	case err == nil:
+		s.aliveFor = 0
+	case !fault.RanNothing(err):
+		// Record the request, so that the next round writes its tombstone. Otherwise the request could
+		// arrive late, and remove the owner after the owner has joined the queue again.
+		s.unresolved.Load().list[s.at].request = request
+	}
+}
+
+// findQueue sets s.queue to the fair lock whose queue may still contain the owner, if the owner
+// neither holds that lock nor waits for it.
+//
+// That includes an owner that has left the queue by getting the lock, because after a failover the
+// new master may still list the owner. The duration of its entry is unknown by then, so 1 ms is
+// used, and the entries behind it expire a little later than they would have.
+//
+// If a call of the owner is waiting, findQueue only sets aliveFor. That call then leaves the queue
+// when it returns, even if it has sent no attempt itself.
 func (s *resolution) findQueue() {
 	e := s.lock.Engine
 	e.mu.Lock()
@@ -83,13 +107,16 @@ func (s *resolution) findQueue() {
 	if len(s.holds) > 0 {
 		return
 	}
-	for i, d := range s.list {
-		switch {
-		case !d.lock.Kind.Queues():
-		case s.waiters.WaitsLocked():
-			s.aliveFor = cmp.Or(s.aliveFor, d.aliveFor, e.cfg.FairLockWaitTimeout)
-		default:
-			s.queue, s.at, s.aliveThere = d.lock, i, cmp.Or(s.aliveFor, d.aliveFor, time.Millisecond)
+	for i, entry := range s.list {
+		if !entry.lock.Kind.Queues() {
+			continue
 		}
+		if s.waiters.WaitsLocked() {
+			s.aliveFor = cmp.Or(s.aliveFor, entry.aliveFor, e.cfg.FairLockWaitTimeout)
+			continue
+		}
+		s.queue = entry.lock
+		s.at = i
+		s.aliveThere = cmp.Or(s.aliveFor, entry.aliveFor, time.Millisecond)
 	}
 }

@@ -6,29 +6,39 @@ import (
 	"github.com/redlatch/redlatch/internal/lifetime"
 )
 
-// order says who gets a lock next. It is all that a fair lock does differently in the engine: see
-// fair.go. Every other kind has lineOrder.
+// order is the policy that decides which waiter gets a lock next. It collects everything that the
+// engine does differently for a fair lock. Fair locks use fairOrder (fair.go), and all other kinds
+// use waitListOrder.
 type order interface {
-	// askEvery is the longest sleep of a waiter; 0: the fallback poll is enough.
+	// maxSleep returns the longest time that the call may sleep between two attempts. 0 means that
+	// the usual bound, Config.FallbackPoll, is enough.
 	maxSleep(a *acquisition) time.Duration
-	// aliveForLocked is for how long the call's owner counts as alive in the queue in Redis.
+	// aliveForLocked returns how long the entry of the call's owner lasts in the fair queue in Redis,
+	// or 0 if the lock has no fair queue.
 	aliveForLocked(a *acquisition) time.Duration
-	// afterRefusal and expectsOfferLocked are as in wait.Call.
+	// afterRefusal runs after Redis has refused an attempt, and reports whether the call should try
+	// again immediately.
 	afterRefusal(a *acquisition) (again bool)
+	// expectsHandOffLocked returns a channel if a hand-off is so likely that the waiter need not
+	// subscribe, and nil otherwise. The channel is closed when the waiter must subscribe after all.
 	expectsHandOffLocked(a *acquisition) (over <-chan struct{})
-	// heldLocked is called when an owner has got a hold.
+	// heldLocked tells the policy that the owner o has got a new hold.
 	heldLocked(o *ownerState)
-	// nextLocked says for which thread's wait queue a hand-off is, if the release may try one.
-	nextLocked(r *unlockCall) (thread int64, may bool)
-	// turnGoesOnLocked says whether the hand-offs in a row are still within their bounds.
+	// nextLocked returns the thread id of the waiter that should get the lock in a hand-off, and
+	// whether this Unlock may try a hand-off at all. The id is 0 if all owners share one wait queue.
+	nextLocked(u *unlockCall) (thread int64, may bool)
+	// turnGoesOnLocked reports whether this client may make another hand-off in a row, or must
+	// release the lock so that other clients get a chance.
 	turnGoesOnLocked(e *Engine, o *ownerState) bool
-	// takesTurns says whether the waiters stand in a line, see package line.
+	// takesTurns reports whether Go clients take turns through the wait list in Redis. See package
+	// waitlist.
 	takesTurns() bool
-	// repeatsReleases says that the answer to a release can name a waiter whom the client must
-	// wake. So a release whose answer was lost is repeated, even if it has freed the lock.
+	// repeatsReleases reports whether a release whose reply was lost must be sent again, even if it
+	// has freed the lock. That is so if the reply can name a waiter that this client must wake.
 	repeatsReleases() bool
 }
 
+// order returns the policy that orders the waiters of l.
 func (l *Lock) order() order {
 	if l.Kind.Queues() {
 		return fairOrder{}
@@ -36,7 +46,8 @@ func (l *Lock) order() order {
 	return waitListOrder{}
 }
 
-// lineOrder: the lock has no queue of Redisson. The line orders the waiting Go processes.
+// waitListOrder is the order of all locks except fair locks. Redisson keeps no queue for them, so
+// only the waiting Go processes are ordered, by Redlatch's own wait list in Redis.
 type waitListOrder struct{}
 
 func (waitListOrder) maxSleep(*acquisition) time.Duration               { return 0 }
@@ -48,19 +59,24 @@ func (waitListOrder) nextLocked(*unlockCall) (thread int64, may bool)   { return
 func (waitListOrder) takesTurns() bool                                  { return true }
 func (waitListOrder) repeatsReleases() bool                             { return false }
 
-// shortTurn is how long a lock's hand-offs may go on beyond HandOffLimit. Other clients would
-// hardly notice the difference: a message and a request take them about as long. Permits have no
-// short turn, because a request for several of them must wait until as many turns have ended.
+// shortTurn is the time after getting a lock from Redis during which a client's hand-offs may
+// exceed Config.HandOffLimit. Other clients hardly notice, because they need about as long to
+// receive a release message and send an attempt. Semaphores have no such allowance, because a
+// request for several permits must wait until as many turns are over.
 const shortTurn = 2 * time.Millisecond
 
-// shortTurnHandOffs is the most hand-offs that a short turn has. A real clock hardly allows so
-// many, but that of testing/synctest stands still while goroutines are busy.
+// shortTurnHandOffs bounds the number of hand-offs within shortTurn. A real clock hardly allows so
+// many. But the clock of testing/synctest stands still while goroutines are busy, so without this
+// bound a turn could go on for ever there.
 const shortTurnHandOffs = 2000
 
+// turnGoesOnLocked bounds the hand-offs in a row by Config.HandOffWindow and, once shortTurn has
+// passed, by Config.HandOffLimit.
 func (waitListOrder) turnGoesOnLocked(e *Engine, o *ownerState) bool {
-	lasted, counted := e.now().Sub(o.turnBegan), int(o.handOffs)
-	if lasted < shortTurn && counted < shortTurnHandOffs {
-		counted = 0
+	lasted := e.now().Sub(o.turnBegan)
+	handOffs := int(o.handOffs)
+	if lasted < shortTurn && handOffs < shortTurnHandOffs {
+		handOffs = 0
 	}
-	return lifetime.TurnGoesOn(e.cfg, lasted, counted)
+	return lifetime.TurnGoesOn(e.cfg, lasted, handOffs)
 }
