@@ -1,108 +1,190 @@
-// Package engine has the locks of a client, of all kinds: their holds, one watchdog, and one way to
-// settle requests in doubt. A [kinds.Kind] has what is different between the kinds, and order.go
-// what the fair lock does differently. Package session has the servers and the life of the client.
-// Package wait decides when a call makes an attempt.
+// Package engine acquires, renews and releases the locks of one client. The same code serves every
+// kind of lock. A [kinds.Kind] supplies the Lua scripts of a kind, and fair_order.go the few rules
+// in which a fair lock differs. Package wait decides when a waiting call tries again. Package
+// session sends the requests, and opens and closes the client.
 //
-// # Where to start
+// # Concepts
 //
-//   - Lock: [Engine.Acquire] → run → wait.Waiter.Wait → Attempt → tryAcquire → requestRelocking →
-//     sendRelocking, which sends the kind's Acquire; grantLocked makes the hold
-//   - a renewal: session.Watchdog.Run → handleDue → renewAll → renewBatches, which sends the kind's
-//     Renew; renewed applies the reply
-//   - Unlock: [Hold.Unlock] → run → releaseOrHandOff → requestRelocking → sendRelocking, which
-//     sends the kind's Release with the hold count that is left
-//   - Resume: [Engine.Resume] → run → takeRelocking → transferRelocking, which sends the kind's
-//     Transfer; it has no waiter
+// In Redis, a plain lock is a hash with one field, the name of its owner, whose value is the hold
+// count. The hash's TTL is the lease. Only a script deletes the key, or Redis itself when the lease
+// expires. The other kinds extend this layout.
 //
-// A script goes through package session, which gives it a time limit, to package topology, which
-// finds its master. A conn.Server has three connections. A grant that replicas must acknowledge
-// takes the WAIT ("exclusive") connection. Any other request takes the synchronous ("lone")
-// connection if no request is in flight, and otherwise the shared connection.
+//   - An owner is the identity that holds a lock: "<client id>:<thread id>", as in Redisson. Each
+//     Lock call gets a new owner, unless its context names an owner. An owner can re-enter its
+//     lock.
+//   - A [Hold] is one successful acquisition. It is live until it is released or lost.
+//   - A grant is the reply by which Redis gives an owner the lock. A refusal is the opposite.
+//   - The validity of a hold is the part of the lease that the client relies on. It counts from
+//     before the request was sent, and leaves a margin for clock drift. A hold whose validity
+//     expires is lost.
+//   - An ownerState (owner_state.go) stores all that the client knows about one owner on one lock:
+//     the live holds, the next renewal, the request lock, and a lease.Record of the hold count and
+//     the validity that Redis has confirmed.
+//   - The watchdog renews leases, and the resolver cleans up after lost replies. Both run in the
+//     background.
 //
-// Only scripts delete a lock's key, and Redis itself when the lease is over. The release script
-// deletes it when the count is 0: see lua/release.lua for the plain lock.
+// # Following a Lock
 //
-// # State
+//  1. redlatch.Handle.Lock parses the options, picks the owner, and calls [Engine.Acquire]
+//     (acquire.go), which creates an acquisition for this call.
+//  2. acquisition.run passes control to wait.Waiter.Wait, which calls back acquisition.Attempt
+//     (acquire_attempt.go) for each attempt. TryLock without a wait limit uses Waiter.TryOnce.
+//  3. tryAcquire takes the owner's request lock, and checks with the waiter that this call may send
+//     a request now. As a rule, only the first call in the client's wait queue for the lock may.
+//  4. requestRelocking and sendRelocking run the kind's Acquire script (lua/acquire.lua for the
+//     plain lock), or its Reenter script if the owner holds the lock already.
+//  5. After a grant, grantLocked creates the Hold and schedules its first renewal. After a refusal,
+//     the call waits. After a lost reply, the owner is in doubt; see below.
 //
-// The session's mutex guards everything. A holding is all that the client knows about one owner and
-// one lock: the owner's holds, the request slot, and a record of what the server has and until when
-// that can be trusted (package belief). The watchdog has the holdings by the time of their next
-// event. The mutex is held for a short time, never during a request, nor while a callback runs.
-// Whoever looks at many holdings gives it to others in between. Holds are lost in loseSomeLocked
-// only, and their holders are notified when the mutex is released.
+// # Following a wait
 //
-// A function with the suffix Locked needs the mutex, and keeps it to its end. One with the suffix
-// Relocking needs it too, but releases it in between: after its call, anything may have changed.
+// After a refusal, Waiter.Wait sleeps until another attempt may succeed, and then repeats steps 2
+// to 5. Calls behind the first call in the wait queue sleep without any request. How the first call
+// sleeps depends on its mode, and each mode has a file in package wait:
 //
-// A call of Unlock (unlock.go) begins in one of three states, by what it finds:
+//   - waitlist.go, for most locks: the waiter has an entry in the wait list, which orders the
+//     waiting Go clients in Redis. It tries again when a message says that its turn has come.
+//   - subscribe.go, for fair locks: the waiter subscribes to its channel, and tries again after
+//     each message. The fair queue in Redis, which Java shares, keeps the order (fair.go).
+//   - poll.go, for spin locks: the waiter tries again after each delay of a back-off.
 //
-//	a live hold             releasing ─┬─► passedOn    a waiter has the lock, without a request
-//	                            │      └─► confirmed   the server has released the last hold
-//	                            └ stays so if holds are left, or another request has done the work
-//	a lost hold             cleaningUp                 it releases what the server may still have
-//	an unconfirmed release  repeating                  it only waits for the resolver
+// A subscribed waiter also tries again when the holder's lease expires, and at a slow fallback
+// poll, because a message can be lost. In every mode, a hand-off can deliver the lock instead; see
+// below.
 //
-// The renewal of a holding (renewal.go), which is a routine one or a check:
+// A call returns within twice session.CancelGrace after its context is done, or up to a second
+// later if it must leave a fair queue (fair_leave.go). The resolver finishes any clean-up that is
+// left.
 //
-//	            plan             send              plan
-//	unplanned ───────► planned ───────► inFlight ───────► replanned
-//	  ▲  ▲     skip     │   ▲              │                  │
-//	  │  └──────────────┘   └──────────────┼───── answer ─────┘
-//	  └──────────── answer ────────────────┘
+// # Following a renewal
 //
-// # Request slots
+//  1. planLocked (renew_watchdog.go) schedules the renewal with the watchdog, by default for when a
+//     third of the lease has passed.
+//  2. session.Watchdog.Run calls handleDue at that time. handleDue marks holds with an expired
+//     validity as lost, and groups the owners that are due into batches.
+//  3. renewAll and renewBatches (renew.go) send the kind's Renew script, once per batch.
+//  4. renewed applies the reply. A success extends the validity and plans the next renewal. An
+//     error plans a retry with back-off. If Redis no longer knows the owner, the holds are lost.
 //
-// Requests that set an owner's count run one after the other: each needs the request slot of its
-// holding. So the count after each of them is known, and the scripts set it instead of adding to
-// it: a request that runs twice counts once. A call has the request slot from acquireSlotRelocking
-// to its deferred releaseSlotLocked.
+// A hold with a fixed lease (WithLease) is not renewed. When a hold may have been lost, as after a
+// failover, the engine plans an early renewal, called a check, to find out (renew_check.go).
 //
-// Renewals need no request slot. The record has an epoch, which grows with each change. If the
-// epoch has grown since a renewal was sent, the reply is ignored, and the renewal is repeated soon.
+// An owner's renewal goes through these states (renew_state.go):
+//
+//	from              event                             to
+//	renewalUnplanned  a renewal is planned              renewalPlanned
+//	renewalPlanned    it is due, and is sent            renewalInFlight
+//	renewalPlanned    it is due, but no hold needs it   renewalUnplanned
+//	renewalInFlight   the reply arrives                 renewalUnplanned
+//	renewalInFlight   the next renewal is planned       renewalReplanned
+//	renewalReplanned  the reply arrives                 renewalPlanned
+//
+// A Hold checks the clock before it reports that it is live, and the watchdog checks the clock
+// before it renews. So a process that was paused notices immediately which holds have expired.
+//
+// # Following an Unlock
+//
+//  1. [Hold.Unlock] (unlock.go) first ends the hold in this client, so that no renewal can follow
+//     the release. It then cancels the hold's context.
+//  2. releaseOrHandOff (unlock_release.go) takes the owner's request lock, and hands the lock to a
+//     waiter of this client if it may; see below.
+//  3. Otherwise requestRelocking and sendRelocking run the kind's Release script with the hold
+//     count that is left. At 0, the script deletes the key and notifies the waiters
+//     (lua/release.lua).
+//  4. If the reply is lost, the resolver repeats the release. Unlock waits for the resolver as long
+//     as its timeout allows, and otherwise reports that the release is unconfirmed.
+//
+// A call of Unlock starts in one of three states, depending on the hold that it finds:
+//
+//	a live hold             stateReleasing   the call releases the hold
+//	a lost hold             stateCleaningUp  the call releases what Redis may still have
+//	an unconfirmed release  stateRepeating   the call only waits for the resolver
+//
+// Only stateReleasing has successors: statePassedOn after a local hand-off, and stateConfirmed when
+// Redis has released the owner's last hold. The call stays in stateReleasing if the owner has other
+// holds left, or if another request has done the release.
+//
+// # Following a multi-lock
+//
+// Package multilock acquires several locks, its members, as one lock. Its strategy.go chooses how:
+//
+//   - atomic.go: if all members are plain locks of one client, [AcquireAtomic] (acquire_atomic.go)
+//     takes all of them or none with one script, and [UnlockAtomic] (unlock_atomic.go) releases
+//     them with one script. If that does not apply, or a member stays busy, the next strategy takes
+//     over.
+//   - sequential.go: the call locks one member after the other, each by an ordinary Lock call as
+//     described above. All callers use the same order, so that they can't deadlock.
+//   - concurrent.go: within the sequential strategy, the call tries several members at the same
+//     time, which saves round trips while no other caller competes.
+//   - quorum.go: a RedLock tries all members, and needs a majority of them.
+//
+// With each strategy, every member gets an ordinary Hold, which the watchdog renews like any other.
+//
+// # Hand-off
+//
+// Unlock can give the lock directly to the first waiter of this client (unlock_handoff.go). One
+// script then replaces the owner in Redis, so the lock is never free in between. The waiter's hold
+// becomes live before its owner's request lock is released, so that owner's next request counts the
+// hold. Hand-offs skip the waiters of other clients, so their number and duration are bounded.
+//
+// A plain lock also allows a local hand-off, which sends no request. Redis keeps the first owner's
+// name, and in this client a counter, Owner.Passes, tells the two owners apart. Both owners must
+// have been created by their Lock calls, both holds must use the watchdog's lease, and enough of
+// that lease must be left.
+//
+// A fair lock is handed only to the next waiter in the fair queue. While the lock moves between
+// owners of this client, the other waiters here need not subscribe: see fairHeld.
+//
+// # The mutex and the request lock
+//
+// One mutex per client, Session.Mu, guards all state of the engine and of package wait. It is held
+// only briefly: never during a request, and never while a callback runs. Code that visits many
+// owner states releases it in between. Only loseSomeLocked marks holds as lost, and their holders
+// are notified after the mutex is released.
+//
+// A function with the suffix Locked must be called with the mutex, and holds it throughout. A
+// function with the suffix Relocking is also called with the mutex and returns with it, but
+// releases it in between. After such a call, any guarded state may have changed.
+//
+// The request lock (request_lock.go) belongs to one owner state, and is held during a request, from
+// takeRequestLockRelocking to the deferred releaseRequestLockLocked. It makes the requests that
+// change an owner's hold count run one at a time. So the client knows the count that each request
+// must leave, and the scripts set that count instead of adding to it. A request that runs twice
+// therefore counts once.
+//
+// Renewals do not take the request lock. Instead, the lease.Record has an epoch, which each change
+// increments. If the epoch has changed since a renewal was sent, its reply may be out of date. The
+// engine then ignores the reply where it could mislead, and renews again soon.
 //
 // # In doubt
 //
 // When the reply to a request is lost, the request may have run, or may still run. Its owner is
 // then in doubt. The client never guesses, and never adopts a grant that it has not seen:
 //
-//  1. change.concludeLocked gives the owner to the resolver, and the attempt fails.
-//  2. resolver.block writes the request key, a tombstone that is unique to the request, and reads
-//     the owner's hold count in the same script. A request that finds its tombstone does nothing.
-//  3. resolver.releaseExcess lowers that hold count to the owner's live holds in this client. So a
-//     lock that the request has taken is free again.
-//  4. The owner's next attempt has waited in acquireSlotRelocking, and now sends a new request.
+//  1. change.concludeLocked (change.go) hands the owner to the resolver, and the attempt fails.
+//  2. resolver.writeTombstones (resolve_round.go) writes the request's tombstone, a key that is
+//     unique to the request, and reads the owner's hold count in the same script. A request that
+//     arrives later finds its tombstone, and does nothing.
+//  3. resolver.releaseExcess lowers that hold count to the number of the owner's live holds in this
+//     client. So a lock that the request has taken is free again.
+//  4. The owner's next attempt, which has waited in takeRequestLockRelocking, sends a new request.
 //
-// The resolver works in the background, also after the call has returned. It repeats failed
-// releases too, and releases grants that arrive after their caller has given up. Replies to the
-// owner's renewals are ignored for as long as a lost request can still run.
-//
-// # The end of a call
-//
-// A call ends within twice session.Overrun after its caller's context, or up to a second later if
-// it must leave a fair queue. The resolver does the rest.
-//
-// # Hand-off
-//
-// A release can give the lock directly to the first waiter of the wait queue: an offer, in the
-// words of package wait. The waiter's hold becomes live before its owner's request slot is free. So
-// the owner's next request counts it.
-//
-// A plain lock can pass on without a request. Both owners must be fresh: their calls have made
-// them. Both holds must have the watchdog's lease, and enough of it must be left. Redis still has
-// the first owner. In this client, the number of passes tells the two owners apart.
-//
-// A fair lock goes to the next waiter in the queue in Redis. As long as that one is of this client,
-// the others here do not listen: see fairHeld.
+// The resolver keeps working after the call has returned. It also repeats failed releases, and
+// releases grants that arrive after their caller has given up. Replies to the owner's renewals are
+// ignored for as long as a lost request can still run.
 //
 // # Tickets
 //
-// Detach gives the lock to an owner that only its ticket names, and Resume takes it over from that
-// one: see ticket.go and resume.go. A lost answer is no reason to release here, so these two repeat
-// their request while they have the slot. Only a call that fails leaves the rest to the resolver.
+// A ticket lets a lock move to another process. Detach transfers the lock to an owner that only the
+// ticket names, and [Engine.Resume] transfers it from that owner to the caller. Both run the kind's
+// Transfer script (ticket*.go), and neither waits in a wait queue. A lost reply is no reason to
+// release the lock here, so both repeat their request while they hold the request lock. Only a call
+// that fails leaves the rest to the resolver.
 //
-// # Time
+// # From a script to Redis
 //
-// Trust counts from before a request was sent. A hold looks at the clock before it says that it is
-// live, and so does the watchdog before it does anything else. So a process that was stopped
-// notices at once which of its holds have ended.
+// Package session gives each request a timeout, and package topology finds the master of its key. A
+// conn.Server has three connections for requests. A grant that replicas must acknowledge uses the
+// "exclusive" connection, which WAIT may block. Any other request uses the synchronous "lone"
+// connection if no request is in flight, and otherwise the shared, pipelined connection.
 package engine
