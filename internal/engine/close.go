@@ -5,13 +5,16 @@ import (
 	"github.com/redlatch/redlatch/internal/lease"
 )
 
-// stoppingKey names the holds that one release in Redis would free.
+// stoppingKey identifies the holds of one owner on one lock in one mode. Close counts cancelled
+// holds by this key, because a single release in Redis would free all of them together.
 type stoppingKey struct {
 	ownerState ownerKey
 	mode       lease.Mode
 }
 
-// EndHoldsLocked is part of session.Part.
+// EndHoldsLocked implements session.Part: when the client closes, it marks every live hold as lost
+// with fault.ErrClosed. It releases nothing in Redis, because the holders may still be working.
+// Instead it counts the holds in e.stopping until their Unlock.
 func (e *Engine) EndHoldsLocked() {
 	e.stopping = make(map[stoppingKey]int, e.held)
 	for o := range e.ownerStates.all() {
@@ -23,15 +26,15 @@ func (e *Engine) EndHoldsLocked() {
 	}
 }
 
-// mayStillWorkLocked reports whether Close has cancelled a hold of this mode that is not unlocked
-// yet. Its caller may still be working, so the lock must stay. A release would free the lock,
-// because it sets the count of the live holds, which is 0.
+// mayStillWorkLocked reports whether the owner has a hold of this mode that Close has cancelled and
+// that is not unlocked yet. The holder may still be working, so no release may be sent: a release
+// sets the count in Redis to the number of live holds, which is 0, and would free the lock.
 func (o *ownerState) mayStillWorkLocked(mode lease.Mode) bool {
 	return o.lock.Engine.stopping[stoppingKey{o.key(), mode}] > 0
 }
 
-// stoppedLocked notes that no work runs under a hold. It returns true if the closing has ended the
-// hold, and it was the last one that kept the lock from being released.
+// stoppedLocked records that the work under h has stopped. It returns true if Close had cancelled h
+// and the owner has no other such hold in this mode, so that the lock may now be released.
 func (h *Hold) stoppedLocked() (last bool) {
 	if h.unlock != progressStopping {
 		return false
@@ -41,15 +44,22 @@ func (h *Hold) stoppedLocked() (last bool) {
 	return !h.ownerState.mayStillWorkLocked(h.mode())
 }
 
-// unlockClosedLocked is Unlock on a closed client. The resolver sends the release, and the closing
-// waits for it.
+// unlockClosedLocked handles an Unlock on a closed client. Within session.StopGrace after Close,
+// the Unlock of the owner's last cancelled hold makes the resolver release the lock, and Close
+// waits for that release. After the grace period, the lock is left to expire.
 func (h *Hold) unlockClosedLocked() {
-	if e := h.lock.Engine; e.session.InStopGraceLocked() && h.stoppedLocked() {
-		present := h.refOwnerLocked()
-		e.releaseLaterLocked(present, h.lock, nil)
-		e.unrefOwnerLocked(present)
+	e := h.lock.Engine
+	if !e.session.InStopGraceLocked() {
+		return
 	}
+	if last := h.stoppedLocked(); !last {
+		return
+	}
+	o := h.refOwnerLocked()
+	e.releaseLaterLocked(o, h.lock, nil)
+	e.unrefOwnerLocked(o)
 }
 
-// CountWork is part of ref.WorkCounter.
+// CountWork implements ref.WorkCounter: it tells the session that a function has started to run
+// under the hold (+1) or has returned (-1). Close gives such functions time to stop.
 func (h *Hold) CountWork(delta int) { h.lock.Engine.session.CountWork(delta) }

@@ -15,24 +15,25 @@ import (
 	"github.com/redlatch/redlatch/internal/wait"
 )
 
-// Engine has the locks of a client: its holdings, its waiters, the watchdog and the resolver.
+// Engine implements all locks of one client. It keeps the state of each owner and the wait queues,
+// and runs the watchdog, which renews leases, and the resolver, which cleans up after lost replies.
 type Engine struct {
 	session *session.Session
-	cfg     *config.Config // that of the session
+	cfg     *config.Config // points to the session's configuration
 
-	// Client is the public client. It must be reachable as long as the engine works, because
-	// observers have weak pointers to it.
+	// Client is the public *redlatch.Client. Observers refer to the client by weak pointers only, so
+	// this field keeps the garbage collector from freeing it while the engine works.
 	Client any
 
-	requests      atomic.Uint64 // the number of the last request
-	requestPrefix string
-	addresses     string // a multi-lock sorts its members by them
+	requests      atomic.Uint64 // counts requests; a request's number is part of its tombstone key
+	requestPrefix string        // the first 16 hex digits of the client id, used in tombstone keys
+	addresses     string        // the configured server addresses; multi-locks sort members by them
 
-	warned     sync.Map  // the messages of WarnOnce
-	sharedHold sync.Once // logs once that several goroutines may share a hold
+	warned     sync.Map  // the set of messages that WarnOnce has logged
+	sharedHold sync.Once // guards the warning that several goroutines may share one hold
 
-	// mu is the session's mutex. It guards everything below, and the fields of holdings, holds and
-	// acquisitions that are marked so.
+	// mu is the client's mutex, which the session owns. It guards the fields below, and the fields
+	// of ownerState, Hold and acquisition that are marked as guarded.
 	mu          *session.Mutex
 	ownerStates ownerTable
 	holders     holders
@@ -40,21 +41,26 @@ type Engine struct {
 	fairHeld    fairLocks
 	resolver    resolver
 	watchdog    *session.Watchdog[*ownerState]
-	hashSlots   schedule.Groups[uint16, *ownerState] // the watchdog's holdings by hash slot; nil without a cluster
-	held        int                                  // live holds
-	pollers     pollers
-	java        besideJava
-	stopping    map[stoppingKey]int // holds that Close has cancelled, until their Unlock
-	usesNotes   bool                // a hold has had a note
+	// hashSlots groups the watchdog's owner states by the hash slot of their lock, so that one
+	// script can renew the locks of a slot together. It is nil unless Redis is a cluster.
+	hashSlots schedule.Groups[uint16, *ownerState]
+	held      int // the number of live holds in this client
+	pollers   pollers
+	java      besideJava
+	// stopping counts the holds that Close has cancelled and whose callers have not called Unlock
+	// yet. It is nil until the client closes.
+	stopping  map[stoppingKey]int
+	usesNotes bool // true once any hold of this client has carried a note (WithNote)
 }
 
-// Open connects, checks that scripts may run, and starts the watchdog. ctx is for the opening only.
-func Open(ctx context.Context, cfg config.Config, o session.Options) (*Engine, error) {
+// Open connects to Redis, checks that the server lets this client run scripts, and starts the
+// watchdog. ctx bounds only the opening: the engine keeps running after ctx is cancelled.
+func Open(ctx context.Context, cfg config.Config, options session.Options) (*Engine, error) {
 	cfg, err := cfg.WithDefaults()
 	if err != nil {
 		return nil, err
 	}
-	e := newEngine(cfg, o)
+	e := newEngine(cfg, options)
 	if err := e.session.Open(ctx); err != nil {
 		return nil, err
 	}
@@ -62,11 +68,14 @@ func Open(ctx context.Context, cfg config.Config, o session.Options) (*Engine, e
 	return e, nil
 }
 
-func newEngine(cfg config.Config, o session.Options) *Engine {
+// newEngine creates an engine and its session, without connecting or starting a goroutine.
+func newEngine(cfg config.Config, options session.Options) *Engine {
 	e := &Engine{ownerStates: newOwnerTable(), holders: newHolders(), fairHeld: make(fairLocks)}
-	e.session = session.New(cfg, o, e.connectedLocked)
+	e.session = session.New(cfg, options, e.connectedLocked)
 	session.PartOf(e.session, func(*session.Session) *Engine { return e })
-	e.cfg, e.mu, e.waiters = &e.session.Config, &e.session.Mu, wait.NewQueues[*acquisition](e.session)
+	e.cfg = &e.session.Config
+	e.mu = &e.session.Mu
+	e.waiters = wait.NewQueues[*acquisition](e.session)
 	e.requestPrefix = strings.ReplaceAll(e.session.ID, "-", "")[:16]
 	e.addresses = cfg.Servers.String()
 	e.watchdog = session.NewWatchdog[*ownerState](e.session)
@@ -74,10 +83,11 @@ func newEngine(cfg config.Config, o session.Options) *Engine {
 	return e
 }
 
-// Session is the open client that the engine works for.
+// Session returns the engine's session, which manages the client's connections and its shutdown.
 func (e *Engine) Session() *session.Session { return e.session }
 
-// ID is the client's part of its owners. A nil Engine has none.
+// ID returns the client id, which is the first part of each owner's name in Redis. For a nil
+// Engine it returns "".
 func (e *Engine) ID() string {
 	if e == nil {
 		return ""
@@ -85,17 +95,21 @@ func (e *Engine) ID() string {
 	return e.session.ID
 }
 
-// Addresses are those of the servers as the config names them, without passwords.
+// Addresses returns the server addresses from the configuration, without passwords.
 func (e *Engine) Addresses() string { return e.addresses }
 
+// connectedLocked turns on the grouping of renewals by hash slot if the servers form a cluster. The
+// session calls it once it has connected.
 func (e *Engine) connectedLocked(servers *topology.Topology) {
 	if servers.Clustered() {
 		e.hashSlots = make(schedule.Groups[uint16, *ownerState])
 	}
 }
 
-// Rerouted is part of session.Part. It wakes the waiters of locks that have another master, which
-// then retry and subscribe there. Holds are renewed: the new master may not have them.
+// Rerouted implements session.Part: it reacts to a change of master for the keys that moved
+// selects. It wakes the waiters of those locks, so that they retry and subscribe at the new master,
+// and sends the resolver there too. It also has the holds checked, because the new master may lack
+// them.
 func (e *Engine) Rerouted(moved func(key string) bool) {
 	e.mu.Lock()
 	e.waiters.WakeLocked(moved)
@@ -104,46 +118,58 @@ func (e *Engine) Rerouted(moved func(key string) bool) {
 	e.CheckHolds(moved)
 }
 
-// CheckHolds is session.Checker.
-func (e *Engine) CheckHolds(of func(key string) bool) {
+// CheckHolds implements session.Checker: it makes the watchdog verify soon that Redis still has
+// this client's holds on the keys that affected selects.
+func (e *Engine) CheckHolds(affected func(key string) bool) {
 	e.watchdog.Moved()
 	e.eachOwner(func(o *ownerState) {
-		if len(o.holds) > 0 && of(o.lock.Key) {
+		if len(o.holds) > 0 && affected(o.lock.Key) {
 			e.checkSoonLocked(o)
 		}
 	})
 }
 
-// CountsLocked is part of session.Part.
+// CountsLocked implements session.Part: it returns the numbers of live holds, waiting calls and
+// owners in doubt. A shutdown waits on these numbers.
 func (e *Engine) CountsLocked() session.Counts {
 	inDoubt := len(e.resolver.all)
-	return session.Counts{Holds: e.held, Waiters: e.waiters.WaitersLocked() + e.pollers.len(), InDoubt: inDoubt, Expiring: inDoubt - len(e.resolver.overdue)}
+	return session.Counts{
+		Holds:    e.held,
+		Waiters:  e.waiters.WaitersLocked() + e.pollers.len(),
+		InDoubt:  inDoubt,
+		Expiring: inDoubt - len(e.resolver.overdue),
+	}
 }
 
-// now is the session's time. All times in this package are of this kind.
+// now reads the session's clock. Every clock.Instant in this package comes from that clock.
 func (e *Engine) now() clock.Instant { return e.session.Now() }
 
-// strict says whether a lock of another kind under a lock's name is an error.
+// strict reports whether a call must fail when its key holds a lock of another kind, such as a
+// read/write lock where a plain lock is expected.
 func (e *Engine) strict() bool { return !e.cfg.SkipKindCheck }
 
-// admit lets a call begin unless the client is closed, and returns the owner's holding. The lock
-// must be Ready. Unless there is an error, finish must follow.
-func (e *Engine) admit(l *Lock, r acquire.Params) (*ownerState, error) {
+// admit registers a new call with the session, and returns the state of the call's owner with a
+// reference on it. It fails if the client is closed. The caller must have checked l.Ready before,
+// and must call finish after a successful admit.
+func (e *Engine) admit(l *Lock, params acquire.Params) (*ownerState, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := e.session.AdmitLocked(); err != nil {
 		return nil, err
 	}
 	ref := e.refOwnerLocked
-	if r.Fresh { // a fresh owner has not passed on any lock yet
+	if params.Fresh {
+		// An owner that was created for this call can't have lost its thread id in a local hand-off,
+		// so skip refOwnerLocked's check for that.
 		ref = e.refThreadLocked
 	}
-	o := ref(l, r.Owner)
-	o.fresh = r.Fresh
+	o := ref(l, params.Owner)
+	o.fresh = params.Fresh
 	return o, nil
 }
 
-// finish ends a call that has worked on a holding.
+// finish undoes admit when a call returns: it drops the call's reference on the owner state, and
+// unregisters the call from the session.
 func (e *Engine) finish(o *ownerState) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -151,9 +177,9 @@ func (e *Engine) finish(o *ownerState) {
 	e.session.FinishLocked()
 }
 
-// WarnOnce logs a warning, unless this client has logged that message before.
+// WarnOnce logs a warning, unless this client has logged the same message before.
 func (e *Engine) WarnOnce(message string, args ...any) {
-	if _, before := e.warned.LoadOrStore(message, true); !before {
+	if _, logged := e.warned.LoadOrStore(message, true); !logged {
 		e.session.Log.Warn(message, args...)
 	}
 }

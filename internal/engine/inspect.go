@@ -11,40 +11,48 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// State reads a lock. A key of another type, or a lock of another kind, is fault.ErrWrongType.
+// State reads the current state of a lock from Redis. It returns fault.ErrWrongType if the key
+// holds another Redis type or a lock of another kind.
 func (e *Engine) State(ctx context.Context, l *Lock) (lua.State, error) {
 	return e.read(ctx, l, l.Kind.Inspect(l.Key))
 }
 
-// StateWithNotes is State with the notes of the holders.
+// StateWithNotes is like State, but also reads the notes that the holders have set with WithNote.
 func (e *Engine) StateWithNotes(ctx context.Context, l *Lock) (lua.State, error) {
 	return e.read(ctx, l, lua.InspectNotes(l.Kind.Inspect(l.Key)))
 }
 
-func (e *Engine) read(ctx context.Context, l *Lock, call lua.Call[lua.State]) (s lua.State, err error) {
+// read runs a script that inspects l, retries it after temporary errors, and checks that the key
+// holds a lock of the expected kind.
+func (e *Engine) read(ctx context.Context, l *Lock, call lua.Call[lua.State]) (state lua.State, err error) {
 	if err := l.Ready(ctx, 0); err != nil {
-		return s, err
+		return state, err
 	}
 	err = e.session.Retry(ctx, fault.Retryable, func(ctx context.Context) error {
-		if s, err = session.Call(ctx, e.session, call); err != nil {
+		state, err = session.Call(ctx, e.session, call)
+		if err != nil {
 			return err
 		}
-		return e.checkKind(l, s)
+		return e.checkKind(l, state)
 	})
-	return s, err
+	return state, err
 }
 
-func (e *Engine) checkKind(l *Lock, s lua.State) error {
-	if s.Type != "hash" && s.Type != "none" && !l.IsStringLock(s) {
-		return fmt.Errorf("%w: the key %q holds a %s", fault.ErrWrongType, clip.Text(l.Key), s.Type)
+// checkKind returns fault.ErrWrongType if state shows that l's key holds an unexpected Redis type
+// or, unless Config.SkipKindCheck is set, a lock of another kind.
+func (e *Engine) checkKind(l *Lock, state lua.State) error {
+	if state.Type != "hash" && state.Type != "none" && !l.IsStringLock(state) {
+		return fmt.Errorf("%w: the key %q holds a %s", fault.ErrWrongType, clip.Text(l.Key), state.Type)
 	}
-	if other := l.Kind.OtherKind(s); other != "" && e.strict() {
+	if other := l.Kind.OtherKind(state); other != "" && e.strict() {
 		return fmt.Errorf("%w: the hash %q is %s; "+fault.UseAnotherName, fault.ErrWrongType, clip.Text(l.Key), other)
 	}
 	return nil
 }
 
-// Known completes an owner that was read in Redis, so that it equals that of the hold (==).
+// Known completes an owner that was read from Redis, so that it compares equal (==) to Hold.Owner.
+// Redis does not store Owner.Passes, the number of local hand-offs, so Known fills it in if the
+// owner belongs to this client.
 func (l *Lock) Known(id ownership.Owner) ownership.Owner {
 	e := l.Engine
 	e.mu.Lock()

@@ -15,55 +15,69 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// Lock is one lock of a client: immutable, safe for concurrent use, without a connection.
+// Lock describes one lock of a client: its name, its kind and its options. It keeps no state and
+// no connection. It is immutable, and so safe for concurrent use.
 type Lock struct {
-	session.Resource // its Key is the lock's hash in Redis
+	session.Resource // Resource.Key is the Redis key of the hash that stores the lock
 	Engine           *Engine
 	Kind             *kinds.Kind
 	LockOptions
 }
 
-// LockOptions are the extras of a lock. A kind offers those that it supports.
+// LockOptions are the optional settings of a lock. Each lock package exposes only the settings
+// that its kind supports.
 type LockOptions struct {
-	NonReentrant bool                   // a second entry of the same owner is an error
-	Spin         func() backoff.BackOff // set: waiters poll instead of listening; called once for each wait
+	// NonReentrant makes an acquisition fail if its owner holds the lock already.
+	NonReentrant bool
+	// Spin, if not nil, makes waiters poll instead of subscribing to release messages. Each waiting
+	// call invokes Spin once, to get the delays between its polls.
+	Spin func() backoff.BackOff
 }
 
-// NewLock describes a lock. If its name is invalid, each call on it returns the error.
-func NewLock(e *Engine, name string, kind *kinds.Kind, o LockOptions) *Lock {
-	l := &Lock{Engine: e, Kind: kind, LockOptions: o}
+// NewLock returns the description of a lock, without any I/O. It never fails: if the name is
+// invalid or e is nil, each later call on the lock returns the error.
+func NewLock(e *Engine, name string, kind *kinds.Kind, options LockOptions) *Lock {
+	l := &Lock{Engine: e, Kind: kind, LockOptions: options}
 	if e == nil {
 		l.Resource = session.NewResource(nil, name, session.Naming{})
-	} else {
-		l.Resource = session.NewResource(e.session, name, session.Naming{MapTwice: kind.MayMapTwice && e.cfg.MapReadWriteTwice, Warn: true})
+		return l
 	}
+	naming := session.Naming{MapTwice: kind.MayMapTwice && e.cfg.MapReadWriteTwice, Warn: true}
+	l.Resource = session.NewResource(e.session, name, naming)
 	return l
 }
 
-// LockID is equal (==) for locks of one name of one client, whatever their kind.
+// LockID identifies a lock by its client and its Redis key. Two IDs are equal (==) even if the
+// locks are of different kinds.
 type LockID struct {
 	engine *Engine
 	key    string
 }
 
-// ID identifies the lock by its client and name.
+// ID returns a comparable value that identifies the lock by its client and its Redis key.
 func (l *Lock) ID() LockID { return LockID{l.Engine, l.Key} }
 
-// Identity is ID, for package ownership.
+// Identity implements ownership.Lock: it returns l.ID() as an interface value.
 func (l *Lock) Identity() any { return l.ID() }
 
-// Overlaps says whether two locks exclude each other: they have one key, and groups a common value.
+// Overlaps implements ownership.Lock: it reports whether l and other exclude each other. They do if
+// they have the same client and key. Two grouped locks must also have a value in common.
 func (l *Lock) Overlaps(other ownership.Lock) bool {
-	o, ok := other.(*Lock)
-	if !ok || l.Engine != o.Engine || l.Key != o.Key {
+	that, ok := other.(*Lock)
+	if !ok || l.Engine != that.Engine || l.Key != that.Key {
 		return false
 	}
-	values, others := l.Kind.Values, o.Kind.Values
-	return values == nil || others == nil ||
-		slices.ContainsFunc(values, func(v string) bool { _, common := slices.BinarySearch(others, v); return common })
+	if !l.Kind.IsGrouped() || !that.Kind.IsGrouped() {
+		return true
+	}
+	return slices.ContainsFunc(l.Kind.Values, func(value string) bool {
+		_, found := slices.BinarySearch(that.Kind.Values, value)
+		return found
+	})
 }
 
-// HeldBy is part of ownership.Lock. It looks at the clock, as Hold.Err does.
+// HeldBy implements ownership.Lock: it reports whether the owner has a live hold on the lock in
+// this client. Like Hold.Err, it first marks the holds whose validity has expired as lost.
 func (l *Lock) HeldBy(id ownership.Owner) bool {
 	e := l.Engine
 	if e == nil {
@@ -77,21 +91,27 @@ func (l *Lock) HeldBy(id ownership.Owner) bool {
 	return l.HeldLocked(e.session, id)
 }
 
-// requestKey returns the key whose existence keeps a request from running. As in Redisson, the key
-// ends with 32 hexadecimal digits: 16 of the client's id, and then the request's number with a
-// leading 1.
+// tombstoneKey returns the Redis key of the tombstone for the request with the given number. A
+// script that finds its own tombstone does nothing, which keeps a delayed request from running.
+//
+// As in Redisson, the key ends with 32 hex digits. Here the first 16 come from the client id, and
+// the last 16 are the request's number with a leading 1.
 func (l *Lock) tombstoneKey(number uint64) string {
 	return string(l.appendTombstoneKey(make([]byte, 0, 128), number))
 }
 
+// appendTombstoneKey appends the key that tombstoneKey returns to b.
 func (l *Lock) appendTombstoneKey(b []byte, number uint64) []byte {
-	b = append(config.AppendPrefixed(b, config.UnlockLatchPrefix, l.Key), ':')
+	b = config.AppendPrefixed(b, config.UnlockLatchPrefix, l.Key)
+	b = append(b, ':')
+	b = append(b, l.Engine.requestPrefix...)
 	digits := binary.BigEndian.AppendUint64(make([]byte, 0, 8), 1<<60|number)
-	return hex.AppendEncode(append(b, l.Engine.requestPrefix...), digits)
+	return hex.AppendEncode(b, digits)
 }
 
-// publish is the command that notifies waiters of a release. A lock that is polled has none: all
-// its waiters should poll (wire-protocol.md §9).
+// publish returns the Redis commands with which a release notifies the waiters: PUBLISH, SPUBLISH
+// or both. For a spin lock it returns "", which sends no message, because all waiters of such a
+// lock are expected to poll (wire-protocol.md §9).
 func (l *Lock) publish() string {
 	if l.Spin != nil {
 		return ""
@@ -99,7 +119,8 @@ func (l *Lock) publish() string {
 	return l.Engine.session.Servers.PublishCommands(l.Key)
 }
 
-// Field is an owner's field in the lock's hash. An owner without a client is one of this client.
+// Field returns the name of the owner's field in the lock's Redis hash. If id.Client is empty, the
+// owner is taken to belong to this client.
 func (l *Lock) Field(id ownership.Owner) string {
 	if id.Client == "" && l.Engine != nil {
 		id.Client = l.Engine.session.ID
@@ -107,22 +128,24 @@ func (l *Lock) Field(id ownership.Owner) string {
 	return l.Kind.Field(id.String())
 }
 
-// Resolve completes the terms with the defaults of the client. It is the last step at the entry of
-// a call: nothing below looks at a default again.
-func (l *Lock) WithDefaults(r acquire.Params) acquire.Params {
+// WithDefaults fills the parameters that a call has left unset from the client's configuration,
+// and subtracts params.Age from Lease and MaxHold. A call applies it once, when it enters the
+// engine, so that the code behind it never has to look up a default.
+func (l *Lock) WithDefaults(params acquire.Params) acquire.Params {
 	if l.Engine == nil {
-		return r
+		return params
 	}
 	cfg := l.Engine.cfg
 	defaults := acquire.Params{Wait: acquire.NoLimit, MaxHold: cfg.MaxHold}
-	if cfg.MaxWait > 0 && !r.Member {
+	if cfg.MaxWait > 0 && !params.Member {
 		defaults.Wait = cfg.MaxWait
 	}
-	r = r.OrDefault(defaults)
-	r.Lease, r.MaxHold = r.Remaining(r.Lease), r.Remaining(r.MaxHold)
-	return r
+	params = params.OrDefault(defaults)
+	params.Lease = params.Remaining(params.Lease)
+	params.MaxHold = params.Remaining(params.MaxHold)
+	return params
 }
 
-// ErrTooOld means that a RedLock can't retake a missing member, because its lease or MaxHold has
-// run out. See Terms.Age.
+// ErrTooOld means that a RedLock can't acquire a missing member again, because the RedLock has been
+// held for longer than its lease or its MaxHold. See acquire.Params.Age.
 var ErrTooOld = errors.New("the member's lease or MaxHold is over")

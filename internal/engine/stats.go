@@ -5,7 +5,8 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// AppendHolds is part of session.Part.
+// AppendHolds implements session.Part: it appends a description of each live hold to list, in no
+// particular order.
 func (e *Engine) AppendHolds(list []session.Live) []session.Live {
 	e.eachOwner(func(o *ownerState) {
 		for _, hold := range o.holds {
@@ -15,7 +16,8 @@ func (e *Engine) AppendHolds(list []session.Live) []session.Live {
 	return list
 }
 
-// HeldLocked is session.Held.
+// HeldLocked implements session.Held: it reports whether l belongs to the session s and the owner
+// id has a live hold on l. The caller must hold the mutex of s.
 func (l *Lock) HeldLocked(s *session.Session, id ownership.Owner) bool {
 	if l.Engine == nil || l.Engine.session != s {
 		return false

@@ -10,29 +10,37 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// A string lock is a string with a TTL, as redsync and redislock keep it. Every script refuses it
-// with WRONGTYPE, and so never touches it. Config.WaitForStringLocks changes only what that means.
+// A string lock is a lock that another library, such as redsync or redislock, stores as a Redis
+// string with a TTL. Redlatch's scripts expect a hash, so they fail on such a key with WRONGTYPE
+// and never modify it. With Config.WaitForStringLocks, a plain lock treats that error as "held by
+// another owner", and waits.
 
-// stringPoll is the longest pause behind a string lock, whose release nobody publishes.
+// stringPoll is the longest delay between two attempts on a key that holds a string lock. The
+// waiter has to poll, because those libraries publish no message when they release a lock.
 const stringPoll = 100 * time.Millisecond
 
+// waitsForStrings reports whether l waits for a string lock on its key instead of failing.
 func (l *Lock) waitsForStrings() bool {
-	return l.Engine.cfg.WaitForStringLocks && l.Kind.Name == "plain"
+	return l.Engine.cfg.WaitForStringLocks && l.Kind.IsPlain()
 }
 
-// busyIfString makes a string lock an ordinary refusal, which may end at the next poll. For an
-// owner with holds, any other type is one: they are gone, and its next attempt looks closer.
-func (l *Lock) busyIfString(result lua.Grant, err error, nested bool) (lua.Grant, error) {
+// busyIfString turns the error that a string lock causes into an ordinary refusal, if l waits for
+// string locks. The refusal's TTL is the delay until the next poll. Other results pass unchanged.
+//
+// If the owner has holds on the lock (hasHolds), every WRONGTYPE error becomes a refusal: the key
+// was overwritten, so the holds are gone. The owner's next attempt finds out what the key holds.
+func (l *Lock) busyIfString(grant lua.Grant, err error, hasHolds bool) (lua.Grant, error) {
 	if err == nil || !l.waitsForStrings() {
-		return result, err
+		return grant, err
 	}
-	if r := reply.Of(err); r.StringLock() || nested && r.Kind == reply.WrongType {
+	if r := reply.Of(err); r.StringLock() || (hasHolds && r.Kind == reply.WrongType) {
 		return lua.Grant{TTL: stringPoll - rand.N(stringPoll/2)}, nil
 	}
-	return result, err
+	return grant, err
 }
 
-// spentIfString is for the error of a call with a ticket, after which a string lock may have come.
+// spentIfString turns the WRONGTYPE error of a call with a ticket into fault.ErrTicketSpent, if l
+// waits for string locks. A string lock may have taken the key after the ticket's lock was gone.
 func (l *Lock) spentIfString(err error) error {
 	if l.waitsForStrings() && errors.Is(err, fault.ErrWrongType) && reply.Of(err).Kind == reply.WrongType {
 		return fault.ErrTicketSpent
@@ -40,7 +48,8 @@ func (l *Lock) spentIfString(err error) error {
 	return err
 }
 
-// IsStringLock says whether a state is that of a string lock which this lock waits for.
-func (l *Lock) IsStringLock(s lua.State) bool {
-	return s.Type == "string" && s.TTL >= 0 && l.waitsForStrings()
+// IsStringLock reports whether state describes a string lock (a string with a TTL) and l is
+// configured to wait for such locks.
+func (l *Lock) IsStringLock(state lua.State) bool {
+	return state.Type == "string" && state.TTL >= 0 && l.waitsForStrings()
 }

@@ -15,65 +15,79 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// sweep removes the dead readers of a lock that has more read holds than one script can look at.
-// Each reader that comes and goes lengthens the TTL of the lock, so they would never end by that.
+// sweep removes dead readers from a read/write lock that has more read holds than one script can
+// check. Each read hold has a marker, a key that expires with the hold's lease, and a reader is
+// dead when all its markers are gone. The lock's own TTL does not clear dead readers, because each
+// new reader extends that TTL.
 //
-// Each script looks at a few markers, and what it removes stays removed. The readers are taken in
-// a random order. So sweeps that run out of time make progress, too.
+// Each script checks a few markers and removes the dead readers among them. The readers are visited
+// in random order, so repeated sweeps make progress even if each of them runs out of time.
 type sweep struct {
-	requests context.Context
+	requests context.Context // bounds the requests of the sweep
 	lock     *Lock
 	keys     lua.RWKeys
-	ttls     map[string]int64 // of the longest marker of each reader that was found alive, in ms
+	// ttls maps each reader that was found alive to the longest TTL of its markers, in milliseconds.
+	ttls map[string]int64
 }
 
-// sweepAtOnce is how many scripts a sweep sends in one pipeline. Other requests wait behind them.
+// maxSweepScripts is the most scripts that a sweep sends in one pipeline. It bounds how long other
+// requests wait behind the pipeline.
 const maxSweepScripts = 64
 
-// afterSweep sweeps for a writer that was refused, and returns what its attempt comes to then.
+// afterSweep removes the dead readers after Redis has refused a writer, and returns the updated
+// outcome of the writer's attempt. If no reader is left, the writer tries again immediately.
+// Otherwise the refusal's TTL is lowered to the longest lease of the live readers.
 func (a *acquisition) afterSweep(refusal wait.Outcome) wait.Outcome {
 	longest, known := a.lock.sweepReaders(&a.waiter.Requests, reenteredInJava)
-	switch {
-	case !known:
-	case longest == 0:
+	if !known {
+		return refusal
+	}
+	if longest == 0 {
 		return wait.Outcome{Result: wait.Again}
-	case refusal.TTL < 0 || longest < refusal.TTL:
+	}
+	if refusal.TTL < 0 || longest < refusal.TTL {
 		refusal.TTL = longest
 	}
 	return refusal
 }
 
-// reenteredInJava says whether a reader can be alive without a marker: Redisson 3.44 to 3.52 does
-// not renew those of a thread that has entered again. A reader's release takes it for dead, in Java
-// too. But no writer in Java does, so neither does one in Go.
+// reenteredInJava reports whether a reader may be a Java thread that has re-entered the lock. Such
+// a reader can be alive without a marker, because Redisson 3.44 to 3.52 does not renew its markers.
+// In Java, another reader's release removes that reader as dead, but a writer never does. Go does
+// the same, so a writer's sweep spares it.
 func reenteredInJava(reader string, count int) bool {
 	thread, err := strconv.ParseInt(reader[strings.LastIndexByte(reader, ':')+1:], 10, 64)
 	return count > 1 && (err != nil || ownership.CheckThread(thread) == nil)
 }
 
-// sweepReaders returns the longest lease of the live readers; 0 if there is none. After an error
-// that is not known, and the next sweep goes on. Readers that are spared count as alive.
+// sweepReaders removes the dead readers of l, and returns the longest lease that a live reader has
+// left, or 0 if no reader is left. spared, if not nil, selects readers that count as alive without
+// a check. known is false if a reader was spared, the lock is not held for reading, or a request
+// failed. After a failure, the next sweep continues the work.
 func (l *Lock) sweepReaders(ctx context.Context, spared func(reader string, count int) bool) (longest time.Duration, known bool) {
 	state, err := session.Call(ctx, l.Engine.session, l.Kind.Inspect(l.Key))
-	if err != nil || state.Type != "hash" || state.Fields["mode"] != "read" {
-		return 0, err == nil && state.Type == "none"
+	if err != nil {
+		return 0, false
+	}
+	if state.Type != "hash" || state.Fields["mode"] != "read" {
+		return 0, state.Type == "none"
 	}
 	keys := lua.RWKeys{Lock: l.Key, Channel: l.Kind.Channel(l.Key, "")}
 	s := sweep{requests: ctx, lock: l, keys: keys, ttls: make(map[string]int64)}
 	counts := make(map[string]int, len(state.Fields))
 	for field := range state.Fields {
-		if count := l.Kind.Count(state, field); count > 0 { // the mode has none
+		if count := l.Kind.Count(state, field); count > 0 { // skips the field "mode", which is no reader
 			counts[field] = count
 		}
 	}
-	all := len(counts)
+	readers := len(counts)
 	if spared != nil {
 		maps.DeleteFunc(counts, spared)
 	}
 	if !s.removeDead(counts) {
 		return 0, false
 	}
-	if len(counts) < all {
+	if someSpared := len(counts) < readers; someSpared {
 		return 0, false
 	}
 	s.trim(counts)
@@ -83,19 +97,21 @@ func (l *Lock) sweepReaders(ctx context.Context, spared func(reader string, coun
 	return longest, true
 }
 
-// removeDead looks at all readers, and returns false after an error.
+// removeDead checks each reader in counts, which maps readers to their hold counts, and removes the
+// dead readers from the lock. It returns false if a request fails.
 func (s *sweep) removeDead(counts map[string]int) bool {
 	var scripts [][]lua.ReadHold
-	var deep []string
+	var deep []string // the readers with more holds than one script can check
 	for reader, count := range counts {
-		holds := s.holds(reader, count)
+		holds := s.decidingHolds(reader, count)
 		if count > lua.MaxTrimMarkers {
 			deep = append(deep, reader)
 			for i := range holds {
-				holds[i].Count = 0
+				holds[i].Count = 0 // the script must not remove the reader: other markers may be alive
 			}
 		}
-		if last := len(scripts) - 1; last >= 0 && len(scripts[last])+len(holds) <= lua.MaxTrimMarkers {
+		last := len(scripts) - 1
+		if last >= 0 && len(scripts[last])+len(holds) <= lua.MaxTrimMarkers {
 			scripts[last] = append(scripts[last], holds...)
 		} else {
 			scripts = append(scripts, holds)
@@ -104,12 +120,19 @@ func (s *sweep) removeDead(counts map[string]int) bool {
 	if !s.send(scripts) {
 		return false
 	}
-	return !slices.ContainsFunc(deep, func(reader string) bool { return !s.removeDeep(reader, counts[reader]) })
+	for _, reader := range deep {
+		if !s.removeDeep(reader, counts[reader]) {
+			return false
+		}
+	}
+	return true
 }
 
-// holds are the markers that decide on a reader: all, or the first and the last ones. A reader of
-// Redlatch has only the first, and one in Java sets the last when it enters.
-func (s *sweep) holds(reader string, count int) []lua.ReadHold {
+// decidingHolds returns the holds of a reader whose markers one script checks: all holds if they
+// fit, and otherwise the first hold and the latest holds. Those are the likeliest to be alive: a
+// Redlatch reader keeps only the first marker, and a Java reader sets the last marker on each
+// entry.
+func (s *sweep) decidingHolds(reader string, count int) []lua.ReadHold {
 	holds := []lua.ReadHold{s.hold(reader, 1, count)}
 	for number := count; number > 1 && len(holds) < lua.MaxTrimMarkers; number-- {
 		holds = append(holds, s.hold(reader, number, count))
@@ -117,16 +140,21 @@ func (s *sweep) holds(reader string, count int) []lua.ReadHold {
 	return holds
 }
 
+// hold describes a reader's hold with the given number, counted from 1, for lua.ReadSweep. The
+// script removes the reader only if its hold count in Redis equals count, and so never if count is
+// 0.
 func (s *sweep) hold(reader string, number, count int) lua.ReadHold {
 	return lua.ReadHold{Marker: s.lock.Kind.Marker(s.lock.Key, reader, number), Reader: reader, Count: count}
 }
 
-// removeDeep removes a reader that has more holds than one script can see, if it is dead. A marker
-// in the middle that is gone comes back only together with the last ones, and the script that
-// removes the reader looks at those again.
+// removeDeep removes a reader with more holds than one script can check, if the reader is dead. It
+// returns false if a request fails.
+//
+// It first checks the middle markers in several scripts. That is safe although it is not atomic: a
+// middle marker can reappear only together with the last markers, and the final script checks those
+// again before it removes the reader.
 func (s *sweep) removeDeep(reader string, count int) bool {
-	alive := func() bool { _, found := s.ttls[reader]; return found }
-	for number := 2; number < count && !alive(); {
+	for number := 2; number < count && !s.foundAlive(reader); {
 		var holds []lua.ReadHold
 		for ; number < count && len(holds) < maxSweepScripts*lua.MaxTrimMarkers; number++ {
 			holds = append(holds, s.hold(reader, number, 0))
@@ -135,15 +163,28 @@ func (s *sweep) removeDeep(reader string, count int) bool {
 			return false
 		}
 	}
-	return alive() || s.send([][]lua.ReadHold{s.holds(reader, count)})
+	if s.foundAlive(reader) {
+		return true
+	}
+	return s.send([][]lua.ReadHold{s.decidingHolds(reader, count)})
 }
 
-// send runs the scripts, notes who is alive, and returns false after an error.
+// foundAlive reports whether the sweep has seen a live marker of the reader.
+func (s *sweep) foundAlive(reader string) bool {
+	_, found := s.ttls[reader]
+	return found
+}
+
+// send runs lua.ReadSweep once for each element of scripts, and records the TTLs of the live
+// readers in s.ttls. It returns false if a request fails.
 func (s *sweep) send(scripts [][]lua.ReadHold) bool {
-	const gone, endless = -2, -1
-	for some := range slices.Chunk(scripts, maxSweepScripts) {
-		calls := make([]lua.Call[[]int64], len(some))
-		for i, holds := range some {
+	const (
+		ttlKeyGone  = -2 // Redis's PTTL for a key that does not exist
+		ttlNoExpiry = -1 // Redis's PTTL for a key that never expires
+	)
+	for pipeline := range slices.Chunk(scripts, maxSweepScripts) {
+		calls := make([]lua.Call[[]int64], len(pipeline))
+		for i, holds := range pipeline {
 			calls[i] = lua.ReadSweep(s.keys, holds, s.lock.publish())
 		}
 		for i, result := range session.AllWithin(s.requests, s.lock.Engine.session, calls) {
@@ -151,10 +192,10 @@ func (s *sweep) send(scripts [][]lua.ReadHold) bool {
 				return false
 			}
 			for j, ttl := range result.Value {
-				if ttl == endless {
+				if ttl == ttlNoExpiry {
 					ttl = math.MaxInt32
 				}
-				if reader := some[i][j].Reader; ttl != gone {
+				if reader := pipeline[i][j].Reader; ttl != ttlKeyGone {
 					s.ttls[reader] = max(s.ttls[reader], ttl)
 				}
 			}
@@ -163,7 +204,9 @@ func (s *sweep) send(scripts [][]lua.ReadHold) bool {
 	return true
 }
 
-// trim ends the lock with its longest read hold, if only a few are left. Nobody sweeps it then.
+// trim sets the lock's TTL to that of its longest read hold, if so few holds are left that one
+// script can check them all. The lock then has to expire in time by itself, because no client
+// sweeps a lock with so few holds.
 func (s *sweep) trim(counts map[string]int) {
 	hash := []string{"mode", "read"}
 	var markers []string
@@ -172,14 +215,15 @@ func (s *sweep) trim(counts map[string]int) {
 			return
 		}
 		hash = append(hash, reader, strconv.Itoa(counts[reader]))
-		for _, hold := range s.holds(reader, counts[reader]) {
+		for _, hold := range s.decidingHolds(reader, counts[reader]) {
 			markers = append(markers, hold.Marker)
 		}
 	}
-	if len(markers) > 0 {
-		keys := s.keys
-		keys.Latch = markers[0] // it fills the places that no marker needs
-		// Without an answer the lock ends later, by its TTL.
-		_, _ = session.Call(s.requests, s.lock.Engine.session, lua.ReadTrim(keys, hash, markers, s.lock.publish()))
+	if len(markers) == 0 {
+		return
 	}
+	keys := s.keys
+	keys.Latch = markers[0] // ReadTrim takes a fixed number of keys, and pads its list with this key
+	// Ignore a failure: the lock then only expires later, at its present TTL.
+	_, _ = session.Call(s.requests, s.lock.Engine.session, lua.ReadTrim(keys, hash, markers, s.lock.publish()))
 }
