@@ -144,7 +144,8 @@ func overflowOr(answer lua.Grant, err error) error {
 	return err
 }
 
-// waitTerms are the terms of an acquisition, with the client's wait limit where the call has none.
+// waitParams returns the parameters of an acquisition, with the client's wait limit where the call
+// has none.
 func (s *common) waitParams(permits int, params acquire.Params) counter.Params {
 	wanted := counter.Params{Permits: permits, Wait: params.Wait}
 	if session := s.counter().Session; session != nil {

@@ -28,7 +28,7 @@ type release struct {
 	overwritten bool // the last reply has said that a key of the semaphore holds other data
 }
 
-// giveBack is the release of permits that have left of their lease at most.
+// newRelease prepares the release of the hold's permits, whose lease lasts for at most left.
 func (h *hold) newRelease(left time.Duration) *release {
 	s := h.session()
 	r := &release{counter: h.semaphore.counter(), ids: h.ids, until: s.Now().Add(min(max(left, s.Config.LockWatchdogTimeout), config.MaxLease))}

@@ -23,5 +23,5 @@
 // # Waiting
 //
 // [Counter.Await] waits with package wait. Waiters for the same number of permits have one queue,
-// and one entry in the line in Redis: see package line.
+// and one entry in the wait list in Redis: see package waitlist.
 package counter

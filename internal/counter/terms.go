@@ -9,7 +9,7 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Terms say what a call waits for.
+// Params say what a call waits for.
 type Params struct {
 	// Permits is how many it wants. With 0 it takes nothing, and all waiters get it together: a
 	// latch.

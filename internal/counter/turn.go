@@ -9,7 +9,7 @@ import (
 )
 
 // EndTurn follows the answer to a release of permits that was sent at that time. If the client asks
-// again at once, it goes behind those who wait, and they get as long a turn: see package line.
+// again at once, it goes behind those who wait, and they get as long a turn: see package waitlist.
 func (c *Counter) EndTurn(answer lua.Grant, sent clock.Instant, length time.Duration) {
 	if !answer.Acquired {
 		return
@@ -25,8 +25,8 @@ func (c *Counter) EndTurn(answer lua.Grant, sent clock.Instant, length time.Dura
 	c.part.waiters.EndTurnLocked(c.Keys.Counter, s.Now(), r)
 }
 
-// OfferLocked gives permits to the first waiter for so many that is not asking the server. give is
-// called at most once, and says whether that one has taken them. Its Taker then gets Accept or
+// HandOffLocked gives permits to the first waiter for so many that is not asking the server. give
+// is called at most once, and says whether that one has taken them. Its Taker then gets Accept or
 // Abandon, as after a grant.
 func (c *Counter) HandOffLocked(permits int, give func(Taker) bool) bool {
 	first, _ := c.part.waiters.EndsLocked(c.waitKey(permits))

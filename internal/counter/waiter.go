@@ -240,7 +240,7 @@ func (w *waiter) inviteLocked(room int64) {
 	}
 }
 
-// RightLocked is part of wait.Call.
+// PriorityLocked is part of wait.Call.
 func (w *waiter) PriorityLocked() wait.Priority {
 	if w.invitation == inOrder && w.waiting.StateLocked() != wait.StateHandedOff {
 		return wait.InOrder
@@ -251,14 +251,14 @@ func (w *waiter) PriorityLocked() wait.Priority {
 // AfterRefusal is part of wait.Call.
 func (*waiter) AfterRefusal() bool { return false }
 
-// ExpectsOfferLocked is part of wait.Call. A waiter for permits listens at once, although a
+// ExpectsHandOffLocked is part of wait.Call. A waiter for permits listens at once, although a
 // hand-off may serve it.
 func (*waiter) ExpectsHandOffLocked() <-chan struct{} { return nil }
 
 // Channel is part of wait.Call.
 func (w *waiter) Channel() string { return w.counter.Keys.Channel }
 
-// Standing is part of wait.Call.
+// DrainClass is part of wait.Call.
 func (w *waiter) DrainClass() session.DrainClass { return w.counter.Session.DrainClassOf(w.caller) }
 
 // Report is part of wait.Call.

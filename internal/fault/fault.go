@@ -41,7 +41,7 @@ var (
 // ErrNilOption is an option that is nil.
 var ErrNilOption = errors.New("an option is nil; leave it out")
 
-// ErrNoMinHold is Terms.MinHold for a lock without Kind.Keep.
+// ErrNoMinHold is acquire.Params.MinHold for a lock without Kind.Keep.
 var ErrNoMinHold = errors.New("WithMinHold: a lock of this kind can't be kept after its release; " +
 	"hold a plain lock with this option around it")
 
