@@ -27,8 +27,8 @@ import (
 // A release that fails is no error of Run. The log and the observers get the failure, and the
 // client finishes the release in the background. Run waits for a silent server for one
 // config.Config.Timeout at most after fn, also if ctx was cancelled. Once the deadline of ctx has
-// passed, Run still sends the release, but returns within 0.1 s. If the reply comes later, Run can't
-// report that the release has found the lock gone.
+// passed, Run still sends the release, but returns within 0.1 s. If the reply comes later, Run
+// can't report that the release has found the lock gone.
 func Run(ctx context.Context, l Locker, fn func(context.Context) error, opts ...AcquireOption) error {
 	return fault.Without(underLock(ctx, l, fn, opts, logRelease), ErrUnreleased)
 }

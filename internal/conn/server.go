@@ -124,7 +124,8 @@ func (s *Server) Conn(ctx context.Context) (*Conn, error) { return s.requests.co
 //
 // Nobody reads on that connection while there is no request, so it does not notice that the server
 // has closed it. The shared one does. So a connection that is older than the shared one is not
-// used. Nor does a request of the rank Brief get the connection, because a caller that leaves ends it.
+// used. Nor does a request of the rank Brief get the connection, because a caller that leaves ends
+// it.
 func (s *Server) AcquireLone(ctx context.Context, shared *Conn) *Conn {
 	if RankOf(ctx) == Brief {
 		return nil

@@ -55,7 +55,8 @@ func (q *queue) add(now clock.Instant, r Request, reserve time.Duration) *Ticket
 // next removes and returns the ticket to serve. The queue must not be empty.
 //
 // Continuing calls come first, but leave every eighth credit to the timely calls. Late calls get
-// only credits that no other call wants, the newest first, because that call has the most time left.
+// only credits that no other call wants, the newest first, because that call has the most time
+// left.
 func (q *queue) next(now clock.Instant) *Ticket {
 	for q.timely.Len() > 0 {
 		oldest := q.timely.Front().Value.(*Ticket)

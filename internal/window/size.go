@@ -141,7 +141,8 @@ func (s *sizer) cut(now clock.Instant, r sample, share float64) {
 	}
 	s.size = 1
 	series.shortest = min(series.shortest, r.trip)
-	// A base that leaves the calls no time helps none of them, and could be the queue of other clients.
+	// A base that leaves the calls no time helps none of them, and could be the queue of other
+	// clients.
 	if now.Sub(series.began) >= rebaseAfter && series.shortest <= r.timeLeft/2 {
 		s.rebase()
 	}
