@@ -1,39 +1,45 @@
-// Package waitlist has a client's rules for the line of waiters in Redis. It has no I/O and no mutex,
-// and all times are handed in. It is told what has happened, and says when a waiter must ask.
+// Package waitlist holds the client's rules for the wait list in Redis, which orders the clients
+// that wait for a lock or for permits. The caller reports attempts, replies and messages, each with
+// its time, and the package computes when a waiter must try next. It does no I/O and has no mutex.
 //
-// The line itself is kept by lua/fragments/line_*.lua, and docs/contributing/internals.md has its
-// rules. It only delays attempts, and never decides who holds anything. So a wrong answer here
-// costs time or order, and nothing else.
+// The scripts lua/fragments/line_*.lua keep the list itself, and docs/contributing/internals.md has
+// their rules. The list only delays attempts, and never decides who holds a lock. So a mistake in
+// this package costs time or order, but never mutual exclusion.
 //
 // # A waiter
 //
-// A [Place] is in one of four states. From each of them, an attempt leads back to asking.
+// A [Place] is in one of four states. From each state, an attempt leads back to attempting.
 //
-//	        ┌── it is taken ──────────────► waiting ──┐
-//	        │                                ▲   │    │
-//	asking ─┤           messages of the line │   │    ├── rule 1 ──► called
-//	        │                                │   ▼    │
-//	        └── somebody else is first ───► heldBack ─┘
+//	            ┌── the lock is taken ────────► waiting ──┐
+//	            │                                ▲   │    │
+//	attempting ─┤      messages of the wait list │   │    ├── rule 1 ──► notified
+//	            │                                │   ▼    │
+//	            └── another client is first ──► heldBack ─┘
 //
-// Its rules are:
+// These rules decide when the waiter tries:
 //
-//  1. A waiter that is called asks at once. So does the first one after a release, and one that
-//     finds that the line has lost its entry.
-//  2. The rest ask if a release is followed by silence: the second after half a grace period, and
-//     the later ones after a whole one. Each message of the line ends the silence.
-//  3. A waiter that is held back asks when the server has told it to.
-//  4. A message of the line brings the TTL of the new holder. A waiter that may not subscribe to
-//     these messages asks after each release, and every [Stall].
+//  1. A waiter tries immediately when the list notifies it, when it is first in the list and
+//     receives a release, and when it finds that the list has lost its entry.
+//  2. The other waiters try if silence follows a release: the second waiter after half of [Grace],
+//     and later waiters after all of it. A message that reports another client's attempt breaks the
+//     silence.
+//  3. A waiter that is held back from a free lock tries at the time that the script's reply gave.
+//  4. A message of the list carries the new holder's TTL, and the waiter tries when that TTL
+//     expires. A waiter that may not subscribe to these messages tries after each release, and
+//     every [Stall].
 //
 // # A client
 //
-// [Turns] remembers how the last turn under a lock has ended, since a caller in a loop does not
-// wait between its sections:
+// A caller that locks in a loop has no waiter between its holds. So [Turns] remembers how the
+// client's latest turn at each lock ended:
 //
-//  5. An attempt right after a turn goes to the end of the line. If somebody has heard the release,
-//     the server counts who that is. A waiter for another [Side] of the lock keeps its place.
-//  6. After a second of such attempts, it leaves a pause to waiters that can't be counted.
-//  7. A lock counts as shared for two seconds after a refusal. If its waiters poll, each release
-//     then goes through Redis, as in Java.
-//  8. Its first reader, and then one in each grace period, looks for a writer outside the line.
+//  5. An attempt right after a turn goes to the end of the list. If another client received the
+//     release message, the script counts the subscribers. A waiter for another [Side] of the lock
+//     keeps its place.
+//  6. After a second of such attempts, the client briefly yields the lock to waiters that the
+//     script cannot count.
+//  7. A lock counts as shared with other processes for two seconds after a refusal. If its waiters
+//     poll, each release then goes through Redis instead of a hand-off, as in Java.
+//  8. The client's first reader, and then one reader in each grace period, checks for a writer that
+//     waits outside the list.
 package waitlist

@@ -8,133 +8,185 @@ import (
 )
 
 const (
-	// Grace is how long a free lock waits for those whose turn it is. The script has the same
-	// number.
+	// Grace is how long the wait list keeps a free lock for the client whose turn it is. It must
+	// equal grace in the Lua script.
 	Grace = 30 * time.Millisecond
-	// Stall is how long the line waits for the answer of a waiter that can't be served yet. The script
-	// has the same number.
+	// Stall is how long the wait list waits for a sign of life from a waiter that cannot be served
+	// yet. It must equal stall in the Lua script.
 	Stall = 500 * time.Millisecond
 )
 
+// state says why a waiter is or is not trying. The package comment draws the transitions.
 type state uint8
 
 const (
-	asking   state = iota // an attempt is under way, or none was made yet
-	waiting               // what it wants is taken
-	heldBack              // that is free, but somebody else is first
-	called                // it must ask at once
+	stateAttempting state = iota // an attempt is in flight, or the waiter has made none yet
+	stateWaiting                 // another owner holds the lock or the permits
+	stateHeldBack                // the lock is free, but another client is ahead in the wait list
+	stateNotified                // the waiter must try immediately
 )
 
-// Place is what a waiter knows of its place in a line.
+// Place tracks a waiter's position in a wait list, and computes when the waiter must try next.
 type Place struct {
-	want   lua.LineWant
-	trip   time.Duration // of its last attempt
-	number int64         // it outlasts the entry, so that one who was dropped comes back to its place
-	role   lua.LineRole
+	want      lua.LineWant  // the whole lock, a read lock, or a number of permits
+	roundTrip time.Duration // the estimated round trip to Redis, as of the latest refusal
+	// number is the sort key of the waiter's entry, or 0 if it has none. The waiter keeps the
+	// number when the list drops its entry, so that its next attempt regains the same position.
+	number int64
+	// role says how soon after a release the waiter tries: first, second or later.
+	role lua.LineRole
 
-	state     state
-	askAt     clock.Instant
-	silenceAt clock.Instant // when the silence after a release is too long; clock.Never: there is none
-	heardAt   clock.Instant // the last release
-	heard     bool          // a release since the last attempt was sent
+	state state
+	// attemptAt is the time of the attempt that the latest reply or message has planned, such as
+	// the expiry of the holder's TTL. It is clock.Never if no attempt is planned.
+	attemptAt clock.Instant
+	// silenceAt is the time at which the waiter tries because no message of the list has followed a
+	// release. It is clock.Never while no release awaits such a message.
+	silenceAt  clock.Instant
+	releasedAt clock.Instant // when the latest release message arrived
+	released   bool          // a release message has arrived since the latest attempt was sent
 }
 
-// NewPlace is that of a waiter that has not asked yet.
+// NewPlace returns the place of a waiter that has made no attempt yet.
 func NewPlace(want lua.LineWant) Place {
-	return Place{want: want, role: lua.AsksLater, askAt: clock.Never, silenceAt: clock.Never}
+	return Place{want: want, role: lua.AsksLater, attemptAt: clock.Never, silenceAt: clock.Never}
 }
 
-// Ask is called when an attempt is sent. It completes the terms.
-func (p *Place) Attempt(now clock.Instant, t *lua.LineTerms) {
-	if t.Number, t.Released = p.number, p.silenceAt != clock.Never; t.Released {
-		t.Ago = now.Sub(p.heardAt)
+// Attempt records that an attempt is being sent. It adds the entry's number to params, and tells
+// the script about a release that only silence has followed.
+func (p *Place) Attempt(now clock.Instant, params *lua.LineTerms) {
+	params.Number = p.number
+	params.Released = p.silenceAt != clock.Never
+	if params.Released {
+		params.Ago = now.Sub(p.releasedAt)
 	}
-	p.state, p.role, p.askAt, p.silenceAt, p.heard = asking, lua.AsksLater, clock.Never, clock.Never, false
+	p.state = stateAttempting
+	p.role = lua.AsksLater
+	p.attemptAt = clock.Never
+	p.silenceAt = clock.Never
+	p.released = false
 }
 
-// Granted is called when an attempt has brought what it wanted. The next one enters anew.
+// Granted records that an attempt has succeeded. The next attempt enters the list as a new arrival.
 func (p *Place) Granted() { p.number = 0 }
 
-// Refused is called with any other answer. ttl is -1 ms if nothing ends by itself. Messages can
-// overtake the answer, so what they have said since Ask still counts.
-func (p *Place) Refused(now clock.Instant, trip, ttl time.Duration, answer lua.LinePlace) {
-	p.trip, p.number, p.role = trip, answer.Number, min(p.role, answer.Role)
+// Refused records a refusal, and plans the next attempt. ttl is the holder's remaining lease, or
+// -1 ms if it never expires. Messages can overtake the reply, so the messages received since
+// Attempt still count.
+func (p *Place) Refused(now clock.Instant, roundTrip, ttl time.Duration, reply lua.LinePlace) {
+	p.roundTrip = roundTrip
+	p.number = reply.Number
+	p.role = min(p.role, reply.Role)
+	if p.state == stateNotified {
+		return
+	}
 	switch {
-	case p.state == called:
-	case answer.HeldBack > 0: // it was free after any release that was heard
-		p.state, p.askAt, p.silenceAt = heldBack, now.Add(answer.HeldBack), clock.Never
-	case p.heard && answer.Role == lua.AsksFirst:
-		p.state = called
+	case reply.HeldBack > 0:
+		// The script found the lock free, so the reply already accounts for any release received.
+		p.state = stateHeldBack
+		p.attemptAt = now.Add(reply.HeldBack)
+		p.silenceAt = clock.Never
+	case p.released && reply.Role == lua.AsksFirst:
+		p.state = stateNotified
 	default:
-		p.state, p.askAt = waiting, min(p.askAt, p.after(now, ttl))
+		p.state = stateWaiting
+		p.attemptAt = min(p.attemptAt, p.afterExpiry(now, ttl))
 	}
 }
 
-// Released is called for each message that says that something has become free.
+// Released records a message that the lock or some permits have become free. The first waiter in
+// the list must then try immediately, and any other waiter if silence follows.
 func (p *Place) Released(now clock.Instant) {
-	p.heard, p.heardAt, p.silenceAt = true, now, min(p.silenceAt, now.Add(p.delay()))
-	if p.role == lua.AsksFirst && p.state != asking {
-		p.state = called
+	p.released = true
+	p.releasedAt = now
+	p.silenceAt = min(p.silenceAt, now.Add(p.delay()))
+	if p.role == lua.AsksFirst && p.state != stateAttempting {
+		p.state = stateNotified
 	}
 }
 
-// Told is called for each message of the line.
+// Received records a message from the wait list's channel. The message can notify the waiter, move
+// it forward, or describe the lock after another client's attempt.
 func (p *Place) Received(now clock.Instant, news lua.LineNews) {
 	p.role = min(p.role, news.Role)
-	if news.Called || p.state != asking && p.number != 0 && news.First > p.number { // the latter has no entry any more
-		p.state = called
+	// If the list now begins with a higher number than the waiter's, it has lost the waiter's
+	// entry.
+	entryLost := p.state != stateAttempting && p.number != 0 && news.First > p.number
+	if news.Called || entryLost {
+		p.state = stateNotified
 	}
-	if p.state == called || !news.State {
+	if p.state == stateNotified || !news.State {
 		return
 	}
 	p.silenceAt = clock.Never
+	p.replan(now, news)
+}
+
+// replan plans the next attempt from a message that describes the lock after another client's
+// attempt.
+func (p *Place) replan(now clock.Instant, news lua.LineNews) {
+	enoughFree := news.Spare >= p.want
+	first := p.role == lua.AsksFirst
+	if p.state == stateHeldBack && (enoughFree || first) {
+		return // Keep the time that is already planned for the held-back waiter.
+	}
 	switch {
-	case p.state == asking && news.Spare >= p.want: // the answer can be older, and say that nothing is free
-		p.askAt = now.Add(p.delay())
-	case p.state == asking:
-		p.askAt = p.after(now, news.TTL)
-	case p.state == heldBack && (news.Spare >= p.want || p.role == lua.AsksFirst):
-	case news.Spare >= p.want:
-		p.state, p.askAt = heldBack, min(p.askAt, now.Add(p.delay()))
-	case p.role == lua.AsksFirst: // the holder that it knows of can be there still
-		p.askAt = min(p.askAt, p.after(now, news.TTL))
+	case p.state == stateAttempting && enoughFree:
+		// Plan another attempt, because the reply in flight can be older than this message and say
+		// that nothing is free.
+		p.attemptAt = now.Add(p.delay())
+	case p.state == stateAttempting:
+		p.attemptAt = p.afterExpiry(now, news.TTL)
+	case enoughFree:
+		p.state = stateHeldBack
+		p.attemptAt = min(p.attemptAt, now.Add(p.delay()))
+	case first:
+		// Never postpone the attempt: the holder whose TTL the waiter already knows may still be
+		// there.
+		p.attemptAt = min(p.attemptAt, p.afterExpiry(now, news.TTL))
 	default:
-		p.state, p.askAt = waiting, p.after(now, news.TTL)
+		p.state = stateWaiting
+		p.attemptAt = p.afterExpiry(now, news.TTL)
 	}
 }
 
-// Deaf is called while the server refuses the channel of the line. No call reaches the waiter then,
-// so it asks after each release, and before the line takes it for dead.
+// Unsubscribed records that Redis refuses the subscription to the wait list's channel. No
+// notification can reach the waiter then. So it tries after each release, and within Stall, before
+// the list takes it for dead.
 func (p *Place) Unsubscribed(now clock.Instant) {
-	p.role, p.askAt = lua.AsksFirst, min(p.askAt, now.Add(Stall))
+	p.role = lua.AsksFirst
+	p.attemptAt = min(p.attemptAt, now.Add(Stall))
 }
 
-// AskAt is when the waiter must ask, unless a message changes that. It can be clock.Never.
+// AttemptAt returns the time at which the waiter must try, unless a message changes the plan. It
+// returns 0 if the waiter has been notified, and clock.Never if no attempt is planned.
 func (p *Place) AttemptAt() clock.Instant {
-	if p.state == called {
+	if p.state == stateNotified {
 		return 0
 	}
-	return min(p.askAt, p.silenceAt)
+	return min(p.attemptAt, p.silenceAt)
 }
 
-// HeldBack says whether the waiter would probably be served if there were no line.
-func (p *Place) HeldBack() bool { return p.state == heldBack }
+// HeldBack reports whether only the wait list keeps the waiter from the lock, as far as the waiter
+// knows.
+func (p *Place) HeldBack() bool { return p.state == stateHeldBack }
 
-// delay is how long the waiter leaves to those before it.
+// delay returns the head start that the waiter gives to the clients ahead of it in the list.
 func (p *Place) delay() time.Duration {
 	switch p.role {
 	case lua.AsksFirst:
 		return 0
 	case lua.AsksSecond:
-		return p.trip + Grace/2
+		return p.roundTrip + Grace/2
 	default:
-		return p.trip + Grace
+		return p.roundTrip + Grace
 	}
 }
 
-// after is when the waiter asks for something that ends by itself. Redis expires a key at the end
-// of its last millisecond.
-func (p *Place) after(now clock.Instant, ttl time.Duration) clock.Instant {
+// afterExpiry returns when to try for a lock that expires in ttl, or clock.Never if it never
+// expires. It adds a millisecond, because Redis expires a key only at the end of the key's last
+// millisecond.
+func (p *Place) afterExpiry(now clock.Instant, ttl time.Duration) clock.Instant {
 	if ttl == -time.Millisecond || ttl > clock.Forever/2 {
 		return clock.Never
 	}

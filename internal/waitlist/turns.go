@@ -8,99 +8,157 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// pauseAfter is how long a client keeps a lock busy before it looks for waiters that no release
-// counts. They listen at a replica or another node, or they poll.
-const pauseAfter = time.Second
+// yieldAfter is how long a client may keep a lock busy before it briefly yields to waiters that it
+// cannot count. Such waiters poll, or subscribe at a replica or another node, so the receiver count
+// of a release message omits them.
+const yieldAfter = time.Second
 
-// sharedFor is how long a client remembers that somebody else has wanted a lock.
+// sharedFor is how long a client remembers that another process has competed for a lock.
 const sharedFor = 2 * time.Second
 
-// Turns are the last turns of a client. The table has a fixed size, so that a million names need
-// neither memory nor a timer. A name that pushes another one out costs that one its order once.
+// Turns remembers a client's latest turn at each lock. It is a hash table of fixed size, so that a
+// million lock names need neither more memory nor a timer. When two names collide, the older record
+// is overwritten, and that lock may be taken out of order once.
 type Turns struct {
-	slots [256]turn
+	table [256]turn
 }
 
+// turn records the client's latest turn at one lock, and what it knows about competitors.
 type turn struct {
-	name      uint64
-	side      Side
-	ended     clock.Instant
-	length    time.Duration
-	busySince clock.Instant
-	fresh     bool // no attempt has followed yet
-	heard     bool // another client has got the message of its release
-	sharedTo  clock.Instant
-	lookAt    clock.Instant
+	hash        uint64        // identifies the lock by the hash of its name and variant
+	side        Side          // which of the locks under the name the client held
+	ended       clock.Instant // when Redis confirmed the turn's release; 0 before the first turn
+	length      time.Duration // how long the turn counts as; each waiting Java process gets as long
+	busySince   clock.Instant // since when the client has taken turn after turn without a break
+	fresh       bool          // no attempt has followed the turn yet
+	received    bool          // another client received the turn's release message
+	sharedUntil clock.Instant // until when the lock counts as wanted by another process
+	// writerCheckAt is the time from which the next reader checks for a writer outside the wait
+	// list.
+	writerCheckAt clock.Instant
 }
 
-// Side tells apart the locks under one name. The read and the write lock are two kinds that share
-// their turns. Each variant, which is a set of values of a grouped lock, has its own.
+// Side distinguishes the locks under one name. The read lock and the write lock differ in Kind, and
+// share one record of turns. Each Variant, which is a set of values of a grouped lock, has its own
+// record.
 type Side struct{ Kind, Variant string }
 
 var seed = maphash.MakeSeed()
 
-// of returns the turn of a line, or with add a new one; else nil.
-func (ts *Turns) of(name, variant string, now clock.Instant, add bool) *turn {
-	hash := maphash.String(seed, name)
+// locate returns the hash of a lock, and the table element for that hash. The element may hold the
+// record of another lock.
+func (ts *Turns) locate(name, variant string) (hash uint64, t *turn) {
+	hash = maphash.String(seed, name)
 	if variant != "" {
 		hash ^= maphash.String(seed, variant)
 	}
-	t := &ts.slots[hash%uint64(len(ts.slots))]
-	switch {
-	case t.name == hash:
-	case add:
-		*t = turn{name: hash, busySince: now}
-	default:
+	return hash, &ts.table[hash%uint64(len(ts.table))]
+}
+
+// find returns the record of a lock, or nil if the table has none.
+func (ts *Turns) find(name, variant string) *turn {
+	hash, t := ts.locate(name, variant)
+	if t.hash != hash {
 		return nil
 	}
 	return t
 }
 
-// End is called when the server has confirmed the release that ends a turn. listeners is how many
-// other clients got its message.
-func (ts *Turns) End(name string, side Side, now clock.Instant, length time.Duration, listeners int) {
-	t := ts.of(name, side.Variant, now, true)
-	t.side, t.ended, t.length, t.fresh, t.heard = side, now, length, true, listeners > 0
+// findOrAdd returns the record of a lock. If the table has none, it creates the record, and may
+// overwrite that of another lock.
+func (ts *Turns) findOrAdd(name, variant string, now clock.Instant) *turn {
+	hash, t := ts.locate(name, variant)
+	if t.hash != hash {
+		*t = turn{hash: hash, busySince: now}
+	}
+	return t
 }
 
-// Refused is called when somebody else was in the way of an attempt.
+// End records that Redis has confirmed the release that completes a turn. receivers is the number
+// of other clients that received the release message.
+func (ts *Turns) End(name string, side Side, now clock.Instant, length time.Duration, receivers int) {
+	t := ts.findOrAdd(name, side.Variant, now)
+	t.side = side
+	t.ended = now
+	t.length = length
+	t.fresh = true
+	t.received = receivers > 0
+}
+
+// Refused records that Redis refused an attempt because another process held the lock.
 func (ts *Turns) Refused(name, variant string, now clock.Instant) {
-	ts.of(name, variant, now, true).sharedTo = now.Add(sharedFor)
+	ts.findOrAdd(name, variant, now).sharedUntil = now.Add(sharedFor)
 }
 
-// Shared says whether that has happened lately, to a lock without variants.
+// Shared reports whether another process has blocked an attempt for the lock within sharedFor. It
+// covers only locks without variants.
 func (ts *Turns) Shared(name string, now clock.Instant) bool {
-	t := ts.of(name, "", now, false)
-	return t != nil && now < t.sharedTo
+	t := ts.find(name, "")
+	return t != nil && now < t.sharedUntil
 }
 
-// Ask is called when an attempt is sent. It completes the terms, and returns what Shared would.
-// The terms must have their Number.
-func (ts *Turns) Attempt(name string, now clock.Instant, terms *lua.LineTerms) (shared bool) {
-	reads := terms.Want == lua.WantToRead
-	t := ts.of(name, terms.Variant, now, reads)
+// Attempt records that an attempt is being sent, and adds the facts about the client's latest turn
+// to params. The caller must already have set params.Number. Like Shared, Attempt reports whether
+// another process has recently competed for the lock.
+func (ts *Turns) Attempt(name string, now clock.Instant, params *lua.LineTerms) (shared bool) {
+	reads := params.Want == lua.WantToRead
+	var t *turn
+	if reads { // A reader needs a record even before its first turn, to space the checks for a writer.
+		t = ts.findOrAdd(name, params.Variant, now)
+	} else {
+		t = ts.find(name, params.Variant)
+	}
 	if t == nil {
 		return false
 	}
-	if terms.Looks = reads && now >= t.lookAt; terms.Looks {
-		t.lookAt = now.Add(Grace)
+	params.Looks = reads && now >= t.writerCheckAt
+	if params.Looks {
+		t.writerCheckAt = now.Add(Grace)
 	}
-	keepsPlace := terms.Number != 0 && t.side != Side{terms.Kind, terms.Variant} // the turn was not its own
-	if terms.Turn = t.length; t.fresh && !keepsPlace {
-		terms.AfterTurn, t.fresh = now.Sub(t.ended) <= Grace, false
-		terms.Counts, terms.Blind = terms.AfterTurn && t.heard, terms.AfterTurn && now.Sub(t.busySince) >= pauseAfter
-		polls := terms.Publish == ""
-		if terms.Blind || !terms.AfterTurn || polls && now < t.sharedTo { // there each release is a pause
-			t.busySince = now
-		}
+	params.Turn = t.length
+	// A waiter with an entry keeps its place if the turn belonged to another side of the lock, such
+	// as a reader's turn while this waiter wants to write.
+	keepsPlace := params.Number != 0 && t.side != Side{params.Kind, params.Variant}
+	if t.fresh && !keepsPlace {
+		t.firstAttemptAfter(now, params)
 	}
-	return now < t.sharedTo
+	return now < t.sharedUntil
 }
 
-// SinceLast is how long ago the client's last turn at a lock without variants ended, or
-// clock.Forever.
+// firstAttemptAfter completes the parameters of the first attempt after the turn. An attempt within
+// Grace goes to the end of the wait list, and may have to yield to waiters outside the list.
+func (t *turn) firstAttemptAfter(now clock.Instant, params *lua.LineTerms) {
+	t.fresh = false
+	params.AfterTurn = t.justEnded(now)
+	params.Counts = params.AfterTurn && t.received
+	params.Blind = params.AfterTurn && now.Sub(t.busySince) >= yieldAfter
+	// A shared lock whose waiters poll is released in Redis after every hold, so other processes
+	// already get a chance each time.
+	polls := params.Publish == ""
+	alwaysYields := polls && now < t.sharedUntil
+	if params.Blind || !params.AfterTurn || alwaysYields {
+		t.busySince = now
+	}
+}
+
+// justEnded reports whether at most Grace has passed since the turn's release.
+func (t *turn) justEnded(now clock.Instant) bool { return now.Sub(t.ended) <= Grace }
+
+// Owes reports whether the client's next attempt for a lock must let other clients go first. That
+// is so right after a turn, if another client received the release or this client has kept the lock
+// busy for yieldAfter. Unlike Attempt, Owes changes nothing.
+func (ts *Turns) Owes(name string, now clock.Instant) bool {
+	t := ts.find(name, "")
+	if t == nil || !t.fresh || !t.justEnded(now) {
+		return false
+	}
+	return t.received || now.Sub(t.busySince) >= yieldAfter
+}
+
+// SinceLast returns the time since the client's latest turn at a lock ended, or clock.Forever if no
+// turn is recorded. It covers only locks without variants.
 func (ts *Turns) SinceLast(name string, now clock.Instant) time.Duration {
-	if t := ts.of(name, "", now, false); t != nil && t.ended > 0 {
+	if t := ts.find(name, ""); t != nil && t.ended > 0 {
 		return now.Sub(t.ended)
 	}
 	return clock.Forever

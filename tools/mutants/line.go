@@ -67,19 +67,19 @@ var lineRules = []rule{
 	},
 	{
 		"line: only the first asks after a release", "internal/waitlist/place.go",
-		"if p.role == lua.AsksFirst && p.state != asking {", "if (OUT || p.role == lua.AsksFirst) && p.state != asking {",
+		"if p.role == lua.AsksFirst && p.state != stateAttempting {", "if (OUT || p.role == lua.AsksFirst) && p.state != stateAttempting {",
 	},
 	{
 		"line: a release that overtakes the answer counts", "internal/waitlist/place.go",
-		"case p.heard &&", "case !OUT && p.heard &&",
+		"case p.released &&", "case !OUT && p.released &&",
 	},
 	{
 		"line: a message brings the TTL of the new holder", "internal/waitlist/place.go",
-		"p.askAt = min(p.askAt, p.after(now, news.TTL))", "if !OUT {\np.askAt = min(p.askAt, p.after(now, news.TTL))\n}",
+		"p.attemptAt = min(p.attemptAt, p.afterExpiry(now, news.TTL))", "if !OUT {\np.attemptAt = min(p.attemptAt, p.afterExpiry(now, news.TTL))\n}",
 	},
 	{
 		"line: a busy client pauses for uncounted waiters", "internal/waitlist/turns.go",
-		"now.Sub(t.busySince) >= pauseAfter", "!OUT && now.Sub(t.busySince) >= pauseAfter",
+		"&& now.Sub(t.busySince) >= yieldAfter", "&& !OUT && now.Sub(t.busySince) >= yieldAfter",
 	},
 	{
 		"line: the turn of another side costs no place", "internal/waitlist/turns.go",
