@@ -1,47 +1,56 @@
 package wait
 
-import (
-	"container/list"
-	"errors"
+import "container/list"
 
-	"github.com/redlatch/redlatch/internal/fault"
-)
+// Each waiter of a fair lock has its own wait queue in the client, and its first attempt fixes its
+// rank in the fair queue in Redis. While the master's window is full, these first attempts could
+// overtake each other. So once an attempt is throttled, the lock's new waiters send one at a time,
+// until all of them have sent.
 
-// Each waiter of a fair lock has a queue of its own in the client, and gets its rank from Redis with
-// its first attempt. A full window would let these attempts pass each other. So from the first
-// throttled attempt until all have been sent, the new waiters of such a lock go one at a time.
-
-// arrivals has those waiters, by lock, in order. The session's mutex guards it.
+// arrivals lists, for each fair lock, the throttled waiters that have no rank in Redis yet, in
+// order of arrival. The client's mutex guards it.
 type arrivals map[Key]*list.List
 
-// needsRank reports whether the next attempt decides the waiter's rank in a queue in Redis.
+// needsRank reports whether the waiter's next attempt fixes its rank in a fair queue in Redis.
 func (w *Waiter[C]) needsRank() bool { return w.params.Ranked && w.params.Wait != 0 && !w.refused }
 
-// behindArrivalLocked reports whether an earlier waiter of the lock has no rank yet.
+// behindArrivalLocked reports whether an earlier waiter of the same lock has no rank in Redis yet.
 func (w *Waiter[C]) behindArrivalLocked() bool {
 	earlier := w.queues.arrivals[w.lockKey()]
 	return earlier != nil && earlier.Front() != w.arrival
 }
 
+// queuedBehindArrival reports whether the waiter is among the lock's arrivals, and must let an
+// earlier arrival send before it waits for a credit itself.
+func (w *Waiter[C]) queuedBehindArrival() bool {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	return w.arrival != nil && w.behindArrivalLocked()
+}
+
+// joinArrivalsLocked appends the waiter to the lock's arrivals, unless it is already among them.
 func (w *Waiter[C]) joinArrivalsLocked() {
 	if w.arrival != nil {
 		return
 	}
-	all, lock := w.queues.arrivals, w.lockKey()
+	all := w.queues.arrivals
+	lock := w.lockKey()
 	if all[lock] == nil {
 		all[lock] = list.New()
 	}
 	w.arrival = all[lock].PushBack(w)
 }
 
-// leaveArrivals lets the next waiter go. It follows an attempt that was sent, and the call's end.
+// leaveArrivals removes the waiter from the lock's arrivals, and wakes the arrival that may send
+// next. It runs after an attempt was sent, and when the call returns.
 func (w *Waiter[C]) leaveArrivals() {
 	if w.arrival == nil {
 		return
 	}
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	all, lock := w.queues.arrivals, w.lockKey()
+	all := w.queues.arrivals
+	lock := w.lockKey()
 	all[lock].Remove(w.arrival)
 	w.arrival = nil
 	if next := all[lock].Front(); next != nil {
@@ -49,20 +58,4 @@ func (w *Waiter[C]) leaveArrivals() {
 	} else {
 		delete(all, lock)
 	}
-}
-
-// awaitsArrival reports whether the waiter must let an earlier waiter go before it needs a credit.
-func (w *Waiter[C]) awaitsArrival() bool {
-	w.session.Mu.Lock()
-	defer w.session.Mu.Unlock()
-	return w.arrival != nil && w.behindArrivalLocked()
-}
-
-// awaitArrival sleeps until the waiter is woken. If the call ends first, the window is to blame.
-func (w *Waiter[C]) awaitArrival() error {
-	_, end := w.await(nil, nil, w.awake)
-	if end == nil || errors.Is(end, fault.ErrNotAcquired) { // the verdict names the cause
-		return end
-	}
-	return w.withOutage(end)
 }

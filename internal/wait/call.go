@@ -9,68 +9,81 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Call is what a waiter does its work for.
+// Call is an acquisition that a Waiter drives, such as one call of Lock. The Call sends the
+// requests, and the Waiter decides when.
 type Call interface {
-	// Attempt asks the server at most once. Before it sends, it must call Waiter.AdmitLocked, and
-	// return that outcome if it is refused.
+	// Attempt sends at most one request for the lock. Before sending, it must call
+	// Waiter.AdmitLocked. If the attempt is not admitted, it must return AdmitLocked's outcome.
 	Attempt() Outcome
-	// AfterRefusal is called after each Busy, and says whether to ask again at once.
+	// AfterRefusal runs after each Busy outcome, and reports whether to try again immediately.
 	AfterRefusal() (again bool)
-	// RightLocked says whether the call may pass those before it.
+	// PriorityLocked returns whether and when the call may overtake earlier waiters of its queue.
 	PriorityLocked() Priority
-	// ExpectsOfferLocked returns nil, unless an offer is so likely that the waiter need not listen.
-	// The channel is closed when that is over.
+	// ExpectsHandOffLocked returns a channel if a hand-off is so likely that the waiter need not
+	// subscribe, and otherwise nil. The channel is closed when the hand-off is no longer expected.
 	ExpectsHandOffLocked() (over <-chan struct{})
-	// Standing says which end of the client ends the call. It is called without the mutex.
+	// DrainClass returns the class that decides at which stage of a shutdown the client rejects the
+	// call. The waiter calls it without the client's mutex.
 	DrainClass() session.DrainClass
-	// Channel is where the waiter listens.
+	// Channel returns the Redis channel on which releases of the lock are published.
 	Channel() string
-	// Report reports an event of the call.
+	// Report passes an event of this call, such as event.Waiting, to the client's observers.
 	Report(event.Kind)
 }
 
-// Right says when a call may ask the server.
+// Priority says when a call may send an attempt, relative to the other calls in its wait queue.
 type Priority uint8
 
-// The rights of a call.
 const (
-	InOrder  Priority = iota // as the first of its queue
-	TryFirst                 // also until the server has refused it once
-	Invited                  // also beside the first one: there may be enough for both
-	Reenters                 // at any time: its owner has what it asks for
+	// InOrder lets the call send only while it is the first waiter of its queue.
+	InOrder Priority = iota
+	// TryFirst lets the call send from any position until Redis has refused it once.
+	TryFirst
+	// Invited lets the call send beside the first waiter, because there may be permits for both.
+	Invited
+	// Reenters lets the call send at any time, because its owner already holds the lock.
+	Reenters
 )
 
-// Result is the kind of an Outcome.
+// Result classifies the Outcome of an attempt.
 type Result uint8
 
-// The results of an attempt.
+// The results of an attempt. With Behind, Early and Throttled, no request was sent.
 const (
-	Done      Result = iota // the call has what it wanted
-	Busy                    // somebody else has it
-	Failed                  // the request has failed, or the call must end
-	Again                   // something has changed, so the call must ask once more
-	Behind                  // it was not sent: others of this client are before the call
-	Early                   // it was not sent: the first waiter must not ask yet
-	Throttled               // it was not sent: the master's window is full
+	Done      Result = iota // the call has acquired the lock or the permits
+	Busy                    // Redis refused the attempt because of another holder or waiter
+	Failed                  // the request failed, or the call must stop
+	Again                   // the owner's state changed, so the call must try again immediately
+	Behind                  // not sent, because earlier calls of this client are waiting
+	Early                   // not sent, because this client has just taken or is releasing the lock
+	Throttled               // not sent, because the master's window has no free credit
 )
 
-// Outcome is what an attempt has brought.
+// Outcome describes the result of one attempt.
 type Outcome struct {
 	Result Result
-	Err    error         // with Failed
-	TTL    time.Duration // with Busy: from Sent until it may be free; -1 ms: there is no such time
-	Sent   clock.Instant // with Busy: when the server was asked
-	Place  lua.LinePlace // with Busy, after an attempt that has respected the line
+	// Err says why the attempt failed. It is set only with Failed.
+	Err error
+	// TTL is the time from Sent until the lock may expire, or -1 ms if it never expires. It is set
+	// only with Busy.
+	TTL time.Duration
+	// Sent is the time at which the refused request was sent. It is set only with Busy.
+	Sent clock.Instant
+	// Place is the waiter's position in the wait list. It is set only with Busy, and only if the
+	// attempt respected the wait list.
+	Place lua.LinePlace
 }
 
-// Failure is the outcome of an attempt that has ended with an error.
+// Failure returns the outcome of an attempt that failed with err.
 func Failure(err error) Outcome { return Outcome{Result: Failed, Err: err} }
 
-// ttlLeft is the TTL, less the time since the request. The first session.Overrun is not counted:
-// otherwise each waiter would ask a moment too early.
+// ttlLeft returns the TTL minus the time since the request was sent. It does not subtract the first
+// session.CancelGrace of that time: Redis read the TTL some time after the request was sent, so
+// every waiter would otherwise try slightly too early.
 func (o Outcome) ttlLeft(now clock.Instant) time.Duration {
-	if o.TTL <= 0 { // there is none
+	if o.TTL <= 0 { // No time is left to subtract from, and -1 ms must keep meaning "never expires".
 		return o.TTL
 	}
-	return max(o.TTL-max(now.Sub(o.Sent)-session.CancelGrace, 0), 0)
+	elapsed := max(now.Sub(o.Sent)-session.CancelGrace, 0)
+	return max(o.TTL-elapsed, 0)
 }

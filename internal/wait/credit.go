@@ -1,7 +1,6 @@
 package wait
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -9,14 +8,19 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// This file connects a waiter to the window of its master, see package window. The waiter takes its
-// credit before it records anything about the attempt. So a call that ends without a credit has
-// left nothing in Redis, and has nothing to clean up.
+// Each attempt needs a credit from its master's window, which limits the requests in flight (see
+// package window). The waiter takes the credit before it records anything about the attempt. So a
+// call that never gets a credit has left nothing in Redis, and has nothing to clean up.
 
-// takeCreditLocked is the last step of AdmitLocked.
+// takeCreditLocked admits an attempt if it can take a credit, and otherwise returns the outcome
+// Throttled. A new waiter of a fair lock is also throttled while an earlier new waiter has yet to
+// send, so that the two keep their order.
 func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 	mustWait := w.needsRank() && w.behindArrivalLocked()
-	if mustWait || !w.session.TakeCredit(&w.credit, w.params.Key.Name, w.deadline) {
+	if !mustWait {
+		admitted = w.session.TakeCredit(&w.credit, w.params.Key.Name, w.deadline)
+	}
+	if !admitted {
 		if w.needsRank() {
 			w.joinArrivalsLocked()
 		}
@@ -26,7 +30,7 @@ func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 	return refusal, true
 }
 
-// attemptOnce makes one attempt, and returns the credit afterwards.
+// attemptOnce calls Call.Attempt once, and then returns the waiter's credit to the window.
 func (w *Waiter[C]) attemptOnce() Outcome {
 	o := w.Call.Attempt()
 	if w.usesCredit {
@@ -39,32 +43,39 @@ func (w *Waiter[C]) attemptOnce() Outcome {
 	return o
 }
 
-// awaitCredit sleeps after an attempt that was Throttled. The error is as in Session.AwaitCredit.
+// awaitCredit sleeps until a Throttled attempt should be repeated, or until giveUpAt unless that is
+// zero. It returns the errors of Session.AwaitCredit.
 func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
 	return w.session.AwaitCredit(w.ctx, &w.credit, w.params.Key.Name, session.CreditWait{
-		Deadline: w.deadline, GiveUpAt: giveUpAt, Continues: w.refused || w.params.Continues,
-		Wake: w.awake, Rejecting: w.shutNow(),
+		Deadline:  w.deadline,
+		GiveUpAt:  giveUpAt,
+		Continues: w.refused || w.params.Continues,
+		Wake:      w.awake,
+		Rejecting: w.nextShutdownStage(),
 	})
 }
 
-// afterThrottled is the part of after that waits for a credit. That wait is no failed try, unless
-// the server has stopped answering.
-func (w *Waiter[C]) afterThrottled(failed *session.Failures) error {
-	if w.awaitsArrival() {
-		return w.awaitArrival()
+// afterThrottled waits until a Throttled attempt of Wait can be repeated, and returns an error if
+// the call must stop. Waiting for a credit counts as a failed try only if Redis has stopped
+// replying.
+func (w *Waiter[C]) afterThrottled(failures *session.Failures) error {
+	if w.queuedBehindArrival() {
+		// Sleep until leaveArrivals wakes this waiter. If the call must stop first, its error names
+		// the full window as the cause. For an expired wait limit, timeoutResult adds that cause.
+		return w.explainStop(w.block(nil, nil, w.awake))
 	}
 	err := w.awaitCredit(time.Time{})
 	if err == nil {
 		return nil
 	}
-	if end := w.Err(); errors.Is(end, fault.ErrNotAcquired) {
-		return end // the verdict says whether another owner was in the way
+	if stopErr := w.Err(); errors.Is(stopErr, fault.ErrNotAcquired) {
+		return stopErr // timeoutResult decides whether to report another owner or the full window.
 	}
-	return w.after(Failure(err), failed)
+	return w.afterAttempt(Failure(err), failures)
 }
 
-// attemptWithCredit is attempt for a call that waits for no holder. Such a call would wait for a
-// reply for one command timeout, so it waits for a credit that long at most.
+// attemptWithCredit makes an attempt for TryOnce, and waits for a credit if the window is full. It
+// waits for at most one command timeout, which is as long as the call would wait for a reply.
 func (w *Waiter[C]) attemptWithCredit() Outcome {
 	o := w.attempt()
 	if o.Result != Throttled {
@@ -78,18 +89,4 @@ func (w *Waiter[C]) attemptWithCredit() Outcome {
 		o = w.attempt()
 	}
 	return o
-}
-
-// DeadlineOf returns the deadline of a call's context, or zero. A member of a multi-lock has a
-// context without a deadline, so the deadline of the multi-lock's caller counts too.
-func DeadlineOf(ctx context.Context) time.Time {
-	deadline, _ := ctx.Deadline()
-	outer := ContentionOf(ctx)
-	if outer == nil {
-		return deadline
-	}
-	if other := DeadlineOf(outer.Context); !other.IsZero() && (deadline.IsZero() || other.Before(deadline)) {
-		return other
-	}
-	return deadline
 }

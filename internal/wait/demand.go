@@ -9,53 +9,59 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// This file is for a lock that is wanted more often than it can serve. In order of arrival, such a
-// lock always goes to the caller with the least time left, whose work is then cut off. So once that
-// has happened, a waiter that can't finish is shed: it leaves the queue, and returns at its deadline.
+// This file sheds load from a lock that gets more calls than it can serve. In order of arrival,
+// such a lock always goes to the caller with the least time left, whose deadline then cuts its work
+// off. Once that keeps happening, a waiter that has too little time left to finish is shed: it
+// leaves the wait queue, and returns at its deadline.
 
-// errShed ends the wait of a call that was shed. No caller sees it, see AwaitEnd.
+// errShed makes Wait return for a call that was shed. Users never see it: AwaitEnd replaces it.
 var errShed = errors.New("too little time is left for the work")
 
 const (
-	// maxExcess is the episode.excess at which the shedding begins. Fewer calls are also lost after one
-	// long hold, and the queue then recovers by itself.
+	// maxExcess is the value of episode.excess at which shedding begins. A single long hold also
+	// makes a few calls fail, but the queue then recovers without shedding.
 	maxExcess = 16
-	// Waiters are shed in groups, at multiples of shedEvery on the wall clock. If they left one by one,
-	// the head of a fair queue in Redis would always be a waiter that is just leaving.
+	// shedEvery makes waiters leave in groups, at its multiples on the wall clock. If they left one
+	// by one, the head of a fair queue in Redis would always be a waiter that is just leaving.
 	shedEvery = 32 * time.Millisecond
-	// logAfter is how many holds must have finished since, so that the logged estimate is good.
+	// logAfter is how many holds must finish during an overload before a warning is logged, so that
+	// the warning has a good estimate of the hold time.
 	logAfter = 8
-	// The log names each hot lock once in logPeriod, and at most mostLogged locks.
-	logPeriod  = time.Hour
-	mostLogged = 100
+	// logPeriod is the period within which the log warns at most once about each overloaded lock.
+	logPeriod = time.Hour
+	// maxLogged bounds how many overloaded locks the log names within logPeriod.
+	maxLogged = 100
 )
 
-// demands has an entry for each lock for which calls with a deadline wait. The session's mutex
-// guards it.
+// demands tracks the load on each lock for which calls with a deadline are waiting. The client's
+// mutex guards it.
 type demands struct {
 	session     *session.Session
 	byLock      map[Key]*demand
-	logged      map[string]bool
-	loggedSince clock.Instant
+	logged      map[string]bool // the Redis keys that a warning has named since loggedSince
+	loggedSince clock.Instant   // the start of the current logPeriod
 }
 
-// demand describes the calls for one lock. It ends with the last of its waiters.
+// demand tracks the load on one lock. It is deleted when its last waiter leaves.
 type demand struct {
-	waiters int
+	waiters int // the number of calls with a deadline that wait for the lock
 	episode
 }
 
-// episode begins with a hold that was cut off. It ends when the lock keeps up with its calls again.
+// episode describes a period of overload. The period begins when a deadline cuts off a hold, and is
+// over when the lock keeps up with its calls again. The zero value means no overload.
 type episode struct {
-	holdTime time.Duration // estimated
-	finished int           // holds
-	lost     int           // waiters since the last hold that were shed or have waited in vain
-	// excess rises by two for each call that is lost, and falls by one for each hold that finishes. So
-	// it reaches 0 soon if the lock can serve two thirds of its calls.
+	holdTime time.Duration // the estimated time for which a caller needs the lock
+	finished int           // the number of holds that were not cut off by their deadline
+	lost     int           // the number of waiters that were shed or gave up since the latest hold
+	// excess rises by two for each call that fails or is cut off, and falls by one for each hold
+	// that finishes. So it soon reaches 0 if the lock can serve two thirds of its calls.
 	excess int
-	sheds  bool // excess has reached maxExcess
+	sheds  bool // waiters are being shed, because excess has reached maxExcess in this episode
 }
 
+// countLostCall raises excess for a call that did not get its work done, and begins the shedding at
+// maxExcess.
 func (e *episode) countLostCall() {
 	e.excess = min(e.excess+2, maxExcess)
 	if e.excess == maxExcess {
@@ -63,29 +69,32 @@ func (e *episode) countLostCall() {
 	}
 }
 
-// needed is the time that a waiter must have left: twice a hold. The queue of a fair lock has the
-// waiters of all clients, and goes to those that stay longest. So a client that gets no holds asks
-// for up to a quarter less, or too high an estimate would never be corrected.
-func (e *episode) needed() time.Duration {
+// timeNeeded returns the time that a waiter must have left to stay in the queue: twice the
+// estimated hold time. It requires up to a quarter less while the client gets no holds. A fair lock
+// goes to the clients whose waiters stay longest, so a client with too high an estimate would
+// otherwise never get a hold with which to correct that estimate.
+func (e *episode) timeNeeded() time.Duration {
 	return 2*e.holdTime - e.holdTime*time.Duration(min(e.lost, 32))/64
 }
 
-// Section describes the hold of a call that has waited, and whose context has a deadline.
+// Section follows a call with a deadline through its wait and its hold, to measure whether the
+// deadline cut off the work under the lock.
 type Section struct {
 	demands  *demands
 	lock     Key
 	deadline time.Time
-	budget   time.Duration // from the start of the wait to the deadline
-	granted  time.Time
+	budget   time.Duration // the time from the start of the wait to the deadline
+	granted  time.Time     // when the call got its hold; zero until then
 
-	// Guarded by the session's mutex.
+	// The client's mutex guards the fields below.
 
-	demand *demand     // nil once the call has stopped waiting
-	timer  *time.Timer // of the next check
-	ended  bool
+	demand *demand     // the load record that counts this waiter; nil once the call has stopped waiting
+	timer  *time.Timer // runs the next checkTimeLeft
+	ended  bool        // End has recorded the hold, and must not count it again
 }
 
-// joinDemand is called when another owner was in the way of an attempt.
+// joinDemand counts the call among the waiters of its lock, the first time that another owner
+// blocks it. It skips calls that have no deadline or whose hold is not measured.
 func (w *Waiter[C]) joinDemand() {
 	if w.metOwner || !w.params.Holds {
 		return
@@ -105,15 +114,14 @@ func (w *Waiter[C]) joinDemand() {
 		all.byLock[s.lock] = s.demand
 	}
 	s.demand.waiters++
-	s.timer = time.AfterFunc(s.budget/2, w.checkTimeLeft) // a call gives up half of its time at most
+	// Check first at half of the budget, so that shedding costs a call at most half of its time.
+	s.timer = time.AfterFunc(s.budget/2, w.checkTimeLeft)
 	w.section = s
 }
 
-// lockKey is the same for all waiters of a lock, also if each owner has a queue of its own.
-func (w *Waiter[C]) lockKey() Key { return Key{Name: w.params.Key.Name, Kind: w.params.Key.Kind} }
-
-// checkTimeLeft sheds the waiter if it can't finish, and otherwise plans the next check. The last
-// waiter stays, because the lock would be idle without it.
+// checkTimeLeft sheds the waiter if it has too little time left to finish its work, and otherwise
+// schedules the next check. A lock's only waiter is never shed, because the lock would then be
+// idle.
 func (w *Waiter[C]) checkTimeLeft() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -123,12 +131,12 @@ func (w *Waiter[C]) checkTimeLeft() {
 		return
 	}
 	left := time.Until(s.deadline)
-	next := left / 2 // the shedding can begin meanwhile, or the estimate can grow
+	nextCheck := left / 2 // Check again, because shedding can begin or the estimated hold time can grow.
 	if d.sheds {
-		leaveAt := s.deadline.Add(-d.needed() - max(w.trip, w.queues.trip))
+		leaveAt := s.deadline.Add(-d.timeNeeded() - max(w.roundTrip, w.queues.roundTrip))
 		spare := time.Until(leaveAt.Truncate(shedEvery))
 		if spare > 0 {
-			next = min(next, spare)
+			nextCheck = min(nextCheck, spare)
 		} else if d.waiters > 1 && w.state == StateWaiting && w.queue.evidence.taken() {
 			s.leaveDemandLocked()
 			w.queueErr = errShed
@@ -137,10 +145,12 @@ func (w *Waiter[C]) checkTimeLeft() {
 		}
 	}
 	if left > time.Millisecond {
-		s.timer.Reset(next)
+		s.timer.Reset(nextCheck)
 	}
 }
 
+// leaveDemandLocked stops counting the call among the waiters of its lock. During an overload, a
+// call that leaves without a hold counts as lost.
 func (s *Section) leaveDemandLocked() {
 	if s.demand == nil {
 		return
@@ -155,7 +165,7 @@ func (s *Section) leaveDemandLocked() {
 		delete(s.demands.byLock, s.lock)
 	}
 	s.demand = nil
-	s.timer = nil // it refers to the whole call
+	s.timer = nil // The timer's function would keep the whole call in memory during the hold.
 }
 
 func (w *Waiter[C]) leaveDemand() {
@@ -168,21 +178,21 @@ func (w *Waiter[C]) leaveDemand() {
 }
 
 // AwaitEnd returns the final error of a call that has left its queue and cleaned up. err is the
-// error of Wait. A call that was shed sleeps here until its wait would have ended, so that its
-// caller does not come back sooner than without the shedding.
+// error that Wait returned. A call that was shed sleeps here until it would have stopped waiting
+// anyway, so that shedding does not make its caller come back sooner.
 func (w *Waiter[C]) AwaitEnd(err error) error {
 	if !errors.Is(err, errShed) {
 		return err
 	}
 	for {
-		if _, end := w.await(nil, nil, nil); end != nil {
-			return end
+		if stopErr := w.block(nil, nil, nil); stopErr != nil {
+			return stopErr
 		}
 	}
 }
 
-// BeginSection is for a call that has got its hold. The hold must call End on the result, which is
-// nil for most calls.
+// BeginSection starts measuring the hold that the call has just got. The hold must call End on the
+// result when it is released. The result is nil for most calls, whose holds are not measured.
 func (w *Waiter[C]) BeginSection() *Section {
 	if w.section != nil {
 		w.section.granted = time.Now()
@@ -190,8 +200,8 @@ func (w *Waiter[C]) BeginSection() *Section {
 	return w.section
 }
 
-// End records the length of the hold, whose release begins now. s can be nil. The caller must not
-// hold the mutex.
+// End records the length of the hold, whose release begins now. It does nothing if s is nil. The
+// caller must not hold the client's mutex.
 func (s *Section) End() {
 	if s == nil {
 		return
@@ -207,16 +217,20 @@ func (s *Section) End() {
 	}
 	s.ended = true
 	d.lost = 0
+	if cutOff && length > s.budget/2 {
+		return // Work this long is no sign of overload: it would have been too long for any waiter.
+	}
 	switch {
-	case cutOff && length > s.budget/2: // it would have been too long for any waiter
-	case cutOff: // the work needs at least so long
+	case cutOff:
 		d.countLostCall()
-		d.holdTime = max(d.holdTime, length)
+		d.holdTime = max(d.holdTime, length) // The unfinished work needs at least this long.
 	case d.excess <= 1:
 		d.episode = episode{}
 	default:
 		d.excess--
-		d.holdTime += (min(length, 2*d.holdTime) - d.holdTime) / 8 // one long hold must not outweigh the others
+		// Update the moving average. Cap the sample, so that one long hold cannot outweigh the
+		// others.
+		d.holdTime += (min(length, 2*d.holdTime) - d.holdTime) / 8
 		d.finished++
 		if d.finished >= logAfter && d.sheds {
 			s.demands.logLocked(s.lock.Name, d.holdTime)
@@ -224,20 +238,21 @@ func (s *Section) End() {
 	}
 }
 
-// wasCutOff reports whether the hold ends at about its deadline. A caller's own client can cancel
-// it a little earlier, and a rollback takes some time. Work that goes on for longer ignores the
-// deadline.
+// wasCutOff reports whether the hold is being released at about its deadline, which suggests that
+// the deadline interrupted the work. The margins allow for a remote caller that cancels slightly
+// earlier, and for the time of a rollback. Work that goes on for longer ignores its deadline.
 func (s *Section) wasCutOff() bool {
 	overrun := time.Since(s.deadline)
 	return overrun >= -s.budget/100 && overrun <= s.budget/10
 }
 
+// logLocked warns that waiters of a lock are being shed, within the bounds logPeriod and maxLogged.
 func (all *demands) logLocked(key string, holdTime time.Duration) {
 	if now := all.session.Now(); all.logged == nil || now.Sub(all.loggedSince) >= logPeriod {
 		all.logged = make(map[string]bool)
 		all.loggedSince = now
 	}
-	if all.logged[key] || len(all.logged) >= mostLogged {
+	if all.logged[key] || len(all.logged) >= maxLogged {
 		return
 	}
 	all.logged[key] = true

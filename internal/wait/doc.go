@@ -1,48 +1,83 @@
-// Package wait lets calls wait for something in Redis: ask, listen, sleep, ask again, in order. It
-// knows no holds and no scripts. A [Call] makes the attempts, and each has an [Outcome].
+// Package wait makes a call wait until a lock, permits or an open latch become available in Redis.
+// The package decides when the call tries again, and in which order the calls of one client try.
+// It knows no holds and no acquisition scripts: the caller implements [Call], whose Attempt method
+// sends the request and returns an [Outcome].
 //
-// The package has no mutex of its own. It works under that of the session, as its caller does, so
-// that one step can change both a waiter and what it waits for.
+// All shared state is guarded by the client's mutex, Session.Mu, which the callers use too. So one
+// critical section can change both a waiter and the lock that it waits for. Methods with the suffix
+// Locked need that mutex.
 //
-// # Asking
+// # A wait from start to end
 //
-// Calls with the same [Key] stand in one queue, and only the first one asks the server. It tries,
-// subscribes to the channel, tries again when the server has confirmed the subscription, and sleeps
-// until a message, the TTL, or the fallback poll. Then it tries again. When a waiter leaves, the
-// next one becomes the first and tries at once. So no wake-up is lost when the waiter that got it
-// leaves. Where all waiters must ask, each owner has a key of its own.
+//  1. [Waiter.Begin] starts the wait limit and chooses the mode (waiter.go, mode.go).
+//  2. [Waiter.Wait] runs Call.Attempt in a loop (attempt.go). A call that must not wait for a
+//     holder uses [Waiter.TryOnce] instead.
+//  3. Before it sends, each attempt calls [Waiter.AdmitLocked] (admission.go). The waiter joins the
+//     wait queue of its [Key] there (queue.go). As a rule only the first waiter of a queue may
+//     send, and it needs a credit from the master's window (credit.go). The other waiters sleep in
+//     awaitFront, and cost Redis nothing.
+//  4. If Redis refuses the attempt, awaitRetry sleeps in the waiter's mode until another attempt
+//     may succeed (mode.go). The loop then goes on at step 2.
+//  5. Wait returns when an attempt succeeds, the context is cancelled, the client closes, or a
+//     request fails for good. If the wait limit expires, timeout.go decides whether the call
+//     reports another owner or an outage.
+//  6. [Waiter.Leave] takes the waiter out of its queue (handoff.go). The next waiter becomes the
+//     first and tries immediately, so a wake-up that the leaving waiter did not use is not lost.
+//  7. [Waiter.End] frees the waiter's timers and contexts.
 //
-// A waiter whose subscription is not confirmed polls. At the wait limit, verdict.go decides whether
-// the call has met another owner or an outage.
+// # Modes
 //
-// # Offers
+// The mode says how the first waiter learns that it should try again. Each mode has one file, and
+// one function that sleeps.
 //
-// Another call of the same client can give the first waiter what it waits for. That may take a
-// request, during which the waiter's context can end.
+//	mode           used by               sleeps in          until
+//	modePoll       spin locks            awaitPoll          the back-off's delay has passed
+//	modeSubscribe  fair locks, latches   awaitMessage       any message arrives, or the TTL expires
+//	modeWaitList   other locks, permits  awaitNotification  the wait list says that it should try
 //
-//	          OfferLocked            EndOfferLocked(true)
-//	Waiting ──────────────► Offered ──────────────────────► Served
-//	 │ ▲ ▲                   │   │                           │ │
-//	 │ │ └───────────────────┘   │ Leave, after its moment   │ │ CollectLocked
-//	 │ │ EndOfferLocked(false)   │                           │ │
-//	 │ └─────────────────────────┼───────────────────────────┘ │ while it is in the queue
-//	 │ Leave                     ▼                             │
-//	 └───────────────────────► Gone ◄──────────────────────────┘ after it has left
+// In modeSubscribe (subscribe.go), the waiter subscribes to the lock's channel after its first
+// refusal. It tries again when Redis confirms the subscription, because a release may have come in
+// between, and then after each message. A fair lock keeps its own order in Redis, and a latch needs
+// no order.
 //
-// A waiter whose context ends leaves the queue at once, so it gets no new offer. If an offer is
-// under way, [Waiter.Leave] waits for it, until session.Overrun after the context has ended. Then
-// one of two things is true:
+// Any other lock would go to the client that tries first after a release, which starves slow and
+// distant clients. So in modeWaitList (waitlist.go), the first waiter also has an entry in a wait
+// list in Redis, and tries when that list notifies it. Package waitlist has the rules.
 //
-//   - The waiter is Served. Its call collects what it got, and returns it or gives it back.
-//   - The waiter is Gone. If the offer still succeeds, who made it sees that, and gives it back.
+// Messages can be lost, so both of these modes also try at the fallback poll. They poll more often
+// while the subscription is not confirmed.
 //
-// So exactly one of the two calls is responsible for it.
+// In modePoll (poll.go), the waiter subscribes to nothing. It respects the wait list, but takes an
+// entry only when it starves.
 //
-// # The line
+// # Hand-offs
 //
-// A lock goes to whoever asks first after its release, which starves the slow and the distant. So
-// the first waiter of a queue also stands in a line in Redis, and asks when that calls it. Package
-// line has the rules. line.go connects them: it gives each attempt its terms, passes the messages
-// on, and leaves the line when the queue ends. A fair lock has its own order in Redis, and a latch
-// needs none. Their waiters ask after each message.
+// In any mode, a call that releases can hand its lock or permit to the first waiter of the same
+// client. A hand-off may need a request, during which the waiter's context can be cancelled.
+// [State] records the progress:
+//
+//	from                 to                   by
+//	StateWaiting         StateHandOffPending  BeginHandOffLocked
+//	StateWaiting         StateGone            Leave
+//	StateHandOffPending  StateHandedOff       EndHandOffLocked, after a success
+//	StateHandOffPending  StateWaiting         EndHandOffLocked, after a failure
+//	StateHandOffPending  StateGone            Leave, when session.CancelGrace has passed
+//	StateHandedOff       StateWaiting         CollectLocked
+//
+// A waiter that has left its queue goes to StateGone in place of StateWaiting.
+//
+// A waiter whose context is cancelled leaves the queue immediately, so no new hand-off chooses it.
+// If a hand-off is in flight, Leave waits for it until session.CancelGrace after the cancellation.
+// Afterwards exactly one of the two calls is responsible for the lock:
+//
+//   - In StateHandedOff, the waiting call collects the lock, and returns it or releases it.
+//   - In StateGone, the releasing call releases the lock if its hand-off still succeeds.
+//
+// # Special cases
+//
+//   - arrival.go keeps new waiters of a fair lock in order while the master's window is full.
+//   - demand.go sheds waiters that have too little time left to use an overloaded lock.
+//   - lastlook.go makes one more attempt before the deadline, in case a message was lost.
+//   - orphans.go recognises refusals that an orphaned grant of this client may have caused.
+//   - waitlist_deadline.go keeps a call from timing out while the wait list keeps a lock free.
 package wait

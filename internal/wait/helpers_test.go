@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// call waits for something that is never asked for: the test calls the steps of its waiter.
+// call is a Call that sends no attempts: the test runs the steps of its waiter itself.
 type call struct {
 	Waiter[*call]
 	owner    Owner[*call]

@@ -6,19 +6,22 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// A message can be lost, and a wait can be shorter than the fallback poll. So shortly before its
-// end, the first waiter asks once more, unless its last news are fresh.
+// A release message can be lost, and a call's deadline can come before the fallback poll. So
+// shortly before its deadline the first waiter tries once more, unless its latest refusal is
+// recent. This attempt is called the last look.
 
-// staleAfter is the age from which a refusal is worth asking again. It is also the least time
-// between two last looks at one lock, so that a crowd that gives up sends few requests.
+// staleAfter is the age from which a refusal is worth checking with another attempt before the
+// deadline. It is also the minimum time between two such attempts for one lock, so that many calls
+// that time out together send few requests.
 const staleAfter = 500 * time.Millisecond
 
-// planLastLook is called when the first waiter goes to sleep after a refusal.
+// planLastLook starts the timer for one more attempt shortly before the call's deadline. It runs
+// after each refusal of the first waiter, and stops the timer if that refusal will still be recent.
 func (w *Waiter[C]) planLastLook() {
 	if w.deadline.IsZero() {
 		return
 	}
-	delay := time.Until(w.deadline) - w.trip - session.CancelGrace
+	delay := time.Until(w.deadline) - w.roundTrip - session.CancelGrace
 	switch {
 	case delay < staleAfter:
 		w.cancelLastLook()
@@ -33,8 +36,12 @@ func (w *Waiter[C]) cancelLastLook() {
 	}
 }
 
+// takeLastLook runs on the timer's goroutine, and wakes the waiter for one more attempt before its
+// deadline. It does nothing if it has woken another waiter of the same lock within staleAfter.
 func (w *Waiter[C]) takeLastLook() {
-	mu, qs, lock := &w.session.Mu, w.queues, w.lockKey()
+	mu := &w.session.Mu
+	qs := w.queues
+	lock := w.lockKey()
 	mu.Lock()
 	defer mu.Unlock()
 	if w.queue == nil || qs.lastLooks[lock] {
@@ -46,14 +53,15 @@ func (w *Waiter[C]) takeLastLook() {
 		defer mu.Unlock()
 		delete(qs.lastLooks, lock)
 	})
-	w.looked = true
+	w.wokenForLastLook = true
 	w.wakeLocked()
 }
 
-// shareLastLookLocked follows a grant. If only the last look has found the lock free, the other
-// waiters have missed the message too, and other readers can have the lock at once.
+// shareLastLookLocked wakes all waiters of the lock after a grant that only takeLastLook brought
+// about. The other waiters have then missed the release message too, and other readers can take the
+// lock immediately.
 func (w *Waiter[C]) shareLastLookLocked() {
-	if w.looked {
+	if w.wokenForLastLook {
 		w.queues.WakeLocked(func(name string) bool { return name == w.params.Key.Name })
 	}
 }

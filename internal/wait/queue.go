@@ -1,72 +1,87 @@
 package wait
 
 import (
+	"iter"
 	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/internal/waitlist"
 )
 
-// Key names a queue.
+// Key identifies a wait queue within a client.
 type Key struct {
-	Name  string // the key in Redis
-	Kind  string // calls of different kinds do not wait for the same thing
-	Owner int64  // if each owner has a queue of its own; else 0
+	Name  string // the Redis key of the lock, semaphore or latch
+	Kind  string // separates calls that wait for different things under one name, such as read and write
+	Owner int64  // splits the queue further, by owner or by number of permits; otherwise 0
 }
 
-// Queues has the queues of one client. The session's mutex guards it.
+// Queues holds all wait queues of one client, and the state that their waiters share. The client's
+// mutex guards it.
 type Queues[C Call] struct {
-	session *session.Session
-	byKey   map[Key]*queue[C]
-	waiters int
-	turns   waitlist.Turns
-	entries map[entryKey]entry
-	trip    time.Duration // of the last requests
-	unused  sync.Pool     // of empty queues: each call that may wait needs one
+	session   *session.Session
+	byKey     map[Key]*queue[C]
+	waiters   int                // the number of waiters in all queues together
+	turns     waitlist.Turns     // remembers how the client's latest turn at each lock ended
+	entries   map[entryKey]entry // the entries that this client may have in wait lists in Redis
+	roundTrip time.Duration      // the round trip to Redis, estimated from recent requests; 0 if unknown
+	unused    sync.Pool          // recycles empty queues, because each call that may wait needs a queue
 
-	leftovers leftovers
+	orphans   orphans
 	demands   demands
 	arrivals  arrivals
-	lastLooks map[Key]bool // the locks that have had a last look within staleAfter
+	lastLooks map[Key]bool // the locks for which takeLastLook has woken a waiter within staleAfter
 }
 
-// NewQueues makes the queues of a client.
+// NewQueues returns the empty set of wait queues for a client.
 func NewQueues[C Call](s *session.Session) *Queues[C] {
 	return &Queues[C]{
-		session: s, byKey: make(map[Key]*queue[C]), entries: make(map[entryKey]entry),
-		demands: demands{session: s, byLock: make(map[Key]*demand)}, lastLooks: make(map[Key]bool),
-		arrivals: make(arrivals),
-		unused:   sync.Pool{New: func() any { return new(queue[C]) }},
+		session:   s,
+		byKey:     make(map[Key]*queue[C]),
+		entries:   make(map[entryKey]entry),
+		unused:    sync.Pool{New: func() any { return new(queue[C]) }},
+		demands:   demands{session: s, byLock: make(map[Key]*demand)},
+		arrivals:  make(arrivals),
+		lastLooks: make(map[Key]bool),
 	}
 }
 
-// queue is the waiters of one key, in order. Only the first one asks the server and listens; the
-// others cost Redis nothing. It exists while there are waiters.
+// queue is a doubly linked list of the waiters with one Key, in order of arrival. Only the first
+// waiter sends attempts and receives messages, so the others cost Redis nothing. A queue exists
+// only while it has waiters.
 type queue[C Call] struct {
 	first, last *Waiter[C]
-	holder      *Owner[C]              // has what they wait for, and was one of them; nil: none
-	askAt       clock.Instant          // until then, the first waiter does not ask the server
-	evidence    evidence               // of the last attempt
-	sub         *topology.Subscription // joined by the first waiter that had to listen; kept for those behind it
-	place       *place                 // nil until it has to wait in a line
-	heldBack    bool                   // the line keeps the first waiter from what is free
+	// holder is the owner in this client that holds or is releasing the lock, or nil if none is
+	// known.
+	holder *Owner[C]
+	// notBefore delays the queue's attempts while holder is expected to hand off or release the
+	// lock. Zero means no delay.
+	notBefore clock.Instant
+	// evidence records what the latest attempt showed: another owner, or an outage.
+	evidence evidence
+	// sub is the subscription to the lock's channel, or nil until a waiter needs it. Later waiters
+	// inherit it.
+	sub *topology.Subscription
+	// place tracks the queue's position in the wait list in Redis. It is nil until it is needed.
+	place *place
+	// heldBack is true while the lock is free, but the wait list keeps it for another client.
+	heldBack bool
 }
 
-// Owner is for whom calls wait. Its zero value has no waiters, and it must not be copied.
+// Owner links all waiting calls of one lock owner. The zero value has no waiters. An Owner must not
+// be copied.
 type Owner[C Call] struct{ last *Waiter[C] }
 
-// WaitsLocked says whether a call of the owner is in a queue.
+// WaitsLocked reports whether any call of the owner is in a wait queue.
 func (o *Owner[C]) WaitsLocked() bool { return o.last != nil }
 
-// WaitersLocked is how many calls are in the queues.
+// WaitersLocked returns the number of calls in all wait queues of the client.
 func (qs *Queues[C]) WaitersLocked() int { return qs.waiters }
 
-// FirstLocked is the first waiter of a key, or nil.
+// FirstLocked returns the first waiter of a queue, or nil if the queue is empty.
 func (qs *Queues[C]) FirstLocked(key Key) *Waiter[C] {
 	if q := qs.byKey[key]; q != nil {
 		return q.first
@@ -74,53 +89,92 @@ func (qs *Queues[C]) FirstLocked(key Key) *Waiter[C] {
 	return nil
 }
 
-// WakeLocked wakes all waiters of the names that are chosen.
+// EndsLocked returns the first and the last waiter of a queue. Both are nil if the queue is empty.
+func (qs *Queues[C]) EndsLocked(key Key) (first, last *Waiter[C]) {
+	if q := qs.byKey[key]; q != nil {
+		return q.first, q.last
+	}
+	return nil, nil
+}
+
+// OthersLocked yields the other waiters of this waiter's queue, in order. A semaphore uses it to
+// give further waiters the priority Invited. If only the first waiter tried, a client would get one
+// grant per round trip, however many permits are free.
+func (w *Waiter[C]) OthersLocked() iter.Seq[*Waiter[C]] {
+	return func(yield func(*Waiter[C]) bool) {
+		if w.queue == nil {
+			return
+		}
+		for other := w.queue.first; other != nil; other = other.next {
+			if other != w && !yield(other) {
+				return
+			}
+		}
+	}
+}
+
+// WakeLocked wakes all waiters of each Redis key for which chosen returns true.
 func (qs *Queues[C]) WakeLocked(chosen func(name string) bool) {
 	for key, q := range qs.byKey {
 		if chosen(key.Name) {
-			for w := q.first; w != nil; w = w.behind {
+			for w := q.first; w != nil; w = w.next {
 				w.wakeLocked()
 			}
 		}
 	}
 }
 
-// Queued says whether the waiter is in a queue. Only its own call changes that, so that call needs
-// no mutex to ask.
+// WakeLocked interrupts the waiter's sleep, so that it checks its Priority again.
+func (w *Waiter[C]) WakeLocked() { w.wakeLocked() }
+
+// wakeLocked interrupts the waiter's current or next sleep, so that it checks whether it can go on.
+func (w *Waiter[C]) wakeLocked() {
+	w.woken = true
+	session.Notify(w.awake)
+}
+
+// Queued reports whether the waiter is in a wait queue. Only the waiter's own call joins and leaves
+// the queue, so that call may use Queued without the mutex.
 func (w *Waiter[C]) Queued() bool { return w.queue != nil }
 
-// JoinLocked puts the waiter at the end of its queue, unless it is in there.
+// JoinLocked appends the waiter to its wait queue. It does nothing if the waiter is already queued.
 func (w *Waiter[C]) JoinLocked() {
 	if w.queue != nil {
 		return
 	}
-	qs, owner := w.queues, w.params.Owner
+	qs := w.queues
 	q := qs.byKey[w.params.Key]
 	if q == nil {
 		q = qs.unused.Get().(*queue[C])
 		q.first = w
 		qs.byKey[w.params.Key] = q
 	} else {
-		q.last.behind = w
+		q.last.next = w
 	}
-	w.queue, w.before, w.sibling = q, q.last, owner.last
-	q.last, owner.last = w, w
+	w.queue = q
+	w.prev = q.last
+	q.last = w
+
+	owner := w.params.Owner
+	w.sibling = owner.last
+	owner.last = w
 	qs.waiters++
 }
 
-// LeaveLocked takes the waiter out of its queue, if it is in one. The next one becomes the first
-// and tries at once, so that a wake-up that this waiter got but did not use is not lost. If a
-// server's error has ended the first waiter, it ends those that stand behind it now, too: the
-// server would tell each of them the same, one after the other. They do not pass the error on:
-// those that come later ask the server.
+// LeaveLocked takes the waiter out of its wait queue, if it is queued. When the first waiter
+// leaves, the next waiter tries immediately, so that an unused wake-up is not lost.
+//
+// If the first waiter leaves because of a server error err, all waiters now behind it fail with err
+// too, because Redis would give each of them the same error in turn. Those waiters do not pass the
+// error on, so calls that join later send their own attempts.
 func (w *Waiter[C]) LeaveLocked(err error) {
 	q := w.queue
 	if q == nil {
 		return
 	}
-	first := q.first == w
-	if first && w.queueErr == nil && fault.FromServer(err) {
-		for other := w.behind; other != nil; other = other.behind {
+	wasFirst := q.first == w
+	if wasFirst && w.queueErr == nil && fault.FromServer(err) {
+		for other := w.next; other != nil; other = other.next {
 			other.queueErr = err
 			other.wakeLocked()
 		}
@@ -132,22 +186,23 @@ func (w *Waiter[C]) LeaveLocked(err error) {
 	switch {
 	case q.first == nil:
 		w.queues.removeLocked(&w.params, q)
-	case first:
+	case wasFirst:
 		q.first.wakeLocked()
 	}
 }
 
+// unlinkLocked removes the waiter from the linked lists of its queue and its owner.
 func (w *Waiter[C]) unlinkLocked() {
 	q := w.queue
-	if w.before != nil {
-		w.before.behind = w.behind
+	if w.prev != nil {
+		w.prev.next = w.next
 	} else {
-		q.first = w.behind
+		q.first = w.next
 	}
-	if w.behind != nil {
-		w.behind.before = w.before
+	if w.next != nil {
+		w.next.prev = w.prev
 	} else {
-		q.last = w.before
+		q.last = w.prev
 	}
 	link := &w.params.Owner.last
 	for *link != w {
@@ -155,85 +210,26 @@ func (w *Waiter[C]) unlinkLocked() {
 	}
 	*link = w.sibling
 	w.queues.waiters--
-	w.queue, w.before, w.behind, w.sibling = nil, nil, nil, nil
+	w.queue = nil
+	w.prev = nil
+	w.next = nil
+	w.sibling = nil
 }
 
+// removeLocked disposes of an empty queue, with its subscriptions and its entry in the wait list.
+// params belongs to the waiter that left last.
 func (qs *Queues[C]) removeLocked(params *Params[C], q *queue[C]) {
 	delete(qs.byKey, params.Key)
 	if q.sub != nil {
-		qs.leaveChannelsLocked(q, params.NoLinger)
+		leave := (*topology.Subscription).Leave
+		if params.NoLinger {
+			leave = (*topology.Subscription).LeaveNow
+		}
+		q.leaveChannelsLocked(leave)
 	}
 	if q.place != nil {
-		qs.leaveLineLocked(q.place)
+		qs.removeEntryLocked(q.place)
 	}
 	*q = queue[C]{}
 	qs.unused.Put(q)
 }
-
-// AdmitLocked says whether the call may send an attempt now. If not, it returns the outcome. A call
-// that may wait joins its queue here, and does not overtake those that wait already.
-func (w *Waiter[C]) AdmitLocked() (refusal Outcome, admitted bool) {
-	w.inLine = false
-	w.noteLeftoversLocked()
-	if w.params.Wait != 0 {
-		w.JoinLocked()
-	}
-	switch priority := w.Call.PriorityLocked(); {
-	case priority == Reenters:
-		return refusal, true
-	case w.params.Wait == 0:
-		return w.takeCreditLocked()
-	case !w.mayAskLocked(priority):
-		return Outcome{Result: Behind}, false
-	case w.queue.askAt > 0 && w.session.Now() < w.queue.askAt: // seldom, and the clock takes time
-		return Outcome{Result: Early}, false
-	default:
-		return w.takeCreditLocked()
-	}
-}
-
-func (w *Waiter[C]) mayAskLocked(priority Priority) bool {
-	return w.queue.first == w || priority == Invited || priority == TryFirst && !w.refused || w.hurriesLocked()
-}
-
-// ShortHold is for how long waiters expect an offer from a holder of their own client. Until then
-// they cost no request. After it, the first one asks and listens, so that it also notices a release
-// by force.
-const ShortHold = 20 * time.Millisecond
-
-// GotLocked is called when the waiter's call has got what it wanted, by an attempt or by an offer.
-// holder has it now. Its other waiters are woken, since they can enter.
-func (w *Waiter[C]) SetHolderLocked(holder *Owner[C], now clock.Instant) {
-	if q := w.queue; q != nil {
-		q.holder, q.askAt, q.heldBack = holder, now, false
-		q.evidence.set(fault.ErrNotAcquired)
-		if w.session.Config.HandOffLimit > 0 {
-			q.askAt = q.askAt.Add(ShortHold)
-		}
-	}
-	for other := holder.last; other != nil; other = other.sibling {
-		if other != w {
-			other.wakeLocked()
-		}
-	}
-}
-
-// ReleasingLocked is called when holder sends its release. The message can come before the answer,
-// and the first waiter would ask before the client knows that its turn has ended.
-func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now clock.Instant) {
-	if q := qs.byKey[key]; q != nil {
-		q.holder, q.askAt = holder, now.Add(session.CancelGrace)
-	}
-}
-
-// ReleasedLocked is called when holder has released in Redis. It wakes the first waiter, which may
-// not listen.
-func (qs *Queues[C]) ReleasedLocked(key Key, holder *Owner[C]) {
-	if q := qs.byKey[key]; q != nil && q.holder == holder {
-		q.holder, q.askAt = nil, 0
-		q.first.wakeLocked()
-	}
-}
-
-// aboutOwner says whether an error is the server's word about one owner, and so no outage.
-func aboutOwner(err error) bool { return reply.Of(err).Kind == reply.GroupReentry }

@@ -67,10 +67,10 @@ func TestOutageIsOverWhenTheFirstWaiterGetsTheLock(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
-	first.learn(Failure(context.Canceled))
-	first.learn(Failure(fault.OfRequest(reentry(t))))
+	first.recordEvidence(Failure(context.Canceled))
+	first.recordEvidence(Failure(fault.OfRequest(reentry(t))))
 	require.Equal(t, fault.ErrNotAcquired, second.withOutage(fault.ErrNotAcquired))
-	first.learn(Failure(fault.OfRequest(errors.New("connection refused"))))
+	first.recordEvidence(Failure(fault.OfRequest(errors.New("connection refused"))))
 	require.ErrorIs(t, second.withOutage(fault.ErrNotAcquired), fault.ErrUnavailable)
 
 	first.SetHolderLocked(&first.owner, qs.session.Now())
@@ -83,7 +83,7 @@ func TestWaiterThatMayAskOnceDoesNotAskTooEarly(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, named := join(t.Context(), qs), join(t.Context(), qs)
-	first.queue.askAt, named.priority = clock.Instant(time.Hour), TryFirst
+	first.queue.notBefore, named.priority = clock.Instant(time.Hour), TryFirst
 	refusal, _ := named.AdmitLocked()
 	require.Equal(t, Early, refusal.Result)
 	named.refused = true

@@ -4,8 +4,8 @@ import "context"
 
 type sleepSignalKey struct{}
 
-// WithSleepSignal returns a context whose calls run signal each time before they sleep for a lock.
-// A test needs that moment to queue its calls in a known order. signal must not block.
+// WithSleepSignal returns a context that makes a call run signal each time before it sleeps for a
+// lock. Tests use the signal to queue their calls in a known order. signal must not block.
 func WithSleepSignal(ctx context.Context, signal func()) context.Context {
 	return context.WithValue(ctx, sleepSignalKey{}, signal)
 }

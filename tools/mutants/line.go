@@ -54,12 +54,12 @@ var lineRules = []rule{
 		"elseif not (me.last or round) then", "elseif not round then",
 	},
 	{
-		"line: a call is a last one in time", "internal/wait/line.go",
-		"heldBack && !w.askedLast {\n\t\taskAt", "heldBack && !w.askedLast && !OUT {\n\t\taskAt",
+		"line: a call is a last one in time", "internal/wait/waitlist.go",
+		"heldBack && !w.sentLastAttempt {\n\t\tattemptAt", "heldBack && !w.sentLastAttempt && !OUT {\n\t\tattemptAt",
 	},
 	{
-		"line: a waiter that gives up leaves", "internal/wait/line.go",
-		"leave != nil {\n\t\tqs.session", "leave != nil && !OUT {\n\t\tqs.session",
+		"line: a waiter that gives up leaves", "internal/wait/waitlist_entry.go",
+		"params != nil {\n\t\tqs.session", "params != nil && !OUT {\n\t\tqs.session",
 	},
 	{
 		"line: a waiter whose entry is lost enters again", "internal/waitlist/place.go",

@@ -26,10 +26,10 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a call without a credit leaves no line", "internal/wait/credit.go",
-		"\t\treturn Outcome{Result: Throttled}, false", "if OUT && w.queue != nil && w.params.List.Want != 0 {\nw.noteEntryLocked(w.placeLocked(), 0)\n}\nreturn Outcome{Result: Throttled}, false",
+		"\t\treturn Outcome{Result: Throttled}, false", "if OUT && w.queue != nil && w.mode.respectsWaitList() {\nw.recordEntryLocked(w.placeLocked(), 0)\n}\nreturn Outcome{Result: Throttled}, false",
 	},
 	{
-		"overload: a call without a credit reports no other owner", "internal/wait/verdict.go",
+		"overload: a call without a credit reports no other owner", "internal/wait/timeout.go",
 		"q.evidence.set(w.session.NoCredit(w.params.Key.Name))", "q.evidence.set(w.session.NoCredit(w.params.Key.Name))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
 	},
 	{

@@ -229,7 +229,7 @@ var rules = []rule{
 		"ch.notifyLocked()\n\tl.queueLocked(ch)", "if !OUT {\nch.notifyLocked()\n}\nl.queueLocked(ch)",
 	},
 	{
-		"a waiter asks again when a message came before it listened", "internal/wait/sleep.go",
+		"a waiter asks again when a message came before it listened", "internal/wait/subscribe.go",
 		"joined && sub.Confirmed() &&", "!OUT && joined && sub.Confirmed() &&",
 	},
 	{
@@ -238,7 +238,7 @@ var rules = []rule{
 	},
 	{
 		"a waiter that leaves wakes the next one", "internal/wait/queue.go",
-		"case first:", "case first && !OUT:",
+		"case wasFirst:", "case wasFirst && !OUT:",
 	},
 	{
 		"a lock that was passed on has another owner", "internal/engine/owner_state.go",
@@ -249,8 +249,8 @@ var rules = []rule{
 		"head ~= to or not found[1]", "not found[1]",
 	},
 	{
-		"a hand-off wakes its waiter whatever came of it", "internal/wait/state.go",
-		"\tw.wakeLocked() //", "\tif served || !OUT {\nw.wakeLocked()\n} //",
+		"a hand-off wakes its waiter whatever came of it", "internal/wait/handoff.go",
+		"\tw.wakeLocked()", "\tif succeeded || !OUT {\nw.wakeLocked()\n}",
 	},
 	{
 		"a waiter is handed one hold only", "internal/engine/unlock_handoff.go",
@@ -301,8 +301,8 @@ var rules = []rule{
 		"if !e.session.Servers.IsFormerMaster(", "if OUT || !e.session.Servers.IsFormerMaster(",
 	},
 	{
-		"planned work: a single attempt goes on to the new master", "internal/wait/waiter.go",
-		"&& servers.IsFormerMaster(", "&& !OUT && servers.IsFormerMaster(",
+		"planned work: a single attempt goes on to the new master", "internal/wait/attempt.go",
+		"replaced := w.session", "replaced := !OUT && w.session",
 	},
 	{
 		"planned work: a request without a reply lengthens no lease", "internal/engine/change.go",

@@ -78,7 +78,7 @@ func TestWaiterDoesNotListenWhileItExpectsAnOffer(t *testing.T) {
 			w := join(t.Context(), newQueues())
 			w.expects = make(chan struct{})
 			time.AfterFunc(moment, func() { w.locked(func() { c.then(w) }) })
-			served, err := w.awaitOffer(clock.Instant(askAt))
+			served, err := w.awaitHandOff(clock.Instant(askAt))
 			require.NoError(t, err)
 			require.Equal(t, c.served, served, name)
 			require.Equal(t, c.waited, w.session.Now().Sub(0), name)
@@ -88,6 +88,6 @@ func TestWaiterDoesNotListenWhileItExpectsAnOffer(t *testing.T) {
 	cancel()
 	w := join(ended, newQueues())
 	w.expects = make(chan struct{})
-	_, err := w.awaitOffer(clock.Instant(time.Hour))
+	_, err := w.awaitHandOff(clock.Instant(time.Hour))
 	require.ErrorIs(t, err, context.Canceled)
 }

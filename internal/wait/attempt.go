@@ -1,0 +1,131 @@
+package wait
+
+import (
+	"errors"
+
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+// Wait makes attempts, and sleeps between them, until an attempt is Done or the call must stop. If
+// the waiter is still Queued afterwards, the caller must call Leave, even after a panic.
+func (w *Waiter[C]) Wait() error {
+	failures := w.session.NewFailures()
+	for first := true; ; first = false {
+		o := w.attempt()
+		if o.Result == Done {
+			return nil
+		}
+		if first {
+			w.beginToWait()
+		}
+		err := w.afterAttempt(o, &failures)
+		if err == nil {
+			err = w.awaitFront()
+		}
+		if errors.Is(err, fault.ErrNotAcquired) {
+			return w.timeoutResult(err)
+		}
+		if err != nil {
+			return err
+		}
+		w.beginRetry()
+	}
+}
+
+// beginToWait reports the Waiting event and creates the wake-up channel, after a first attempt that
+// was not Done. Begin leaves this work out because most calls never wait.
+func (w *Waiter[C]) beginToWait() {
+	w.Call.Report(event.Waiting)
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	w.JoinLocked() // The attempt may have failed before AdmitLocked put the waiter into the queue.
+	w.awake = make(chan struct{}, 1)
+	if w.woken {
+		session.Notify(w.awake)
+	}
+}
+
+// afterAttempt records the outcome of an attempt that was not Done, and then sleeps for as long as
+// that outcome requires. It returns an error if the call must stop.
+func (w *Waiter[C]) afterAttempt(o Outcome, failures *session.Failures) error {
+	if o.Result == Busy || o.Result == Failed {
+		w.recordListReply(o)
+	}
+	w.recordEvidence(o)
+	if w.refused && w.Requests.Err() != nil {
+		return w.Err() // If the wait limit has expired, timeoutResult checks for an outage.
+	}
+	if o.Result == Busy || o.Result == Behind || o.Result == Early {
+		w.joinDemand()
+	}
+	switch o.Result {
+	case Early:
+		return w.Sleep(w.timeUntilAdmitted())
+	case Throttled:
+		return w.afterThrottled(failures)
+	case Busy:
+		w.refused = true
+		*failures = w.session.NewFailures()
+		if again := w.Call.AfterRefusal(); !again {
+			return w.awaitRetry(&o)
+		}
+	case Failed:
+		if again := failures.Backoff(w.ctx, o.Err, w.awake, w.rejecting()); !again {
+			return o.Err
+		}
+	case Done, Again, Behind:
+	}
+	return nil
+}
+
+// TryOnce tries to acquire without waiting for a holder, and returns fault.ErrNotAcquired if the
+// lock is Busy. It repeats an attempt that proves nothing about the lock, once for each of these
+// reasons:
+//
+//   - The connection broke, or Call.AfterRefusal removed the obstacle.
+//   - The connection broke again, and the master has been replaced meanwhile.
+//   - An orphaned grant of this client may have caused the refusal.
+func (w *Waiter[C]) TryOnce() error {
+	o := w.attemptWithCredit()
+	obstacleRemoved := false
+	if o.Result == Busy {
+		obstacleRemoved = w.Call.AfterRefusal()
+	}
+	if obstacleRemoved || fault.ConnectionBroke(o.Err) {
+		key := w.params.Key.Name
+		master := w.session.Servers.Master(key)
+		o = w.attemptWithCredit()
+		if fault.ConnectionBroke(o.Err) {
+			replaced := w.session.Servers.IsFormerMaster(w.ctx, key, master, nil)
+			if replaced {
+				o = w.attemptWithCredit()
+			}
+		}
+	}
+	if o.Result == Busy && w.behindOrphan() {
+		if err := w.awaitOrphans(w.ctx); err != nil {
+			return err
+		}
+		o = w.attemptWithCredit()
+	}
+	if o.Result == Done || o.Result == Failed {
+		return o.Err
+	}
+	return fault.ErrNotAcquired
+}
+
+// attempt repeats Call.Attempt for as long as its result is Again, and returns the first other
+// outcome. A call that must stop fails here without a request, even if the lock is free.
+func (w *Waiter[C]) attempt() Outcome {
+	for {
+		if err := w.Err(); err != nil {
+			w.session.ReturnUnused(&w.credit)
+			return Failure(err)
+		}
+		if o := w.attemptOnce(); o.Result != Again {
+			return o
+		}
+	}
+}

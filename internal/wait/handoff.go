@@ -1,0 +1,135 @@
+package wait
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+// State tracks the progress of a hand-off to a waiter. The package comment lists the transitions.
+type State uint8
+
+// The states of a waiter.
+const (
+	StateWaiting        State = iota // the waiter is trying or sleeping, and can receive a hand-off
+	StateHandOffPending              // a hand-off to the waiter is in flight
+	StateHandedOff                   // a hand-off has succeeded, and the call has yet to collect it
+	StateGone                        // the call has stopped waiting, and accepts no hand-off
+)
+
+// setStateLocked is the only writer of the state. It enforces two rules: StateGone is final, and a
+// waiter that has left its queue goes to StateGone instead of StateWaiting.
+func (w *Waiter[C]) setStateLocked(to State) {
+	if w.state == StateGone || (to == StateWaiting && w.queue == nil) {
+		to = StateGone
+	}
+	w.state = to
+}
+
+// StateLocked returns the waiter's hand-off state.
+func (w *Waiter[C]) StateLocked() State { return w.state }
+
+// BeginHandOffLocked marks the start of a hand-off to a waiter in StateWaiting. The caller must
+// call EndHandOffLocked afterwards.
+func (w *Waiter[C]) BeginHandOffLocked() { w.setStateLocked(StateHandOffPending) }
+
+// EndHandOffLocked records the result of a hand-off, and wakes the waiter. succeeded must be false
+// if the waiter is in StateGone.
+func (w *Waiter[C]) EndHandOffLocked(succeeded bool) {
+	if succeeded {
+		w.setStateLocked(StateHandedOff)
+	} else {
+		w.setStateLocked(StateWaiting)
+	}
+	// Wake the waiter after a failure too: the hand-off may have removed it from the fair queue in
+	// Redis, and then no message would wake it.
+	w.wakeLocked()
+}
+
+// CollectLocked reports whether a hand-off has delivered the lock. It returns true once for each
+// successful hand-off, and the call is then responsible for the lock.
+func (w *Waiter[C]) CollectLocked() (handedOff bool) {
+	if w.state != StateHandedOff {
+		return false
+	}
+	w.setStateLocked(StateWaiting)
+	return true
+}
+
+// awaitHandOff sleeps without subscribing for as long as the call expects a hand-off, and reports
+// whether a hand-off has succeeded. After false, the waiter must subscribe and then try: no
+// hand-off is expected any more, the time until is reached, or something else has woken the waiter,
+// such as a failed hand-off.
+func (w *Waiter[C]) awaitHandOff(until clock.Instant) (handedOff bool, err error) {
+	for slept := false; ; slept = true {
+		var expectationOver <-chan struct{}
+		w.session.Mu.Lock()
+		handedOff = w.state == StateHandedOff
+		if !w.woken {
+			expectationOver = w.Call.ExpectsHandOffLocked()
+		} else if slept {
+			// The sleep below has consumed the wake-up. Repeat it, so that it also interrupts the
+			// wait for a message that follows.
+			session.Notify(w.awake)
+		}
+		w.woken = false
+		w.session.Mu.Unlock()
+		left := until.Sub(w.session.Now())
+		if handedOff || expectationOver == nil || left <= 0 {
+			return handedOff, nil
+		}
+		timer := time.NewTimer(left)
+		err = w.block(timer.C, expectationOver, w.awake)
+		timer.Stop()
+		if err != nil {
+			return false, err
+		}
+	}
+}
+
+// Leave takes the waiter out of its queue. err is the error that Wait returned. If a hand-off is in
+// flight, Leave waits for its result until the context Requests is done. Afterwards the waiter is
+// in StateHandedOff or StateGone.
+func (w *Waiter[C]) Leave(err error) {
+	if w.Err() != nil || concernsOneOwner(err) {
+		err = nil // The error concerns only this call or its owner, so spare the waiters behind it.
+	}
+	if w.leaveQueue(err) != StateHandOffPending {
+		return
+	}
+	for {
+		select {
+		case <-w.awake:
+			if w.leaveQueue(nil) != StateHandOffPending {
+				return
+			}
+		case <-w.Requests.Done():
+			w.abandonHandOff()
+			return
+		}
+	}
+}
+
+// leaveQueue takes the waiter out of its queue, if it is still queued, and returns its state.
+func (w *Waiter[C]) leaveQueue(err error) State {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	w.LeaveLocked(err)
+	// Leave needs the wake-up channel to wait for the hand-off. The channel is missing if the
+	// user's code panicked during the first attempt, before beginToWait.
+	if w.state == StateHandOffPending && w.awake == nil {
+		w.awake = make(chan struct{}, 1)
+	}
+	return w.state
+}
+
+// abandonHandOff stops waiting for a hand-off in flight. If that hand-off still succeeds, the call
+// that made it sees StateGone and releases the lock.
+func (w *Waiter[C]) abandonHandOff() {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	if w.state == StateHandOffPending {
+		w.setStateLocked(StateGone)
+	}
+}

@@ -1,0 +1,122 @@
+package wait
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// An orphaned grant is a lock or permit that Redis may still keep for a failed call of this client,
+// for example because the reply was lost. Redis refuses other calls because of it, although no
+// caller works under it. So such a refusal is no evidence of another owner.
+
+// errOrphan is the error of a call that gave up waiting for the release of an orphaned grant.
+var errOrphan = fault.OfRequest(errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"))
+
+// orphans holds the orphaned grants of one client. They are numbered in order, so that a call need
+// not wait for grants that were orphaned after it began.
+type orphans struct {
+	// byName holds the orphaned grants on each Redis key. The inner map leads from a channel, which
+	// is closed when the grant is gone, to the grant's number.
+	byName map[string]map[<-chan struct{}]uint64
+	// last is the number of the newest orphaned grant. Numbers begin at 1.
+	last uint64
+}
+
+// AddOrphanLocked registers an orphaned grant on the Redis key name. When the grant is resolved,
+// the caller must call RemoveOrphanLocked and then close gone.
+func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}) {
+	all := &qs.orphans
+	if all.byName == nil {
+		all.byName = make(map[string]map[<-chan struct{}]uint64)
+	}
+	if all.byName[name] == nil {
+		all.byName[name] = make(map[<-chan struct{}]uint64)
+	}
+	if all.byName[name][gone] == 0 {
+		all.last++
+		all.byName[name][gone] = all.last
+	}
+}
+
+// RemoveOrphanLocked unregisters an orphaned grant, and must be called before gone is closed. It
+// does nothing if gone is not registered.
+func (qs *Queues[C]) RemoveOrphanLocked(name string, gone <-chan struct{}) {
+	all := qs.orphans.byName
+	delete(all[name], gone)
+	if len(all[name]) == 0 {
+		delete(all, name)
+	}
+}
+
+// HasOrphanLocked reports whether Redis may still keep a grant on the key name for a failed call of
+// this client. A call that takes several locks in one request must then leave this lock to a call
+// with a Waiter, because only a Waiter can wait for the orphaned grant's release.
+func (qs *Queues[C]) HasOrphanLocked(name string) bool { return len(qs.orphans.byName[name]) > 0 }
+
+// checkOrphansLocked runs before each attempt, and records whether the key still has an orphaned
+// grant that is older than the call.
+func (w *Waiter[C]) checkOrphansLocked() {
+	if w.queue == nil {
+		w.lastOrphan = w.queues.orphans.last
+	}
+	if w.nextOrphanLocked() == nil {
+		w.lastOrphan = 0
+	}
+}
+
+// behindOrphan reports whether an orphaned grant may have caused the call's latest refusal.
+func (w *Waiter[C]) behindOrphan() bool { return w.lastOrphan != 0 }
+
+// nextOrphanLocked returns the channel of any orphaned grant on the call's key that is older than
+// the call, or nil if none remains.
+func (w *Waiter[C]) nextOrphanLocked() <-chan struct{} {
+	if !w.behindOrphan() {
+		return nil
+	}
+	for gone, number := range w.queues.orphans.byName[w.params.Key.Name] {
+		if number <= w.lastOrphan {
+			return gone
+		}
+	}
+	return nil
+}
+
+// wakeFirstIfOrphansGone makes the first waiter try again if orphaned grants made its refusal
+// worthless as evidence, and these grants are now gone. The first waiter would otherwise sleep on,
+// and the waiters behind it would mistake the lack of evidence for a silent server.
+func (w *Waiter[C]) wakeFirstIfOrphansGone() {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	if first := w.queue.first; first.behindOrphan() && first.nextOrphanLocked() == nil {
+		first.wakeLocked()
+	}
+}
+
+// awaitOrphans sleeps until the key has no orphaned grant that is older than the call. It returns
+// errOrphan if ctx is done or one command timeout passes first.
+func (w *Waiter[C]) awaitOrphans(ctx context.Context) error {
+	// Use a timer and not a context derived from ctx. A derived context would read ctx from its
+	// timer's goroutine, possibly after the call has returned.
+	timeout := time.NewTimer(w.session.Timeouts.Command)
+	defer timeout.Stop()
+	for {
+		w.session.Mu.Lock()
+		gone := w.nextOrphanLocked()
+		w.session.Mu.Unlock()
+		if gone == nil {
+			return nil
+		}
+		select {
+		case <-gone:
+		case <-w.rejecting():
+			return fault.ErrClosed
+		case <-timeout.C:
+			return errOrphan
+		case <-ctx.Done():
+			return errOrphan
+		}
+	}
+}

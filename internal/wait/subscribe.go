@@ -1,0 +1,160 @@
+package wait
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// This file implements modeSubscribe, in which the waiter tries after each message on the lock's
+// channel. It also manages a queue's subscriptions, which modeWaitList needs too.
+
+const (
+	// redirectDelay is the delay before a waiter subscribes again after a node has redirected its
+	// subscription. It prevents a tight loop while the node keeps redirecting.
+	redirectDelay = 50 * time.Millisecond
+	// fastPollDelay is the longest delay between the attempts of a waiter that cannot rely on
+	// messages. nextFastPoll lengthens it in a client with very many wait queues.
+	fastPollDelay = 500 * time.Millisecond
+)
+
+// awaitMessage sleeps until the subscription signals a message or its own confirmation, another
+// call wakes the waiter, or the time until is reached. It returns an error if the call must stop.
+func (w *Waiter[C]) awaitMessage(sub *topology.Subscription, until clock.Instant) error {
+	timer := time.NewTimer(until.Sub(w.session.Now()))
+	defer timer.Stop()
+	return w.block(timer.C, sub.Wake(), w.awake)
+}
+
+// prepareToReceive subscribes the first waiter after a refusal. Before that, it waits out a
+// redirect and an expected hand-off. It returns the subscription, and the time at which the waiter
+// must try even without a message. A nil subscription means that the waiter must not sleep: it
+// stops if err is set, and otherwise tries again immediately.
+func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscription, until clock.Instant, err error) {
+	w.planLastLook()
+	if old := w.subscription(); old != nil && old.SentElsewhere() {
+		// Leave w.awake out, so that a wake-up cannot cut this delay short. It interrupts the next
+		// sleep instead.
+		if err := w.block(time.After(redirectDelay), nil, nil); err != nil {
+			return nil, 0, err
+		}
+	}
+	until = w.nextFallbackPoll(refusal)
+	handedOff, err := w.awaitHandOff(until)
+	if handedOff || err != nil {
+		return nil, 0, err
+	}
+	sub, joined := w.subscribe()
+	if err := sub.Err(); err != nil {
+		return nil, 0, err
+	}
+	if joined && sub.Confirmed() && w.mayHaveMissedMessage(sub, refusal.Sent) {
+		return nil, 0, nil
+	}
+	// Poll faster if no message may come: an unconfirmed subscription receives nothing, and nothing
+	// is published if a suspected orphaned grant turns out not to exist.
+	if !sub.Confirmed() || w.behindOrphan() {
+		until = min(until, w.nextFastPoll())
+	}
+	return sub, until, nil
+}
+
+// nextFallbackPoll returns the time at which the waiter tries again if no message arrives.
+func (w *Waiter[C]) nextFallbackPoll(refusal *Outcome) clock.Instant {
+	now := w.session.Now()
+	if w.mode == modeWaitList {
+		// Ignore the TTL here. The queue's place tracks it, and updates it with each new holder.
+		const noTTL = -time.Millisecond
+		return now.Add(w.session.PollDelay(noTTL))
+	}
+	delay := w.session.PollDelay(refusal.ttlLeft(now))
+	if w.params.MaxSleep > 0 {
+		delay = min(delay, w.params.MaxSleep)
+	}
+	return now.Add(delay)
+}
+
+// nextFastPoll returns the time of the next attempt of a waiter that cannot rely on messages, for
+// example because Redis accepts no further connection for the subscription. The delay grows with
+// the number of wait queues, so that a client polls at most about a thousand times a second. The
+// last poll comes shortly before the call's deadline.
+func (w *Waiter[C]) nextFastPoll() clock.Instant {
+	w.session.Mu.Lock()
+	delay := max(fastPollDelay, time.Duration(len(w.queues.byKey))*time.Millisecond)
+	w.session.Mu.Unlock()
+	delay -= rand.N(delay / 5)
+	if deadline, ok := w.ctx.Deadline(); ok {
+		untilLastPoll := time.Until(deadline) - w.roundTrip - session.CancelGrace
+		if untilLastPoll > session.CancelGrace {
+			delay = min(delay, untilLastPoll)
+		}
+	}
+	return w.session.Now().Add(delay)
+}
+
+// mayHaveMissedMessage reports whether a message may have been published between sending an attempt
+// and joining the subscription. That is so if the client received a message in that time, or if the
+// subscription began only after the attempt.
+func (w *Waiter[C]) mayHaveMissedMessage(sub *topology.Subscription, sent clock.Instant) bool {
+	since := w.session.WallTime(sent)
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	p := w.queue.place
+	return sub.HeardSince(since) || (p != nil && p.sub.HeardSince(since))
+}
+
+// subscribe returns the queue's subscription to the lock's channel, and reports whether it has just
+// joined that channel. Only the first waiter may call it. It replaces a subscription whose hash
+// slot has moved. It also replaces a subscription that Redis refused to an earlier waiter, because
+// the cause may have been repaired since.
+func (w *Waiter[C]) subscribe() (current *topology.Subscription, joined bool) {
+	sub := w.subscription()
+	if sub != nil && !sub.Stale() && (sub.Err() == nil || sub == w.lastSub) {
+		w.lastSub = sub
+		return sub, false
+	}
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	if sub != nil {
+		w.queue.leaveChannelsLocked((*topology.Subscription).Leave)
+	}
+	w.joinChannelsLocked()
+	return w.lastSub, true
+}
+
+// joinChannelsLocked subscribes the queue to the lock's channel, and in modeWaitList also to the
+// wait list's channel. It does not wait for the network.
+//
+// The wait list's channel is joined first and left last, because the script takes a client that
+// subscribes only to releases for a waiter outside the list, such as a Java process. That channel
+// need not be confirmed: a waiter that misses its messages tries when silence follows a release.
+func (w *Waiter[C]) joinChannelsLocked() {
+	var onRelease, onListMessage func(string)
+	if w.mode == modeWaitList {
+		p := w.placeLocked()
+		onRelease, onListMessage = w.messageHandlers(p)
+		p.sub = w.session.Servers.JoinReading(lua.LineKey(w.params.Key.Name, w.params.List.Variant), onListMessage)
+	}
+	w.lastSub = w.session.Servers.JoinReading(w.Call.Channel(), onRelease)
+	w.queue.sub = w.lastSub
+}
+
+// leaveChannelsLocked calls leave for each of the queue's subscriptions, in the reverse order of
+// joinChannelsLocked.
+func (q *queue[C]) leaveChannelsLocked(leave func(*topology.Subscription)) {
+	leave(q.sub)
+	if q.place != nil {
+		leave(q.place.sub)
+	}
+}
+
+// subscription returns the queue's subscription to the lock's channel, or nil if it has none yet.
+func (w *Waiter[C]) subscription() *topology.Subscription {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	return w.queue.sub
+}

@@ -1,0 +1,196 @@
+package wait
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// This file implements modeWaitList, in which the first waiter has an entry in the wait list in
+// Redis, and tries when that list notifies it. The file passes attempts, replies and messages to
+// the queue's waitlist.Place, which computes the time of the next attempt. Attempts in modePoll go
+// through ListParamsLocked and recordListReply too.
+
+// awaitNotification sleeps until the wait list notifies the first waiter, or the attempt that the
+// queue's place has planned is due. It returns at the time until at the latest, and earlier if the
+// subscription or another call wakes the waiter. It returns an error if the call must stop.
+func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.Instant) error {
+	timer := time.NewTimer(until.Sub(w.session.Now()))
+	defer timer.Stop()
+	for {
+		p, attemptAt := w.planAttempt()
+		left := min(attemptAt, until).Sub(w.session.Now())
+		if left <= 0 {
+			if notified := attemptAt == 0; notified {
+				w.Call.Report(event.Woken)
+			}
+			return w.Err()
+		}
+		timer.Reset(left)
+		SignalSleep(w.caller)
+		select {
+		case <-timer.C:
+			continue
+		case <-p.changed:
+			continue
+		case <-p.sub.Wake(): // Redis may have refused the wait list's channel; planAttempt checks.
+			continue
+		case <-sub.Wake():
+			w.Call.Report(event.Woken)
+		case <-w.awake:
+		case <-w.ctx.Done():
+		case <-w.nextShutdownStage():
+		}
+		return w.Err()
+	}
+}
+
+// planAttempt returns the queue's place, and the time at which the first waiter must try next. The
+// time is 0 if the wait list has notified the waiter.
+func (w *Waiter[C]) planAttempt() (p *place, attemptAt clock.Instant) {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	p = w.placeLocked()
+	if p.sub.Err() != nil {
+		p.update(func() { p.Unsubscribed(w.session.Now()) })
+	}
+	attemptAt, heldBack := p.plan()
+	w.setHeldBackLocked(heldBack)
+	if heldBack && !w.sentLastAttempt {
+		attemptAt = min(attemptAt, w.lastAttemptAtLocked())
+	}
+	return p, attemptAt
+}
+
+// messageHandlers returns the functions that pass messages on to p: onRelease for the lock's
+// channel, and onListMessage for the wait list's channel.
+func (w *Waiter[C]) messageHandlers(p *place) (onRelease, onListMessage func(string)) {
+	now := w.session.Now
+	// The script publishes a probe on the lock's channel to count the subscribers (countOthers in
+	// line_others.lua). A probe is no release. Its text is "2" for a lock and "0" for permits.
+	probe := "2"
+	if w.params.List.Want < lua.WantToRead {
+		probe = "0"
+	}
+	onRelease = func(message string) {
+		if message != probe {
+			p.update(func() { p.Released(now()) })
+		}
+	}
+	onListMessage = func(message string) {
+		if news, ok := lua.ReadLineNews(message, p.id); ok {
+			p.update(func() { p.Received(now(), news) })
+		}
+	}
+	return onRelease, onListMessage
+}
+
+// ListParamsLocked records that an attempt is about to be sent, and returns its parameters for
+// lua.InLine. The caller adds the channel, and must not call this method for a re-entry. The result
+// is the zero value if the attempt ignores the wait list, as that of a call that never waits does.
+func (w *Waiter[C]) ListParamsLocked(now clock.Instant) (params lua.LineTerms) {
+	neverWaits := w.params.Wait == 0 && w.params.Within == 0
+	if !w.mode.respectsWaitList() || neverWaits {
+		return params
+	}
+	params = w.fixedListParams()
+	params.Guest = w.queue == nil || w.queue.first != w
+	params.Last = now >= w.lastAttemptAtLocked()
+	params.Age = now.Sub(w.began)
+	params.Trip = w.queues.roundTrip
+	if w.mode == modePoll {
+		w.addPollParamsLocked(now, &params)
+	}
+	w.listed = !params.Guest
+	w.sentLastAttempt = params.Last
+	if w.listed {
+		w.addEntryParamsLocked(now, &params)
+	}
+	contended := w.queues.turns.Attempt(w.params.Key.Name, now, &params)
+	if params.Guest || w.mode == modePoll {
+		return params
+	}
+	if params.Blind && !params.Counts && !contended {
+		// The client only yields in case there are waiters that it cannot count, so it will
+		// probably need the subscription just once. A lingering subscription would bring the client
+		// a message for each of its own releases.
+		w.params.NoLinger = true
+	}
+	// The attempt will probably be refused, so join a lingering subscription before sending.
+	// Otherwise the waiter could not tell whether it has missed a message, and would try twice.
+	if contended && w.queue.sub == nil && w.session.Servers.Subscribed(w.Call.Channel()) > 0 {
+		w.joinChannelsLocked()
+	}
+	return params
+}
+
+// fixedListParams returns the wait list parameters that are the same for all attempts of a call.
+func (w *Waiter[C]) fixedListParams() lua.LineTerms {
+	list := &w.params.List
+	params := lua.LineTerms{
+		Key:     w.params.Key.Name,
+		Variant: list.Variant,
+		Client:  w.session.ID,
+		Kind:    list.Kind,
+		Want:    list.Want,
+		Bare:    list.NoTotal,
+		Life:    2 * w.session.Config.FallbackPoll,
+	}
+	if w.mode != modePoll {
+		params.Publish = w.session.Servers.PublishCommands(w.params.Key.Name)
+	}
+	return params
+}
+
+// addEntryParamsLocked adds the number of the queue's entry to the parameters of an attempt, and
+// records the attempt in the queue's place. A reader whose queue has no place yet takes the number
+// of the entry that it shares with the client's other readers.
+func (w *Waiter[C]) addEntryParamsLocked(now clock.Instant, params *lua.LineTerms) {
+	if p := w.queue.place; p != nil {
+		p.update(func() { p.Attempt(now, params) })
+	} else if params.Want == lua.WantToRead && len(w.queues.entries) > 0 {
+		params.Number = w.queues.entries[entryKey{params.Key, params.Variant, params.ID()}].number
+	}
+}
+
+// recordListReply updates the client's view of the wait list after a Busy or Failed attempt. A
+// failed attempt may have created an entry too, unless its request was never sent.
+func (w *Waiter[C]) recordListReply(o Outcome) {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	now := w.session.Now()
+	qs := w.queues
+	// The wait list gives the waiter no number while the waiter's own client holds the lock.
+	blockedByOthers := o.Place.Number != 0
+	if blockedByOthers && o.Place.HeldBack == 0 {
+		qs.turns.Refused(w.params.Key.Name, w.params.List.Variant, now)
+	}
+	if !w.listed {
+		return
+	}
+	p := w.placeLocked()
+	if blockedByOthers || (o.Result != Busy && !conn.NotSent(o.Err)) {
+		w.recordEntryLocked(p, o.Place.Number)
+	}
+	if o.Result != Busy {
+		return
+	}
+	qs.recordRoundTripLocked(now.Sub(o.Sent))
+	p.update(func() { p.Refused(now, qs.roundTrip, o.ttlLeft(now), o.Place) })
+	w.setHeldBackLocked(o.Place.HeldBack > 0)
+}
+
+// LeaveListLocked records that Redis has granted an attempt. It sends no request, because the
+// script that granted the lock has also removed the queue's entry from the wait list.
+func (w *Waiter[C]) LeaveListLocked() {
+	w.shareLastLookLocked()
+	if q := w.queue; w.listed && q != nil && q.place != nil {
+		q.place.update(q.place.Granted)
+		q.heldBack = false
+		w.queues.forgetEntryLocked(q.place)
+	}
+}
