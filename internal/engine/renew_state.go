@@ -16,7 +16,7 @@ type renewal struct {
 }
 
 // renewalState tells whether a renewal is planned, in flight, or both. The package comment has a
-// diagram of the transitions.
+// table of the transitions.
 type renewalState uint8
 
 const (

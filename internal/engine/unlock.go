@@ -41,7 +41,7 @@ type unlockCall struct {
 	losses uint8
 }
 
-// unlockState is the state of a single call of Unlock. The package comment draws the transitions.
+// unlockState is the state of a single call of Unlock. The package comment lists the transitions.
 type unlockState uint8
 
 const (
