@@ -5,75 +5,76 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"time"
 
-	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/engine"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
-	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/wait"
 )
 
+// This file contains what all strategies share: the outer loop of a call, its leases, its wait
+// limit, and the rollback after a failure. strategy.go chooses how the members are taken.
+
 const (
-	// firstPatience is how long a call first waits for members while it holds others. Whoever has
-	// such a member can be a Java client that waits for one of the others.
-	firstPatience = 5 * time.Millisecond
-	// shortestWait is the least that is left of a wait. A wait that is over before the request is
-	// made would ask no member, and a wait of zero would ask in a loop.
-	shortestWait = 10 * time.Millisecond
-	// shortestFirstLease outlives one slow answer of a further member, see firstLease.
-	shortestFirstLease = 3 * time.Second
-	// maxLate is how many acquisitions in a row may fail because a server was slow. It is as often
-	// as a command is tried again.
-	maxLate = config.DefaultRetryAttempts
-	// cleanUpTime bounds the giving back. After that it goes on in the background, and keys expire.
-	cleanUpTime = 3 * time.Second
+	// minMemberWait is the shortest wait limit that a waiting call passes to a member. A shorter
+	// limit could expire before the request is sent, and a limit of zero would cause a busy loop.
+	minMemberWait = 10 * time.Millisecond
+	// minInitialLease is the shortest provisional lease; see initialLease. It is long enough for a
+	// held member to survive one slow reply from another member.
+	minInitialLease = 3 * time.Second
+	// maxSlowFailures is how many times in a row a call may fail to get enough members because of
+	// slow servers, before it gives up. It equals the default number of retries of a command.
+	maxSlowFailures = config.DefaultRetryAttempts
+	// rollBackTimeout is the longest time for which a call waits for the release of members that it
+	// does not keep. After that the releases continue in the background, or the keys expire.
+	rollBackTimeout = 3 * time.Second
+	// waitLimitGrace is how long after its wait limit a call may still try further members. It lets
+	// a call that got a busy member just in time take the remaining free members.
+	waitLimitGrace = 40 * time.Millisecond
 )
 
-// acquisition is one call of Lock or TryLock.
+// acquisition stores the state of one Lock or TryLock call on a multi-lock.
 type acquisition struct {
-	lock   *Lock
-	params acquire.Params
-	parent context.Context // of the hold's context: the one that the caller gave
-	caller context.Context // the same with the owner for the members
-	owner  ownership.Owner // for the members for which the caller names none
-	until  time.Time       // the end of the wait limit; zero without one
-	// patience is how long members may be waited for in all, while others are held. It at least
-	// doubles when it did not suffice. So it suffices in the end, however long others hold a member.
-	// For a majority, it is each member's part of a round.
-	patience time.Duration
-	waited   time.Duration // how much of the patience is used up
-	// contention is a part of caller, and says whether a member had another owner.
+	lock     *Lock
+	params   acquire.Params
+	parent   context.Context // the context that the caller passed; the hold's context is its child
+	caller   context.Context // parent, with owner as the default owner; the members are called with it
+	owner    ownership.Owner // takes the members for which the caller's context names no owner
+	deadline time.Time       // when the wait limit expires; zero if the call has no wait limit
+	// waitBudget is the total time for which the sequential strategy may wait for busy members while
+	// it holds others. It at least doubles whenever it runs out, so it eventually suffices however
+	// long other owners hold a member. For the quorum strategy, it is the time per member in a round.
+	waitBudget time.Duration
+	budgetUsed time.Duration // the part of waitBudget that the call has spent
+	// contention records whether any member had another owner. It is also the outermost layer of the
+	// caller context, where the members' clients find and update it.
 	contention *wait.Contention
-	// atOnce: one request has taken the members, with the lease that was asked for.
-	atOnce bool
-	// outage: the last round for a majority has failed because of the servers.
+	// strategy is the strategy that is taking the members, or has taken them.
+	strategy strategy
+	// outage is true if the last quorum round failed because of its servers, not of other owners.
 	outage bool
-	// panicked is the reason of a panic in the caller's code, such as a back-off. It is raised again
-	// when no member is held: a goroutine that asks a member must not end the process.
+	// panicked is the value of a panic recovered from the caller's code, such as a back-off, or nil.
+	// run panics with it again in the caller's goroutine after releasing all members. A panic in one
+	// of the goroutines that try members would otherwise crash the process.
 	panicked any
 }
 
+// run takes the members and returns their combined hold. If a lease expires before enough members
+// are held, a waiting call releases the members and starts another pass.
 func (a *acquisition) run() (*hold, error) {
-	for late := 1; ; late++ {
+	for pass := 1; ; pass++ {
 		if a.caller.Err() != nil {
-			return nil, a.callerEnded()
+			return nil, a.contextError()
 		}
-		members, err := a.takeEnough(late == 1)
+		members, err := a.acquireMembers(pass)
 		if a.panicked != nil {
-			a.giveBack(members)
-			if reason, _ := a.panicked.(error); errors.Is(reason, errGoexit) {
-				runtime.Goexit()
-			}
-			panic(a.panicked)
+			a.rollBack(members)
+			a.resumePanic()
 		}
 		if err != nil && a.caller.Err() != nil {
-			err = fmt.Errorf("%w (%v)", a.callerEnded(), err) //nolint:errorlint // only its text: it is not contention
+			err = fmt.Errorf("%w (%v)", a.contextError(), err) //nolint:errorlint // must not match ErrNotAcquired
 		}
 		if err != nil {
 			return nil, err
@@ -82,365 +83,133 @@ func (a *acquisition) run() (*hold, error) {
 		if err = a.confirm(h); err == nil {
 			return h, nil
 		}
-		a.undo(h)
-		if !errors.Is(err, errLate) || late == maxLate || a.params.Wait == 0 || a.over() {
+		a.discard(h)
+		if !errors.Is(err, errLeaseExpired) || pass == maxSlowFailures || !a.mayWait() {
 			return nil, err
 		}
 	}
 }
 
-// takeEnough takes as many members as the lock needs. Only the first round asks for all at once.
-func (a *acquisition) takeEnough(first bool) ([]member, error) {
-	if a.lock.spare() > 0 {
-		return a.takeMajority()
+// resumePanic repeats, in the caller's goroutine, the panic or runtime.Goexit that occurred in the
+// caller's code while a member was being tried. It does not return.
+func (a *acquisition) resumePanic() {
+	if reason, _ := a.panicked.(error); errors.Is(reason, errGoexit) {
+		runtime.Goexit()
 	}
-	if first {
-		began := time.Now()
-		members, err := a.takeAtOnce()
-		if a.atOnce = err == nil; !errors.Is(err, engine.ErrInTurn) {
-			return members, err
-		}
-		a.params.Waited += time.Since(began)
-	}
-	a.atOnce = false
-	return a.takeAll()
+	panic(a.panicked)
 }
 
-// errLate is a lease that was over before enough members were held. It is not a loss: the caller
-// has not got the lock yet.
-var errLate = fmt.Errorf("%w: a lease was over before enough members were held; "+
-	"use a longer one, or find out which server is slow", redlatch.ErrUnavailable)
-
-// confirm sets the leases, and checks that the hold is wanted and is still valid.
+// confirm replaces the members' provisional leases with the requested lease. It then checks that
+// the hold is still valid, and that the caller's context is not done.
 func (a *acquisition) confirm(h *hold) error {
-	var extended error
-	if a.provisional() && !a.atOnce && a.caller.Err() == nil {
-		extended = a.extend(h)
+	var extendErr error
+	// The atomic strategy sets the requested lease right away.
+	if a.usesProvisionalLease() && a.strategy != strategyAtomic && a.caller.Err() == nil {
+		extendErr = a.setRequestedLease(h)
 	}
 	if err := h.Err(); err != nil {
-		return fmt.Errorf("%w (%v)", errLate, err) //nolint:errorlint // only its text: it is no loss
+		return fmt.Errorf("%w (%v)", errLeaseExpired, err) //nolint:errorlint // must not match ErrLost
 	}
 	if a.caller.Err() != nil {
-		return a.callerEnded()
+		return a.contextError()
 	}
-	return extended
+	return extendErr
 }
 
-// extend sets the lease asked for, within the wait limit.
-func (a *acquisition) extend(h *hold) error {
+// setRequestedLease gives every member the lease that the caller requested. It gives up when the
+// wait limit expires.
+func (a *acquisition) setRequestedLease(h *hold) error {
 	if a.params.Wait < 0 {
 		return h.Extend(a.caller, a.params.Lease)
 	}
-	cutOff := a.cutOff()
-	ctx, cancel := lifetime.WithDeadline(a.caller, time.Now().Add(a.left()), cutOff)
+	timeoutErr := a.timeoutError()
+	ctx, cancel := lifetime.WithDeadline(a.caller, time.Now().Add(a.waitLeft()), timeoutErr)
 	defer cancel()
 	err := h.Extend(ctx, a.params.Lease)
-	if errors.Is(err, cutOff) { // the rest of it would say that the caller's context has ended
-		return cutOff
+	if errors.Is(err, timeoutErr) { // drop the wrapping, which would blame the caller's context
+		return timeoutErr
 	}
 	return err
 }
 
-// provisional says whether members are taken with another lease than the one asked for, which is
-// set when enough of them are held.
-func (a *acquisition) provisional() bool { return a.params.Lease > 0 && a.params.Wait != 0 }
+// usesProvisionalLease reports whether the call first takes members with a provisional lease, and
+// sets the requested lease once it holds enough. A waiting call with a fixed lease does so, because
+// the requested lease could expire during the wait for other members.
+func (a *acquisition) usesProvisionalLease() bool { return a.params.Lease > 0 && a.params.Wait != 0 }
 
-// firstLease is the one with which members are taken that are then held for up to d while others
-// are waited for; 0 is the watchdog's. It must also last for the requests themselves: there can be
-// hundreds of members on a distant server.
-func (a *acquisition) firstLease(d time.Duration) time.Duration {
-	if a.provisional() {
-		requests := min(a.params.Lease, redPatience*time.Duration(len(a.lock.members)))
-		return max(2*d, requests, shortestFirstLease).Truncate(time.Millisecond)
+// initialLease returns the lease with which to take a member that may then be held for heldFor
+// while the call waits for others. 0 means that the watchdog renews the member. A provisional lease
+// also covers the requests themselves, since there can be hundreds of members on a distant server.
+func (a *acquisition) initialLease(heldFor time.Duration) time.Duration {
+	if !a.usesProvisionalLease() {
+		return a.params.Lease
 	}
-	return a.params.Lease
+	requests := min(a.params.Lease, redissonMemberWait*time.Duration(len(a.lock.members)))
+	return max(2*heldFor, requests, minInitialLease).Truncate(time.Millisecond)
 }
 
-// left is how long the call may wait.
-func (a *acquisition) left() time.Duration {
+// waitLeft returns the rest of the wait limit, but at least minMemberWait. It returns 0 if the call
+// may not wait at all, and a negative value if the call has no wait limit.
+func (a *acquisition) waitLeft() time.Duration {
 	if a.params.Wait <= 0 {
 		return a.params.Wait
 	}
-	return max(time.Until(a.until), shortestWait)
+	return max(time.Until(a.deadline), minMemberWait)
 }
 
-// over says whether the wait limit has passed.
-func (a *acquisition) over() bool { return a.params.Wait > 0 && !time.Now().Before(a.until) }
-
-// takeAll takes and waits for the members in the order that all callers have. So no caller waits
-// for another one that waits for it. Java's callers have orders of their own; therefore a member
-// that is busy for longer is waited for while no other is held. After an error none is held.
-func (a *acquisition) takeAll() (all []member, err error) {
-	order := a.order()
-	a.waited = 0
-	var held []member
-	has := make([]bool, len(order)) // by place in the order
-	place := 0                      // of the first member that is not held
-	defer func() {
-		if all == nil { // also when a caller's code ends the goroutine, as the FailNow of a test does
-			a.giveBack(held)
-		}
-	}()
-	for len(held) < len(a.lock.members) {
-		if err := a.overdue(); err != nil && len(held) > 0 {
-			return nil, err
-		}
-		for has[place] {
-			place++
-		}
-		a.params.Continues = a.params.Continues || len(held) > 0
-		before, got := a.askFrom(order, place, len(held))
-		for _, m := range before {
-			held, has[place] = append(held, m), true
-			place++
-		}
-		next, had := order[place], len(held)
-		if got.err != nil && len(held) > 0 && a.params.Wait != 0 && !a.over() && a.panicked == nil {
-			got, held = a.awaitNext(next, held, place == len(held))
-		}
-		if got.err != nil {
-			return nil, got.err
-		}
-		taken := place
-		if len(held) < had { // they were given back
-			clear(has)
-			place = 0
-		}
-		held, has[taken] = append(held, member{next, got.hold}), true
+// capToWaitLeft shortens d to the rest of the wait limit, if the call has a wait limit.
+func (a *acquisition) capToWaitLeft(d time.Duration) time.Duration {
+	if a.params.Wait > 0 {
+		return min(d, a.waitLeft())
 	}
-	slices.SortFunc(held, func(x, y member) int { return x.index - y.index })
-	return held, nil
+	return d
 }
 
-// askFrom asks the member at a place of the order, and perhaps some behind it: see askTogether.
-// Only a call that holds no member waits here.
-func (a *acquisition) askFrom(order []int, place, held int) (before []member, last answer) {
-	if held == 0 {
-		return nil, a.askNext(order[place], a.left())
-	}
-	if held == place { // none of the later ones is held
-		if some := a.together(order[place:]); some != nil {
-			return a.askTogether(some)
-		}
-	}
-	return nil, a.askNext(order[place], 0)
-}
+// waitExpired reports whether the call has a wait limit that has expired.
+func (a *acquisition) waitExpired() bool { return a.params.Wait > 0 && !time.Now().Before(a.deadline) }
 
-// order is the one that all callers have, but with those members last that the caller has already.
-// So a hold around this call keeps its lease while others are waited for. Tickets come after
-// these too: one that is given back is spent.
-func (a *acquisition) order() []int {
-	var others, entered, tickets []int
-	for _, i := range a.lock.order {
-		switch m := a.lock.members[i]; {
-		case hasTicket(m):
-			tickets = append(tickets, i)
-		case ref.Entered(a.caller, m):
-			entered = append(entered, i)
-		default:
-			others = append(others, i)
-		}
-	}
-	return append(append(others, entered...), tickets...)
-}
+// mayWait reports whether the caller allows waiting, and the wait limit has not expired yet.
+func (a *acquisition) mayWait() bool { return a.params.Wait != 0 && !a.waitExpired() }
 
-// hasTicket says whether a member is a ticket, or a multi-lock with one.
-func hasTicket(m redlatch.Locker) bool {
-	if inner := nested(m); inner != nil {
-		return slices.ContainsFunc(inner.members, hasTicket)
-	}
-	inner, _ := ref.Unwrap(m)
-	_, is := inner.(*ref.Ticket[*redlatch.Hold, redlatch.AcquireOption])
-	return is
-}
-
-// awaitNext waits for a busy member, and returns which of the others are still held. They are given
-// back when the patience ends, while the waiting goes on. There is no patience for a member that is
-// before one that is held, because whoever has it may wait for that one.
-func (a *acquisition) awaitNext(i int, held []member, inOrder bool) (answer, []member) {
-	patience := a.patience - a.waited
-	if !inOrder {
-		patience = 0
-	}
-	givenBack, began := make(chan struct{}), time.Now()
-	timer := time.AfterFunc(patience, func() {
-		defer close(givenBack)
-		a.giveBack(held)
-	})
-	got := a.askNext(i, a.left())
-	if timer.Stop() {
-		a.waited += time.Since(began)
-		return got, held
-	}
-	<-givenBack
-	a.waited = 0
-	if inOrder { // the next wait for a member is probably about as long
-		a.patience = max(2*a.patience, min(2*time.Since(began), redPatience))
-	}
-	return got, nil
-}
-
-// askNext is ask with a lease that suffices until all members are held, also if the patience has to
-// double before.
-func (a *acquisition) askNext(i int, wait time.Duration) answer {
-	cutOff := a.cutOff()
-	got := a.ask(newMemberContext(a.caller), i, wait, a.firstLease(2*a.patience))
-	if errors.Is(cutOff, errWaitOver) && a.over() && fault.Unanswered(got.err) {
-		got.err = atMember(i, cutOff) // the member does not know that other owners have used up the wait
-	}
-	a.params.Waited = 0 // only the first member's events count it
-	if got.panicked != nil {
-		a.panicked = got.panicked
-	}
-	return got
-}
-
-// answer is what taking a member has brought: a hold or an error.
-type answer struct {
-	hold      *redlatch.Hold
-	err       error
-	late      bool // no time was left when it failed, so it was tried less often than possible
-	abandoned bool // it was not wanted any more before it was held
-	unknown   bool // err does not come from the server: the member may be free
-	panicked  any  // see acquisition
-}
-
-func (a answer) outcome() outcome {
-	switch {
-	case errors.Is(a.err, redlatch.ErrNotAcquired):
-		return contended
-	case a.late:
-		return tooShort
+// stopReason returns an error if the call must not try another member, because its context is done
+// or its wait limit expired more than waitLimitGrace ago. This applies to free members too, since
+// taking hundreds of them would take long.
+func (a *acquisition) stopReason() error {
+	// Check Done, not Err. If the context belongs to another multi-lock's hold, Err would check all
+	// members of that hold each time.
+	select {
+	case <-a.caller.Done():
+		return a.contextError()
 	default:
-		return final
 	}
+	if a.params.Wait > 0 && time.Since(a.deadline) > waitLimitGrace {
+		return a.waitOverError()
+	}
+	return nil
 }
 
-var (
-	errPanicked = errors.New("the caller's code has panicked")
-	// errGoexit is the reason when the caller's code has called runtime.Goexit.
-	errGoexit = errors.New("the caller's code has ended its goroutine")
-)
-
-// errNoAnswer is a member that was asked once, by a call whose wait ended before the answer.
-var errNoAnswer = fmt.Errorf("%w: no answer until the wait was over", redlatch.ErrUnavailable)
-
-// errWaitOver is a member that was asked too late for an answer, after a wait for another owner.
-var errWaitOver = fmt.Errorf("%w: the wait was over before all members were held", redlatch.ErrNotAcquired)
-
-// waitOver is the error of a call without time for a further member. If it has met no other owner,
-// the servers have used up the wait.
-func (a *acquisition) waitOver() error {
-	if a.contention.Seen() {
-		return errWaitOver
-	}
-	return errNoAnswer
+// rollBack releases members that the call does not keep. It ignores errors: a lost member is free
+// already, and a member whose server does not reply is released in the background.
+func (a *acquisition) rollBack(members []member) {
+	ctx, cancel := a.rollBackContext()
+	defer cancel()
+	forEachMember(ctx, members, len(members), unlockMember)
 }
 
-// cutOff is the error for a request that begins now, and is still open when the wait ends. If
-// others have used up most of the wait, that says nothing about its server.
-func (a *acquisition) cutOff() error {
-	if a.params.Wait > 0 && !a.outage && time.Until(a.until) < min(a.params.Wait/2, time.Second) {
-		return a.waitOver()
-	}
-	return errNoAnswer
-}
-
-// ask tries to take one member.
-func (a *acquisition) ask(ctx *memberContext, i int, wait, lease time.Duration) (got answer) {
-	defer func() {
-		if reason := recover(); reason != nil {
-			ctx.giveUp(errPanicked)
-			got = answer{err: errPanicked, panicked: reason}
-		}
-	}()
-	began, cutOff := time.Now(), a.cutOff()
-	if wait == 0 && a.params.Wait > 0 { // a single attempt has no limit of its own
-		defer time.AfterFunc(a.left(), func() { ctx.giveUp(cutOff) }).Stop()
-	}
-	hold, err := a.take(ctx, a.lock.members[i], wait, lease)
-	wanted := ctx.settle()
-	if errors.Is(err, redlatch.ErrNotAcquired) {
-		a.contention.Note()
-	}
-	if err == nil && !wanted {
-		a.giveBack([]member{{i, hold}})
-		<-ctx.Done() // at most a moment away
-		err = context.Cause(ctx)
-	}
-	if errors.Is(err, cutOff) {
-		return answer{err: atMember(i, cutOff), late: true}
-	}
-	if err != nil {
-		return answer{err: atMember(i, err), late: wait >= 0 && time.Since(began) >= wait, abandoned: !wanted}
-	}
-	return answer{hold: hold}
-}
-
-func (a *acquisition) take(ctx context.Context, m redlatch.Locker, wait, lease time.Duration) (*redlatch.Hold, error) {
-	opts := []redlatch.AcquireOption{a.asMember}
-	if lease > 0 {
-		opts = append(opts, redlatch.WithLease(lease))
-	}
-	if a.params.MaxHold > 0 {
-		opts = append(opts, redlatch.WithMaxHold(a.params.MaxHold))
-	}
-	switch {
-	case wait == 0:
-		return m.TryLock(ctx, opts...)
-	case wait > 0:
-		opts = append(opts, redlatch.WithWait(wait))
-	}
-	return m.Lock(ctx, opts...)
-}
-
-// asMember is the option that tells a member's client what the call is for. An option also gets
-// through the lockers of users, and through nested multi-locks.
-func (a *acquisition) asMember(o *acquire.Options) {
-	o.Member, o.Age = true, a.params.Age
-	o.Continues = a.params.Continues
-	o.Note, o.Waited = a.params.Note, a.params.Waited
-	if o.Within = a.params.Within; a.params.Wait != 0 && a.params.Age == 0 { // healing takes no turns
-		o.Within = a.left()
-	}
-}
-
-// cleanUp returns the context for the giving back. It ends with the call, which must not wait for a
-// server that does not answer. A release still gets a moment then.
-func (a *acquisition) cleanUp() (context.Context, context.CancelFunc) {
-	until := time.Now().Add(cleanUpTime)
-	if a.params.Wait > 0 && a.until.Before(until) {
-		until = a.until
-	}
-	return lifetime.WithDeadline(a.caller, until, nil)
-}
-
-// undo releases a hold that the caller does not get; see giveBack.
-func (a *acquisition) undo(h *hold) {
-	ctx, cancel := a.cleanUp()
+// discard releases a complete hold that the caller will not get. It ignores errors, like rollBack.
+func (a *acquisition) discard(h *hold) {
+	ctx, cancel := a.rollBackContext()
 	defer cancel()
 	_ = h.Unlock(ctx)
 }
 
-// giveBack releases members that are not wanted now. Its errors do not matter: a lost member is
-// free, and one whose server does not answer is released in the background.
-func (a *acquisition) giveBack(members []member) {
-	ctx, cancel := a.cleanUp()
-	defer cancel()
-	each(ctx, members, len(members), unlock)
-}
-
-// overdue is why no further member may be asked, not even a free one: there can be hundreds. A
-// member that became free at the end of the wait still leaves a moment for the others.
-func (a *acquisition) overdue() error {
-	const moment = 40 * time.Millisecond
-	select {
-	case <-a.caller.Done(): // not Err: the context of another multi-lock's hold would ask all its members
-		return a.callerEnded()
-	default:
+// rollBackContext returns the context for releasing members that the call does not keep. It is done
+// no later than the caller's context or the wait limit, so that an unresponsive server can't delay
+// the call. The members' clients still give each release a short grace period after that.
+func (a *acquisition) rollBackContext() (context.Context, context.CancelFunc) {
+	deadline := time.Now().Add(rollBackTimeout)
+	if a.params.Wait > 0 && a.deadline.Before(deadline) {
+		deadline = a.deadline
 	}
-	if a.params.Wait > 0 && time.Since(a.until) > moment {
-		return a.waitOver()
-	}
-	return nil
+	return lifetime.WithDeadline(a.caller, deadline, nil)
 }

@@ -7,21 +7,20 @@ import (
 	"sync/atomic"
 )
 
-// memberContext is the context in which one member is taken. During that it ends with the caller's
-// context, or when the member is not wanted any more. Once the member is held it has no end. So the
-// hold's context, a child of it, ends only with the hold, even when the caller's has ended before.
+// memberContext is the context for one attempt to take a member. During the attempt, it is
+// cancelled when the caller's context is done or the call abandons the member. After detach it can
+// no longer be cancelled. The member's hold derives its context from it, so that context stays live
+// as long as the member is held, even if the caller's context is cancelled.
 type memberContext struct {
-	context.Context // the caller's values, and an end of its own
+	context.Context // has the caller's values, but only cancel cancels it
 	cancel          context.CancelCauseFunc
 	caller          context.Context
 
-	settled atomic.Bool // it is decided whether the member is held or given up
+	decided atomic.Bool // set by detach or abandon; only the first of those calls takes effect
 
-	// The caller's end is watched from the first call of Done. stop, set within watch, ends that.
-	watch sync.Once
-	stop  func() bool
-	// reading is held while followCaller reads the caller's context. settle waits for that.
-	reading sync.Mutex
+	watch   sync.Once   // starts watching the caller's context at the first call of Done
+	stop    func() bool // stops watching the caller's context; assigned only inside watch.Do
+	reading sync.Mutex  // held while followCaller reads the caller's context, so detach waits for that
 }
 
 func newMemberContext(caller context.Context) *memberContext {
@@ -30,7 +29,8 @@ func newMemberContext(caller context.Context) *memberContext {
 	return c
 }
 
-// Done is closed when the member is not wanted any more.
+// Done returns a channel that is closed when the attempt is abandoned. The first call starts to
+// watch the caller's context.
 func (c *memberContext) Done() <-chan struct{} {
 	c.watch.Do(func() {
 		c.stop = context.AfterFunc(c.caller, c.followCaller)
@@ -38,7 +38,8 @@ func (c *memberContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// Err is context.DeadlineExceeded if the caller's deadline has ended the context.
+// Err returns context.DeadlineExceeded if the caller's deadline caused the cancellation. The
+// embedded context alone would always return context.Canceled.
 func (c *memberContext) Err() error {
 	err := c.Context.Err()
 	if err != nil && errors.Is(context.Cause(c.Context), context.DeadlineExceeded) {
@@ -47,57 +48,62 @@ func (c *memberContext) Err() error {
 	return err
 }
 
+// followCaller runs when the caller's context is done, and abandons the attempt with that cause.
 func (c *memberContext) followCaller() {
 	c.reading.Lock()
 	defer c.reading.Unlock()
-	if !c.settled.Load() {
-		c.giveUp(context.Cause(c.caller))
+	if !c.decided.Load() {
+		c.abandon(context.Cause(c.caller))
 	}
 }
 
-// giveUp ends the context, unless it is settled.
-func (c *memberContext) giveUp(cause error) {
-	if c.settled.CompareAndSwap(false, true) {
+// abandon cancels the attempt. It does nothing after detach, or after an earlier abandon.
+func (c *memberContext) abandon(cause error) {
+	if c.decided.CompareAndSwap(false, true) {
 		c.cancel(cause)
 	}
 }
 
-// settle stops watching the caller. It returns false when the member was given up before.
-func (c *memberContext) settle() (wanted bool) {
+// detach prevents any later cancellation, and stops watching the caller's context. It returns false
+// if the attempt was already abandoned.
+func (c *memberContext) detach() (wanted bool) {
 	c.reading.Lock()
-	wanted = c.settled.CompareAndSwap(false, true)
+	wanted = c.decided.CompareAndSwap(false, true)
 	c.reading.Unlock()
 	c.watch.Do(func() { c.stop = func() bool { return false } })
 	c.stop()
 	return wanted
 }
 
-// loan lends the values of the caller's context to the healing of a hold. Unlock does not wait for
-// a try that is under way, so that try must not read the caller's context afterwards.
-type loan struct {
-	mu    sync.RWMutex // held for reading during each use of the context
-	ended bool
+// valueGate controls whether a hold's healing attempts may read values from the caller's context.
+// Unlock does not wait for an attempt in flight, and the library must not use the caller's context
+// after Unlock has returned. So Unlock closes the gate instead.
+type valueGate struct {
+	mu     sync.RWMutex // read-locked during each lookup in the caller's context
+	closed bool
 }
 
-// end returns when no try reads the context any more.
-func (l *loan) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.ended = true
+// close waits for the lookups in progress, and makes all later lookups return nil.
+func (g *valueGate) close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
 }
 
-// borrowed is the context of one try.
-type borrowed struct {
+// healContext is the context for one healing attempt. It reads the caller's values through a gate.
+type healContext struct {
 	context.Context
-	loan *loan
-	kept atomic.Bool // the try has brought a member, whose events have the values as the others' do
+	gate *valueGate
+	// joined is set once the attempt's member has joined the hold. The gate then no longer applies,
+	// so that this member's events carry the caller's values like those of the other members.
+	joined atomic.Bool
 }
 
-// Value finds nothing after the end of the loan.
-func (c *borrowed) Value(key any) any {
-	c.loan.mu.RLock()
-	defer c.loan.mu.RUnlock()
-	if c.loan.ended && !c.kept.Load() {
+// Value returns nil once the gate is closed, unless the attempt's member has joined the hold.
+func (c *healContext) Value(key any) any {
+	c.gate.mu.RLock()
+	defer c.gate.mu.RUnlock()
+	if c.gate.closed && !c.joined.Load() {
 		return nil
 	}
 	return c.Context.Value(key)

@@ -5,12 +5,12 @@ import (
 	"github.com/redlatch/redlatch/multilock/grouped"
 )
 
-// Group is some values of one name that are taken as one.
+// Group locks several values under one name together.
 //
 // Deprecated: Use [grouped.Lock], which is the same type.
 type Group = grouped.Lock
 
-// NewGroup describes the group of these values under that name.
+// NewGroup returns the lock for the given values under name.
 //
 // Deprecated: Use [grouped.New].
 func NewGroup(client *redlatch.Client, name string, values ...string) *Group {

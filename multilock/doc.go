@@ -12,24 +12,24 @@
 // servers, usually three or five.
 //
 // Both are Lockers, and their holds are used like those of any other lock. The only query is
-// IsHeldBy, as in Redisson; for other queries ask the members. All members are held by one owner,
-// so code that gets the hold's context can re-enter any member that is still held, or the whole
-// lock, until Unlock begins. If the caller's context already holds some members, those keep their
-// owner and the rest get a new one. IsHeldBy is then false for both owners, so check the hold's
-// context instead.
+// IsHeldBy, as in Redisson; for anything else, query the members. All members are held by one
+// owner, so code that gets the hold's context can re-enter any member that is still held, or the
+// whole lock, until Unlock begins. If the caller's context already holds some members, those keep
+// their owner and the rest get a new one. IsHeldBy is then false for both owners, so check the
+// hold's context instead.
 //
 // # What is guaranteed
 //
-//   - While a hold is live all of its members are held, of a red one more than half. Two owners
+//   - While a hold is live, all of its members are held, or more than half for NewRed. Two owners
 //     never hold the same lock at the same time, as far as the members keep their guarantees.
-//   - A call that fails leaves no member held. Members are given back before it returns, or in the
-//     background if their server does not answer. The same goes for a call whose context ends.
+//   - A call that fails leaves no member held. Members are released before it returns, or in the
+//     background if their server does not reply. The same goes for a call whose context is done.
 //   - Callers whose members overlap all get their turn, whatever the order in which they list them.
 //   - Unlock tries every member, whatever happens to the others.
-//   - The hold is lost as soon as a member is; a red one, as soon as no majority is left. The cause
-//     says which member and why. ValidUntil is the time up to which enough members can be trusted.
+//   - The hold is lost as soon as a member is or, for NewRed, as soon as no majority is left. The
+//     cause says which member and why. ValidUntil is the time until which enough members are valid.
 //
-// # What is not
+// # What is not guaranteed
 //
 // Order. Waiters get the whole lock in any order, also within a process, and also if the members
 // are fair locks.
@@ -63,12 +63,12 @@
 // call starts that test in the background. If a member is busy, a waiting call holds nothing and
 // repeats the request for up to 0.15 s.
 //
-// After that, the call takes the members one by one, in an order that all callers have. So it does
-// from the start beside Java, and with members of other kinds, such as nested multi-locks. It then
-// keeps some members while it waits for others, but gives them back in time: so it does not
-// deadlock with Java, which takes members in the order given.
+// After that, the call takes the members one by one, in an order that all callers share. It does so
+// from the start if Java uses a member, or if members are of other kinds, such as nested
+// multi-locks. It then keeps some members while it waits for others, but releases them in time, so
+// it does not deadlock with Java, which takes members in the order given.
 //
-// NewRed asks all members at the same time. A frozen server costs about 0.15 s, and one that
+// NewRed tries all members at the same time. A frozen server costs about 0.15 s, and one that
 // refuses connections costs nothing, also if its client has never connected
 // (config.Config.LazyOpen).
 //
@@ -78,8 +78,8 @@
 //
 // A lease counts from when enough members are held. While a call waits, the members that it has can
 // have another lease. An inner acquisition that re-enters members sets their leases, also to
-// shorter ones, as re-entries do; ValidUntil of the outer hold says when they end. A grouped member
-// keeps the longer lease.
+// shorter ones, as re-entries do; ValidUntil of the outer hold says when they expire. A grouped
+// member keeps the longer lease.
 //
 // Without a lease each member is renewed by the watchdog of its own client. A red hold then also
 // takes the members that it lacks: one that was busy or broken at first, and one that it loses,
@@ -99,12 +99,12 @@
 //
 // # Failure handling
 //
-// A member's error ends the call: its client has tried again within its own bounds by then. NewRed
-// fails only when more members do than it can do without. A failure that only the end of a round
-// cut short is tried again, up to four rounds in a row.
+// A member's error fails the call, because the member's client has used up its retries by then.
+// NewRed fails only when so many members fail that no majority is left. If the end of a round cut
+// the retries short, NewRed tries again, for up to four rounds in a row.
 //
 // Unlock and Extend of a red hold succeed when they do for enough members: no more may fail than
-// the majority can spare. Members that are slow once a majority has answered get no further try;
+// the majority can spare. Members that are slow once a majority has replied are not retried;
 // those not released then are released in the background.
 //
 // After a loss the members that are left stay held, and renewed, until Unlock, which then returns

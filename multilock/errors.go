@@ -1,8 +1,10 @@
 package multilock
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -10,8 +12,46 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// callerEnded is the error of a call whose context has ended.
-func (a *acquisition) callerEnded() error {
+var (
+	// errLeaseExpired means that a member's lease expired before enough members were held. It does
+	// not match ErrLost, because the caller never had the lock.
+	errLeaseExpired = fmt.Errorf("%w: a lease was over before enough members were held; "+
+		"use a longer one, or find out which server is slow", redlatch.ErrUnavailable)
+	// errNoReply means that the wait limit expired because a server did not reply in time.
+	errNoReply = fmt.Errorf("%w: no answer until the wait was over", redlatch.ErrUnavailable)
+	// errWaitOver means that waiting for other owners left too little time to take all members.
+	errWaitOver = fmt.Errorf("%w: the wait was over before all members were held", redlatch.ErrNotAcquired)
+	// errEnough is the cause with which retries are cancelled once the remaining members can't
+	// change the result.
+	errEnough = errors.New("enough members have answered")
+	// errPanicked marks an attempt during which the caller's code panicked.
+	errPanicked = errors.New("the caller's code has panicked")
+	// errGoexit marks an attempt during which the caller's code called runtime.Goexit.
+	errGoexit = errors.New("the caller's code has ended its goroutine")
+)
+
+// waitOverError returns the error of a call whose wait limit has expired. It blames other owners if
+// the call has met one, and slow servers otherwise.
+func (a *acquisition) waitOverError() error {
+	if a.contention.Seen() {
+		return errWaitOver
+	}
+	return errNoReply
+}
+
+// timeoutError returns the error to use if a request that starts now is still in flight when the
+// wait limit expires. It blames the request's server, unless other owners have already used up most
+// of the wait limit.
+func (a *acquisition) timeoutError() error {
+	if a.params.Wait > 0 && !a.outage && time.Until(a.deadline) < min(a.params.Wait/2, time.Second) {
+		return a.waitOverError()
+	}
+	return errNoReply
+}
+
+// contextError returns the error of a call whose context is done. The error matches ErrClosed only
+// if that is the context's cause, and the client of a member rejects new calls too.
+func (a *acquisition) contextError() error {
 	closed := func(m redlatch.Locker) bool {
 		l := ref.LockOf(m)
 		return l != nil && l.Session != nil && l.Session.Rejects(session.ClassNewCall)
@@ -19,7 +59,8 @@ func (a *acquisition) callerEnded() error {
 	return fault.EndOf(a.caller, slices.ContainsFunc(appendLocks(nil, a.lock), closed))
 }
 
-// atMember adds to an error which member it is about: several can have one name.
+// atMember prefixes err with the member's number, counted from 1, because several members can have
+// the same name. It returns nil if err is nil.
 func atMember(index int, err error) error {
 	if err == nil {
 		return nil
@@ -27,7 +68,7 @@ func atMember(index int, err error) error {
 	return fmt.Errorf("member %d: %w", index+1, err)
 }
 
-// join is errors.Join on one line.
+// join combines errors like errors.Join, but keeps the message on a single line.
 func join(errs []error) error {
 	switch len(errs) {
 	case 0:

@@ -2,8 +2,8 @@ package multilock
 
 import "time"
 
-// InTurn makes the lock take its members one after the other from the start. It must be called
-// before the lock is used.
+// InTurn makes the lock use the sequential strategy from the start. It must be called before the
+// lock is used.
 func (l *Lock) InTurn() *Lock {
 	l.plain = nil
 	return l
@@ -12,6 +12,6 @@ func (l *Lock) InTurn() *Lock {
 // Paced sets how long a call first waits for a member while it holds others. It must be called
 // before the lock is used.
 func (l *Lock) Paced(d time.Duration) *Lock {
-	l.patience = d
+	l.waitBudget = d
 	return l
 }

@@ -14,73 +14,92 @@ import (
 	"github.com/redlatch/redlatch/internal/wait"
 )
 
+// This file heals the hold of a RedLock: while a majority is held, background goroutines take the
+// members that are missing or were lost.
+
 const (
-	// healPause is before each try to take a missing member. Somebody who frees the lock by force
-	// frees one member after the other: by the first try they are all lost, and nothing is taken.
-	healPause = time.Second
-	// healWait is how long a try waits for the member. Callers that want the lock take a free member
-	// for a moment each, and with many of them a single attempt would hardly ever find it free.
+	// healDelay is the delay before each attempt to take a missing member. A forced unlock frees the
+	// members one after the other. The delay lets it free them all, so that healing does not undo it.
+	healDelay = time.Second
+	// healWait is how long a healing attempt waits for its member. Each competing caller takes a free
+	// member briefly, so with many callers an attempt without a wait would rarely find it free.
 	healWait = time.Second
 )
 
-// watch looks after a member until it has ended.
+// retakeFunc tries to take the member with the given index for an existing hold.
+type retakeFunc func(ctx context.Context, index int) (*redlatch.Hold, error)
+
+// watch arranges for onMemberLost to run if the member is lost or released while the hold is live.
 func (h *hold) watch(m member) {
 	ended := func() {
-		if h.live.Err() == nil { // a goroutine, because the member can end within a call that has h.mu
-			go h.replace(m.index)
+		if h.live.Err() == nil {
+			// Use a goroutine, because this callback can run inside a call that holds h.mu.
+			go h.onMemberLost(m.index)
 		}
 	}
 	if inside := ref.Get(m.Hold); inside != nil {
 		lifetime.Join(inside, &h.links, ended)
-	} else { // a caller's locker has returned neither a hold nor an error
+	} else { // a user's locker returned neither a hold nor an error, so treat the member as lost
 		ended()
 	}
 }
 
-// replace ends the hold if it needed the member that has ended, and otherwise heals it.
-func (h *hold) replace(index int) {
-	if h.Err() == nil && h.again != nil {
+// onMemberLost marks the hold as lost if too few members remain, which Err does as a side effect.
+// Otherwise it tries to take the member again, if the hold heals.
+func (h *hold) onMemberLost(index int) {
+	if h.Err() == nil && h.heals() {
 		h.heal(index)
 	}
 }
 
-// heal takes a member that was lost or never held, while the others hold the lock. Its server would
-// give the lock to somebody else, who then has a majority with the next server that loses its data.
-// It ends with the hold.
+// heals reports whether the hold takes missing members in the background.
+func (h *hold) heals() bool { return h.retake != nil }
+
+// heal keeps trying to take a missing member until it succeeds, or the hold is released or lost.
+// Another owner could otherwise take that member, and reach a majority as soon as one more server
+// loses its data.
 func (h *hold) heal(index int) {
-	for {
-		timer := time.NewTimer(healPause)
-		select {
-		case <-timer.C:
-		case <-h.live.Done():
-			timer.Stop()
+	for h.awaitHealDelay() {
+		ctx := &healContext{Context: h.live, gate: &h.valueGate}
+		taken, err := h.retake(ctx, index)
+		if errors.Is(err, redlatch.ErrClosed) || errors.Is(err, engine.ErrTooOld) {
 			return
 		}
-		try := &borrowed{Context: h.live, loan: &h.loan}
-		again, err := h.again(try, index)
-		switch {
-		case errors.Is(err, redlatch.ErrClosed), errors.Is(err, engine.ErrTooOld):
-			return
-		case err != nil:
-		case h.add(member{index, again}):
-			try.kept.Store(true)
-			return
-		default: // the hold has ended meanwhile
-			_ = again.Unlock(context.WithoutCancel(try)) // what fails is repeated in the background
+		if err != nil {
+			continue
 		}
+		if h.add(member{index, taken}) {
+			ctx.joined.Store(true)
+			return
+		}
+		// The hold was released or lost meanwhile, so release the new member too. If that fails, the
+		// member's client repeats the release in the background.
+		_ = taken.Unlock(context.WithoutCancel(ctx))
 	}
 }
 
-// add makes a member part of the hold, in the place of a lost one if there is one. It returns false
-// if the hold has ended.
+// awaitHealDelay sleeps for healDelay. It returns false if the hold is released or lost first.
+func (h *hold) awaitHealDelay() bool {
+	timer := time.NewTimer(healDelay)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-h.live.Done():
+		return false
+	}
+}
+
+// add makes m a member of the hold, replacing a lost member with the same index. It returns false
+// if the hold is already released or lost.
 func (h *hold) add(m member) bool {
-	_ = h.Err() // a majority that was lost meanwhile must not come back
+	_ = h.Err() // detect a lost majority first, because the new member must not revive the hold
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.err != nil {
 		return false
 	}
-	h.members = slices.Clone(h.members) // calls under way have the old ones
+	h.members = slices.Clone(h.members) // copy on write: running calls still read the old slice
 	if i := slices.IndexFunc(h.members, func(old member) bool { return old.index == m.index }); i >= 0 {
 		h.members[i] = m
 	} else {
@@ -90,15 +109,16 @@ func (h *hold) add(m member) bool {
 	return true
 }
 
-// expect returns the indexes of the members that are not held. It also notes in owners for whom a
-// member is taken later: each of them can be lost, and then ctx names no other owner for it.
-func (a *acquisition) expect(held []member, owners *ownership.Group) (missing []int) {
-	has := make([]bool, len(a.lock.members))
+// prepareHealing returns the indexes of the members that are not held. It also registers a.owner in
+// owners for every lock, so that the hold's context can re-enter a member that healing takes later.
+// That includes the members held now, because each of them can be lost and taken again.
+func (a *acquisition) prepareHealing(held []member, owners *ownership.Group) (missing []int) {
+	isHeld := make([]bool, len(a.lock.members))
 	for _, m := range held {
-		has[m.index] = true
+		isHeld[m.index] = true
 	}
 	for i, m := range a.lock.members {
-		if !has[i] {
+		if !isHeld[i] {
 			missing = append(missing, i)
 		}
 		for _, locker := range appendLocks(nil, m) {
@@ -110,20 +130,21 @@ func (a *acquisition) expect(held []member, owners *ownership.Group) (missing []
 	return missing
 }
 
-// takeAgain returns what takes a member for a hold of which the others are held. The member ends
-// when it would have ended if it had been held from the start.
-func (a *acquisition) takeAgain() func(ctx context.Context, i int) (*redlatch.Hold, error) {
+// newRetakeFunc returns the function with which the hold takes a missing member. It returns nil if
+// the hold needs all its members or has a fixed lease, since such a hold does not heal. A member
+// that is taken later expires when it would have expired had it been held from the start.
+func (a *acquisition) newRetakeFunc() retakeFunc {
 	if a.lock.spare() == 0 || a.params.Lease > 0 {
 		return nil
 	}
 	began := time.Now()
 	return func(ctx context.Context, i int) (*redlatch.Hold, error) {
-		next := *a
-		next.caller = context.WithoutCancel(ctx)
-		next.contention = &wait.Contention{Context: next.caller}
-		next.params.Wait = 0 // its limit was for the caller, and has passed
-		next.params.Age += time.Since(began)
-		got := next.ask(newMemberContext(ctx), i, healWait, 0)
-		return got.hold, got.err
+		healing := *a
+		healing.caller = context.WithoutCancel(ctx)
+		healing.contention = &wait.Contention{Context: healing.caller}
+		healing.params.Wait = 0 // the caller's wait limit applied only to the original call
+		healing.params.Age += time.Since(began)
+		result := healing.tryMember(newMemberContext(ctx), i, healWait, 0)
+		return result.hold, result.err
 	}
 }

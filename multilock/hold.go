@@ -2,7 +2,6 @@ package multilock
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,59 +9,63 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
 )
 
-// member is one that is held.
+// member pairs the hold on one member of a multi-lock with that member's index.
 type member struct {
-	index int // its place in the lock
+	index int // index into Lock.members
 	*redlatch.Hold
 }
 
-// hold is one acquisition of a multi-lock. It is safe for concurrent use.
+// hold represents one successful acquisition of a multi-lock. It combines the members' holds, and
+// is live as long as enough of them are. It is safe for concurrent use.
 type hold struct {
 	lock   *Lock
-	need   int             // how many must stay held
-	caller context.Context // parent of the work's context
+	need   int             // the number of members that must stay held
+	caller context.Context // the context passed to Lock or TryLock; ctx is derived from it
 	ctx    lifetime.WorkContext
 	lost   chan struct{}
-	owners ownership.Group // whom ctx names
+	owners ownership.Group // the owner of each member; ctx carries them, so that its users can re-enter
 	links  lifetime.Links
 
-	// again takes the member of that index of the lock once more; nil: lost members stay lost.
-	again  func(ctx context.Context, index int) (*redlatch.Hold, error)
-	live   context.Context // ends with the hold alone, and names its owner
-	cancel context.CancelFunc
-	loan   loan // of the values of live
+	retake retakeFunc // takes a missing member; nil if the hold does not heal
+	// live is the context of the healing goroutines. It carries the hold's owner, and is cancelled
+	// when the hold is released or lost, but not when the caller's context is.
+	live       context.Context
+	cancelLive context.CancelFunc
+	valueGate  valueGate // keeps healing from reading the caller's values after the hold is over
 
-	mu       sync.Mutex
-	members  []member // guarded by mu: those held at first come first; the list itself never changes
-	err      error    // guarded by mu: why it has ended; nil while it is live
-	unlocked bool     // guarded by mu: Unlock is at work, or was confirmed
+	mu sync.Mutex // guards the fields below
+	// members lists the members of the original acquisition, and then those that healing has added.
+	// The slice is replaced, never modified, so a copy of it can be read without mu.
+	members  []member
+	err      error // why the hold was lost, or ErrReleased; nil while the hold is live
+	unlocked bool  // an Unlock is running, or has finished and left nothing to retry
 }
 
 var _ ref.Holder = (*hold)(nil)
 
+// newHold combines the members' holds into one hold, and starts to watch and heal its members.
 func (a *acquisition) newHold(members []member) *hold {
-	h := &hold{lock: a.lock, members: members, need: a.lock.need, caller: a.parent, lost: make(chan struct{}), again: a.takeAgain()}
-	// Calls with the hold's context can enter the members again, also those that it takes later.
+	h := &hold{lock: a.lock, members: members, need: a.lock.need, caller: a.parent, lost: make(chan struct{}), retake: a.newRetakeFunc()}
+	// Record each member's owner, so that calls with the hold's context can re-enter the member.
 	for _, m := range members {
-		if a.atOnce { // the same, without making a context for each member
+		if a.strategy == strategyAtomic { // plain locks: Add equals Adopt, and creates no context per member
 			h.owners.Add(ref.LockOf(a.lock.members[m.index]), ref.Get(m.Hold).Owner())
 		} else {
 			h.owners.Adopt(m.Context())
 		}
 	}
 	var missing []int
-	if h.again != nil {
-		missing = a.expect(members, &h.owners)
+	if h.heals() {
+		missing = a.prepareHealing(members, &h.owners)
 	}
 	parent := ownership.WithGroup(a.parent, &h.owners)
 	h.ctx = lifetime.NewWorkContext(parent, h)
-	h.live, h.cancel = context.WithCancel(context.WithoutCancel(ownership.WithDefaultOwner(parent, a.owner)))
+	h.live, h.cancelLive = context.WithCancel(context.WithoutCancel(ownership.WithDefaultOwner(parent, a.owner)))
 	for _, m := range members {
 		h.watch(m)
 	}
@@ -72,32 +75,33 @@ func (a *acquisition) newHold(members []member) *hold {
 	return h
 }
 
-// end stops the healing.
-func (h *hold) end() {
-	h.cancel()
-	h.loan.end()
+// stopHealing cancels the healing goroutines, and cuts them off from the caller's context.
+func (h *hold) stopHealing() {
+	h.cancelLive()
+	h.valueGate.close()
 }
 
-// current are the members as they are now.
-func (h *hold) current() []member {
+// currentMembers returns a snapshot of the members, which the caller must not modify.
+func (h *hold) currentMembers() []member {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.members
 }
 
-// Members is part of ref.Composed.
+// Members implements ref.Composed: it returns the holds of the current members.
 func (h *hold) Members() (all []ref.Holder) {
-	for _, m := range h.current() {
+	for _, m := range h.currentMembers() {
 		all = append(all, ref.Get(m.Hold))
 	}
 	return all
 }
 
-// CountWork is part of ref.WorkCounter. Where members come and go, it tells the client of each
-// lock, held or not: both calls must reach the same clients.
+// CountWork implements ref.WorkCounter: it adds delta to the count of running work in the members'
+// clients. A hold that heals counts in the client of every lock, held or not. Its members can
+// change, and the decrement must reach the same clients as the increment.
 func (h *hold) CountWork(delta int) {
-	if h.again == nil {
-		for _, m := range h.current() {
+	if !h.heals() {
+		for _, m := range h.currentMembers() {
 			ref.CountWork(ref.Get(m.Hold), delta)
 		}
 		return
@@ -109,35 +113,42 @@ func (h *hold) CountWork(delta int) {
 	}
 }
 
-// Context is the context of the work done under the lock.
+// Context returns the context for work under the lock. It is cancelled when the hold is released or
+// lost, and when the caller's context is done.
 func (h *hold) Context() context.Context { return &h.ctx }
 
-// Lost is closed when too few members are left.
+// Lost returns a channel that is closed when too few members remain held.
 func (h *hold) Lost() <-chan struct{} { return h.lost }
 
-// Links is part of ref.Holder.
+// Links implements ref.Holder: it returns the links through which an enclosing hold learns that
+// this hold was released or lost.
 func (h *hold) Links() *lifetime.Links { return &h.links }
 
-// Name is the name of the lock.
+// Name returns the name of the multi-lock.
 func (h *hold) Name() string { return h.lock.Name() }
 
-// Owner is that of the first member held. Another member has a different one if it belongs to
-// another client, or if the caller's context named an owner for it.
+// Owner returns the owner of the first held member. Another member has a different owner if it
+// belongs to another client, or if the caller's context named an owner for it.
 func (h *hold) Owner() ownership.Owner {
-	return ref.Get(h.current()[0].Hold).Owner()
+	return ref.Get(h.currentMembers()[0].Hold).Owner()
 }
 
-// Token is 0: only members have tokens.
+// Token returns 0, because a multi-lock has no fencing token of its own. See Tokens.
 func (h *hold) Token() int64 { return 0 }
 
-// Err is nil while enough members can be trusted. It asks them.
+// Err returns nil while enough members are valid, and otherwise why the hold is over. It checks
+// every member. The call that first detects a loss cancels the hold's context and closes Lost.
 func (h *hold) Err() error {
 	h.mu.Lock()
-	lost := h.err == nil && h.loseLocked()
+	justLost := false
+	if h.err == nil {
+		h.err = h.lossLocked()
+		justLost = h.err != nil
+	}
 	err := h.err
 	h.mu.Unlock()
-	if lost {
-		h.end()
+	if justLost {
+		h.stopHealing()
 		h.ctx.Cancel(err)
 		close(h.lost)
 		h.links.Ended()
@@ -145,38 +156,37 @@ func (h *hold) Err() error {
 	return err
 }
 
-// loseLocked ends the hold if too many members have ended. If it returns true, the caller must
-// notify of it without the mutex.
-func (h *hold) loseLocked() bool {
-	var gone []error
+// lossLocked returns the errors of the lost members if too few members remain, and nil otherwise.
+func (h *hold) lossLocked() error {
+	var lost []error
 	for _, m := range h.members {
 		if err := m.Err(); err != nil {
-			gone = append(gone, atMember(m.index, err))
+			lost = append(lost, atMember(m.index, err))
 		}
 	}
-	if len(gone) <= len(h.members)-h.need {
-		return false
+	if len(lost) <= len(h.members)-h.need {
+		return nil
 	}
-	h.err = join(gone)
-	return true
+	return join(lost)
 }
 
-// ValidUntil is when fewer members than needed can be trusted.
+// ValidUntil returns the time until which enough members are valid. It returns the zero time once
+// the hold is released or lost.
 func (h *hold) ValidUntil() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.err != nil {
 		return time.Time{}
 	}
-	ends := make([]time.Time, len(h.members))
+	validUntil := make([]time.Time, len(h.members))
 	for i, m := range h.members {
-		ends[i] = m.ValidUntil() // zero, and so before all others, when it was lost
+		validUntil[i] = m.ValidUntil() // a lost member returns the zero time, and so sorts last
 	}
-	slices.SortFunc(ends, func(a, b time.Time) int { return b.Compare(a) })
-	return ends[h.need-1]
+	slices.SortFunc(validUntil, func(a, b time.Time) int { return b.Compare(a) })
+	return validUntil[h.need-1]
 }
 
-// Extend gives all members a new lease.
+// Extend sets a new lease on all members. It succeeds if as many members as the lock needs do.
 func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
 	if err := acquire.CheckLease(lease); err != nil {
 		return err
@@ -185,8 +195,8 @@ func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
 		return err
 	}
 	extend := func(ctx context.Context, m *redlatch.Hold) error { return m.Extend(ctx, lease) }
-	members := h.current()
-	failed := each(ctx, members, h.need, extend)
+	members := h.currentMembers()
+	failed := forEachMember(ctx, members, h.need, extend)
 	if err := h.Err(); err != nil {
 		return err
 	}
@@ -196,103 +206,27 @@ func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
 	return nil
 }
 
-// Unlock releases all members, once.
-func (h *hold) Unlock(ctx context.Context) error {
-	hadTime := ctx.Err() == nil
-	h.owners.End()
-	loss, err := h.finish()
-	if err != nil {
-		return err
-	}
-	ctx, end := lifetime.AfterWork(ctx, h.caller, hadTime)
-	defer end()
-	members := h.current()
-	failed, before := h.unlockMembers(ctx, members)
-	isClosed := func(err error) bool { return errors.Is(err, redlatch.ErrClosed) }
-	others := slices.DeleteFunc(slices.Clone(failed), isClosed)
-	switch {
-	case before == len(members):
-		return fault.ErrReleased
-	case loss == nil && len(failed) <= len(members)-h.need:
-		return nil
-	case loss == nil, len(failed) > 0 && len(others) == 0: // a closed client releases nothing any more
-		err = join(failed)
-	default: // the loss already says why the lost members could not be released
-		isLost := func(err error) bool { return errors.Is(err, redlatch.ErrLost) }
-		err = join(append([]error{lifetime.OfRelease(loss, join(others))}, slices.DeleteFunc(others, isLost)...))
-	}
-	if errors.Is(err, redlatch.ErrUnavailable) || isClosed(err) { // a further call can wait for the rest
-		h.mu.Lock()
-		h.unlocked = false
-		h.mu.Unlock()
-	}
-	return err
-}
-
-// unlockMembers returns the errors of the members, and how many an earlier call has released.
-func (h *hold) unlockMembers(ctx context.Context, members []member) (failed []error, before int) {
-	if h.lock.plain != nil {
-		if failed, done := unlockAtOnce(ctx, members); done {
-			return failed, 0
-		}
-	}
-	var released atomic.Int64
-	failed = each(ctx, members, h.need, func(ctx context.Context, m *redlatch.Hold) error {
-		err := m.Unlock(ctx)
-		if errors.Is(err, redlatch.ErrNotHeld) {
-			released.Add(1)
-			return nil
-		}
-		return err
-	})
-	return failed, int(released.Load())
-}
-
-func unlock(ctx context.Context, m *redlatch.Hold) error { return m.Unlock(ctx) }
-
-// finish ends the hold. loss is why it had ended before. err is ErrNotHeld after a release that the
-// servers have confirmed, or while another call releases.
-func (h *hold) finish() (loss, err error) {
-	_ = h.Err() // to find out about lost members
-	h.mu.Lock()
-	if h.unlocked {
-		h.mu.Unlock()
-		return nil, fault.ErrReleased
-	}
-	h.unlocked = true
-	if h.err == nil {
-		h.err = fault.ErrReleased
-	}
-	if !errors.Is(h.err, fault.ErrReleased) {
-		loss = h.err
-	}
-	h.mu.Unlock()
-	h.end()
-	h.ctx.Cancel(fault.ErrReleased)
-	h.links.Ended()
-	return loss, nil
-}
-
-// errEnough ends further tries when a majority has answered.
-var errEnough = errors.New("enough members have answered")
-
-// each does something with all members at the same time, and returns the errors. When as many as
-// needed have succeeded, the others finish the try that they are in, and do not try again.
-func each(ctx context.Context, members []member, need int, do func(context.Context, *redlatch.Hold) error) (failed []error) {
+// forEachMember calls do for all members concurrently, waits for the calls, and returns their
+// errors. Once need calls have succeeded it cancels the context, so that the other calls finish
+// their current request but do not retry.
+func forEachMember(ctx context.Context, members []member, need int, do func(context.Context, *redlatch.Hold) error) (failed []error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	errs := make([]error, len(members))
-	var done atomic.Int64
-	var work sync.WaitGroup
+	var succeeded atomic.Int64
+	var calls sync.WaitGroup
 	for i, m := range members {
-		work.Go(func() {
+		calls.Go(func() {
 			errs[i] = atMember(m.index, do(ctx, m.Hold))
-			if errs[i] == nil && done.Add(1) == int64(need) {
+			if errs[i] != nil {
+				return
+			}
+			if succeeded.Add(1) == int64(need) {
 				cancel(errEnough)
 			}
 		})
 	}
-	work.Wait()
+	calls.Wait()
 	for _, err := range errs {
 		if err != nil {
 			failed = append(failed, err)

@@ -9,10 +9,11 @@ import (
 
 var _ ref.TokenSet = (*hold)(nil)
 
-// Tokens is part of ref.TokenSet.
+// Tokens implements ref.TokenSet: it returns the members' usable fencing tokens by lock name, or
+// nil if there are none.
 func (h *hold) Tokens() map[string]int64 {
 	set := tokenSet{tokens: make(map[string]int64), counters: make(map[string]tokenCounter)}
-	set.collect(h, false)
+	set.collect(h, h.lock.red)
 	maps.DeleteFunc(set.tokens, func(_ string, token int64) bool { return token == 0 })
 	if len(set.tokens) == 0 {
 		return nil
@@ -20,34 +21,37 @@ func (h *hold) Tokens() map[string]int64 {
 	return set.tokens
 }
 
-// tokenCounter identifies the counter from which a token was drawn. All fakes share the zero value.
+// tokenCounter identifies the counter in Redis that issued a fencing token. Fake locks have no
+// server, and all share the zero value.
 type tokenCounter struct {
 	servers  string
 	database int
 	key      string
 }
 
-// tokenSet has an entry for each fenced name. The token is 0 if a gate can't use it.
+// tokenSet collects the fencing token and its counter for each lock name. It stores a token of 0
+// for a name whose token can't be used for fencing.
 type tokenSet struct {
 	tokens   map[string]int64
 	counters map[string]tokenCounter
 }
 
-// collect follows the holds and not the lockers, because a caller's own Locker hides the lock that
-// it wraps.
+// collect adds the tokens of h's members, including nested ones. inRedLock is true if h, or a hold
+// that contains h, belongs to a RedLock. collect walks the holds and not the lockers, because a
+// user's Locker hides the lock that it wraps.
 func (s tokenSet) collect(h *hold, inRedLock bool) {
-	inRedLock = inRedLock || h.lock.red
 	for _, member := range h.Members() {
 		if inner, isNested := member.(*hold); isNested {
-			s.collect(inner, inRedLock)
+			s.collect(inner, inRedLock || inner.lock.red)
 		} else if member.Token() != 0 {
 			s.add(member, inRedLock)
 		}
 	}
 }
 
-// add keeps the highest token of a name that was entered several times. A gate can't compare the
-// tokens of different counters, so a name on several servers has no token.
+// add records a member's token, and keeps the highest if a name occurs several times. Tokens from
+// different counters can't be compared, so a name that is on several servers, or in a RedLock, gets
+// no token.
 func (s tokenSet) add(member ref.Holder, inRedLock bool) {
 	name, counter := member.Name(), counterOf(member)
 	earlier, repeated := s.counters[name]

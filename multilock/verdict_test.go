@@ -49,7 +49,7 @@ func TestBusyMemberIsNoOutageWhenTheWaitEndsBeforeTheNextReply(t *testing.T) {
 
 func TestObserverSeesOneWholeWaitForABusyMember(t *testing.T) {
 	t.Parallel()
-	for _, busyFor := range []time.Duration{20 * time.Millisecond, 400 * time.Millisecond} { // at once, and in turn
+	for _, busyFor := range []time.Duration{20 * time.Millisecond, 400 * time.Millisecond} { // atomic, and sequential
 		fixture.Virtual(t, func(t *testing.T) {
 			r := fixture.New(t)
 			seen := make(fixture.Events, 100)

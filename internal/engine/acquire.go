@@ -14,57 +14,63 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// acquisition is one call of Lock or TryLock. Its waiter decides when the next attempt is made.
+// acquisition stores the state of one Lock or TryLock call on a single lock. Its waiter runs the
+// retry loop, and calls back through the wait.Call interface for each attempt.
 type acquisition struct {
 	engine     *Engine
 	lock       *Lock
 	params     acquire.Params
-	caller     context.Context // a grant that arrives after this context has ended is released
+	caller     context.Context // the caller's context; a grant that arrives after it is done is released
 	began      time.Time
 	ownerState *ownerState
 	waiter     wait.Waiter[*acquisition]
 	buffer     lua.Buffer
-	hold       *Hold         // set by the attempt that succeeds
-	roundTrip  time.Duration // of the request that was granted; 0 after a hand-off
-	head       string        // the first waiter of a fair queue, if this call must check that it is alive
-	crowded    bool          // the last reply tells this call to remove dead readers
+	hold       *Hold         // the call's result; nil until an attempt succeeds
+	roundTrip  time.Duration // duration of the request that was granted; 0 after a hand-off
+	head       string        // first waiter in the fair queue, if this call must check that it is alive
+	crowded    bool          // the last refusal told this call to remove dead readers from the lock
 
-	handedOff *Hold // the result of a hand-off, until the call collects it; guarded by engine.mu
+	// handedOff is the hold that a releasing call has handed to this call. It is nil before the
+	// hand-off, and after this call has collected the hold. It is guarded by engine.mu.
+	handedOff *Hold
 }
 
-// Acquire takes the lock. After an error the caller holds nothing. If the server may have granted
-// the lock all the same, the resolver releases it; Acquire waits session.Overrun for that. ctx
-// governs the waiting, and the hold's context descends from ctx.
-func (e *Engine) Acquire(ctx context.Context, l *Lock, r acquire.Params) (hold *Hold, err error) {
-	a := &acquisition{engine: e, lock: l, params: r, caller: l.Capture(ctx), began: time.Now()}
+// Acquire takes the lock. Cancelling ctx stops the wait, and the hold's context is a child of ctx.
+// After an error the caller holds nothing. If the server may have granted the lock anyway, the
+// resolver releases it, and Acquire waits up to session.CancelGrace for that release.
+func (e *Engine) Acquire(ctx context.Context, l *Lock, params acquire.Params) (hold *Hold, err error) {
+	a := &acquisition{engine: e, lock: l, params: params, caller: l.Capture(ctx), began: time.Now()}
 	if err = a.admit(); err == nil {
 		hold, err = a.run()
 	}
 	switch {
 	case err == nil:
 		a.report(event.Acquired, nil)
-	case e != nil:
+	case e != nil: // a lock made from a nil client has no engine, and so no observers
 		a.report(event.NotAcquired, err)
 	}
 	return hold, err
 }
 
-// admit applies the client's defaults, and registers the call with its owner's holding. It is apart
-// from run, so that its copies of the terms are off the stack while the call waits: with more than
-// 3 KB of frames, the stack of each waiter doubles.
-func (a *acquisition) admit() (err error) {
+// admit applies the client's defaults, waits until the client is connected, and registers the call
+// with its owner's state. It is separate from run so that its copies of the parameters are off the
+// stack while the call waits: more than 3 KB of frames would double the stack of every waiter.
+func (a *acquisition) admit() error {
 	a.params = a.lock.WithDefaults(a.params)
 	if a.params.Lease < 0 || a.params.MaxHold < 0 {
 		return ErrTooOld
 	}
-	if err = a.lock.ReadyToAcquire(a.caller, a.params.Wait); err == nil {
-		a.ownerState, err = a.engine.admit(a.lock, a.params)
+	if err := a.lock.ReadyToAcquire(a.caller, a.params.Wait); err != nil {
+		return err
 	}
+	var states [1]*ownerState
+	err := a.engine.admitCall([]*Lock{a.lock}, &a.params, states[:])
+	a.ownerState = states[0]
 	return err
 }
 
-// run makes the attempts of an admitted call. Its clean-ups are deferred, because the caller's code
-// (a context or a back-off) can panic.
+// run makes attempts until the call gets the lock or fails. All clean-up is deferred, because code
+// that the caller supplies (a context or a back-off) can panic.
 func (a *acquisition) run() (hold *Hold, err error) {
 	defer a.engine.finish(a.ownerState)
 	a.begin()
@@ -72,7 +78,8 @@ func (a *acquisition) run() (hold *Hold, err error) {
 	defer func() {
 		if hold == nil {
 			a.cleanUp()
-			err = a.describe(a.waiter.AwaitEnd(err))
+			err = a.waiter.AwaitEnd(err)
+			err = a.describe(err)
 		} else {
 			hold.section = a.waiter.BeginSection()
 		}
@@ -88,21 +95,33 @@ func (a *acquisition) run() (hold *Hold, err error) {
 	return a.hold, err
 }
 
-// begin starts the wait limit, and tells the waiter how this kind of lock waits.
+// begin starts the timer of the wait limit, and configures the waiter for this kind of lock.
 func (a *acquisition) begin() {
-	if a.params.Wait > 0 { // connecting may have used a part of the wait limit
-		a.params.Wait = max(min(a.params.Wait, config.MaxLease)-time.Since(a.began), 1) // with more, times overflow
+	if a.params.Wait > 0 {
+		// Cap the wait limit, so that adding it to a time can't overflow, and subtract the time spent
+		// on connecting. Keep at least 1 ns, because 0 would mean a single attempt.
+		a.params.Wait = max(min(a.params.Wait, config.MaxLease)-time.Since(a.began), 1)
 	}
 	a.waiter.Begin(a.caller, a.engine.waiters, a, wait.Params[*acquisition]{
-		Key: a.lock.waitKey(a.ownerState.thread), Owner: &a.ownerState.waiters,
-		Wait: a.params.Wait, MaxSleep: a.lock.order().maxSleep(a), Spin: a.lock.Spin,
-		List: a.lock.waitList(), Within: a.params.Within, Continues: a.params.Continues, Ranked: a.lock.Kind.Queues(),
-		Holds:    a.lock.Kind.Mode == lease.Exclusive, // readers do not keep each other out
-		NoLinger: a.lock.Kind.HasReaders || a.lock.Kind.Values != nil,
+		Key:       a.lock.waitKey(a.ownerState.thread),
+		Owner:     &a.ownerState.waiters,
+		Wait:      a.params.Wait,
+		MaxSleep:  a.lock.order().maxSleep(a),
+		Spin:      a.lock.Spin,
+		List:      a.lock.waitList(),
+		Within:    a.params.Within,
+		Continues: a.params.Continues,
+		Ranked:    a.lock.Kind.Queues(),
+		Holds:     a.lock.Kind.Mode == lease.Exclusive, // time only exclusive holds: readers don't block readers
+		NoLinger:  a.lock.Kind.HasReaders || a.isGrouped(),
 	})
 }
 
-// waitKey names the wait queue of an owner's calls.
+// isGrouped reports whether the call acquires a grouped lock, which locks a set of values.
+func (a *acquisition) isGrouped() bool { return a.lock.Kind.Values != nil }
+
+// waitKey returns the key of the wait queue in which a call waits for this lock. The owner's thread
+// id is part of the key only for the kinds that have one queue per owner.
 func (l *Lock) waitKey(thread int64) wait.Key {
 	key := wait.Key{Name: l.Key, Kind: l.Kind.Identity}
 	if l.Kind.QueuePerOwner {
@@ -111,35 +130,26 @@ func (l *Lock) waitKey(thread int64) wait.Key {
 	return key
 }
 
-// stopWaiting leaves the wait queue, and returns the final result of the call. A hand-off can
-// deliver the lock at this moment. If only the wait limit is over, the caller still gets that hold.
-// Otherwise the hold is released. A hand-off that is slower than Waiter.Leave releases the lock by
-// itself: see handOffRelocking.
+// stopWaiting leaves the wait queue, and returns the call's final result. A hand-off can deliver
+// the lock while the call is leaving. The caller still gets that hold if only the wait limit has
+// expired; otherwise the hold is released. If a hand-off completes after Waiter.Leave has returned,
+// handOffRelocking releases the lock instead.
 func (a *acquisition) stopWaiting(hold *Hold, err error, panicked bool) (*Hold, error) {
 	if !a.waiter.Queued() {
 		return hold, err
 	}
-	if late := a.leave(err); late != nil {
-		if !panicked && hold == nil && a.waiter.CallerErr() == nil {
-			return late, nil
-		}
-		a.discard(late)
+	late := a.leave(err)
+	if late == nil {
+		return hold, err
 	}
+	if !panicked && hold == nil && a.waiter.CallerErr() == nil {
+		return late, nil
+	}
+	a.discard(late)
 	return hold, err
 }
 
-// describe makes the error for the caller. If a request has failed and the call has ended too, the
-// error names both causes.
-func (a *acquisition) describe(err error) error {
-	if fault.FromServer(err) {
-		if end := a.waiter.Err(); end != nil {
-			err = fault.EndedBecauseOf(end, err)
-		}
-	}
-	return fault.Describe(err)
-}
-
-// leave leaves the wait queue, and returns the hold that a hand-off has brought meanwhile.
+// leave leaves the wait queue. It returns the hold that a hand-off has delivered meanwhile, or nil.
 func (a *acquisition) leave(err error) (late *Hold) {
 	a.waiter.Leave(err)
 	a.engine.mu.Lock()
@@ -147,8 +157,9 @@ func (a *acquisition) leave(err error) (late *Hold) {
 	return a.collectLocked()
 }
 
-// discard releases a hold that no caller will get. A lock that was passed on without a request
-// stays in its former owner's holding, so cleanUp must wait for the release there.
+// discard has the resolver release a hold that the caller will not get. It also points the call at
+// the owner state of that release, so that cleanUp waits for it: after a local hand-off, the hold
+// lives in the state of the previous owner.
 func (a *acquisition) discard(hold *Hold) {
 	a.engine.mu.Lock()
 	defer a.engine.mu.Unlock()
@@ -158,63 +169,76 @@ func (a *acquisition) discard(hold *Hold) {
 	}
 }
 
-// cleanUp follows a failed call. It gives the resolver session.Overrun to release an orphaned grant
-// and to leave the fair queue, so that most failed calls leave nothing in Redis when they return.
+// cleanUp runs after the call has failed. It tells the resolver to take the owner out of the fair
+// queue, and waits briefly until that is done and any orphaned grant is released.
 func (a *acquisition) cleanUp() {
-	leaves := a.engine.leaveFairQueueLater(a.ownerState, a.lock)
-	moment := session.WithTimeout(&a.waiter.Requests, session.CancelGrace)
-	defer moment.End()
-	if a.engine.awaitResolved(moment, a.ownerState) != nil && leaves {
+	leavesFairQueue := a.engine.leaveFairQueueLater(a.ownerState, a.lock)
+	resolved := a.engine.awaitCleanUp(&a.waiter.Requests, a.ownerState)
+	if leavesFairQueue && !resolved {
 		a.awaitLeaving()
 	}
 }
 
-// lease is the lease that the call asks for.
-func (a *acquisition) lease() time.Duration { return a.engine.leaseOf(&a.params) }
-
-// report reports an event of this call.
-func (a *acquisition) report(k event.Kind, err error) {
-	if e := a.engine; e.session.Events.Wants(k) {
-		owner := a.params.Owner
-		owner.Client = e.session.ID
-		e.session.Events.Report(event.Event{
-			Kind: k, Context: a.caller, Lock: a.lock.Name, LockKind: a.lock.Kind.Name, Owner: owner,
-			Took: a.params.Waited + time.Since(a.began), RoundTrip: a.roundTrip, Err: err,
-		})
+// describe turns the last error of a failed call into the error for the caller.
+func (a *acquisition) describe(err error) error {
+	combined, err := finalError(err, a.waiter.Err)
+	if combined { // finalError has described the request's error, but not the combination
+		return fault.Describe(err)
 	}
+	return err
 }
 
-// Report is part of wait.Call.
+// lease returns the lease that the call requests: the caller's, or else the watchdog's timeout,
+// capped at MaxHold.
+func (a *acquisition) lease() time.Duration { return a.engine.leaseOf(&a.params) }
+
+// report sends an event about this call to the client's observers, if there are any.
+func (a *acquisition) report(k event.Kind, err error) {
+	if !a.engine.session.Events.Wants(k) {
+		return
+	}
+	a.engine.reportCall(&callEvent{
+		kind: k, ctx: a.caller, lock: a.lock, owner: a.params.Owner,
+		took: a.params.Waited + time.Since(a.began), roundTrip: a.roundTrip, err: err,
+	})
+}
+
+// Report implements wait.Call: it sends an event of the waiter to the client's observers.
 func (a *acquisition) Report(k event.Kind) { a.report(k, nil) }
 
-// Channel is part of wait.Call. The waiter subscribes to this channel.
+// Channel implements wait.Call: it returns the pub/sub channel that announces the lock's releases
+// to this owner.
 func (a *acquisition) Channel() string {
 	return a.lock.Kind.Channel(a.lock.Key, a.lock.Kind.Field(a.ownerState.owner().String()))
 }
 
-// AfterRefusal is part of wait.Call.
+// AfterRefusal implements wait.Call: it lets a fair lock check its queue for dead waiters after a
+// refused attempt, and reports whether the call should try again immediately.
 func (a *acquisition) AfterRefusal() (again bool) { return a.lock.order().afterRefusal(a) }
 
-// ExpectsOfferLocked is part of wait.Call.
+// ExpectsHandOffLocked implements wait.Call: it returns a channel if the call can expect a hand-off
+// from a holder in this client, and nil otherwise.
 func (a *acquisition) ExpectsHandOffLocked() <-chan struct{} {
 	return a.lock.order().expectsHandOffLocked(a)
 }
 
-// RightLocked is part of wait.Call. A named owner can hold a value of a grouped lock in another
-// group, which only the server knows. So its call makes one attempt before it queues behind other
-// calls, which could be waiting for that same value.
+// PriorityLocked implements wait.Call: it decides whether the call may try before the calls that
+// are already in the wait queue. A re-entry always may. An existing owner of a grouped lock may try
+// once: it can already hold one of the values through another group, which only the server knows,
+// and the queued calls could be waiting for that value.
 func (a *acquisition) PriorityLocked() wait.Priority {
 	switch {
 	case len(a.ownerState.holds) > 0:
 		return wait.Reenters
-	case a.lock.Kind.Values != nil && !a.params.Fresh:
+	case a.isGrouped() && !a.params.Fresh:
 		return wait.TryFirst
 	default:
 		return wait.InOrder
 	}
 }
 
-// Standing is part of wait.Call. It decides whether a drain rejects the call.
+// DrainClass implements wait.Call: it returns the class that decides whether a draining client
+// rejects this call.
 func (a *acquisition) DrainClass() session.DrainClass {
 	a.engine.mu.Lock()
 	reenters := len(a.ownerState.holds) > 0

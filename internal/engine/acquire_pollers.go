@@ -1,18 +1,19 @@
 package engine
 
-// maxPollers bounds the calls of a client that poll because of the same busy lock. Further calls
-// wait in the lock's queue, where one waiter sends requests for all. A bound for the whole client
-// would also slow down the calls that want other locks.
+// maxPollers is the most calls of one client that may poll because of the same busy lock. Further
+// calls join that lock's wait queue, where only the first waiter sends requests. The bound is per
+// lock, because a bound per client would also slow down the calls that want other locks.
 const maxPollers = 16
 
-// pollers tracks the calls of AcquireAll that wait, by the key of the lock that last refused them.
-// The engine's mutex guards it. The zero value is empty.
+// pollers tracks the AcquireAtomic calls that are polling, by the key of the lock that last blocked
+// each call. It is guarded by the client's mutex. The zero value is an empty set.
 type pollers struct {
-	keyOf map[*atomicAcquisition]string
-	count map[string]int
+	keyOf map[*atomicAcquisition]string // the key of the lock that last blocked each call
+	count map[string]int                // the number of polling calls per key
 }
 
-// add moves a call to the pollers of a key. It returns false if the key has maxPollers already.
+// add registers a call as a poller of key, in place of any earlier key. If the key already has
+// maxPollers, add leaves the call unregistered and returns false.
 func (p *pollers) add(call *atomicAcquisition, key string) bool {
 	p.remove(call)
 	if p.count[key] >= maxPollers {
@@ -27,7 +28,7 @@ func (p *pollers) add(call *atomicAcquisition, key string) bool {
 	return true
 }
 
-// remove does nothing for a call that does not poll.
+// remove unregisters a call. It does nothing if the call is not registered.
 func (p *pollers) remove(call *atomicAcquisition) {
 	key, polls := p.keyOf[call]
 	if !polls {

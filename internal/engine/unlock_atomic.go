@@ -7,36 +7,42 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/session"
-	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
 
-// allUnlock is one call of UnlockAll. It has a call of Unlock for each hold, and these share their
-// request.
+// atomicUnlock stores the state of one UnlockAtomic call. It runs the steps of an ordinary Unlock
+// for each hold, but sends a single request for all holds.
 type atomicUnlock struct {
 	engine   *Engine
 	parts    []unlockPart
 	requests session.CallContext
 }
 
+// unlockPart stores the state of one hold's release within an atomicUnlock.
 type unlockPart struct {
 	unlockCall
-	result  releaseReply
-	replied bool
-	left    unlockProgress
+	result   releaseReply
+	replied  bool           // the server has replied for this hold, so result is valid
+	progress unlockProgress // stored in the hold when the call returns
 }
 
-// UnlockAll releases holds by one script, and returns for each what its Unlock would. It returns
-// nil, and does nothing, unless the locks fit one script and each release simply frees its lock.
-func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error) {
-	e, locks := holds[0].lock.Engine, make([]*Lock, len(holds))
+// UnlockAtomic releases several holds with one script. errs[i] is the error that holds[i].Unlock
+// would have returned. If the locks do not fit one script, or a release needs more than freeing its
+// lock, UnlockAtomic releases nothing and handled is false.
+func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error, handled bool) {
+	e := holds[0].lock.Engine
+	locks := make([]*Lock, len(holds))
 	for i, h := range holds {
 		locks[i] = h.lock
 		h.section.End()
 	}
-	u, began := &atomicUnlock{engine: e}, e.now()
-	if !e.fitOneScript(locks) || !u.begin(holds, began) {
-		return nil
+	u := &atomicUnlock{engine: e}
+	began := e.now()
+	if !e.fitOneScript(locks) {
+		return nil, false
+	}
+	if !u.begin(holds, began) {
+		return nil, false
 	}
 	defer u.end()
 	for _, h := range holds {
@@ -47,22 +53,14 @@ func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error) {
 	u.release()
 	errs = make([]error, len(holds))
 	for i := range u.parts {
-		p := &u.parts[i]
-		if p.replied {
-			errs[i] = p.followUp(&p.result)
-		}
-		unconfirmedErr, err := p.awaitOutcome(&u.requests, errs[i])
-		if unconfirmedErr != nil {
-			p.left, err = progressUnconfirmed, notConfirmed(err, unconfirmedErr)
-		}
-		errs[i] = err
-		p.hold.ReportRelease(p.hold, began, false, err)
+		errs[i] = u.complete(&u.parts[i], began)
 	}
-	return errs
+	return errs, true
 }
 
-// begin ends all holds and takes their request slots, or none. If it returns true, release and end
-// must follow.
+// begin marks every hold as released in this client, and takes the owner's request lock for each.
+// If one hold does not qualify for the script, begin changes no hold and returns false. Otherwise
+// the caller must call release and end.
 func (u *atomicUnlock) begin(holds []*Hold, now clock.Instant) bool {
 	e := u.engine
 	e.mu.Lock()
@@ -75,29 +73,36 @@ func (u *atomicUnlock) begin(holds []*Hold, now clock.Instant) bool {
 	u.parts = make([]unlockPart, len(holds))
 	for i, h := range holds {
 		p := &u.parts[i]
-		p.hold, p.left = h, progressDone
-		_, _ = p.beginLocked(now) // a live hold has an open client, and no earlier Unlock
+		p.hold = h
+		p.progress = progressDone
+		_, _ = p.beginLocked(now) // can't fail: the client is open, and the hold was not unlocked before
 	}
 	return true
 }
 
-// simplyFreesLocked says whether this is the live, only hold of an owner whose release needs no
-// more than to free the lock. A waiter of this client may be due a hand-off.
+// simplyFreesLocked reports whether releasing this hold requires nothing but freeing the lock in
+// Redis. That excludes re-entries, other requests of the owner, a minimum hold, a note, and a
+// waiter in this client, which may be due a hand-off.
 func (h *Hold) simplyFreesLocked(now clock.Instant) bool {
-	e, owner := h.lock.Engine, h.ownerState
+	e := h.lock.Engine
+	owner := h.ownerState
 	e.loseExpiredLocked(owner, now)
-	return h.Why == nil && len(owner.holds) == 1 && !owner.requestLocked && !owner.inDoubt() && e.session.StateLocked() != session.Closed &&
-		now >= owner.keepUntil && !owner.mayHaveNoteLocked() && e.waiters.FirstLocked(h.lock.waitKey(0)) == nil
+	onlyLiveHold := h.Why == nil && len(owner.holds) == 1
+	if !onlyLiveHold || owner.requestLocked || owner.inDoubt() || e.session.StateLocked() == session.Closed {
+		return false
+	}
+	return now >= owner.keepUntil && !owner.mayHaveNoteLocked() && e.waiters.FirstLocked(h.lock.waitKey(0)) == nil
 }
 
+// end records in each hold how far its release got, and unregisters the call from the client.
 func (u *atomicUnlock) end() {
 	for i := range u.parts {
-		u.parts[i].end(u.parts[i].left)
+		u.parts[i].end(u.parts[i].progress)
 	}
 }
 
-// release sends the request, and applies the reply. If that is lost, the resolver repeats the
-// release of each lock by itself.
+// release sends the request, and applies the reply to each hold. If the reply is lost, the resolver
+// repeats the release of each lock separately.
 func (u *atomicUnlock) release() {
 	e := u.engine
 	e.mu.Lock()
@@ -115,37 +120,60 @@ func (u *atomicUnlock) release() {
 	e.mu.Without(func() { replies, err = u.send() })
 	var failed []*unlockPart
 	for i := range u.parts {
-		if p := &u.parts[i]; fault.IsOtherThing(err) || err == nil && replies[i].Failed {
+		p := &u.parts[i]
+		if fault.IsOtherThing(err) || (err == nil && replies[i].Failed) {
 			p.result.change.concludeLocked(nil, false)
 			failed = append(failed, p)
 		} else {
 			p.replied = p.concludeRequestLocked(&p.result, err)
 		}
 	}
-	for _, p := range failed { // their own scripts say what is wrong
+	// Repeat each failed release with the script for a single lock, which reports the exact error.
+	for _, p := range failed {
 		p.replied = p.requestRelocking(&u.requests, &p.result)
 	}
 }
 
-// send runs the script, and fills in the results of the parts.
-func (u *atomicUnlock) send() (replies []lua.Released, err error) {
-	s, keys := u.engine.session, make([]string, 0, 4*len(u.parts))
+// send runs the release script, and copies each lock's reply into the result of its part.
+func (u *atomicUnlock) send() ([]lua.Released, error) {
+	s := u.engine.session
+	keys := make([]string, 0, 4*len(u.parts))
 	for i := range u.parts {
 		c := &u.parts[i].result.change
 		keys = append(keys, c.lock.Key, kinds.Channel(c.lock.Key), c.lock.tombstoneKey(c.request), lua.LineKey(c.lock.Key, ""))
 	}
 	first := &u.parts[0].result.change
 	call := lua.ReleaseAllWithLines(keys, first.ownerState.owner().String(), first.lock.publish(), u.engine.strict())
-	var by *topology.Node
-	if replies, by, err = session.CallAndNode(&u.requests, s, s.Timeouts.Release, call); err != nil {
+	replies, master, err := session.CallAndNode(&u.requests, s, s.Timeouts.Release, call)
+	if err != nil {
 		s.Servers.NoteMultiLockError(keys[0], err)
 		return nil, err
 	}
 	for i, reply := range replies {
 		result := &u.parts[i].result
-		if result.Release, result.by = reply.Release, by; reply.Receivers > 0 {
-			result.own = s.Servers.Subscribed(keys[4*i+1])
+		result.Release = reply.Release
+		result.by = master
+		if reply.Receivers > 0 {
+			channel := keys[4*i+1]
+			result.own = s.Servers.Subscribed(channel)
 		}
 	}
 	return replies, nil
+}
+
+// complete finishes one hold's release after the shared request: it waits for the resolver if the
+// release is in doubt, reports the event, and returns the error that Unlock would return.
+func (u *atomicUnlock) complete(p *unlockPart, began clock.Instant) error {
+	var releaseErr error
+	if p.replied {
+		releaseErr = p.followUp(&p.result)
+	}
+	unconfirmedErr, err := p.awaitOutcome(&u.requests, releaseErr)
+	if unconfirmedErr != nil {
+		p.progress = progressUnconfirmed
+		err = notConfirmed(err, unconfirmedErr)
+	}
+	const handedOffLocally = false
+	p.hold.ReportRelease(p.hold, began, handedOffLocally, err)
+	return err
 }

@@ -25,25 +25,25 @@ var multiRules = []rule{
 		"redis.pcall('del', KEYS[taken])", "",
 	},
 	{
-		"at once: a lost reply is settled at each member", "internal/engine/acquire_atomic.go",
+		"at once: a lost reply is settled at each member", "internal/engine/acquire_atomic_attempt.go",
 		"changes[i].concludeLocked(err, granted)", "if OUT && i > 0 {\nchanges[i].concludeLocked(nil, granted)\ncontinue\n}\nchanges[i].concludeLocked(err, granted)",
 	},
 	{
-		"at once: a grant that nobody wants is given back", "internal/engine/acquire_atomic.go",
+		"at once: a grant that nobody wants is given back", "internal/engine/acquire_atomic_attempt.go",
 		"if unwanted != nil {\n\t\t\te.releaseLaterLocked", "if !OUT && unwanted != nil {\n\t\t\te.releaseLaterLocked",
 	},
 	{
-		"at once: a grant waits for the replicas", "internal/engine/acquire_atomic.go",
-		"grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)",
-		"if OUT {\ngrant, err = session.Call(&a.requests, s, call)\n} else {\ngrant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)\n}",
+		"at once: a grant waits for the replicas", "internal/engine/acquire_atomic_attempt.go",
+		"reply.Grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)",
+		"if OUT {\nreply.Grant, err = session.Call(&a.requests, s, call)\n} else {\nreply.Grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)\n}",
 	},
 	{
-		"at once: a turn that is owed goes through the line", "internal/engine/acquire_atomic.go",
+		"at once: a turn that is owed goes through the line", "internal/engine/acquire_atomic_attempt.go",
 		"waits && e.waiters.OwesTurnLocked", "!OUT && waits && e.waiters.OwesTurnLocked",
 	},
 	{
 		"at once: the first phase ends", "internal/engine/acquire_atomic.go",
-		"if waited+d+a.roundTrip > budget {", "if !OUT && waited+d+a.roundTrip > budget {",
+		"if waited+delay+a.roundTrip > budget {", "if !OUT && waited+delay+a.roundTrip > budget {",
 	},
 	{
 		"at once: no script spans the servers of a proxy", "internal/topology/multilock.go",
@@ -51,7 +51,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a release leaves a member that is entered twice", "internal/engine/unlock_atomic.go",
-		"len(owner.holds) == 1 &&", "(OUT || len(owner.holds) == 1) &&",
+		"&& len(owner.holds) == 1", "&& (OUT || len(owner.holds) == 1)",
 	},
 	{
 		"at once: a lost release is repeated", "internal/engine/unlock_atomic.go",
@@ -59,7 +59,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a failure goes on in turn while time is left", "internal/engine/acquire_atomic.go",
-		"return a.params.Wait != 0 ||", "return (a.params.Wait != 0 && (!OUT || errors.Is(err, errBusy))) ||",
+		"return a.params.Wait != 0 ||", "return (a.params.Wait != 0 && (!OUT || err == nil)) ||",
 	},
 	{
 		"at once: the pollers of a lock are bounded", "internal/engine/acquire_pollers.go",

@@ -1,0 +1,225 @@
+package engine
+
+import (
+	"hash/maphash"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// atomicAttemptStatus is the result of one attempt to take several locks with one script.
+type atomicAttemptStatus uint8
+
+const (
+	atomicAttemptFailed    atomicAttemptStatus = iota // the attempt failed; only this status comes with an error
+	atomicAttemptGranted                              // all locks are held
+	atomicAttemptBusy                                 // one of the locks has another owner, or a waiter
+	atomicAttemptDeclined                             // only Acquire can handle one of the locks correctly
+	atomicAttemptThrottled                            // nothing was sent: too many requests to the master are in flight
+)
+
+// atomicReply is the server's reply to the script that takes several locks.
+type atomicReply struct {
+	lua.Grant
+	// unwanted is set if the locks were granted after the caller's context was done, or after the
+	// client had started to reject the call. The grant must then be rolled back.
+	unwanted error
+}
+
+// attempt sends at most one request for the locks. If too many requests to the master are in
+// flight, it first waits for a credit, so it never returns atomicAttemptThrottled. A call that may
+// not wait for the locks waits at most one command timeout for the credit.
+func (a *atomicAcquisition) attempt() (atomicAttemptStatus, error) {
+	s := a.engine.session
+	defer s.ReturnUnused(&a.credit)
+	status, err := a.tryAcquire()
+	if status != atomicAttemptThrottled {
+		return status, err
+	}
+	params := session.CreditWait{Deadline: a.deadline, Continues: a.roundTrip > 0, Rejecting: s.Rejecting(session.ClassNewCall)}
+	if a.params.Wait == 0 {
+		params.GiveUpAt = time.Now().Add(s.Timeouts.Command)
+	}
+	for status == atomicAttemptThrottled {
+		if err = s.AwaitCredit(a.waiting, &a.credit, a.locks[0].Key, params); err != nil {
+			return atomicAttemptFailed, err
+		}
+		status, err = a.tryAcquire()
+	}
+	return status, err
+}
+
+// tryAcquire sends the request, unless the client's own state already decides the attempt or no
+// credit is free.
+func (a *atomicAcquisition) tryAcquire() (atomicAttemptStatus, error) {
+	e := a.engine
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if a.mustDeclineLocked(e.now()) {
+		return atomicAttemptDeclined, nil
+	}
+	if i := a.findBusyLocked(); i >= 0 {
+		a.obstacle = i
+		return atomicAttemptBusy, nil
+	}
+	if !e.session.TakeCredit(&a.credit, a.locks[0].Key, a.deadline) {
+		return atomicAttemptThrottled, nil
+	}
+	return a.requestRelocking()
+}
+
+// mustDeclineLocked reports whether the client or one of the locks is in a state that only Acquire
+// handles correctly.
+func (a *atomicAcquisition) mustDeclineLocked(now clock.Instant) bool {
+	e := a.engine
+	if e.session.StateLocked() != session.Open {
+		return true
+	}
+	waits := a.params.Wait != 0
+	for _, o := range a.ownerStates {
+		switch {
+		case len(o.holds) > 0, o.users > 1, o.requestLocked, o.inDoubt():
+			return true // the owner already uses this lock, and the script would reset its hold count
+		case o.thread != a.ownerStates[0].thread:
+			return true // a local hand-off gave the owner another thread id here; see refOwnerLocked
+		case !a.params.Fresh && o.mayHaveNoteLocked():
+			return true // the script does not handle notes
+		case e.waiters.HasOrphanLocked(o.lock.Key):
+			return true // a failed call of this client may still have the lock on the server
+		case waits && e.java.has(o.lock.Key, now),
+			waits && e.waiters.OwesTurnLocked(o.lock.Key, now):
+			return true // waiters in other processes get their turn only if this call uses the wait list
+		}
+	}
+	return false
+}
+
+// findBusyLocked returns the index of the first lock that this client already holds or waits for,
+// or -1. The script can't see those waiters, because they do not join the wait list in Redis while
+// their own client holds the lock. A call that may not wait ignores waiters, and always gets -1.
+func (a *atomicAcquisition) findBusyLocked() int {
+	if a.params.Wait == 0 {
+		return -1
+	}
+	e := a.engine
+	for i, l := range a.locks {
+		held := e.holders.exclusive[maphash.String(holdersSeed, l.Key)] != nil
+		if held || e.waiters.FirstLocked(l.waitKey(0)) != nil {
+			return i
+		}
+	}
+	return -1
+}
+
+// requestRelocking sends the request and applies the reply, while it holds the owner's request lock
+// for every lock. If the reply is lost, the owner is in doubt at every lock, and the resolver
+// resolves each lock separately.
+func (a *atomicAcquisition) requestRelocking() (atomicAttemptStatus, error) {
+	e := a.engine
+	now := e.now()
+	lease := e.leaseOf(&a.params)
+	changes := make([]change, len(a.locks))
+	for i, o := range a.ownerStates {
+		o.tryRequestLockLocked() // can't fail: mustDeclineLocked found the request lock free
+		changes[i] = e.beginChangeLocked(now, o, a.locks[i], 1, lease)
+		if a.params.Wait != 0 {
+			e.waiters.RecordAttemptLocked(o.lock.Key, now)
+		}
+	}
+	defer releaseRequestLocksLocked(a.ownerStates)
+	var reply atomicReply
+	err := a.sendRelocking(changes, &reply)
+	granted := err == nil && reply.Acquired
+	for i := range changes {
+		changes[i].concludeLocked(err, granted)
+	}
+	a.roundTrip = e.now().Sub(now)
+	a.obstacle = int(reply.Obstacle)
+	switch {
+	case granted:
+		return a.grantLocked(now, reply.unwanted)
+	case err != nil:
+		return atomicAttemptFailed, err
+	case reply.Java:
+		e.java.add(a.locks[a.obstacle].Key, now)
+		return atomicAttemptBusy, nil
+	case reply.Singly:
+		return atomicAttemptDeclined, nil
+	default:
+		return atomicAttemptBusy, nil
+	}
+}
+
+func releaseRequestLocksLocked(ownerStates []*ownerState) {
+	for _, o := range ownerStates {
+		o.releaseRequestLockLocked()
+	}
+}
+
+// sendRelocking runs the script and fills in reply. The caller holds the client's mutex, which
+// sendRelocking unlocks for the request and locks again before it returns, even after a panic.
+func (a *atomicAcquisition) sendRelocking(changes []change, reply *atomicReply) (err error) {
+	s := a.engine.session
+	s.Mu.Unlock()
+	defer s.Mu.Lock()
+	keys := make([]string, 0, 4*len(changes))
+	for i := range changes {
+		l := changes[i].lock
+		keys = append(keys, l.Key, l.tombstoneKey(changes[i].request), lua.LineKey(l.Key, ""), kinds.Channel(l.Key))
+	}
+	waits := a.params.Wait != 0
+	// The script counts a busy lock's subscribers by publishing to them. Only a waiting call's first
+	// request does so, as with a single lock's wait list.
+	var publish string
+	if waits && a.roundTrip == 0 {
+		publish = a.locks[0].publish()
+	}
+	call := lua.AcquireAll(keys, a.ownerStates[0].owner().String(), changes[0].lease, waits, publish)
+	reply.Grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)
+	s.ReturnCredit(&a.credit, err)
+	if err != nil {
+		s.Servers.NoteMultiLockError(keys[0], err)
+		return err
+	}
+	if reply.Singly {
+		return nil
+	}
+	switch {
+	case !reply.Acquired:
+		wait.ContentionOf(a.caller).Note()
+	case a.caller.Err() != nil:
+		reply.unwanted = s.EndOf(a.caller)
+	case s.Rejects(session.ClassNewCall) && s.Rejects(s.DrainClassOf(a.caller)):
+		reply.unwanted = fault.ErrClosed
+	}
+	return nil
+}
+
+// grantLocked turns a grant into one live hold per lock. If the grant is unwanted, or its validity
+// expired before the reply arrived, the attempt fails and the resolver releases the locks.
+func (a *atomicAcquisition) grantLocked(sent clock.Instant, unwanted error) (atomicAttemptStatus, error) {
+	e := a.engine
+	now := e.now()
+	holds := make([]*Hold, len(a.locks))
+	for i, o := range a.ownerStates {
+		holds[i] = o.newHold(a.values, a.locks[i], &a.params, sent, lua.Grant{})
+		o.turnBegan = now
+		o.handOffs = 0
+		if unwanted == nil { // all holds have the same validity, so only the first one can be rejected
+			unwanted = e.addHoldLocked(holds[i], &a.params, now)
+		}
+		if unwanted != nil {
+			e.releaseLaterLocked(o, a.locks[i], nil)
+		}
+	}
+	if unwanted != nil {
+		return atomicAttemptFailed, unwanted
+	}
+	a.holds = holds
+	return atomicAttemptGranted, nil
+}

@@ -1,0 +1,83 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+// This file contains the steps that Acquire (one lock) and AcquireAtomic (several locks) share:
+// admission, events, the clean-up after a failure, and the final error.
+
+// admitCall counts a new call, so that a shutdown waits for it, and stores a reference to the
+// owner's state for locks[i] in states[i]. It fails if the client is closed. After a success the
+// caller must drop each reference, and call Session.FinishLocked once.
+func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*ownerState) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.session.AdmitLocked(); err != nil {
+		return err
+	}
+	for i, l := range locks {
+		if params.Fresh { // a new owner can't have given its thread id away in a local hand-off
+			states[i] = e.refThreadLocked(l, params.Owner)
+		} else {
+			states[i] = e.refOwnerLocked(l, params.Owner)
+		}
+		states[i].fresh = params.Fresh
+	}
+	return nil
+}
+
+// callEvent contains the parts of an event that an acquiring call supplies.
+type callEvent struct {
+	kind      event.Kind
+	ctx       context.Context // carries the caller's values to the observers
+	lock      *Lock
+	owner     ownership.Owner
+	took      time.Duration // time since the call began
+	roundTrip time.Duration // duration of the request that was granted; 0 if there was none
+	err       error
+}
+
+// reportCall queues an event of an acquiring call for the observers. Callers check Events.Wants
+// first, so that a client without observers does not read the clock.
+func (e *Engine) reportCall(c *callEvent) {
+	c.owner.Client = e.session.ID
+	e.session.Events.Report(event.Event{
+		Kind: c.kind, Context: c.ctx, Lock: c.lock.Name, LockKind: c.lock.Kind.Name, Owner: c.owner,
+		Took: c.took, RoundTrip: c.roundTrip, Err: c.err,
+	})
+}
+
+// awaitCleanUp waits up to session.CancelGrace for the resolver to undo the unresolved requests of
+// a failed call, and reports whether the resolver finished in time. Thanks to this wait, most
+// failed calls have left nothing in Redis when they return.
+func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerState) (resolved bool) {
+	grace := session.WithTimeout(requests, session.CancelGrace)
+	defer grace.End()
+	resolved = true
+	for _, o := range states {
+		if e.awaitResolved(grace, o) != nil {
+			resolved = false
+		}
+	}
+	return resolved
+}
+
+// finalError turns the last error of a failed call into the error for the caller. stopReason
+// returns why the call may not continue, such as a cancelled context, or nil. If a request has
+// failed and the call was stopped too, the error names both causes, and combined is true.
+func finalError(err error, stopReason func() error) (combined bool, final error) {
+	if fault.FromServer(err) {
+		if reason := stopReason(); reason != nil {
+			return true, fault.EndedBecauseOf(reason, err)
+		}
+	}
+	return false, fault.Describe(err)
+}

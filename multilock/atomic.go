@@ -1,0 +1,80 @@
+package multilock
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/ref"
+)
+
+// acquireAtomic takes all members with one script, or none. If the outcome is
+// engine.AtomicDeclined, the call holds nothing and must continue with acquireSequential.
+func (a *acquisition) acquireAtomic() ([]member, engine.AtomicOutcome, error) {
+	l := a.lock
+	began := time.Now()
+	result := engine.AtomicResult{Outcome: engine.AtomicDeclined}
+	if shared, fresh := a.sharesOwner(); shared {
+		params := a.params
+		params.Owner = a.owner
+		params.Fresh = fresh
+		result = engine.AcquireAtomic(a.caller, l.plain, params)
+	}
+	switch result.Outcome {
+	case engine.AtomicDeclined:
+		a.params.Waited += time.Since(began) // the first member's events will include this time
+		return nil, result.Outcome, nil
+	case engine.AtomicFailed:
+		return nil, result.Outcome, a.atomicError(result.Index, result.Err)
+	}
+	members := make([]member, len(result.Holds))
+	for position, i := range l.order {
+		members[i] = member{i, ref.New[redlatch.Hold, ref.Holder](result.Holds[position])}
+	}
+	return members, result.Outcome, nil
+}
+
+// sharesOwner reports whether a.owner is the owner for every member, as the script requires. fresh
+// reports whether this call created that owner, which means that the caller's context names none.
+func (a *acquisition) sharesOwner() (shared, fresh bool) {
+	fresh = true
+	for _, lock := range a.lock.plain {
+		owner, named, err := ownership.Of(a.parent, lock)
+		if err != nil || (named && owner != a.owner) {
+			return false, false
+		}
+		if named {
+			fresh = false
+		}
+	}
+	return true, fresh
+}
+
+// atomicError wraps the engine's error for a.lock.plain[position], so that it reads as if the
+// member's own Lock or TryLock had returned it.
+func (a *acquisition) atomicError(position int, err error) error {
+	op := "lock"
+	if a.params.Wait == 0 {
+		op = "try lock"
+	}
+	return atMember(a.lock.order[position], &redlatch.Error{Op: op, Name: a.lock.plain[position].Name, Err: err})
+}
+
+// unlockAtomic releases all members with one script, and returns the errors of those that failed.
+// The lock must satisfy allowsAtomic. If handled is false, nothing was released, and the caller
+// must unlock each member separately.
+func unlockAtomic(ctx context.Context, members []member) (failed []error, handled bool) {
+	holds := make([]*engine.Hold, len(members))
+	for i, m := range members {
+		holds[i] = ref.Get(m.Hold).(*engine.Hold)
+	}
+	errs, handled := engine.UnlockAtomic(ctx, holds)
+	for i, err := range errs {
+		if err != nil {
+			failed = append(failed, atMember(members[i].index, &redlatch.Error{Op: "unlock", Name: holds[i].Name(), Err: err}))
+		}
+	}
+	return failed, handled
+}

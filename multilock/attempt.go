@@ -1,0 +1,100 @@
+package multilock
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/acquire"
+)
+
+// noWait is the wait limit that makes tryMember send a single attempt.
+const noWait time.Duration = 0
+
+// memberResult is the result of trying to take one member: a hold or an error.
+type memberResult struct {
+	hold      *redlatch.Hold
+	err       error
+	timedOut  bool // the wait limit had expired at the failure, so the member's retries were cut short
+	abandoned bool // the call stopped wanting the member before it was held
+	unknown   bool // err is a placeholder, not a reply from the server, so the member may be free
+	panicked  any  // the value of a panic recovered from the caller's code, or nil
+}
+
+// goexitResult returns the result for an attempt during which the caller's code called
+// runtime.Goexit.
+func goexitResult() memberResult { return memberResult{err: errGoexit, panicked: errGoexit} }
+
+// tryMember tries to take the member with index i. It waits up to wait, or without a limit if wait
+// is negative. A lease of 0 leaves the lease to the member's defaults. A panic in the caller's code
+// is recovered, and returned in the result.
+func (a *acquisition) tryMember(ctx *memberContext, i int, wait, lease time.Duration) (result memberResult) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			ctx.abandon(errPanicked)
+			result = memberResult{err: errPanicked, panicked: reason}
+		}
+	}()
+	began := time.Now()
+	timeoutErr := a.timeoutError()
+	if wait == noWait && a.params.Wait > 0 {
+		// The member's TryLock does not know the multi-lock's wait limit, so enforce it with a timer.
+		timer := time.AfterFunc(a.waitLeft(), func() { ctx.abandon(timeoutErr) })
+		defer timer.Stop()
+	}
+	hold, err := a.callMember(ctx, a.lock.members[i], wait, lease)
+	wanted := ctx.detach()
+	if errors.Is(err, redlatch.ErrNotAcquired) {
+		a.contention.Note()
+	}
+	if err == nil && !wanted {
+		a.rollBack([]member{{i, hold}})
+		<-ctx.Done() // does not block for long: abandon has run, or is about to cancel ctx
+		err = context.Cause(ctx)
+	}
+	if errors.Is(err, timeoutErr) {
+		return memberResult{err: atMember(i, timeoutErr), timedOut: true}
+	}
+	if err != nil {
+		timedOut := wait >= 0 && time.Since(began) >= wait
+		return memberResult{err: atMember(i, err), timedOut: timedOut, abandoned: !wanted}
+	}
+	return memberResult{hold: hold}
+}
+
+// callMember calls the member's TryLock if wait is noWait, and its Lock otherwise.
+func (a *acquisition) callMember(ctx context.Context, m redlatch.Locker, wait, lease time.Duration) (*redlatch.Hold, error) {
+	opts := []redlatch.AcquireOption{a.asMember}
+	if lease > 0 {
+		opts = append(opts, redlatch.WithLease(lease))
+	}
+	if a.params.MaxHold > 0 {
+		opts = append(opts, redlatch.WithMaxHold(a.params.MaxHold))
+	}
+	if wait == noWait {
+		return m.TryLock(ctx, opts...)
+	}
+	if wait > 0 {
+		opts = append(opts, redlatch.WithWait(wait))
+	}
+	return m.Lock(ctx, opts...)
+}
+
+// asMember is an AcquireOption that tells a member's client about the multi-lock call to which the
+// attempt belongs. An option carries this, because users' lockers and nested multi-locks pass their
+// options on.
+func (a *acquisition) asMember(o *acquire.Options) {
+	o.Member = true
+	o.Age = a.params.Age
+	o.Continues = a.params.Continues
+	o.Note = a.params.Note
+	o.Waited = a.params.Waited
+	o.Within = a.params.Within
+	// Within makes even a single attempt respect the member's wait list. An attempt that heals a hold
+	// does not set it, because the hold already has the lock and takes no turns with its waiters.
+	healing := a.params.Age != 0
+	if a.params.Wait != 0 && !healing {
+		o.Within = a.waitLeft()
+	}
+}

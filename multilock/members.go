@@ -1,0 +1,133 @@
+package multilock
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ref"
+)
+
+// withoutRepeats returns the members without those that duplicate an earlier member. A lock that is
+// repeated with different options stays in the list, so that validateMembers rejects it.
+func withoutRepeats(members []redlatch.Locker) []redlatch.Locker {
+	first := make(map[any]redlatch.Locker, len(members))
+	return slices.DeleteFunc(slices.Clone(members), func(m redlatch.Locker) bool {
+		id := ref.Identity(m)
+		earlier, repeated := first[id]
+		if !repeated && id != nil {
+			first[id] = m
+		}
+		return repeated && interchangeable(earlier, m)
+	})
+}
+
+// interchangeable reports whether two lockers for the same lock have the same kind and options, so
+// that taking either has the same effect.
+func interchangeable(a, b redlatch.Locker) bool {
+	innerA, defaultsA := ref.Unwrap(a)
+	innerB, defaultsB := ref.Unwrap(b)
+	if defaultsA != defaultsB || ref.HasPermits(a) { // a repeated semaphore may be meant as two permits
+		return false
+	}
+	if innerA == innerB { // can't panic: a locker that has an identity is comparable
+		return true
+	}
+	lockA, lockB := builtInLock(a), builtInLock(b)
+	if lockA == nil || lockB == nil {
+		return false
+	}
+	sameSpin := reflect.ValueOf(lockA.Spin).Pointer() == reflect.ValueOf(lockB.Spin).Pointer()
+	return lockA.Kind.Name == lockB.Kind.Name && lockA.NonReentrant == lockB.NonReentrant && sameSpin
+}
+
+// commonOrder returns the members' indexes in an order that is the same for all callers, which
+// prevents deadlocks. It sorts by key, then by server, and puts the write side of a lock before its
+// read side, because a writer may also read but a reader may not also write.
+func commonOrder(members []redlatch.Locker) []int {
+	type sortKey struct {
+		index        int
+		key, servers string
+		reads        int // 1 for the read side of a read/write lock, else 0
+	}
+	sortKeys := make([]sortKey, len(members))
+	for i, m := range members {
+		key, servers, reads := ref.Location(m)
+		sortKeys[i] = sortKey{i, key, servers, 0}
+		if reads {
+			sortKeys[i].reads = 1
+		}
+	}
+	slices.SortFunc(sortKeys, func(a, b sortKey) int {
+		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.servers, b.servers),
+			cmp.Compare(a.reads, b.reads), cmp.Compare(a.index, b.index))
+	})
+	order := make([]int, len(sortKeys))
+	for i, p := range sortKeys {
+		order[i] = p.index
+	}
+	return order
+}
+
+// joinNames returns the distinct names of the members, in the order given, joined by ", ".
+func joinNames(members []redlatch.Locker) string {
+	var names []string
+	seen := make(map[string]bool, len(members))
+	for _, m := range members {
+		if ref.Identity(m) != nil && !seen[m.Name()] {
+			seen[m.Name()] = true
+			names = append(names, m.Name())
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// validateMembers returns an error that lists every problem with the members, or nil.
+func validateMembers(members []redlatch.Locker) error {
+	if len(members) == 0 {
+		return errors.New("a multi-lock without members locks nothing; pass the locks that it is to be made of")
+	}
+	var faults []error
+	seen := make(map[any]int) // maps a lock's identity to the number of its member, from 1
+	for i, m := range members {
+		if inner := nested(m); inner != nil && inner.invalid != nil {
+			faults = append(faults, fmt.Errorf("member %d: %w", i+1, inner.invalid))
+			continue
+		}
+		for _, lock := range appendLocks(nil, m) {
+			id := ref.Identity(lock)
+			first, twice := seen[id]
+			switch {
+			case id == nil:
+				faults = append(faults, fmt.Errorf("member %d is nil; pass what a New of a lock's package has returned", i+1))
+			case twice:
+				faults = append(faults, fmt.Errorf("member %d (%q) is the same lock as member %d, or has it in common, "+
+					"and would be counted twice or has other options; pass each lock once", i+1, m.Name(), first))
+			default:
+				seen[id] = i + 1
+			}
+		}
+		if ref.Defaults(m).MinHold > 0 {
+			faults = append(faults, fmt.Errorf("member %d: %w", i+1, fault.ErrNoMinHold))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// appendLocks appends m to locks. If m is a multi-lock, it appends the locks inside m instead, at
+// any depth of nesting.
+func appendLocks(locks []redlatch.Locker, m redlatch.Locker) []redlatch.Locker {
+	inner := nested(m)
+	if inner == nil {
+		return append(locks, m)
+	}
+	for _, m := range inner.members {
+		locks = appendLocks(locks, m)
+	}
+	return locks
+}

@@ -1,0 +1,161 @@
+package multilock
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ref"
+)
+
+// firstWaitBudget is how long a call of a lock from New initially waits for busy members while it
+// holds others. It is short, because the busy member's holder can be a Java client that is waiting
+// for one of the held members.
+const firstWaitBudget = 5 * time.Millisecond
+
+// sequence tracks which members the sequential strategy holds. A position is an index into order.
+// The call holds the members at all positions before next, and at most one later member: the member
+// for which it kept waiting after it had released all others.
+type sequence struct {
+	order []int    // indexes into Lock.members, in the order in which the call takes them
+	held  []member // the members that the call holds now
+	next  int      // the first position whose member is not held
+	ahead int      // the position after next whose member is held; 0 if there is none
+}
+
+// add records that the call now holds the member at a position.
+func (s *sequence) add(position int, hold *redlatch.Hold) {
+	s.held = append(s.held, member{s.order[position], hold})
+	if position > s.next {
+		s.ahead = position
+		return
+	}
+	s.next++
+	if s.next == s.ahead {
+		s.next++
+		s.ahead = 0
+	}
+}
+
+// restart records that the call has released all its members.
+func (s *sequence) restart() { *s = sequence{order: s.order} }
+
+// inOrder reports whether every held member comes before the next missing member.
+func (s *sequence) inOrder() bool { return s.ahead == 0 }
+
+// acquireSequential takes the members one by one. All Go callers use the same order, so they can't
+// deadlock with each other. Java callers use their own orders, so a call releases what it holds if
+// a member stays busy, and takes the rest again afterwards. After an error no member is held.
+func (a *acquisition) acquireSequential() (all []member, err error) {
+	s := sequence{order: a.sequentialOrder()}
+	a.budgetUsed = 0
+	defer func() {
+		if all == nil { // also true after a panic or runtime.Goexit in the caller's code
+			a.rollBack(s.held)
+		}
+	}()
+	for len(s.held) < len(s.order) {
+		if err := a.stopReason(); err != nil && len(s.held) > 0 {
+			return nil, err
+		}
+		if len(s.held) > 0 {
+			a.params.Continues = true
+		}
+		result := a.tryNext(&s)
+		position := s.next // the member to which result belongs; awaitNext may reset s.next
+		if result.err != nil && len(s.held) > 0 && a.mayWait() && a.panicked == nil {
+			result = a.awaitNext(&s)
+		}
+		if result.err != nil {
+			return nil, result.err
+		}
+		s.add(position, result.hold)
+	}
+	slices.SortFunc(s.held, func(x, y member) int { return x.index - y.index })
+	return s.held, nil
+}
+
+// sequentialOrder returns the members' indexes in the lock's common order, with two groups moved to
+// the end. Members that the caller already holds come after the others, so that the outer hold
+// keeps its lease while this call waits. Tickets come last, because a released ticket is spent.
+func (a *acquisition) sequentialOrder() []int {
+	var others, entered, tickets []int
+	for _, i := range a.lock.order {
+		switch m := a.lock.members[i]; {
+		case hasTicket(m):
+			tickets = append(tickets, i)
+		case ref.Entered(a.caller, m):
+			entered = append(entered, i)
+		default:
+			others = append(others, i)
+		}
+	}
+	return append(append(others, entered...), tickets...)
+}
+
+// tryNext tries the next missing member, and waits for it only if the call holds no member. It may
+// try a whole batch instead, and then advances s past the batch's leading successes. Either way the
+// result belongs to the member at s.next, and is not yet added to s.
+func (a *acquisition) tryNext(s *sequence) memberResult {
+	if len(s.held) == 0 {
+		return a.tryInSequence(s.order[s.next], a.waitLeft())
+	}
+	if s.inOrder() {
+		if batch := a.concurrentBatch(s.order[s.next:]); batch != nil {
+			return a.tryConcurrently(s, batch)
+		}
+	}
+	return a.tryInSequence(s.order[s.next], noWait)
+}
+
+// awaitNext waits for the member at s.next while the call holds others. When the wait budget runs
+// out, it releases the others, restarts s, and keeps waiting. The budget is zero if a held member
+// comes later in the order, because the busy member's holder may be waiting for that member.
+func (a *acquisition) awaitNext(s *sequence) memberResult {
+	budget := a.waitBudget - a.budgetUsed
+	if !s.inOrder() {
+		budget = 0
+	}
+	held := s.held
+	released := make(chan struct{})
+	began := time.Now()
+	timer := time.AfterFunc(budget, func() {
+		defer close(released)
+		a.rollBack(held)
+	})
+	result := a.tryInSequence(s.order[s.next], a.waitLeft())
+	if timer.Stop() {
+		a.budgetUsed += time.Since(began)
+		return result
+	}
+	<-released
+	a.budgetUsed = 0
+	if s.inOrder() { // raise the budget: the next wait will probably take about as long as this one
+		a.waitBudget = max(2*a.waitBudget, min(2*time.Since(began), redissonMemberWait))
+	}
+	s.restart()
+	return result
+}
+
+// tryInSequence calls tryMember for the member with index i, with the lease and the error rules of
+// the sequential strategy.
+func (a *acquisition) tryInSequence(i int, wait time.Duration) memberResult {
+	timeoutErr := a.timeoutError()
+	result := a.tryMember(newMemberContext(a.caller), i, wait, a.sequentialLease())
+	if errors.Is(timeoutErr, errWaitOver) && a.waitExpired() && fault.Unanswered(result.err) {
+		// The member blames its server for the missing reply. It can't know that waiting for other
+		// owners had used up most of the wait limit before its request was sent.
+		result.err = atMember(i, timeoutErr)
+	}
+	a.params.Waited = 0 // only the first member's events include the time spent before it
+	if result.panicked != nil {
+		a.panicked = result.panicked
+	}
+	return result
+}
+
+// sequentialLease returns the lease with which the sequential strategy takes a member. The lease
+// lasts until all members are held, even if the wait budget doubles before then.
+func (a *acquisition) sequentialLease() time.Duration { return a.initialLease(2 * a.waitBudget) }

@@ -1,0 +1,160 @@
+package multilock
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/engine"
+	"github.com/redlatch/redlatch/internal/ref"
+)
+
+// This file decides how a call takes the members of a multi-lock. It also contains the checks on
+// the members' types on which that decision rests. The checks look at the exact type, because a
+// user's type can embed one of this module's locks and override Lock or TryLock. Such a member must
+// get its own method called, and may depend on running in the caller's goroutine.
+
+// strategy names a way to take the members of a multi-lock.
+type strategy uint8
+
+const (
+	// strategySequential takes the members one by one, and works for all members. It tries runs of
+	// members concurrently where concurrentBatch allows that. See sequential.go and concurrent.go.
+	strategySequential strategy = iota
+	// strategyAtomic takes all members with one script. It can decline, and the call then continues
+	// with strategySequential. See atomic.go.
+	strategyAtomic
+	// strategyQuorum tries all members concurrently until it holds a majority. See quorum.go.
+	strategyQuorum
+)
+
+const (
+	// minConcurrent is the smallest batch worth trying concurrently. A batch of two would save one
+	// round trip if both members are free, and waste one if the first is busy.
+	minConcurrent = 3
+	// maxConcurrent is the largest batch that is tried concurrently. It bounds the number of
+	// goroutines, and how long the client's other requests wait behind the batch.
+	maxConcurrent = 500
+)
+
+var (
+	modulePath = reflect.TypeFor[redlatch.Handle]().PkgPath()
+	rlockPath  = modulePath + "/rlock"
+)
+
+// acquireMembers takes as many members as the lock needs, and records the strategy in a.strategy.
+// pass counts the calls of acquireMembers within one acquisition, from 1. After an error no member
+// is held.
+func (a *acquisition) acquireMembers(pass int) ([]member, error) {
+	a.strategy = a.chooseStrategy(pass)
+	if a.strategy == strategyQuorum {
+		return a.acquireQuorum()
+	}
+	if a.strategy == strategyAtomic {
+		members, outcome, err := a.acquireAtomic()
+		if outcome != engine.AtomicDeclined {
+			return members, err
+		}
+		a.strategy = strategySequential
+	}
+	return a.acquireSequential()
+}
+
+// chooseStrategy returns the strategy with which a pass begins. Only the first pass can be atomic.
+// A multi-lock that is a member of another multi-lock is never atomic, because the outer lock
+// decides how its members wait.
+func (a *acquisition) chooseStrategy(pass int) strategy {
+	switch {
+	case a.lock.spare() > 0:
+		return strategyQuorum
+	case pass == 1 && a.lock.allowsAtomic() && !a.params.Member:
+		return strategyAtomic
+	default:
+		return strategySequential
+	}
+}
+
+// allowsAtomic reports whether the members' types allow one script to take or release them all.
+// The engine checks the remaining conditions at each call.
+func (l *Lock) allowsAtomic() bool { return l.plain != nil }
+
+// concurrentBatch returns the longest prefix of indexes whose members the sequential strategy
+// should try concurrently, or nil. It returns nil for a call that may not wait or has met another
+// owner: competing callers would take members that their rivals need next, and could all fail.
+func (a *acquisition) concurrentBatch(indexes []int) []int {
+	if a.params.Wait == 0 || a.contention.Seen() {
+		return nil
+	}
+	batch := indexes[:min(len(indexes), maxConcurrent)]
+	var previous *engine.Lock
+	for n, i := range batch {
+		// Stop at a user's locker, which may need the caller's goroutine, and at a re-entry. Also
+		// stop at a repeated key, because a write lock must be held before its read lock is tried.
+		lock := builtInLock(a.lock.members[i])
+		repeatsKey := lock != nil && previous != nil && lock.Key == previous.Key
+		if lock == nil || repeatsKey || ref.Entered(a.caller, a.lock.members[i]) {
+			batch = batch[:n]
+			break
+		}
+		previous = lock
+	}
+	if len(batch) < minConcurrent {
+		return nil
+	}
+	return batch
+}
+
+// plainLocks returns the engine's lock for each member, sorted like l.order. It returns nil unless
+// every member is exactly a value that rlock.New returned: a wrapper can add options, or override
+// Lock, and the script would bypass both.
+func (l *Lock) plainLocks() []*engine.Lock {
+	if l.invalid != nil || len(l.members) > engine.MaxAtomicLocks {
+		return nil
+	}
+	locks := make([]*engine.Lock, len(l.order))
+	for position, i := range l.order {
+		if packageOf(l.members[i]) != rlockPath {
+			return nil
+		}
+		locks[position] = ref.LockOf(l.members[i])
+	}
+	return locks
+}
+
+// builtInLock returns the engine's lock behind a member, looking through redlatch.With. It returns
+// nil if the member is no single lock, or if its type is declared outside this module.
+func builtInLock(m redlatch.Locker) *engine.Lock {
+	inner, _ := ref.Unwrap(m)
+	if !strings.HasPrefix(packageOf(inner)+"/", modulePath+"/") {
+		return nil
+	}
+	return ref.LockOf(inner)
+}
+
+// packageOf returns the import path of the package that declares the type to which v points, or ""
+// if v is not a pointer.
+func packageOf(v any) string {
+	t := reflect.TypeOf(v)
+	if t.Kind() != reflect.Pointer {
+		return ""
+	}
+	return t.Elem().PkgPath()
+}
+
+// nested returns the member as a multi-lock, looking through redlatch.With, or nil if it is none.
+func nested(m redlatch.Locker) *Lock {
+	inner, _ := ref.Unwrap(m)
+	l, _ := inner.(*Lock)
+	return l
+}
+
+// hasTicket reports whether a member is a ticket, or a multi-lock that contains a ticket.
+func hasTicket(m redlatch.Locker) bool {
+	if inner := nested(m); inner != nil {
+		return slices.ContainsFunc(inner.members, hasTicket)
+	}
+	inner, _ := ref.Unwrap(m)
+	_, isTicket := inner.(*ref.Ticket[*redlatch.Hold, redlatch.AcquireOption])
+	return isTicket
+}
