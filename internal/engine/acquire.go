@@ -113,12 +113,9 @@ func (a *acquisition) begin() {
 		Continues: a.params.Continues,
 		Ranked:    a.lock.Kind.Queues(),
 		Holds:     a.lock.Kind.Mode == lease.Exclusive, // time only exclusive holds: readers don't block readers
-		NoLinger:  a.lock.Kind.HasReaders || a.isGrouped(),
+		NoLinger:  a.lock.Kind.HasReaders || a.lock.Kind.IsGrouped(),
 	})
 }
-
-// isGrouped reports whether the call acquires a grouped lock, which locks a set of values.
-func (a *acquisition) isGrouped() bool { return a.lock.Kind.Values != nil }
 
 // waitKey returns the key of the wait queue in which a call waits for this lock. The owner's thread
 // id is part of the key only for the kinds that have one queue per owner.
@@ -230,7 +227,7 @@ func (a *acquisition) PriorityLocked() wait.Priority {
 	switch {
 	case len(a.ownerState.holds) > 0:
 		return wait.Reenters
-	case a.isGrouped() && !a.params.Fresh:
+	case a.lock.Kind.IsGrouped() && !a.params.Fresh:
 		return wait.TryFirst
 	default:
 		return wait.InOrder

@@ -152,20 +152,9 @@ func (e *Engine) strict() bool { return !e.cfg.SkipKindCheck }
 // reference on it. It fails if the client is closed. The caller must have checked l.Ready before,
 // and must call finish after a successful admit.
 func (e *Engine) admit(l *Lock, params acquire.Params) (*ownerState, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if err := e.session.AdmitLocked(); err != nil {
-		return nil, err
-	}
-	ref := e.refOwnerLocked
-	if params.Fresh {
-		// An owner that was created for this call can't have lost its thread id in a local hand-off,
-		// so skip refOwnerLocked's check for that.
-		ref = e.refThreadLocked
-	}
-	o := ref(l, params.Owner)
-	o.fresh = params.Fresh
-	return o, nil
+	var states [1]*ownerState
+	err := e.admitCall([]*Lock{l}, &params, states[:])
+	return states[0], err
 }
 
 // finish undoes admit when a call returns: it drops the call's reference on the owner state, and

@@ -33,7 +33,7 @@ func newHolders() holders {
 // hashes yields the map keys under which holders indexes the lock: the hash of the lock's key or,
 // for a grouped lock, one hash for each of its values.
 func (l *Lock) hashes(yield func(uint64) bool) {
-	if grouped := l.Kind.Values != nil; !grouped {
+	if !l.Kind.IsGrouped() {
 		yield(maphash.String(holdersSeed, l.Key))
 	}
 	for _, value := range l.Kind.Values {

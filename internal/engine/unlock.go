@@ -223,27 +223,21 @@ func (u *unlockCall) run(ctx context.Context) unlockResult {
 // awaitResult waits until the owner has no request in doubt, and returns the outcome of Unlock. If
 // ctx is done first, the release counts as unconfirmed. releaseErr is the error from followUp.
 func (u *unlockCall) awaitResult(ctx context.Context, releaseErr error) unlockResult {
-	unconfirmedErr, err := u.awaitOutcome(ctx, releaseErr)
-	if unconfirmedErr != nil {
-		return unlockResult{progress: progressUnconfirmed, err: notConfirmed(err, unconfirmedErr)}
-	}
-	return unlockResult{progress: progressDone, err: err}
-}
-
-// awaitOutcome waits until the owner has no request in doubt. If ctx is done first, unconfirmedErr
-// tells what delays the resolver. err is the hold's loss if it was lost, and otherwise releaseErr.
-func (u *unlockCall) awaitOutcome(ctx context.Context, releaseErr error) (unconfirmedErr, err error) {
 	e := u.hold.lock.Engine
-	err = releaseErr
+	err := releaseErr
 	// Reading the loss needs no mutex: begin has ended the hold, so the value no longer changes.
 	if loss := u.hold.Loss(); loss != nil {
 		err = lifetime.OfRelease(loss, err)
 	}
-	unconfirmedErr = e.awaitResolved(ctx, u.ownerState)
+	unconfirmedErr := e.awaitResolved(ctx, u.ownerState)
 	if err == nil && u.state == stateReleasing && u.sawLoss() {
 		err = errHolderGone
 	}
-	return unconfirmedErr, e.explain(err)
+	err = e.explain(err)
+	if unconfirmedErr != nil {
+		return unlockResult{progress: progressUnconfirmed, err: notConfirmed(err, unconfirmedErr)}
+	}
+	return unlockResult{progress: progressDone, err: err}
 }
 
 // notConfirmed returns the error for a release that the server has not confirmed in time. cause

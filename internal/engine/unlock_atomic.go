@@ -168,12 +168,11 @@ func (u *atomicUnlock) complete(p *unlockPart, began clock.Instant) error {
 	if p.replied {
 		releaseErr = p.followUp(&p.result)
 	}
-	unconfirmedErr, err := p.awaitOutcome(&u.requests, releaseErr)
-	if unconfirmedErr != nil {
+	result := p.awaitResult(&u.requests, releaseErr)
+	if result.progress == progressUnconfirmed {
 		p.progress = progressUnconfirmed
-		err = notConfirmed(err, unconfirmedErr)
 	}
 	const handedOffLocally = false
-	p.hold.ReportRelease(p.hold, began, handedOffLocally, err)
-	return err
+	p.hold.ReportRelease(p.hold, began, handedOffLocally, result.err)
+	return result.err
 }

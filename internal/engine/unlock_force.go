@@ -86,7 +86,7 @@ func (e *Engine) sendForced(caller, reqCtx context.Context, l *Lock) (lua.Releas
 // record, so that loseHolders can recognise an owner that has acquired the lock again since.
 func (e *Engine) holdersOf(l *Lock) map[*ownerState]uint32 {
 	holders := make(map[*ownerState]uint32)
-	grouped := l.Kind.Values != nil
+	grouped := l.Kind.IsGrouped()
 	e.eachOwner(func(o *ownerState) {
 		if o.lock.Key != l.Key || len(o.holds) == 0 {
 			return

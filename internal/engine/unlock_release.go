@@ -238,8 +238,7 @@ func (e *Engine) beginReleaseLocked(o *ownerState, l *Lock) change {
 // mustKeepLocked reports whether the owner's last release must use the kind's Keep script, which
 // leaves the lock taken for the rest of the minimum hold.
 func (o *ownerState) mustKeepLocked(l *Lock, now clock.Instant) bool {
-	supportsMinHold := l.Kind.Keep != nil
-	if !supportsMinHold {
+	if !l.Kind.SupportsMinHold() {
 		return false
 	}
 	return now < o.keepUntil || (l.order().repeatsReleases() && o.keepInDoubtLocked())
