@@ -73,14 +73,14 @@ func (k Key) ReadWriteLock() *rwlock.Lock {
 // Semaphore is getSemaphore(key).
 func (k Key) Semaphore() *semaphore.Semaphore {
 	s := semaphore.New(k.client, k.name("semaphore"))
-	ref.Get(s).Refuse(k.invalid)
+	ref.Get(s).Invalidate(k.invalid)
 	return s
 }
 
 // ExpirableSemaphore is getPermitExpirableSemaphore(key).
 func (k Key) ExpirableSemaphore(opts ...semaphore.Option) *semaphore.Expirable {
 	s := semaphore.NewExpirable(k.client, k.name("permitexpirablesemaphore"), opts...)
-	ref.Get(s).Refuse(k.invalid)
+	ref.Get(s).Invalidate(k.invalid)
 	return s
 }
 
@@ -88,7 +88,7 @@ func (k Key) ExpirableSemaphore(opts ...semaphore.Option) *semaphore.Expirable {
 // countdown.New.
 func (k Key) CountDownLatch() *countdown.Latch {
 	l := countdown.New(k.client, k.name("countdownlatch"))
-	ref.Get(l).Refuse(k.invalid)
+	ref.Get(l).Invalidate(k.invalid)
 	return l
 }
 
@@ -105,6 +105,6 @@ func (k Key) refuseIfInvalid(locks ...redlatch.Locker) {
 		return
 	}
 	for _, l := range locks {
-		ref.LockOf(l).Refuse(k.invalid)
+		ref.LockOf(l).Invalidate(k.invalid)
 	}
 }

@@ -58,7 +58,7 @@ var (
 		QueuePerOwner: true, // readers enter together
 		Channel:       channelOf,
 		Acquire: func(t kinds.Target) lua.Call[lua.Grant] {
-			return lua.ReadAcquire(keys(t), t.Field, t.Owner+writer, t.Lease, t.Strict, t.Nested)
+			return lua.ReadAcquire(keys(t), t.Field, t.Owner+writer, t.Lease, t.Strict, t.HasHolds)
 		},
 		Reenter: func(t kinds.Target, count int, _ bool) lua.Call[lua.Grant] {
 			return lua.ReadSet(keys(t), t.Field, t.Lease, count, t.Strict)

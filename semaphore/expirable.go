@@ -57,7 +57,7 @@ func ClockMargin(d time.Duration) Option {
 func Total(permits int) Option {
 	return Option{func(s *Expirable) {
 		if err := checkRange(permits, 1, math.MaxInt32); err != nil {
-			s.counter().Refuse(fmt.Errorf("semaphore.Total: %w", err))
+			s.counter().Invalidate(fmt.Errorf("semaphore.Total: %w", err))
 		}
 		s.counter().Keys.Total = permits
 	}}
@@ -74,7 +74,7 @@ func Total(permits int) Option {
 func IdleAfter(d time.Duration) Option {
 	return Option{func(s *Expirable) {
 		if err := acquire.CheckLease(d); err != nil {
-			s.counter().Refuse(fmt.Errorf("semaphore.IdleAfter: %w", err))
+			s.counter().Invalidate(fmt.Errorf("semaphore.IdleAfter: %w", err))
 		}
 		s.counter().Keys.Idle = d
 	}}

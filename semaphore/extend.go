@@ -58,7 +58,7 @@ var errChanging = errors.New("an earlier request for the same hold is still wait
 func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.Instant, err error) {
 	s := h.session()
 	if ctx.Err() != nil {
-		return 0, cmp.Or(h.Err(), h.session().EndOf(ctx))
+		return 0, cmp.Or(h.Err(), h.session().ContextErr(ctx))
 	}
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -68,7 +68,7 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.
 			select {
 			case <-earlier:
 			case <-ctx.Done():
-				err = h.session().EndOf(ctx)
+				err = h.session().ContextErr(ctx)
 			case <-time.After(s.Timeouts.Grant):
 				err = fault.Describe(fault.OfRequest(errChanging))
 			}

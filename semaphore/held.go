@@ -26,7 +26,7 @@ type Permit struct {
 // end. It is one request, so it lists the first MaxHeld only; AcquiredPermits counts all.
 func (s *Expirable) Held(ctx context.Context) ([]Permit, error) {
 	if ctx.Err() != nil {
-		return nil, s.wrap("held", s.counter().Session.EndOf(ctx))
+		return nil, s.wrap("held", s.counter().Session.ContextErr(ctx))
 	}
 	c := s.counter()
 	var stored []lua.Permit

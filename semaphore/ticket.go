@@ -111,7 +111,7 @@ func (h *hold) resume(t *ticket.Ticket, reserved *session.Reservation, note stri
 		},
 	}, func() error {
 		if h.Caller.Err() != nil {
-			return h.session().EndOf(h.Caller)
+			return h.session().ContextErr(h.Caller)
 		}
 		return s.holds.add(h, sent)
 	})

@@ -29,7 +29,7 @@ func New(s *session.Session, kind, name string, keys func(key string) lua.Counte
 	}
 	c.Keys, c.part = keys(c.Key), session.PartOf(s, newPart)
 	if config.Slot(c.Keys.Channel) != c.HashSlot {
-		c.RefuseOnCluster(fmt.Errorf("%w: Redisson's channel %q is in another slot of the cluster than its key; use a name without braces",
+		c.InvalidateOnCluster(fmt.Errorf("%w: Redisson's channel %q is in another slot of the cluster than its key; use a name without braces",
 			fault.ErrBadName, c.Keys.Channel))
 	}
 	return c
@@ -49,7 +49,7 @@ func (c *Counter) Retry(ctx context.Context, try func(limit context.Context) err
 // Query runs a script that changes nothing.
 func (c *Counter) Query(ctx context.Context, call func() lua.Call[lua.Grant]) (answer lua.Grant, err error) {
 	if ctx.Err() != nil {
-		return answer, c.Session.EndOf(ctx)
+		return answer, c.Session.ContextErr(ctx)
 	}
 	err = c.Retry(ctx, func(limit context.Context) (err error) {
 		answer, err = session.Call(limit, c.Session, call())

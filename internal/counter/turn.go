@@ -18,7 +18,7 @@ func (c *Counter) EndTurn(answer lua.Grant, sent clock.Instant, length time.Dura
 	r := wait.Release{Length: length, Sent: sent}
 	r.Side.Kind = c.Kind
 	if answer.Count.Receivers > 0 {
-		r.Listeners = answer.Count.Receivers - s.Servers.Subscribed(c.Keys.Channel)
+		r.Receivers = answer.Count.Receivers - s.Servers.Subscribed(c.Keys.Channel)
 	}
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -29,7 +29,7 @@ func (c *Counter) EndTurn(answer lua.Grant, sent clock.Instant, length time.Dura
 // is called at most once, and says whether that one has taken them. Its Taker then gets Accept or
 // Abandon, as after a grant.
 func (c *Counter) HandOffLocked(permits int, give func(Taker) bool) bool {
-	first, _ := c.part.waiters.EndsLocked(c.waitKey(permits))
+	first, _ := c.part.waiters.FirstAndLastLocked(c.waitKey(permits))
 	if first == nil {
 		return false
 	}

@@ -142,7 +142,7 @@ func (w *waiter) admit(params *lua.LineTerms) (o wait.Outcome, admitted bool) {
 		return wait.Outcome{Result: wait.Done}, false
 	}
 	if !w.waiting.Queued() {
-		first, last := w.counter.part.waiters.EndsLocked(w.counter.waitKey(w.Permits))
+		first, last := w.counter.part.waiters.FirstAndLastLocked(w.counter.waitKey(w.Permits))
 		if first == nil || w.Permits == 0 || first.Call.invitation != inOrder && last.Call.invitation != inOrder {
 			w.invitation = atOnce
 		}
@@ -211,7 +211,7 @@ func (w *waiter) granted(answer lua.Grant, sent clock.Instant) {
 	defer s.Mu.Unlock()
 	now := s.Now()
 	w.trip = now.Sub(sent)
-	w.waiting.LeaveListLocked()
+	w.waiting.RecordGrantLocked()
 	switch {
 	case w.invitation == atOnce: // if each of these looked at all others, a crowd would take quadratic time
 	case w.Permits == 0:

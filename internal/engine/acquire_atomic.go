@@ -231,7 +231,7 @@ func (a *atomicAcquisition) shouldDecline(err error) bool {
 // context if that is done, and ErrNotAcquired otherwise.
 func (a *atomicAcquisition) waitOverError() error {
 	if a.caller.Err() != nil {
-		return a.engine.session.EndOf(a.caller)
+		return a.engine.session.ContextErr(a.caller)
 	}
 	return fault.ErrNotAcquired
 }

@@ -193,7 +193,7 @@ func (a *atomicAcquisition) sendRelocking(changes []change, reply *atomicReply) 
 	case !reply.Acquired:
 		wait.ContentionOf(a.caller).Note()
 	case a.caller.Err() != nil:
-		reply.unwanted = s.EndOf(a.caller)
+		reply.unwanted = s.ContextErr(a.caller)
 	case s.Rejects(session.ClassNewCall) && s.Rejects(s.DrainClassOf(a.caller)):
 		reply.unwanted = fault.ErrClosed
 	}

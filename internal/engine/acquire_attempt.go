@@ -135,7 +135,7 @@ func (a *acquisition) sendRelocking(c *change, hasHolds bool, reply *acquireRepl
 func (a *acquisition) acquireCall(c *change, hasHolds bool, listParams *lua.LineTerms) lua.Call[lua.Grant] {
 	target := c.target()
 	target.Enqueue = a.waiter.Queued()
-	target.Nested = hasHolds
+	target.HasHolds = hasHolds
 	target.Buffer = &a.buffer
 	if c.count > 1 {
 		const isEntry = true
@@ -213,7 +213,7 @@ func (a *acquisition) grantLocked(c *change, reply *acquireReply) wait.Outcome {
 	// The script that granted the lock also removed the call from the fair queue or the wait list
 	// in Redis. Record that, whether or not the call keeps the lock.
 	o.aliveFor = 0
-	a.waiter.LeaveListLocked()
+	a.waiter.RecordGrantLocked()
 
 	err := reply.unwanted
 	if err == nil {

@@ -35,7 +35,7 @@ func (e *Engine) endTurnLocked(result *releaseReply) {
 	// hand-off in the turn adds 1/16, up to 24/16, to make up for Java having no hand-offs.
 	sixteenths := 12 + min(o.handOffs, 12)
 	length := now.Sub(o.turnBegan) / 16 * time.Duration(sixteenths)
-	release := wait.Release{Length: length, Sent: c.sent, Listeners: result.Receivers - result.own}
+	release := wait.Release{Length: length, Sent: c.sent, Receivers: result.Receivers - result.own}
 	release.Side.Kind = c.lock.Kind.Name
 	release.Side.Variant = c.lock.Kind.Variant
 	e.waiters.EndTurnLocked(c.lock.Key, now, release)

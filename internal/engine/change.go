@@ -26,10 +26,10 @@ type change struct {
 	// keep is true for a last release that comes before the end of the caller's MinHold. Such a
 	// release leaves the lock taken in Redis for the duration of lease.
 	keep bool
-	// unsure is true for a release that the replicas have not confirmed. A failover could undo the
-	// release, so the lease that it sets must not extend the validity of the remaining holds.
-	unsure   bool
-	oneLease bool // true if the owner has neither re-entered the lock nor extended its hold
+	// unreplicated is true for a release that the replicas have not confirmed. A failover could undo
+	// the release, so the lease that it sets must not extend the validity of the remaining holds.
+	unreplicated bool
+	oneLease     bool // true if the owner has neither re-entered the lock nor extended its hold
 
 	noted bool   // true if the request also sets or deletes the owner's note in Redis
 	note  string // the note's text if noted is true; an empty text deletes the note
@@ -103,7 +103,7 @@ func (c *change) target() kinds.Target {
 func (c *change) concludeLocked(err error, applied bool) {
 	e, record := c.engine, &c.ownerState.record
 	switch {
-	case applied && c.unsure:
+	case applied && c.unreplicated:
 		record.TookEffectAtMaster()
 	case applied:
 		record.TookEffect()

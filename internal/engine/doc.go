@@ -100,9 +100,9 @@
 //	a lost hold             stateCleaningUp  the call releases what Redis may still have
 //	an unconfirmed release  stateRepeating   the call only waits for the resolver
 //
-// Only stateReleasing has successors: statePassedOn after a local hand-off, and stateConfirmed when
-// Redis has released the owner's last hold. The call stays in stateReleasing if the owner has other
-// holds left, or if another request has done the release.
+// Only stateReleasing has successors: stateHandedOffLocally after a local hand-off, and
+// stateConfirmed when Redis has released the owner's last hold. The call stays in stateReleasing if
+// the owner has other holds left, or if another request has done the release.
 //
 // # Following a multi-lock
 //

@@ -48,7 +48,7 @@ func (r *resolver) leaveQueues(batch []*resolution) {
 		if s.err == nil {
 			s.findQueue()
 		}
-		if s.queue == nil {
+		if s.fairLock == nil {
 			continue
 		}
 		if leaving[s.lock.Key] == nil {
@@ -62,10 +62,10 @@ func (r *resolver) leaveQueues(batch []*resolution) {
 		owners := leaving[key]
 		waiters := make([]lua.Waiter, len(owners))
 		for j, s := range owners {
-			waiters[j] = lua.Waiter{Owner: s.queue.Kind.Field(s.owner().String()), Wait: s.aliveThere}
+			waiters[j] = lua.Waiter{Owner: s.fairLock.Kind.Field(s.owner().String()), Wait: s.fairAliveFor}
 		}
 		requests[i] = e.requests.Add(1)
-		c := change{engine: e, ownerState: owners[0].ownerState, lock: owners[0].queue, request: requests[i]}
+		c := change{engine: e, ownerState: owners[0].ownerState, lock: owners[0].fairLock, request: requests[i]}
 		calls[i] = c.lock.Kind.Leave(c.target(), waiters)
 	}
 	for i, result := range session.All(e.session, calls) {
@@ -87,7 +87,7 @@ func (s *resolution) concludeLeaveLocked(request uint64, err error) {
 	case !fault.RanNothing(err):
 		// Record the request, so that the next round writes its tombstone. Otherwise the request could
 		// arrive late, and remove the owner after the owner has joined the queue again.
-		s.unresolved.Load().list[s.at].request = request
+		s.unresolved.Load().list[s.fairIndex].request = request
 	}
 }
 
@@ -115,8 +115,8 @@ func (s *resolution) findQueue() {
 			s.aliveFor = cmp.Or(s.aliveFor, entry.aliveFor, e.cfg.FairLockWaitTimeout)
 			continue
 		}
-		s.queue = entry.lock
-		s.at = i
-		s.aliveThere = cmp.Or(s.aliveFor, entry.aliveFor, time.Millisecond)
+		s.fairLock = entry.lock
+		s.fairIndex = i
+		s.fairAliveFor = cmp.Or(s.aliveFor, entry.aliveFor, time.Millisecond)
 	}
 }

@@ -163,8 +163,8 @@ func (o *ownerState) takeSlot() {
 	o.lock.Engine.mu.Lock()
 	claim := o.claimRequestLockLocked()
 	o.lock.Engine.mu.Unlock()
-	if claim.passed != nil {
-		<-claim.passed
+	if claim.granted != nil {
+		<-claim.granted
 	}
 }
 

@@ -40,7 +40,7 @@ type Hold struct {
 	// granted. It is the constant elsewhere for a waiter of another client, and 0 for no waiter.
 	next int64
 	// passes is the number of local hand-offs that came before this hold. Owners that share a
-	// thread id through local hand-offs differ in this number; see passLocked.
+	// thread id through local hand-offs differ in this number; see handOffLocallyLocked.
 	passes  uint32
 	watched bool // true if the watchdog renews the lease; false if the caller chose a fixed lease
 

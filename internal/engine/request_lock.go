@@ -22,7 +22,7 @@ type lockClaim struct {
 	ownerState *ownerState
 	// passed is closed when the previous call passes the request lock to this claim. It is nil if
 	// the request lock was free and the claim took it immediately.
-	passed chan struct{}
+	granted chan struct{}
 }
 
 // claimRequestLockLocked takes the request lock if it is free, and otherwise joins its queue. It
@@ -30,8 +30,8 @@ type lockClaim struct {
 func (o *ownerState) claimRequestLockLocked() lockClaim {
 	claim := lockClaim{ownerState: o}
 	if !o.tryRequestLockLocked() {
-		claim.passed = make(chan struct{})
-		o.requestQueue = append(o.requestQueue, claim.passed)
+		claim.granted = make(chan struct{})
+		o.requestQueue = append(o.requestQueue, claim.granted)
 	}
 	return claim
 }
@@ -39,7 +39,7 @@ func (o *ownerState) claimRequestLockLocked() lockClaim {
 // awaitRelocking waits for the claimed request lock. If it returns true, the caller must call
 // releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the claim is withdrawn.
 func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
-	if c.passed == nil {
+	if c.granted == nil {
 		return true
 	}
 	// Release the client's mutex while waiting, and lock it again on return. The defer comes first,
@@ -53,7 +53,7 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	}()
 	mu.Unlock()
 	select {
-	case <-c.passed:
+	case <-c.granted:
 		return true
 	case <-ctx.Done():
 		return false
@@ -64,7 +64,7 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 // the meantime, it releases the request lock instead.
 func (c lockClaim) withdrawLocked() {
 	o := c.ownerState
-	if i := slices.Index(o.requestQueue, c.passed); i >= 0 {
+	if i := slices.Index(o.requestQueue, c.granted); i >= 0 {
 		o.requestQueue = slices.Delete(o.requestQueue, i, i+1)
 	} else {
 		o.releaseRequestLockLocked()

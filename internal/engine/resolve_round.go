@@ -23,12 +23,12 @@ const maxPipelineScripts = 500
 // request lock for the whole round.
 type resolution struct {
 	*ownerState
-	list       []unresolved  // a copy of the owner's unresolved requests from the start of the round
-	counts     [2]int        // the owner's hold counts in Redis by lease.Mode, or unknownCount
-	err        error         // the error that failed this round for the owner; nil if none so far
-	queue      *Lock         // the fair lock whose queue the owner must leave; nil if there is none
-	aliveThere time.Duration // how long the owner counts as a live waiter in that fair queue
-	at         int           // the index of the entry in list that concerns the fair queue
+	list         []unresolved  // a copy of the owner's unresolved requests from the start of the round
+	counts       [2]int        // the owner's hold counts in Redis by lease.Mode, or unknownCount
+	err          error         // the error that failed this round for the owner; nil if none so far
+	fairLock     *Lock         // the fair lock whose queue the owner must leave; nil if there is none
+	fairAliveFor time.Duration // how long the owner counts as a live waiter in that fair queue
+	fairIndex    int           // the index of the entry in list that concerns the fair queue
 }
 
 // unknownCount marks a hold count that the current round has not read from Redis.
@@ -120,7 +120,7 @@ func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
 		e.mu.Lock()
 		if l := res.excessLocked(mode); l != nil {
 			c := e.beginReleaseLocked(res.ownerState, l)
-			c.unsure = e.session.Servers.Replicates()
+			c.unreplicated = e.session.Servers.Replicates()
 			changes = append(changes, c)
 			owners = append(owners, res)
 			calls = append(calls, c.releaseCall(nil))
@@ -189,8 +189,8 @@ func (r *resolver) guardResolved(master *topology.Node, batch []*resolution) {
 				r.engine.guardReplication(res.ownerState, res.list[i].lock, master, 0)
 			}
 		}
-		if res.queue != nil {
-			r.engine.guardReplication(res.ownerState, res.queue, master, res.aliveThere)
+		if res.fairLock != nil {
+			r.engine.guardReplication(res.ownerState, res.fairLock, master, res.fairAliveFor)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (text string, er
 	gotRequestLock, err := h.detach(ctx, ticketOwner, lease)
 	if !gotRequestLock {
 		if ctx.Err() != nil {
-			return "", fault.EndedBecauseOf(e.session.EndOf(ctx), err)
+			return "", fault.EndedBecauseOf(e.session.ContextErr(ctx), err)
 		}
 		return "", fault.Describe(err)
 	}

@@ -85,7 +85,7 @@ func (r *resumption) run(reserved *session.Reservation) (hold *Hold, err error) 
 func (r *resumption) callerErr() error {
 	s := r.lock.Session
 	if r.caller.Err() != nil {
-		return s.EndOf(r.caller)
+		return s.ContextErr(r.caller)
 	}
 	if s.Rejects(s.DrainClassOf(r.caller)) {
 		return fault.ErrClosed

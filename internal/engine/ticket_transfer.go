@@ -60,12 +60,12 @@ func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner
 			}
 		}
 		if t.err != nil && ctx.Err() != nil {
-			t.ctxErr = s.EndOf(ctx)
+			t.ctxErr = s.ContextErr(ctx)
 		}
 		if t.done() && t.Shortened {
 			// Wake the waiters, because the lease is now shorter than the TTL that they saw. If
 			// this fails, they find out at their next poll or when the old TTL is over.
-			_, _, _ = session.CallAndNode(&reqCtx, s, s.Timeouts.Rest, c.lock.Kind.Alert(target))
+			_, _, _ = session.CallAndNode(&reqCtx, s, s.Timeouts.AfterRelease, c.lock.Kind.Alert(target))
 		}
 	})
 	return t

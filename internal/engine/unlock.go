@@ -47,8 +47,8 @@ type unlockState uint8
 const (
 	// stateReleasing means that the call found a live hold, and has no proof yet of its release.
 	stateReleasing unlockState = iota
-	// statePassedOn means that a local hand-off gave the lock to a waiter, without a request.
-	statePassedOn
+	// stateHandedOffLocally means that a local hand-off gave the lock to a waiter, without a request.
+	stateHandedOffLocally
 	// stateConfirmed means that the call's request released the owner's last hold of this mode.
 	stateConfirmed
 	// stateCleaningUp means that the hold was lost before the call. The call sends a release
@@ -94,7 +94,7 @@ func (h *Hold) Unlock(ctx context.Context) error {
 		h.warnOutOfOrder()
 	}
 	if wasLive {
-		handedOffLocally := u.state == statePassedOn
+		handedOffLocally := u.state == stateHandedOffLocally
 		h.ReportRelease(h, began, handedOffLocally, result.err)
 	}
 	return result.err
@@ -213,7 +213,7 @@ func (u *unlockCall) run(ctx context.Context) unlockResult {
 			releaseErr = u.followUp(&result)
 		}
 	}
-	if u.state == statePassedOn {
+	if u.state == stateHandedOffLocally {
 		// Do not wait for the resolver: the owner state and its requests now belong to the waiter.
 		return unlockResult{progress: progressDone}
 	}

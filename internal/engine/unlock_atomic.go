@@ -66,7 +66,7 @@ func (u *atomicUnlock) begin(holds []*Hold, now clock.Instant) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, h := range holds {
-		if h.ownerState.thread != holds[0].ownerState.thread || !h.simplyFreesLocked(now) {
+		if h.ownerState.thread != holds[0].ownerState.thread || !h.onlyFreesLocked(now) {
 			return false
 		}
 	}
@@ -80,10 +80,10 @@ func (u *atomicUnlock) begin(holds []*Hold, now clock.Instant) bool {
 	return true
 }
 
-// simplyFreesLocked reports whether releasing this hold requires nothing but freeing the lock in
+// onlyFreesLocked reports whether releasing this hold requires nothing but freeing the lock in
 // Redis. That excludes re-entries, other requests of the owner, a minimum hold, a note, and a
 // waiter in this client, which may be due a hand-off.
-func (h *Hold) simplyFreesLocked(now clock.Instant) bool {
+func (h *Hold) onlyFreesLocked(now clock.Instant) bool {
 	e := h.lock.Engine
 	owner := h.ownerState
 	e.loseExpiredLocked(owner, now)

@@ -18,7 +18,7 @@ import (
 // never free in between. The steps are:
 //
 //  1. beginHandOffLocked reserves the waiter.
-//  2. passLocked tries a local hand-off, which needs no request. If that is not possible,
+//  2. handOffLocallyLocked tries a local hand-off, which needs no request. If that is not possible,
 //     handOffRelocking changes the owner in Redis with one request.
 //  3. endHandOffLocked wakes the waiter, which picks up its hold with collectLocked.
 
@@ -60,15 +60,15 @@ func (e *Engine) mayHandOffLocked(l *Lock, o *ownerState) bool {
 	return e.cfg.HandOffLimit > 0 && l.order().turnGoesOnLocked(e, o)
 }
 
-// passLocked makes a local hand-off: it gives the lock of the hold last to the reserved waiter
-// without sending a request. Redis still sees the same owner, so the hold count, the lease and the
-// validity carry over. The caller must hold the request locks of both owners. On success, it calls
-// endHandOffLocked. Otherwise it returns false, and the waiter stays reserved.
+// handOffLocallyLocked makes a local hand-off: it gives the lock of the hold last to the reserved
+// waiter without sending a request. Redis still sees the same owner, so the hold count, the lease
+// and the validity carry over. The caller must hold the request locks of both owners. On success,
+// it calls endHandOffLocked. Otherwise it returns false, and the waiter stays reserved.
 //
 // The new owner takes over the old owner's thread id, with passes raised by one.
 // Engine.refOwnerLocked maps a call with the old value of passes to a different thread id. So code
 // that still has the old owner, or the old hold's context, cannot re-enter the new hold.
-func (e *Engine) passLocked(last *Hold, to *acquisition) (handedOff bool) {
+func (e *Engine) handOffLocallyLocked(last *Hold, to *acquisition) (handedOff bool) {
 	o := last.ownerState
 	now := e.now()
 	if !canHandOffLocallyLocked(now, last, to) {
@@ -123,9 +123,10 @@ func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, next *a
 		target.Lease = to.lease
 		target.Wait = to.aliveFor
 		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
-		// Stop early enough to leave Unlock half of Timeouts.Rest for resolving a failed hand-off.
+		// Stop early enough to leave Unlock half of Timeouts.AfterRelease for resolving a failed
+		// hand-off.
 		timeouts := &e.session.Timeouts
-		timeout := min(timeouts.HandOff, timeouts.Command-timeouts.Rest/2)
+		timeout := min(timeouts.HandOff, timeouts.Command-timeouts.AfterRelease/2)
 		grant, err = e.session.Commit(ctx, timeout, session.Update, call)
 	})
 	granted := err == nil && grant.Acquired

@@ -55,7 +55,7 @@ func (u *unlockCall) releaseOrHandOff(result *releaseReply) (replied bool) {
 	}
 	// The hand-off failed, so send an ordinary release. Use the shorter timeout, because the
 	// hand-off may have taken most of the time that Unlock is allowed.
-	rest := session.WithTimeout(&u.requests, e.session.Timeouts.Rest)
+	rest := session.WithTimeout(&u.requests, e.session.Timeouts.AfterRelease)
 	defer rest.End()
 	return u.requestRelocking(rest, result)
 }
@@ -84,8 +84,8 @@ func (u *unlockCall) decideLocked() (next *acquisition, mustSend bool) {
 		return nil, true
 	}
 	if u.state == stateReleasing {
-		if handedOff := e.passLocked(u.hold, next); handedOff {
-			u.advance(statePassedOn)
+		if handedOff := e.handOffLocallyLocked(u.hold, next); handedOff {
+			u.advance(stateHandedOffLocally)
 			return nil, false
 		}
 	}
@@ -142,7 +142,7 @@ func (u *unlockCall) sendRelocking(ctx context.Context, result *releaseReply) (e
 			// A release that leaves other holds also resets their lease. As after a renewal, the
 			// new lease counts only when the replicas have confirmed it.
 			confirmErr := s.Confirm(ctx, result.by, c.lock.Key, c.lease)
-			c.unsure = confirmErr != nil
+			c.unreplicated = confirmErr != nil
 		}
 		if result.Receivers > 0 {
 			result.own = s.Servers.Subscribed(c.lock.Kind.Channel(c.lock.Key, ""))
@@ -185,7 +185,7 @@ func (u *unlockCall) followUp(result *releaseReply) error {
 	if kind.Tidy != nil && len(result.Hash) > 0 {
 		if tidy, due := kind.Tidy(c.target(), result.Release); due {
 			// Ignore a failure: the lock then only stays in Redis longer, until its TTL expires.
-			_, _, _ = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.Rest, tidy)
+			_, _, _ = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.AfterRelease, tidy)
 		}
 	}
 	e.guardReplication(c.ownerState, c.lock, result.by, 0)

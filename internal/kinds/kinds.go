@@ -182,9 +182,9 @@ type Target struct {
 	Publish string
 	Wait    time.Duration // how long the owner's entry in the fair queue lasts
 	Enqueue bool          // true if the owner joins the fair queue when the script refuses it
-	// Nested is true if the owner has holds on this lock, in either mode. The script then refuses an
+	// HasHolds is true if the owner has holds on this lock, in either mode. The script then refuses an
 	// acquisition if Redis has lost those holds.
-	Nested bool
+	HasHolds bool
 	// Latest is the deadline of a forced release, in milliseconds on the server's clock. A script that
 	// runs later frees nothing.
 	Latest int64

@@ -198,7 +198,7 @@ func (s *Session) awaitServers(ctx context.Context, timeout time.Duration, attem
 	case <-s.Rejecting(ClassNewCall):
 		return fault.ErrClosed
 	case <-ctx.Done():
-		ctxErr = s.EndOf(ctx)
+		ctxErr = s.ContextErr(ctx)
 	case <-s.refused:
 	case <-attemptFailed:
 	case <-timer.C:

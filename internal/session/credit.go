@@ -143,7 +143,7 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		if silence >= s.Timeouts.Grant {
 			break
 		}
-		timer.Reset(min(giveUpAt.Sub(s.Now()), s.Timeouts.Rest))
+		timer.Reset(min(giveUpAt.Sub(s.Now()), s.Timeouts.AfterRelease))
 		select {
 		case <-timer.C:
 			continue
@@ -182,7 +182,7 @@ func (s *Session) requireConnection(ctx context.Context, master *topology.Node, 
 	if err == nil || s.Servers.Master(key) != master {
 		return nil
 	}
-	err = s.Failed(err)
+	err = s.WrapRequestErr(err)
 	s.Outages.recordAttempt(key, err)
 	return err
 }

@@ -142,7 +142,7 @@ func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try fu
 		}
 	}
 	if ctx.Err() != nil && fault.FromServer(err) {
-		err = fault.EndedBecauseOf(s.EndOf(ctx), err)
+		err = fault.EndedBecauseOf(s.ContextErr(ctx), err)
 	}
 	return fault.Describe(err)
 }

@@ -104,7 +104,7 @@ func (r *HoldReport) reportWithLease(h Hold, loss *event.Event) {
 	loss.Lease = r.Lease
 	loss.Renewed = s.WallTime(r.LeaseSet)
 	s.Mu.Unlock()
-	s.Outages.Ended(resource.Key, loss.Err)
+	s.Outages.RecordLoss(resource.Key, loss.Err)
 	s.Events.Report(*loss)
 }
 

@@ -75,10 +75,10 @@ func addressOf(n *topology.Node) string {
 	return n.Address()
 }
 
-// Renewed records the result of renewals at the master of key. err is nil if all succeeded;
+// RecordRenewals records the result of renewals at the master of key. err is nil if all succeeded;
 // otherwise failed is the number of holds that were not renewed. what is "locks" or "permits", and
 // a warning is logged once per outage for each of the two.
-func (a *Outages) Renewed(key, what string, failed int, err error) {
+func (a *Outages) RecordRenewals(key, what string, failed int, err error) {
 	if err == nil || a.session.Life.Err() != nil {
 		a.recordSuccess(key)
 		return
@@ -164,9 +164,9 @@ func (a *Outages) recordSuccess(key string) {
 	})
 }
 
-// Ended adds a hold to the count of lost holds in the outage of key's master. It does nothing if
-// cause is not fault.ErrLost, or if the master has no outage.
-func (a *Outages) Ended(key string, cause error) {
+// RecordLoss adds a hold to the count of lost holds in the outage of key's master. It does nothing
+// if cause is not fault.ErrLost, or if the master has no outage.
+func (a *Outages) RecordLoss(key string, cause error) {
 	if errors.Is(cause, fault.ErrLost) {
 		a.ifOpen(key, func(_ *topology.Node, o *outage) { o.lost++ })
 	}

@@ -119,7 +119,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 		if ctx.Err() != nil {
 			return
 		}
-		cameBack := s.Outages.recordProbe(n, s.Failed(err))
+		cameBack := s.Outages.recordProbe(n, s.WrapRequestErr(err))
 		reached := err == nil
 		rounds.Again(reached)
 		if !reached {

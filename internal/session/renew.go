@@ -138,7 +138,7 @@ func (r *Renewals) Confirm() {
 	var confirmations sync.WaitGroup
 	for master, u := range r.renewed {
 		confirmations.Go(func() {
-			err := s.Failed(s.Confirm(s.Life, master, u.key, s.Config.LockWatchdogTimeout))
+			err := s.WrapRequestErr(s.Confirm(s.Life, master, u.key, s.Config.LockWatchdogTimeout))
 			for _, result := range u.results {
 				result.Err = err
 			}
@@ -156,7 +156,7 @@ func (r *Renewals) Confirm() {
 // Report passes the outcome of all rounds to Outages. key is any key of the renewed group, and
 // identifies the master. what names the holds in the log: "locks" or "permits".
 func (r *Renewals) Report(key, what string) {
-	r.session.Outages.Renewed(key, what, r.failed, r.lastErr)
+	r.session.Outages.RecordRenewals(key, what, r.failed, r.lastErr)
 }
 
 // RenewOne sends a single renewal script and waits for its confirmation. Unlike Renewals.Send, it
@@ -169,7 +169,7 @@ func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
 	if err == nil {
 		err = s.Confirm(s.Life, master, c.Keys[0], s.Config.LockWatchdogTimeout)
 	}
-	return renewed, s.Failed(err)
+	return renewed, s.WrapRequestErr(err)
 }
 
 // Renewed extracts the outcome for hold i from the result of a renewal script. If the master does

@@ -47,13 +47,13 @@ func NewResource(s *Session, name string, naming Naming) Resource {
 	}
 	r.Key = key
 	r.HashSlot = config.Slot(key)
-	r.RefuseOnCluster(config.SlotSafe(key))
+	r.InvalidateOnCluster(config.SlotSafe(key))
 	return r
 }
 
-// Refuse makes every call on the resource fail with err. It does nothing if err is nil. Only
+// Invalidate makes every call on the resource fail with err. It does nothing if err is nil. Only
 // constructors may call it, before other goroutines can see the resource.
-func (r *Resource) Refuse(err error) {
+func (r *Resource) Invalidate(err error) {
 	if err != nil {
 		r.Key = ""
 		r.invalid = err
@@ -61,9 +61,9 @@ func (r *Resource) Refuse(err error) {
 	}
 }
 
-// RefuseOnCluster is like Refuse, but calls fail only if the servers turn out to be a cluster. It
-// does not replace an earlier error.
-func (r *Resource) RefuseOnCluster(err error) {
+// InvalidateOnCluster is like Invalidate, but calls fail only if the servers turn out to be a
+// cluster. It does not replace an earlier error.
+func (r *Resource) InvalidateOnCluster(err error) {
 	if r.invalid == nil {
 		r.invalid = err
 		r.clusterOnly = true
@@ -117,7 +117,7 @@ func (r *Resource) Capture(ctx context.Context) context.Context {
 // Ready is like Usable, but also fails if ctx is already done.
 func (r *Resource) Ready(ctx context.Context, wait time.Duration) error {
 	if r.Invalid() == nil && ctx.Err() != nil {
-		return r.Session.EndOf(ctx)
+		return r.Session.ContextErr(ctx)
 	}
 	return r.Usable(ctx, wait)
 }

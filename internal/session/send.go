@@ -24,13 +24,13 @@ func CallAndNode[T any](ctx context.Context, s *Session, timeout time.Duration, 
 	reqCtx := WithTimeout(ctx, timeout)
 	defer reqCtx.End()
 	v, node, err := topology.Send(reqCtx, s.Servers, c, topology.Direct[T])
-	return v, node, s.Failed(err)
+	return v, node, s.WrapRequestErr(err)
 }
 
 // Ping runs a script on every master, and returns nil if all succeed. It does not retry.
 func (s *Session) Ping(ctx context.Context) error {
 	if ctx.Err() != nil {
-		return s.EndOf(ctx)
+		return s.ContextErr(ctx)
 	}
 	if err := s.TryServers(ctx); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s *Session) Ping(ctx context.Context) error {
 	return s.Retry(ctx, neverRepeat, func(callCtx context.Context) error {
 		reqCtx := WithTimeout(callCtx, s.Timeouts.Command)
 		defer reqCtx.End()
-		return s.Failed(topology.Ping(reqCtx, s.Servers))
+		return s.WrapRequestErr(topology.Ping(reqCtx, s.Servers))
 	})
 }
 
@@ -65,7 +65,7 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 		send = topology.NewGrant
 	}
 	granted, _, err := topology.Send(reqCtx, s.Servers, c, send)
-	err = s.Failed(err)
+	err = s.WrapRequestErr(err)
 	s.Outages.recordAttempt(c.Keys[0], err)
 	return granted, err
 }
@@ -103,9 +103,10 @@ func AllWithin[T any](ctx context.Context, s *Session, calls []lua.Call[T]) []lu
 	return failedAll(s, topology.RunAll(reqCtx, s.Servers, calls))
 }
 
-// Failed wraps the raw error of a request with fault.OfRequest, so that package fault recognises it
-// as a failed request. It returns nil for nil, and fault.ErrClosed once the client has closed.
-func (s *Session) Failed(err error) error {
+// WrapRequestErr wraps the raw error of a request with fault.OfRequest, so that package fault
+// recognises it as a failed request. It returns nil for nil, and fault.ErrClosed once the client
+// has closed.
+func (s *Session) WrapRequestErr(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -119,10 +120,10 @@ func (s *Session) Failed(err error) error {
 	}
 }
 
-// failedAll applies Session.Failed to the error of each result, in place.
+// failedAll applies Session.WrapRequestErr to the error of each result, in place.
 func failedAll[T any](s *Session, results []lua.Result[T]) []lua.Result[T] {
 	for i := range results {
-		results[i].Err = s.Failed(results[i].Err)
+		results[i].Err = s.WrapRequestErr(results[i].Err)
 	}
 	return results
 }

@@ -43,9 +43,10 @@ type Session struct {
 		Grant time.Duration
 		// Release is the timeout of Unlock's release request: two thirds of Command.
 		Release time.Duration
-		// Rest is the remaining third of Command, so that Unlock takes at most one command timeout. It
-		// bounds what follows the release request, such as the resolver's try on another connection.
-		Rest time.Duration
+		// AfterRelease is the remaining third of Command, so that Unlock takes at most one command
+		// timeout. It bounds what follows the release request, such as the resolver's try on another
+		// connection.
+		AfterRelease time.Duration
 		// HandOff is the timeout of a request that releases a lock and grants it to a waiter: Release,
 		// plus the time for replicas.
 		HandOff time.Duration
@@ -191,7 +192,7 @@ func (s *Session) Use(servers *topology.Topology) {
 	s.Timeouts.Command = timeout
 	s.Timeouts.Grant = timeout + replicaWait
 	s.Timeouts.Release = timeout * 2 / 3
-	s.Timeouts.Rest = timeout / 3
+	s.Timeouts.AfterRelease = timeout / 3
 	s.Timeouts.HandOff = s.Timeouts.Release + replicaWait
 	s.Mu.Lock()
 	s.Servers = servers

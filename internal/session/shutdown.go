@@ -39,7 +39,7 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 	cleanedUp := s.awaitCleanUp(ctx)
 	switch {
 	case !drained || (gaveUp && !cleanedUp):
-		return withLockNames(left.abandoned(s.EndOf(ctx)), held)
+		return withLockNames(left.abandoned(s.ContextErr(ctx)), held)
 	case gaveUp && s.finalCounts.InDoubt > 0:
 		// Make the error match context.DeadlineExceeded although the deadline may not have passed.
 		// Programs test for that error to recognise an incomplete drain.

@@ -63,9 +63,9 @@ func (s *Session) Rejects(class DrainClass) bool {
 // rejects re-entries.
 func (s *Session) isClosed() bool { return s.Rejects(ClassReentry) }
 
-// EndOf returns the error for a call whose context is done. The error combines ctx.Err and the
+// ContextErr returns the error for a call whose context is done. The error combines ctx.Err and the
 // context's cause; see fault.EndOf. s may be nil.
-func (s *Session) EndOf(ctx context.Context) error {
+func (s *Session) ContextErr(ctx context.Context) error {
 	shuttingDown := s != nil && s.Rejects(ClassNewCall)
 	return fault.EndOf(ctx, shuttingDown)
 }

@@ -37,7 +37,7 @@ func (r *Resource) UseTicket(ctx context.Context, ticket ownership.Owner, use fu
 			continue
 		}
 		if ctx.Err() != nil {
-			return fault.EndedBecauseOf(s.EndOf(ctx), confirmErr)
+			return fault.EndedBecauseOf(s.ContextErr(ctx), confirmErr)
 		}
 		return fault.Describe(confirmErr)
 	}
@@ -55,7 +55,7 @@ func (s *Session) confirmMaster(ctx context.Context, key string) error {
 		// The key has lost its master since the reply. UseTicket notices that change and retries.
 		return nil
 	}
-	return s.Failed(master.Writes.ConfirmAsGrant(reqCtx, key))
+	return s.WrapRequestErr(master.Writes.ConfirmAsGrant(reqCtx, key))
 }
 
 // Reservation gives one call exclusive use of a ticket within this client.
@@ -114,7 +114,7 @@ func (s *Session) reserve(ctx context.Context, ticket ownership.Owner) error {
 			select {
 			case <-released:
 			case <-tryCtx.Done():
-				return s.Failed(errTicketInUse)
+				return s.WrapRequestErr(errTicketInUse)
 			}
 		}
 	})

@@ -89,8 +89,9 @@ func (qs *Queues[C]) FirstLocked(key Key) *Waiter[C] {
 	return nil
 }
 
-// EndsLocked returns the first and the last waiter of a queue. Both are nil if the queue is empty.
-func (qs *Queues[C]) EndsLocked(key Key) (first, last *Waiter[C]) {
+// FirstAndLastLocked returns the first and the last waiter of a queue. Both are nil if the queue is
+// empty.
+func (qs *Queues[C]) FirstAndLastLocked(key Key) (first, last *Waiter[C]) {
 	if q := qs.byKey[key]; q != nil {
 		return q.first, q.last
 	}

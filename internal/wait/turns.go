@@ -22,14 +22,14 @@ type Release struct {
 	Side      waitlist.Side // which of the locks under the name was held, such as read or write
 	Length    time.Duration // how long the turn counts as; each waiting Java process gets as long
 	Sent      clock.Instant // when the release request was sent
-	Listeners int           // how many other clients received the release message
+	Receivers int           // how many other clients received the release message
 }
 
 // EndTurnLocked records the end of the client's turn at a lock. An attempt that follows immediately
 // then goes to the end of the wait list.
 func (qs *Queues[C]) EndTurnLocked(name string, now clock.Instant, r Release) {
 	qs.recordRoundTripLocked(now.Sub(r.Sent))
-	qs.turns.End(name, r.Side, now, r.Length, r.Listeners)
+	qs.turns.End(name, r.Side, now, r.Length, r.Receivers)
 }
 
 // recordRoundTripLocked updates the client's estimate of the round trip. The estimate at most

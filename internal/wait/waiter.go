@@ -139,7 +139,7 @@ func (w *Waiter[C]) stopReason(ctx context.Context) error {
 		if w.caller.Err() == nil {
 			return fault.ErrNotAcquired // The caller's context is live, so the wait limit has expired.
 		}
-		return w.session.EndOf(w.caller)
+		return w.session.ContextErr(w.caller)
 	}
 	if w.session.Rejects(session.ClassNewCall) && w.session.Rejects(w.Call.DrainClass()) {
 		return fault.ErrClosed

@@ -184,9 +184,9 @@ func (w *Waiter[C]) recordListReply(o Outcome) {
 	w.setHeldBackLocked(o.Place.HeldBack > 0)
 }
 
-// LeaveListLocked records that Redis has granted an attempt. It sends no request, because the
+// RecordGrantLocked records that Redis has granted an attempt. It sends no request, because the
 // script that granted the lock has also removed the queue's entry from the wait list.
-func (w *Waiter[C]) LeaveListLocked() {
+func (w *Waiter[C]) RecordGrantLocked() {
 	w.shareLastLookLocked()
 	if q := w.queue; w.listed && q != nil && q.place != nil {
 		q.place.update(q.place.Granted)

@@ -66,7 +66,7 @@ func newLock(client *redlatch.Client, name string, set valueSet, invalid error) 
 	g, values := newGroup(set)
 	lock := engine.NewLock(ref.Get(client), name, g.kind(), engine.LockOptions{})
 	if invalid != nil {
-		lock.Refuse(invalid)
+		lock.Invalidate(invalid)
 	}
 	return &Lock{ref.New[redlatch.Handle](lock), values, invalid != nil}
 }
