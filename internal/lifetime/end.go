@@ -12,8 +12,8 @@ import (
 // End records that a hold was released or lost, and notifies the holder through the hold's context,
 // its Lost channel and its multi-lock. Hold types embed it. The zero value describes a live hold.
 //
-// A hold ends in two steps. First it sets Why while it holds its mutex. Then it calls Notify
-// without the mutex, because cancelling a context can run the caller's code.
+// A hold ends in two steps. First the hold's code sets Why, under the hold's mutex. Then it calls
+// Notify without the mutex, because cancelling a context can run the user's code.
 type End struct {
 	// Why is nil while the hold is live. It is set once: to fault.ErrReleased by Unlock, or to any
 	// other error when the hold is lost. The hold's mutex guards it.
@@ -30,7 +30,8 @@ type End struct {
 func (e *End) Links() *Links { return &e.links }
 
 // Work returns the context for the work that runs under the hold. The first call creates it as a
-// child of parent(). hold.Err must check the clock, so that the context notices an expired lease.
+// child of parent(). The context calls hold.Err to notice an expired lease, so hold.Err must
+// compare the hold's validity with the clock.
 func (e *End) Work(hold interface{ Err() error }, parent func() context.Context) context.Context {
 	work := e.work.Load()
 	if work == nil {

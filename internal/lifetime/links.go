@@ -24,14 +24,14 @@ type Holder interface {
 	Links() *Links
 }
 
-// Links connects a hold to its user: the redlatch.Hold that the caller got, or the multi-lock of
-// which the hold is a member. The first link detects holds that the program has dropped without
-// Unlock. The second tells a multi-lock that a member is gone. The zero value has no links. Links
-// is safe for concurrent use.
+// Links connects a hold to the two things that can use it. The link to the caller's redlatch.Hold
+// detects a hold that the program has dropped without Unlock. The link to a multi-lock, if the hold
+// is a member, tells the multi-lock when the hold is released or lost. The zero value has no links.
+// Links is safe for concurrent use.
 type Links struct {
-	// public points into the caller's redlatch.Hold until the first renewal, which replaces it by the
-	// weak pointer in weak. A weak pointer is expensive to create, and most holds are released before
-	// their first renewal.
+	// public and weak both refer to the caller's redlatch.Hold. Only a weak pointer can show that the
+	// Hold was garbage-collected, but it is expensive to create. So Forgotten replaces public by weak
+	// at the first renewal, which most holds never reach.
 	public atomic.Pointer[Holder]
 	weak   atomic.Pointer[weakHold]
 
@@ -60,8 +60,9 @@ func (l *Links) Track(public *Holder) { l.public.Store(public) } //nolint:gocrit
 // returns the lock's name if so. The watchdog calls it at each renewal, and it returns true only
 // once. For a member of a multi-lock, it checks and names the multi-lock's hold.
 //
-// runtime.AddCleanup would notice a dropped hold one renewal sooner. But a clean-up runs outside
-// any testing/synctest bubble, and so must not touch a client that runs inside a bubble.
+// Polling a weak pointer notices a dropped hold one renewal later than runtime.AddCleanup would.
+// But AddCleanup would break tests that run a client under testing/synctest: its callback runs
+// outside the test's bubble, and so must not touch that client.
 func (l *Links) Forgotten() (name string, forgotten bool) {
 	if m := l.member.Load(); m != nil {
 		return m.whole.Forgotten()
@@ -84,8 +85,8 @@ func (l *Links) Forgotten() (name string, forgotten bool) {
 // when the member is released or lost, or immediately if that has happened already. ended must not
 // block, because any method of the member can call it.
 //
-// The multi-lock can't watch the member's context instead, because that context is also cancelled
-// with the context that was passed to Lock.
+// Watching the member's context would not replace ended. That context is also cancelled when the
+// context that was passed to Lock is cancelled, although the member is still held.
 func Join(member Holder, whole *Links, ended func()) {
 	member.Links().member.Store(&membership{whole: whole, ended: ended})
 	if member.Err() != nil {

@@ -7,22 +7,25 @@ import (
 )
 
 const (
-	// CheckDelay is the delay before the watchdog verifies a hold that another client may have taken
-	// over, for example after a failover. It bounds how long the holder stays unaware of the loss.
-	// Most holds are released within the delay, so their check costs no request.
+	// CheckDelay is how long the watchdog waits before it asks Redis whether a hold still exists,
+	// when another client may have taken the lock, for example after a failover. The delay is short,
+	// so that the holder soon learns of a loss. Still, most holds are released within the delay, and
+	// then no request is needed.
 	CheckDelay = 20 * time.Millisecond
-	// TombstoneTTL is how long a tombstone stays in Redis. For that long, it keeps a request whose
-	// reply was lost from running late.
+	// TombstoneTTL is how long a tombstone stays in Redis. A tombstone is a key that cancels a
+	// request whose reply never came: if that request reaches the server late, it does nothing.
 	TombstoneTTL = time.Minute
 )
 
 // RenewAfter returns when a lease must be renewed, counted from the send time of the request that
 // set the lease. validity is the part of the lease that the client can rely on (Config.Trust).
 //
-// A lease is renewed when two thirds of the watchdog timeout are left of it. So the watchdog's own
-// lease is renewed after a third of the timeout. A shorter lease is renewed after a third of its
-// length. If the drift margin takes much of the lease, the renewal comes earlier: a long validity
-// must have a third of the timeout left, and a short validity half of its length.
+// A lease of at least the watchdog timeout is renewed when two thirds of that timeout remain. A
+// shorter lease is renewed after a third of its length. With a timeout of 30 s, a lease of 60 s is
+// renewed after 40 s, a lease of 30 s after 10 s, and a lease of 6 s after 2 s.
+//
+// A large margin for clock drift makes validity much shorter than the lease. The renewal then comes
+// earlier, so that a third of the timeout or half of the validity, whichever is less, remains.
 func RenewAfter(cfg *config.Config, lease, validity time.Duration) time.Duration {
 	timeout := cfg.LockWatchdogTimeout
 	forLongLease := min(lease-timeout*2/3, validity-timeout/3)
@@ -30,28 +33,30 @@ func RenewAfter(cfg *config.Config, lease, validity time.Duration) time.Duration
 	return max(forLongLease, forShortLease)
 }
 
-// RetryAfter returns the delay before a failed renewal is tried again. failures is the number of
-// renewals that had failed before that renewal, and validityLeft is how long the hold stays valid.
+// RetryAfter returns the delay before a renewal is tried again. validityLeft is how long the hold
+// stays valid. failures counts the consecutive failed renewals: locks include the renewal that has
+// just failed, and permits do not.
 //
-// The delay starts at 1/30 of the watchdog timeout, and doubles with each failure up to 1/6. It is
-// capped at half of the remaining validity, though not below 1/300 of the timeout, so that a server
-// that comes back in time still saves the hold.
+// The delay is 1/30 of the watchdog timeout if failures is 0, and doubles with each failure up to
+// 1/6. It is also capped at half of validityLeft, so that a server that comes back late can still
+// save the hold. That cap never falls below 1/300 of the timeout, which prevents a tight loop.
 func RetryAfter(cfg *config.Config, failures int, validityLeft time.Duration) time.Duration {
 	timeout := cfg.LockWatchdogTimeout
 	backOff := (timeout / 30) << min(failures, 3)
 	return min(backOff, timeout/6, max(validityLeft/2, timeout/300))
 }
 
-// TurnGoesOn reports whether a client may make another hand-off, after it has kept a lock or permit
-// for the time lasted and made handOffs hand-offs in a row. Both are bounded, because a hand-off
-// skips the waiters of other processes.
+// TurnGoesOn reports whether a client may hand a lock or permit to another of its own waiters.
+// lasted is how long the client has kept the lock or permit, and handOffs is the number of
+// hand-offs in a row so far. Both are bounded, because a hand-off skips the waiters of other
+// processes.
 func TurnGoesOn(cfg *config.Config, lasted time.Duration, handOffs int) bool {
 	return lasted < cfg.HandOffWindow && handOffs < cfg.HandOffLimit
 }
 
-// EnoughToPass reports whether a hold has enough validity left for a local hand-off, which sends no
-// request and so sets no new lease. The next holder must have as much time for its first renewal as
-// any other holder: two thirds of the watchdog timeout.
+// EnoughToPass reports whether a hold has enough validity left for a hand-off without a request to
+// Redis. Such a hand-off sets no new lease, so the next holder inherits validityLeft. That must be
+// at least two thirds of the watchdog timeout, the time that any holder has left for a renewal.
 func EnoughToPass(cfg *config.Config, validityLeft time.Duration) bool {
 	return validityLeft >= cfg.LockWatchdogTimeout*2/3
 }

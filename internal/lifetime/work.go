@@ -27,9 +27,9 @@ func NewWorkContext(parent context.Context, hold interface{ Err() error }) WorkC
 // release. ctx is the context that was passed to Unlock, and ctxWasLive is true if ctx was not done
 // when Unlock began.
 //
-// Usually the result is ctx. But if ctx derives from the hold's own context, Unlock has just
-// cancelled it. The release then runs in outer, the context that was passed to Lock, with the
-// deadline of ctx.
+// Usually the result is ctx. The exception is a call such as hold.Unlock(hold.Context()): Unlock
+// has just cancelled the hold's context, so a release in ctx would be cut short. The release then
+// runs in outer, the context that was passed to Lock, with the deadline of ctx.
 func AfterWork(ctx, outer context.Context, ctxWasLive bool) (context.Context, context.CancelFunc) {
 	cancelledByUnlock := ctxWasLive && errors.Is(context.Cause(ctx), fault.ErrReleased)
 	if !cancelledByUnlock {

@@ -117,11 +117,12 @@ func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 	}
 }
 
-// These constants bound the cost of TryServers while the servers are down. A call that does not
-// wait then costs about as much as on a client that was connected before the outage.
+// These constants apply while a client has not yet reached its servers. They make a call with a
+// single attempt (see TryServers) fail about as quickly as on a client that has lost its
+// connection.
 const (
-	// minConnectDelay is how long TryServers keeps returning the error of a failed connection
-	// attempt before it may trigger the next attempt.
+	// minConnectDelay is the shortest pause that TryServers leaves between two connection attempts.
+	// During the pause, TryServers returns the error of the failed attempt.
 	minConnectDelay = 50 * time.Millisecond
 	// quickConnectTimeout is the longest time that TryServers waits for a connection attempt if an
 	// earlier attempt has failed.
@@ -155,8 +156,9 @@ func (s *Session) isConnected() bool {
 	}
 }
 
-// TryServers replaces AwaitServers for a call that makes only one attempt. If the client is not
-// connected yet, TryServers triggers a connection attempt and waits for that attempt only.
+// TryServers is like AwaitServers, for a call that tries only once and so must not wait long. If
+// the client is not connected yet, TryServers triggers a connection attempt and waits for that
+// attempt only.
 func (s *Session) TryServers(ctx context.Context) error {
 	if s.isConnected() {
 		return nil

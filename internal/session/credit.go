@@ -21,13 +21,13 @@ var errServerSlow = errors.New("the server is slow to answer, so new calls wait 
 // credit. Only the call's goroutine may use a Credit.
 type Credit struct {
 	credit window.Credit
-	master *topology.Node // the master whose window issued the credit, or was last tried for a credit
+	master *topology.Node // the master that TakeCredit last asked for a credit
 }
 
 // TakeCredit tries to get a credit for the master of key without blocking, and reports whether the
-// call may send its request now. A credit that AwaitCredit has put into c is used first. After a
-// true result the caller must call ReturnCredit or ReturnUnused. deadline is the call's deadline,
-// or zero if there is none.
+// call may send its request now. If c already holds a credit for that master, from AwaitCredit, the
+// call uses that credit. After a true result the caller must call ReturnCredit or ReturnUnused.
+// deadline is the call's deadline, or zero if there is none.
 func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
 	master := s.Servers.Master(key)
 	if c.credit.Valid() && c.master == master {
@@ -44,8 +44,7 @@ func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
 	return c.credit.Valid()
 }
 
-// ReturnUnused returns a credit to its window when no request was sent. It does nothing if c holds
-// no credit.
+// ReturnUnused gives a credit back when no request was sent. It does nothing if c holds no credit.
 func (s *Session) ReturnUnused(c *Credit) {
 	if c.credit.Valid() {
 		c.credit.Return(s.Now())
@@ -53,9 +52,9 @@ func (s *Session) ReturnUnused(c *Credit) {
 	}
 }
 
-// ReturnCredit returns a credit to its window after a request; err is the request's error. If the
-// call stopped waiting before the reply came, the request still loads the server, so the credit is
-// returned only when the reply arrives. The caller must not hold the client's mutex.
+// ReturnCredit gives a credit back after a request; err is the request's error. If the call stopped
+// waiting before the reply came, the request still loads the server. The credit is then given back
+// only when the reply arrives. The caller must not hold the client's mutex.
 func (s *Session) ReturnCredit(c *Credit, err error) {
 	if !c.credit.Valid() {
 		return
@@ -89,8 +88,8 @@ func (s *Session) returnAfterReply(c Credit, pending *conn.UnansweredError) {
 	})
 }
 
-// returnReplied returns the credit of a request that got a reply. The window uses the request's
-// latency to adjust its number of credits.
+// returnReplied gives back the credit of a request that got a reply. Package window uses the
+// request's latency to adjust the master's number of credits.
 func (s *Session) returnReplied(c Credit) { c.credit.Replied(s.Now(), c.master.Writes.BatchTrip()) }
 
 // CreditWait holds the parameters of AwaitCredit.
@@ -100,8 +99,9 @@ type CreditWait struct {
 	Deadline time.Time
 	// GiveUpAt stops the wait with an error, even if the context is still live. Zero means never.
 	GiveUpAt time.Time
-	// Continues is true if the call has already sent a request: it is retrying after a refusal, or
-	// holds part of a multi-lock. The window favours such calls; see window.Request.
+	// Continues is true if the call has already sent a request: it found the lock taken and is trying
+	// again, or it holds some locks of a multi-lock. Such calls get credits first, so that the
+	// server's work for them is not wasted.
 	Continues bool
 	// Wake and Rejecting interrupt the wait: AwaitCredit returns nil when it receives from either
 	// channel. Either may be nil.
@@ -112,9 +112,9 @@ type CreditWait struct {
 // should try TakeCredit again: c now holds a credit, the key may have a new master, or the wait was
 // interrupted.
 //
-// An error is marked as a request that was not sent, and has one of two causes. Either the server
-// is slow, and ctx is done or w.GiveUpAt has passed. Or the server does not reply at all, which
-// counts as a failed attempt.
+// AwaitCredit fails if ctx is done, if w.GiveUpAt has passed, or if the master is unreachable or
+// has stopped replying. The call has sent no request in any of these cases. The error tells a slow
+// master from a master that does not reply; see NoCredit.
 func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w CreditWait) (err error) {
 	rerouted := s.LayoutChanged()
 	master := c.master
@@ -169,8 +169,10 @@ func windowTime(now clock.Instant, deadline time.Time) clock.Instant {
 }
 
 // requireConnection reconnects to master if its connection is broken or silent. It returns an error
-// if that fails and the key has no new master. Without this check, a frozen master would look
-// merely slow for as long as its unanswered requests hold all the credits.
+// if that fails and the key has no new master.
+//
+// A call that waits for a credit sends nothing, so it needs this test to notice a frozen master.
+// Otherwise the master would look merely slow while its unanswered requests hold all the credits.
 func (s *Session) requireConnection(ctx context.Context, master *topology.Node, key string) error {
 	if master.Current() != nil {
 		return nil

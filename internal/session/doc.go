@@ -17,9 +17,10 @@
 //	retry and poll delays   rounds.go, poll.go
 //	parts and their mutex   part.go, mutex.go
 //
-// Locks and permits also share the code around a hold. [Resource] validates a name and reserves
-// tickets, [HoldReport] builds a hold's events, [Watchdog] schedules the renewals, and [Renewals]
-// sends them.
+// Locks and permits also share the code around a hold. [Resource] validates a name, [HoldReport]
+// builds a hold's events, [Watchdog] schedules the renewals, and [Renewals] sends them. ticket.go
+// serialises the calls that use the same ticket, a text by which one process passes a hold to
+// another.
 //
 // # Two clocks
 //
@@ -58,6 +59,6 @@
 // # Outages
 //
 // One goroutine per master reconnects after the connection breaks, and then tells the parts to
-// check their holds. These goroutines, the renewals and the acquisitions all report failures to
-// [Outages], which logs them as one outage per master.
+// verify that Redis still has their holds. These goroutines, the renewals and the acquisitions all
+// report failures to [Outages], which logs them as one outage per master.
 package session

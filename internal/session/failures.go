@@ -48,10 +48,10 @@ func (f *Failures) retryDelay(ctx context.Context, err error) (delay time.Durati
 
 // worthRetrying reports whether err is temporary and the call has retries left.
 //
-// A failover causes many quick failures, which would use up Config.RetryAttempts too early. So if
-// the master can change, a request that had no effect is retried for the whole time budget (see
-// withinTimeBudget). The same applies after a READONLY reply, because the server's host name may
-// soon resolve to the new master.
+// During a failover, requests fail quickly and would use up Config.RetryAttempts before the new
+// master is ready. So if the master can change, a request that had no effect is retried beyond that
+// count, for as long as withinTimeBudget allows. A READONLY reply also suggests a change of master:
+// the server has become a replica, and its host name may soon resolve to the new master.
 func (f *Failures) worthRetrying(err error) bool {
 	s := f.session
 	if !fault.Retryable(err) && !errors.Is(err, fault.ErrLate) {
@@ -64,17 +64,17 @@ func (f *Failures) worthRetrying(err error) bool {
 	return masterMayChange && fault.RanNothing(err) && f.withinTimeBudget()
 }
 
-// worthAwaitingReplicas reports whether to retry a write that replicas did not confirm. Unless a
-// failover is in progress, it skips a retry that ctx's deadline would cut short: the deadline's
-// error would only hide the real cause, the silent replicas.
+// worthAwaitingReplicas reports whether to retry a write that replicas did not confirm. It skips a
+// retry that can't finish before ctx's deadline, because the call would then report the deadline
+// instead of the real cause, the silent replicas. During a failover it allows that retry, too.
 func (f *Failures) worthAwaitingReplicas(ctx context.Context, err error) bool {
 	deadline, hasDeadline := ctx.Deadline()
 	cutShort := hasDeadline && time.Until(deadline) < 2*replicasDelay+f.session.Config.SlavesSyncTimeout
 	return f.withinTimeBudget() && (!cutShort || replication.FailingOver(err))
 }
 
-// withinTimeBudget reports whether the call has been failing for less time than all its retries
-// would take if each retry timed out after the longest back-off.
+// withinTimeBudget reports whether the time since the call's first failure is below the worst case
+// for its retries: the number of retries, times the command timeout plus the longest back-off.
 func (f *Failures) withinTimeBudget() bool {
 	cfg := &f.session.Config
 	return time.Since(f.began) < time.Duration(cfg.Retries())*(cfg.Timeout+cfg.RetryDelay.Max)
@@ -111,15 +111,17 @@ func (f *Failures) Backoff(ctx context.Context, err error, wake, stop <-chan str
 		f.count = 0
 		f.began = time.Time{}
 	case !replication.AwaitsReplicas(err):
-		// Count every failure except a wait for replicas, which only the time budget limits.
+		// Count the failure, unless the replicas did not confirm the write. Those retries are limited
+		// by withinTimeBudget instead of by their number.
 		f.count++
 	}
 	return true
 }
 
-// Retry runs a complete call other than an acquisition or an Unlock. It admits the call, and then
-// repeats try until try succeeds, repeatable returns false for the error, or Failures gives up.
-// Retry does not wait for Config.RestartDelay to pass.
+// Retry is the retry loop for calls other than an acquisition or an Unlock. It registers the call
+// with Admit, and then repeats try until try succeeds, repeatable returns false for the error, or
+// Failures.Backoff gives up. If a server refuses the request because it restarted less than
+// Config.RestartDelay ago, Retry returns that error without waiting.
 //
 // The context passed to try outlives ctx by up to CancelGrace. try runs once even if ctx is already
 // done.

@@ -69,9 +69,9 @@ func (r *HoldReport) Live(h Hold, token int64, validUntil clock.Instant) Live {
 	}
 }
 
-// ReportRelease reports the result of an Unlock or a Detach that started, at began, while the hold
-// was live. localHandOff is true if a waiter in this client got the lock without any request, so
-// that there is no round trip to report. The caller must not hold the client's mutex.
+// ReportRelease reports the result of an Unlock or a Detach of a live hold. began is when that call
+// started. localHandOff is true if a waiter in this client got the lock without a request to Redis,
+// so that there is no round trip to report. The caller must not hold the client's mutex.
 func (r *HoldReport) ReportRelease(h Hold, began clock.Instant, localHandOff bool, err error) {
 	s := sessionOf(h)
 	if err == nil && !s.Events.Wants(event.Released) {

@@ -31,7 +31,8 @@ func (m *Mutex) Unlock() {
 // a function that releases its caller's mutex in this way has the suffix Relocking, not Locked.
 //
 // Lock is deferred before Unlock is called, because Unlock runs queued functions that can panic. A
-// function that needs no mutex for the rest of its body may use these two lines directly.
+// function that needs no mutex for the rest of its body may skip Without, and write "defer
+// m.Lock()" followed by "m.Unlock()" itself.
 func (m *Mutex) Without(do func()) {
 	defer m.Lock()
 	m.Unlock()

@@ -19,8 +19,8 @@ const (
 	// summaryEvery is the interval between the log lines about a continuing outage.
 	summaryEvery = 30 * time.Second
 	// overAfter is how long a server must work without a failure before its outage is logged as over.
-	// The delay merges intermittent failures into one outage, and gives the check of the holds time
-	// to find the lost holds that the log line counts.
+	// The delay merges intermittent failures into one outage. It also gives the client time to find
+	// out which holds were lost, because the log line states their number.
 	overAfter = 2 * time.Second
 
 	outageGoesOn = "an outage goes on"
@@ -95,7 +95,8 @@ func (a *Outages) RecordRenewals(key, what string, failed int, err error) {
 // recordAttempt records the result of an attempt to acquire key; err is nil if the server replied
 // normally.
 func (a *Outages) recordAttempt(key string, err error) {
-	// A recently restarted server counts as working. Its RestartDelay is logged elsewhere.
+	// A server that grants nothing because it has just restarted (Config.RestartDelay) is reachable,
+	// so it counts as working. Package topology logs that delay.
 	if err == nil || conn.Young(err) != nil {
 		a.recordSuccess(key)
 		return
@@ -151,12 +152,13 @@ func (a *Outages) failedLocked(address string, err error) *outage {
 	return o
 }
 
-// recordSuccess starts the recovery of key's master after a successful request, if that master has
-// an outage.
+// recordSuccess records a successful request. If the master of key has an outage, the outage moves
+// towards outageRecovering.
 func (a *Outages) recordSuccess(key string) {
 	a.ifOpen(key, func(n *topology.Node, o *outage) {
 		if o.state == outageUnreachable {
-			// Wake watchMaster and let it change the state, because it must also check the holds.
+			// Leave the change of state to watchMaster, and wake it. When watchMaster finds that an
+			// unreachable master is back, it also verifies the holds on that master.
 			n.Doubt()
 		} else {
 			o.enter(outageRecovering, a.session.Now())

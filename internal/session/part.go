@@ -28,8 +28,8 @@ type Counts struct {
 	Holds   int // holds that are not released yet
 	Waiters int // calls that wait for a lock, for permits or for a countdown latch
 	InDoubt int // requests with an unknown outcome, which are being resolved in the background
-	// Expiring counts the requests in InDoubt whose lease is still running. Redis removes their state
-	// by itself when the lease expires.
+	// Expiring counts the requests in InDoubt that need no clean-up by the client in the end:
+	// whatever they wrote to Redis disappears when a lease that is still running expires.
 	Expiring int
 }
 
@@ -83,7 +83,8 @@ func (s *Session) Stats() (counts Counts, channels int) {
 	servers := s.Servers
 	s.Mu.Unlock()
 	if s.Life.Err() != nil {
-		// A closed client reports zeros. Requests may remain in doubt, but nothing resolves them now.
+		// A closed client reports zeros. Some requests may still have an unknown outcome, but the
+		// client no longer works on them.
 		return Counts{}, 0
 	}
 	if servers != nil {

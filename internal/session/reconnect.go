@@ -9,14 +9,15 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// minProbeInterval is the shortest time between two probes of a master. It limits how often the
-// holds are checked when every new connection breaks again.
+// minProbeInterval is the shortest time between two probes of a master. Each reconnection makes the
+// client verify its holds, so without this pause a connection that keeps breaking would cause a
+// flood of requests.
 const minProbeInterval = 50 * time.Millisecond
 
 // Checker is implemented by a Part whose holds must be verified after a reconnection.
 type Checker interface {
-	// CheckHolds schedules a check that Redis still has the part's holds. It covers the keys for
-	// which affected returns true.
+	// CheckHolds schedules requests that verify that Redis still has the part's holds. It covers the
+	// keys for which affected returns true.
 	CheckHolds(affected func(key string) bool)
 }
 
@@ -96,13 +97,15 @@ func (s *Session) awaitFirstConnection() bool {
 func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 	rounds := NewRounds()
 	defer rounds.Due.Stop()
-	// Skip the initial probe if the node has connected before. Do probe if an earlier node at the
-	// same address has left the address marked as unreachable, so that the mark is cleared.
+	// rounds starts with a probe that is due immediately. Cancel that probe if the node has connected
+	// before. The exception is an address that is still recorded as unreachable, from an earlier node
+	// at the same address: a successful probe must clear that record.
 	if n.Connections() > 0 && !slices.Contains(s.Unreachable(), n.Address()) {
 		rounds.Due.Stop()
 	}
-	// checked is the value of n.Connections at the latest check of the holds. The first connection
-	// needs no check.
+	// checked is the number of connections that n had made when the holds were last verified. A
+	// higher number means a reconnection. It starts at 1, because no hold predates the first
+	// connection.
 	checked := int64(1)
 	for {
 		select {

@@ -27,8 +27,9 @@ func (s *Session) Confirm(ctx context.Context, master *topology.Node, key string
 }
 
 // Renewals sends the renewals of a group of locks or permits, in rounds. In each round the caller
-// calls Send, passes each result to Then, and finally calls Confirm, which needs only one WAIT per
-// master. Renewals is not safe for concurrent use.
+// calls Send, passes each result to Then, and finally calls Confirm to wait for the replicas. So
+// all renewals of a round share one WAIT command per master. Renewals is not safe for concurrent
+// use.
 type Renewals struct {
 	session      *Session
 	renewed      map[*topology.Node]unconfirmed // this round's successful renewals, by master
@@ -76,8 +77,9 @@ func (r *Renewals) Broken() bool { return r.broken != nil }
 // Send runs the renewal scripts in one pipeline per master, and returns one result per renewal. The
 // caller must pass each result to Then.
 //
-// The scripts in notes travel in the same pipelines, and renew the notes that describe the holders.
-// Their results are dropped: a failure does not affect the holds, and the next renewal repairs it.
+// The scripts in notes travel in the same pipelines. They renew the keys that describe a holder,
+// such as the text that WithNote attaches. Their results are dropped: a failure does not affect the
+// holds, and the next renewal repairs it.
 func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool] {
 	if r.Broken() {
 		return slices.Repeat([]lua.Result[[]bool]{{Err: r.broken}}, len(renewals))
@@ -130,9 +132,10 @@ func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
 // renewal that the replicas did not confirm.
 func Replied(err error) bool { return err == nil || errors.Is(err, fault.ErrNotReplicated) }
 
-// Confirm finishes the round: it waits until each master's renewals are confirmed, and then runs
-// the callbacks that Then has postponed. An unconfirmed result keeps its Value but gets the error
-// fault.ErrNotReplicated, because after a failover the new master may expire these locks earlier.
+// Confirm finishes the round: it waits until the replicas of each master have the renewals, and
+// then runs the callbacks that Then has postponed. A result that the replicas did not confirm keeps
+// its Value, but gets the error fault.ErrNotReplicated. Such a renewal must not count, because a
+// replica that becomes master may still have the old, earlier expiry.
 func (r *Renewals) Confirm() {
 	s := r.session
 	var confirmations sync.WaitGroup
@@ -159,8 +162,9 @@ func (r *Renewals) Report(key, what string) {
 	r.session.Outages.RecordRenewals(key, what, r.failed, r.lastErr)
 }
 
-// RenewOne sends a single renewal script and waits for its confirmation. Unlike Renewals.Send, it
-// follows the cluster's redirections while the key's hash slot is moving.
+// RenewOne sends a single renewal script and waits until the replicas have the renewal. Unlike
+// Renewals.Send, it follows redirections while the cluster moves the key's hash slot to another
+// master.
 func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
 	ctx := WithTimeout(s.Life, s.renewalTimeout())
 	defer ctx.End()

@@ -16,8 +16,8 @@ const CancelGrace = 50 * time.Millisecond
 
 // RequestContext is a lazy context.Context for one request, or for all requests of a call. A
 // standard context is expensive, so RequestContext creates one only at the first call of Done, Err
-// or Value. Most requests never need it, because conn.Watcher keeps rueidis from calling these
-// methods during a request's first milliseconds.
+// or Value. Most requests finish before that. For a request's first milliseconds, conn.Watcher
+// keeps the Redis driver, rueidis, from calling these methods.
 type RequestContext struct {
 	// parent cancels this context immediately, and supplies its values.
 	parent context.Context
@@ -29,8 +29,9 @@ type RequestContext struct {
 	inner atomic.Pointer[innerContext]
 	// rank is the priority of the requests when they wait for room on a busy connection.
 	rank conn.Rank
-	// creating is locked while inner is being derived from caller. A connection's goroutine can do
-	// that just as the call returns. End waits for it, because the user may reuse caller afterwards.
+	// creating is locked while inner is being derived from caller. A connection's goroutine may still
+	// be doing so when the call returns. End waits for this mutex, so that nothing reads caller after
+	// the call, when the user may reuse that context.
 	creating sync.Mutex
 }
 
@@ -70,8 +71,8 @@ func (s *Session) NewCallContext(ctx context.Context) CallContext {
 }
 
 // NewReleaseContext is like NewCallContext, for a release that starts now. The context also expires
-// after one command timeout. Its requests get a higher rank, so that they do not queue behind
-// acquisitions when a server is slow.
+// after one command timeout. Its requests get a higher priority (conn.Rank), so that they do not
+// queue behind acquisitions when a server is slow.
 func (s *Session) NewReleaseContext(ctx context.Context) CallContext {
 	deadline := timerAfter(s.Config.Timeout)
 	rank := conn.Urgent
@@ -81,8 +82,8 @@ func (s *Session) NewReleaseContext(ctx context.Context) CallContext {
 	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, deadline: deadline, rank: rank}}
 }
 
-// WithTimeout returns a lazy context for one request. The context inherits parent's rank, and is
-// done after timeout or when parent is done. Call End after the request.
+// WithTimeout returns a lazy context for one request. The context inherits parent's priority
+// (conn.Rank), and is done after timeout or when parent is done. Call End after the request.
 func WithTimeout(parent context.Context, timeout time.Duration) *RequestContext {
 	deadline := timerAfter(timeout)
 	if parentDeadline, ok := parent.Deadline(); ok {
@@ -139,8 +140,9 @@ func (c *RequestContext) newInner() *innerContext {
 	if c.caller == nil {
 		return &innerContext{ctx, cancel}
 	}
-	// Cancel ctx a grace period after the caller's context. Subtract conn.Unwatched from the period,
-	// because the caller's cancellation may have gone unnoticed for that long already.
+	// Cancel ctx CancelGrace after the caller's context. This code runs lazily, up to conn.Unwatched
+	// after the request began, and the caller may have cancelled in that time. So subtract
+	// conn.Unwatched to stay within CancelGrace.
 	unwatch := context.AfterFunc(c.caller, func() { time.AfterFunc(CancelGrace-conn.Unwatched, cancel) })
 	return &innerContext{ctx, func() {
 		unwatch()

@@ -6,8 +6,9 @@ import (
 	"github.com/cenkalti/backoff/v4"
 )
 
-// maxRoundDelay caps the delay between two rounds, before jitter. The cap is low because an
-// unresolved request can block a lock for other owners, so a recovered server must be tried soon.
+// maxRoundDelay caps the delay between two rounds, before jitter. The cap is low so that the client
+// soon notices a server's recovery. Until then, a lock that the client has failed to release blocks
+// other owners.
 const maxRoundDelay = time.Second
 
 // Rounds times the rounds of a background retry loop with exponential back-off. While a server

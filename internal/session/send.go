@@ -71,26 +71,33 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 }
 
 // GuardRelease makes a release survive a failover. master is the node that ran the release. If that
-// node fails or is replaced before its replicas have the release, and before the instant until,
-// repeat is called to resend the release. repeat must not block, and must be safe to call twice.
+// node fails or is replaced before its replicas have the release, repeat is called to resend the
+// release. The guard ends at the instant until. repeat must not block, and must be safe to call
+// twice.
 //
-// freed is true if the release may have changed anything. In that case repeat is also called
-// immediately if key already belongs to a different master. A repeated release that found nothing
-// must pass false; otherwise, while a hash slot moves, each repetition would trigger the next.
+// If freed is true and key already belongs to a different master, repeat is also called
+// immediately. Pass true if the release may have changed anything in Redis.
+//
+// The caller must keep that immediate repetition from looping. While the cluster moves a hash slot,
+// a redirected release runs on a node that is not yet the key's master, and so does each
+// repetition. So a repetition must either pass false when it found nothing to release, or pass the
+// key's current master as master.
 func (s *Session) GuardRelease(master *topology.Node, key string, until clock.Instant, freed bool, repeat func()) {
 	if !s.Servers.Replicates() {
 		return
 	}
 	master.Writes.Guard(key, s.WallTime(until), repeat)
 	if freed && s.Servers.Master(key) != master {
-		// The master was replaced during the request, or the key's hash slot is moving.
+		// The master was replaced during the request, or the cluster is moving the key's hash slot to
+		// another master.
 		repeat()
 	}
 }
 
-// All runs scripts in one pipeline per master, within the command timeout. A script whose hash slot
-// is moving fails instead of being redirected (see [topology.Unsettled]): most scripts use several
-// keys, and no server has all of these keys until the move is complete.
+// All runs scripts in one pipeline per master, within the command timeout. While the cluster moves
+// a script's hash slot to another master, the script fails instead of being redirected (see
+// [topology.Unsettled]). A redirection would rarely help: most scripts use several keys, and these
+// keys can be split between the two masters until the move is complete.
 func All[T any](s *Session, calls []lua.Call[T]) []lua.Result[T] { return AllWithin(s.Life, s, calls) }
 
 // AllWithin is like All, but also stops waiting for the replies when ctx is done.

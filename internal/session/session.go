@@ -44,8 +44,8 @@ type Session struct {
 		// Release is the timeout of Unlock's release request: two thirds of Command.
 		Release time.Duration
 		// AfterRelease is the remaining third of Command, so that Unlock takes at most one command
-		// timeout. It bounds what follows the release request, such as the resolver's try on another
-		// connection.
+		// timeout. It bounds what follows Unlock's first request, such as the plain release after a
+		// failed hand-off.
 		AfterRelease time.Duration
 		// HandOff is the timeout of a request that releases a lock and grants it to a waiter: Release,
 		// plus the time for replicas.
@@ -69,15 +69,15 @@ type Session struct {
 	connectErr  atomic.Pointer[error] // the error of the latest failed connection attempt, or nil
 	connectNow  chan struct{}         // a signal here skips the back-off before the next attempt
 	// attemptFailed points to a channel that is closed when the current connection attempt fails. A
-	// fresh channel replaces it when the next attempt may start.
+	// new channel replaces it when the next attempt may start.
 	attemptFailed atomic.Pointer[chan struct{}]
 
 	// evictionPolicy is the maxmemory-policy of a master that may evict locks, or nil if no such
 	// master is known.
 	evictionPolicy atomic.Pointer[string]
 
-	// rerouted points to a channel that is closed, and replaced by a fresh channel, whenever keys
-	// move to a different master.
+	// rerouted points to a channel that is closed, and replaced by a new channel, whenever keys move
+	// to a different master.
 	rerouted atomic.Pointer[chan struct{}]
 
 	working           atomic.Int64 // number of user functions running under a hold; see CountWork
@@ -95,8 +95,8 @@ type Session struct {
 	// or a hold was released.
 	drainCond sync.Cond
 
-	// tickets maps each ticket that a call has reserved to a channel, which is closed when the
-	// reservation is released.
+	// tickets has an entry for each ticket (see UseTicket) that a call is using. The channel is
+	// closed when that call releases the ticket for other calls.
 	tickets map[ownership.Owner]chan struct{}
 
 	closedAt    clock.Instant // when the state became Closed
@@ -217,8 +217,9 @@ func (s *Session) reroute(moved func(key string) bool) {
 // LayoutChanged returns a channel that is closed the next time that keys move to another master.
 func (s *Session) LayoutChanged() <-chan struct{} { return *s.rerouted.Load() }
 
-// reportSubscription reports an event when the pub/sub connection to a server is lost, with the
-// reason in lost, or when it is restored, with a nil lost and the length of the gap in downtime.
+// reportSubscription reports the loss or the return of the pub/sub connection to a server as an
+// event. For a loss, lost is the reason. For a return, lost is nil, and downtime is how long the
+// connection was down.
 func (s *Session) reportSubscription(server string, lost error, downtime time.Duration) {
 	change := event.Event{Kind: event.SubscriptionBack, Context: context.Background(), Server: server, Took: downtime, Err: lost}
 	if lost != nil {

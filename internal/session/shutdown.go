@@ -12,9 +12,9 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// Drain shuts the session down gracefully. New and waiting acquisitions of a class below minClass
-// fail with fault.ErrClosed. Drain waits until all holds are released, all calls have returned and
-// all requests in doubt are resolved, and then closes the session.
+// Drain shuts the session down gracefully. New and waiting acquisitions whose DrainClass is below
+// minClass fail with fault.ErrClosed. Drain waits until all holds are released, all calls have
+// returned, and no request has an unknown outcome any more. Then it closes the session.
 //
 // If ctx is done first, Drain closes the session immediately and returns ctx's error, at most
 // CancelGrace later. The clean-up then continues in the background, and Close waits for it.
@@ -49,9 +49,11 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 	}
 }
 
-// drainedLocked reports whether Drain can stop waiting, given the parts' current counts. With
-// mayGiveUp, Drain does not wait for requests in doubt if a master is gone and all these requests
-// will expire with their leases. cleanUp still gives them one command timeout.
+// drainedLocked reports whether Drain can stop waiting, given the parts' current counts.
+//
+// Requests with an unknown outcome (InDoubt) normally keep Drain waiting. With mayGiveUp they do
+// not, if a master stays unreachable and whatever they wrote will expire in Redis anyway. cleanUp
+// still gives these requests one command timeout.
 func (s *Session) drainedLocked(left Counts, mayGiveUp bool) bool {
 	if left.Holds+s.calls != 0 {
 		return false
@@ -142,8 +144,9 @@ func (s *Session) beginToClose() {
 }
 
 // cleanUp finishes the closing in three steps. First, functions that run under a hold get StopGrace
-// to return. Next, releases and calls in flight get one command timeout to roll back late grants
-// and to leave the queues in Redis. Finally, it stops the goroutines and closes the connections.
+// to return. Next, calls and releases in flight get one command timeout to undo their state in
+// Redis, such as a lock that was granted too late or an entry in a fair queue. Finally, cleanUp
+// stops the goroutines and closes the connections.
 func (s *Session) cleanUp() {
 	defer close(s.done)
 	s.awaitWork()

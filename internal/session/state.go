@@ -59,8 +59,8 @@ func (s *Session) Rejects(class DrainClass) bool {
 	}
 }
 
-// isClosed reports whether the state is Closed, without taking the mutex. Only a closed session
-// rejects re-entries.
+// isClosed reports whether the state is Closed, without taking the mutex. It can test ClassReentry
+// for that, because a drain never rejects this class and a closed session always does.
 func (s *Session) isClosed() bool { return s.Rejects(ClassReentry) }
 
 // ContextErr returns the error for a call whose context is done. The error combines ctx.Err and the

@@ -9,12 +9,14 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
-// UseTicket reserves a ticket of this resource and calls use. The reservation keeps the client's
-// other calls from using the same ticket at the same time.
+// UseTicket reserves a ticket of this resource and calls use. A ticket is a text that stands for a
+// hold while no process has the hold, so that another process can resume or release the hold. The
+// reservation keeps the client's other calls from using the same ticket at the same time.
 //
-// If use returns fault.ErrTicketSpent, UseTicket verifies that the master can still commit writes,
-// and otherwise calls use again. A replaced master does not know the tickets that its successor has
-// issued, and its wrong reply would make the caller discard a valid ticket.
+// use returns fault.ErrTicketSpent if Redis does not know the ticket. That reply may be wrong after
+// a failover, because a former master does not know the tickets that its successor has issued. The
+// caller would then discard a valid ticket. So UseTicket returns that error only if the master can
+// still commit writes, and otherwise retries.
 func (r *Resource) UseTicket(ctx context.Context, ticket ownership.Owner, use func(*Reservation) error) error {
 	s := r.Session
 	failures := s.NewFailures()
@@ -64,9 +66,11 @@ type Reservation struct {
 	kept    bool   // true if Keep has made the caller responsible for calling release
 }
 
-// Keep extends the reservation beyond UseTicket, until the returned function is called. A failed
-// Resume needs this: until its grant is rolled back to the ticket, Redis would tell the next call
-// that the ticket is spent. Call release without the client's mutex; calling it twice is harmless.
+// Keep extends the reservation beyond UseTicket, until the returned function is called. Call
+// release without the client's mutex; calling it twice is harmless.
+//
+// A failed Resume needs Keep, because its request may have turned the ticket into a hold in Redis.
+// Until the client has undone that, Redis would tell the next call that the ticket is used up.
 func (r *Reservation) Keep() (release func()) {
 	r.kept = true
 	return r.release

@@ -25,11 +25,12 @@ func NewWatchdog[T schedule.Placed[T]](s *Session) *Watchdog[T] {
 }
 
 // Run calls handleDue whenever an entry is due, until the client has closed. handleDue runs without
-// the client's mutex, and must reschedule or remove each due entry. It must not wait for a server,
-// or a slow renewal would delay the notice that another hold has expired.
+// the client's mutex, and must reschedule or remove each due entry. handleDue must not wait for a
+// server: while it blocks, no other holder is told that its hold has expired.
 //
-// The loop also wakes at least once a second, because timers stop while the machine is suspended
-// and leases do not. As a side effect, a new hold rarely has to wake the loop early.
+// The loop also wakes at least once a second. Timers stop while the machine is suspended, but
+// leases keep running out, so a long timer would fire too late. As a side effect, a new hold is
+// rarely due before the next wake-up, and so rarely has to wake the loop.
 func (w *Watchdog[T]) Run(handleDue func()) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -90,8 +91,9 @@ func (w *Watchdog[T]) Moved() {
 	w.movedAt = w.session.Now()
 }
 
-// MovedSinceLocked reports whether any key got a new master or connection after a request was sent.
-// If so, the reply may come from a former master, and the caller must check the hold again.
+// MovedSinceLocked reports whether any key got a new master or connection after the instant sent,
+// at which a request was sent. If so, the reply may come from a former master, and the caller must
+// verify that the current master has the hold.
 func (w *Watchdog[T]) MovedSinceLocked(sent clock.Instant) bool { return sent < w.movedAt }
 
 // MaxHoldsPerVisit limits how many holds a loop handles before it releases the client's mutex to

@@ -22,8 +22,8 @@ func (s *Session) CountWork(delta int) {
 	}
 }
 
-// InStopGraceLocked reports whether a closed session is still within StopGrace, during which an
-// Unlock still releases its lock in Redis.
+// InStopGraceLocked reports whether the session was closed less than StopGrace ago. During that
+// time an Unlock still releases its lock in Redis.
 func (s *Session) InStopGraceLocked() bool {
 	return s.Life.Err() == nil && s.Now() < s.closedAt.Add(StopGrace)
 }
