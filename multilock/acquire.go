@@ -44,20 +44,20 @@ type acquisition struct {
 	owner    ownership.Owner // takes the members for which the caller's context names no owner
 	deadline time.Time       // when the wait limit expires; zero if the call has no wait limit
 	// waitBudget is the total time for which the sequential strategy may wait for busy members while
-	// it holds others. It at least doubles whenever it runs out, so it eventually suffices however
-	// long other owners hold a member. For the quorum strategy, it is the time per member in a round.
+	// it holds others. awaitNext raises the budget when it runs out, so that the call eventually
+	// outlasts the other owners. The quorum strategy allows this time per member in each round.
 	waitBudget time.Duration
 	budgetUsed time.Duration // the part of waitBudget that the call has spent
-	// contention records whether any member had another owner. It is also the outermost layer of the
-	// caller context, where the members' clients find and update it.
+	// contention records whether the call has found another owner at any member. It is a context, the
+	// same value as caller, so that the members' clients can find and update it.
 	contention *wait.Contention
 	// strategy is the strategy that is taking the members, or has taken them.
 	strategy strategy
-	// outage is true if the last quorum round failed because of its servers, not of other owners.
+	// outage is true if failing servers, and not other owners, have held up the last quorum round.
 	outage bool
 	// panicked is the value of a panic recovered from the caller's code, such as a back-off, or nil.
-	// run panics with it again in the caller's goroutine after releasing all members. A panic in one
-	// of the goroutines that try members would otherwise crash the process.
+	// Members are tried in extra goroutines, where a panic would crash the process. So run releases
+	// all members, and then repeats the panic in the caller's goroutine.
 	panicked any
 }
 
@@ -137,9 +137,10 @@ func (a *acquisition) setRequestedLease(h *hold) error {
 // the requested lease could expire during the wait for other members.
 func (a *acquisition) usesProvisionalLease() bool { return a.params.Lease > 0 && a.params.Wait != 0 }
 
-// initialLease returns the lease with which to take a member that may then be held for heldFor
-// while the call waits for others. 0 means that the watchdog renews the member. A provisional lease
-// also covers the requests themselves, since there can be hundreds of members on a distant server.
+// initialLease returns the lease with which to take a member. heldFor is how long the call may then
+// keep that member while it waits for others. Without a provisional lease, the result is the
+// requested lease, or 0 for the watchdog. A provisional lease covers heldFor twice. It also allows
+// time for the requests, since there can be hundreds of members on a distant server.
 func (a *acquisition) initialLease(heldFor time.Duration) time.Duration {
 	if !a.usesProvisionalLease() {
 		return a.params.Lease
@@ -172,8 +173,8 @@ func (a *acquisition) waitExpired() bool { return a.params.Wait > 0 && !time.Now
 func (a *acquisition) mayWait() bool { return a.params.Wait != 0 && !a.waitExpired() }
 
 // stopReason returns an error if the call must not try another member, because its context is done
-// or its wait limit expired more than waitLimitGrace ago. This applies to free members too, since
-// taking hundreds of them would take long.
+// or its wait limit expired more than waitLimitGrace ago. The call must then skip even free
+// members, since taking hundreds of them would overrun the limit by far.
 func (a *acquisition) stopReason() error {
 	// Check Done, not Err. If the context belongs to another multi-lock's hold, Err would check all
 	// members of that hold each time.

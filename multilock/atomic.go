@@ -24,7 +24,8 @@ func (a *acquisition) acquireAtomic() ([]member, engine.AtomicOutcome, error) {
 	}
 	switch result.Outcome {
 	case engine.AtomicDeclined:
-		a.params.Waited += time.Since(began) // the first member's events will include this time
+		// The sequential strategy follows. Its first member reports this time in its events.
+		a.params.Waited += time.Since(began)
 		return nil, result.Outcome, nil
 	case engine.AtomicFailed:
 		return nil, result.Outcome, a.atomicError(result.Index, result.Err)
@@ -36,8 +37,8 @@ func (a *acquisition) acquireAtomic() ([]member, engine.AtomicOutcome, error) {
 	return members, result.Outcome, nil
 }
 
-// sharesOwner reports whether a.owner is the owner for every member, as the script requires. fresh
-// reports whether this call created that owner, which means that the caller's context names none.
+// sharesOwner reports whether a.owner would own every member, as the script requires. fresh is true
+// if the caller's context names no owner for any member, so a.owner was created for this call.
 func (a *acquisition) sharesOwner() (shared, fresh bool) {
 	fresh = true
 	for _, lock := range a.lock.plain {

@@ -14,10 +14,12 @@ const noWait time.Duration = 0
 
 // memberResult is the result of trying to take one member: a hold or an error.
 type memberResult struct {
-	hold      *redlatch.Hold
-	err       error
-	timedOut  bool // the wait limit had expired at the failure, so the member's retries were cut short
-	abandoned bool // the call stopped wanting the member before it was held
+	hold *redlatch.Hold
+	err  error
+	// timedOut is true if the attempt failed after its wait limit, so the member's client may not have
+	// used all its retries. A single attempt that fails always counts as timed out.
+	timedOut  bool
+	abandoned bool // the call cancelled the attempt before the member was held
 	unknown   bool // err is a placeholder, not a reply from the server, so the member may be free
 	panicked  any  // the value of a panic recovered from the caller's code, or nil
 }
@@ -49,6 +51,7 @@ func (a *acquisition) tryMember(ctx *memberContext, i int, wait, lease time.Dura
 		a.contention.Note()
 	}
 	if err == nil && !wanted {
+		// The grant arrived after the attempt was cancelled, so give the member back.
 		a.rollBack([]member{{i, hold}})
 		<-ctx.Done() // does not block for long: abandon has run, or is about to cancel ctx
 		err = context.Cause(ctx)
@@ -82,8 +85,8 @@ func (a *acquisition) callMember(ctx context.Context, m redlatch.Locker, wait, l
 }
 
 // asMember is an AcquireOption that tells a member's client about the multi-lock call to which the
-// attempt belongs. An option carries this, because users' lockers and nested multi-locks pass their
-// options on.
+// attempt belongs. The data travels as an option, because users' lockers and nested multi-locks
+// pass their options on to the locks inside them.
 func (a *acquisition) asMember(o *acquire.Options) {
 	o.Member = true
 	o.Age = a.params.Age
@@ -91,8 +94,9 @@ func (a *acquisition) asMember(o *acquire.Options) {
 	o.Note = a.params.Note
 	o.Waited = a.params.Waited
 	o.Within = a.params.Within
-	// Within makes even a single attempt respect the member's wait list. An attempt that heals a hold
-	// does not set it, because the hold already has the lock and takes no turns with its waiters.
+	// A single attempt normally ignores the member's wait list. Within makes it yield to the listed
+	// waiters, which is fair if the multi-lock call is a waiter too. A RedLock that takes a missing
+	// member in the background (Age is set) already has the lock, so it need not wait its turn.
 	healing := a.params.Age != 0
 	if a.params.Wait != 0 && !healing {
 		o.Within = a.waitLeft()

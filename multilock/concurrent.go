@@ -9,8 +9,9 @@ import (
 // one pipeline per server. batch contains the members' indexes from position s.next on.
 //
 // The effect is as if the members were tried one by one until the first failure. tryConcurrently
-// returns the result of that failure, or else of the last member, and adds the members before it to
-// s. It releases the members after it, because holding them out of order could cause a deadlock.
+// returns the result of the first member that failed or, if none failed, of the last member. The
+// members before that member are added to s. The members after it are released, because holding
+// them while waiting for an earlier member could cause a deadlock.
 func (a *acquisition) tryConcurrently(s *sequence, batch []int) memberResult {
 	results := make([]memberResult, len(batch))
 	var attempts sync.WaitGroup

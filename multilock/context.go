@@ -9,8 +9,8 @@ import (
 
 // memberContext is the context for one attempt to take a member. During the attempt, it is
 // cancelled when the caller's context is done or the call abandons the member. After detach it can
-// no longer be cancelled. The member's hold derives its context from it, so that context stays live
-// as long as the member is held, even if the caller's context is cancelled.
+// no longer be cancelled. That matters because the member's hold derives its own context from the
+// memberContext, and must keep a live context even if the caller's context is cancelled.
 type memberContext struct {
 	context.Context // has the caller's values, but only cancel cancels it
 	cancel          context.CancelCauseFunc
@@ -75,9 +75,9 @@ func (c *memberContext) detach() (wanted bool) {
 	return wanted
 }
 
-// valueGate controls whether a hold's healing attempts may read values from the caller's context.
-// Unlock does not wait for an attempt in flight, and the library must not use the caller's context
-// after Unlock has returned. So Unlock closes the gate instead.
+// valueGate controls whether a hold's background attempts to take missing members may read values
+// from the caller's context. The library must not use that context after Unlock has returned. But
+// Unlock does not wait for an attempt in flight, so it closes the gate instead.
 type valueGate struct {
 	mu     sync.RWMutex // read-locked during each lookup in the caller's context
 	closed bool
@@ -90,7 +90,8 @@ func (g *valueGate) close() {
 	g.closed = true
 }
 
-// healContext is the context for one healing attempt. It reads the caller's values through a gate.
+// healContext is the context for one background attempt to take a missing member. It reads the
+// caller's values only while gate is open.
 type healContext struct {
 	context.Context
 	gate *valueGate

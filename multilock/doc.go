@@ -59,39 +59,43 @@
 //
 // Up to 100 locks from rlock.New of one client are taken in one request, and released in one. On a
 // cluster their names need a common hash tag, such as {bank}:7 and {bank}:9. Without a cluster or
-// Sentinel, they need such a tag until the client has seen that no proxy splits its keys: the first
-// call starts that test in the background. If a member is busy, a waiting call holds nothing and
-// repeats the request for up to 0.15 s.
+// Sentinel, the address may be a proxy that spreads keys over several servers. So the names need
+// such a tag there too, until the client has tested for such a proxy and found none. The first call
+// starts that test in the background. If a member is busy, a waiting call holds nothing and repeats
+// the request for up to 0.15 s.
 //
-// After that, the call takes the members one by one, in an order that all callers share. It does so
-// from the start if Java uses a member, or if members are of other kinds, such as nested
-// multi-locks. It then keeps some members while it waits for others, but releases them in time, so
-// it does not deadlock with Java, which takes members in the order given.
+// After that, the call takes the members one by one, in an order that all Go callers share. It does
+// so from the start if Java uses a member, or if members are of other kinds, such as nested
+// multi-locks. The call then keeps some members while it waits for others. Java takes members in
+// the order given, which could cause a deadlock, so the call releases its members if the wait lasts
+// too long.
 //
-// NewRed tries all members at the same time. A frozen server costs about 0.15 s, and one that
-// refuses connections costs nothing, also if its client has never connected
+// NewRed tries all members at the same time, if it has three or more. A frozen server costs about
+// 0.15 s, and one that refuses connections costs nothing, also if its client has never connected
 // (config.Config.LazyOpen).
 //
 // docs/contributing/multi-locks.md has the steps and their timings.
 //
 // # Lease
 //
-// A lease counts from when enough members are held. While a call waits, the members that it has can
-// have another lease. An inner acquisition that re-enters members sets their leases, also to
-// shorter ones, as re-entries do; ValidUntil of the outer hold says when they expire. A grouped
-// member keeps the longer lease.
+// A lease counts from when enough members are held. While a call still waits, the members that it
+// has taken can have a different, provisional lease. An inner acquisition that re-enters members
+// sets their leases, also to shorter ones, as re-entries do; ValidUntil of the outer hold says when
+// they expire. A member from package grouped keeps the longer lease.
 //
-// Without a lease each member is renewed by the watchdog of its own client. A red hold then also
-// takes the members that it lacks: one that was busy or broken at first, and one that it loses,
-// such as by a restart of its server without data. It notices a loss at the next renewal, and tries
-// after a second, and then every one to two seconds. So leave a third of the watchdog timeout and
-// three seconds between the return of one server and the restart of the next. A MaxHold, of the
-// call, of redlatch.With or of a client, counts from the first acquisition, and so does a lease
-// that redlatch.With has given to a member.
+// Without a lease each member is renewed by the watchdog of its own client. A hold from NewRed (a
+// red hold) then also takes the members that it lacks, in the background: a member that was busy or
+// failed at first, and a member that is lost later, such as by a restart of its server without
+// data. The hold notices a loss at the next renewal. It tries to take the member a second later,
+// and then every one to two seconds. So leave a third of the watchdog timeout and three seconds
+// between the return of one server and the restart of the next. Taking a member later does not
+// restart its time limits. A MaxHold, of the call, of redlatch.With or of a client, counts from the
+// first acquisition, and so does a lease that redlatch.With has given to a member.
 //
 // With a lease, a red hold never takes a missing member later, so the call waits up to a second for
-// a slow one, unless the lease is only a member's. If the hold has a bare majority, one server that
-// loses its data lets a second owner in.
+// a slow member. That does not apply to a lease that redlatch.With has given to a member. If the
+// hold has no more members than a majority needs, one server that loses its data lets a second
+// owner in.
 //
 // The validity of a hold is Redlock's, lease − time spent − drift, computed for each member from
 // before its own request was sent. If none is left at the end of the acquisition, because members
@@ -100,8 +104,9 @@
 // # Failure handling
 //
 // A member's error fails the call, because the member's client has used up its retries by then.
-// NewRed fails only when so many members fail that no majority is left. If the end of a round cut
-// the retries short, NewRed tries again, for up to four rounds in a row.
+// NewRed fails only when so many members fail that no majority is left. It tries the members in
+// rounds of limited length. If the end of a round cut the retries short, NewRed tries again, for up
+// to four rounds in a row.
 //
 // Unlock and Extend of a red hold succeed when they do for enough members: no more may fail than
 // the majority can spare. Members that are slow once a majority has replied are not retried;

@@ -40,8 +40,8 @@ func (a *acquisition) waitOverError() error {
 }
 
 // timeoutError returns the error to use if a request that starts now is still in flight when the
-// wait limit expires. It blames the request's server, unless other owners have already used up most
-// of the wait limit.
+// wait limit expires. That is normally errNoReply, which blames the server. But if little of the
+// wait limit is left, the server has no fair chance, and waitOverError decides whom to blame.
 func (a *acquisition) timeoutError() error {
 	if a.params.Wait > 0 && !a.outage && time.Until(a.deadline) < min(a.params.Wait/2, time.Second) {
 		return a.waitOverError()
@@ -49,8 +49,9 @@ func (a *acquisition) timeoutError() error {
 	return errNoReply
 }
 
-// contextError returns the error of a call whose context is done. The error matches ErrClosed only
-// if that is the context's cause, and the client of a member rejects new calls too.
+// contextError returns the error of a call whose context is done. The context's cause can be an
+// ErrClosed from an unrelated client. So the error matches ErrClosed only if, in addition, the
+// client of a member rejects new calls.
 func (a *acquisition) contextError() error {
 	closed := func(m redlatch.Locker) bool {
 		l := ref.LockOf(m)

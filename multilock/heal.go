@@ -19,10 +19,12 @@ import (
 
 const (
 	// healDelay is the delay before each attempt to take a missing member. A forced unlock frees the
-	// members one after the other. The delay lets it free them all, so that healing does not undo it.
+	// members one after the other. Without the delay, the hold would take the first member back before
+	// the last was freed, and so survive the forced unlock.
 	healDelay = time.Second
-	// healWait is how long a healing attempt waits for its member. Each competing caller takes a free
-	// member briefly, so with many callers an attempt without a wait would rarely find it free.
+	// healWait is how long an attempt to take a missing member waits for that member. Each competing
+	// caller takes a free member briefly. With many such callers, an attempt without a wait would
+	// rarely find the member free.
 	healWait = time.Second
 )
 
@@ -44,8 +46,8 @@ func (h *hold) watch(m member) {
 	}
 }
 
-// onMemberLost marks the hold as lost if too few members remain, which Err does as a side effect.
-// Otherwise it tries to take the member again, if the hold heals.
+// onMemberLost reacts to the loss of a member. If too few members remain, the call of Err marks the
+// whole hold as lost. Otherwise a hold that replaces missing members takes the member again.
 func (h *hold) onMemberLost(index int) {
 	if h.Err() == nil && h.heals() {
 		h.heal(index)
@@ -55,9 +57,10 @@ func (h *hold) onMemberLost(index int) {
 // heals reports whether the hold takes missing members in the background.
 func (h *hold) heals() bool { return h.retake != nil }
 
-// heal keeps trying to take a missing member until it succeeds, or the hold is released or lost.
-// Another owner could otherwise take that member, and reach a majority as soon as one more server
-// loses its data.
+// heal keeps trying to take a missing member until it succeeds, or the hold is released or lost. It
+// also stops if the member's client is closed, or the member's lease or MaxHold is over. If the
+// member stayed free, another owner could take it, and reach a majority as soon as one more server
+// lost its data.
 func (h *hold) heal(index int) {
 	for h.awaitHealDelay() {
 		ctx := &healContext{Context: h.live, gate: &h.valueGate}
@@ -109,9 +112,12 @@ func (h *hold) add(m member) bool {
 	return true
 }
 
-// prepareHealing returns the indexes of the members that are not held. It also registers a.owner in
-// owners for every lock, so that the hold's context can re-enter a member that healing takes later.
-// That includes the members held now, because each of them can be lost and taken again.
+// prepareHealing prepares a hold that takes missing members in the background. It returns the
+// indexes of the members that are not in held.
+//
+// It also adds a.owner to owners for every lock, so that the hold's context can re-enter a member
+// that is taken later. This must happen now, because owners can't change once it is in a context.
+// The members in held are included, because each of them can be lost and taken again.
 func (a *acquisition) prepareHealing(held []member, owners *ownership.Group) (missing []int) {
 	isHeld := make([]bool, len(a.lock.members))
 	for _, m := range held {
@@ -131,8 +137,8 @@ func (a *acquisition) prepareHealing(held []member, owners *ownership.Group) (mi
 }
 
 // newRetakeFunc returns the function with which the hold takes a missing member. It returns nil if
-// the hold needs all its members or has a fixed lease, since such a hold does not heal. A member
-// that is taken later expires when it would have expired had it been held from the start.
+// the hold needs all its members or has a fixed lease, since such a hold never replaces a member.
+// The function sets Age, so that a member's own lease or MaxHold counts from the start of the hold.
 func (a *acquisition) newRetakeFunc() retakeFunc {
 	if a.lock.spare() == 0 || a.params.Lease > 0 {
 		return nil

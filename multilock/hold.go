@@ -31,16 +31,16 @@ type hold struct {
 	owners ownership.Group // the owner of each member; ctx carries them, so that its users can re-enter
 	links  lifetime.Links
 
-	retake retakeFunc // takes a missing member; nil if the hold does not heal
-	// live is the context of the healing goroutines. It carries the hold's owner, and is cancelled
-	// when the hold is released or lost, but not when the caller's context is.
+	retake retakeFunc // takes a missing member; nil if the hold never does that
+	// live is the context of the goroutines that take missing members. It carries the hold's owner. It
+	// is cancelled when the hold is released or lost, but not when the caller's context is.
 	live       context.Context
 	cancelLive context.CancelFunc
-	valueGate  valueGate // keeps healing from reading the caller's values after the hold is over
+	valueGate  valueGate // hides the caller's values from those goroutines once the hold is over
 
 	mu sync.Mutex // guards the fields below
-	// members lists the members of the original acquisition, and then those that healing has added.
-	// The slice is replaced, never modified, so a copy of it can be read without mu.
+	// members lists the members of the original acquisition, and then those that were taken later. The
+	// slice is replaced, never modified, so a copy of it can be read without mu.
 	members  []member
 	err      error // why the hold was lost, or ErrReleased; nil while the hold is live
 	unlocked bool  // an Unlock is running, or has finished and left nothing to retry
@@ -48,12 +48,15 @@ type hold struct {
 
 var _ ref.Holder = (*hold)(nil)
 
-// newHold combines the members' holds into one hold, and starts to watch and heal its members.
+// newHold combines the members' holds into one hold. It starts to watch the members for a loss and,
+// for a RedLock without a fixed lease, to take the missing members in the background.
 func (a *acquisition) newHold(members []member) *hold {
 	h := &hold{lock: a.lock, members: members, need: a.lock.need, caller: a.parent, lost: make(chan struct{}), retake: a.newRetakeFunc()}
 	// Record each member's owner, so that calls with the hold's context can re-enter the member.
 	for _, m := range members {
-		if a.strategy == strategyAtomic { // plain locks: Add equals Adopt, and creates no context per member
+		// After the atomic strategy each member is a single lock with a known owner. Adding that owner
+		// directly saves creating a context for each member.
+		if a.strategy == strategyAtomic {
 			h.owners.Add(ref.LockOf(a.lock.members[m.index]), ref.Get(m.Hold).Owner())
 		} else {
 			h.owners.Adopt(m.Context())
@@ -75,7 +78,8 @@ func (a *acquisition) newHold(members []member) *hold {
 	return h
 }
 
-// stopHealing cancels the healing goroutines, and cuts them off from the caller's context.
+// stopHealing cancels the goroutines that take missing members, and stops them from reading the
+// caller's context.
 func (h *hold) stopHealing() {
 	h.cancelLive()
 	h.valueGate.close()
@@ -97,8 +101,9 @@ func (h *hold) Members() (all []ref.Holder) {
 }
 
 // CountWork implements ref.WorkCounter: it adds delta to the count of running work in the members'
-// clients. A hold that heals counts in the client of every lock, held or not. Its members can
-// change, and the decrement must reach the same clients as the increment.
+// clients. If the hold takes missing members later, its members can change between an increment and
+// the matching decrement. Both must reach the same clients, so such a hold counts in the client of
+// every lock, held or not.
 func (h *hold) CountWork(delta int) {
 	if !h.heals() {
 		for _, m := range h.currentMembers() {
@@ -127,7 +132,7 @@ func (h *hold) Links() *lifetime.Links { return &h.links }
 // Name returns the name of the multi-lock.
 func (h *hold) Name() string { return h.lock.Name() }
 
-// Owner returns the owner of the first held member. Another member has a different owner if it
+// Owner returns the owner of the hold's first member. Another member has a different owner if it
 // belongs to another client, or if the caller's context named an owner for it.
 func (h *hold) Owner() ownership.Owner {
 	return ref.Get(h.currentMembers()[0].Hold).Owner()
@@ -186,7 +191,7 @@ func (h *hold) ValidUntil() time.Time {
 	return validUntil[h.need-1]
 }
 
-// Extend sets a new lease on all members. It succeeds if as many members as the lock needs do.
+// Extend sets a new lease on all members. It succeeds if at least h.need members accept the lease.
 func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
 	if err := acquire.CheckLease(lease); err != nil {
 		return err

@@ -28,9 +28,9 @@ type Lock struct {
 	order   []int // indexes into members, sorted into the order that all Go callers use; see commonOrder
 	size    int   // the number of locks, including those of nested multi-locks
 	need    int   // the number of members that must be held
-	red     bool  // NewRed made this lock; need does not show that, since a majority of two is both
+	red     bool  // true for NewRed; need can't tell, since 2 of 2 is both all and a majority
 	// plain lists the engine's lock for each member, sorted like order. It is nil unless the members'
-	// types allow the atomic strategy; see plainLocks.
+	// types allow one script to take them all; see plainLocks.
 	plain []*engine.Lock
 	// waitBudget is the initial value of acquisition.waitBudget: how long a call may wait for busy
 	// members while it holds others.
@@ -124,8 +124,9 @@ func (l *Lock) acquire(ctx context.Context, op string, defaultWait time.Duration
 		err = errors.Join(err, fault.ErrNoMinHold)
 	}
 	if params.Lease > 0 {
-		// Age is set if an outer RedLock takes this lock late. Subtract it from the lease here, and
-		// clear it so that the members do not subtract it again.
+		// Age is set if this lock is a member of a RedLock, which takes it some time after its own hold
+		// began. The lease counts from that beginning, so subtract Age. Then clear Age, so that this
+		// lock's members do not subtract it again.
 		params.Lease = params.Remaining(params.Lease)
 		params.Age = 0
 		if params.Lease < 0 {
@@ -148,10 +149,10 @@ func (l *Lock) acquire(ctx context.Context, op string, defaultWait time.Duration
 	return ref.NewHold[redlatch.Hold](h), nil
 }
 
-// ownerFor returns the owner that takes the members for which ctx names no owner. This is normally
-// a new owner, so that two calls that share a hold on some members still exclude each other on the
-// rest. But if ctx names owners for as many members as the lock needs, the call is a re-entry, and
-// uses the owner of that hold.
+// ownerFor returns the owner for those members that have no owner in ctx. That is normally a new
+// owner: two calls with one context may both re-enter some members, and must still exclude each
+// other on the rest. But if ctx has owners for as many members as the lock needs, the call
+// re-enters the whole lock, and ownerFor returns the first of those owners.
 func (l *Lock) ownerFor(ctx context.Context) ownership.Owner {
 	var owners []ownership.Owner
 	for _, m := range l.members {

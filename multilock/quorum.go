@@ -26,8 +26,9 @@ const (
 type quorumCall struct {
 	*acquisition
 	// keepTime is how long the call may keep a minority of the members while it waits for more. It
-	// grows only while members are seen to change owners. Otherwise one owner holds the lock for
-	// long, and needs the free members in order to survive the next restart of a server.
+	// grows only while members are seen to change owners. If they don't, one owner is probably holding
+	// the lock for long. That owner needs to take the free members, so that its majority survives a
+	// restart of a server, and this call must not block them.
 	keepTime time.Duration
 	// stayedBusy marks, by index, the members for which the last round waited without success.
 	stayedBusy map[int]bool
@@ -37,7 +38,8 @@ type quorumCall struct {
 // waits for busy members if the call may wait. A round without a majority releases what it has
 // taken, so after an error no member is held.
 func (a *acquisition) acquireQuorum() ([]member, error) {
-	a.params.Waited = 0 // the members are tried concurrently, so each one's events would count this time
+	// Each member would add Waited to its events, so the time would be counted once per member.
+	a.params.Waited = 0
 	call := &quorumCall{acquisition: a, keepTime: minKeepTime}
 	outages := 0 // consecutive rounds in which too many servers were down
 	for {
@@ -86,8 +88,9 @@ func (a *acquisition) awaitNextRound() bool {
 	return a.caller.Err() == nil && !a.waitExpired()
 }
 
-// awaitMajority continues a round in which one attempt per member did not yield a majority. It
-// retries failed members if necessary, waits for one busy member, and then goes for the others.
+// awaitMajority continues a round in which one attempt per member did not yield a majority. If too
+// many members have failed, it retries those first. It then waits for one busy member, and once it
+// has that member, tries the others again.
 func (r *quorumRound) awaitMajority() {
 	share := max(r.length/time.Duration(len(r.results)), minMemberWait) // one member's part of the round
 	if r.tooMany(memberResult.isBroken) {
@@ -105,8 +108,9 @@ func (r *quorumRound) awaitMajority() {
 	if r.hasMajority() || r.stopReason() != nil {
 		return
 	}
-	// Two callers that both keep a minority can wait for each other. So unless members are changing
-	// owners, only the caller that holds the first reachable member keeps waiting.
+	// Two callers that both keep a minority can wait for each other. To break the tie, only the caller
+	// that holds the first reachable member keeps waiting. The exception is a call that has just got a
+	// member that was busy for long: the other members may be released soon too.
 	if changedOwner || r.holdsFirstReachable() {
 		r.awaitOthers(share)
 	}
@@ -119,10 +123,9 @@ func (r *quorumRound) holdsFirstReachable() bool {
 	return r.results[r.lock.order[first]].isHeld()
 }
 
-// awaitOne releases all members, and waits for a single busy member. It picks the first in the
-// lock's common order, so that competing callers queue at the same member. But it prefers a member
-// that stayed busy in the last round, because the others may only be held briefly by callers that
-// wait like this one. changedOwner reports whether the call acquired such a long-busy member.
+// awaitOne releases the members that the call holds, and waits for a single busy member. It also
+// adjusts r.keepTime, up to maxKeepTime. acquired reports whether the call got the member.
+// changedOwner is true if, in addition, the last round had waited for that member in vain.
 func (r *quorumRound) awaitOne(maxKeepTime time.Duration) (acquired, changedOwner bool) {
 	r.rollBack(r.held())
 	for _, i := range r.indexes(memberResult.isHeld) {
@@ -132,6 +135,9 @@ func (r *quorumRound) awaitOne(maxKeepTime time.Duration) (acquired, changedOwne
 	if len(busy) == 0 || r.caller.Err() != nil {
 		return false, false
 	}
+	// Pick the first busy member in the common order, so that competing callers queue at the same
+	// member. But prefer a member that stayed busy in the last round. That member probably belongs to
+	// the lock's holder, while the others may only be held briefly by competing callers.
 	i := busy[max(0, slices.IndexFunc(busy, func(i int) bool { return r.stayedBusy[i] }))]
 	began := time.Now()
 	r.tryAll([]int{i}, r.length, noTimeout, func(tally) bool { return false })
@@ -144,9 +150,11 @@ func (r *quorumRound) awaitOne(maxKeepTime time.Duration) (acquired, changedOwne
 	changedOwner = acquired && r.stayedBusy[i]
 	switch {
 	case !acquired:
+		// The holder is not releasing, so go back to blocking free members only briefly.
 		r.keepTime = minKeepTime
 	case changedOwner && r.keepTime < 4*minKeepTime:
-		// Grow slowly at first: a server that restarts without its data looks like a release too.
+		// The members seem to change owners, so keeping a minority for longer may pay off. Grow slowly at
+		// first, because a server that restarts without its data looks like a release too.
 		r.keepTime *= 2
 	case changedOwner:
 		// Allow for twice this wait, because the next wait will probably take about as long.

@@ -55,8 +55,9 @@ func (r memberResult) isBrokenPermanently() bool {
 	return r.isMissing() && r.failureKind() == failurePermanent
 }
 
-// isDown reports whether the member is broken, not counting a server that has restarted recently
-// and grants nothing until its RestartDelay has passed. A waiting call outlasts that delay.
+// isDown reports whether the member is broken. A server that has just restarted, and grants nothing
+// until config.Config.RestartDelay has passed, does not count: a waiting call should sit out that
+// delay instead of giving up.
 func (r memberResult) isDown() bool { return r.isBroken() && conn.Young(r.err) == nil }
 
 // isRefused reports whether the server rejects the request until its settings change, as with a

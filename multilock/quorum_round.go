@@ -28,7 +28,8 @@ type tally struct {
 }
 
 // tryOnce sends one attempt to each of the given members, concurrently. Once too many are busy for
-// a majority, it stops waiting for slow members, because the call would hold the free ones in vain.
+// a majority, it stops waiting for slow replies. Waiting on would only block the members that the
+// call has taken.
 func (r *quorumRound) tryOnce(indexes []int) {
 	r.tryAll(indexes, noWait, noTimeout, func(t tally) bool { return t.busy > r.lock.spare() })
 }
@@ -87,8 +88,9 @@ func (r *quorumRound) tryAll(indexes []int, wait, timeout time.Duration, enough 
 }
 
 // stragglerWait returns how long to wait for the remaining members, given the time that the
-// majority took. Extra members let the hold survive the loss of a server. But one of them may never
-// reply, so the wait is at most a quarter of the lease and of the caller's remaining time.
+// majority took. The wait is worthwhile, because extra members let the hold survive the loss of a
+// server. But a member may never reply. So the wait is at most a quarter of the lease, and at most
+// a quarter of the caller's remaining time.
 func (r *quorumRound) stragglerWait(took time.Duration) time.Duration {
 	d := stragglerTime + took
 	if r.params.Lease > 0 { // wait longer: a hold with a fixed lease never takes missing members later

@@ -16,8 +16,10 @@ import (
 const firstWaitBudget = 5 * time.Millisecond
 
 // sequence tracks which members the sequential strategy holds. A position is an index into order.
-// The call holds the members at all positions before next, and at most one later member: the member
-// for which it kept waiting after it had released all others.
+// The call holds the members at all positions before next, and at most one later member.
+//
+// For example, with the order A, B, C, a call holds A and B, and C stays busy. The call releases A
+// and B, waits, and gets C. Now next is 0 and ahead is 2: the call retakes A and B, and skips C.
 type sequence struct {
 	order []int    // indexes into Lock.members, in the order in which the call takes them
 	held  []member // the members that the call holds now
@@ -46,8 +48,9 @@ func (s *sequence) restart() { *s = sequence{order: s.order} }
 func (s *sequence) inOrder() bool { return s.ahead == 0 }
 
 // acquireSequential takes the members one by one. All Go callers use the same order, so they can't
-// deadlock with each other. Java callers use their own orders, so a call releases what it holds if
-// a member stays busy, and takes the rest again afterwards. After an error no member is held.
+// deadlock with each other. A Java caller can use another order, and wait for a member that this
+// call holds. So if a member stays busy, the call releases its members, waits for the busy member
+// alone, and then takes the others again. After an error no member is held.
 func (a *acquisition) acquireSequential() (all []member, err error) {
 	s := sequence{order: a.sequentialOrder()}
 	a.budgetUsed = 0
@@ -64,8 +67,11 @@ func (a *acquisition) acquireSequential() (all []member, err error) {
 			a.params.Continues = true
 		}
 		result := a.tryNext(&s)
-		position := s.next // the member to which result belongs; awaitNext may reset s.next
+		// result belongs to the member at s.next. Save that position, because awaitNext resets s if it
+		// releases the held members.
+		position := s.next
 		if result.err != nil && len(s.held) > 0 && a.mayWait() && a.panicked == nil {
+			// The call holds other members, so tryNext did not wait for this member. Wait now.
 			result = a.awaitNext(&s)
 		}
 		if result.err != nil {
@@ -78,8 +84,9 @@ func (a *acquisition) acquireSequential() (all []member, err error) {
 }
 
 // sequentialOrder returns the members' indexes in the lock's common order, with two groups moved to
-// the end. Members that the caller already holds come after the others, so that the outer hold
-// keeps its lease while this call waits. Tickets come last, because a released ticket is spent.
+// the end. The first group is the members that the caller holds: a re-entry changes their lease,
+// which must not happen while this call still waits for others. Tickets (detached holds) come last,
+// because a ticket that is taken and rolled back can't be used again.
 func (a *acquisition) sequentialOrder() []int {
 	var others, entered, tickets []int
 	for _, i := range a.lock.order {
@@ -110,12 +117,14 @@ func (a *acquisition) tryNext(s *sequence) memberResult {
 	return a.tryInSequence(s.order[s.next], noWait)
 }
 
-// awaitNext waits for the member at s.next while the call holds others. When the wait budget runs
-// out, it releases the others, restarts s, and keeps waiting. The budget is zero if a held member
-// comes later in the order, because the busy member's holder may be waiting for that member.
+// awaitNext waits for the member at s.next while the call holds others. If the wait budget runs out
+// first, a timer releases the held members while the wait goes on. awaitNext then resets s, so that
+// the call takes those members again.
 func (a *acquisition) awaitNext(s *sequence) memberResult {
 	budget := a.waitBudget - a.budgetUsed
 	if !s.inOrder() {
+		// The call holds a member that comes later in the order. The busy member's holder may be waiting
+		// for that member, so release immediately.
 		budget = 0
 	}
 	held := s.held
@@ -127,12 +136,15 @@ func (a *acquisition) awaitNext(s *sequence) memberResult {
 	})
 	result := a.tryInSequence(s.order[s.next], a.waitLeft())
 	if timer.Stop() {
+		// The wait ended within the budget, so the other members are still held.
 		a.budgetUsed += time.Since(began)
 		return result
 	}
 	<-released
 	a.budgetUsed = 0
-	if s.inOrder() { // raise the budget: the next wait will probably take about as long as this one
+	if s.inOrder() {
+		// The budget was too short, so at least double it. The next wait will probably take about as
+		// long as this wait, so also allow for twice that time, up to redissonMemberWait.
 		a.waitBudget = max(2*a.waitBudget, min(2*time.Since(began), redissonMemberWait))
 	}
 	s.restart()
@@ -145,17 +157,19 @@ func (a *acquisition) tryInSequence(i int, wait time.Duration) memberResult {
 	timeoutErr := a.timeoutError()
 	result := a.tryMember(newMemberContext(a.caller), i, wait, a.sequentialLease())
 	if errors.Is(timeoutErr, errWaitOver) && a.waitExpired() && fault.Unanswered(result.err) {
-		// The member blames its server for the missing reply. It can't know that waiting for other
-		// owners had used up most of the wait limit before its request was sent.
+		// The wait limit expired during a request, and the member's error blames its server. But waiting
+		// for other owners had used up most of the limit before that request was sent. The member can't
+		// know that, so replace its error.
 		result.err = atMember(i, timeoutErr)
 	}
-	a.params.Waited = 0 // only the first member's events include the time spent before it
+	// Waited is the time spent before the first member, so later members must not report it again.
+	a.params.Waited = 0
 	if result.panicked != nil {
 		a.panicked = result.panicked
 	}
 	return result
 }
 
-// sequentialLease returns the lease with which the sequential strategy takes a member. The lease
-// lasts until all members are held, even if the wait budget doubles before then.
+// sequentialLease returns the lease with which the sequential strategy takes a member. It plans for
+// twice the wait budget, because the budget can double before all members are held.
 func (a *acquisition) sequentialLease() time.Duration { return a.initialLease(2 * a.waitBudget) }

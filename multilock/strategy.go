@@ -19,11 +19,12 @@ import (
 type strategy uint8
 
 const (
-	// strategySequential takes the members one by one, and works for all members. It tries runs of
-	// members concurrently where concurrentBatch allows that. See sequential.go and concurrent.go.
+	// strategySequential takes the members one by one, and works for members of any type. It tries
+	// several consecutive members at once where concurrentBatch allows that. See sequential.go and
+	// concurrent.go.
 	strategySequential strategy = iota
-	// strategyAtomic takes all members with one script. It can decline, and the call then continues
-	// with strategySequential. See atomic.go.
+	// strategyAtomic takes all members with one script. If the script can't be used, or members stay
+	// busy, the call continues with strategySequential. See atomic.go.
 	strategyAtomic
 	// strategyQuorum tries all members concurrently until it holds a majority. See quorum.go.
 	strategyQuorum
@@ -80,8 +81,9 @@ func (a *acquisition) chooseStrategy(pass int) strategy {
 func (l *Lock) allowsAtomic() bool { return l.plain != nil }
 
 // concurrentBatch returns the longest prefix of indexes whose members the sequential strategy
-// should try concurrently, or nil. It returns nil for a call that may not wait or has met another
-// owner: competing callers would take members that their rivals need next, and could all fail.
+// should try concurrently, or nil. It returns nil for a call that may not wait, or has met another
+// owner. If competing callers all used batches, each could get a part of the members, and all could
+// fail.
 func (a *acquisition) concurrentBatch(indexes []int) []int {
 	if a.params.Wait == 0 || a.contention.Seen() {
 		return nil
@@ -89,8 +91,9 @@ func (a *acquisition) concurrentBatch(indexes []int) []int {
 	batch := indexes[:min(len(indexes), maxConcurrent)]
 	var previous *engine.Lock
 	for n, i := range batch {
-		// Stop at a user's locker, which may need the caller's goroutine, and at a re-entry. Also
-		// stop at a repeated key, because a write lock must be held before its read lock is tried.
+		// End the batch at a member that is no single lock of this module, because a user's locker may
+		// need the caller's goroutine. End it at a member that the caller already holds. Also end it at a
+		// repeated key: a write lock must be held before its read lock is tried.
 		lock := builtInLock(a.lock.members[i])
 		repeatsKey := lock != nil && previous != nil && lock.Key == previous.Key
 		if lock == nil || repeatsKey || ref.Entered(a.caller, a.lock.members[i]) {
@@ -149,7 +152,8 @@ func nested(m redlatch.Locker) *Lock {
 	return l
 }
 
-// hasTicket reports whether a member is a ticket, or a multi-lock that contains a ticket.
+// hasTicket reports whether a member is a ticket (a detached hold, which locking resumes), or a
+// multi-lock that contains a ticket.
 func hasTicket(m redlatch.Locker) bool {
 	if inner := nested(m); inner != nil {
 		return slices.ContainsFunc(inner.members, hasTicket)

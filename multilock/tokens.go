@@ -50,8 +50,8 @@ func (s tokenSet) collect(h *hold, inRedLock bool) {
 }
 
 // add records a member's token, and keeps the highest if a name occurs several times. Tokens from
-// different counters can't be compared, so a name that is on several servers, or in a RedLock, gets
-// no token.
+// different counters can't be compared. So a name gets no token if its locks use different
+// counters, or if it is in a RedLock, whose majority can be on other servers each time.
 func (s tokenSet) add(member ref.Holder, inRedLock bool) {
 	name, counter := member.Name(), counterOf(member)
 	earlier, repeated := s.counters[name]

@@ -27,21 +27,23 @@ type Params struct {
 	// MinHold is the least time for which the lock stays taken in Redis, even if Unlock is called
 	// earlier. 0 means no minimum.
 	MinHold time.Duration
-	// Note is a text that is stored in Redis with the hold, for people who inspect the lock. It is
-	// empty if the call sets no note.
+	// Note is the text that WithNote attaches to the hold in Redis, for people who inspect the lock.
+	// It is empty without that option.
 	Note string
 	// Member is true if a multi-lock makes this call for one of its members. Config.MaxWait does not
 	// apply then, because the multi-lock enforces its own wait limit.
 	Member bool
-	// Continues is true if the multi-lock that makes this call holds other members already.
+	// Continues is true if the multi-lock that makes this call has already taken other members. If the
+	// client has too many requests in flight, such a call goes first.
 	Continues bool
 
 	// Within is the time that is left of the multi-lock's wait limit. It is negative if the multi-lock
-	// waits without a limit, and 0 if the multi-lock does not wait. It becomes wait.Params.Within.
+	// waits without a limit, and 0 if the multi-lock does not wait. If it is not 0, even a single
+	// attempt respects the lock's wait list; see wait.Params.Within.
 	Within time.Duration
-	// Age is how long a RedLock has been held when it acquires this missing member. Lease and MaxHold
-	// count from the start of the RedLock's hold, so engine.Lock.WithDefaults subtracts Age from them.
-	// They become negative if nothing is left.
+	// Age is set when a RedLock takes a missing member in the background, and is how long the RedLock
+	// has been held by then. Lease and MaxHold count from the start of the RedLock's hold, so
+	// engine.Lock.WithDefaults subtracts Age from them. They become negative if nothing is left.
 	Age time.Duration
 	// Waited is how long the multi-lock has waited before it tries this member. It is only added to
 	// the duration that events report.

@@ -40,23 +40,24 @@ type Kind struct {
 	Format string
 	// FormatID is Format as an interned handle, which is smaller than a string. New sets it.
 	FormatID unique.Handle[string]
-	// Mode is the mode of the kind's holds. Each shared hold has its own lease, and the lock lives as
-	// long as the longest lease. An owner's exclusive holds share the lease that the last entry set.
+	// Mode says whether the kind's holds are shared (read holds) or exclusive. Each shared hold has
+	// its own lease, and the lock lives as long as the longest lease. An owner's exclusive holds have
+	// one common lease, which its latest acquisition or re-entry has set.
 	Mode lease.Mode
 	// MayMapTwice is true if Config.MapReadWriteTwice applies to the kind. That setting runs the
 	// lock's name through the name mapper twice.
 	MayMapTwice bool
-	// HasReaders is true for both sides of a read/write lock. There, readers take a subscriber on the
-	// lock's channel as a sign that a writer is waiting.
+	// HasReaders is true for both sides of a read/write lock. For those kinds it matters who
+	// subscribes to the lock's channel, because readers treat a subscriber as a waiting writer.
 	HasReaders bool
-	// AddsLease is true if a re-entry adds its lease to the time that the owner's other holds have
-	// left, in either mode. Otherwise the lease of a re-entry replaces the previous lease.
+	// AddsLease is true if a re-entry adds its lease to the time that the owner's other holds, read or
+	// write, have left. Only the write lock does that.
 	AddsLease bool
 	// KeepsLease is true if neither a re-entry nor the release of a re-entry may shorten the lease.
 	KeepsLease bool
 
-	// Passes is true if the kind allows local hand-offs, in which the lock moves between two owners
-	// of one client without a request to Redis.
+	// Passes is true if the lock may move between two owners of one client without a request to Redis.
+	// Other comments call that a local hand-off.
 	Passes bool
 
 	// Every kind must set the following functions. plain.go contains the implementations that several
@@ -66,7 +67,8 @@ type Kind struct {
 	Field func(owner string) string
 	// Channel returns the pub/sub channel to which the waiter with the given field subscribes.
 	Channel func(key, field string) string
-	// Acquire builds the call that takes the lock for an owner that has no hold in this mode yet.
+	// Acquire builds the call that takes the lock for an owner that has no hold of this Mode yet. For
+	// a read lock, the owner may already hold the write lock.
 	Acquire func(t Target) lua.Call[lua.Grant]
 	// Reenter builds the call that sets the lease and the hold count of an owner that holds the lock
 	// already. entry is true for a re-entrant acquisition, and false for Extend.
@@ -92,37 +94,42 @@ type Kind struct {
 	// The following functions are optional. They are nil if the kind lacks the feature.
 
 	// RenewApart builds calls that together renew one owner's lease, each with a single key. They are
-	// needed while a hash slot migrates: the lock's keys can then be on two nodes, and neither node
-	// runs a script that uses both keys.
+	// needed while a cluster moves the lock's hash slot to another master. The lock's keys can then be
+	// on two nodes, and neither node runs a script that uses keys from both.
 	RenewApart func(r Renewal, lease time.Duration) []lua.Call[[]bool]
-	// HandOff builds the call that moves the lock from t.Field to the field to, another owner of this
-	// client. t.Lease and t.Wait belong to the new owner. Unless the reply is Acquired, the script has
-	// changed nothing.
+	// HandOff builds the call that moves the lock from t.Field to another owner of this client, whose
+	// field is to. t.Lease and t.Wait apply to the new owner. Unless the reply is Acquired, the script
+	// has changed nothing.
 	HandOff func(t Target, to string) lua.Call[lua.Grant]
 	// Keep builds the release for a hold whose minimum hold time (WithMinHold) has not passed. The
-	// lock stays taken for t.Lease, under the field to, which no owner uses. See SupportsMinHold.
+	// script replaces the owner's field by the placeholder field to, so that the lock stays taken for
+	// t.Lease. See SupportsMinHold.
 	Keep func(t Target, to string) lua.Call[lua.Release]
 	// Transfer builds the call that moves the lock from t.Field to the field to, with the lease
-	// t.Lease. resumes is true if the lock moves from a ticket to an owner (Resume), and false if it
-	// moves to a ticket (Detach). A kind without Transfer does not support tickets.
+	// t.Lease. Detach uses it to move the lock to a ticket, with which another process can take the
+	// hold over. Resume uses it, with resumes set, to move the lock from the ticket to an owner. A
+	// kind without Transfer does not support tickets.
 	Transfer func(t Target, to string, resumes bool) lua.Call[lua.Grant]
 	// Alert builds the call that wakes all waiters, so that they retry and learn the lock's new TTL.
 	// A kind that sets Transfer must set Alert too.
 	Alert func(t Target) lua.Call[lua.Release]
 	// Leave builds the call that removes the given waiters from the fair queue in Redis.
 	Leave func(t Target, leaving []lua.Waiter) lua.Call[lua.Leaving]
-	// Look builds the call that wakes t.Field, the head of the fair queue, and finds out whether the
-	// head is dead. t.Wait is how long a free lock waits for a head that is not subscribed.
+	// Look builds the call that wakes the first waiter in the fair queue, t.Field, and finds out
+	// whether that waiter is dead. t.Wait is how long a free lock stays reserved for a first waiter
+	// that is not subscribed.
 	Look func(t Target) lua.Call[time.Duration]
 	// Tidy builds the call that follows a release when other readers still hold the lock. That call
-	// fits the lock's TTL to their holds. due is false if no such call is needed.
+	// fits the lock's TTL to their leases. due is false if no read holds are left, or more than one
+	// script can check.
 	Tidy func(t Target, r lua.Release) (call lua.Call[lua.Release], due bool)
-	// Marker returns the key that expires with the lease of a reader's hold. number counts the
-	// reader's holds from 1. The engine checks these keys itself when more read holds are left than
-	// the script of Tidy can check.
+	// Marker returns the name of a Redis key that expires with a reader's lease. Redisson sets such a
+	// key for each read hold, and number counts those holds from 1. The engine uses the keys to find
+	// dead readers when there are too many read holds for Tidy.
 	Marker func(key, field string, number int) string
 	// Forget builds the call that deletes the keys that remain in Redis while the lock is free, such
-	// as the token counter of package fencedlock.
+	// as the token counter of package fencedlock. The script deletes nothing if the lock is held, or
+	// if last is not the latest token.
 	Forget func(key string, last int64) lua.Call[lua.Forgetting]
 }
 
@@ -182,8 +189,8 @@ type Target struct {
 	Publish string
 	Wait    time.Duration // how long the owner's entry in the fair queue lasts
 	Enqueue bool          // true if the owner joins the fair queue when the script refuses it
-	// HasHolds is true if the owner has holds on this lock, in either mode. The script then refuses an
-	// acquisition if Redis has lost those holds.
+	// HasHolds is true if the owner already has read or write holds on this lock. The read lock's
+	// script then refuses an acquisition if Redis has lost those holds.
 	HasHolds bool
 	// Latest is the deadline of a forced release, in milliseconds on the server's clock. A script that
 	// runs later frees nothing.
@@ -191,8 +198,8 @@ type Target struct {
 	// Strict makes the script check the kind of the lock. If the key holds a lock of another kind, an
 	// acquisition fails, and other scripts treat the owner as holding nothing.
 	Strict bool
-	// Literal is true if the server analyses scripts before it runs them, as some managed clusters
-	// do. See topology.Topology.Literal.
+	// Literal is true if the server analyses scripts before it runs them, as some managed clusters do.
+	// A script must then name each key literally; see topology.Topology.Literal.
 	Literal bool
 	Buffer  *lua.Buffer // memory for the call's keys and arguments, to save allocations; may be nil
 	Tokens  lua.Tokens  // the settings by which a fenced lock generates its fencing tokens
