@@ -35,10 +35,14 @@ const (
 type State struct {
 	// Counts stores the owner's hold count for each Mode.
 	Counts [modes]int32
-	// Ends stores, for each Mode, the earliest time at which the holds can expire. The modes are
-	// independent, because the scripts keep a lock alive for the longest lease in it. For shared
-	// holds, the time is the expiry of the reader's own marker key: when another reader leaves, the
-	// lock's TTL is cut to that of the longest-lived marker.
+	// Ends stores, for each Mode, the earliest time at which the holds can expire. A short lease in
+	// one mode does not shorten the other mode, because the scripts keep a lock alive for its
+	// longest lease.
+	//
+	// For shared holds, the time is not the expiry of the lock's key. Each reader has an extra key
+	// in Redis that expires with its lease, and Ends stores the expiry of that key. A reader can
+	// rely on no more: when another reader leaves, the script cuts the lock's TTL to the longest
+	// TTL among the remaining readers' keys.
 	Ends [modes]clock.Instant
 }
 
@@ -89,20 +93,21 @@ type Record struct {
 	inline   [1]State // backs the states slice, so that the usual single state needs no allocation
 	request  change   // the change that the request in flight makes; valid only if inFlight
 	inFlight bool     // true from Begin until the request's outcome is recorded
-	epoch    uint32   // counts the changes, so that a renewal can detect a concurrent change
+	epoch    uint32   // lets a renewal detect that another request may have overlapped; see Epoch
 }
 
-// Epoch returns a counter that grows with each change of the Record. Read it before sending a
-// renewal, and pass it to Renewed with the reply.
+// Epoch returns a counter that grows when a request is recorded as having run or possibly run, and
+// with Resolve and Outdate. Begin, HadNoEffect, Renewed and Shorten do not advance it. Read it
+// before sending a renewal, and pass it to Renewed with the reply.
 func (r *Record) Epoch() uint32 { return r.epoch }
 
-// Outdate advances the epoch, so that the replies to renewals in flight are ignored. Call it when
-// the reply to an unresolved request arrives late: that request may have run after the renewals and
-// overwritten their lease.
+// Outdate advances the epoch, so that the replies to renewals in flight are ignored. Call it when a
+// reply arrives late, for a request that was already recorded with MayHaveEffect. That request may
+// have run after the renewals, and overwritten the lease that they set.
 func (r *Record) Outdate() { r.epoch++ }
 
-// Unchanged reports whether the Record has not changed since epoch, and no request that is in
-// flight or in doubt can still change it.
+// Unchanged reports whether the Record is still in the given epoch, and no request is in flight or
+// has an unknown outcome.
 func (r *Record) Unchanged(epoch uint32) bool {
 	return epoch == r.epoch && !r.inFlight && len(r.states) == 1
 }
@@ -154,9 +159,9 @@ func (r *Record) TookEffectAtMaster() {
 }
 
 // HadNoEffect records that the request in flight had no effect and never will. It leaves the epoch
-// unchanged, so that a renewal that overlapped with the request still counts. Otherwise a release
-// that is rejected repeatedly, as happens while a hash slot moves, could let the owner's other
-// holds expire.
+// unchanged, so that a renewal that overlapped with the request still counts. That matters while
+// the cluster moves the lock's hash slot to another master, when Redis can reject a release again
+// and again. If each rejection voided a renewal, the owner's other holds could expire.
 func (r *Record) HadNoEffect() { r.inFlight = false }
 
 // MayHaveEffect records that the request in flight may have run, or may still run. The Record then
@@ -229,12 +234,12 @@ func (r *Record) Shorten(end clock.Instant) {
 }
 
 // Renewable reports whether a successful renewal that was sent in the given epoch may extend the
-// validity. It may not if the lease has changed since, because the order of the renewal and the
-// change is unknown.
+// leases in the Record. It may not if another request has changed the lease since, or may have:
+// that request could have run after the renewal, and set a shorter lease.
 //
-// A request that is still in flight does not prevent the renewal, since such a request can take
-// long while a hash slot moves. The Record then assumes that the request runs after the renewal,
-// which is the order with the earlier expiry.
+// A request that is still in flight does not prevent the renewal, because a request can take long
+// while the cluster moves the lock's hash slot to another master. ValidUntil then assumes that the
+// request runs after the renewal, which is the order with the earlier expiry.
 func (r *Record) Renewable(epoch uint32) bool { return epoch == r.epoch && len(r.states) == 1 }
 
 // Renewed extends the leases until end, after a successful renewal that was sent in the given

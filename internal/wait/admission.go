@@ -10,9 +10,9 @@ import (
 
 // This file decides which waiter of a queue may send an attempt, and when.
 
-// ShortHold is how long waiters expect a hand-off after an owner in their own client has taken the
-// lock. They send no request during that time. Afterwards the first waiter tries and subscribes, so
-// that it also notices a forced release.
+// ShortHold is how long a wait queue sends no request after an owner in the same client has taken
+// the lock, because a hand-off is likely to come first. Afterwards the first waiter tries and
+// subscribes, so that it also notices a forced release.
 const ShortHold = 20 * time.Millisecond
 
 // AdmitLocked reports whether the call may send an attempt now. If not, it also returns the outcome
@@ -47,8 +47,9 @@ func (w *Waiter[C]) mayTryLocked(priority Priority) bool {
 		w.lastAttemptDueLocked()
 }
 
-// tooEarlyLocked reports whether the queue's attempts are still delayed by notBefore. That field is
-// seldom set, so testing for zero first saves the cost of reading the clock.
+// tooEarlyLocked reports whether the queue must still wait for a holder in this client to hand off
+// or release the lock. notBefore is seldom set, so testing for zero first saves the cost of reading
+// the clock.
 func (w *Waiter[C]) tooEarlyLocked() bool {
 	return w.queue.notBefore > 0 && w.session.Now() < w.queue.notBefore
 }
@@ -60,8 +61,8 @@ func (w *Waiter[C]) timeUntilAdmitted() time.Duration {
 	return w.queue.notBefore.Sub(w.session.Now())
 }
 
-// position returns, from one critical section, whether the waiter may send an attempt, its
-// priority, and the error with which the queue has stopped it, if any.
+// position returns whether the waiter may send an attempt, its priority, and its queueErr. It reads
+// all three in one critical section.
 func (w *Waiter[C]) position() (mayTry bool, priority Priority, queueErr error) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -112,8 +113,9 @@ func (w *Waiter[C]) SetHolderLocked(holder *Owner[C], now clock.Instant) {
 }
 
 // ReleasingLocked delays the queue's attempts while holder's release request is in flight, for at
-// most session.CancelGrace. The release message can arrive before the reply, and the first waiter
-// would then try before the client has recorded the end of its turn.
+// most session.CancelGrace. The release message can arrive before the reply. Without the delay, the
+// first waiter would then try before the client has recorded the release (EndTurnLocked), and could
+// overtake the other clients that are waiting.
 func (qs *Queues[C]) ReleasingLocked(key Key, holder *Owner[C], now clock.Instant) {
 	if q := qs.byKey[key]; q != nil {
 		q.holder = holder

@@ -3,9 +3,9 @@ package wait
 import "container/list"
 
 // Each waiter of a fair lock has its own wait queue in the client, and its first attempt fixes its
-// rank in the fair queue in Redis. While the master's window is full, these first attempts could
-// overtake each other. So once an attempt is throttled, the lock's new waiters send one at a time,
-// until all of them have sent.
+// rank (its position) in the fair queue in Redis. When too many requests are in flight, attempts
+// are throttled: they wait for a credit, and could then be sent out of order. So once a first
+// attempt is throttled, the lock's new waiters send one at a time, until all of them have sent.
 
 // arrivals lists, for each fair lock, the throttled waiters that have no rank in Redis yet, in
 // order of arrival. The client's mutex guards it.
@@ -20,8 +20,8 @@ func (w *Waiter[C]) behindArrivalLocked() bool {
 	return earlier != nil && earlier.Front() != w.arrival
 }
 
-// queuedBehindArrival reports whether the waiter is among the lock's arrivals, and must let an
-// earlier arrival send before it waits for a credit itself.
+// queuedBehindArrival reports whether the waiter is in the lock's list of arrivals, but not at its
+// front. Such a waiter lets the earlier waiters send before it waits for a credit itself.
 func (w *Waiter[C]) queuedBehindArrival() bool {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()

@@ -55,7 +55,9 @@ func (w *Waiter[C]) afterAttempt(o Outcome, failures *session.Failures) error {
 	}
 	w.recordEvidence(o)
 	if w.refused && w.Requests.Err() != nil {
-		return w.Err() // If the wait limit has expired, timeoutResult checks for an outage.
+		// The call's time ran out during a retry, so return that reason and not the request's
+		// error. If Redis was failing, recordEvidence has kept that error for timeoutResult.
+		return w.Err()
 	}
 	if o.Result == Busy || o.Result == Behind || o.Result == Early {
 		w.joinDemand()
@@ -84,9 +86,10 @@ func (w *Waiter[C]) afterAttempt(o Outcome, failures *session.Failures) error {
 // lock is Busy. It repeats an attempt that proves nothing about the lock, once for each of these
 // reasons:
 //
-//   - The connection broke, or Call.AfterRefusal removed the obstacle.
+//   - The connection broke, or Call.AfterRefusal asks for a retry, for example because it has
+//     removed a dead waiter from a fair queue.
 //   - The connection broke again, and the master has been replaced meanwhile.
-//   - An orphaned grant of this client may have caused the refusal.
+//   - A grant that a failed call of this client left in Redis may have caused the refusal.
 func (w *Waiter[C]) TryOnce() error {
 	o := w.attemptWithCredit()
 	obstacleRemoved := false

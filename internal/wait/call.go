@@ -22,8 +22,8 @@ type Call interface {
 	// ExpectsHandOffLocked returns a channel if a hand-off is so likely that the waiter need not
 	// subscribe, and otherwise nil. The channel is closed when the hand-off is no longer expected.
 	ExpectsHandOffLocked() (over <-chan struct{})
-	// DrainClass returns the class that decides at which stage of a shutdown the client rejects the
-	// call. The waiter calls it without the client's mutex.
+	// DrainClass returns the class that decides at which stage of a graceful shutdown (a drain) the
+	// client rejects the call. The waiter calls it without the client's mutex.
 	DrainClass() session.DrainClass
 	// Channel returns the Redis channel on which releases of the lock are published.
 	Channel() string
@@ -39,7 +39,8 @@ const (
 	InOrder Priority = iota
 	// TryFirst lets the call send from any position until Redis has refused it once.
 	TryFirst
-	// Invited lets the call send beside the first waiter, because there may be permits for both.
+	// Invited lets a semaphore's call send from any position, because there may be enough permits
+	// for this call as well as for the first waiter.
 	Invited
 	// Reenters lets the call send at any time, because its owner already holds the lock.
 	Reenters
@@ -56,7 +57,7 @@ const (
 	Again                   // the owner's state changed, so the call must try again immediately
 	Behind                  // not sent, because earlier calls of this client are waiting
 	Early                   // not sent, because this client has just taken or is releasing the lock
-	Throttled               // not sent, because the master's window has no free credit
+	Throttled               // not sent, because too many requests to the master are in flight
 )
 
 // Outcome describes the result of one attempt.
@@ -77,9 +78,9 @@ type Outcome struct {
 // Failure returns the outcome of an attempt that failed with err.
 func Failure(err error) Outcome { return Outcome{Result: Failed, Err: err} }
 
-// ttlLeft returns the TTL minus the time since the request was sent. It does not subtract the first
-// session.CancelGrace of that time: Redis read the TTL some time after the request was sent, so
-// every waiter would otherwise try slightly too early.
+// ttlLeft returns how much of the TTL remains at now. Redis read the TTL some time after the
+// request was sent, so subtracting all the time since Sent would make every waiter try slightly too
+// early. The first session.CancelGrace of that time is therefore not subtracted.
 func (o Outcome) ttlLeft(now clock.Instant) time.Duration {
 	if o.TTL <= 0 { // No time is left to subtract from, and -1 ms must keep meaning "never expires".
 		return o.TTL

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Contention is a context through which a multi-lock learns whether any of its members had to wait
-// for another owner. The duration of an acquisition does not show that, because Redis may simply
-// have been slow.
+// Contention is a context through which a multi-lock learns whether any of its member locks had to
+// wait for another owner. The duration of an acquisition does not show that, because Redis may
+// simply have been slow.
 type Contention struct {
 	context.Context
 	seen atomic.Bool

@@ -8,9 +8,10 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// Each attempt needs a credit from its master's window, which limits the requests in flight (see
-// package window). The waiter takes the credit before it records anything about the attempt. So a
-// call that never gets a credit has left nothing in Redis, and has nothing to clean up.
+// Each master has a window, which limits the requests in flight to that master (see package
+// window). A credit is one slot in the window, and each attempt needs a credit. The waiter takes
+// the credit before it records anything about the attempt. So a call that never gets a credit has
+// left nothing in Redis, and has nothing to clean up.
 
 // takeCreditLocked admits an attempt if it can take a credit, and otherwise returns the outcome
 // Throttled. A new waiter of a fair lock is also throttled while an earlier new waiter has yet to
@@ -56,12 +57,12 @@ func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
 }
 
 // afterThrottled waits until a Throttled attempt of Wait can be repeated, and returns an error if
-// the call must stop. Waiting for a credit counts as a failed try only if Redis has stopped
+// the call must stop. The wait for a credit counts towards failures only if Redis has stopped
 // replying.
 func (w *Waiter[C]) afterThrottled(failures *session.Failures) error {
 	if w.queuedBehindArrival() {
-		// Sleep until leaveArrivals wakes this waiter. If the call must stop first, its error names
-		// the full window as the cause. For an expired wait limit, timeoutResult adds that cause.
+		// Sleep until the earlier waiters have sent, and leaveArrivals wakes this waiter. If the
+		// call must stop first, explainStop adds the reason for the delay to the error.
 		return w.explainStop(w.block(nil, nil, w.awake))
 	}
 	err := w.awaitCredit(time.Time{})
@@ -69,7 +70,7 @@ func (w *Waiter[C]) afterThrottled(failures *session.Failures) error {
 		return nil
 	}
 	if stopErr := w.Err(); errors.Is(stopErr, fault.ErrNotAcquired) {
-		return stopErr // timeoutResult decides whether to report another owner or the full window.
+		return stopErr // The wait limit has expired, and timeoutResult will choose the error.
 	}
 	return w.afterAttempt(Failure(err), failures)
 }

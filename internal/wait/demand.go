@@ -9,20 +9,22 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// This file sheds load from a lock that gets more calls than it can serve. In order of arrival,
-// such a lock always goes to the caller with the least time left, whose deadline then cuts its work
-// off. Once that keeps happening, a waiter that has too little time left to finish is shed: it
-// leaves the wait queue, and returns at its deadline.
+// This file sheds load from a lock that gets more calls than it can serve. Waiters are served in
+// order of arrival, so each caller gets such a lock just before its deadline. The deadline then
+// cuts off the caller's work, and the hold is wasted. Once that keeps happening, a waiter that has
+// too little time left to finish is shed: it leaves the wait queue, and returns at its deadline.
 
 // errShed makes Wait return for a call that was shed. Users never see it: AwaitEnd replaces it.
 var errShed = errors.New("too little time is left for the work")
 
 const (
-	// maxExcess is the value of episode.excess at which shedding begins. A single long hold also
-	// makes a few calls fail, but the queue then recovers without shedding.
+	// maxExcess is the value of episode.excess at which shedding begins. It is high enough to
+	// ignore the few calls that fail behind a single long hold, after which the queue recovers by
+	// itself.
 	maxExcess = 16
-	// shedEvery makes waiters leave in groups, at its multiples on the wall clock. If they left one
-	// by one, the head of a fair queue in Redis would always be a waiter that is just leaving.
+	// shedEvery groups the departures of shed waiters: each departure time is rounded down to a
+	// multiple of shedEvery on the wall clock. If waiters left one by one, the head of a fair queue
+	// in Redis would always be a waiter that is just leaving.
 	shedEvery = 32 * time.Millisecond
 	// logAfter is how many holds must finish during an overload before a warning is logged, so that
 	// the warning has a good estimate of the hold time.
@@ -54,8 +56,9 @@ type episode struct {
 	holdTime time.Duration // the estimated time for which a caller needs the lock
 	finished int           // the number of holds that were not cut off by their deadline
 	lost     int           // the number of waiters that were shed or gave up since the latest hold
-	// excess rises by two for each call that fails or is cut off, and falls by one for each hold
-	// that finishes. So it soon reaches 0 if the lock can serve two thirds of its calls.
+	// excess measures the overload. It rises by two for each call that gets no hold or is cut off,
+	// and falls by one for each hold that finishes. So it falls towards 0 while the lock serves
+	// more than two thirds of its calls.
 	excess int
 	sheds  bool // waiters are being shed, because excess has reached maxExcess in this episode
 }
@@ -69,10 +72,11 @@ func (e *episode) countLostCall() {
 	}
 }
 
-// timeNeeded returns the time that a waiter must have left to stay in the queue: twice the
-// estimated hold time. It requires up to a quarter less while the client gets no holds. A fair lock
-// goes to the clients whose waiters stay longest, so a client with too high an estimate would
-// otherwise never get a hold with which to correct that estimate.
+// timeNeeded returns the time that a waiter must have left to stay in the queue. That is twice the
+// estimated hold time, falling to 1.5 times as up to 32 waiters in a row leave without a hold.
+//
+// The reduction helps a client whose estimate is too high. Its waiters leave a fair queue earlier
+// than those of other clients, so it would never get a hold with which to correct the estimate.
 func (e *episode) timeNeeded() time.Duration {
 	return 2*e.holdTime - e.holdTime*time.Duration(min(e.lost, 32))/64
 }
@@ -93,8 +97,9 @@ type Section struct {
 	ended  bool        // End has recorded the hold, and must not count it again
 }
 
-// joinDemand counts the call among the waiters of its lock, the first time that another owner
-// blocks it. It skips calls that have no deadline or whose hold is not measured.
+// joinDemand counts the call among the waiters of its lock, the first time that the call is
+// blocked. It skips calls without a deadline, and calls that do not report the length of their hold
+// (Params.Holds).
 func (w *Waiter[C]) joinDemand() {
 	if w.metOwner || !w.params.Holds {
 		return
@@ -114,7 +119,7 @@ func (w *Waiter[C]) joinDemand() {
 		all.byLock[s.lock] = s.demand
 	}
 	s.demand.waiters++
-	// Check first at half of the budget, so that shedding costs a call at most half of its time.
+	// Make the first check when half of the call's time has passed, so that no call is shed sooner.
 	s.timer = time.AfterFunc(s.budget/2, w.checkTimeLeft)
 	w.section = s
 }
@@ -218,7 +223,9 @@ func (s *Section) End() {
 	s.ended = true
 	d.lost = 0
 	if cutOff && length > s.budget/2 {
-		return // Work this long is no sign of overload: it would have been too long for any waiter.
+		// The hold had more than half of the call's time, and still did not finish. That points to
+		// work that is too long for its deadline, and not to an overloaded lock.
+		return
 	}
 	switch {
 	case cutOff:
@@ -239,8 +246,9 @@ func (s *Section) End() {
 }
 
 // wasCutOff reports whether the hold is being released at about its deadline, which suggests that
-// the deadline interrupted the work. The margins allow for a remote caller that cancels slightly
-// earlier, and for the time of a rollback. Work that goes on for longer ignores its deadline.
+// the deadline interrupted the work. The release may be slightly early, because a remote caller can
+// cancel just before the deadline. It may be somewhat late, because a rollback takes time. A still
+// later release means that the work ignores its deadline.
 func (s *Section) wasCutOff() bool {
 	overrun := time.Since(s.deadline)
 	return overrun >= -s.budget/100 && overrun <= s.budget/10

@@ -3,9 +3,10 @@
 // It knows no holds and no acquisition scripts: the caller implements [Call], whose Attempt method
 // sends the request and returns an [Outcome].
 //
-// All shared state is guarded by the client's mutex, Session.Mu, which the callers use too. So one
-// critical section can change both a waiter and the lock that it waits for. Methods with the suffix
-// Locked need that mutex.
+// The client's mutex, Session.Mu, guards the wait queues and their waiters. The callers use that
+// mutex too, so one critical section can change both a waiter and the lock that it waits for.
+// Methods with the suffix Locked need that mutex. A queue's position in the wait list has a
+// separate mutex (type place).
 //
 // # A wait from start to end
 //
@@ -14,8 +15,8 @@
 //     holder uses [Waiter.TryOnce] instead.
 //  3. Before it sends, each attempt calls [Waiter.AdmitLocked] (admission.go). The waiter joins the
 //     wait queue of its [Key] there (queue.go). As a rule only the first waiter of a queue may
-//     send, and it needs a credit from the master's window (credit.go). The other waiters sleep in
-//     awaitFront, and cost Redis nothing.
+//     send. The other waiters sleep in awaitFront, and cost Redis nothing. Sending also takes a
+//     credit: a slot in the window that limits the requests in flight to a master (credit.go).
 //  4. If Redis refuses the attempt, awaitRetry sleeps in the waiter's mode until another attempt
 //     may succeed (mode.go). The loop then goes on at step 2.
 //  5. Wait returns when an attempt succeeds, the context is cancelled, the client closes, or a
@@ -44,11 +45,12 @@
 // distant clients. So in modeWaitList (waitlist.go), the first waiter also has an entry in a wait
 // list in Redis, and tries when that list notifies it. Package waitlist has the rules.
 //
-// Messages can be lost, so both of these modes also try at the fallback poll. They poll more often
-// while the subscription is not confirmed.
+// Messages can be lost, so in both of these modes the waiter also tries after a long interval
+// without a message: the fallback poll. It polls more often while the subscription is not
+// confirmed.
 //
-// In modePoll (poll.go), the waiter subscribes to nothing. It respects the wait list, but takes an
-// entry only when it starves.
+// In modePoll (poll.go), the waiter subscribes to nothing. It lets the entries of the wait list go
+// first, but adds its own entry only after it has waited unusually long.
 //
 // # Hand-offs
 //
@@ -75,9 +77,9 @@
 //
 // # Special cases
 //
-//   - arrival.go keeps new waiters of a fair lock in order while the master's window is full.
+//   - arrival.go keeps new waiters of a fair lock in order while they wait for credits.
 //   - demand.go sheds waiters that have too little time left to use an overloaded lock.
 //   - lastlook.go makes one more attempt before the deadline, in case a message was lost.
-//   - orphans.go recognises refusals that an orphaned grant of this client may have caused.
+//   - orphans.go recognises refusals caused by a grant that a failed call of this client left.
 //   - waitlist_deadline.go keeps a call from timing out while the wait list keeps a lock free.
 package wait

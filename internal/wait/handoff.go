@@ -57,20 +57,23 @@ func (w *Waiter[C]) CollectLocked() (handedOff bool) {
 	return true
 }
 
-// awaitHandOff sleeps without subscribing for as long as the call expects a hand-off, and reports
-// whether a hand-off has succeeded. After false, the waiter must subscribe and then try: no
-// hand-off is expected any more, the time until is reached, or something else has woken the waiter,
-// such as a failed hand-off.
+// awaitHandOff saves the cost of a subscription while the call expects a hand-off from a holder in
+// this client. It sleeps for that time, and reports whether a hand-off has succeeded.
+//
+// It returns false when no hand-off is expected any more, when the time until is reached, or when
+// the waiter is woken without the lock, as after a failed hand-off. The waiter must then subscribe
+// and try again.
 func (w *Waiter[C]) awaitHandOff(until clock.Instant) (handedOff bool, err error) {
 	for slept := false; ; slept = true {
 		var expectationOver <-chan struct{}
 		w.session.Mu.Lock()
 		handedOff = w.state == StateHandedOff
+		// A wake-up leaves expectationOver nil, which ends the loop.
 		if !w.woken {
 			expectationOver = w.Call.ExpectsHandOffLocked()
 		} else if slept {
-			// The sleep below has consumed the wake-up. Repeat it, so that it also interrupts the
-			// wait for a message that follows.
+			// The previous iteration's sleep may have taken the wake-up from w.awake. Put it back,
+			// so that the caller's next sleep ends immediately and the waiter tries again.
 			session.Notify(w.awake)
 		}
 		w.woken = false
@@ -93,7 +96,7 @@ func (w *Waiter[C]) awaitHandOff(until clock.Instant) (handedOff bool, err error
 // in StateHandedOff or StateGone.
 func (w *Waiter[C]) Leave(err error) {
 	if w.Err() != nil || concernsOneOwner(err) {
-		err = nil // The error concerns only this call or its owner, so spare the waiters behind it.
+		err = nil // The error concerns only this call or its owner, so don't fail other waiters.
 	}
 	if w.leaveQueue(err) != StateHandOffPending {
 		return

@@ -6,9 +6,9 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// A release message can be lost, and a call's deadline can come before the fallback poll. So
-// shortly before its deadline the first waiter tries once more, unless its latest refusal is
-// recent. This attempt is called the last look.
+// A release message can be lost, and a call's deadline can come before its next poll. The call
+// would then time out on a free lock. So shortly before its deadline the first waiter tries once
+// more, unless its latest refusal is recent. This attempt is called the last look.
 
 // staleAfter is the age from which a refusal is worth checking with another attempt before the
 // deadline. It is also the minimum time between two such attempts for one lock, so that many calls
@@ -16,7 +16,8 @@ import (
 const staleAfter = 500 * time.Millisecond
 
 // planLastLook starts the timer for one more attempt shortly before the call's deadline. It runs
-// after each refusal of the first waiter, and stops the timer if that refusal will still be recent.
+// after each refusal of the first waiter. If that attempt would follow the refusal within
+// staleAfter, it is not worth a request, and planLastLook stops the timer instead.
 func (w *Waiter[C]) planLastLook() {
 	if w.deadline.IsZero() {
 		return
@@ -57,9 +58,9 @@ func (w *Waiter[C]) takeLastLook() {
 	w.wakeLocked()
 }
 
-// shareLastLookLocked wakes all waiters of the lock after a grant that only takeLastLook brought
-// about. The other waiters have then missed the release message too, and other readers can take the
-// lock immediately.
+// shareLastLookLocked runs after a grant. If the lastLook timer prompted the attempt, this waiter
+// has probably missed a release message, and so have the lock's other waiters. It wakes them all,
+// because readers among them may be able to take the lock immediately.
 func (w *Waiter[C]) shareLastLookLocked() {
 	if w.wokenForLastLook {
 		w.queues.WakeLocked(func(name string) bool { return name == w.params.Key.Name })

@@ -41,7 +41,9 @@ func (w *Waiter[C]) awaitRetry(refusal *Outcome) error {
 		return w.awaitPoll(refusal.Place.HeldBack)
 	}
 	if w.mode == modeWaitList && !w.listed {
-		return nil // The refused attempt took no entry, so the wait list would notify nobody.
+		// The refused attempt added no entry to the wait list, so no notification would come. Try
+		// again immediately, this time with an entry.
+		return nil
 	}
 	sub, until, err := w.prepareToReceive(refusal)
 	if sub == nil {

@@ -52,12 +52,12 @@ func (qs *Queues[C]) RemoveOrphanLocked(name string, gone <-chan struct{}) {
 }
 
 // HasOrphanLocked reports whether Redis may still keep a grant on the key name for a failed call of
-// this client. A call that takes several locks in one request must then leave this lock to a call
-// with a Waiter, because only a Waiter can wait for the orphaned grant's release.
+// this client. If so, the lock must not be acquired together with other locks in one request. Such
+// a request has no Waiter, and only a Waiter can wait for the orphaned grant's release.
 func (qs *Queues[C]) HasOrphanLocked(name string) bool { return len(qs.orphans.byName[name]) > 0 }
 
-// checkOrphansLocked runs before each attempt, and records whether the key still has an orphaned
-// grant that is older than the call.
+// checkOrphansLocked runs before each attempt, and records in lastOrphan whether the key still has
+// a grant that was orphaned before the call began.
 func (w *Waiter[C]) checkOrphansLocked() {
 	if w.queue == nil {
 		w.lastOrphan = w.queues.orphans.last
@@ -84,9 +84,10 @@ func (w *Waiter[C]) nextOrphanLocked() <-chan struct{} {
 	return nil
 }
 
-// wakeFirstIfOrphansGone makes the first waiter try again if orphaned grants made its refusal
-// worthless as evidence, and these grants are now gone. The first waiter would otherwise sleep on,
-// and the waiters behind it would mistake the lack of evidence for a silent server.
+// wakeFirstIfOrphansGone makes the first waiter try again if its refusal may have been due to
+// orphaned grants that are now gone. Such a refusal does not show whether another owner has the
+// lock. Without a new attempt, the waiters behind would time out with no evidence, and report that
+// Redis is not replying.
 func (w *Waiter[C]) wakeFirstIfOrphansGone() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()

@@ -23,15 +23,15 @@ type Params[C Call] struct {
 	// Spin, if set, selects modePoll and creates the back-off that spaces the polls. List must then
 	// be set too.
 	Spin func() backoff.BackOff
-	// Within is set for a single attempt that a waiting multi-lock makes for a member. It is the
-	// rest of the multi-lock's wait limit, or negative for no limit. Unlike other single attempts,
-	// which leave Within zero, such an attempt respects the wait list.
+	// Within is set when a waiting multi-lock acquires one of its member locks. It is the rest of
+	// the multi-lock's wait limit, or negative for no limit, and zero for other calls. A single
+	// attempt (Wait is zero) respects the wait list only if Within is set.
 	Within time.Duration
-	// Continues marks a call of a multi-lock that already holds other members. Such a call is
-	// preferred when it waits for a credit.
+	// Continues marks a call of a multi-lock that already holds other member locks. When requests
+	// to a master are throttled, such a call is preferred.
 	Continues bool
-	// Holds marks a call whose hold will report its length through a Section. Only such calls can
-	// be shed from the queue of an overloaded lock.
+	// Holds marks a call that reports how long it holds the lock (see Section). Only such calls can
+	// be shed, that is, taken out of the queue of an overloaded lock.
 	Holds bool
 	// Ranked marks a call whose first attempt fixes its position in a fair queue in Redis.
 	// arrival.go keeps such attempts in order.
@@ -41,7 +41,8 @@ type Params[C Call] struct {
 	// selects modeWaitList.
 	List List
 	// NoLinger unsubscribes as soon as the wait queue is empty, instead of keeping the subscription
-	// for a later call. Other clients would mistake a lingering subscriber for a waiter.
+	// for a later call. It is for locks on which other clients would mistake an idle subscriber for
+	// a waiter.
 	NoLinger bool
 }
 
@@ -53,7 +54,8 @@ type List struct {
 	// Kind names the kind of lock or semaphore. Together with the client's id and the number of
 	// permits, it identifies the entry.
 	Kind string
-	// Variant selects the wait list of one set of values of a grouped lock. It is otherwise empty.
+	// Variant is set only for a grouped lock, which locks a set of values under one name. Each set
+	// has its own wait list, and Variant selects that list.
 	Variant string
 	// NoTotal marks a semaphore without a fixed total, which may never have enough permits for a
 	// waiter.

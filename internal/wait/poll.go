@@ -15,12 +15,13 @@ import (
 // This file implements modePoll, in which the waiter of a spin lock polls and receives no messages.
 
 const (
-	// pollAsGuestFor is how long a poller waits before it takes an entry in the wait list. An entry
-	// holds back other Go pollers but not Java's, which then find the lock free more often. So this
-	// time exceeds the usual wait for a busy lock, and only a starving poller takes an entry.
+	// pollAsGuestFor is how long a poller tries as a guest, without an entry in the wait list. An
+	// entry makes other Go pollers wait. Java's pollers ignore the list, so entries give them an
+	// advantage. This time therefore exceeds the usual wait for a busy lock, so that only a
+	// starving poller takes an entry.
 	pollAsGuestFor = 300 * time.Millisecond
 	// maxListedPollDelay is the longest delay between polls with which a poller may have an entry
-	// in the wait list. The entry keeps the lock free until the next poll.
+	// in the wait list. An entry can keep the lock unused until the poller's next poll.
 	maxListedPollDelay = time.Second
 	// maxPollSpeedup bounds the factor by which the first waiter polls faster on behalf of its
 	// queue.
@@ -33,12 +34,12 @@ const (
 func (w *Waiter[C]) awaitPoll(heldBack time.Duration) error {
 	if heldBack > 0 {
 		w.session.Mu.Lock()
-		if !w.sentLastAttempt {
+		if !w.sentLastAttempt { // Wake up in time for the last attempt before the call's deadline.
 			heldBack = min(heldBack, w.lastAttemptAtLocked().Sub(w.session.Now()))
 		}
 		w.session.Mu.Unlock()
-		// Poll again within a grace period, because no message will tell this waiter that the
-		// client ahead of it has had its turn.
+		// Poll again within waitlist.Grace, because no message will tell this waiter that the
+		// client ahead of it has taken and released the lock.
 		return w.Sleep(min(heldBack, waitlist.Grace))
 	}
 	if w.backOff == nil {
@@ -55,9 +56,10 @@ func (w *Waiter[C]) awaitPoll(heldBack time.Duration) error {
 	return w.Sleep(w.pollDelay)
 }
 
-// pollSpeedup returns the factor by which the first waiter shortens its delays. While other
-// processes want the lock, it polls once for each waiter of its queue. Each thread of a JVM polls
-// by itself, and a lock that is only briefly free goes to the process that polls most often.
+// pollSpeedup returns the factor by which the first waiter shortens its delays. A lock that is only
+// briefly free goes to the process that polls most often. In a JVM every waiting thread polls, but
+// here only the first waiter does. So while other processes want the lock, the factor is the number
+// of waiters in the queue, up to maxPollSpeedup.
 func (w *Waiter[C]) pollSpeedup() (waiters int) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -70,21 +72,24 @@ func (w *Waiter[C]) pollSpeedup() (waiters int) {
 	return waiters
 }
 
-// addPollParamsLocked adapts the wait list parameters of an attempt to a poller, which the list
-// cannot notify. A poller's entry keeps the lock free until its next poll. So the poller stays a
-// guest, without an entry, until its whole client has had no turn for pollAsGuestFor.
+// addPollParamsLocked adapts the wait list parameters of an attempt to a poller. The list cannot
+// notify a poller, so a poller's entry keeps the lock unused until the next poll. The poller
+// therefore takes no entry (Guest) until it has waited for pollAsGuestFor, and no other call of its
+// client has released the lock in that time.
 func (w *Waiter[C]) addPollParamsLocked(now clock.Instant, params *lua.LineTerms) {
 	starvedFor := min(params.Age, w.queues.turns.SinceLast(params.Key, now))
 	deservesEntry := starvedFor >= pollAsGuestFor && w.pollDelay <= maxListedPollDelay
 	if !deservesEntry && !w.hasEntryLocked() {
 		params.Guest = true
 	}
-	// Make the wait list wait for the next poll, whose delay can be twice the latest delay.
+	// Trip is how long the wait list allows this client to respond. Extend it to the next poll,
+	// whose delay can be twice the latest delay.
 	params.Trip += 2 * w.pollDelay
 }
 
 // hasEntryLocked reports whether the waiter is the first of a queue that may have an entry in the
-// wait list. Such a waiter must not try as a guest, because it would wait behind its own entry.
+// wait list. Its attempts must then use that entry: an attempt without an entry (Guest) would wait
+// behind the queue's own entry.
 func (w *Waiter[C]) hasEntryLocked() bool {
 	q := w.queue
 	return q != nil && q.first == w && q.place != nil && q.place.mayHaveEntryLocked()

@@ -25,7 +25,7 @@ type Queues[C Call] struct {
 	session   *session.Session
 	byKey     map[Key]*queue[C]
 	waiters   int                // the number of waiters in all queues together
-	turns     waitlist.Turns     // remembers how the client's latest turn at each lock ended
+	turns     waitlist.Turns     // remembers the client's latest release of each lock; see turns.go
 	entries   map[entryKey]entry // the entries that this client may have in wait lists in Redis
 	roundTrip time.Duration      // the round trip to Redis, estimated from recent requests; 0 if unknown
 	unused    sync.Pool          // recycles empty queues, because each call that may wait needs a queue
@@ -49,9 +49,9 @@ func NewQueues[C Call](s *session.Session) *Queues[C] {
 	}
 }
 
-// queue is a doubly linked list of the waiters with one Key, in order of arrival. Only the first
-// waiter sends attempts and receives messages, so the others cost Redis nothing. A queue exists
-// only while it has waiters.
+// queue is a doubly linked list of the waiters with one Key, in order of arrival. As a rule only
+// the first waiter sends attempts and receives messages, so the others cost Redis nothing.
+// AdmitLocked and mayTryLocked have the exceptions. A queue exists only while it has waiters.
 type queue[C Call] struct {
 	first, last *Waiter[C]
 	// holder is the owner in this client that holds or is releasing the lock, or nil if none is
@@ -166,8 +166,8 @@ func (w *Waiter[C]) JoinLocked() {
 // leaves, the next waiter tries immediately, so that an unused wake-up is not lost.
 //
 // If the first waiter leaves because of a server error err, all waiters now behind it fail with err
-// too, because Redis would give each of them the same error in turn. Those waiters do not pass the
-// error on, so calls that join later send their own attempts.
+// too, because Redis would give each of them the same error in turn. A waiter that fails in this
+// way does not pass the error on when it leaves. So calls that join later send their own attempts.
 func (w *Waiter[C]) LeaveLocked(err error) {
 	q := w.queue
 	if q == nil {

@@ -31,13 +31,14 @@ func (w *Waiter[C]) block(timer <-chan time.Time, message, awake <-chan struct{}
 	return w.Err()
 }
 
-// rejecting returns a channel that is closed when the client rejects calls of this call's current
-// drain class.
+// rejecting returns a channel that is closed when the client's shutdown reaches the stage that
+// rejects this call. The call's current DrainClass decides which stage that is.
 func (w *Waiter[C]) rejecting() <-chan struct{} { return w.session.Rejecting(w.Call.DrainClass()) }
 
 // nextShutdownStage returns a channel that is closed when the waiter must check whether a shutdown
-// rejects its call. Before a drain, that is the start of the drain for every waiter: a call's drain
-// class can change while it sleeps, and only the class at the start of the drain counts.
+// rejects its call. Until a shutdown begins, every waiter gets the channel of the first stage. A
+// call's DrainClass can change while it sleeps, so the waiter must read the class when the shutdown
+// begins, and not before the sleep.
 func (w *Waiter[C]) nextShutdownStage() <-chan struct{} {
 	if w.session.Rejects(session.ClassNewCall) {
 		return w.rejecting()

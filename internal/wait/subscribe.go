@@ -30,10 +30,12 @@ func (w *Waiter[C]) awaitMessage(sub *topology.Subscription, until clock.Instant
 	return w.block(timer.C, sub.Wake(), w.awake)
 }
 
-// prepareToReceive subscribes the first waiter after a refusal. Before that, it waits out a
-// redirect and an expected hand-off. It returns the subscription, and the time at which the waiter
-// must try even without a message. A nil subscription means that the waiter must not sleep: it
-// stops if err is set, and otherwise tries again immediately.
+// prepareToReceive subscribes the first waiter after a refusal. It first pauses if a cluster node
+// has redirected the previous subscription, and then sleeps for as long as a hand-off is expected.
+//
+// It returns the subscription, and the time at which the waiter must try even without a message. A
+// nil subscription means that the waiter must not sleep: it stops if err is set, and otherwise
+// tries again immediately.
 func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscription, until clock.Instant, err error) {
 	w.planLastLook()
 	if old := w.subscription(); old != nil && old.SentElsewhere() {
@@ -55,8 +57,9 @@ func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscripti
 	if joined && sub.Confirmed() && w.mayHaveMissedMessage(sub, refusal.Sent) {
 		return nil, 0, nil
 	}
-	// Poll faster if no message may come: an unconfirmed subscription receives nothing, and nothing
-	// is published if a suspected orphaned grant turns out not to exist.
+	// Poll faster if no message may come. An unconfirmed subscription receives nothing. And if the
+	// client is cleaning up after a failed call, the cleanup publishes nothing when it finds no
+	// grant to release.
 	if !sub.Confirmed() || w.behindOrphan() {
 		until = min(until, w.nextFastPoll())
 	}
@@ -67,7 +70,8 @@ func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscripti
 func (w *Waiter[C]) nextFallbackPoll(refusal *Outcome) clock.Instant {
 	now := w.session.Now()
 	if w.mode == modeWaitList {
-		// Ignore the TTL here. The queue's place tracks it, and updates it with each new holder.
+		// Ignore the holder's TTL here. In this mode waitlist.Place plans the attempt at the TTL's
+		// expiry, and updates that time for each new holder.
 		const noTTL = -time.Millisecond
 		return now.Add(w.session.PollDelay(noTTL))
 	}
@@ -108,9 +112,9 @@ func (w *Waiter[C]) mayHaveMissedMessage(sub *topology.Subscription, sent clock.
 }
 
 // subscribe returns the queue's subscription to the lock's channel, and reports whether it has just
-// joined that channel. Only the first waiter may call it. It replaces a subscription whose hash
-// slot has moved. It also replaces a subscription that Redis refused to an earlier waiter, because
-// the cause may have been repaired since.
+// joined that channel. Only the first waiter may call it. It subscribes again if the cluster has
+// moved the channel's hash slot to another node. It also does so if Redis refused the subscription
+// of an earlier waiter, because the cause may have been repaired since.
 func (w *Waiter[C]) subscribe() (current *topology.Subscription, joined bool) {
 	sub := w.subscription()
 	if sub != nil && !sub.Stale() && (sub.Err() == nil || sub == w.lastSub) {
@@ -129,9 +133,12 @@ func (w *Waiter[C]) subscribe() (current *topology.Subscription, joined bool) {
 // joinChannelsLocked subscribes the queue to the lock's channel, and in modeWaitList also to the
 // wait list's channel. It does not wait for the network.
 //
-// The wait list's channel is joined first and left last, because the script takes a client that
-// subscribes only to releases for a waiter outside the list, such as a Java process. That channel
-// need not be confirmed: a waiter that misses its messages tries when silence follows a release.
+// The wait list's channel is joined first and left last. Otherwise the client would briefly
+// subscribe to releases only, and the script would mistake it for a waiter that does not use the
+// list, such as a Java process.
+//
+// No waiter waits for Redis to confirm the wait list's channel. A waiter that misses the list's
+// messages still tries shortly after each release.
 func (w *Waiter[C]) joinChannelsLocked() {
 	var onRelease, onListMessage func(string)
 	if w.mode == modeWaitList {

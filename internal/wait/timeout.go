@@ -13,8 +13,8 @@ import (
 // of another owner. Without such evidence, the call reports an outage.
 
 // SlowReply is how long an attempt may go without a reply before the previous refusal stops
-// counting as evidence of another owner. A shorter gap is no outage, because any wait limit can
-// expire just before a reply arrives.
+// counting as evidence of another owner. A shorter delay does not count as an outage, because even
+// with a healthy server a wait limit can expire while a request is in flight.
 const SlowReply = time.Second
 
 // errNoReply is the outage that a call reports when Redis has not replied in time.
@@ -42,8 +42,9 @@ func (e *evidence) set(last error) {
 // taken reports whether the evidence shows that another owner has the lock.
 func (e *evidence) taken() bool { return errors.Is(e.last, fault.ErrNotAcquired) }
 
-// concernsOneOwner reports whether err is an error reply that applies only to the calling owner.
-// Such an error is no outage, and says nothing about other waiters.
+// concernsOneOwner reports whether err is an error reply that applies only to the calling owner: a
+// grouped lock's rejection of a re-entry. Such an error is no outage, and says nothing about other
+// waiters.
 func concernsOneOwner(err error) bool { return reply.Of(err).Kind == reply.GroupReentry }
 
 // beginRetry runs before each attempt except the first. It sets the time at which the attempt's
@@ -76,8 +77,8 @@ func (w *Waiter[C]) recordEvidence(o Outcome) {
 		if !w.behindOrphan() {
 			q.evidence.set(fault.ErrNotAcquired)
 		} else if !q.evidence.taken() {
-			// Redis has replied, so any outage is over. But the refusal proves no other owner,
-			// because this client's orphaned grant may have caused it.
+			// Redis has replied, so any outage is over. But the refusal does not prove that another
+			// owner has the lock: a grant left by a failed call of this client may have caused it.
 			q.evidence.set(nil)
 		}
 	case o.Result == Throttled:
@@ -91,9 +92,11 @@ func (w *Waiter[C]) recordEvidence(o Outcome) {
 	w.overdueAt = 0
 }
 
-// readEvidence returns the outage that keeps the queue from knowing whether another owner has the
-// lock. If there is no evidence yet, it instead returns a channel that is closed when the evidence
-// changes. Both results are nil if another owner is known to have the lock.
+// readEvidence reports what the queue knows about its lock:
+//
+//   - If another owner is known to have the lock, both results are nil.
+//   - If requests fail or a reply is overdue, outage says why.
+//   - If nothing is known yet, pending is a channel that is closed when the evidence changes.
 func (w *Waiter[C]) readEvidence() (pending <-chan struct{}, outage error) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -119,8 +122,9 @@ func (w *Waiter[C]) withOutage(stopErr error) error {
 	return fault.EndedBecauseOf(stopErr, outage)
 }
 
-// explainStop applies withOutage to the result of a sleep behind other waiters. It returns nil and
-// an expired wait limit unchanged, because Wait passes the latter to timeoutResult.
+// explainStop takes the result of a sleep behind other waiters, and adds the queue's outage, if
+// any, to an error. It leaves the error of an expired wait limit unchanged, because timeoutResult
+// adds the outage to that error.
 func (w *Waiter[C]) explainStop(err error) error {
 	if err == nil || errors.Is(err, fault.ErrNotAcquired) {
 		return err
@@ -129,9 +133,11 @@ func (w *Waiter[C]) explainStop(err error) error {
 }
 
 // timeoutResult returns the result of a call whose wait limit has expired. It returns notAcquired,
-// which matches fault.ErrNotAcquired, only with evidence of another owner. A call without evidence
-// uses the session.CancelGrace that its requests have left: it waits for the reply to the first
-// waiter, or makes an attempt itself. That attempt can succeed, so the result can be nil.
+// which matches fault.ErrNotAcquired, only with evidence of another owner.
+//
+// A call without evidence tries to obtain some, because its requests may run for
+// session.CancelGrace beyond the wait limit. It waits for the reply to the first waiter, or makes
+// an attempt itself. That attempt can succeed, so the result can be nil.
 func (w *Waiter[C]) timeoutResult(notAcquired error) error {
 	for {
 		pending, outage := w.readEvidence()

@@ -12,21 +12,21 @@ import (
 // turn lasts from a grant by Redis, through any hand-offs within the client, to the release in
 // Redis.
 
-// maxRoundTrip caps the round trip that the client reports to the wait list, and so the time for
-// which the list waits for this client after notifying it. A stall makes a round trip very long,
-// but says nothing about the distance to Redis.
+// maxRoundTrip caps the round trip that the client reports to the wait list. After notifying a
+// client, the list keeps the lock free for at least that client's round trip. Without the cap, one
+// stalled request could make the list keep the lock unused for a long time.
 const maxRoundTrip = 10 * waitlist.Grace
 
 // Release describes a release that Redis has confirmed, and that completes a turn of this client.
 type Release struct {
 	Side      waitlist.Side // which of the locks under the name was held, such as read or write
-	Length    time.Duration // how long the turn counts as; each waiting Java process gets as long
+	Length    time.Duration // the time that each waiting Java process gets in return for this turn
 	Sent      clock.Instant // when the release request was sent
 	Receivers int           // how many other clients received the release message
 }
 
-// EndTurnLocked records the end of the client's turn at a lock. An attempt that follows immediately
-// then goes to the end of the wait list.
+// EndTurnLocked records that the client has released a lock in Redis, which ends its turn. If the
+// client tries again immediately, that attempt goes to the end of the wait list.
 func (qs *Queues[C]) EndTurnLocked(name string, now clock.Instant, r Release) {
 	qs.recordRoundTripLocked(now.Sub(r.Sent))
 	qs.turns.End(name, r.Side, now, r.Length, r.Receivers)
@@ -47,14 +47,15 @@ func (qs *Queues[C]) OthersWaitLocked(name string) bool {
 }
 
 // OwesTurnLocked reports whether the client's next attempt for a lock must go through the wait
-// list, to give other clients a turn. A call that takes several locks in one request has no Waiter
-// and bypasses the wait list, so it must then leave this lock to a call with a Waiter.
+// list, to let other clients go first. If so, the lock must not be acquired together with other
+// locks in one request, because such a request bypasses the wait list.
 func (qs *Queues[C]) OwesTurnLocked(name string, now clock.Instant) bool {
 	return qs.turns.Owes(name, now)
 }
 
-// RecordAttemptLocked records an attempt by a call that may wait but has no Waiter, so that the
-// client still knows how long it has kept the lock busy. OwesTurnLocked must be false for the lock.
+// RecordAttemptLocked records an attempt that takes several locks in one request, and so has no
+// Waiter. The client needs the record to know how long it has kept the lock busy. OwesTurnLocked
+// must be false for the lock.
 func (qs *Queues[C]) RecordAttemptLocked(name string, now clock.Instant) {
 	qs.turns.Attempt(name, now, &lua.LineTerms{Want: lua.WantAll, Publish: "PUBLISH"})
 }

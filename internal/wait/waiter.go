@@ -20,7 +20,7 @@ type Waiter[C Call] struct {
 	// Call makes the attempts for this waiter.
 	Call C
 	// Requests is the context for the call's requests. It is cancelled session.CancelGrace after
-	// Context, so that a reply in flight can still arrive.
+	// the call's own context is done, so that a reply in flight can still arrive.
 	Requests session.CallContext
 
 	session  *session.Session
@@ -42,21 +42,22 @@ type Waiter[C Call] struct {
 	// replyBy is the time by which the call's last attempt should have its reply. It is clock.Never
 	// if the call has no deadline or ignores the wait list.
 	replyBy clock.Instant
-	// listed is true if the latest attempt used the queue's entry in the wait list. It is false
-	// after an attempt as a guest, which respects the list but takes no entry.
+	// listed is true if the latest attempt used the queue's entry in the wait list. It is false if
+	// the attempt ignored the list, or let the list's entries go first without taking an entry.
 	listed bool
 	// lastSub is the subscription that this waiter used last. It lets subscribe tell an error that
 	// Redis gave to this waiter from an error that an earlier waiter left behind.
 	lastSub *topology.Subscription
 
-	credit     session.Credit // permits one request to the master; kept for the next or current attempt
+	credit     session.Credit // the right to send one request, for the current or the next attempt
 	usesCredit bool           // the current attempt was admitted with credit, and must return it
 	metOwner   bool           // another owner has blocked an attempt, so joinDemand has already run
 	lastLook   *time.Timer    // triggers one more attempt before the deadline; nil until it is planned
 
 	roundTrip time.Duration // how long the latest refused attempt took; 0 before the first refusal
-	// lastOrphan is the number of the newest orphaned grant that existed when the call began. It is
-	// 0 once no orphaned grant up to that number remains on the call's key.
+	// lastOrphan is the number of the newest orphaned grant (a grant that a failed call may have
+	// left in Redis) that existed when this call began. It is 0 once no orphaned grant up to that
+	// number remains on the call's key.
 	lastOrphan uint64
 
 	// The client's mutex guards the fields below.

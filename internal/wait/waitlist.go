@@ -15,8 +15,8 @@ import (
 // the queue's waitlist.Place, which computes the time of the next attempt. Attempts in modePoll go
 // through ListParamsLocked and recordListReply too.
 
-// awaitNotification sleeps until the wait list notifies the first waiter, or the attempt that the
-// queue's place has planned is due. It returns at the time until at the latest, and earlier if the
+// awaitNotification sleeps until the wait list notifies the first waiter, or the attempt that
+// waitlist.Place has planned is due. It returns at the time until at the latest, and earlier if the
 // subscription or another call wakes the waiter. It returns an error if the call must stop.
 func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.Instant) error {
 	timer := time.NewTimer(until.Sub(w.session.Now()))
@@ -49,8 +49,9 @@ func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.In
 	}
 }
 
-// planAttempt returns the queue's place, and the time at which the first waiter must try next. The
-// time is 0 if the wait list has notified the waiter.
+// planAttempt returns the queue's position in the wait list, and the time at which the first waiter
+// must try next. The time is 0 if the wait list has notified the waiter. While the list keeps a
+// free lock for others, the time is no later than the call's last attempt before its deadline.
 func (w *Waiter[C]) planAttempt() (p *place, attemptAt clock.Instant) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -89,15 +90,21 @@ func (w *Waiter[C]) messageHandlers(p *place) (onRelease, onListMessage func(str
 	return onRelease, onListMessage
 }
 
-// ListParamsLocked records that an attempt is about to be sent, and returns its parameters for
-// lua.InLine. The caller adds the channel, and must not call this method for a re-entry. The result
-// is the zero value if the attempt ignores the wait list, as that of a call that never waits does.
+// ListParamsLocked returns the wait list parameters of an attempt, for lua.InLine. (Package lua
+// calls the wait list the line.) The result is the zero value if the attempt ignores the wait list,
+// for example because the call never waits. The caller adds the channel to the result.
+//
+// The method also changes state: it records the attempt in the waiter, its queue and the client's
+// turns, and may subscribe. So call it once for each attempt, just before sending, and never for a
+// re-entry.
 func (w *Waiter[C]) ListParamsLocked(now clock.Instant) (params lua.LineTerms) {
 	neverWaits := w.params.Wait == 0 && w.params.Within == 0
 	if !w.mode.respectsWaitList() || neverWaits {
 		return params
 	}
 	params = w.fixedListParams()
+	// Only the first waiter uses the queue's entry. Any other waiter is a guest: it lets the list's
+	// entries go first, but takes no entry.
 	params.Guest = w.queue == nil || w.queue.first != w
 	params.Last = now >= w.lastAttemptAtLocked()
 	params.Age = now.Sub(w.began)
@@ -115,13 +122,15 @@ func (w *Waiter[C]) ListParamsLocked(now clock.Instant) (params lua.LineTerms) {
 		return params
 	}
 	if params.Blind && !params.Counts && !contended {
-		// The client only yields in case there are waiters that it cannot count, so it will
-		// probably need the subscription just once. A lingering subscription would bring the client
-		// a message for each of its own releases.
+		// The client pauses after keeping the lock busy for long (Blind), although no other client
+		// received its release (Counts) or has competed for the lock. So this wait is probably the
+		// only one, and its subscription should end with it. A subscription that stayed would bring
+		// the client a message for each of its own releases.
 		w.params.NoLinger = true
 	}
-	// The attempt will probably be refused, so join a lingering subscription before sending.
-	// Otherwise the waiter could not tell whether it has missed a message, and would try twice.
+	// The attempt will probably be refused. If the client is still subscribed to the channel, join
+	// that subscription before sending. A waiter that joined after the refusal could have missed a
+	// message in between, and would need a second attempt.
 	if contended && w.queue.sub == nil && w.session.Servers.Subscribed(w.Call.Channel()) > 0 {
 		w.joinChannelsLocked()
 	}
@@ -146,9 +155,9 @@ func (w *Waiter[C]) fixedListParams() lua.LineTerms {
 	return params
 }
 
-// addEntryParamsLocked adds the number of the queue's entry to the parameters of an attempt, and
-// records the attempt in the queue's place. A reader whose queue has no place yet takes the number
-// of the entry that it shares with the client's other readers.
+// addEntryParamsLocked adds the number (the sort key) of the queue's wait list entry to the
+// parameters of an attempt, and records the attempt in the queue's place. All readers of a client
+// share one entry. So a reader whose queue has no place yet uses the number of that shared entry.
 func (w *Waiter[C]) addEntryParamsLocked(now clock.Instant, params *lua.LineTerms) {
 	if p := w.queue.place; p != nil {
 		p.update(func() { p.Attempt(now, params) })
@@ -164,7 +173,8 @@ func (w *Waiter[C]) recordListReply(o Outcome) {
 	defer w.session.Mu.Unlock()
 	now := w.session.Now()
 	qs := w.queues
-	// The wait list gives the waiter no number while the waiter's own client holds the lock.
+	// The script gives the waiter no entry, and so the number 0, while the waiter's own client
+	// holds the lock.
 	blockedByOthers := o.Place.Number != 0
 	if blockedByOthers && o.Place.HeldBack == 0 {
 		qs.turns.Refused(w.params.Key.Name, w.params.List.Variant, now)

@@ -7,10 +7,12 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// A call must not time out only because its client leaves a free lock to waiters outside the wait
-// list, such as Java processes. So shortly before its deadline the call makes a last attempt, which
-// may overtake those waiters. On a semaphore without a total, the last attempt overtakes all
-// waiters, so there the calls behind the first waiter of a queue make a last attempt too.
+// The wait list sometimes keeps a free lock for waiters that have no entry of their own, such as
+// Java processes. A call must not time out only because of that. So shortly before its deadline the
+// call makes a last attempt, which may overtake those waiters.
+//
+// On a semaphore without a fixed total of permits (List.NoTotal), the last attempt overtakes all
+// waiters. There every waiter of a queue makes a last attempt, and not just the first waiter.
 
 // setListTimes sets began and replyBy. replyBy lies a little before the call's deadline, as a
 // margin for a slow reply.
@@ -39,15 +41,16 @@ func (w *Waiter[C]) lastAttemptAtLocked() clock.Instant {
 	return w.replyBy.Add(-2 * w.queues.roundTrip)
 }
 
-// lastAttemptDueLocked reports whether the waiter may send its last attempt now, even from behind
-// the first waiter. That requires a semaphore without a total whose free permits the wait list is
-// holding back.
+// lastAttemptDueLocked reports whether the waiter may send its last attempt before the deadline
+// now, even from behind the first waiter. That is allowed only on a semaphore without a fixed
+// total, while permits are free but the wait list keeps them for other clients.
 func (w *Waiter[C]) lastAttemptDueLocked() bool {
 	return w.params.List.NoTotal && w.queue.heldBack && !w.sentLastAttempt && w.session.Now() >= w.lastAttemptAtLocked()
 }
 
-// timeUntilLastAttempt returns how long a waiter behind the first may sleep before it must consider
-// its last attempt. The result is 0 or less if the waiter needs no timer for that.
+// timeUntilLastAttempt returns how long a waiter behind the first may sleep before its last attempt
+// may be due (see lastAttemptDueLocked). The result is 0 or less if the waiter needs no timer for
+// that.
 func (w *Waiter[C]) timeUntilLastAttempt() time.Duration {
 	if !w.params.List.NoTotal || w.replyBy == clock.Never {
 		return 0
@@ -57,9 +60,10 @@ func (w *Waiter[C]) timeUntilLastAttempt() time.Duration {
 	return w.lastAttemptAtLocked().Sub(w.session.Now())
 }
 
-// setHeldBackLocked records whether the wait list holds the queue back from a free lock or free
-// permits. When that begins on a semaphore without a total, it wakes the later waiters whose last
-// attempt is already due.
+// setHeldBackLocked records whether the lock or the permits are free, but the wait list keeps them
+// for another client. On a semaphore without a fixed total, that lets later waiters send their last
+// attempt before the deadline. So when heldBack becomes true there, the method wakes the waiters
+// for which that attempt is already due.
 func (w *Waiter[C]) setHeldBackLocked(heldBack bool) {
 	begins := heldBack && !w.queue.heldBack
 	w.queue.heldBack = heldBack

@@ -31,8 +31,9 @@ type place struct {
 	waitlist.Place
 }
 
-// update runs change under the place's mutex. It wakes the first waiter only if the next attempt
-// has become due earlier, or if the waiter has begun or ceased to be held back.
+// update runs change under the place's mutex. It wakes the first waiter only if the waiter must
+// plan again: its next attempt has moved to an earlier time, or HeldBack has changed. HeldBack
+// means that the lock is free, but the wait list keeps it for another client.
 func (p *place) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,8 +45,8 @@ func (p *place) update(change func()) {
 	}
 }
 
-// plan returns when the first waiter must try next, and whether the wait list holds it back from a
-// free lock.
+// plan returns when the first waiter must try next, and whether the lock is free but the wait list
+// keeps it for another client.
 func (p *place) plan() (attemptAt clock.Instant, heldBack bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,8 +73,9 @@ type entryKey struct{ key, variant, id string }
 type entry struct {
 	// queues counts the wait queues that use the entry.
 	queues int
-	// number is the entry's sort key, by which the script finds the entry in a long list when a
-	// further reader arrives. It is reset to 0 when any of the queues stops using the entry.
+	// number is the entry's sort key. A further reader sends it with its first attempt, so that the
+	// script can find the shared entry in a long list. It is reset to 0 when any of the queues
+	// stops using the entry.
 	number int64
 }
 
@@ -111,8 +113,8 @@ func (qs *Queues[C]) forgetEntryLocked(p *place) (leaveParams *lua.LineTerms) {
 }
 
 // removeEntryLocked removes a queue's entry from the wait list in the background, unless another
-// queue shares the entry. It tries only once, because an entry that stays behind delays the other
-// clients by just a grace period.
+// queue shares the entry. It does not retry a failed request. An entry that stays behind delays
+// other clients only briefly: the list drops an entry whose client does not respond.
 func (qs *Queues[C]) removeEntryLocked(p *place) {
 	if params := qs.forgetEntryLocked(p); params != nil {
 		qs.session.AfterCallLocked(session.CancelGrace+4*qs.roundTrip, func(ctx context.Context) {

@@ -8,7 +8,8 @@
 //
 // # A waiter
 //
-// A [Place] is in one of four states. From each state, an attempt leads back to attempting.
+// A [Place] is in one of four states. In heldBack, the lock is free, but the list keeps it for
+// another client. From each state, an attempt leads back to attempting.
 //
 //	            ┌── the lock is taken ────────► waiting ──┐
 //	            │                                ▲   │    │
@@ -20,26 +21,27 @@
 //
 //  1. A waiter tries immediately when the list notifies it, when it is first in the list and
 //     receives a release, and when it finds that the list has lost its entry.
-//  2. The other waiters try if silence follows a release: the second waiter after half of [Grace],
-//     and later waiters after all of it. A message that reports another client's attempt breaks the
-//     silence.
-//  3. A waiter that is held back from a free lock tries at the time that the script's reply gave.
+//  2. After a release, the other waiters expect a message that reports another client's attempt.
+//     If none comes, they try themselves: the second waiter after half of [Grace], and later
+//     waiters after all of it.
+//  3. A waiter in the state heldBack tries at the time that the script's reply gave.
 //  4. A message of the list carries the new holder's TTL, and the waiter tries when that TTL
-//     expires. A waiter that may not subscribe to these messages tries after each release, and
-//     every [Stall].
+//     expires. If Redis refuses the subscription to these messages, the waiter tries after each
+//     release, and every [Stall].
 //
 // # A client
 //
-// A caller that locks in a loop has no waiter between its holds. So [Turns] remembers how the
-// client's latest turn at each lock ended:
+// A turn lasts from a grant by Redis, through any hand-offs within the client, to the release in
+// Redis. A caller that locks in a loop has no waiter between its holds, and so no Place. [Turns]
+// therefore remembers how the client's latest turn at each lock ended:
 //
 //  5. An attempt right after a turn goes to the end of the list. If another client received the
-//     release message, the script counts the subscribers. A waiter for another [Side] of the lock
-//     keeps its place.
-//  6. After a second of such attempts, the client briefly yields the lock to waiters that the
-//     script cannot count.
+//     release message, the script counts the subscribers, to find waiters that do not use the
+//     list. A waiter for another [Side], such as a writer after a reader's turn, keeps its place.
+//  6. After a second of such attempts, the client briefly leaves the lock free for waiters that
+//     the script cannot count, such as pollers.
 //  7. A lock counts as shared with other processes for two seconds after a refusal. If its waiters
 //     poll, each release then goes through Redis instead of a hand-off, as in Java.
-//  8. The client's first reader, and then one reader in each grace period, checks for a writer that
-//     waits outside the list.
+//  8. The client's first reader, and then one reader in each [Grace], checks for a waiting writer
+//     that does not use the list, such as a Java process.
 package waitlist

@@ -11,8 +11,8 @@ const (
 	// Grace is how long the wait list keeps a free lock for the client whose turn it is. It must
 	// equal grace in the Lua script.
 	Grace = 30 * time.Millisecond
-	// Stall is how long the wait list waits for a sign of life from a waiter that cannot be served
-	// yet. It must equal stall in the Lua script.
+	// Stall is how long a waiter that cannot be served yet may go without an attempt before the
+	// wait list checks that it is still alive. It must equal stall in the Lua script.
 	Stall = 500 * time.Millisecond
 )
 
@@ -33,15 +33,16 @@ type Place struct {
 	// number is the sort key of the waiter's entry, or 0 if it has none. The waiter keeps the
 	// number when the list drops its entry, so that its next attempt regains the same position.
 	number int64
-	// role says how soon after a release the waiter tries: first, second or later.
+	// role is the waiter's position in the list: first, second or later. It decides how soon after
+	// a release the waiter tries.
 	role lua.LineRole
 
 	state state
 	// attemptAt is the time of the attempt that the latest reply or message has planned, such as
 	// the expiry of the holder's TTL. It is clock.Never if no attempt is planned.
 	attemptAt clock.Instant
-	// silenceAt is the time at which the waiter tries because no message of the list has followed a
-	// release. It is clock.Never while no release awaits such a message.
+	// silenceAt is the time at which the waiter tries if, after a release, the list reports no
+	// attempt by another client. It is clock.Never while the waiter expects no such report.
 	silenceAt  clock.Instant
 	releasedAt clock.Instant // when the latest release message arrived
 	released   bool          // a release message has arrived since the latest attempt was sent
@@ -52,8 +53,9 @@ func NewPlace(want lua.LineWant) Place {
 	return Place{want: want, role: lua.AsksLater, attemptAt: clock.Never, silenceAt: clock.Never}
 }
 
-// Attempt records that an attempt is being sent. It adds the entry's number to params, and tells
-// the script about a release that only silence has followed.
+// Attempt records that an attempt is being sent, and adds the entry's number to params. If the
+// waiter has received a release but no report of another client's attempt since, params also says
+// how long ago that release was. The clients ahead in the list may then be dead.
 func (p *Place) Attempt(now clock.Instant, params *lua.LineTerms) {
 	params.Number = p.number
 	params.Released = p.silenceAt != clock.Never
@@ -95,7 +97,8 @@ func (p *Place) Refused(now clock.Instant, roundTrip, ttl time.Duration, reply l
 }
 
 // Released records a message that the lock or some permits have become free. The first waiter in
-// the list must then try immediately, and any other waiter if silence follows.
+// the list must then try immediately. Any other waiter tries after a delay, unless the list reports
+// another client's attempt first.
 func (p *Place) Released(now clock.Instant) {
 	p.released = true
 	p.releasedAt = now
@@ -109,8 +112,8 @@ func (p *Place) Released(now clock.Instant) {
 // it forward, or describe the lock after another client's attempt.
 func (p *Place) Received(now clock.Instant, news lua.LineNews) {
 	p.role = min(p.role, news.Role)
-	// If the list now begins with a higher number than the waiter's, it has lost the waiter's
-	// entry.
+	// The list is sorted by number. If its first entry has a higher number than the waiter's entry,
+	// the list no longer contains the waiter's entry.
 	entryLost := p.state != stateAttempting && p.number != 0 && news.First > p.number
 	if news.Called || entryLost {
 		p.state = stateNotified
@@ -128,7 +131,7 @@ func (p *Place) replan(now clock.Instant, news lua.LineNews) {
 	enoughFree := news.Spare >= p.want
 	first := p.role == lua.AsksFirst
 	if p.state == stateHeldBack && (enoughFree || first) {
-		return // Keep the time that is already planned for the held-back waiter.
+		return // The waiter already has a time at which to try for the free lock. Keep it.
 	}
 	switch {
 	case p.state == stateAttempting && enoughFree:
@@ -141,8 +144,8 @@ func (p *Place) replan(now clock.Instant, news lua.LineNews) {
 		p.state = stateHeldBack
 		p.attemptAt = min(p.attemptAt, now.Add(p.delay()))
 	case first:
-		// Never postpone the attempt: the holder whose TTL the waiter already knows may still be
-		// there.
+		// Never postpone the first waiter's attempt. The message may carry the TTL of a further
+		// holder, while the holder whose TTL the waiter already knows expires sooner.
 		p.attemptAt = min(p.attemptAt, p.afterExpiry(now, news.TTL))
 	default:
 		p.state = stateWaiting
@@ -151,8 +154,8 @@ func (p *Place) replan(now clock.Instant, news lua.LineNews) {
 }
 
 // Unsubscribed records that Redis refuses the subscription to the wait list's channel. No
-// notification can reach the waiter then. So it tries after each release, and within Stall, before
-// the list takes it for dead.
+// notification can reach the waiter then, so it tries after each release. It also tries within
+// Stall, so that the list does not drop it as dead.
 func (p *Place) Unsubscribed(now clock.Instant) {
 	p.role = lua.AsksFirst
 	p.attemptAt = min(p.attemptAt, now.Add(Stall))
@@ -167,8 +170,8 @@ func (p *Place) AttemptAt() clock.Instant {
 	return min(p.attemptAt, p.silenceAt)
 }
 
-// HeldBack reports whether only the wait list keeps the waiter from the lock, as far as the waiter
-// knows.
+// HeldBack reports whether the lock is free but the wait list keeps it for another client, as far
+// as the waiter knows.
 func (p *Place) HeldBack() bool { return p.state == stateHeldBack }
 
 // delay returns the head start that the waiter gives to the clients ahead of it in the list.

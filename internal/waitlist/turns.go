@@ -8,9 +8,10 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// yieldAfter is how long a client may keep a lock busy before it briefly yields to waiters that it
-// cannot count. Such waiters poll, or subscribe at a replica or another node, so the receiver count
-// of a release message omits them.
+// yieldAfter is how long a client may keep a lock busy before it briefly leaves the lock free, in
+// case there are waiters that it cannot detect. The client detects waiters by the number of
+// receivers that PUBLISH returns. That number omits waiters that poll, or that subscribe at a
+// replica or another node.
 const yieldAfter = time.Second
 
 // sharedFor is how long a client remembers that another process has competed for a lock.
@@ -26,21 +27,21 @@ type Turns struct {
 // turn records the client's latest turn at one lock, and what it knows about competitors.
 type turn struct {
 	hash        uint64        // identifies the lock by the hash of its name and variant
-	side        Side          // which of the locks under the name the client held
+	side        Side          // which lock under the name the client held, such as read or write
 	ended       clock.Instant // when Redis confirmed the turn's release; 0 before the first turn
-	length      time.Duration // how long the turn counts as; each waiting Java process gets as long
+	length      time.Duration // the time that each waiting Java process gets in return for this turn
 	busySince   clock.Instant // since when the client has taken turn after turn without a break
 	fresh       bool          // no attempt has followed the turn yet
 	received    bool          // another client received the turn's release message
 	sharedUntil clock.Instant // until when the lock counts as wanted by another process
-	// writerCheckAt is the time from which the next reader checks for a writer outside the wait
-	// list.
+	// writerCheckAt is the time from which the next reader checks for a waiting writer that does
+	// not use the wait list, such as a Java process.
 	writerCheckAt clock.Instant
 }
 
 // Side distinguishes the locks under one name. The read lock and the write lock differ in Kind, and
-// share one record of turns. Each Variant, which is a set of values of a grouped lock, has its own
-// record.
+// share one record in Turns. A grouped lock has a Variant for each set of values that is locked,
+// and each Variant has its own record.
 type Side struct{ Kind, Variant string }
 
 var seed = maphash.MakeSeed()
@@ -126,14 +127,18 @@ func (ts *Turns) Attempt(name string, now clock.Instant, params *lua.LineTerms) 
 }
 
 // firstAttemptAfter completes the parameters of the first attempt after the turn. An attempt within
-// Grace goes to the end of the wait list, and may have to yield to waiters outside the list.
+// Grace of the release goes to the end of the wait list (AfterTurn). If another client received the
+// release message, the script also counts the subscribers, to find waiters that do not use the list
+// (Counts). If the client has kept the lock busy for yieldAfter, the script leaves the lock free
+// briefly, for waiters that it cannot count (Blind).
 func (t *turn) firstAttemptAfter(now clock.Instant, params *lua.LineTerms) {
 	t.fresh = false
 	params.AfterTurn = t.justEnded(now)
 	params.Counts = params.AfterTurn && t.received
 	params.Blind = params.AfterTurn && now.Sub(t.busySince) >= yieldAfter
-	// A shared lock whose waiters poll is released in Redis after every hold, so other processes
-	// already get a chance each time.
+	// If this client polls and other processes want the lock, the client makes no hand-offs, and
+	// releases in Redis after every hold. That already gives the others a chance, so the time
+	// towards yieldAfter starts again.
 	polls := params.Publish == ""
 	alwaysYields := polls && now < t.sharedUntil
 	if params.Blind || !params.AfterTurn || alwaysYields {
