@@ -27,8 +27,8 @@ type acquisition struct {
 	buffer     lua.Buffer
 	hold       *Hold         // the call's result; nil until an attempt succeeds
 	roundTrip  time.Duration // duration of the request that was granted; 0 after a hand-off
-	head       string        // first waiter in the fair queue, if this call must check that it is alive
-	crowded    bool          // the last refusal told this call to remove dead readers from the lock
+	head       string        // first waiter in the fair queue, if this call must check whether that waiter is alive
+	crowded    bool          // the last refusal told this writer to remove the lock's dead readers
 
 	// handedOff is the hold that a releasing call has handed to this call. It is nil before the
 	// hand-off, and after this call has collected the hold. It is guarded by engine.mu.
@@ -53,8 +53,11 @@ func (e *Engine) Acquire(ctx context.Context, l *Lock, params acquire.Params) (h
 }
 
 // admit applies the client's defaults, waits until the client is connected, and registers the call
-// with its owner's state. It is separate from run so that its copies of the parameters are off the
-// stack while the call waits: more than 3 KB of frames would double the stack of every waiter.
+// with its owner's state.
+//
+// admit is separate from run to save memory. Its copies of the parameters are off the stack by the
+// time the call waits. With more than 3 KB of frames, Go would double each waiting goroutine's
+// stack.
 func (a *acquisition) admit() error {
 	a.params = a.lock.WithDefaults(a.params)
 	if a.params.Lease < 0 || a.params.MaxHold < 0 {
@@ -71,6 +74,11 @@ func (a *acquisition) admit() error {
 
 // run makes attempts until the call gets the lock or fails. All clean-up is deferred, because code
 // that the caller supplies (a context or a back-off) can panic.
+//
+// The deferred steps run from the bottom up. First, stopWaiting leaves the wait queue, and may
+// still turn a failure into a success. Second, a failed call cleans up in Redis, and a successful
+// call starts to time its hold. Third, Waiter.End frees the timers and contexts that those steps
+// need. Last, finish unregisters the call from the client.
 func (a *acquisition) run() (hold *Hold, err error) {
 	defer a.engine.finish(a.ownerState)
 	a.begin()
@@ -127,10 +135,12 @@ func (l *Lock) waitKey(thread int64) wait.Key {
 	return key
 }
 
-// stopWaiting leaves the wait queue, and returns the call's final result. A hand-off can deliver
-// the lock while the call is leaving. The caller still gets that hold if only the wait limit has
-// expired; otherwise the hold is released. If a hand-off completes after Waiter.Leave has returned,
-// handOffRelocking releases the lock instead.
+// stopWaiting leaves the wait queue, and returns the call's final result.
+//
+// A hand-off can deliver the lock just as the call gives up. If the call gave up only because of
+// its wait limit, the caller still gets that hold. After a panic, or if the caller's context is
+// done, the hold is released. A hand-off that completes after Waiter.Leave is not seen here:
+// handOffRelocking releases that lock itself.
 func (a *acquisition) stopWaiting(hold *Hold, err error, panicked bool) (*Hold, error) {
 	if !a.waiter.Queued() {
 		return hold, err
@@ -154,9 +164,9 @@ func (a *acquisition) leave(err error) (late *Hold) {
 	return a.collectLocked()
 }
 
-// discard has the resolver release a hold that the caller will not get. It also points the call at
-// the owner state of that release, so that cleanUp waits for it: after a local hand-off, the hold
-// lives in the state of the previous owner.
+// discard has the resolver release a hold that the caller will not get. It also sets a.ownerState
+// to the hold's owner state, so that cleanUp waits for this release. The two states can differ: a
+// hand-off without a request to Redis leaves the new hold in the previous owner's state.
 func (a *acquisition) discard(hold *Hold) {
 	a.engine.mu.Lock()
 	defer a.engine.mu.Unlock()
@@ -167,7 +177,8 @@ func (a *acquisition) discard(hold *Hold) {
 }
 
 // cleanUp runs after the call has failed. It tells the resolver to take the owner out of the fair
-// queue, and waits briefly until that is done and any orphaned grant is released.
+// queue. It then waits briefly for the resolver to do that, and to release the lock if Redis has
+// granted it to the failed call.
 func (a *acquisition) cleanUp() {
 	leavesFairQueue := a.engine.leaveFairQueueLater(a.ownerState, a.lock)
 	resolved := a.engine.awaitCleanUp(&a.waiter.Requests, a.ownerState)
@@ -179,7 +190,7 @@ func (a *acquisition) cleanUp() {
 // describe turns the last error of a failed call into the error for the caller.
 func (a *acquisition) describe(err error) error {
 	combined, err := finalError(err, a.waiter.Err)
-	if combined { // finalError has described the request's error, but not the combination
+	if combined { // finalError describes every error except a combined error
 		return fault.Describe(err)
 	}
 	return err
@@ -220,9 +231,12 @@ func (a *acquisition) ExpectsHandOffLocked() <-chan struct{} {
 }
 
 // PriorityLocked implements wait.Call: it decides whether the call may try before the calls that
-// are already in the wait queue. A re-entry always may. An existing owner of a grouped lock may try
-// once: it can already hold one of the values through another group, which only the server knows,
-// and the queued calls could be waiting for that value.
+// are already in the wait queue. A re-entry always may.
+//
+// A grouped lock locks a set of values. An owner that the caller supplied may already hold one of
+// these values through another set, which only Redis knows. The queued calls could be waiting for
+// that very value, so queueing behind them could deadlock. Such an owner therefore tries once
+// first.
 func (a *acquisition) PriorityLocked() wait.Priority {
 	switch {
 	case len(a.ownerState.holds) > 0:
@@ -234,8 +248,8 @@ func (a *acquisition) PriorityLocked() wait.Priority {
 	}
 }
 
-// DrainClass implements wait.Call: it returns the class that decides whether a draining client
-// rejects this call.
+// DrainClass implements wait.Call: it classifies the call, for example as a re-entry. A client that
+// is draining before it closes uses the class to decide whether to reject the call.
 func (a *acquisition) DrainClass() session.DrainClass {
 	a.engine.mu.Lock()
 	reenters := len(a.ownerState.holds) > 0

@@ -23,8 +23,8 @@ const (
 	// MaxAtomicLocks is the most locks that one script takes or releases. The bound keeps the script
 	// short, because Redis serves no other request while a script runs.
 	MaxAtomicLocks = 100
-	// maxPollTime is the longest time for which AcquireAtomic polls busy locks. It then declines,
-	// and the caller waits for the locks one by one.
+	// maxPollTime is the longest time for which AcquireAtomic polls busy locks. It then returns
+	// AtomicDeclined, and the caller waits for the locks one by one.
 	maxPollTime = 150 * time.Millisecond
 	// minPollDelay is the lowest mean delay between two polls. Without it, a call would flood a
 	// server whose round trip is very short.
@@ -59,8 +59,8 @@ type atomicAcquisition struct {
 	ownerStates []*ownerState // the owner's state for each lock, indexed like locks
 	params      acquire.Params
 	caller      context.Context // the caller's context; a grant that arrives after it is done is released
-	values      context.Context // caller without its cancellation; the holds and the events use it
-	waiting     context.Context // caller, with the wait limit as a deadline if there is one
+	values      context.Context // the caller's context without cancellation, for holds and events
+	waiting     context.Context // the caller's context, with the wait limit (if any) as a deadline
 	deadline    time.Time       // deadline of the waiting context; zero if it has none
 	requests    session.CallContext
 	began       clock.Instant
@@ -105,7 +105,7 @@ func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) At
 	}
 	defer a.finish()
 	outcome, err := a.run()
-	if outcome != AtomicDeclined { // after a decline the wait continues, and Acquire reports all of it
+	if outcome != AtomicDeclined { // after a decline, the caller's Acquire calls report the events
 		a.reportResult(err)
 	}
 	return AtomicResult{Outcome: outcome, Holds: a.holds, Err: err, Index: a.obstacle}
@@ -139,8 +139,9 @@ func (e *Engine) fitOneScript(locks []*Lock) bool {
 // call finish.
 func (a *atomicAcquisition) admit() error {
 	a.ownerStates = make([]*ownerState, len(a.locks))
-	// Never register the owner as fresh. That would allow a local hand-off, which gives the owner's
-	// thread id to the next holder while the owner still uses that id for its other locks.
+	// Pass Fresh as false even for a new owner. Fresh allows a hand-off without a request to Redis, in
+	// which the next holder takes over the owner's thread id. This owner must keep its id, because it
+	// holds its other locks under the same id.
 	params := acquire.Params{Owner: a.params.Owner, Fresh: false}
 	return a.engine.admitCall(a.locks, &params, a.ownerStates)
 }
@@ -216,10 +217,12 @@ func (a *atomicAcquisition) awaitNextPoll() bool {
 	return false
 }
 
-// shouldDecline reports whether Acquire should take over after the last attempt has failed with
-// err, which is nil if a lock was busy. Acquire implements the retry rules, so a waiting call with
-// time left always declines. A call that may not wait declines only if the error says nothing about
-// the locks or the server's health.
+// shouldDecline reports whether Acquire should take over after the last attempt. err is that
+// attempt's error, or nil if a lock was busy.
+//
+// A waiting call with time left always declines, because only Acquire has the rules for retries. A
+// call that may not wait declines only where separate requests may still succeed: the server has
+// rejected the script for several locks, or the connection broke.
 func (a *atomicAcquisition) shouldDecline(err error) bool {
 	if a.waiting.Err() != nil {
 		return false
@@ -249,8 +252,8 @@ func (a *atomicAcquisition) stopReason() error {
 func (a *atomicAcquisition) describe(err error) error {
 	combined, err := finalError(err, a.stopReason)
 	if combined && a.firstBusy != nil && a.requests.Err() != nil && a.roundTrip < wait.SlowReply {
-		// The wait expired during a request that was not slow, which is no sign of an outage. Report
-		// the refusal that came before that request.
+		// The wait ended during a request, but the request was not slow, so nothing points to an outage.
+		// The real cause is the lock that was busy earlier: report an ordinary end of the wait.
 		return a.waitOverError()
 	}
 	return err

@@ -31,9 +31,10 @@ type atomicReply struct {
 	unwanted error
 }
 
-// attempt sends at most one request for the locks. If too many requests to the master are in
-// flight, it first waits for a credit, so it never returns atomicAttemptThrottled. A call that may
-// not wait for the locks waits at most one command timeout for the credit.
+// attempt sends at most one request for the locks. A request needs a credit: one of a limited
+// number of slots for requests in flight to the master. attempt waits for a credit if none is free,
+// so it never returns atomicAttemptThrottled. For a call that may not wait for the locks, this wait
+// lasts at most one command timeout.
 func (a *atomicAcquisition) attempt() (atomicAttemptStatus, error) {
 	s := a.engine.session
 	defer s.ReturnUnused(&a.credit)
@@ -54,8 +55,8 @@ func (a *atomicAcquisition) attempt() (atomicAttemptStatus, error) {
 	return status, err
 }
 
-// tryAcquire sends the request, unless the client's own state already decides the attempt or no
-// credit is free.
+// tryAcquire sends the request for the locks. It sends nothing if the client's own state shows that
+// the call must decline or that a lock is busy, or if too many requests are in flight.
 func (a *atomicAcquisition) tryAcquire() (atomicAttemptStatus, error) {
 	e := a.engine
 	e.mu.Lock()
@@ -86,22 +87,29 @@ func (a *atomicAcquisition) mustDeclineLocked(now clock.Instant) bool {
 		case len(o.holds) > 0, o.users > 1, o.requestLocked, o.inDoubt():
 			return true // the owner already uses this lock, and the script would reset its hold count
 		case o.thread != a.ownerStates[0].thread:
-			return true // a local hand-off gave the owner another thread id here; see refOwnerLocked
+			// The script takes all locks under one thread id. On this lock, a hand-off gave the owner's id
+			// to the next holder, so the owner uses a substitute id; see refOwnerLocked.
+			return true
 		case !a.params.Fresh && o.mayHaveNoteLocked():
-			return true // the script does not handle notes
+			// Redis may still store a WithNote text from an earlier hold of this owner, and the script for
+			// several locks would not delete that text.
+			return true
 		case e.waiters.HasOrphanLocked(o.lock.Key):
 			return true // a failed call of this client may still have the lock on the server
 		case waits && e.java.has(o.lock.Key, now),
 			waits && e.waiters.OwesTurnLocked(o.lock.Key, now):
-			return true // waiters in other processes get their turn only if this call uses the wait list
+			// Another process is due a turn at this lock. The script would bypass the wait list in Redis,
+			// and so overtake that process.
+			return true
 		}
 	}
 	return false
 }
 
 // findBusyLocked returns the index of the first lock that this client already holds or waits for,
-// or -1. The script can't see those waiters, because they do not join the wait list in Redis while
-// their own client holds the lock. A call that may not wait ignores waiters, and always gets -1.
+// or -1. The script alone could overtake this client's waiters: they have no entry in the wait list
+// in Redis while their own client holds the lock. A call that may not wait ignores waiters, and
+// always gets -1.
 func (a *atomicAcquisition) findBusyLocked() int {
 	if a.params.Wait == 0 {
 		return -1
@@ -116,9 +124,9 @@ func (a *atomicAcquisition) findBusyLocked() int {
 	return -1
 }
 
-// requestRelocking sends the request and applies the reply, while it holds the owner's request lock
-// for every lock. If the reply is lost, the owner is in doubt at every lock, and the resolver
-// resolves each lock separately.
+// requestRelocking sends the request and applies the reply. Meanwhile it holds the owner's request
+// lock for each of the locks. If the reply is lost, any of the locks may have been taken, and the
+// resolver cleans up each lock separately.
 func (a *atomicAcquisition) requestRelocking() (atomicAttemptStatus, error) {
 	e := a.engine
 	now := e.now()
@@ -173,8 +181,9 @@ func (a *atomicAcquisition) sendRelocking(changes []change, reply *atomicReply) 
 		keys = append(keys, l.Key, l.tombstoneKey(changes[i].request), lua.LineKey(l.Key, ""), kinds.Channel(l.Key))
 	}
 	waits := a.params.Wait != 0
-	// The script counts a busy lock's subscribers by publishing to them. Only a waiting call's first
-	// request does so, as with a single lock's wait list.
+	// Given a publish command, the script finds out whether other processes wait for a busy lock: it
+	// publishes on the lock's channel and counts the receivers. Ask for that only in the first request
+	// of a waiting call, not in each poll.
 	var publish string
 	if waits && a.roundTrip == 0 {
 		publish = a.locks[0].publish()
@@ -200,8 +209,9 @@ func (a *atomicAcquisition) sendRelocking(changes []change, reply *atomicReply) 
 	return nil
 }
 
-// grantLocked turns a grant into one live hold per lock. If the grant is unwanted, or its validity
-// expired before the reply arrived, the attempt fails and the resolver releases the locks.
+// grantLocked turns a grant into one live hold per lock. The attempt fails instead if unwanted is
+// non-nil (see atomicReply), or if the lease's validity ran out before the reply arrived. The
+// resolver then releases the locks.
 func (a *atomicAcquisition) grantLocked(sent clock.Instant, unwanted error) (atomicAttemptStatus, error) {
 	e := a.engine
 	now := e.now()
@@ -210,7 +220,7 @@ func (a *atomicAcquisition) grantLocked(sent clock.Instant, unwanted error) (ato
 		holds[i] = o.newHold(a.values, a.locks[i], &a.params, sent, lua.Grant{})
 		o.turnBegan = now
 		o.handOffs = 0
-		if unwanted == nil { // all holds have the same validity, so only the first one can be rejected
+		if unwanted == nil { // no partial success: the holds share a validity, so the first one decides
 			unwanted = e.addHoldLocked(holds[i], &a.params, now)
 		}
 		if unwanted != nil {

@@ -19,7 +19,8 @@ type acquireReply struct {
 }
 
 // Attempt implements wait.Call: it tries once to take the lock, and sends at most one acquire
-// request. If a writer is refused because of many readers, it also removes the dead readers.
+// request. If Redis refuses a writer and has too many readers to check in that request, Attempt
+// sends further requests that remove the dead readers.
 func (a *acquisition) Attempt() wait.Outcome {
 	outcome, lockErr := a.tryAcquire()
 	if lockErr != nil {
@@ -73,8 +74,9 @@ func (a *acquisition) readyLocked() (outcome wait.Outcome, ready bool) {
 // requestRelocking sends the request for the lock and applies the reply. The caller must hold the
 // owner's request lock.
 //
-// If the reply is lost, the attempt fails, and concludeLocked marks the owner as in doubt. The
-// resolver then keeps the request from running late, and releases the lock if it was granted.
+// If the reply is lost, the attempt fails, and nobody knows whether Redis granted the lock.
+// concludeLocked then passes the owner to the resolver, which keeps the request from running late,
+// and releases the lock if it was granted.
 func (a *acquisition) requestRelocking() wait.Outcome {
 	o := a.ownerState
 	hasHolds := len(o.holds) > 0
@@ -107,8 +109,8 @@ func (a *acquisition) requestRelocking() wait.Outcome {
 }
 
 // sendRelocking runs the script that takes or re-enters the lock, and fills in reply. It releases
-// the client's mutex during the request. hasHolds is true if the owner already holds the lock, in
-// any mode; such an owner bypasses the wait list.
+// the client's mutex during the request. hasHolds is true if the owner already holds the lock, for
+// reading or for writing; such an owner bypasses the wait list.
 func (a *acquisition) sendRelocking(c *change, hasHolds bool, reply *acquireReply) (err error) {
 	var listParams lua.LineTerms
 	write := session.Update
@@ -117,14 +119,15 @@ func (a *acquisition) sendRelocking(c *change, hasHolds bool, reply *acquireRepl
 		listParams = a.waiter.ListParamsLocked(c.sent)
 	}
 	s := a.engine.session
-	// Unlock the client's mutex for the rest of this function, and lock it again on return. This is
-	// Mutex.Without written out, because its closure would enlarge the stack of every waiting call.
-	// The defer comes first, because Unlock runs queued callbacks, which can panic.
+	// Unlock the client's mutex for the rest of this function. Mutex.Without would do the same, but
+	// its closure would enlarge the stack of every waiting call. Defer Lock before calling Unlock,
+	// because Unlock runs queued callbacks, which can panic.
 	defer s.Mu.Lock()
 	s.Mu.Unlock()
 	reply.Grant, err = s.Commit(&a.waiter.Requests, s.Timeouts.Grant, write, a.acquireCall(c, hasHolds, &listParams))
 	if err == nil && reply.Acquired {
-		// Check the caller's context before locking again: its Err method may need the mutex.
+		// Check the caller's context while the mutex is unlocked, because the context's Err method may
+		// lock the mutex itself.
 		reply.unwanted = a.waiter.CallerErr()
 	}
 	return err
@@ -148,12 +151,12 @@ func (a *acquisition) acquireCall(c *change, hasHolds bool, listParams *lua.Line
 	return noted(c, lua.InLine(&a.buffer, a.lock.Kind.Acquire(target), listParams))
 }
 
-// requestLockError chooses the error for a call that did not get the owner's request lock. lockErr
-// blames the server for not replying to the owner's earlier request.
+// requestLockError chooses the error for a call that did not get the owner's request lock, because
+// an earlier request of the owner was still unanswered. lockErr blames the server for that.
 //
-// That request may only just have been sent when this call's context expired, which is no sign of
-// an outage. So the reply gets session.CancelGrace more time. If it arrives by then, the call fails
-// with its own timeout or cancellation instead of lockErr.
+// The blame can be wrong: the earlier request may have been sent just before this call's context
+// expired. So wait up to session.CancelGrace longer for its reply. If the reply arrives, the server
+// is healthy, and the call fails with its own timeout or cancellation instead of lockErr.
 func (a *acquisition) requestLockError(lockErr error) error {
 	if a.waiter.Context().Err() == nil {
 		return lockErr
@@ -176,8 +179,9 @@ func (a *acquisition) awaitFreeRequestLock() bool {
 	return true
 }
 
-// beginEntryLocked prepares the request that raises the owner's hold count by one. If the request
-// can add the owner to a fair queue, it records that, so that a failed call leaves the queue again.
+// beginEntryLocked prepares the request that raises the owner's hold count by one. A refused
+// request can add the owner to a fair queue. In that case o.aliveFor is set, so that a failed call
+// knows to leave the queue again.
 func (a *acquisition) beginEntryLocked() change {
 	o, kind := a.ownerState, a.lock.Kind
 	now := a.engine.now()
@@ -217,7 +221,7 @@ func (a *acquisition) grantLocked(c *change, reply *acquireReply) wait.Outcome {
 
 	err := reply.unwanted
 	if err == nil {
-		if len(o.holds) == 0 { // the owner's first hold starts a new turn of this client
+		if len(o.holds) == 0 { // this client's turn with the lock starts; see mayHandOffLocked
 			o.turnBegan = now
 			o.handOffs = 0
 		}
@@ -228,8 +232,9 @@ func (a *acquisition) grantLocked(c *change, reply *acquireReply) wait.Outcome {
 		return wait.Failure(err)
 	}
 	a.hold = hold
-	// Leave this client's wait queue last, when addHoldLocked has told the queue who holds the
-	// lock. The next waiter then expects a hand-off instead of sending a request that must fail.
+	// Leave this client's wait queue only after addHoldLocked. Leaving wakes the next waiter, which
+	// must already see that this client holds the lock. That waiter then waits for a hand-off instead
+	// of sending a request that Redis would refuse.
 	a.waiter.LeaveLocked(nil)
 	return wait.Outcome{Result: wait.Done}
 }

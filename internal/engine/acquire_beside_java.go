@@ -7,16 +7,18 @@ import (
 )
 
 // javaRemembered is the longest time for which the client remembers that a Java process held a
-// lock. Forgetting is cheap: until the client sees a Java holder again, a Java waiter is delayed by
-// a second at most.
+// lock. Forgetting too early costs little: a Java waiter may then wait up to a second for its first
+// turn, after which the client sees a Java holder again.
 const javaRemembered = 10 * time.Second
 
 // besideJava is the set of locks that AcquireAtomic has recently found held by a Java process. A
 // waiting multi-lock takes such locks one after the other instead of in one script.
 //
-// The reason is fairness. The master cannot count Java waiters that poll or that subscribe at a
-// replica. They get the lock in the gaps between a multi-lock's requests, and a single script would
-// leave no gaps. The client's mutex guards the set.
+// The reason is fairness. The master cannot see Java waiters that poll or that subscribe at a
+// replica, so the script cannot give way to them. Such waiters get the lock in the gaps between a
+// multi-lock's requests, and a single script would leave no gaps.
+//
+// The client's mutex guards the set.
 type besideJava struct {
 	keys  map[string]bool
 	until clock.Instant // the whole set expires at this time

@@ -38,10 +38,11 @@ func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
 	}
 }
 
-// checkReentryRelocking fails an acquisition that the owner's own hold blocks with
-// fault.ErrReentry, because the call would otherwise wait for ever. It first reads the lock from
-// Redis: if the blocking hold is gone there, the owner's holds are marked as lost and the call
-// tries again. The caller must hold the owner's request lock.
+// checkReentryRelocking handles an acquisition that a hold of the same owner blocks. Waiting would
+// never end, so the call fails with fault.ErrReentry. But the blocking hold may have been lost
+// unnoticed, so the function first reads the lock from Redis. If the hold is gone there, the
+// owner's holds are marked as lost and the call tries again. The caller must hold the owner's
+// request lock.
 func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.Outcome {
 	e, o, kind := a.engine, a.ownerState, blocking.lock.Kind
 	var state lua.State

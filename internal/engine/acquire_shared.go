@@ -24,7 +24,7 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 		return err
 	}
 	for i, l := range locks {
-		if params.Fresh { // a new owner can't have given its thread id away in a local hand-off
+		if params.Fresh { // a new owner has had no hand-off, so its thread id is still its own
 			states[i] = e.refThreadLocked(l, params.Owner)
 		} else {
 			states[i] = e.refOwnerLocked(l, params.Owner)
@@ -55,9 +55,9 @@ func (e *Engine) reportCall(c *callEvent) {
 	})
 }
 
-// awaitCleanUp waits up to session.CancelGrace for the resolver to undo the unresolved requests of
-// a failed call, and reports whether the resolver finished in time. Thanks to this wait, most
-// failed calls have left nothing in Redis when they return.
+// awaitCleanUp waits up to session.CancelGrace for the resolver to undo what a failed call's
+// requests may have done in Redis. It reports whether the resolver finished in time. Thanks to this
+// wait, most failed calls have left nothing in Redis when they return.
 func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerState) (resolved bool) {
 	grace := session.WithTimeout(requests, session.CancelGrace)
 	defer grace.End()

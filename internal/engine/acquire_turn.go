@@ -21,8 +21,9 @@ func (l *Lock) waitList() wait.List {
 	return wait.List{Want: want, Kind: l.Kind.Name, Variant: l.Kind.Variant}
 }
 
-// endTurnLocked ends this client's turn after a release has freed the lock. The client's next
-// attempt then goes to the end of the wait list, so that other processes get the lock first.
+// endTurnLocked ends this client's turn after a release has freed the lock. A turn lasts from a
+// grant, through any hand-offs within the client, to that release. An attempt that follows
+// immediately goes to the end of the wait list, so that other processes get the lock first.
 func (e *Engine) endTurnLocked(result *releaseReply) {
 	c := &result.change
 	if !result.Freed || c.keep || !c.lock.order().takesTurns() {
@@ -30,9 +31,10 @@ func (e *Engine) endTurnLocked(result *releaseReply) {
 	}
 	o := c.ownerState
 	now := e.now()
-	// length is the time that each waiting Java process gets in return for this client's turn. It
-	// starts at 12/16 of the turn, because Java overruns its time until its next release. Each
-	// hand-off in the turn adds 1/16, up to 24/16, to make up for Java having no hand-offs.
+	// length is the time for which each waiting Java process now gets the lock, in return for this
+	// client's turn. It starts at only 12/16 of the turn, because a Java holder keeps the lock past
+	// its share, until it next releases. Each hand-off in the turn adds 1/16, up to 24/16 in all, to
+	// make up for Java having no hand-offs.
 	sixteenths := 12 + min(o.handOffs, 12)
 	length := now.Sub(o.turnBegan) / 16 * time.Duration(sixteenths)
 	release := wait.Release{Length: length, Sent: c.sent, Receivers: result.Receivers - result.own}

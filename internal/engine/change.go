@@ -13,9 +13,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// change describes one request that sets an owner's hold count and lease in one mode, such as an
-// acquisition, an extension or a release. The sender holds the owner's request lock from
-// beginChangeLocked until concludeLocked.
+// change describes one request that sets an owner's hold count and lease, for either its read holds
+// or its write holds. Acquisitions, extensions and releases are such requests. The sender holds the
+// owner's request lock from beginChangeLocked until concludeLocked.
 type change struct {
 	engine     *Engine
 	ownerState *ownerState
@@ -31,14 +31,14 @@ type change struct {
 	unreplicated bool
 	oneLease     bool // true if the owner has neither re-entered the lock nor extended its hold
 
-	noted bool   // true if the request also sets or deletes the owner's note in Redis
-	note  string // the note's text if noted is true; an empty text deletes the note
+	noted bool   // true if the request also stores or deletes the owner's WithNote text in Redis
+	note  string // the text to store if noted is true; an empty text deletes the stored text
 
 	// repeats is true if an earlier release may already have freed the lock. A reply of "not held"
 	// then does not mean that the hold was lost.
 	repeats bool
-	// request is the request's unique number. If the reply is lost, the resolver writes a tombstone
-	// key with this number, which keeps the request from running late.
+	// request is the request's unique number. If the reply is lost, the resolver writes a tombstone: a
+	// key with this number in its name. A request that arrives late finds that key, and does nothing.
 	request uint64
 	// aliveFor is how long the fair queue treats the waiting owner as alive. It is 0 unless the
 	// request acquires a fair lock.
@@ -97,9 +97,10 @@ func (c *change) target() kinds.Target {
 // concludeLocked updates the owner's lease record with the outcome of the request. applied is true
 // if the server confirmed that it made the change.
 //
-// If the reply was lost, the request may have run or may still run, so the owner is in doubt. The
-// resolver then writes the request's tombstone, and lowers the hold count in Redis to the owner's
-// live holds in this client. The resolver also releases a grant that the replicas did not confirm.
+// If the reply was lost, the request may have run or may still run. The resolver then writes the
+// tombstone key that keeps the request from running late. Next, it lowers the hold count in Redis
+// to the number of the owner's live holds in this client. The resolver also releases a grant that
+// the replicas did not confirm.
 func (c *change) concludeLocked(err error, applied bool) {
 	e, record := c.engine, &c.ownerState.record
 	switch {
@@ -110,8 +111,8 @@ func (c *change) concludeLocked(err error, applied bool) {
 	case err == nil, fault.RanNothing(err):
 		record.HadNoEffect()
 		if fault.IsOtherThing(err) {
-			// A key holds data of the wrong type. The owner's holds are gone if that is the lock's
-			// own key, but not if it is an auxiliary key, so have the watchdog check.
+			// One of the script's keys holds data of the wrong type. If that is the lock's own key, the
+			// owner's holds are gone; if it is an auxiliary key, they are not. Have the watchdog ask Redis.
 			e.checkHoldsLocked(c.ownerState)
 		}
 	case errors.Is(err, fault.ErrNotReplicated):
@@ -123,9 +124,12 @@ func (c *change) concludeLocked(err error, applied bool) {
 	e.scheduleLocked(c.ownerState)
 }
 
-// concludeInDoubtLocked hands a request with an unknown outcome to the resolver. If the caller only
-// cancelled the request, a goroutine keeps waiting for the reply, which saves the resolver from
-// writing a tombstone. After a timeout a reply is unlikely, so no goroutine waits.
+// concludeInDoubtLocked hands a request with an unknown outcome to the resolver.
+//
+// If the caller only cancelled its context, the reply is probably still coming, so a goroutine
+// keeps waiting for it. The reply shows that the request has finished, and the resolver then need
+// not block the request with a tombstone key. After a timeout a reply is unlikely, so no goroutine
+// waits.
 func (c *change) concludeInDoubtLocked(err error) {
 	e, o := c.engine, c.ownerState
 	c.mayHaveEffectLocked()
@@ -139,7 +143,7 @@ func (c *change) concludeInDoubtLocked(err error) {
 }
 
 // mayHaveEffectLocked records that a request whose reply was lost may have run. If the master has
-// replicas, a failover could also undo the request, because no WAIT has confirmed it.
+// replicas, a failover could also undo the request, because no replica has confirmed it.
 func (c *change) mayHaveEffectLocked() {
 	if c.engine.session.Servers.Replicates() {
 		c.ownerState.record.MayHaveEffectAtMaster()

@@ -21,26 +21,29 @@ import (
 // and is safe for concurrent use.
 type Hold struct {
 	lifetime.End
-	// HoldReport stores the lease that was set for this hold. The validity is shared by the owner's
-	// holds of one mode, and is stored in ownerState.record.
+	// HoldReport stores the lease that was set for this hold. The hold's validity is not stored here
+	// but in ownerState.record, because the owner's write holds share one validity, as do its read
+	// holds.
 	session.HoldReport
 
 	ownerState *ownerState
 	lock       *Lock
 	token      int64   // the fencing token; 0 if this kind of lock has no tokens
 	note       *string // the text from WithNote, or nil; a pointer is half the size of a string
-	// section tracks the hold against its caller's deadline until Unlock. It is nil for most holds:
-	// only a call that had to wait, and whose context has a deadline, gets a section.
+	// section measures whether the work under the lock ends before the caller's deadline; package wait
+	// uses that to detect an overloaded lock. It is nil for most holds: only a call that had to wait,
+	// and whose context has a deadline, gets a section.
 	section *wait.Section
 
 	// renewUntil is the time at which MaxHold makes the watchdog stop renewing the hold. It is 0 if
 	// there is no MaxHold.
 	renewUntil clock.Instant
-	// next is the thread id of the waiter that was next in the fair queue when the lock was
-	// granted. It is the constant elsewhere for a waiter of another client, and 0 for no waiter.
+	// next is the thread id of the waiter that was next in the fair queue when the lock was granted.
+	// If that waiter belongs to another client, next is the constant named elsewhere. If no waiter was
+	// queued, next is 0.
 	next int64
-	// passes is the number of local hand-offs that came before this hold. Owners that share a
-	// thread id through local hand-offs differ in this number; see handOffLocallyLocked.
+	// passes counts the hand-offs without a request to Redis that led to this hold. Such a hand-off
+	// keeps the thread id, so only passes tells the successive owners apart; see handOffLocallyLocked.
 	passes  uint32
 	watched bool // true if the watchdog renews the lease; false if the caller chose a fixed lease
 
@@ -90,8 +93,8 @@ func (e *Engine) addHoldLocked(hold *Hold, params *acquire.Params, now clock.Ins
 	}
 	o.holds = append(o.holds, hold)
 	if params.MinHold > 0 {
-		// Count the minimum hold from the reply. Counted from the send time, it would start before
-		// the server granted the lock, and so be too short.
+		// Count MinHold from the reply. The request was sent before Redis granted the lock, so counting
+		// from the send time would keep the lock for less than MinHold.
 		o.keepUntil = max(o.keepUntil, now.Add(params.MinHold))
 	}
 	if hold.mode() == lease.Exclusive {

@@ -9,9 +9,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// A note is a text that a caller attaches to a hold with WithNote. Redis stores it like the hold
-// count: every request of the owner overwrites the note, in the same script, with the value that
-// follows from the owner's live holds. An owner without notes uses the plain scripts.
+// A note is a text that a caller attaches to a hold with WithNote. Redis stores one note for each
+// hold count of an owner. Each script that sets the count also overwrites the note, with the newest
+// note among the counted holds. An owner without notes uses the plain scripts.
 
 // ErrNoNotes is returned when a caller passes WithNote to a grouped lock, which cannot store notes.
 var ErrNoNotes = fmt.Errorf("%w: WithNote: grouped locks have no notes", errors.ErrUnsupported)
@@ -26,21 +26,25 @@ func (o *ownerState) noteLocked(m lease.Mode) string {
 	return ""
 }
 
-// mayHaveNoteLocked reports whether Redis may store a note for this owner. Once the client has used
-// notes, that includes every owner that the caller supplied: an earlier hold of that owner may have
-// been lost and left its note behind.
+// mayHaveNoteLocked reports whether Redis may store a note (a WithNote text) for this owner.
+//
+// o.noted alone can't tell, because the flag is forgotten when the owner state is dropped. An owner
+// that the caller supplied may have lost an earlier hold, whose note is still in Redis. So once any
+// call of this client has used WithNote, the result is true for all such owners.
 func (o *ownerState) mayHaveNoteLocked() bool {
 	return o.noted || (!o.fresh && o.lock.Engine.usesNotes)
 }
 
-// addNoteLocked records that the owner uses notes, so that its later requests keep the note in
-// Redis up to date. Call it before sending a note, or before adding a hold that has a note.
+// addNoteLocked records that the owner has a note, the text that WithNote attaches to a hold. From
+// then on, the owner's requests also update or delete that text in Redis. Call addNoteLocked before
+// sending a note, or before adding a hold that has a note.
 func (o *ownerState) addNoteLocked() {
 	o.noted = true
 	o.lock.Engine.usesNotes = true
 }
 
-// setNoteLocked makes the request store the note of a new hold. An empty note changes nothing.
+// setNoteLocked makes the request also store note, the WithNote text of the hold that the request
+// acquires. An empty note changes nothing.
 func (c *change) setNoteLocked(note string) {
 	if note == "" {
 		return
@@ -50,8 +54,8 @@ func (c *change) setNoteLocked(note string) {
 	c.ownerState.addNoteLocked()
 }
 
-// noted wraps call so that the same script also updates the owner's note. If the owner uses no
-// notes, it returns call unchanged.
+// noted wraps call so that the same script also updates the owner's note (its WithNote text). If
+// the owner uses no notes, noted returns call unchanged.
 func noted[T any](c *change, call lua.Call[T]) lua.Call[T] {
 	if !c.noted {
 		return call
@@ -72,8 +76,10 @@ func notedHandOff(from, to *change, call lua.Call[lua.Grant]) lua.Call[lua.Grant
 	})
 }
 
-// noteRenewals returns the calls that extend the TTL of the notes of the owners in batches. If
-// apart is true, each call names only the notes' key, so that it works while the hash slot moves.
+// noteRenewals returns the calls that extend the TTL of the WithNote texts of the owners in
+// batches. If apart is true, each call names only the key of the notes, and not the lock's key.
+// Such a call works while the cluster moves the hash slot, when the two keys can be on different
+// masters.
 func (e *Engine) noteRenewals(batches [][]renewing, apart bool) (calls []lua.Call[[]bool]) {
 	for _, batch := range batches {
 		for _, r := range batch {

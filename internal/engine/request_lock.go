@@ -20,8 +20,8 @@ var errRequestLockBusy = errors.New("another call of the same owner is still wai
 // count.
 type lockClaim struct {
 	ownerState *ownerState
-	// passed is closed when the previous call passes the request lock to this claim. It is nil if
-	// the request lock was free and the claim took it immediately.
+	// granted is closed when the previous call passes the request lock to this claim. It is nil if the
+	// request lock was free and the claim took it immediately.
 	granted chan struct{}
 }
 
@@ -42,8 +42,8 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	if c.granted == nil {
 		return true
 	}
-	// Release the client's mutex while waiting, and lock it again on return. The defer comes first,
-	// because Unlock runs queued callbacks, which can panic.
+	// Release the client's mutex while waiting, and lock it again on return. Defer Lock before calling
+	// Unlock, because Unlock runs queued callbacks, which can panic.
 	mu := c.ownerState.lock.Engine.mu
 	defer func() {
 		mu.Lock()
@@ -71,12 +71,13 @@ func (c lockClaim) withdrawLocked() {
 	}
 }
 
-// takeRequestLockRelocking waits until the owner has no request in doubt, and takes the request
-// lock. The next request sets an absolute hold count, so the current count must be certain. It
-// fails if ctx is done first, or if the resolver's next try fails.
+// takeRequestLockRelocking takes the request lock, for a request that sets an absolute hold count.
+// The current count must be certain for that. So if the reply to an earlier request was lost, the
+// function first waits for the resolver to settle that request. It fails if ctx is done first, or
+// if the resolver's next try fails.
 //
-// On success, the caller must defer releaseRequestLockLocked. The caller then applies its reply and
-// releases the request lock in one critical section.
+// On success, the caller must defer releaseRequestLockLocked. The caller must not unlock the
+// client's mutex between applying its reply and that release.
 func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	e := o.lock.Engine
 	for err == nil {
@@ -101,8 +102,9 @@ func (o *ownerState) tryRequestLockLocked() (acquired bool) {
 	return acquired
 }
 
-// releaseRequestLockLocked passes the request lock to the next queued call. If no call is queued
-// and the owner has a request in doubt, it wakes the resolver.
+// releaseRequestLockLocked passes the request lock to the next queued call, or frees it. If it is
+// now free and the outcome of one of the owner's requests is unknown, the function wakes the
+// resolver, which needs the request lock to settle that request.
 func (o *ownerState) releaseRequestLockLocked() {
 	o.passRequestLockLocked()
 	if !o.requestLocked && o.inDoubt() {

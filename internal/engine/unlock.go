@@ -32,12 +32,12 @@ type unlockCall struct {
 	// lost, because the engine may have dropped that state and created another.
 	ownerState *ownerState
 	state      unlockState
-	claim      lockClaim           // the call's claim on the request lock; unset in stateRepeating
+	claim      lockClaim           // the call's place in the queue for the request lock; unset in stateRepeating
 	requests   session.CallContext // the request context, which bounds all requests of this call
 	buffer     lua.Buffer
 	ctxWasLive bool // true if the caller's context was not yet done when Unlock was called
-	// losses is the owner's loss counter for the hold's mode when the call began. sawLossLocked
-	// compares it with the current counter.
+	// losses is a snapshot, from the start of the call, of the owner's count of losses in the hold's
+	// mode (read or write). A different count later means a loss during the call; see sawLossLocked.
 	losses uint8
 }
 
@@ -47,9 +47,10 @@ type unlockState uint8
 const (
 	// stateReleasing means that the call found a live hold, and has no proof yet of its release.
 	stateReleasing unlockState = iota
-	// stateHandedOffLocally means that a local hand-off gave the lock to a waiter, without a request.
+	// stateHandedOffLocally means that the call gave the lock to a waiter without a request to Redis.
 	stateHandedOffLocally
-	// stateConfirmed means that the call's request released the owner's last hold of this mode.
+	// stateConfirmed means that the call's request brought the owner's hold count in Redis to 0. Read
+	// holds and write holds have separate counts.
 	stateConfirmed
 	// stateCleaningUp means that the hold was lost before the call. The call sends a release
 	// anyway, because Redis may still have the hold.
@@ -111,9 +112,9 @@ func (h *Hold) warnOutOfOrder() {
 	})
 }
 
-// begin registers the call with the client, marks the hold as released, and claims the owner's
-// request lock. The hold is marked first, so that the watchdog sends no renewal after the release.
-// If begin succeeds, the caller must call run and then end.
+// begin registers the call with the client, marks the hold as released, and takes the owner's
+// request lock or queues for it. The hold is marked before any request, so that the watchdog sends
+// no renewal after the release. If begin succeeds, the caller must call run and then end.
 //
 // inOrder is false if the owner still has an exclusive hold that it acquired after this hold.
 func (u *unlockCall) begin(now clock.Instant) (inOrder bool, err error) {
@@ -166,8 +167,9 @@ func (h *Hold) hasLaterWriterLocked() bool {
 // refOwnerLocked returns the owner state through which h must be released, and takes a reference
 // that the caller must drop with unrefOwnerLocked.
 //
-// After a hold is lost, the engine may replace its owner state while the lease still runs in Redis.
-// The current state then inherits the end of that lease and of the minimum hold.
+// A lost hold no longer keeps its owner state alive, so the engine may have dropped that state and
+// created another. Redis may still have the hold, though. The current state therefore inherits the
+// times at which the hold's lease and its MinHold end.
 func (h *Hold) refOwnerLocked() *ownerState {
 	if h.Why == nil {
 		h.ownerState.users++
@@ -195,11 +197,13 @@ func (u *unlockCall) end(progress unlockProgress) {
 // confirmed that or the request context expires.
 func (u *unlockCall) run(ctx context.Context) unlockResult {
 	h, e := u.hold, u.hold.lock.Engine
-	// Cancel the context of a lost hold too. The watchdog may not have done so yet, and must not
-	// touch the caller's context after Unlock has returned.
+	// Cancel the hold's context even if the hold was lost, because the watchdog may not have cancelled
+	// it yet. Left to the watchdog, the cancellation could touch the caller's context after Unlock has
+	// returned.
 	h.EndWork()
 	if u.state == stateReleasing {
-		// If ctx is the hold's context, it was just cancelled. Send the release with its parent.
+		// If ctx derives from the hold's context, EndWork has just cancelled ctx too. Send the release
+		// with the context that was passed to Lock instead.
 		releaseCtx, cancel := lifetime.AfterWork(ctx, h.Caller, u.ctxWasLive)
 		defer cancel()
 		ctx = releaseCtx
@@ -220,8 +224,9 @@ func (u *unlockCall) run(ctx context.Context) unlockResult {
 	return u.awaitResult(&u.requests, releaseErr)
 }
 
-// awaitResult waits until the owner has no request in doubt, and returns the outcome of Unlock. If
-// ctx is done first, the release counts as unconfirmed. releaseErr is the error from followUp.
+// awaitResult waits until the resolver has settled the owner's requests whose replies were lost,
+// and returns the outcome of Unlock. If ctx is done first, the release counts as unconfirmed.
+// releaseErr is the error from followUp.
 func (u *unlockCall) awaitResult(ctx context.Context, releaseErr error) unlockResult {
 	e := u.hold.lock.Engine
 	err := releaseErr
@@ -250,9 +255,12 @@ func notConfirmed(err, cause error) error {
 	return unconfirmed
 }
 
-// sawLossLocked reports whether, since the call began, a reply has shown that the owner's holds of
-// this mode are missing from Redis. Such a reply cannot mark this call's hold as lost, because
-// begin has already removed the hold. After a loss, a hold count of 0 does not prove a release.
+// sawLossLocked reports whether, since the call began, a reply has shown that Redis lost the
+// owner's holds in this hold's mode (read or write). If so, a hold count of 0 in Redis does not
+// prove that the release worked.
+//
+// The hold itself cannot record such a loss, because begin has already removed it from the owner's
+// holds. So the call compares the owner's loss counter instead.
 func (u *unlockCall) sawLossLocked() bool { return u.ownerState.losses[u.hold.mode()] != u.losses }
 
 func (u *unlockCall) sawLoss() bool {

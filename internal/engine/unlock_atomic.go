@@ -27,8 +27,8 @@ type unlockPart struct {
 }
 
 // UnlockAtomic releases several holds with one script. errs[i] is the error that holds[i].Unlock
-// would have returned. If the locks do not fit one script, or a release needs more than freeing its
-// lock, UnlockAtomic releases nothing and handled is false.
+// would have returned. If the script cannot handle all the holds (see fitOneScript and
+// onlyFreesLocked), UnlockAtomic releases nothing and handled is false.
 func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error, handled bool) {
 	e := holds[0].lock.Engine
 	locks := make([]*Lock, len(holds))
@@ -81,8 +81,9 @@ func (u *atomicUnlock) begin(holds []*Hold, now clock.Instant) bool {
 }
 
 // onlyFreesLocked reports whether releasing this hold requires nothing but freeing the lock in
-// Redis. That excludes re-entries, other requests of the owner, a minimum hold, a note, and a
-// waiter in this client, which may be due a hand-off.
+// Redis. More is required if the hold was lost, if the owner has other holds or unfinished
+// requests, if MinHold has not passed, if a WithNote text must be deleted, or if a waiter in this
+// client may be due a hand-off.
 func (h *Hold) onlyFreesLocked(now clock.Instant) bool {
 	e := h.lock.Engine
 	owner := h.ownerState
@@ -161,8 +162,8 @@ func (u *atomicUnlock) send() ([]lua.Released, error) {
 	return replies, nil
 }
 
-// complete finishes one hold's release after the shared request: it waits for the resolver if the
-// release is in doubt, reports the event, and returns the error that Unlock would return.
+// complete finishes one hold's release after the shared request. It waits for the resolver if the
+// reply was lost, reports the event, and returns the error that Unlock would return.
 func (u *atomicUnlock) complete(p *unlockPart, began clock.Instant) error {
 	var releaseErr error
 	if p.replied {

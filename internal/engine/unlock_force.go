@@ -52,10 +52,13 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 // sendForced sends a forced release that cannot run after sendForced has returned. A request that
 // is delayed in the network would otherwise free the next holder's lock.
 //
-// Each request carries an expiry in server time, after which the script ignores the request and
-// only returns the server's time. The first request is expired on purpose, to learn that time. If a
-// reply is lost, sendForced sleeps until the request has expired, which is at most
-// session.CancelGrace after the deadline of caller. reqCtx bounds the requests themselves.
+// So each request carries an expiry time on the server's clock. After that time, the script changes
+// nothing, and only returns the server's time. The first request has the expiry 0 on purpose, to
+// learn the server's time.
+//
+// If a reply is lost, sendForced sleeps until the request has expired. That is at most
+// session.CancelGrace after the deadline of the context caller. reqCtx bounds the requests
+// themselves.
 func (e *Engine) sendForced(caller, reqCtx context.Context, l *Lock) (lua.Release, error) {
 	var serverExpiry int64    // the request's expiry on the server's clock, in milliseconds
 	var localExpiry time.Time // by this time on the local clock, serverExpiry has passed
@@ -71,7 +74,8 @@ func (e *Engine) sendForced(caller, reqCtx context.Context, l *Lock) (lua.Releas
 		if err != nil || result.TooLate == 0 {
 			return result, err
 		}
-		// Allow the next request this round trip's time, plus a margin that doubles with each try.
+		// result.TooLate is the server's time. Let the next request expire one round trip later, plus a
+		// margin that doubles with each try.
 		validFor := margin + time.Since(sent)
 		if deadline, ok := caller.Deadline(); ok {
 			validFor = min(validFor, time.Until(deadline)+session.CancelGrace)
@@ -81,9 +85,11 @@ func (e *Engine) sendForced(caller, reqCtx context.Context, l *Lock) (lua.Releas
 	}
 }
 
-// holdersOf returns the owners in this client that hold l. For a grouped lock, it includes the
-// holders of groups that share a value with l. Each owner maps to the current epoch of its lease
-// record, so that loseHolders can recognise an owner that has acquired the lock again since.
+// holdersOf returns the owners in this client that hold l. A grouped lock locks a set of values, so
+// the result then includes the holders of any set that overlaps l's.
+//
+// Each owner maps to its lease record's epoch, a version number. loseHolders uses the epoch to
+// recognise an owner that has acquired the lock again since.
 func (e *Engine) holdersOf(l *Lock) map[*ownerState]uint32 {
 	holders := make(map[*ownerState]uint32)
 	grouped := l.Kind.IsGrouped()
@@ -99,8 +105,9 @@ func (e *Engine) holdersOf(l *Lock) map[*ownerState]uint32 {
 }
 
 // goneHolders reads l from Redis after a forced release, and returns this client's holders that are
-// missing there. They acquired the lock just before the release ran, or had lost it earlier. If the
-// reply says nothing about a holder, the watchdog checks that holder instead.
+// missing there. Those holders acquired the lock just before the release ran, or had lost it
+// earlier. If the read fails or does not cover a holder, the watchdog soon asks Redis about that
+// holder instead.
 func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*ownerState]uint32 {
 	holders := e.holdersOf(l)
 	if len(holders) == 0 {
@@ -110,7 +117,7 @@ func (e *Engine) goneHolders(ctx context.Context, l *Lock) map[*ownerState]uint3
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(holders, func(o *ownerState, _ uint32) bool {
-		// For a grouped lock, state lists only the holders of l's own group.
+		// For a grouped lock, state lists only the holders of exactly l's set of values.
 		otherGroup := o.lock.Kind.Format != l.Kind.Format
 		if err != nil || len(o.holds) == 0 || otherGroup {
 			e.checkHoldsLocked(o)

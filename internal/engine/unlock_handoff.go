@@ -18,8 +18,8 @@ import (
 // never free in between. The steps are:
 //
 //  1. beginHandOffLocked reserves the waiter.
-//  2. handOffLocallyLocked tries a local hand-off, which needs no request. If that is not possible,
-//     handOffRelocking changes the owner in Redis with one request.
+//  2. handOffLocallyLocked tries a local hand-off: one without a request to Redis. If that is not
+//     possible, handOffRelocking changes the owner in Redis with one request.
 //  3. endHandOffLocked wakes the waiter, which picks up its hold with collectLocked.
 
 // beginHandOffLocked reserves the first waiter for a hand-off from owner o, takes that waiter's
@@ -51,8 +51,9 @@ func (e *Engine) beginHandOffLocked(l *Lock, o *ownerState, next int64) *acquisi
 	return first.Call
 }
 
-// mayHandOffLocked reports whether this client's turn may continue with another hand-off. Hand-offs
-// skip the waiters of other processes, so their number and total duration are bounded.
+// mayHandOffLocked reports whether this client may keep the lock for another hand-off, or must
+// release it. Hand-offs skip the waiters of other processes, so the number and the total duration
+// of consecutive hand-offs are bounded.
 func (e *Engine) mayHandOffLocked(l *Lock, o *ownerState) bool {
 	if l.Spin != nil && e.waiters.OthersWaitLocked(l.Key) {
 		return false // other processes poll a spin lock, so they can get it only while it is free
@@ -60,14 +61,14 @@ func (e *Engine) mayHandOffLocked(l *Lock, o *ownerState) bool {
 	return e.cfg.HandOffLimit > 0 && l.order().turnGoesOnLocked(e, o)
 }
 
-// handOffLocallyLocked makes a local hand-off: it gives the lock of the hold last to the reserved
-// waiter without sending a request. Redis still sees the same owner, so the hold count, the lease
+// handOffLocallyLocked gives the lock to the reserved waiter without a request to Redis. last is
+// the hold that is being unlocked. Redis still sees the same owner, so the hold count, the lease
 // and the validity carry over. The caller must hold the request locks of both owners. On success,
-// it calls endHandOffLocked. Otherwise it returns false, and the waiter stays reserved.
+// the function calls endHandOffLocked. Otherwise it returns false, and the waiter stays reserved.
 //
-// The new owner takes over the old owner's thread id, with passes raised by one.
-// Engine.refOwnerLocked maps a call with the old value of passes to a different thread id. So code
-// that still has the old owner, or the old hold's context, cannot re-enter the new hold.
+// The new owner takes over the old owner's thread id. Only the counter passes, which goes up by
+// one, tells the two owners apart. Code that still has the old hold's context must not re-enter the
+// new hold, so Engine.refOwnerLocked gives a call with the old counter a different thread id.
 func (e *Engine) handOffLocallyLocked(last *Hold, to *acquisition) (handedOff bool) {
 	o := last.ownerState
 	now := e.now()
@@ -82,6 +83,8 @@ func (e *Engine) handOffLocallyLocked(last *Hold, to *acquisition) (handedOff bo
 	if !to.deliverLocked(hold, now) {
 		return false
 	}
+	// No request has confirmed that Redis still has the lock: someone may have released it by force.
+	// Have the watchdog ask Redis shortly, so that the new holder learns of such a loss.
 	e.checkSoonLocked(o)
 	o.passes++
 	o.handOffs++
@@ -89,18 +92,18 @@ func (e *Engine) handOffLocallyLocked(last *Hold, to *acquisition) (handedOff bo
 	return true
 }
 
-// canHandOffLocallyLocked reports whether the waiter can take over the hold last exactly as it is
-// stored in Redis, so that the hand-off needs no request.
+// canHandOffLocallyLocked reports whether the waiter can take over the unlocked hold, last, exactly
+// as Redis stores that hold. The hand-off then needs no request.
 func canHandOffLocallyLocked(now clock.Instant, last *Hold, to *acquisition) bool {
 	o, mode, cfg := last.ownerState, last.mode(), last.lock.Engine.cfg
 	if !last.lock.Kind.Passes || o.passes >= ownership.MaxPasses {
 		return false
 	}
 	if !o.fresh || !to.params.Fresh || o.users > 1 {
-		return false // another call may be using the old owner or the new owner
+		return false // other calls may use either owner, so neither may change its thread id
 	}
 	if o.noted || to.params.Note != "" {
-		return false // changing the note in Redis takes a request
+		return false // storing or deleting a WithNote text in Redis takes a request
 	}
 	holderHasDefaultLease := o.lease == cfg.LockWatchdogTimeout && last.renewUntil == 0
 	waiterWantsDefaultLease := to.params.Lease == 0 && to.params.MaxHold == 0 && to.params.MinHold == 0
@@ -110,9 +113,10 @@ func canHandOffLocallyLocked(now clock.Instant, last *Hold, to *acquisition) boo
 	return o.record.Has(mode, 1) && lifetime.EnoughToPass(cfg, o.record.ValidUntil(mode).Sub(now))
 }
 
-// handOffRelocking gives the lock to the reserved waiter with one request, which makes both
-// changes: from releases the old owner's hold, and to grants the waiter's hold. The caller must
-// hold the request locks of both owners. It always calls endHandOffLocked.
+// handOffRelocking gives the lock to the reserved waiter, next, with one request. The request makes
+// two changes: the change from releases the old owner's hold, and the change to grants the waiter's
+// hold. The caller must hold the request locks of both owners. The function always calls
+// endHandOffLocked.
 //
 // If done is false, nothing changed in Redis, and the caller must still release the lock.
 func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, next *acquisition) (done bool) {
@@ -123,15 +127,15 @@ func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, next *a
 		target.Lease = to.lease
 		target.Wait = to.aliveFor
 		call := notedHandOff(from, to, from.lock.Kind.HandOff(target, to.target().Field))
-		// Stop early enough to leave Unlock half of Timeouts.AfterRelease for resolving a failed
-		// hand-off.
+		// Time out before Unlock itself does. Unlock then still has half of Timeouts.AfterRelease to get
+		// the lock released after a failed hand-off.
 		timeouts := &e.session.Timeouts
 		timeout := min(timeouts.HandOff, timeouts.Command-timeouts.AfterRelease/2)
 		grant, err = e.session.Commit(ctx, timeout, session.Update, call)
 	})
 	granted := err == nil && grant.Acquired
 	from.concludeLocked(err, granted)
-	to.request = from.request // both changes travelled in one request, so they share its tombstone
+	to.request = from.request // one request carried both changes, so the resolver has one request to block
 	to.concludeLocked(err, granted)
 	if granted {
 		o := next.ownerState
@@ -149,8 +153,8 @@ func (e *Engine) handOffRelocking(ctx context.Context, from, to *change, next *a
 		}
 	}
 	next.endHandOffLocked()
-	// If the failed request may have run, both owners are in doubt, and the resolver releases the
-	// lock instead of the caller.
+	// If the failed request may have run, either owner may hold the lock in Redis. The resolver then
+	// releases the lock for both owners, so the caller has nothing left to do.
 	inDoubt := err != nil && !fault.RanNothing(err)
 	return granted || inDoubt
 }
@@ -187,6 +191,6 @@ func (a *acquisition) collectLocked() *Hold {
 		a.engine.rollBackLocked(hold)
 		return nil
 	}
-	a.params.Owner = hold.Owner() // after a local hand-off, the hold has the old owner's thread id
+	a.params.Owner = hold.Owner() // a hand-off without a request keeps the old owner's thread id
 	return hold
 }

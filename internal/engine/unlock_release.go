@@ -29,8 +29,8 @@ type releaseReply struct {
 }
 
 // releaseOrHandOff hands the lock to the next waiter of this client, or releases it in Redis. It
-// returns true if it has stored the reply to a release in result. If a reply is lost, the owner is
-// in doubt: the resolver repeats the release, and Unlock waits for the resolver.
+// returns true if it has stored the reply to a release in result. If a reply is lost, the resolver
+// repeats the release, and Unlock waits for the resolver.
 func (u *unlockCall) releaseOrHandOff(result *releaseReply) (replied bool) {
 	e := u.hold.lock.Engine
 	e.mu.Lock()
@@ -61,8 +61,9 @@ func (u *unlockCall) releaseOrHandOff(result *releaseReply) (replied bool) {
 }
 
 // decideLocked chooses the request that Unlock must send: a hand-off to next, or a release if next
-// is nil. If mustSend is false, Unlock sends nothing, for example because decideLocked has made a
-// local hand-off. A lost hold needs a request too, because Redis may still have the hold.
+// is nil. If mustSend is false, Unlock sends nothing, for example because decideLocked has already
+// handed the lock off without a request. A lost hold needs a request too, because Redis may still
+// have the hold.
 func (u *unlockCall) decideLocked() (next *acquisition, mustSend bool) {
 	e, l, o := u.hold.lock.Engine, u.hold.lock, u.ownerState
 	if u.alreadyReleasedLocked() {
@@ -72,8 +73,9 @@ func (u *unlockCall) decideLocked() (next *acquisition, mustSend bool) {
 		return nil, false
 	}
 	if len(o.holds) > 0 && o.inDoubt() {
-		// Leave the release to the resolver. The unresolved request could still run after a release
-		// sent now, and change the lease of the owner's remaining holds.
+		// An earlier request of the owner got no reply. It could still run after a release sent now, and
+		// change the lease of the owner's remaining holds. So leave the release to the resolver, which
+		// blocks that request first.
 		e.releaseLaterLocked(o, l, nil)
 		return nil, false
 	}
@@ -112,9 +114,11 @@ func (u *unlockCall) requestRelocking(ctx context.Context, result *releaseReply)
 	return u.concludeRequestLocked(result, err)
 }
 
-// beginRequestLocked prepares this call's release request. Before a last release, it tells this
-// client's waiters to wait for the reply. Otherwise the release message could wake them before
-// endTurnLocked has run, and they would overtake other clients.
+// beginRequestLocked prepares this call's release request.
+//
+// Before the owner's last release, it tells this client's waiters to send no attempt until the
+// reply arrives. The release's pub/sub message can arrive before the reply, and wake a waiter.
+// endTurnLocked would not have run yet, so that waiter would overtake the waiters of other clients.
 func (u *unlockCall) beginRequestLocked() change {
 	e, l, o := u.hold.lock.Engine, u.hold.lock, u.ownerState
 	c := e.beginReleaseLocked(o, l)
@@ -162,9 +166,10 @@ func (u *unlockCall) concludeRequestLocked(result *releaseReply, err error) (rep
 	if result.Held && len(c.ownerState.holds) == 0 {
 		e.endTurnLocked(result)
 	}
-	// Check the owner's holds of the other mode now, in two cases. If this hold was missing from
-	// Redis, older holds are missing too. If a check was already planned, it cannot wait, because
-	// this hold no longer keeps other owners out.
+	// The owner may have holds left, such as read holds after the release of a write hold. Have the
+	// watchdog verify soon that Redis still has those holds, in two cases. First, this hold was
+	// missing from Redis, so the others are probably missing too. Second, the client already suspected
+	// a loss, and the hold that is now released no longer keeps other owners out.
 	checkPlanned := c.ownerState.renewal.purpose == purposeCheck
 	if !result.Held || (c.count == 0 && checkPlanned) {
 		e.checkHoldsLocked(c.ownerState)
@@ -172,13 +177,14 @@ func (u *unlockCall) concludeRequestLocked(result *releaseReply, err error) (rep
 	return true
 }
 
-// followUp does the work that remains after a release's reply, and returns the error for Unlock. It
-// cleans up after a reader, and arranges to repeat the release after a failover. It runs without
-// the client's mutex and without the request lock.
+// followUp does the work that remains after a release's reply, and returns the error for Unlock.
+// After a reader's release, it fits the lock's TTL to the remaining readers and removes dead
+// readers. It also arranges to repeat the release after a failover. It runs without the client's
+// mutex and without the request lock.
 func (u *unlockCall) followUp(result *releaseReply) error {
 	e, c, kind := u.hold.lock.Engine, &result.change, u.hold.lock.Kind
-	// Only the release of the last hold proves that this hold was not lost. If holds remain, the
-	// owner may have lost the lock and acquired it again, and the reply is about the newer holds.
+	// Held proves that this hold was never lost only if the owner has no holds left. Otherwise the
+	// owner may have lost the lock and acquired it again, and Held would be about the newer holds.
 	if result.Held && c.count == 0 {
 		u.advance(stateConfirmed)
 	}
@@ -216,8 +222,8 @@ func (l *Lock) unpublished(result lua.Release, field string) error {
 }
 
 // beginReleaseLocked prepares the request that lowers the hold count in Redis to the number of the
-// owner's live holds. During a minimum hold, the last release leaves the lock taken in Redis until
-// the minimum hold is over.
+// owner's live holds. If the caller's MinHold has not passed, the last release leaves the lock
+// taken in Redis until it has.
 func (e *Engine) beginReleaseLocked(o *ownerState, l *Lock) change {
 	now := e.now()
 	count := o.countLocked(l.Kind.Mode)
@@ -226,8 +232,9 @@ func (e *Engine) beginReleaseLocked(o *ownerState, l *Lock) change {
 	if keep {
 		lease = time.Millisecond // beginChangeLocked raises the lease to the rest of the minimum hold
 	}
-	// Read the record before beginChangeLocked, which gives an empty record a hold count of 0. That
-	// count would look like the result of an earlier release.
+	// If the hold count in Redis may already be 0, this release repeats an earlier release. Ask before
+	// beginChangeLocked, which sets the count of an empty record to 0: a first release would then look
+	// like a repetition.
 	repeats := o.record.MayHave(l.Kind.Mode, 0)
 	c := e.beginChangeLocked(now, o, l, count, lease)
 	c.keep = keep
@@ -246,9 +253,10 @@ func (o *ownerState) mustKeepLocked(l *Lock, now clock.Instant) bool {
 
 // keepInDoubtLocked reports whether the reply to a Keep script of this owner was lost.
 //
-// A fair lock must then repeat the Keep script even after the minimum hold. If the first request
-// ran late, Redis keeps the lock beyond keepUntil, and only the Keep script returns the waiters to
-// wake. If the first request never ran, the repetition keeps the lock for just a millisecond.
+// A fair lock must then repeat the Keep script, even if the minimum hold is over. The first request
+// may have run late, so that Redis still keeps the lock. An ordinary release would then not name
+// the waiters to wake; only the Keep script does. If the first request never ran, the repetition
+// costs little: it keeps the lock for one millisecond.
 func (o *ownerState) keepInDoubtLocked() bool {
 	all := o.unresolved.Load()
 	return all != nil && slices.ContainsFunc(all.list, func(d unresolved) bool { return d.keeps })
@@ -268,7 +276,8 @@ func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 }
 
 // concludeReleaseLocked updates the owner's lease record with the outcome of a release. If the
-// reply shows that the hold was missing from Redis, it counts a loss for sawLossLocked.
+// reply shows that the hold was missing from Redis, it increments the owner's loss counter, so that
+// a running Unlock notices the loss (see sawLossLocked).
 func (c *change) concludeReleaseLocked(result lua.Release, err error) {
 	applied := err == nil // a release counts as applied even if the owner held nothing
 	c.concludeLocked(err, applied)
@@ -300,8 +309,9 @@ func (e *Engine) applyReleaseLocked(c *change, result lua.Release, err error) {
 // that master fails before a replica has the release, the new master still shows the owner as a
 // holder, so the resolver repeats the release there.
 //
-// If the owner has left a fair queue, aliveFor is how long that queue would still have treated the
-// owner as alive, and the resolver also repeats the removal from the queue. Otherwise it is 0.
+// aliveFor is 0 unless the owner has just left a fair queue. It is then the time for which the
+// owner's queue entry would have stayed valid, and the resolver also repeats the removal of that
+// entry.
 func (e *Engine) guardReplication(o *ownerState, l *Lock, by *topology.Node, aliveFor time.Duration) {
 	if by == nil || !e.session.Servers.Replicates() {
 		return
@@ -330,8 +340,10 @@ func (e *Engine) guardReplication(o *ownerState, l *Lock, by *topology.Node, ali
 		}
 		e.unrefOwnerLocked(current)
 	}
-	// With mayHaveFreed, GuardRelease calls repeat immediately if by is no longer the master. That
-	// cannot loop: when the resolver repeats the release, it passes the current master as by.
+	// With mayHaveFreed, GuardRelease calls repeat immediately if by is not the key's master in the
+	// client's topology. GuardRelease warns that a repeated release can loop that way, if by is the
+	// node to which a cluster has redirected the request. Here it cannot: the resolver passes the
+	// master from the client's topology as by, whichever node has answered.
 	const mayHaveFreed = true
 	e.session.GuardRelease(by, l.Key, until, mayHaveFreed, repeat)
 }
