@@ -5,8 +5,9 @@ import (
 	"github.com/redlatch/redlatch/internal/lease"
 )
 
-// stoppingKey identifies the holds of one owner on one lock in one mode. Close counts cancelled
-// holds by this key, because a single release in Redis would free all of them together.
+// stoppingKey identifies one owner's exclusive holds, or its shared holds, on one lock. Close
+// counts cancelled holds by this key, because a single release in Redis would free all of them
+// together.
 type stoppingKey struct {
 	ownerState ownerKey
 	mode       lease.Mode
@@ -26,9 +27,10 @@ func (e *Engine) EndHoldsLocked() {
 	}
 }
 
-// mayStillWorkLocked reports whether the owner has a hold of this mode that Close has cancelled and
-// that is not unlocked yet. The holder may still be working, so no release may be sent: a release
-// sets the count in Redis to the number of live holds, which is 0, and would free the lock.
+// mayStillWorkLocked reports whether Close has cancelled a hold of the owner in this mode, and that
+// hold is not unlocked yet. The holder may still be working, so no release may be sent. A release
+// would free the lock, because it sets the count in Redis to the number of live holds, which is 0
+// after Close.
 func (o *ownerState) mayStillWorkLocked(mode lease.Mode) bool {
 	return o.lock.Engine.stopping[stoppingKey{o.key(), mode}] > 0
 }

@@ -21,11 +21,11 @@ type Engine struct {
 	session *session.Session
 	cfg     *config.Config // points to the session's configuration
 
-	// Client is the public *redlatch.Client. Observers refer to the client by weak pointers only, so
-	// this field keeps the garbage collector from freeing it while the engine works.
+	// Client is the public *redlatch.Client. Observers have only weak pointers to it. This strong
+	// pointer keeps the garbage collector from freeing the client while the engine works.
 	Client any
 
-	requests      atomic.Uint64 // counts requests; a request's number is part of its tombstone key
+	requests      atomic.Uint64 // numbers the requests; see Lock.tombstoneKey
 	requestPrefix string        // the first 16 hex digits of the client id, used in tombstone keys
 	addresses     string        // the configured server addresses; multi-locks sort members by them
 
@@ -50,7 +50,7 @@ type Engine struct {
 	// stopping counts the holds that Close has cancelled and whose callers have not called Unlock
 	// yet. It is nil until the client closes.
 	stopping  map[stoppingKey]int
-	usesNotes bool // true once any hold of this client has carried a note (WithNote)
+	usesNotes bool // true once any hold of this client has had a text attached with WithNote
 }
 
 // Open connects to Redis, checks that the server lets this client run scripts, and starts the
@@ -108,8 +108,8 @@ func (e *Engine) connectedLocked(servers *topology.Topology) {
 
 // Rerouted implements session.Part: it reacts to a change of master for the keys that moved
 // selects. It wakes the waiters of those locks, so that they retry and subscribe at the new master,
-// and sends the resolver there too. It also has the holds checked, because the new master may lack
-// them.
+// and directs the resolver's clean-ups there too. It also has the watchdog verify the holds on
+// those keys, because the new master may lack them.
 func (e *Engine) Rerouted(moved func(key string) bool) {
 	e.mu.Lock()
 	e.waiters.WakeLocked(moved)
@@ -130,7 +130,7 @@ func (e *Engine) CheckHolds(affected func(key string) bool) {
 }
 
 // CountsLocked implements session.Part: it returns the numbers of live holds, waiting calls and
-// owners in doubt. A shutdown waits on these numbers.
+// owners that the resolver has yet to clean up after. A shutdown waits on these numbers.
 func (e *Engine) CountsLocked() session.Counts {
 	inDoubt := len(e.resolver.all)
 	return session.Counts{

@@ -48,7 +48,8 @@ type fairLocks map[string]*fairHeld
 // fairHeld tracks a fair lock while owners of this client hold it. On release, each owner hands the
 // lock directly to the next waiter in the fair queue, if that waiter is in this client too. So the
 // local waiters, once queued in Redis, need not retry or subscribe while the lock stays here. That
-// saves one of the three scripts per critical section, and one subscription per waiter.
+// saves each waiter its subscription, and one of its three scripts (join the queue, acquire,
+// release).
 type fairHeld struct {
 	holder *ownerState
 	// first is the thread id of the first local call that began to wait after holder got the lock,
@@ -100,7 +101,8 @@ func (all fairLocks) endLocked(key string, held *fairHeld) {
 
 // expectsHandOffLocked lets a waiter skip its subscription while this client holds the fair lock.
 // It returns a channel that is closed when the waiter must subscribe after all, or nil if no
-// hand-off can be expected. It also remembers the first such waiter for nextLocked.
+// hand-off can be expected. It also records the first such waiter, which nextLocked may pick for
+// the hand-off.
 func (fairOrder) expectsHandOffLocked(a *acquisition) <-chan struct{} {
 	held := a.engine.fairHeld[a.lock.Key]
 	if held == nil || a.engine.cfg.HandOffLimit <= 0 {
@@ -131,11 +133,13 @@ func (e *Engine) threadOf(field string) int64 {
 
 // nextLocked returns the thread id of the waiter that should get the fair lock in a hand-off. That
 // is the waiter that Redis named as the next when it granted the hold. If the queue was empty then,
-// it is the first local call that has begun to wait since. Should a waiter of another client have
-// joined before that call, the hand-off script changes nothing, and Unlock sends a normal release.
+// it is the first local call that has begun to wait since. That is a guess, because a waiter of
+// another client may have joined first. The hand-off script then changes nothing, and Unlock sends
+// a normal release.
 //
-// may is false if Unlock's context was already done. There is then no time to wait for the reply,
-// and a hand-off without a reply would cost the waiter its place in the queue.
+// may is false if Unlock's context was already done. Unlock then has no time to wait for the reply.
+// An unconfirmed hand-off is undone by a release, which would cost the waiter its place in the
+// queue.
 func (fairOrder) nextLocked(u *unlockCall) (thread int64, may bool) {
 	hold := u.hold
 	held := hold.lock.Engine.fairHeld[hold.lock.Key]

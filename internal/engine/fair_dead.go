@@ -16,12 +16,13 @@ import (
 // Without it, each dead waiter would block the free lock until its entry expires, which takes 5
 // minutes by default.
 //
-// If the lock stays free because the head of the queue does not take it, the head may only have
-// missed its message. So once a second, Redis names the head in one refusal (a.head), and that call
-// wakes the head again. A head that is still not subscribed after 1.2 times Config.FallbackPoll
-// counts as dead. Redis keeps these times, because each call can come from a new process.
+// The lock may be free while the head of the queue does not take it. That head may be alive, and
+// only have missed its message. So once a second, a refusal names the head (a.head), and the
+// refused call wakes the head again. The head counts as dead if it is still not subscribed after
+// 1.2 times Config.FallbackPoll. Redis measures these times, because each call can come from a new
+// process.
 //
-// A shorter time would remove live waiters. A Redlatch waiter that can't subscribe retries only at
+// A shorter limit would remove live waiters. A Redlatch waiter that can't subscribe retries only at
 // its fallback poll, and a Java waiter can need some seconds to subscribe again after a failover.
 func (a *acquisition) removeDeadWaiters() (again bool) {
 	if a.head == "" {
@@ -32,7 +33,8 @@ func (a *acquisition) removeDeadWaiters() (again bool) {
 		return false
 	}
 	if grace > 0 && !a.headStaysDead(grace) {
-		// Try again unless the call must return, because the sleep may have consumed a wake-up.
+		// The sleep in headStaysDead may have consumed a release message. So try again, unless the call
+		// must return.
 		return a.waiter.Err() == nil
 	}
 	return a.evictHead()
@@ -48,9 +50,10 @@ func (a *acquisition) headStaysDead(grace time.Duration) bool {
 	return a.probeHead(a.head) == 0
 }
 
-// evictHead removes the dead head from the fair queue, together with the waiters of the same client
-// that are ahead of this call and not subscribed. It reports whether the call should try for the
-// lock again immediately. If the request fails, a later refusal starts the removal again.
+// evictHead removes the dead head from the fair queue. It also removes the other waiters of the
+// head's client, if they are ahead of this call and not subscribed. It reports whether the call
+// should try for the lock again immediately. If the request fails, a later refusal starts the
+// removal again.
 func (a *acquisition) evictHead() (again bool) {
 	e := a.engine
 	ahead := a.waitersAhead()
@@ -65,8 +68,9 @@ func (a *acquisition) evictHead() (again bool) {
 	dead := append([]string{head}, a.unsubscribed(sameClient)...)
 	var leaving []lua.Waiter
 	for _, field := range dead {
-		// The dead waiter's wait limit is unknown. With MaxLease, the script takes all the time that
-		// the waiter had left off the expiry times of the entries behind it.
+		// When a waiter leaves, the entries behind it expire sooner: by its wait limit, but at most by
+		// the time that it had left. A dead waiter's limit is unknown, so pass MaxLease, which makes the
+		// script subtract all of that time.
 		leaving = append(leaving, lua.Waiter{Owner: field, Wait: config.MaxLease})
 	}
 	c := change{engine: e, ownerState: a.ownerState, lock: a.lock, request: e.requests.Add(1)}
@@ -102,8 +106,8 @@ func (a *acquisition) probeHead(head string) time.Duration {
 }
 
 // publishToAll is like publish, but adds PUBLISH where publish returns only SPUBLISH. Use it when
-// the number of subscribers decides whether a waiter is dead: an older service that subscribes only
-// to unsharded messages reacts late, but is alive.
+// the number of subscribers decides whether a waiter is dead. An older service may subscribe only
+// to unsharded messages, so SPUBLISH alone would not count its live waiters.
 func (l *Lock) publishToAll() string {
 	if publish := l.publish(); publish != "SPUBLISH" {
 		return publish
@@ -111,8 +115,9 @@ func (l *Lock) publishToAll() string {
 	return "SPUBLISH PUBLISH"
 }
 
-// unsubscribed returns those of the given waiters whose channel has no subscriber. It counts the
-// subscribers by publishing a message that Redisson's waiters ignore, because it is not their turn.
+// unsubscribed returns those of the given waiters whose channel has no subscriber. It learns the
+// number of subscribers from the reply to a publish. The message says that it is not the waiter's
+// turn, so Redisson's waiters ignore it.
 func (a *acquisition) unsubscribed(waiters []string) (unsubscribed []string) {
 	const theirTurn = false
 	l := a.lock
@@ -129,6 +134,5 @@ func (a *acquisition) unsubscribed(waiters []string) (unsubscribed []string) {
 	return unsubscribed
 }
 
-// clientOf returns the client id from an owner's field, which has the form "<client id>:<thread
-// id>".
+// clientOf returns the client id from a field of the form "<client id>:<thread id>".
 func clientOf(field string) string { return field[:max(strings.LastIndexByte(field, ':'), 0)] }

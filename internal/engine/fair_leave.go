@@ -23,10 +23,10 @@ func (e *Engine) leaveFairQueueLater(o *ownerState, l *Lock) (leaves bool) {
 	return true
 }
 
-// awaitLeaving waits until the resolver has removed the owner from the fair queue, for a few round
-// trips and at most a second. A distant server needs that extra time. The call must not return
-// earlier, because its process may then be frozen, as a serverless function is, and the entry that
-// it left in the queue would block the lock.
+// awaitLeaving waits until the resolver has removed the owner from the fair queue. The call must
+// not return earlier, because its process may then be frozen, as a serverless function is. The
+// entry left in the queue would then block the lock. The wait is bounded by a few round trips, so
+// that a distant server gets more time, and by one second.
 func (a *acquisition) awaitLeaving() {
 	// Four requests may be needed: the attempt in flight, the release of what it was granted, the
 	// removal from the queue, and the message to the next waiter. Two more round trips load the
@@ -85,18 +85,18 @@ func (s *resolution) concludeLeaveLocked(request uint64, err error) {
 	case err == nil:
 		s.aliveFor = 0
 	case !fault.RanNothing(err):
-		// Record the request, so that the next round writes its tombstone. Otherwise the request could
-		// arrive late, and remove the owner after the owner has joined the queue again.
+		// The request may still arrive, and remove the owner after it has joined the queue again. Record
+		// the request's number, so that the resolver's next round blocks it with a tombstone.
 		s.unresolved.Load().list[s.fairIndex].request = request
 	}
 }
 
-// findQueue sets s.queue to the fair lock whose queue may still contain the owner, if the owner
+// findQueue sets s.fairLock to the fair lock whose queue may still contain the owner, if the owner
 // neither holds that lock nor waits for it.
 //
 // That includes an owner that has left the queue by getting the lock, because after a failover the
-// new master may still list the owner. The duration of its entry is unknown by then, so 1 ms is
-// used, and the entries behind it expire a little later than they would have.
+// new master may still list the owner. The duration of its entry is unknown by then, so findQueue
+// assumes 1 ms. As a result, the entries behind it expire a little later than they would have.
 //
 // If a call of the owner is waiting, findQueue only sets aliveFor. That call then leaves the queue
 // when it returns, even if it has sent no attempt itself.

@@ -6,7 +6,7 @@ import (
 	"github.com/redlatch/redlatch/internal/lifetime"
 )
 
-// order is the policy that decides which waiter gets a lock next. It collects everything that the
+// order is the policy that decides which waiter gets a lock next. It collects most of what the
 // engine does differently for a fair lock. Fair locks use fairOrder (fair.go), and all other kinds
 // use waitListOrder.
 type order interface {
@@ -25,7 +25,8 @@ type order interface {
 	// heldLocked tells the policy that the owner o has got a new hold.
 	heldLocked(o *ownerState)
 	// nextLocked returns the thread id of the waiter that should get the lock in a hand-off, and
-	// whether this Unlock may try a hand-off at all. The id is 0 if all owners share one wait queue.
+	// whether this Unlock may try a hand-off at all. The id is 0 for a lock that is not fair, where
+	// the first waiter of this client gets the lock.
 	nextLocked(u *unlockCall) (thread int64, may bool)
 	// turnGoesOnLocked reports whether this client may make another hand-off in a row, or must
 	// release the lock so that other clients get a chance.
@@ -33,8 +34,9 @@ type order interface {
 	// takesTurns reports whether Go clients take turns through the wait list in Redis. See package
 	// waitlist.
 	takesTurns() bool
-	// repeatsReleases reports whether a release whose reply was lost must be sent again, even if it
-	// has freed the lock. That is so if the reply can name a waiter that this client must wake.
+	// repeatsReleases reports whether a release must be sent again after its reply was lost, even if
+	// the lock is free by now. A fair lock needs that: the reply can name the next waiter, which this
+	// client must wake.
 	repeatsReleases() bool
 }
 
@@ -59,15 +61,17 @@ func (waitListOrder) nextLocked(*unlockCall) (thread int64, may bool)   { return
 func (waitListOrder) takesTurns() bool                                  { return true }
 func (waitListOrder) repeatsReleases() bool                             { return false }
 
-// shortTurn is the time after getting a lock from Redis during which a client's hand-offs may
-// exceed Config.HandOffLimit. Other clients hardly notice, because they need about as long to
-// receive a release message and send an attempt. Semaphores have no such allowance, because a
-// request for several permits must wait until as many turns are over.
+// shortTurn is how long a client may make hand-offs beyond Config.HandOffLimit, counted from when
+// Redis granted it the lock. Other clients hardly notice this delay, because they need about as
+// long to receive a release message and send an attempt.
+//
+// Semaphores have no such allowance. A request for n permits must wait for n turns to end, so the
+// delays would add up.
 const shortTurn = 2 * time.Millisecond
 
 // shortTurnHandOffs bounds the number of hand-offs within shortTurn. A real clock hardly allows so
 // many. But the clock of testing/synctest stands still while goroutines are busy, so without this
-// bound a turn could go on for ever there.
+// bound the hand-offs could go on for ever in such a test.
 const shortTurnHandOffs = 2000
 
 // turnGoesOnLocked bounds the hand-offs in a row by Config.HandOffWindow and, once shortTurn has

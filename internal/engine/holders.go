@@ -17,8 +17,9 @@ var errGrantedAgain = fmt.Errorf("%w; it has granted the lock to another owner o
 // one lock as valid holders at the same time.
 //
 // The map keys are hashes from Lock.hashes, which take half the memory of strings. Hashes can
-// collide, so displaceLocked compares the locks themselves. Shared holds are only counted, because
-// their owners have to be found only after a loss.
+// collide, so displaceLocked compares the locks themselves. Shared holds are only counted. Their
+// owners are needed only in the rare case that a grant conflicts with them, and addHolderLocked
+// then searches all owner states.
 type holders struct {
 	exclusive map[uint64]*ownerState // maps a lock's hash to the owner that holds it exclusively
 	readers   map[uint64]int         // maps a lock's hash to the number of its shared holds
@@ -31,7 +32,7 @@ func newHolders() holders {
 }
 
 // hashes yields the map keys under which holders indexes the lock: the hash of the lock's key or,
-// for a grouped lock, one hash for each of its values.
+// for a grouped lock, which locks a set of values under one key, one hash for each value.
 func (l *Lock) hashes(yield func(uint64) bool) {
 	if !l.Kind.IsGrouped() {
 		yield(maphash.String(holdersSeed, l.Key))
@@ -84,9 +85,9 @@ func (e *Engine) removeHolderLocked(hold *Hold) {
 // nothing if other is the same owner, or if the two locks do not overlap.
 //
 // Normally the grant proves that the other owner's holds are lost. But replies can arrive out of
-// order, so the grant may be the older of the two. The granted hold is therefore always checked
-// against Redis. If the other owner sent its request later, its holds are checked too, instead of
-// being marked as lost.
+// order, so the new hold may be the one that is lost. The watchdog therefore always verifies the
+// new hold in Redis. The other owner's holds are marked as lost, unless one of them was requested
+// later than the new hold. In that case the watchdog verifies them too.
 func (e *Engine) displaceLocked(other *ownerState, granted *Hold) {
 	if other.thread == granted.ownerState.thread || !other.lock.Overlaps(granted.lock) {
 		return

@@ -17,7 +17,8 @@ func (e *Engine) State(ctx context.Context, l *Lock) (lua.State, error) {
 	return e.read(ctx, l, l.Kind.Inspect(l.Key))
 }
 
-// StateWithNotes is like State, but also reads the notes that the holders have set with WithNote.
+// StateWithNotes is like State, but also reads the texts that the holders have attached with
+// WithNote.
 func (e *Engine) StateWithNotes(ctx context.Context, l *Lock) (lua.State, error) {
 	return e.read(ctx, l, lua.InspectNotes(l.Kind.Inspect(l.Key)))
 }
@@ -51,8 +52,8 @@ func (e *Engine) checkKind(l *Lock, state lua.State) error {
 }
 
 // Known completes an owner that was read from Redis, so that it compares equal (==) to Hold.Owner.
-// Redis does not store Owner.Passes, the number of local hand-offs, so Known fills it in if the
-// owner belongs to this client.
+// Owner.Passes counts the hand-offs that sent no request, so Redis does not know that field. Known
+// fills it in if the owner belongs to this client.
 func (l *Lock) Known(id ownership.Owner) ownership.Owner {
 	e := l.Engine
 	e.mu.Lock()

@@ -61,7 +61,8 @@ func (l *Lock) ID() LockID { return LockID{l.Engine, l.Key} }
 func (l *Lock) Identity() any { return l.ID() }
 
 // Overlaps implements ownership.Lock: it reports whether l and other exclude each other. They do if
-// they have the same client and key. Two grouped locks must also have a value in common.
+// they have the same client and key. Two grouped locks, which each lock a set of values under that
+// key, must also have a value in common.
 func (l *Lock) Overlaps(other ownership.Lock) bool {
 	that, ok := other.(*Lock)
 	if !ok || l.Engine != that.Engine || l.Key != that.Key {
@@ -95,7 +96,7 @@ func (l *Lock) HeldBy(id ownership.Owner) bool {
 // script that finds its own tombstone does nothing, which keeps a delayed request from running.
 //
 // As in Redisson, the key ends with 32 hex digits. Here the first 16 come from the client id, and
-// the last 16 are the request's number with a leading 1.
+// the last 16 are the request's number, with the highest digit set to 1.
 func (l *Lock) tombstoneKey(number uint64) string {
 	return string(l.appendTombstoneKey(make([]byte, 0, 128), number))
 }
@@ -128,9 +129,12 @@ func (l *Lock) Field(id ownership.Owner) string {
 	return l.Kind.Field(id.String())
 }
 
-// WithDefaults fills the parameters that a call has left unset from the client's configuration,
-// and subtracts params.Age from Lease and MaxHold. A call applies it once, when it enters the
-// engine, so that the code behind it never has to look up a default.
+// WithDefaults fills the parameters that a call has left unset from the client's configuration, so
+// that later code never has to look up a default. A call applies it once, when it enters the
+// engine.
+//
+// It also subtracts params.Age from Lease and MaxHold, so that a member that a RedLock re-acquires
+// ends together with the other members.
 func (l *Lock) WithDefaults(params acquire.Params) acquire.Params {
 	if l.Engine == nil {
 		return params

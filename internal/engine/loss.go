@@ -16,7 +16,7 @@ import (
 var errHolderGone = fmt.Errorf(
 	"%w: the server has no such holder any more (expired, deleted, overwritten, or released by force)", fault.ErrLost)
 
-// goneFrom returns the cause of a loss, given the state that a check read from the lock's key:
+// goneFrom returns the cause of a loss, given the state that was read from the lock's key:
 // ErrOverwritten if the key now stores other data, and errHolderGone otherwise.
 func goneFrom(state lua.State) error {
 	if state.Type != "none" && state.Type != "hash" {
@@ -39,7 +39,8 @@ func (e *Engine) loseLocked(o *ownerState, why error) {
 	e.loseSomeLocked(o, why, func(*Hold) bool { return true })
 }
 
-// loseModeLocked marks the owner's holds in one mode as lost, because Redis no longer has them.
+// loseModeLocked marks either the owner's exclusive or its shared holds as lost, because Redis no
+// longer has them.
 func (e *Engine) loseModeLocked(o *ownerState, mode lease.Mode) {
 	e.loseSomeLocked(o, errHolderGone, func(hold *Hold) bool { return hold.mode() == mode })
 }
@@ -80,7 +81,8 @@ func (e *Engine) loseSomeLocked(o *ownerState, why error, isLost func(*Hold) boo
 	}
 	e.held -= len(lost)
 	if len(rest) > 0 {
-		// The owner keeps other holds, so the resolver must remove the lost holds from Redis.
+		// The owner's other holds keep the key alive, so the lost holds would not expire. The resolver
+		// must remove them from Redis.
 		e.releaseLaterLocked(o, lost[0].lock, nil)
 	}
 	e.setHoldsLocked(o, rest)

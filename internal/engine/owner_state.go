@@ -23,7 +23,7 @@ type ownerKey struct {
 
 // ownerState stores everything that this client knows about one owner of one lock, for both
 // exclusive and shared holds. It exists while the owner holds the lock, while a call uses it, and
-// while one of the owner's requests is unresolved.
+// while the resolver has to clean up after one of the owner's requests.
 type ownerState struct {
 	// lock is the Lock through which the state was created. Other Lock values with the same key and
 	// format share the state.
@@ -39,20 +39,22 @@ type ownerState struct {
 	requestLocked bool            // true while a call or the resolver has the request lock
 
 	dropped bool // true once the state has been removed from Engine.ownerStates
-	fresh   bool // true if the latest call generated this owner, and did not get it from its caller
-	noted   bool // true once any hold of this owner has stored a note in Redis
+	fresh   bool // true if the latest call generated this owner; false if the caller named it
+	noted   bool // true once any hold of this owner has stored a WithNote text in Redis
 	changed bool // true once a request other than a renewal has set a lease while holds existed
 
-	// losses counts, for each lease.Mode, the replies that showed the owner's holds missing in
-	// Redis. Unlock compares the counter before and after its release; see sawLossLocked.
+	// losses counts, for each lease.Mode, the replies that showed the owner's holds missing in Redis.
+	// Unlock compares the counter before and after its release, to notice a loss in between.
 	losses [2]uint8
-	// passes counts the local hand-offs, which give the lock to a waiter without a request. The new
-	// owner keeps the thread id, so only this counter tells it from its predecessors.
+	// passes counts the hand-offs that gave the lock to a waiter without a request to Redis. Such a
+	// waiter takes over this state and its thread id, so only this counter tells the new owner from
+	// the earlier owners.
 	passes uint32
 	users  int32 // counts the calls that reference this state and keep it from being dropped
 
-	// handOffs counts the consecutive hand-offs in this client's current turn with the lock.
-	// Hand-offs skip the waiters of other processes, so a turn is bounded, except for a fair lock.
+	// handOffs counts the hand-offs in this client's current turn: the time for which the lock has
+	// stayed in this client without being free. Hand-offs skip the waiters of other processes, so a
+	// turn is bounded, except for a fair lock.
 	handOffs int32
 	// turnBegan is the arrival time of the reply that granted the lock to this client and so
 	// started its current turn.
@@ -78,8 +80,8 @@ type ownerState struct {
 	record  lease.Record // tracks the hold counts that Redis may have, and how long they are valid
 	renewal renewal      // tracks the watchdog's next renewal of the holds
 
-	// unresolved points to the owner's unresolved requests, and is nil if there are none. It is
-	// atomic so that it can be tested for nil without the mutex.
+	// unresolved points to the requests that the resolver must clean up after, and is nil if there are
+	// none. It is atomic so that it can be tested for nil without the mutex.
 	unresolved atomic.Pointer[unresolvedSet]
 	// place stores the state's position in Engine.watchdog and Engine.hashSlots.
 	place schedule.Place[*ownerState]
@@ -88,12 +90,16 @@ type ownerState struct {
 // refOwnerLocked finds or creates the state of owner id for lock l, and takes a reference to it.
 // The caller must call unrefOwnerLocked.
 //
-// After a local hand-off, the new owner has the previous owner's thread id. A call that still names
-// the previous owner must not re-enter the new owner's hold. Such a call therefore gets the state
-// of [ownership.Owner.Past], which has a different thread id.
+// A hand-off without a request to Redis gives the old owner's thread id to the new owner. For
+// example, the lock moves from {Thread: T, Passes: 0} to {Thread: T, Passes: 1}. A later call that
+// still names the old owner must not re-enter the new owner's hold. Such a call gets the state of a
+// substitute thread id instead, which [ownership.Owner.Past] computes.
 func (e *Engine) refOwnerLocked(l *Lock, id ownership.Owner) *ownerState {
 	o := e.ownerStates.get(l, id.Thread)
+	// Here, fresh means that id has a generated thread id. No other id is handed off in that way.
 	if past, fresh := id.Past(); fresh && (o == nil || o.passes != id.Passes) {
+		// Use the substitute if another owner has id's thread id now, or if an earlier call of id
+		// still uses the substitute. A substitute has no Past, so the recursion is one level deep.
 		if o != nil || e.ownerStates.get(l, past.Thread) != nil {
 			return e.refOwnerLocked(l, past)
 		}
@@ -102,8 +108,9 @@ func (e *Engine) refOwnerLocked(l *Lock, id ownership.Owner) *ownerState {
 }
 
 // refThreadLocked finds or creates the state for id's thread id, and takes a reference to it.
-// Unlike refOwnerLocked, it ignores local hand-offs. A clean-up needs that: Redis knows only the
-// thread id, so a release must set the hold count of the owner that has this id now.
+// Unlike refOwnerLocked, it returns that state even if a hand-off has given the thread id to
+// another owner. A clean-up needs that behaviour. Redis knows only the thread id, so a release must
+// leave the holds of whichever owner has the id now.
 func (e *Engine) refThreadLocked(l *Lock, id ownership.Owner) *ownerState {
 	o := e.ownerStates.get(l, id.Thread)
 	if o == nil {
@@ -157,9 +164,11 @@ func (o *ownerState) countLocked(m lease.Mode) int {
 }
 
 // leaseLeftLocked returns the lease that a request must set now to preserve the owner's holds in
-// mode m. For exclusive holds, that is the last lease that was set, or the remaining validity if
-// that is longer and the kind has KeepsLease. For shared holds, it is the longest remaining lease
-// of any hold other than except, which may be nil.
+// mode m.
+//
+// For exclusive holds, that is the last lease that was set. If the kind never shortens a lease
+// (KeepsLease), it is at least the remaining validity. For shared holds, it is the longest lease
+// that any of them has left. The hold except, which may be nil, does not count.
 func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, except *Hold) time.Duration {
 	switch {
 	case m == lease.Exclusive && o.lock.Kind.KeepsLease:
@@ -171,8 +180,8 @@ func (o *ownerState) leaseLeftLocked(m lease.Mode, now clock.Instant, except *Ho
 	for _, hold := range o.holds {
 		if hold.mode() == m && hold != except {
 			longest = max(longest, hold.LeaseEnd().Sub(now))
-			// Give a hold that the watchdog renews a full watchdog timeout, because another hold's
-			// longer lease may have postponed its renewal.
+			// A hold that the watchdog renews may have little of its own lease left, because renewals pause
+			// while another hold's longer lease covers it. So count a full watchdog timeout for such a hold.
 			if hold.watchedAt(now) {
 				longest = max(longest, o.lock.Engine.cfg.LockWatchdogTimeout)
 			}
@@ -218,8 +227,8 @@ func (e *Engine) setHoldsLocked(o *ownerState, holds []*Hold) {
 			e.hashSlots.Remove(o.lock.HashSlot, o)
 		}
 		e.dropIfUnusedLocked(o)
-		// During a drain, a call may keep waiting only if it is nested in a live hold. Wake all
-		// waiters, so that those that depended on this owner's holds notice that they must stop.
+		// While the client shuts down, a call may keep waiting only if it is nested in a live hold. This
+		// owner's holds have just ended, so wake all waiters to let them test that again.
 		if e.session.StateLocked() == session.Draining {
 			e.waiters.WakeLocked(func(string) bool { return true })
 		}

@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// maxPipelineLocks is the most locks that one pipeline renews or checks. With more, the last
-	// script could miss its timeout, and other requests would wait too long behind the pipeline.
+	// maxPipelineLocks is the most locks that one pipeline renews or reads. With more, the last script
+	// could miss its timeout, and other requests would wait too long behind the pipeline.
 	maxPipelineLocks = 500
 
-	// maxPipelineMovingLocks is the most locks that phaseMoving renews concurrently. It is lower
-	// than maxPipelineLocks, because each of these locks needs requests of its own.
+	// maxPipelineMovingLocks is the most locks that are renewed concurrently while the cluster moves
+	// their hash slots to another master. The limit is lower than maxPipelineLocks, because such locks
+	// can't share a script: each needs its own requests.
 	maxPipelineMovingLocks = 50
 
-	// maxBatchValues is the most values of grouped locks that one script renews. The script visits
-	// each value of each lock, so the number of locks alone does not bound its running time.
+	// maxBatchValues bounds a script that renews grouped locks, each of which locks a set of values.
+	// The script visits every value, so the limit is on the values of all its locks together.
 	maxBatchValues = 1000
 )
 
@@ -34,19 +35,20 @@ const (
 	// phaseBatched renews many locks in each script, and sends many scripts in one pipeline.
 	phaseBatched renewalPhase = iota
 
-	// phaseSingle sends a separate script for each lock of a batch whose keys the server refused.
-	// That happens while a hash slot moves, when only some of the keys have reached the new master.
-	// It also retries locks that a batch did not find, since a proxy may keep them on another
+	// phaseSingle sends a separate script for each lock of a batch whose keys the server refused. That
+	// happens while the cluster moves a hash slot, and only some keys have reached the new master. The
+	// phase also retries the locks that a batch did not find, because a proxy may keep them on another
 	// server.
 	phaseSingle
 
-	// phaseMoving follows the redirects of moving hash slots, and renews each lock at its new
-	// master. It comes last, because that master may be slow or dead.
+	// phaseMoving renews the locks whose hash slot the cluster is moving, and follows the redirects to
+	// the slot's new master. It comes last, because that master may be slow or dead.
 	phaseMoving
 )
 
-// These constants name the last argument of noteRenewals. A script without the lock's key can
-// follow the notes to their new master while the hash slot moves.
+// These constants name the last argument of noteRenewals, which renews the texts that WithNote
+// attaches. Those texts have their own key. While the cluster moves a hash slot, that key and the
+// lock's key can be on different masters, so the script must then leave out the lock's key.
 const (
 	notesWithLockKey    = false
 	notesWithoutLockKey = true
@@ -56,10 +58,10 @@ const (
 // built from the snapshot, so that building it does not need the client's mutex.
 type renewing struct {
 	ownerState *ownerState
-	epoch      uint32 // the epoch of the lease record; the reply is ignored if the epoch changes
+	epoch      uint32 // the value of record.Epoch; if that changes, the reply is out of date
 	exclusive  bool   // true if the owner has exclusive holds
 	shared     bool   // true if the owner has shared holds
-	noted      bool   // true if the owner has stored a note, whose TTL must be renewed too
+	noted      bool   // true if the owner has stored a WithNote text, whose TTL must be renewed too
 }
 
 // renewal converts the snapshot to the arguments that the lock kind's renewal script needs.
@@ -76,7 +78,7 @@ func (e *Engine) batches(due map[group][]*ownerState) map[*topology.Node][][]*ow
 		if values := len(owners[0].lock.Kind.Values); values > 0 {
 			size = min(size, max(1, maxBatchValues/values))
 		}
-		if e.session.Servers.Literal() { // such a server accepts the keys of only one lock per script
+		if e.session.Servers.Literal() { // some managed clusters accept only one lock per script
 			size = 1
 		}
 		master := e.session.Servers.MasterOf(g.hashSlot)
@@ -136,11 +138,12 @@ func keysAreApart(err error, locks int) bool {
 	return topology.Unsettled(err) || (locks > 1 && reply.Of(err).KeysRefused())
 }
 
-// retryNotFound removes the locks that a script did not find from batch and from its reply, held,
-// and appends them to retry. It returns the three updated slices.
+// retryNotFound moves the locks that a script did not find from batch to retry. held is the
+// script's reply, with one element for each lock in batch, and is filtered likewise. It returns the
+// three updated slices.
 //
-// A proxy may route a script by its first key, so the other locks may exist on another server. Only
-// a script for that lock alone can prove a loss. The first lock therefore always stays in batch.
+// A proxy may route a script by its first key, so the other locks may exist on another server. A
+// miss therefore proves a loss only for the first lock, which always stays in batch.
 func retryNotFound(batch []renewing, held []bool, retry [][]*ownerState) ([]renewing, []bool, [][]*ownerState) {
 	kept := 1
 	for i := 1; i < len(batch); i++ {
@@ -155,8 +158,8 @@ func retryNotFound(batch []renewing, held []bool, retry [][]*ownerState) ([]rene
 	return batch[:kept], held[:kept], retry
 }
 
-// renewMoving concurrently renews locks whose hash slots are moving, and follows redirects to their
-// new masters. Each batch must contain exactly one lock.
+// renewMoving concurrently renews locks whose hash slots the cluster is moving, and follows
+// redirects to their new masters. Each batch must contain exactly one lock.
 func (e *Engine) renewMoving(batches [][]renewing) []lua.Result[[]bool] {
 	results := make([]lua.Result[[]bool], len(batches))
 	var wg sync.WaitGroup
@@ -170,9 +173,9 @@ func (e *Engine) renewMoving(batches [][]renewing) []lua.Result[[]bool] {
 	return results
 }
 
-// renewMovingLock renews one lock whose hash slot is moving. If the lock has several keys, they may
-// be on two nodes, so the kind's RenewApart replaces call with one request per key. The lock counts
-// as renewed only if all requests succeed.
+// renewMovingLock renews one lock while the cluster moves its hash slot. If the lock has several
+// keys, they may be on two nodes. It then sends one request per key (Kind.RenewApart) instead of
+// call. The lock counts as renewed only if all requests succeed.
 func (e *Engine) renewMovingLock(r renewing, call lua.Call[[]bool]) lua.Result[[]bool] {
 	calls := []lua.Call[[]bool]{call}
 	if perKey := r.ownerState.lock.Kind.RenewApart; perKey != nil {

@@ -16,37 +16,42 @@ import (
 // suspect a loss. If the watchdog renews the holds, an early renewal serves as the check. A fixed
 // lease must not be extended, so checkLeases only reads it.
 
-// checkSoonLocked plans a check in lifetime.CheckDelay, replacing any planned renewal. It is called
-// when another client may hold the lock: after a change of master, or after a local hand-off, which
-// sends no request and so misses an earlier forced release. Most holds are released before the
-// delay is over, and then cost no request.
+// checkSoonLocked makes the watchdog verify after lifetime.CheckDelay that Redis still has the
+// owner's holds. That replaces any planned renewal. Most holds are released before the delay is
+// over, and then cost no request.
+//
+// It is called after a change of master, because the new master may lack the holds. It is also
+// called after a hand-off without a request to Redis, because such a hand-off can't notice that the
+// lock was released by force.
 func (e *Engine) checkSoonLocked(o *ownerState) {
 	o.renewal.planAt(e.now().Add(lifetime.CheckDelay))
 	o.renewal.purpose = purposeCheck
 	e.scheduleLocked(o)
 }
 
-// checkHoldsLocked plans a check within lifetime.CheckDelay, if the owner has holds. It is called
-// after a reply suggests that the server may no longer have these holds.
+// checkHoldsLocked makes the watchdog verify the owner's holds, if any, within lifetime.CheckDelay.
+// It is called after a reply suggests that the server may no longer have these holds.
 func (e *Engine) checkHoldsLocked(o *ownerState) {
 	if len(o.holds) > 0 {
 		e.checkWithinLocked(o, lifetime.CheckDelay)
 	}
 }
 
-// checkAgainLocked plans a retry of an inconclusive check, within a sixth of the watchdog timeout.
+// checkAgainLocked makes the watchdog verify the owner's holds again, after a try that proved
+// nothing. The retry comes within a sixth of the watchdog timeout.
 func (e *Engine) checkAgainLocked(o *ownerState) { e.checkWithinLocked(o, e.cfg.LockWatchdogTimeout/6) }
 
-// checkWithinLocked plans a check after the delay d. If a renewal is due earlier, that renewal
-// keeps its time and becomes the check.
+// checkWithinLocked makes the watchdog verify the owner's holds after the delay d. If a renewal is
+// due earlier, that renewal keeps its time and verifies the holds.
 func (e *Engine) checkWithinLocked(o *ownerState, d time.Duration) {
 	o.renewal.planBy(e.now().Add(d))
 	o.renewal.purpose = purposeCheck
 	e.scheduleLocked(o)
 }
 
-// stillNeedsCheckLocked reports whether a pending check is still needed, although a request of the
-// owner has just succeeded. sent is the send time of that request.
+// stillNeedsCheckLocked reports whether the watchdog must still verify the owner's holds after a
+// suspected loss. A request of the owner has just succeeded, which usually proves that Redis has
+// the holds. sent is the send time of that request.
 func (o *ownerState) stillNeedsCheckLocked(sent clock.Instant) bool {
 	r := &o.renewal
 	switch {
@@ -54,9 +59,9 @@ func (o *ownerState) stillNeedsCheckLocked(sent clock.Instant) bool {
 		return true
 	case !r.hasPlan(): // the check has finished, or checkLeases will plan its own retry
 		return false
-	case sent < r.due.Add(-lifetime.CheckDelay): // the request may predate the suspected loss
+	case sent < r.due.Add(-lifetime.CheckDelay): // sent before the loss was suspected
 		return true
-	default: // a request for one mode proves nothing about holds in the other mode
+	default: // a request for the write lock proves nothing about the read holds, and vice versa
 		return o.countLocked(lease.Exclusive) > 0 && o.countLocked(lease.Shared) > 0
 	}
 }
@@ -84,9 +89,9 @@ func (e *Engine) checkLeases(owners []*ownerState) {
 }
 
 // applyCheckLocked marks the owner's holds as lost if the server does not have them, and otherwise
-// caps their validity by the server's TTL. It plans another check if the read failed, or if another
-// request may have changed the lease meanwhile. epoch and sent are the lease record's epoch and the
-// time when the check was sent.
+// caps their validity by the server's TTL. It plans another read if this read failed, or if another
+// request may have changed the lease meanwhile. sent is the time when the read was sent, and epoch
+// is the value of o.record.Epoch at that time.
 func (e *Engine) applyCheckLocked(o *ownerState, epoch uint32, sent clock.Instant, result lua.Result[lua.State]) {
 	if len(o.holds) == 0 {
 		return
@@ -104,8 +109,9 @@ func (e *Engine) applyCheckLocked(o *ownerState, epoch uint32, sent clock.Instan
 		e.loseLocked(o, goneFrom(result.Value))
 	case result.Value.TTL >= 0:
 		o.record.Shorten(e.validityEnd(sent, min(result.Value.TTL, config.MaxLease)))
-		// Renew a short lease early, because the planned renewal may come too late for it. Do not
-		// do so for a long lease: its renewal would trigger another check, in an endless cycle.
+		// The TTL may run out before the planned renewal, so renew early. Skip that if the TTL exceeds
+		// the watchdog timeout: addRenewalLocked would read such a long lease again with the renewal, and
+		// the two would trigger each other for ever.
 		if o.watchedLocked(sent) && result.Value.TTL <= e.cfg.LockWatchdogTimeout {
 			e.renewSoonLocked(o)
 		}
@@ -113,9 +119,9 @@ func (e *Engine) applyCheckLocked(o *ownerState, epoch uint32, sent clock.Instan
 	}
 }
 
-// inspectCallLocked builds the script call for a check. The call reads only this owner's fields of
-// the lock's hash. If each reader of a shared lock read the whole hash, the checks after a
-// reconnection would take quadratic time.
+// inspectCallLocked builds the script call that verifies the owner's holds. The call reads only
+// this owner's fields of the lock's hash. After a reconnection, all n readers of a lock verify
+// their holds, and reading the whole hash would return n fields to each of them.
 func (o *ownerState) inspectCallLocked() lua.Call[lua.State] {
 	fields := []string{o.lock.Field(o.owner())}
 	for _, hold := range o.holds {

@@ -55,8 +55,10 @@ func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, e
 		e.renewSoonLocked(o)
 		return event.RenewalFailed
 	case o.mayChangeLocked() || !o.record.Renewable(r.epoch) || (!held && !o.record.Unchanged(r.epoch)):
-		// Ignore the reply and renew again: another request has changed the lease since the renewal
-		// was sent, or may still change it.
+		// The reply proves nothing, so ignore it and renew again. The three conditions are:
+		//   - A request whose reply was lost can still run, and replace the renewed lease.
+		//   - Another request may have run after the renewal, and replaced the lease already.
+		//   - Redis lacks the owner, but a request that is still in flight may be the cause.
 		e.renewSoonLocked(o)
 		return 0
 	case !held:
@@ -81,8 +83,9 @@ func (e *Engine) applyRenewalLocked(r renewing, sent clock.Instant) {
 		e.planLocked(o, sent, e.cfg.LockWatchdogTimeout)
 		return
 	}
-	// Another request of the owner is in flight, and may keep the validity short. Use the retry
-	// delay, because planLocked could find the next renewal due immediately, again and again.
+	// Another request of the owner is in flight. If it sets a short lease, the validity stays short
+	// despite this renewal. planLocked could then find each next renewal due immediately, so wait for
+	// the retry delay instead.
 	o.renewal.failures = 0
 	o.renewal.lastErr = nil
 	e.renewSoonLocked(o)

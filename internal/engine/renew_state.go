@@ -10,8 +10,8 @@ type renewal struct {
 	failures int32         // counts consecutive failed renewals, to compute the back-off
 	state    renewalState
 	purpose  renewalPurpose
-	// shortDelay forbids sending a retry before its due time together with other renewals. The
-	// retry's delay is so short that sending it early would leave no back-off at all.
+	// shortDelay is true for a retry with a very short delay. The watchdog sends other renewals
+	// slightly early to batch them, but for this retry that would cancel the whole back-off.
 	shortDelay bool
 }
 
@@ -48,8 +48,9 @@ const (
 	stepReply                    // the renewal in flight returned a reply or an error
 )
 
-// step performs a state transition. No other function assigns r.state. stepReply can occur in any
-// state, because the reply may belong to earlier holds that the owner has since released.
+// step performs a state transition. The only other change of r.state is in setHoldsLocked, which
+// resets the whole struct when the owner's last hold ends. stepReply can occur in any state,
+// because the reply may belong to earlier holds that the owner has since released.
 func (r *renewal) step(s renewalStep) {
 	switch {
 	case s == stepPlan && r.awaitsReply():
@@ -85,8 +86,9 @@ func (r *renewal) planBy(due clock.Instant) {
 	}
 }
 
-// isDue reports whether the watchdog should send the renewal now. A routine renewal that is due by
-// the time soon is sent early, so that it can share a script with other renewals.
+// isDue reports whether the watchdog should send the renewal now. A routine renewal also counts as
+// due if its time is no later than the argument soon. Sending it that much early lets it share a
+// script with other renewals.
 func (r *renewal) isDue(now, soon clock.Instant) bool {
 	if r.state != renewalPlanned {
 		return false

@@ -28,8 +28,8 @@ func (e *Engine) scheduleLocked(o *ownerState) {
 // planLocked schedules the next renewal after a request has set a lease, and resets the back-off.
 // sent is the send time of that request.
 func (e *Engine) planLocked(o *ownerState, sent clock.Instant, lease time.Duration) {
-	// The owner's holds in the other mode may expire before the new lease does. One renewal covers
-	// both modes, so plan it for the earlier expiry.
+	// An owner of a read/write lock can have both read and write holds, and the request has set the
+	// lease of only one sort. One renewal covers both, so plan it for the earlier expiry.
 	if end := o.validUntilLocked(); end < e.validityEnd(sent, lease) {
 		lease = end.Sub(sent)
 	}
@@ -42,14 +42,14 @@ func (e *Engine) planLocked(o *ownerState, sent clock.Instant, lease time.Durati
 	}
 	due := sent.Add(lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease)))
 	if r.purpose == purposeCheck {
-		r.planBy(due) // do not postpone the pending check
+		r.planBy(due) // a loss is suspected, so do not postpone the renewal that verifies the holds
 	} else {
 		r.planAt(due)
 	}
 	e.scheduleLocked(o)
 }
 
-// renewSoonLocked plans a retry of a renewal or a check. The delay grows with the number of
+// renewSoonLocked plans a renewal after the retry delay. The delay grows with the number of
 // consecutive failures, and shrinks when little validity is left.
 func (e *Engine) renewSoonLocked(o *ownerState) {
 	r := &o.renewal
@@ -77,8 +77,8 @@ func (h *Hold) watchedAt(now clock.Instant) bool {
 func (h *Hold) reachedMaxHold(t clock.Instant) bool { return h.watched && !h.watchedAt(t) }
 
 // handleDue runs each time the watchdog wakes. It marks holds with an expired validity as lost, and
-// starts the due renewals and checks. Each master's renewals get their own goroutine, so that a
-// slow master delays neither the watchdog nor the other masters.
+// starts the renewals and the reads of leases that are due. Each master's renewals get their own
+// goroutine, so that a slow master delays neither the watchdog nor the other masters.
 func (e *Engine) handleDue() {
 	todo := e.dueNow(e.now())
 	for _, batches := range e.batches(todo.renew) {
@@ -105,7 +105,7 @@ func (e *Engine) groupOfLocked(o *ownerState) group {
 	return g
 }
 
-// dueWork collects the renewals and checks that the watchdog starts after one wake-up.
+// dueWork collects the requests that the watchdog starts after one wake-up.
 type dueWork struct {
 	renew map[group][]*ownerState // the owner states to renew, grouped so that they can share scripts
 	check []*ownerState           // the owner states whose leases checkLeases must read from Redis
@@ -113,8 +113,9 @@ type dueWork struct {
 
 // addRenewalLocked adds o to the renewals of group g, and marks its renewal as in flight.
 //
-// If the renewal serves as a check, it proves only that the lock will last for the watchdog
-// timeout. So if the client relies on a longer lease, that lease is also read from the server.
+// After a suspected loss, the renewal also verifies the holds. But it proves only that the lock
+// will last for the watchdog timeout. So if the client relies on a longer lease, that lease is also
+// read from the server.
 func (todo *dueWork) addRenewalLocked(o *ownerState, g group, now clock.Instant) {
 	o.renewal.step(stepSend)
 	todo.renew[g] = append(todo.renew[g], o)
@@ -126,9 +127,9 @@ func (todo *dueWork) addRenewalLocked(o *ownerState, g group, now clock.Instant)
 	}
 }
 
-// dueNow marks holds with an expired validity as lost, and returns the renewals and checks to send
-// now. It releases the client's mutex after every session.MaxHoldsPerVisit owner states, so that a
-// client with many holds does not block its other calls.
+// dueNow marks holds with an expired validity as lost, and returns the requests to send now. It
+// releases the client's mutex after every session.MaxHoldsPerVisit owner states, so that a client
+// with many holds does not block its other calls.
 func (e *Engine) dueNow(now clock.Instant) dueWork {
 	todo := dueWork{renew: make(map[group][]*ownerState)}
 	for more := true; more; {
@@ -147,8 +148,8 @@ func (e *Engine) dueNow(now clock.Instant) dueWork {
 }
 
 // collectDueLocked handles up to session.MaxHoldsPerVisit due entries of the watchdog's schedule,
-// and reports whether more may be due. It adds renewals and checks to todo, and marks expired holds
-// as lost. It also takes renewals that are almost due, so that locks acquired in quick succession
+// and reports whether more may be due. It adds the due requests to todo, and marks expired holds as
+// lost. It also takes renewals that are almost due, so that locks acquired in quick succession
 // share a script.
 func (e *Engine) collectDueLocked(now clock.Instant, todo *dueWork) (more bool) {
 	soon := now.Add(e.cfg.LockWatchdogTimeout / 60)
@@ -175,10 +176,11 @@ func (e *Engine) collectDueLocked(now clock.Instant, todo *dueWork) (more bool) 
 	return true
 }
 
-// collectSameSlotLocked adds early renewals to group g, because a script goes to the group's hash
-// slot anyway. It takes the locks that have waited for at least half of the usual renewal interval.
-// A hash slot then costs one script per interval, no matter when its locks were acquired. Without
-// this, a hundred thousand holds on a cluster would cost about as many scripts.
+// collectSameSlotLocked fills up the script for group g with locks of the same hash slot that are
+// not due yet. It takes the locks for which at least half of the usual renewal interval has passed.
+// The locks of a slot thus fall into step, and share a script no matter when they were acquired.
+// Without this, a hundred thousand holds on a cluster would cost about as many scripts per
+// interval.
 //
 // It visits up to session.MaxHoldsPerVisit owner states of the hash slot, starting at index from,
 // and reports whether more are left.

@@ -17,10 +17,11 @@ const maxOverdue = 10_000
 // givesUpLocked reports whether the resolver should stop retrying an owner's requests after a
 // failed try.
 //
-// Giving up is safe once their leases have expired, with one exception: a frozen server may have a
-// request in its input buffer, and the lease starts only when the server runs it. The resolver
-// therefore marks such an owner as overdue and keeps retrying, unless the server's error is
-// permanent, the client is shutting down, or maxOverdue is reached.
+// Giving up is safe once the leases of those requests have expired, with one exception. A frozen
+// server may have a request in its input buffer, and the lease starts only when the server runs it.
+// So if a request can still run, the resolver marks the owner as overdue and keeps retrying. It
+// gives up anyway if the server's error is permanent, the client is shutting down, or maxOverdue is
+// reached.
 func (r *resolver) givesUpLocked(res *resolution, now clock.Instant) bool {
 	if slices.ContainsFunc(res.list, func(u unresolved) bool { return now < u.until }) {
 		return false

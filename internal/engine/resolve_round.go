@@ -76,9 +76,10 @@ func (r *resolver) failWithoutReply(w *worker, batch []*resolution, cause error)
 	return resolved, failed
 }
 
-// writeTombstones writes a tombstone for each request whose reply was lost, so that the request
-// does nothing if it reaches the server later. The same script reads the owner's hold count. The
-// result is an error only if scripts were sent and the server replied to none of them.
+// writeTombstones writes a tombstone key for each request whose reply was lost. If the request
+// reaches the server later, it finds that key and does nothing. The same script reads the owner's
+// hold count. The result is an error only if scripts were sent and the server replied to none of
+// them.
 func (r *resolver) writeTombstones(batch []*resolution) error {
 	var calls []lua.Call[int]
 	var owners []*resolution // owners[i] and modes[i] belong to calls[i]
@@ -110,7 +111,8 @@ func (r *resolver) writeTombstones(batch []*resolution) error {
 }
 
 // releaseExcess lowers each owner's hold count in Redis to the number of its live holds in this
-// client. It handles one mode per call, because a lease.Record allows only one request in flight.
+// client. Exclusive and shared holds take separate calls, because an owner's lease.Record can track
+// only one request in flight.
 func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
 	e := r.engine
 	var calls []lua.Call[lua.Release]
@@ -164,8 +166,8 @@ func (s *resolution) excessLocked(mode lease.Mode) *Lock {
 		if u.request == 0 || s.counts[mode] > liveHolds {
 			return u.lock
 		}
-		// Release a fair lock even if Redis counts no holds. The lost reply, to a release or to a
-		// request to leave the queue, may have named the next waiter, which this client must wake.
+		// Release a fair lock even if Redis counts no holds. The lost reply may have named the next
+		// waiter, which this client must wake. The reply to a new release names that waiter again.
 		if liveHolds == 0 && u.lock.order().repeatsReleases() {
 			return u.lock
 		}
@@ -175,8 +177,8 @@ func (s *resolution) excessLocked(mode lease.Mode) *Lock {
 
 // guardResolved arranges to repeat the releases and fair-queue removals after a failover, in case
 // the replicas did not receive them. It covers every owner whose hold count on master is now 0,
-// even if this round sent no release: an earlier release with a lost reply may also be missing on
-// the replicas.
+// even if this round sent no release. In that case an earlier release has lost its reply, and the
+// replicas may lack that release too.
 func (r *resolver) guardResolved(master *topology.Node, batch []*resolution) {
 	for _, res := range batch {
 		if res.err != nil {
@@ -242,8 +244,9 @@ func (s *resolution) failedLocked(master *topology.Node) {
 	set := s.unresolved.Load()
 	set.err = s.err
 	set.triedAt = master
-	// Register an orphaned grant even if the owner has only an entry in the fair queue, because
-	// that entry also keeps other owners from acquiring the lock.
+	// Tell this client's waiters that a failed call may still block the lock, so that they don't blame
+	// another owner for a refusal. Do so even if the owner has only an entry in the fair queue,
+	// because that entry blocks the lock too.
 	if len(s.holds) == 0 {
 		s.lock.Engine.waiters.AddOrphanLocked(s.lock.Key, set.resolved)
 	}
@@ -252,8 +255,8 @@ func (s *resolution) failedLocked(master *topology.Node) {
 }
 
 // applyCountsLocked updates the owner's lease record with the hold counts that this round read from
-// Redis. It marks the holds of a mode as lost if their count is 0, or if no request of this client
-// explains the count.
+// Redis. It marks the exclusive or the shared holds as lost if their count is 0, or is a count that
+// none of this client's requests can have set.
 func (s *resolution) applyCountsLocked() {
 	e := s.lock.Engine
 	for m, count := range s.counts {
@@ -263,13 +266,14 @@ func (s *resolution) applyCountsLocked() {
 		}
 		expected := s.record.Resolve(mode, count)
 		if !expected {
-			// An unexpected count empties the lease record, so count a loss in both modes.
+			// After an unexpected count, the lease record vouches for none of the owner's holds. So count a
+			// loss for both the exclusive and the shared holds.
 			s.losses[lease.Exclusive]++
 			s.losses[lease.Shared]++
 		}
 		if !expected || count == 0 {
 			e.loseModeLocked(s.ownerState, mode)
-			e.checkHoldsLocked(s.ownerState) // a forced release would have removed the other mode too
+			e.checkHoldsLocked(s.ownerState) // verify the rest: a forced release removes all holds
 		}
 	}
 }

@@ -18,13 +18,15 @@ import (
 type unresolved struct {
 	lock *Lock
 
-	// request is the number of the request whose reply was lost, and which a tombstone must keep
-	// from running later. It is 0 if no request can still run, and only the clean-up remains.
+	// request is the number of the request whose reply was lost. The resolver writes a tombstone key
+	// with this number, which keeps the request from running later. It is 0 if no request can still
+	// run, and only the clean-up remains.
 	request uint64
 
-	// awaited is true while awaitLateReply waits for the reply to a cancelled call's request. If
-	// the reply arrives, no tombstone is needed. That matters because a tombstone stays in Redis
-	// for lifetime.TombstoneTTL, and callers can cancel thousands of requests a second.
+	// awaited is true while awaitLateReply waits for the reply to a cancelled call's request. If the
+	// reply arrives, the request can't run again, and needs no tombstone key. That saves memory: a
+	// tombstone stays in Redis for lifetime.TombstoneTTL, and callers can cancel thousands of requests
+	// a second.
 	awaited bool
 
 	// keeps is true if the request was a release that leaves the lock taken until MinHold is over.
@@ -102,7 +104,7 @@ func (o *ownerState) returnToLocked() *ticket.Ticket {
 
 // mayChangeLocked reports whether a request with a lost reply can still run and change the owner's
 // lock in Redis. While it can, the reply to a renewal proves nothing. A release that the resolver
-// has yet to send does not count, because it cannot have overtaken a renewal.
+// has yet to send does not count: it will run after any renewal that has been answered by now.
 func (o *ownerState) mayChangeLocked() bool {
 	set := o.unresolved.Load()
 	return set != nil && slices.ContainsFunc(set.list, func(u unresolved) bool { return u.request != 0 || u.awaited })
@@ -147,9 +149,10 @@ func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	}
 }
 
-// awaitOneTry waits like awaitResolved, but also returns an error as soon as one try of the
-// resolver fails, so that the caller can apply its own retry policy. A failure on a node that is no
-// longer the lock's master is ignored, because the resolver will try the new master.
+// awaitOneTry waits until the owner's unresolved requests are resolved. Unlike awaitResolved, it
+// also returns an error as soon as one try of the resolver fails, so that the caller can apply its
+// own retry policy. A failure on a node that is no longer the lock's master is ignored, because the
+// resolver will try the new master.
 func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
 	set := o.unresolved.Load()
 	if set == nil {

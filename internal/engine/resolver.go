@@ -6,8 +6,8 @@ import (
 )
 
 // resolver cleans up in the background after requests whose outcome is unknown, and retries failed
-// releases. It runs one worker goroutine for each master with owners in doubt, so that a slow or
-// dead master delays only its own locks. The client's mutex guards all fields.
+// releases. It runs one worker goroutine for each master with such work, so that a slow or dead
+// master delays only its own locks. The client's mutex guards all fields.
 type resolver struct {
 	engine *Engine
 
@@ -18,14 +18,14 @@ type resolver struct {
 	masterOf func(*ownerState) *topology.Node
 
 	all      map[*ownerState]struct{}   // contains every owner state that has unresolved requests
-	overdue  map[*ownerState]bool       // marks owner states still in doubt after their leases expired
+	overdue  map[*ownerState]bool       // marks owner states still unresolved after their leases expired
 	workers  map[*topology.Node]*worker // the worker under the key nil takes locks with no known master
 	logLimit logLimit                   // limits the warnings about requests that were never resolved
 }
 
 // worker holds the queues of the goroutine that resolves requests on one master. An owner state
-// belongs only to the queue that its unresolvedSet.queue points to. Its entries in other queues are
-// stale, and take skips them.
+// that moves to another queue leaves a stale entry behind, which take skips. Its
+// unresolvedSet.queue points to the queue that counts.
 type worker struct {
 	master *topology.Node
 	wake   chan struct{} // signals that an owner state was appended to added; has a buffer of one
@@ -72,8 +72,8 @@ func enqueueLocked(queue *[]*ownerState, o *ownerState) {
 	}
 }
 
-// rerouteLocked queues each owner state whose lock has moved for the worker of the lock's new
-// master.
+// rerouteLocked queues each owner state whose key has a new master, as reported by moved, for the
+// worker of that master.
 func (r *resolver) rerouteLocked(moved func(key string) bool) {
 	for o := range r.all {
 		if moved(o.lock.Key) {
@@ -148,11 +148,11 @@ func (r *resolver) take(w *worker, queues ...*[]*ownerState) (batch []*resolutio
 			}
 			set.queue = nil
 			if r.masterOf(o) != w.master {
-				r.addLocked(o) // the lock has moved, so queue o for the new master's worker
+				r.addLocked(o) // the key has a new master, so queue o for that master's worker
 				continue
 			}
 			if set.awaitsReplyLocked() {
-				continue // awaitLateReply queues o again when it stops waiting
+				continue // a late reply may still come; awaitLateReply queues o again afterwards
 			}
 			// If a call has the request lock, releaseRequestLockLocked queues o again later.
 			if o.tryRequestLockLocked() {

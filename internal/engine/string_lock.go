@@ -40,7 +40,8 @@ func (l *Lock) busyIfString(grant lua.Grant, err error, hasHolds bool) (lua.Gran
 }
 
 // spentIfString turns the WRONGTYPE error of a call with a ticket into fault.ErrTicketSpent, if l
-// waits for string locks. A string lock may have taken the key after the ticket's lock was gone.
+// waits for string locks. The error then means that the ticket's lock is gone, and another library
+// has probably taken the key since.
 func (l *Lock) spentIfString(err error) error {
 	if l.waitsForStrings() && errors.Is(err, fault.ErrWrongType) && reply.Of(err).Kind == reply.WrongType {
 		return fault.ErrTicketSpent

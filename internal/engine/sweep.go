@@ -20,13 +20,15 @@ import (
 // dead when all its markers are gone. The lock's own TTL does not clear dead readers, because each
 // new reader extends that TTL.
 //
-// Each script checks a few markers and removes the dead readers among them. The readers are visited
-// in random order, so repeated sweeps make progress even if each of them runs out of time.
+// Each script checks a few of these marker keys and removes the dead readers among them. The
+// readers are visited in random order, so repeated sweeps make progress even if each of them runs
+// out of time.
 type sweep struct {
 	requests context.Context // bounds the requests of the sweep
 	lock     *Lock
 	keys     lua.RWKeys
-	// ttls maps each reader that was found alive to the longest TTL of its markers, in milliseconds.
+	// ttls maps each reader that was found alive to the longest TTL of its marker keys, in
+	// milliseconds.
 	ttls map[string]int64
 }
 
@@ -52,9 +54,9 @@ func (a *acquisition) afterSweep(refusal wait.Outcome) wait.Outcome {
 }
 
 // reenteredInJava reports whether a reader may be a Java thread that has re-entered the lock. Such
-// a reader can be alive without a marker, because Redisson 3.44 to 3.52 does not renew its markers.
-// In Java, another reader's release removes that reader as dead, but a writer never does. Go does
-// the same, so a writer's sweep spares it.
+// a reader can be alive although its marker keys have expired, because Redisson 3.44 to 3.52 does
+// not renew them. Redisson's writers never remove such a reader; only another reader's release
+// does. Redlatch follows that rule, so a writer's sweep spares the reader.
 func reenteredInJava(reader string, count int) bool {
 	thread, err := strconv.ParseInt(reader[strings.LastIndexByte(reader, ':')+1:], 10, 64)
 	return count > 1 && (err != nil || ownership.CheckThread(thread) == nil)
@@ -107,7 +109,7 @@ func (s *sweep) removeDead(counts map[string]int) bool {
 		if count > lua.MaxTrimMarkers {
 			deep = append(deep, reader)
 			for i := range holds {
-				holds[i].Count = 0 // the script must not remove the reader: other markers may be alive
+				holds[i].Count = 0 // forbids removing the reader, as the script can't check all its holds
 			}
 		}
 		last := len(scripts) - 1
@@ -128,10 +130,10 @@ func (s *sweep) removeDead(counts map[string]int) bool {
 	return true
 }
 
-// decidingHolds returns the holds of a reader whose markers one script checks: all holds if they
-// fit, and otherwise the first hold and the latest holds. Those are the likeliest to be alive: a
-// Redlatch reader keeps only the first marker, and a Java reader sets the last marker on each
-// entry.
+// decidingHolds selects the holds of a reader whose marker keys one script checks. If not all holds
+// fit, it selects the first hold and the latest holds, whose keys are the likeliest to exist. A
+// Redlatch reader keeps only the key of its first hold, and a Java reader sets the key of its
+// latest hold on each entry.
 func (s *sweep) decidingHolds(reader string, count int) []lua.ReadHold {
 	holds := []lua.ReadHold{s.hold(reader, 1, count)}
 	for number := count; number > 1 && len(holds) < lua.MaxTrimMarkers; number-- {
@@ -141,8 +143,8 @@ func (s *sweep) decidingHolds(reader string, count int) []lua.ReadHold {
 }
 
 // hold describes a reader's hold with the given number, counted from 1, for lua.ReadSweep. The
-// script removes the reader only if its hold count in Redis equals count, and so never if count is
-// 0.
+// script removes the reader only if its hold count in Redis equals count. So a count of 0 makes the
+// script check the hold without removing the reader.
 func (s *sweep) hold(reader string, number, count int) lua.ReadHold {
 	return lua.ReadHold{Marker: s.lock.Kind.Marker(s.lock.Key, reader, number), Reader: reader, Count: count}
 }
@@ -150,9 +152,9 @@ func (s *sweep) hold(reader string, number, count int) lua.ReadHold {
 // removeDeep removes a reader with more holds than one script can check, if the reader is dead. It
 // returns false if a request fails.
 //
-// It first checks the middle markers in several scripts. That is safe although it is not atomic: a
-// middle marker can reappear only together with the last markers, and the final script checks those
-// again before it removes the reader.
+// It first checks the marker keys between the first and the last hold, in several scripts. The
+// reader could set such a key again between two scripts, but only together with the keys of its
+// last holds. The final script checks those keys again, so it never removes a live reader.
 func (s *sweep) removeDeep(reader string, count int) bool {
 	for number := 2; number < count && !s.foundAlive(reader); {
 		var holds []lua.ReadHold
@@ -169,7 +171,7 @@ func (s *sweep) removeDeep(reader string, count int) bool {
 	return s.send([][]lua.ReadHold{s.decidingHolds(reader, count)})
 }
 
-// foundAlive reports whether the sweep has seen a live marker of the reader.
+// foundAlive reports whether the sweep has seen an unexpired marker key of the reader.
 func (s *sweep) foundAlive(reader string) bool {
 	_, found := s.ttls[reader]
 	return found
@@ -205,8 +207,8 @@ func (s *sweep) send(scripts [][]lua.ReadHold) bool {
 }
 
 // trim sets the lock's TTL to that of its longest read hold, if so few holds are left that one
-// script can check them all. The lock then has to expire in time by itself, because no client
-// sweeps a lock with so few holds.
+// script can check them all. No client sweeps a lock with so few holds. So if the remaining readers
+// die, only this TTL frees the lock.
 func (s *sweep) trim(counts map[string]int) {
 	hash := []string{"mode", "read"}
 	var markers []string

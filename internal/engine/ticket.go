@@ -37,7 +37,7 @@ func (l *Lock) Ticket(text string) (*ticket.Ticket, error) {
 func (l *Lock) supportsTickets() bool { return l.Kind.Transfer != nil }
 
 // ReleaseTicket frees the lock that a ticket holds. A repeated or delayed request is harmless,
-// because no other holder ever uses the ticket's owner.
+// because it names the ticket's owner id, which no later holder uses.
 func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) error {
 	if err := l.Ready(context.WithoutCancel(ctx), 0); err != nil {
 		return err
@@ -93,7 +93,8 @@ func (l *Lock) retryTicket(ctx context.Context, t *ticket.Ticket, try func(conte
 	})
 }
 
-// ticketReleaseCall builds the script call that frees a ticket's lock and deletes its note.
+// ticketReleaseCall builds the script call that frees a ticket's lock and deletes its WithNote
+// text.
 func (l *Lock) ticketReleaseCall(t *ticket.Ticket) lua.Call[lua.Release] {
 	target := l.targetOf(t.Owner())
 	return lua.Noted(l.Kind.Release(target, 0), lua.Note{Holder: target.Field})

@@ -85,9 +85,10 @@ func (h *Hold) checkDetachableLocked(now clock.Instant) error {
 // detachRelocking transfers the lock to ticketOwner with a lease of ttl. The caller must hold the
 // request lock of h's owner.
 //
-// The hold stays live until the reply arrives, because ctx can be the hold's own context. Until
-// then, the lease record treats the request as an extension. That is safe: the lock belongs either
-// to this owner or to the ticket, and no other process has the ticket yet.
+// The hold stays live until the reply arrives. Ending it earlier would cancel the hold's context,
+// which may be ctx. So the lease record treats the request as an extension of the hold until then.
+// That is safe: the lock belongs either to this owner or to the ticket, and no other process has
+// the ticket yet.
 func (h *Hold) detachRelocking(ctx context.Context, ticketOwner *ownerState, ttl time.Duration) error {
 	e, o := h.lock.Engine, h.ownerState
 	now := e.now()
@@ -96,12 +97,12 @@ func (h *Hold) detachRelocking(ctx context.Context, ticketOwner *ownerState, ttl
 	}
 	from := e.beginChangeLocked(now, o, h.lock, 1, ttl)
 	to := e.beginChangeLocked(now, ticketOwner, h.lock, 1, ttl)
-	to.request = from.request // both changes travel in one request, so they share its tombstone
+	to.request = from.request // one request makes both changes, so they share its number
 	t := from.transferRelocking(ctx, o.owner(), ticketOwner.owner())
 	const hasHolds = true
 	t.Grant, t.err = h.lock.busyIfString(t.Grant, t.err, hasHolds)
 	if t.err != nil && !t.noReply {
-		// No try has run, so the caller keeps the hold.
+		// Redis has certainly not run the transfer, so the caller keeps the hold.
 		from.concludeLocked(t.err, t.done())
 		return t.failure()
 	}
@@ -110,8 +111,8 @@ func (h *Hold) detachRelocking(ctx context.Context, ticketOwner *ownerState, ttl
 	// The hold has ended, so record the request as a release and no longer as an extension.
 	o.record.Begin(lease.Exclusive, 0, 0)
 	if t.noReply {
-		// Have the resolver write a tombstone, so that a delayed try cannot transfer the owner's
-		// next hold.
+		// A try without a reply may still reach Redis, and would transfer the owner's next hold. Have the
+		// resolver block that try with a tombstone key.
 		from.leaveInDoubtLocked(t.err)
 	} else {
 		o.record.TookEffect()

@@ -94,16 +94,17 @@ func (r *resumption) callerErr() error {
 }
 
 // takeRelocking transfers the lock from the ticket to the new owner. The caller must hold the new
-// owner's request lock. After a success, a delayed earlier try is harmless and needs no tombstone,
-// because the ticket never holds the lock again.
+// owner's request lock. After a success, an earlier try that reaches Redis late does nothing,
+// because the ticket no longer holds the lock. So the resolver need not block that try.
 func (r *resumption) takeRelocking() (hold *Hold, err error) {
 	e, o := r.lock.Engine, r.ownerState
 	c := e.beginChangeLocked(e.now(), o, r.lock, 1, max(e.leaseOf(&r.params), r.params.MinHold))
 	c.note = r.params.Note
 	o.lease = c.lease
 	t := c.transferRelocking(r.caller, r.ticket.Owner(), o.owner())
-	// If the call leaves the owner in doubt, the resolver must return the lock to the ticket instead
-	// of freeing it. This is deferred because the caller's context can panic in acceptRelocking.
+	// If the call leaves a clean-up to the resolver, the resolver must return the lock to the ticket
+	// instead of freeing it. The defer also covers a panic in acceptRelocking, which calls methods of
+	// the caller's context.
 	defer func() {
 		if all := o.unresolved.Load(); all != nil {
 			all.returnTo = r.ticket
@@ -131,8 +132,8 @@ func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err er
 			return
 		}
 		if t.noReply {
-			// Have the resolver write a tombstone, so that a delayed earlier try cannot take the
-			// lock again after it has gone back to the ticket.
+			// An earlier try without a reply may still reach Redis, and would take the lock from the ticket
+			// again. Have the resolver block that try with a tombstone key.
 			e.markInDoubtLocked(o, unresolved{lock: r.lock, request: c.request}, nil)
 		}
 		e.releaseLaterLocked(o, r.lock, nil)
@@ -152,9 +153,10 @@ func (r *resumption) acceptRelocking(c *change, t *transfer) (hold *Hold, err er
 	return granted, nil
 }
 
-// awaitReturn arranges for endReservation to run when the owner has no request in doubt, which is
-// when a failed Resume's lock is back with the ticket. It waits up to session.CancelGrace for that,
-// so that the ticket usually works in other clients too by the time Resume returns.
+// awaitReturn calls endReservation, which lets other calls of this client use the ticket again.
+// After a failed Resume, the resolver may first have to return the lock to the ticket, and a
+// goroutine then calls endReservation afterwards. awaitReturn waits up to session.CancelGrace for
+// the resolver, so that the ticket usually works in other clients too when Resume returns.
 func (r *resumption) awaitReturn(endReservation func()) {
 	s := r.lock.Engine.session
 	all := r.ownerState.unresolved.Load()
@@ -179,8 +181,8 @@ func (r *resumption) awaitReturn(endReservation func()) {
 }
 
 // returnToTickets undoes failed calls of Resume: it transfers each lock that such a call may have
-// taken back to its ticket. The tombstones for their requests must already be written. The result
-// lists the resolutions that have nothing to do with a ticket.
+// taken back to its ticket. writeTombstones must have run before, so that the requests of those
+// calls can no longer run. The result lists the resolutions that have nothing to do with a ticket.
 func (r *resolver) returnToTickets(all []*resolution) (others []*resolution) {
 	e := r.engine
 	var returns []lua.Call[lua.Grant]
@@ -195,8 +197,9 @@ func (r *resolver) returnToTickets(all []*resolution) (others []*resolution) {
 		if s.err != nil {
 			continue
 		}
-		// Give the ticket the rest of its lease, but at least the failed call's lease (up to the
-		// watchdog timeout). The ticket's expiry comes from another process, whose clock may differ.
+		// Give the ticket the rest of its lease. That rest may be wrong, because the ticket's expiry
+		// comes from another process's clock. So give it at least the lease that the failed call asked
+		// for, capped at the watchdog timeout.
 		minLease := min(cmp.Or(s.lease, e.cfg.LockWatchdogTimeout), e.cfg.LockWatchdogTimeout)
 		ttl := t.Left(minLease)
 		l := s.lock

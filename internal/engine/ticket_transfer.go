@@ -71,13 +71,13 @@ func (c *change) transferRelocking(ctx context.Context, from, to ownership.Owner
 	return t
 }
 
-// transferCall builds the script call that moves the lock, and the holder's note with it. resumes
-// is true if the lock moves from a ticket, and false if it moves to a ticket.
+// transferCall builds the script call that moves the lock, and the holder's WithNote text with it.
+// resumes is true if the lock moves from a ticket, and false if it moves to a ticket.
 func (c *change) transferCall(from kinds.Target, to ownership.Owner, resumes bool) lua.Call[lua.Grant] {
 	note := lua.Note{Holder: c.lock.Field(to), Text: c.note}
 	call := c.lock.Kind.Transfer(from, note.Holder, resumes)
 	switch {
-	case resumes: // always look for a note, because only Redis knows whether the ticket has a note
+	case resumes: // only Redis knows whether the ticket has such a text, so always look for it
 		note.Ticket = from.Field
 	case c.noted:
 		note.Gone = from.Field
@@ -87,9 +87,10 @@ func (c *change) transferCall(from kinds.Target, to ownership.Owner, resumes boo
 	return lua.Noted(call, note)
 }
 
-// restartAfter handles a try that certainly did not run. It withdraws the change from the lease
-// record, calls backOff, and begins the change again if backOff returns true. The lease's validity
-// then counts from the next try; counted from the first try, it could already have run out.
+// restartAfter prepares the retry of a request that certainly did not run. It withdraws the change
+// from the lease record, calls backOff, and begins the change again if backOff returns true. The
+// lease's validity then counts from the retry. Counted from the first try, the validity could run
+// out during the back-off.
 func (c *change) restartAfter(backOff func() bool) (retry bool) {
 	e, o := c.engine, c.ownerState
 	e.mu.Lock()
@@ -100,7 +101,7 @@ func (c *change) restartAfter(backOff func() bool) (retry bool) {
 	if !retry {
 		return false
 	}
-	// The retry sends the same script call, so keep the request number and the note.
+	// The retry sends the same script call, so keep the request number and the WithNote text.
 	restarted := e.beginChangeLocked(e.now(), o, c.lock, c.count, c.lease)
 	restarted.request = c.request
 	restarted.note = c.note

@@ -48,9 +48,16 @@ func init() { freshThreads.Store(rand.Int64N(freshCount)) }
 // NewThread returns a thread id that no other owner of this process has.
 func NewThread() int64 { return firstFresh + freshThreads.Add(1)%freshCount }
 
-// Past is the owner that a fresh one becomes when its lock has been passed on. Its thread id is
-// always the same, and no other owner has it. A past owner has none itself, nor has one whose
-// thread id was given: fresh is false then.
+// Past returns the substitute for an owner that has given its thread id away, in a hand-off without
+// a request to Redis. Later calls that name o use the substitute, so that they can't re-enter the
+// hold of o's successor.
+//
+// Generated thread ids lie in one block of freshCount ids. The substitute's id has the same offset
+// in a later block: the next block if o.Passes is 0, the one after that if it is 1, and so on. So o
+// always gets the same substitute, and no other owner gets it.
+//
+// The result fresh reports whether o has a generated thread id. If the application chose the id, or
+// o is a substitute itself, Past returns o and false.
 func (o Owner) Past() (past Owner, fresh bool) {
 	if o.Thread < firstFresh || o.Thread >= firstFresh+freshCount {
 		return o, false
