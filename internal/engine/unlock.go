@@ -259,8 +259,8 @@ func notConfirmed(err, cause error) error {
 // owner's holds in this hold's mode (read or write). If so, a hold count of 0 in Redis does not
 // prove that the release worked.
 //
-// The hold itself cannot record such a loss, because begin has already removed it from the owner's
-// holds. So the call compares the owner's loss counter instead.
+// The hold itself cannot record such a loss, because beginLocked has already removed it from the
+// owner's holds. So the call compares the owner's loss counter instead.
 func (u *unlockCall) sawLossLocked() bool { return u.ownerState.losses[u.hold.mode()] != u.losses }
 
 func (u *unlockCall) sawLoss() bool {
