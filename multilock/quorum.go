@@ -124,8 +124,9 @@ func (r *quorumRound) holdsFirstReachable() bool {
 }
 
 // awaitOne releases the members that the call holds, and waits for a single busy member. It also
-// adjusts r.keepTime, up to maxKeepTime. acquired reports whether the call got the member.
-// changedOwner is true if, in addition, the last round had waited for that member in vain.
+// adjusts r.keepTime, which the length of the wait can raise up to maxKeepTime. acquired reports
+// whether the call got the member. changedOwner is true if, in addition, the last round had waited
+// for that member in vain.
 func (r *quorumRound) awaitOne(maxKeepTime time.Duration) (acquired, changedOwner bool) {
 	r.rollBack(r.held())
 	for _, i := range r.indexes(memberResult.isHeld) {

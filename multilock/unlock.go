@@ -93,8 +93,8 @@ func unlockError(loss error, failed []error) error {
 	}
 	others := slices.DeleteFunc(slices.Clone(failed), isClosed)
 	if len(failed) > 0 && len(others) == 0 {
-		// All failures come from closed clients. Report those instead of the loss, because a closed
-		// client releases nothing any more.
+		// All failures come from closed clients. Report those instead of the loss, because the
+		// caller must learn that these members were not released.
 		return join(failed)
 	}
 	loss = lifetime.OfRelease(loss, join(others))

@@ -17,12 +17,13 @@ type Params struct {
 	Owner ownership.Owner
 	// Fresh is true if Owner was created for this call, so that no other call can use the same owner.
 	Fresh bool
-	// Lease is a fixed lease, which is never renewed. With 0, the watchdog renews the hold.
+	// Lease is a fixed lease, for which no renewal is sent. With 0, the watchdog renews the hold.
 	Lease time.Duration
 	// Wait is the wait limit. With 0 the call makes a single attempt, and with NoLimit it waits until
-	// its context is done.
+	// its context is done, or for Config.MaxWait if that is set.
 	Wait time.Duration
-	// MaxHold is the time after which the watchdog stops renewing the hold. 0 means never.
+	// MaxHold is the time after which the watchdog stops renewing the hold. 0 means
+	// Config.MaxHold, and never if that is 0 too.
 	MaxHold time.Duration
 	// MinHold is the least time for which the lock stays taken in Redis, even if Unlock is called
 	// earlier. 0 means no minimum.

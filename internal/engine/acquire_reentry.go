@@ -38,9 +38,9 @@ func (a *acquisition) blockedByLocked() (blocking *Hold, reason string) {
 	}
 }
 
-// checkReentryRelocking handles an acquisition that a hold of the same owner blocks. Waiting would
-// never end, so the call fails with fault.ErrReentry. But the blocking hold may have been lost
-// unnoticed, so the function first reads the lock from Redis. If the hold is gone there, the
+// checkReentryRelocking handles a call that would have to wait for a hold of its own owner. Waiting
+// would never end, so the call fails with fault.ErrReentry. But the blocking hold may have been
+// lost unnoticed, so the function first reads the lock from Redis. If the hold is gone there, the
 // owner's holds are marked as lost and the call tries again. The caller must hold the owner's
 // request lock.
 func (a *acquisition) checkReentryRelocking(blocking *Hold, reason string) wait.Outcome {

@@ -59,9 +59,13 @@ func (o *ownerState) stillNeedsCheckLocked(sent clock.Instant) bool {
 		return true
 	case !r.hasPlan(): // the check has finished, or checkLeases will plan its own retry
 		return false
-	case sent < r.due.Add(-lifetime.CheckDelay): // sent before the loss was suspected
+	case sent < r.due.Add(-lifetime.CheckDelay):
+		// A check is due CheckDelay after a loss was first suspected. The request was sent before
+		// that suspicion, so the lock can have been lost after the request ran.
 		return true
-	default: // a request for the write lock proves nothing about the read holds, and vice versa
+	default:
+		// The request proves that Redis still has the holds of its own mode, read or write. So a check
+		// is still needed only if the owner has both read and write holds.
 		return o.countLocked(lease.Exclusive) > 0 && o.countLocked(lease.Shared) > 0
 	}
 }

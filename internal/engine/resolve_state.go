@@ -110,10 +110,11 @@ func (o *ownerState) mayChangeLocked() bool {
 	return set != nil && slices.ContainsFunc(set.list, func(u unresolved) bool { return u.request != 0 || u.awaited })
 }
 
-// awaitLateReply waits up to one command timeout for the reply to a cancelled call's request, and
-// then queues the owner for the resolver. If the reply arrives, the request needs no tombstone, but
-// the resolver must still release any lock that it acquired. On a dead connection the reply never
-// arrives, and the resolver queries the server on another connection.
+// awaitLateReply waits up to one command timeout for the reply to a cancelled call's request. It
+// then tells the resolver to release any lock that the request has acquired.
+//
+// A reply saves work: the request has run, so the resolver need not keep it from running later. On
+// a dead connection no reply arrives, and the resolver queries the server on another connection.
 func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.UnansweredError) {
 	ctx, cancel := context.WithTimeout(e.session.Life, e.cfg.Timeout)
 	defer cancel()
@@ -133,9 +134,10 @@ func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.Unansw
 	e.resolver.addLocked(o)
 }
 
-// awaitResolved waits until the owner's unresolved requests are resolved. If ctx is done first, it
-// returns the error that is holding up the resolver. The caller must not have the owner's request
-// lock, because the resolver needs it.
+// awaitResolved waits until the resolver has cleaned up after all of the owner's requests whose
+// outcome is unknown. If ctx is done first, it returns the error that is holding up the resolver.
+// The resolver sends requests for the owner, so the caller must not block those by holding the
+// owner's request lock.
 func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	set := o.unresolved.Load()
 	if set == nil {

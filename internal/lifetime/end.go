@@ -13,7 +13,8 @@ import (
 // its Lost channel and its multi-lock. Hold types embed it. The zero value describes a live hold.
 //
 // A hold ends in two steps. First the hold's code sets Why, under the hold's mutex. Then it calls
-// Notify without the mutex, because cancelling a context can run the user's code.
+// Notify after a loss, or EndWork after an Unlock. It does so without the mutex, because cancelling
+// a context can run the user's code.
 type End struct {
 	// Why is nil while the hold is live. It is set once: to fault.ErrReleased by Unlock, or to any
 	// other error when the hold is lost. The hold's mutex guards it.
@@ -107,8 +108,8 @@ func Expired(renewalErr error, reachedMaxHold bool) error {
 }
 
 // OfRelease returns the error that Unlock reports for a hold that was already lost. That is loss,
-// marked with fault.ErrOverwritten if the release found other data under the lock's key. Only the
-// release can add this detail: a renewal can't tell an overwritten key from a deleted key.
+// marked with fault.ErrOverwritten if the release found other data under the lock's key. The loss
+// may lack this detail, because a renewal can't tell an overwritten key from a deleted key.
 func OfRelease(loss, releaseErr error) error {
 	if errors.Is(releaseErr, fault.ErrOverwritten) && !errors.Is(loss, fault.ErrOverwritten) {
 		return fault.Marked(fmt.Errorf("%w; its key was overwritten, and holds other data now", loss), fault.ErrOverwritten)

@@ -29,9 +29,9 @@ type Holder interface {
 // is a member, tells the multi-lock when the hold is released or lost. The zero value has no links.
 // Links is safe for concurrent use.
 type Links struct {
-	// public and weak both refer to the caller's redlatch.Hold. Only a weak pointer can show that the
-	// Hold was garbage-collected, but it is expensive to create. So Forgotten replaces public by weak
-	// at the first renewal, which most holds never reach.
+	// Both fields refer to the caller's redlatch.Hold, first strongly and later weakly. Only a weak
+	// pointer can show that the Hold was garbage-collected, but it is expensive to create. So the
+	// switch happens at the first renewal, which most holds never reach; see the method Forgotten.
 	public atomic.Pointer[Holder]
 	weak   atomic.Pointer[weakHold]
 

@@ -71,8 +71,9 @@ func (a *overloads) review() (remaining bool) {
 	defer a.mu.Unlock()
 	for master, o := range a.open {
 		calm := now.Sub(o.last) >= overAfter && master.Window.Waiting() == 0
-		// An empty queue alone proves no recovery, because calls also stop waiting for credits when the
-		// server freezes. So the master must have replied since the last wait, or have been replaced.
+		// That no call waits to send its request proves no recovery, because calls also give up when the
+		// server freezes. So the master must have replied since a call was last delayed, or have been
+		// replaced.
 		recovered := master.Window.LastReply() >= o.last || !slices.Contains(a.session.Servers.Masters(), master)
 		if calm && recovered {
 			a.session.Log.Info("an overload is over", "server", master.Address(),

@@ -15,7 +15,8 @@ type Call interface {
 	// Attempt sends at most one request for the lock. Before sending, it must call
 	// Waiter.AdmitLocked. If the attempt is not admitted, it must return AdmitLocked's outcome.
 	Attempt() Outcome
-	// AfterRefusal runs after each Busy outcome, and reports whether to try again immediately.
+	// AfterRefusal runs after a Busy outcome if the call goes on waiting. It reports whether to try
+	// again immediately.
 	AfterRefusal() (again bool)
 	// PriorityLocked returns whether and when the call may overtake earlier waiters of its queue.
 	PriorityLocked() Priority

@@ -9,9 +9,9 @@ import (
 )
 
 // Each master has a window, which limits the requests in flight to that master (see package
-// window). A credit is one slot in the window, and each attempt needs a credit. The waiter takes
-// the credit before it records anything about the attempt. So a call that never gets a credit has
-// left nothing in Redis, and has nothing to clean up.
+// window). A credit is one slot in the window, and each attempt but a re-entry needs a credit. The
+// waiter takes the credit before it records anything about the attempt. So a call that never gets a
+// credit has left nothing in Redis, and has nothing to clean up.
 
 // takeCreditLocked admits an attempt if it can take a credit, and otherwise returns the outcome
 // Throttled. A new waiter of a fair lock is also throttled while an earlier new waiter has yet to
@@ -31,7 +31,8 @@ func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 	return refusal, true
 }
 
-// attemptOnce calls Call.Attempt once, and then returns the waiter's credit to the window.
+// attemptOnce calls Call.Attempt once. If the attempt counted against the master's limit of
+// requests in flight, attemptOnce then frees that credit for the next call.
 func (w *Waiter[C]) attemptOnce() Outcome {
 	o := w.Call.Attempt()
 	if w.usesCredit {

@@ -16,8 +16,8 @@ import (
 const staleAfter = 500 * time.Millisecond
 
 // planLastLook starts the timer for one more attempt shortly before the call's deadline. It runs
-// after each refusal of the first waiter. If that attempt would follow the refusal within
-// staleAfter, it is not worth a request, and planLastLook stops the timer instead.
+// when the first waiter is about to sleep until a message. If that attempt would follow the refusal
+// within staleAfter, it is not worth a request, and planLastLook stops the timer instead.
 func (w *Waiter[C]) planLastLook() {
 	if w.deadline.IsZero() {
 		return

@@ -22,8 +22,9 @@ const (
 	fastPollDelay = 500 * time.Millisecond
 )
 
-// awaitMessage sleeps until the subscription signals a message or its own confirmation, another
-// call wakes the waiter, or the time until is reached. It returns an error if the call must stop.
+// awaitMessage sleeps until a message arrives, Redis confirms the subscription, or another call
+// wakes the waiter. The parameter until is the latest time to wake. It returns an error if the call
+// must stop.
 func (w *Waiter[C]) awaitMessage(sub *topology.Subscription, until clock.Instant) error {
 	timer := time.NewTimer(until.Sub(w.session.Now()))
 	defer timer.Stop()
