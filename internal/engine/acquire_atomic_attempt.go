@@ -173,8 +173,8 @@ func releaseRequestLocksLocked(ownerStates []*ownerState) {
 // sendRelocking unlocks for the request and locks again before it returns, even after a panic.
 func (a *atomicAcquisition) sendRelocking(changes []change, reply *atomicReply) (err error) {
 	s := a.engine.session
+	defer s.Mu.Lock() // first, because Unlock runs callbacks, which can panic
 	s.Mu.Unlock()
-	defer s.Mu.Lock()
 	keys := make([]string, 0, 4*len(changes))
 	for i := range changes {
 		l := changes[i].lock
