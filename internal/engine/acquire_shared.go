@@ -24,12 +24,14 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 		return err
 	}
 	for i, l := range locks {
+		var o *ownerState
 		if params.Fresh { // a new owner has had no hand-off, so its thread id is still its own
-			states[i] = e.refThreadLocked(l, params.Owner)
+			o = e.refThreadLocked(l, params.Owner)
 		} else {
-			states[i] = e.refOwnerLocked(l, params.Owner)
+			o = e.refOwnerLocked(l, params.Owner)
 		}
-		states[i].fresh = params.Fresh
+		o.fresh = params.Fresh
+		states[i] = o //nolint:gosec // states is as long as locks
 	}
 	return nil
 }

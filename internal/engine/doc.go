@@ -75,10 +75,10 @@
 //
 //	from              event                             to
 //	renewalUnplanned  a renewal is planned              renewalPlanned
+//	renewalInFlight   the next renewal is planned       renewalReplanned
 //	renewalPlanned    it is due, and is sent            renewalInFlight
 //	renewalPlanned    it is due, but no hold needs it   renewalUnplanned
 //	renewalInFlight   the reply arrives                 renewalUnplanned
-//	renewalInFlight   the next renewal is planned       renewalReplanned
 //	renewalReplanned  the reply arrives                 renewalPlanned
 //
 // A Hold checks the clock before it reports that it is live, and the watchdog checks the clock

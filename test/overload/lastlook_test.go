@@ -33,9 +33,10 @@ func TestWaitDoesNotEndOnOldNews(t *testing.T) {
 			s := single(t).open(2)
 			s.relay.OnMessage(func(redistest.Message) bool { return false })
 			waiting, waiters := lock(s.clients[1], "job"), 1
-			if kind == "permit" {
+			switch kind {
+			case "permit":
 				waiting = blocker(kind, s.clients[1])
-			} else if kind == "read" {
+			case "read":
 				waiters = 5
 			}
 			for range 3 {

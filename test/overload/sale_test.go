@@ -61,13 +61,14 @@ func TestFlashSaleFinishesItsOrders(t *testing.T) {
 					all.assertOrder(t)
 				}
 				for _, r := range all {
-					if !r.started {
-						require.ErrorIs(t, r.err, context.DeadlineExceeded)
-						require.NotErrorIs(t, r.err, redlatch.ErrNotAcquired)
-						require.NotErrorIs(t, r.err, redlatch.ErrUnavailable)
-						require.NotContains(t, r.err.Error(), "canceled")
-						require.InDelta(t, sec+25*ms, r.ended-r.arrived, float64(25*ms))
+					if r.started {
+						continue
 					}
+					require.ErrorIs(t, r.err, context.DeadlineExceeded)
+					require.NotErrorIs(t, r.err, redlatch.ErrNotAcquired)
+					require.NotErrorIs(t, r.err, redlatch.ErrUnavailable)
+					require.NotContains(t, r.err.Error(), "canceled")
+					require.InDelta(t, sec+25*ms, r.ended-r.arrived, float64(25*ms))
 				}
 				for client := range clients {
 					finished := all.count(func(r *request) bool { return r.finished && r.client == client && r.granted > 2*sec })
@@ -173,7 +174,8 @@ func TestSheddingCostsOtherLoadsNothing(t *testing.T) {
 		calls := 0
 		return func(ctx context.Context, l redlatch.Locker, work func(context.Context) error, opts ...redlatch.AcquireOption) error {
 			return call(ctx, l, func(ctx context.Context) error {
-				if calls++; calls%200 == 50 { // the lock guards calls
+				calls++ // the lock guards calls
+				if calls%200 == 50 {
 					time.Sleep(1500 * ms)
 				}
 				return work(ctx)
