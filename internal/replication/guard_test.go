@@ -201,10 +201,15 @@ func TestWritesAreWatchedWhileTheReplicasAreAway(t *testing.T) {
 func TestWriteOnMasterWithoutReplicasIsAskedAboutOnce(t *testing.T) {
 	r := openReplicated(t, 0)
 	r.grants("order:1001", "first", true)
-	r.eventually(func() bool { return !r.node().Writes.NeedsNoWait() }, "it is still known")
-	r.writes(later())
-	r.eventually(func() bool { return r.watched() == 0 }, "no replica can miss it")
-	require.EqualValues(t, 1, r.servers.Master().CommandStats(t)["set"])
+	dummyWrites := func() int64 { return r.servers.Master().CommandStats(t)["set"] }
+	// The client's survey counts the replicas each second. If it comes just before the write, the
+	// write rightly needs no question, and the test needs another write.
+	for write := 0; write < 10 && dummyWrites() == 0; write++ {
+		r.eventually(func() bool { return !r.node().Writes.NeedsNoWait() }, "it is still known")
+		r.writes(later())
+		r.eventually(func() bool { return r.watched() == 0 }, "no replica can miss it")
+	}
+	require.EqualValues(t, 1, dummyWrites())
 }
 
 func TestWritesOfAMasterWithoutReplicasAreNotWatched(t *testing.T) {
