@@ -100,8 +100,9 @@ test-root:
 	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) ./test/smoke)"),$(PKGS)))
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
-# that it sees in other tests, and the others test Lua and text.
-WITHOUT_RACE := ./test/turns ./test/overload ./test/sim ./lua ./test/docs
+# that it sees in other tests, the window's tests have one goroutine, and the others test Lua and
+# text.
+WITHOUT_RACE := ./test/turns ./test/overload ./test/sim ./internal/window ./lua ./test/docs
 test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
 	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))
