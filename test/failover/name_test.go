@@ -202,11 +202,11 @@ func outlivesMove(r *fixture.Fixture, m *movingName, leave func(from *redistest.
 			}
 		}))
 	}
-	r.Until(func() bool { return taken.Load() > callers }, "the locks are not taken")
+	awaitCount(r, taken, callers+1, "the locks are not taken")
 	leave(m.from)
 	looksUp(r, m, 1)
 	m.move()
-	r.Until(func() bool { return served.Load() > callers }, "the new address is not asked for locks")
+	awaitCount(r, &served, callers+1, "the new address is not asked for locks")
 	close(stop)
 	for _, call := range busy {
 		require.NoError(r, call.Ends())
@@ -217,6 +217,15 @@ func outlivesMove(r *fixture.Fixture, m *movingName, leave func(from *redistest.
 		require.NoError(r, call.Ends())
 	}
 	releaseInTheEnd(r, r.Take(r.Lock()))
+}
+
+// awaitCount waits until a counter has reached n, and fails only if the counter stops growing. On a
+// busy machine replies are slow, and the client then sends one acquisition at a time.
+func awaitCount(r *fixture.Fixture, counter *atomic.Int32, n int32, complaint string) {
+	r.Helper()
+	for seen := counter.Load(); seen < n; seen = counter.Load() {
+		r.Until(func() bool { return counter.Load() > seen }, complaint)
+	}
 }
 
 // releaseInTheEnd is for a hasty client, whose Unlock can end before the answer of a busy server.
