@@ -237,7 +237,9 @@ func TestReleaseIsRepeatedWhenItsReplicationCanNotBeKnown(t *testing.T) {
 // More can follow, and so do other scripts.
 func (p *replicated) releaseUntilRepeated(hold *redlatch.Hold) {
 	p.Helper()
-	p.Server.Do(p, "CLIENT", "KILL", "ID", connectionWith(p.T, p.Server, "cmd=wait "))
+	for _, id := range connectionsWith(p.T, p.Server, "cmd=(?:wait|info) ") { // INFO follows the WAIT
+		p.Server.Do(p, "CLIENT", "KILL", "ID", id)
+	}
 	releases := func() int64 { return p.Server.CommandStats(p)["hkeys"] }
 	before := releases()
 	p.Release(hold)
@@ -256,9 +258,12 @@ func TestReleaseMissingOnNewMasterIsRepeatedAlsoThere(t *testing.T) {
 	b.Until(func() bool { return b.newMaster.Do(t, "EXISTS", fixture.LockName).Int() == 0 }, "the lock lasts")
 }
 
-func connectionWith(t *testing.T, s *redistest.Server, words string) string {
+func connectionsWith(t *testing.T, s *redistest.Server, pattern string) (ids []string) {
 	t.Helper()
-	found := regexp.MustCompile(`(?m)^id=(\d+) .* ` + words).FindStringSubmatch(s.Do(t, "CLIENT", "LIST", "TYPE", "normal").Text())
-	require.NotNil(t, found)
-	return found[1]
+	list := s.Do(t, "CLIENT", "LIST", "TYPE", "normal").Text()
+	for _, found := range regexp.MustCompile(`(?m)^id=(\d+) .* `+pattern).FindAllStringSubmatch(list, -1) {
+		ids = append(ids, found[1])
+	}
+	require.NotEmpty(t, ids)
+	return ids
 }
