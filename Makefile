@@ -101,8 +101,9 @@ test-root:
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
 # that it sees in other tests, the window's tests have one goroutine, and the others test Lua and
-# text.
-WITHOUT_RACE := ./test/turns ./test/overload ./test/sim ./internal/window ./lua ./test/docs
+# text. The failovers would take a quarter of an hour: the detector sees them in test-long, and here
+# in the soak and the tests of topology, replication and interop.
+WITHOUT_RACE := ./test/turns ./test/overload ./test/failover ./test/sim ./internal/window ./lua ./test/docs
 test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
 	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))
