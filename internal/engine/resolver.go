@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -75,10 +78,19 @@ func enqueueLocked(queue *[]*ownerState, o *ownerState) {
 // rerouteLocked queues each owner state whose key has a new master, as reported by moved, for the
 // worker of that master.
 func (r *resolver) rerouteLocked(moved func(key string) bool) {
+	var states []*ownerState
 	for o := range r.all {
 		if moved(o.lock.Key) {
-			r.addLocked(o)
+			states = append(states, o)
 		}
+	}
+	// The order of a map with pointers as keys depends on their addresses. Sort, so that a seed of
+	// the simulation always gives the same requests.
+	slices.SortFunc(states, func(a, b *ownerState) int {
+		return cmp.Or(cmp.Compare(a.lock.Key, b.lock.Key), cmp.Compare(a.thread, b.thread))
+	})
+	for _, o := range states {
+		r.addLocked(o)
 	}
 }
 
