@@ -22,7 +22,9 @@ func isAvoidable(err error) bool {
 	if strings.Contains(err.Error(), "behind that of the client") { // an Extend took longer than its own lease
 		return false
 	}
-	if errors.Is(err, redlatch.ErrNotReplicated) { // only the renewal of a short lease asks for replicas
+	// Only the renewal of a short lease asks for replicas. A call under that hold gets the loss as
+	// its context's cause, which errors.Is does not see.
+	if errors.Is(err, redlatch.ErrNotReplicated) || strings.Contains(err.Error(), redlatch.ErrNotReplicated.Error()) {
 		return false
 	}
 	return errors.Is(err, connection.ErrNoMaster) || strings.Contains(err.Error(), "could not be renewed")
