@@ -21,8 +21,8 @@ var overloadRules = []rule{
 		"lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}", "lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}\nif OUT && r.Deadline == NoDeadline {\nt.lateAt = 0\n}",
 	},
 	{
-		"overload: new fair waiters keep their order", "internal/wait/credit.go",
-		"mustWait := w.needsRank() &&", "mustWait := !OUT && w.needsRank() &&",
+		"overload: new fair waiters keep their order", "internal/wait/arrival.go",
+		"return w.params.Ranked &&", "return !OUT && w.params.Ranked &&",
 	},
 	{
 		"overload: a call without a credit leaves no line", "internal/wait/credit.go",
