@@ -216,6 +216,40 @@ func TestNewWaitersKeepTheirOrderAtAFullWindow(t *testing.T) {
 	}
 }
 
+// A call that has used most of its time lets newer calls pass at the window. A newer waiter of the
+// same fair lock must not use that to get ahead in the fair queue.
+func TestLateFairWaiterKeepsItsRank(t *testing.T) {
+	t.Parallel()
+	virtual(t, "fair", func(t *testing.T) {
+		s := single(t).open(1)
+		lock := kinds()["fair"](s.clients[0], "hot")
+		holder := fixture.Take(t, lock)
+		s.relay.LimitScripts(200)
+		// The load grows slowly, so that the window is narrow before the queue gets long.
+		crowd := load{phases: []phase{{150, 3 * sec}, {2000, 500 * ms}}, name: func(i int) string { return fmt.Sprint("item:", i) }, deadline: time.Minute}
+		calls := []*fixture.Call{fixture.Go(t, func() error { s.offer(crowd); return nil })}
+		time.Sleep(3600 * ms)
+		var order []int
+		for i, wait := range []time.Duration{8 * sec, 20 * sec} {
+			calls = append(calls, fixture.Go(t, func() error {
+				return redlatch.Run(t.Context(), lock, func(context.Context) error {
+					order = append(order, i)
+					return nil
+				}, redlatch.WithWait(wait))
+			}))
+			time.Sleep(10 * ms)
+		}
+		time.Sleep(6500 * ms) // the first waiter is late after three quarters of its wait limit
+		s.relay.LimitScripts(10_000)
+		time.Sleep(sec)
+		fixture.Release(t, holder)
+		for _, call := range calls {
+			require.NoError(t, call.Ends())
+		}
+		assert.Equal(t, []int{0, 1}, order)
+	})
+}
+
 func TestTroubleOfOneMasterDelaysNoOther(t *testing.T) {
 	t.Parallel()
 	for _, trouble := range []string{"Busy", "Frozen"} {

@@ -55,7 +55,7 @@ var overloadGuards = map[string]struct{ folder, test string }{
 	"overload: a request keeps its credit when its caller leaves": {"test/overload", "TestRequestKeepsItsCreditWhenItsCallerLeaves"},
 	"overload: a late call lets newer calls pass":                 {"test/overload", "TestEachKindFinishesWorkInAPeak"},
 	"overload: calls without a limit get a share":                 {"test/overload", "TestCallsWithoutALimitGetAShareInAPeak"},
-	"overload: new fair waiters keep their order":                 {"test/overload", "TestNewWaitersKeepTheirOrderAtAFullWindow"},
+	"overload: new fair waiters keep their order":                 {"test/overload", "TestLateFairWaiterKeepsItsRank"},
 	"overload: a call without a credit leaves no line":            {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"overload: a call without a credit reports no other owner":    {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"hot lock: a waiter that can't finish leaves":                 {"test/overload", "TestFlashSaleFinishesItsOrders"},
