@@ -139,7 +139,8 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 			holds = append(holds, fixture.Take(t, rlock.New(s.clients[i%3], strings.Repeat("x", i+1))))
 		}
 		p := newPeak(2)
-		p.length, p.limit = 36*sec, size.Of(100.0, 500.0)
+		p.length = 36 * sec
+		p.least = 0.5 // some long peaks finish less than short peaks do; see internals.md
 		p.judge(s)
 		fixture.Release(t, holds...)
 	})
