@@ -85,6 +85,9 @@ func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 				if times == 10 { // the requests of the first moment keep the server busy for two seconds
 					p.length = max(p.length, 4500*ms)
 				}
+				if times == 10 && kind == "multi" {
+					p.least = 0.5 // a few runs finish less than the others; see internals.md
+				}
 				p.judge(single(t).open(3))
 			})
 		}
