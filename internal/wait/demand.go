@@ -26,8 +26,8 @@ const (
 	// multiple of shedEvery on the wall clock. If waiters left one by one, the head of a fair queue
 	// in Redis would always be a waiter that is just leaving.
 	shedEvery = 32 * time.Millisecond
-	// logAfter is how many holds must finish during an overload before a warning is logged, so that
-	// the warning has a good estimate of the hold time.
+	// logAfter is how many waiters must have been shed before a warning is logged. Fewer can be the
+	// result of a single long hold.
 	logAfter = 8
 	// logPeriod is the period within which the log warns at most once about each overloaded lock.
 	logPeriod = time.Hour
@@ -54,7 +54,7 @@ type demand struct {
 // over when the lock keeps up with its calls again. The zero value means no overload.
 type episode struct {
 	holdTime time.Duration // the estimated time for which a caller needs the lock
-	finished int           // the number of holds that were not cut off by their deadline
+	shed     int           // the number of waiters that were shed
 	lost     int           // the number of waiters that were shed or gave up since the latest hold
 	// excess measures the overload. It rises by two for each call that gets no hold or is cut off,
 	// and falls by one for each hold that finishes. So it falls towards 0 while the lock serves
@@ -143,6 +143,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 		if spare > 0 {
 			nextCheck = min(nextCheck, spare)
 		} else if d.waiters > 1 && w.state == StateWaiting && w.queue.evidence.taken() {
+			d.shed++
 			s.leaveDemandLocked()
 			w.queueErr = errShed
 			w.wakeLocked()
@@ -238,9 +239,9 @@ func (s *Section) End() {
 		// Update the moving average. Cap the sample, so that one long hold cannot outweigh the
 		// others.
 		d.holdTime += (min(length, 2*d.holdTime) - d.holdTime) / 8
-		d.finished++
-		if d.finished >= logAfter && d.sheds {
-			s.demands.logLocked(s.lock.Name, d.holdTime)
+		if d.shed >= logAfter {
+			// Early in an episode, the estimate is still too low.
+			s.demands.logLocked(s.lock.Name, max(d.holdTime, length))
 		}
 	}
 }

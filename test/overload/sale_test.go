@@ -246,6 +246,18 @@ func TestPoolOfWorkersRecoversFromLongHolds(t *testing.T) {
 	})
 }
 
+func TestClientThatGetsFewHoldsLogsTheHotLock(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(10)
+		l, _ := sale("plain")
+		l.phases[0].length = 5 * sec
+		s.offer(l)
+		assert.Equal(t, 10, s.log.Count(hotLock))
+		assert.Equal(t, 10, s.log.Count("hold=50ms"))
+	})
+}
+
 func TestLogOfHotLocksIsBounded(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
