@@ -231,7 +231,9 @@ func (s *Section) End() {
 	switch {
 	case cutOff:
 		d.countLostCall()
-		d.holdTime = max(d.holdTime, length) // The unfinished work needs at least this long.
+		// Let later waiters keep 1.5 times what was too short for this work. Taking the whole length
+		// would let one long hold keep this client's waiters out of a fair queue for seconds.
+		d.holdTime = max(d.holdTime, length*3/4)
 	case d.excess <= 1:
 		d.episode = episode{}
 	default:

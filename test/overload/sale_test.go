@@ -72,7 +72,7 @@ func TestFlashSaleFinishesItsOrders(t *testing.T) {
 				}
 				for client := range clients {
 					finished := all.count(func(r *request) bool { return r.finished && r.client == client && r.granted > 2*sec })
-					assert.GreaterOrEqual(t, finished, 5, "of client %d", client)
+					assert.GreaterOrEqual(t, finished, 10, "of client %d", client)
 				}
 				assert.Equal(t, clients, s.log.Count(hotLock))
 				assert.Regexp(t, `lock=item:1 hold=\d\d(\.\d+)?ms`, s.log.String())
