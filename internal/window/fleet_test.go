@@ -212,3 +212,33 @@ func TestWindowFollowsAServerThatMovesAway(t *testing.T) {
 		}
 	}
 }
+
+// The client that gets the most credits also has the calls with the most time left. If that time
+// set its tolerance, the client would keep a queue that the others take for distance.
+func TestNoClientTakesTheQueueOfAnotherForDistance(t *testing.T) {
+	t.Parallel()
+	for _, clients := range []int{2, 3, 5, 10} {
+		f := &fleet{
+			clients: clients, perCall: 5 * ms, deadline: 500 * ms, length: 2 * time.Minute,
+			rate: step(60.0, 2*time.Second, 200), distance: always(ms),
+		}
+		f.run()
+		assert.Less(t, slices.Max(f.longest[30:]), 220*ms, "%d clients", clients)
+	}
+}
+
+func TestWindowFollowsAServerThatMovesBehindAJitteryLink(t *testing.T) {
+	t.Parallel()
+	for _, jitter := range []time.Duration{30 * ms, 100 * ms, 200 * ms} {
+		random := rand.New(rand.NewPCG(1, 2))
+		f := &fleet{clients: 1, perCall: ms / 50, deadline: 500 * ms, length: 15 * time.Second, rate: always(500.0)}
+		f.distance = func(now time.Duration) time.Duration {
+			if now < 2*time.Second {
+				return ms
+			}
+			return 70*ms + time.Duration(random.Int64N(int64(jitter)))
+		}
+		f.run()
+		assert.Zero(t, sum(f.failed[8:]), "jitter of %v: %v", jitter, f.failed)
+	}
+}

@@ -25,7 +25,7 @@ type Ticket struct {
 
 	// Guarded by the window's mutex.
 
-	deadline clock.Instant
+	timeLeft time.Duration // when the call was queued
 	lateAt   clock.Instant
 	credit   Credit
 	list     *list.List // nil: the ticket has left the queue
@@ -43,7 +43,7 @@ func (q *queue) len() int { return q.continuing.Len() + q.timely.Len() + q.late.
 
 // add queues a call. reserve is the time that the call needs after it has got its credit.
 func (q *queue) add(now clock.Instant, r Request, reserve time.Duration) *Ticket {
-	t := &Ticket{Ready: make(chan struct{}), deadline: r.Deadline, lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}
+	t := &Ticket{Ready: make(chan struct{}), timeLeft: r.Deadline.Sub(now), lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}
 	if r.Continues {
 		t.appendTo(&q.continuing)
 	} else {

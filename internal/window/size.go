@@ -21,7 +21,7 @@ const (
 	fewInFlight = 4
 	// calmAfter is how long a window stays narrow after the last sign of overload.
 	calmAfter = time.Second
-	// rebaseAfter is how long replies must stay slow although the window has shrunk. Then
+	// rebaseAfter is how long replies must stay slow and steady although the window has shrunk. Then
 	// shrinking can't help: the server is further away, or has very many clients. The time is longer
 	// than another client keeps the server's queue filled.
 	rebaseAfter = time.Second
@@ -48,23 +48,38 @@ type sizer struct {
 
 // cutSeries describes the cuts since the last prompt reply to a request that was sent after a cut.
 type cutSeries struct {
-	began    clock.Instant // 0: there is no series
-	fitting  float64       // the size that the first cut has estimated
-	shortest time.Duration // of their round trips
+	fitting float64 // the size that the first cut has estimated; 0: there is no series
+	steady  steadyTrips
+}
+
+// steadyTrips describes the latest round trips in a row that differ by no more than the tolerance.
+// Distance makes round trips steady, whereas a queue at the server grows and drains.
+type steadyTrips struct {
+	since             clock.Instant
+	shortest, longest time.Duration
+}
+
+func (t *steadyTrips) add(now clock.Instant, trip, tolerance time.Duration) {
+	t.shortest, t.longest = min(t.shortest, trip), max(t.longest, trip)
+	if t.longest-t.shortest > tolerance {
+		*t = steadyTrips{since: now, shortest: trip, longest: trip}
+	}
 }
 
 // sample describes one request whose reply has arrived.
 type sample struct {
 	sent     clock.Instant
 	trip     time.Duration
-	timeLeft time.Duration // of the call, when the request was sent
+	timeLeft time.Duration // of the call, when it asked for its credit
 	inFlight int           // when the request was sent, including itself
 }
 
 // target is the longest round trip of a prompt reply.
 func (s *sizer) target() time.Duration { return s.base + s.tolerance }
 
-// toleranceFor returns the most jitter that is accepted for a call with so much time left.
+// toleranceFor returns the most jitter that is accepted for a call with so much time left. The wait
+// for a credit must not be deducted from left. The client with the widest window would then also
+// tolerate the longest queue, and the others would take that queue for distance.
 func toleranceFor(left time.Duration) time.Duration {
 	return min(max(left/4, minTolerance), maxTolerance)
 }
@@ -119,7 +134,7 @@ func (s *sizer) observePrompt(r sample) {
 	if r.sent < s.cutAt {
 		return
 	}
-	if s.cuts.began > 0 { // the server's queue has drained
+	if s.cuts.fitting > 0 { // the server's queue has drained
 		s.size = s.cuts.fitting
 		s.cuts = cutSeries{}
 	}
@@ -133,17 +148,17 @@ func (s *sizer) observePrompt(r sample) {
 func (s *sizer) cut(now clock.Instant, r sample, share float64) {
 	s.cutAt = now
 	series := &s.cuts
-	if series.began == 0 {
+	if series.fitting == 0 {
 		s.size = max(min(s.size, float64(r.inFlight))*share*3/4, 1)
 		s.growth = 0.25 // near the limit, doubling would overshoot by far
-		*series = cutSeries{began: now, fitting: s.size, shortest: r.trip}
+		*series = cutSeries{fitting: s.size, steady: steadyTrips{since: now, shortest: r.trip, longest: r.trip}}
 		return
 	}
 	s.size = 1
-	series.shortest = min(series.shortest, r.trip)
+	series.steady.add(now, r.trip, s.tolerance)
 	// A base that leaves the calls no time helps none of them, and could be the queue of other
 	// clients.
-	if now.Sub(series.began) >= rebaseAfter && series.shortest <= r.timeLeft/2 {
+	if now.Sub(series.steady.since) >= rebaseAfter && series.steady.shortest <= r.timeLeft/2 {
 		s.rebase()
 	}
 }
@@ -151,7 +166,7 @@ func (s *sizer) cut(now clock.Instant, r sample, share float64) {
 // rebase accepts a longer round trip as the shortest. The calls that have queued up meanwhile need
 // a window that grows quickly.
 func (s *sizer) rebase() {
-	s.base = s.cuts.shortest
+	s.base = s.cuts.steady.shortest
 	s.size = s.cuts.fitting
 	s.growth = 1
 	s.cuts = cutSeries{}

@@ -33,7 +33,7 @@ func New() *Window {
 type Credit struct {
 	window     *Window
 	taken      clock.Instant
-	timeLeft   time.Duration // of its call, when the credit was taken
+	timeLeft   time.Duration // of its call, when the call asked for the credit
 	inFlight   int32
 	generation uint32
 }
@@ -57,7 +57,7 @@ func (w *Window) Take(now, deadline clock.Instant) Credit {
 	if !w.hasRoomLocked() {
 		return Credit{}
 	}
-	return w.issueLocked(now, deadline)
+	return w.issueLocked(now, deadline.Sub(now))
 }
 
 // Enqueue lets a call wait for a credit. The caller must call Leave.
@@ -154,14 +154,14 @@ func (w *Window) overdueLocked(now clock.Instant) bool {
 
 func (w *Window) hasRoomLocked() bool { return w.inFlight < w.sizer.credits() }
 
-func (w *Window) issueLocked(now, deadline clock.Instant) Credit {
+func (w *Window) issueLocked(now clock.Instant, timeLeft time.Duration) Credit {
 	w.inFlight++
 	if !w.watching {
 		w.watching = true
 		w.watchedSince = now
 	}
 	return Credit{
-		window: w, taken: now, timeLeft: deadline.Sub(now), generation: w.generation,
+		window: w, taken: now, timeLeft: timeLeft, generation: w.generation,
 		inFlight: int32(w.inFlight), //nolint:gosec // at most widest
 	}
 }
@@ -169,7 +169,7 @@ func (w *Window) issueLocked(now, deadline clock.Instant) Credit {
 func (w *Window) serveLocked(now clock.Instant) {
 	for w.queue.len() > 0 && w.hasRoomLocked() {
 		t := w.queue.next(now)
-		t.credit = w.issueLocked(now, t.deadline)
+		t.credit = w.issueLocked(now, t.timeLeft)
 		close(t.Ready)
 	}
 }

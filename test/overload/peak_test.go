@@ -85,9 +85,6 @@ func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 				if times == 10 { // the requests of the first moment keep the server busy for two seconds
 					p.length = max(p.length, 4500*ms)
 				}
-				if times == 10 && kind == "multi" {
-					p.least = 0.5 // a few runs finish less than the others; see internals.md
-				}
 				p.judge(single(t).open(3))
 			})
 		}
@@ -143,7 +140,6 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 		}
 		p := newPeak(2)
 		p.length = 36 * sec
-		p.least = 0.5 // some long peaks finish less than short peaks do; see internals.md
 		p.judge(s)
 		fixture.Release(t, holds...)
 	})
