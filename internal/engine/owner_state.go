@@ -40,11 +40,11 @@ type ownerState struct {
 
 	dropped bool // true once the state has been removed from Engine.ownerStates
 	fresh   bool // true if the latest call generated this owner; false if the caller named it
-	noted   bool // true once any hold of this owner has stored a WithNote text in Redis
+	noted   bool // true once Redis may have a WithNote text of this owner; set before sending
 	changed bool // true once a request other than a renewal has set a lease while holds existed
 
-	// losses counts, for each lease.Mode, the replies that showed the owner's holds missing in Redis.
-	// Unlock compares the counter before and after its release, to notice a loss in between.
+	// losses counts, for each lease.Mode, how often a release or the resolver has found the owner's
+	// holds lost. Unlock compares the counter before and after its release, to notice a new loss.
 	losses [2]uint8
 	// passes counts the hand-offs that gave the lock to a waiter without a request to Redis. Such a
 	// waiter takes over this state and its thread id, so only this counter tells the new owner from

@@ -21,7 +21,7 @@ type renewalState uint8
 
 const (
 	renewalUnplanned renewalState = iota // no renewal is planned: the owner has no holds to renew
-	renewalPlanned                       // the watchdog will send a renewal at the due time
+	renewalPlanned                       // a renewal is scheduled, and is skipped if no hold needs it
 	renewalInFlight                      // a renewal was sent, and its reply has not arrived yet
 	renewalReplanned                     // a renewal is in flight, and the next is already planned
 )

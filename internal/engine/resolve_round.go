@@ -273,7 +273,9 @@ func (s *resolution) applyCountsLocked() {
 		}
 		if !expected || count == 0 {
 			e.loseModeLocked(s.ownerState, mode)
-			e.checkHoldsLocked(s.ownerState) // verify the rest: a forced release removes all holds
+			// Verify the owner's holds in the other mode too. The cause may have been a forced
+			// release, which removes the holds of both modes.
+			e.checkHoldsLocked(s.ownerState)
 		}
 	}
 }

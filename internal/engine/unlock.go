@@ -255,9 +255,9 @@ func notConfirmed(err, cause error) error {
 	return unconfirmed
 }
 
-// sawLossLocked reports whether, since the call began, a reply has shown that Redis lost the
-// owner's holds in this hold's mode (read or write). If so, a hold count of 0 in Redis does not
-// prove that the release worked.
+// sawLossLocked reports whether, since the call began, a release has found the owner's holds in
+// this hold's mode (read or write) missing, or the resolver has read an unexpected hold count. If
+// so, a hold count of 0 in Redis does not prove that the release worked.
 //
 // The hold itself cannot record such a loss, because beginLocked has already removed it from the
 // owner's holds. So the call compares the owner's loss counter instead.

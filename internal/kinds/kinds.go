@@ -156,8 +156,8 @@ func (k *Kind) IsGrouped() bool { return k.Values != nil }
 // needs.
 func (k *Kind) SupportsMinHold() bool { return k.Keep != nil }
 
-// Channel returns the pub/sub channel that all waiters of the lock with this key share
-// (wire-protocol.md §1).
+// Channel returns the pub/sub channel of the plain lock with this key (wire-protocol.md §1). The
+// waiters of fair and read/write locks use other channels; see Kind.Channel.
 func Channel(key string) string { return config.Prefixed(config.ChannelPrefix, key) }
 
 // Count returns the number that a field of the lock's hash stores, or 0 if the field is absent or
@@ -180,7 +180,7 @@ type Renewal struct {
 type Target struct {
 	Key       string        // the Redis key of the lock's hash
 	Tombstone string        // a key unique to this request; if it exists, the script does nothing
-	Channel   string        // the channel that all waiters of the lock share: Channel(Key)
+	Channel   string        // Channel(Key), on which a plain lock's waiters listen
 	Owner     string        // the owner's name in Redis, "<client id>:<thread id>"
 	Field     string        // the owner's field in the lock's hash: Kind.Field(Owner)
 	Lease     time.Duration // the lease that the script sets

@@ -27,7 +27,8 @@ func CallAndNode[T any](ctx context.Context, s *Session, timeout time.Duration, 
 	return v, node, s.WrapRequestErr(err)
 }
 
-// Ping runs a script on every master, and returns nil if all succeed. It does not retry.
+// Ping runs a script on every master, and returns nil if all succeed. It skips the session's
+// retries, but topology.Ping tries again at once after a broken connection or a replaced node.
 func (s *Session) Ping(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return s.ContextErr(ctx)

@@ -55,7 +55,7 @@ const (
 	Done      Result = iota // the call has acquired the lock or the permits
 	Busy                    // Redis refused the attempt because of another holder or waiter
 	Failed                  // the request failed, or the call must stop
-	Again                   // the owner's state changed, so the call must try again immediately
+	Again                   // the state of the owner or the lock changed, so try again at once
 	Behind                  // not sent, because earlier calls of this client are waiting
 	Early                   // not sent, because this client has just taken or is releasing the lock
 	Throttled               // not sent, because too many requests to the master are in flight

@@ -57,11 +57,12 @@ func (w *Waiter[C]) CollectLocked() (handedOff bool) {
 	return true
 }
 
-// awaitHandOff saves the cost of a subscription while the call expects a hand-off from a holder in
-// this client. It sleeps for that time, and reports whether a hand-off has succeeded.
+// awaitHandOff sleeps while the call expects a hand-off from a holder in this client, which saves
+// the cost of a subscription. It reports whether a hand-off has succeeded. The parameter until is
+// the latest time to wake.
 //
-// It returns false when no hand-off is expected any more, when the time until is reached, or when
-// the waiter is woken without the lock, as after a failed hand-off. The waiter must then subscribe
+// It returns false at that time, when no hand-off is expected any more, or when the waiter is woken
+// without the lock, as after a failed hand-off. Unless err is set, the waiter must then subscribe
 // and try again.
 func (w *Waiter[C]) awaitHandOff(until clock.Instant) (handedOff bool, err error) {
 	for slept := false; ; slept = true {

@@ -144,8 +144,8 @@ func (p *Place) replan(now clock.Instant, news lua.LineNews) {
 		p.state = stateHeldBack
 		p.attemptAt = min(p.attemptAt, now.Add(p.delay()))
 	case first:
-		// Never postpone the first waiter's attempt. The message may carry the TTL of a further
-		// holder, while the holder whose TTL the waiter already knows expires sooner.
+		// Never postpone the first waiter's attempt. There can be several holders at once, as with
+		// permits. The message may carry one holder's TTL, while another holder expires sooner.
 		p.attemptAt = min(p.attemptAt, p.afterExpiry(now, news.TTL))
 	default:
 		p.state = stateWaiting
