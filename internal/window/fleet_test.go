@@ -201,7 +201,7 @@ func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
 
 func TestWindowFollowsAServerThatMovesAway(t *testing.T) {
 	t.Parallel()
-	for _, distance := range []time.Duration{55 * ms, 70 * ms, 150 * ms} {
+	for _, distance := range []time.Duration{55 * ms, 70 * ms, 150 * ms, 210 * ms} {
 		for _, rate := range []float64{20, 1500} {
 			f := &fleet{
 				clients: 1, perCall: ms / 50, deadline: time.Second, length: 10 * time.Second,

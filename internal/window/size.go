@@ -11,6 +11,9 @@ const (
 	// may take.
 	minTolerance = 50 * time.Millisecond
 	maxTolerance = 250 * time.Millisecond
+	// harmlessDelay is how much the round trip may grow under the usual load before a wide window is
+	// cut. Renewals and releases are delayed as much.
+	harmlessDelay = 200 * time.Millisecond
 	// wide is the size at a healthy server, so that a sudden burst of calls need not wait.
 	wide = 1024
 	// widest bounds the growth. A distant server needs many requests in flight.
@@ -38,6 +41,7 @@ type sizer struct {
 	base      time.Duration // the shortest round trip since the last rebase; 0: no reply yet
 	tolerance time.Duration // of the last reply
 	jitter    jitter
+	pace      pace
 	limit     int // on top of size, see capAt; 0: none
 
 	slowAt    clock.Instant // the last slow or overdue reply
@@ -72,6 +76,20 @@ type sample struct {
 	trip     time.Duration
 	timeLeft time.Duration // of the call, when it asked for its credit
 	inFlight int           // when the request was sent, including itself
+	batched  bool          // the request has waited for replicas; trip is the server's time for its batch
+}
+
+// trips returns how many round trips the request can take: a batch waits for the batch before.
+func (r sample) trips() int {
+	if r.batched {
+		return 2
+	}
+	return 1
+}
+
+// longestFlight returns how long requests such as r are in flight at most. r's reply arrives now.
+func (r sample) longestFlight(now clock.Instant) time.Duration {
+	return max(now.Sub(r.sent), r.trip*time.Duration(r.trips()))
 }
 
 // target is the longest round trip of a prompt reply.
@@ -92,18 +110,21 @@ func (s *sizer) credits() int {
 	return int(s.size)
 }
 
-// capAt follows the first sign of a slow server: a reply is slow or overdue. That may be a single
-// pause, so the requests in flight need not become fewer, but they must not become more before
-// the next prompt reply.
-func (s *sizer) capAt(now clock.Instant, inFlight int) {
+// capAt follows the first sign of a slow server: a reply is slow or overdue at the given age of its
+// request. That may be a single pause, so the requests in flight need not become fewer. But before
+// the next prompt reply, they must not become more than the usual load needs at a harmless delay.
+func (s *sizer) capAt(now clock.Instant, inFlight int, age time.Duration) {
 	if s.limit == 0 {
 		s.limit = max(inFlight, narrowestCap)
 	}
+	s.limit = max(s.limit, s.pace.usualInFlight(min(age, s.base+harmlessDelay)))
 	s.slowAt = now
 }
 
-// observe takes the reply to one of the requests in flight.
-func (s *sizer) observe(now clock.Instant, r sample, inFlight int) {
+// observe takes the reply to one of the requests in flight. waiting counts the calls that wait for
+// a credit.
+func (s *sizer) observe(now clock.Instant, r sample, inFlight, waiting int) {
+	s.pace.add(now, r.sent)
 	trip := r.trip
 	if s.base == 0 || trip < s.base {
 		s.base = trip
@@ -111,21 +132,33 @@ func (s *sizer) observe(now clock.Instant, r sample, inFlight int) {
 	if (s.size >= wide && s.limit == 0) || r.inFlight <= fewInFlight { // the client causes no queue
 		s.jitter.add(now, min(trip-s.base, maxTolerance))
 	}
-	s.tolerance = min(minTolerance+2*s.jitter.mean, toleranceFor(r.timeLeft))
+	s.tolerance = min(minTolerance+2*s.jitter.mean, toleranceFor(r.timeLeft/time.Duration(r.trips())))
 	target := s.target()
 	if trip <= target {
 		s.observePrompt(r)
 		return
 	}
-	s.capAt(now, inFlight)
+	s.capAt(now, inFlight, r.longestFlight(now))
 	if s.slowSince == 0 {
 		s.slowSince = now
 	}
 	// A single pause of the server or the client delays many replies, which then arrive together.
 	lasting := now.Sub(s.slowSince) >= minTolerance
-	if lasting && r.sent >= s.cutAt {
+	if lasting && r.sent >= s.cutAt && !s.isHarmless(now, r, inFlight+waiting) {
 		s.cut(now, r, float64(target)/float64(trip))
 	}
+}
+
+// isHarmless reports whether a wide window can stay wide after the slow reply r. That needs a
+// moderate delay, a reply in time for its call, and no more open calls than the usual load brings.
+//
+// A longer or jittery route looks like that, and a cut would only make calls fail. An overload does
+// not look like that for long, because the server's queue keeps growing.
+func (s *sizer) isHarmless(now clock.Instant, r sample, openCalls int) bool {
+	return s.size >= wide &&
+		r.trip <= s.base+harmlessDelay &&
+		now.Sub(r.sent) <= r.timeLeft &&
+		openCalls <= s.pace.usualInFlight(r.longestFlight(now))
 }
 
 func (s *sizer) observePrompt(r sample) {
@@ -156,9 +189,10 @@ func (s *sizer) cut(now clock.Instant, r sample, share float64) {
 	}
 	s.size = 1
 	series.steady.add(now, r.trip, s.tolerance)
-	// A base that leaves the calls no time helps none of them, and could be the queue of other
-	// clients.
-	if now.Sub(series.steady.since) >= rebaseAfter && series.steady.shortest <= r.timeLeft/2 {
+	// A base that leaves the calls no round trip to spare helps few of them, and could be the queue of
+	// other clients.
+	longestBase := r.timeLeft / time.Duration(r.trips()+1)
+	if now.Sub(series.steady.since) >= rebaseAfter && series.steady.shortest <= longestBase {
 		s.rebase()
 	}
 }

@@ -52,7 +52,7 @@ func (w *Window) Take(now, deadline clock.Instant) Credit {
 		w.sizer.widen()
 	}
 	if w.overdueLocked(now) {
-		w.sizer.capAt(now, w.inFlight)
+		w.sizer.capAt(now, w.inFlight, now.Sub(w.watchedSince))
 	}
 	if !w.hasRoomLocked() {
 		return Credit{}
@@ -95,11 +95,11 @@ func (c Credit) Replied(now clock.Instant, batchTrip time.Duration) {
 	w.repliedAt = now
 	w.batched = batchTrip > 0
 	r := sample{sent: c.taken, trip: max(now.Sub(c.taken), 1), timeLeft: c.timeLeft, inFlight: int(c.inFlight)}
-	if w.batched { // the request has also waited for the batch before
+	if w.batched {
 		r.trip = min(r.trip, batchTrip)
-		r.timeLeft /= 2
+		r.batched = true
 	}
-	w.sizer.observe(now, r, w.inFlight)
+	w.sizer.observe(now, r, w.inFlight, w.queue.len())
 	w.freeLocked(now, c)
 }
 

@@ -121,21 +121,51 @@ func TestCallWithALongDeadlineDoesNotStarveBesideAPool(t *testing.T) {
 	})
 }
 
+// offerWithJitter runs a load while the round trip changes every 20 ms, from 20 to 120 ms.
+func (s *site) offerWithJitter(rate float64, deadline time.Duration) requests {
+	random := rand.New(rand.NewPCG(1, 2))
+	jitter := fixture.Go(s.t, func() error {
+		for range 300 {
+			s.relay.RoundTrip(20*ms + time.Duration(random.Int64N(int64(100*ms))))
+			time.Sleep(20 * ms)
+		}
+		return nil
+	})
+	all := s.offer(load{phases: []phase{{rate, 6 * sec}}, deadline: deadline, work: 10 * ms})
+	require.NoError(s.t, jitter.Ends())
+	return all
+}
+
 func TestJitterIsNoOverload(t *testing.T) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		s := single(t).open(1)
-		random := rand.New(rand.NewPCG(1, 2))
-		jitter := fixture.Go(t, func() error {
-			for range 300 {
-				s.relay.RoundTrip(20*ms + time.Duration(random.Int64N(int64(100*ms))))
-				time.Sleep(20 * ms)
-			}
-			return nil
-		})
-		assert.Zero(t, s.offer(load{phases: []phase{{300, 6 * sec}}, deadline: sec, work: 10 * ms}).failed())
-		require.NoError(t, jitter.Ends())
+	virtual(t, "Single", func(t *testing.T) {
+		assert.Zero(t, single(t).open(1).offerWithJitter(300, sec).failed())
 	})
+	virtual(t, "WithReplica", func(t *testing.T) {
+		s, _ := withReplica(t)
+		assert.Zero(t, s.open(1).offerWithJitter(300, 500*ms).failed())
+	})
+}
+
+func TestLongerRouteIsNoOverload(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T) *site{
+		"Single":      single,
+		"WithReplica": func(t *testing.T) *site { s, _ := withReplica(t); return s },
+	} {
+		offer := func(t *testing.T, phases ...phase) requests {
+			s := start(t).open(1)
+			fixture.After(t, 2*sec, func() { s.relay.RoundTrip(150 * ms) })
+			return s.offer(load{phases: phases, deadline: 500 * ms, work: 10 * ms})
+		}
+		virtual(t, name+"/UsualLoad", func(t *testing.T) {
+			assert.Zero(t, offer(t, phase{300, 6 * sec}).failed())
+		})
+		// More load and slow replies look like a peak, until the client has learnt the new round trip.
+		virtual(t, name+"/RisingLoad", func(t *testing.T) {
+			assert.Less(t, offer(t, phase{20, 3 * sec}, phase{100, 8 * sec}).lastFailure(), 8*sec)
+		})
+	}
 }
 
 func TestOneSlowReplyDoesNotDelayTheNextBurst(t *testing.T) {

@@ -130,6 +130,18 @@ func TestMasterWithAReplicaFinishesWorkInAPeak(t *testing.T) {
 	}
 }
 
+// The load does not rise, so only the growing delay shows the overload.
+func TestServerThatSlowsDownFinishesWork(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(3)
+		fixture.After(t, 2*sec, func() { s.relay.LimitScripts(400) })
+		all := s.offer(load{phases: []phase{{250, 8 * sec}}, deadline: 500 * ms, work: 10 * ms})
+		assert.GreaterOrEqual(t, all.finishedRate(4*sec, 8*sec), 0.9*200)
+		s.assertNothingLeft()
+	})
+}
+
 func TestLongHoldsSurviveALongPeak(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
