@@ -2,9 +2,9 @@
 # Prepares the Go runtime of the simulation: .build/std/overlay.json is for the
 # flag -overlay of go build and go test.
 #
-# The order of goroutines depends on random numbers, on preemption and on a counter of the Go
-# runtime. This writes copies of some of its files in which the numbers follow the seed, and the
-# other two play no part. It stops if a release of Go has other lines there.
+# The order of goroutines depends on random numbers, on preemption, on addresses and on a counter of
+# the Go runtime. This writes copies of some of its files in which the numbers follow the seed, and
+# the others play no part. It stops if a release of Go has other lines there.
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -22,7 +22,7 @@ change() {
   FROM=$2 TO=$3 perl -0pi -e 's/\Q$ENV{FROM}\E/$ENV{TO}/' "$copies/$1"
 }
 
-files=(runtime/{rand,select,time,proc,stack}.go math/rand/rand.go math/rand/v2/rand.go)
+files=(runtime/{rand,select,time,proc,stack}.go math/rand/rand.go math/rand/v2/rand.go context/context.go)
 for file in "${files[@]}"; do
   mkdir -p "$copies/${file%/*}"
   cp "$sources/$file" "$copies/$file"
@@ -63,6 +63,16 @@ change math/rand/rand.go '//go:linkname runtime_rand runtime.rand' '//go:linknam
 change math/rand/v2/rand.go '//go:linkname runtime_rand runtime.rand' '//go:linkname runtime_rand runtime.simulatedRand'
 change runtime/proc.go 'pp.schedtick%61 == 0 && !sched.runq.empty()' 'simulation.seed == 0 && pp.schedtick%61 == 0 && !sched.runq.empty()'
 change runtime/proc.go 'const forcePreemptNS = 10 * 1000 * 1000 ' 'const forcePreemptNS = 3600 * 1000 * 1000 * 1000 '
+
+# A context keeps its children in a map with pointers as keys. With more than eight children, as in
+# a peak, their addresses would decide which is cancelled first. Here the oldest is first.
+change context/context.go '"sync/atomic"' '"sync/atomic"; "maps"; "slices"'
+change context/context.go 'children map[canceler]struct{}' 'added int; children map[canceler]int'
+change context/context.go 'make(map[canceler]struct{})' 'make(map[canceler]int)'
+change context/context.go 'p.children[child] = struct{}{}' 'p.added++; p.children[child] = p.added'
+change context/context.go 'for child := range c.children {' 'byAge := func(a, b canceler) int { return c.children[a] - c.children[b] }
+	for _, child := range slices.SortedFunc(maps.Keys(c.children), byAge) {'
+gofmt -w "$copies/context/context.go" # make check also looks into .build
 
 # Most goroutines of a schedule live for a short time. With 2 KB at the start, their stacks would
 # grow again and again: that was a fifth of all work.
