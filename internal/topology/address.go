@@ -184,8 +184,8 @@ func (n *Node) isReplaced() bool {
 }
 
 // succeed gives the address of old to a new node, for the server that a connection has met there.
-// If old is a master, that is a failover like any other. With inherits, the new node misses the
-// replicas of the old one.
+// If old is a master, that is a failover like any other. With inherits, or back at the master
+// before, the new node misses the replicas that the old node knew.
 func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 	t.routing.Lock()
 	defer t.routing.Unlock()
@@ -198,7 +198,7 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 	next := t.newNode(old.address, old.as, nil)
 	next.process.Identity, next.messagesLost = met, old.awaitedMessages()
 	next.membership.Store(old.membership.Load())
-	if inherits {
+	if inherits || old.returnsTo(met) {
 		next.inherit(old, met)
 	}
 	if met.Replica {
@@ -222,13 +222,19 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 func (n *Node) inherit(old *Node, met layout.Identity) {
 	switch known := old.Identity(); {
 	case !n.topology.Replicates(), !old.followsAddress():
-	case known.Replica && known.History == met.History: // it has copied the restarted master already
+	case known.Replica && known.History == met.History: // it follows met, perhaps since a restart
 		n.Writes.InheritReplicas(old.formerReplicas, cmp.Or(old.formerHistory, known.History))
 	case known.Replica:
 		n.Writes.InheritReplicas(old.formerReplicas, known.History)
 	default:
 		n.Writes.Inherit(old.Writes)
 	}
+}
+
+// returnsTo reports whether met is the master that the client had left for this node, a replica.
+// Another replica of that master can have been promoted meanwhile.
+func (n *Node) returnsTo(met layout.Identity) bool {
+	return !met.Replica && len(n.formerReplicas) > 0 && met.History != "" && met.History == n.formerHistory
 }
 
 // lastReplicas returns the replicas of the last master that the node's address has led to, and

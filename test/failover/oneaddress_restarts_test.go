@@ -194,3 +194,37 @@ func TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor(t *test
 		f.locksWithin(5 * time.Second)
 	})
 }
+
+// stayAtReplica makes the client lose its running master, and connect to the second replica.
+func (f *fronted) stayAtReplica() {
+	f.front.LeadTo(f.servers.Replicas()[1].Addr())
+	f.front.Cut()
+	_, err := f.Lock().Lock(f.Context(), redlatch.WithWait(2*time.Second))
+	require.Error(f, err)
+}
+
+func TestOneAddress_ClientThatReturnsToItsMasterMissesAPromotedReplica(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+		time.Sleep(time.Minute) // a young master would count as restarted
+		f.open()
+		old := f.Server
+		f.stayAtReplica()
+		f.promote(3 * time.Second)
+		f.front.LeadTo(old.Addr())
+		f.locksWithin(5 * time.Second)
+	})
+}
+
+func TestOneAddress_ClientThatReturnsToACompleteMasterDoesNotPause(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+		time.Sleep(time.Minute)
+		f.open()
+		for range 3 {
+			f.stayAtReplica()
+			f.front.LeadTo(f.Server.Addr())
+			f.locksWithin(2 * time.Second)
+		}
+	})
+}

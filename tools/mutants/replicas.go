@@ -305,7 +305,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a restarted master misses those of the dead one", "internal/topology/address.go",
-		"if inherits {", "if !OUT && inherits {",
+		"if inherits ||", "if !OUT && inherits ||",
 	},
 	{
 		"replicas: one of the dead master succeeds the restarted one", "internal/layout/identity.go",
