@@ -184,8 +184,8 @@ func (n *Node) isReplaced() bool {
 }
 
 // succeed gives the address of old to a new node, for the server that a connection has met there.
-// If old is a master, that is a failover like any other. With inherits, or back at the master
-// before, the new node misses the replicas that the old node knew.
+// If old is a master, that is a failover like any other. If inherits is set, or the client returns
+// to its previous master, the new node expects the replicas that the old node knew.
 func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 	t.routing.Lock()
 	defer t.routing.Unlock()
@@ -222,7 +222,7 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 func (n *Node) inherit(old *Node, met layout.Identity) {
 	switch known := old.Identity(); {
 	case !n.topology.Replicates(), !old.followsAddress():
-	case known.Replica && known.History == met.History: // it follows met, perhaps since a restart
+	case known.Replica && known.History == met.History: // old replicates met, which may have restarted
 		n.Writes.InheritReplicas(old.formerReplicas, cmp.Or(old.formerHistory, known.History))
 	case known.Replica:
 		n.Writes.InheritReplicas(old.formerReplicas, known.History)

@@ -6,13 +6,13 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-// pacePeriod is long beside the onset of a peak, which must not pass for the usual load.
+// pacePeriod is long enough that the start of a peak hardly raises the measured rate.
 const pacePeriod = 2 * time.Second
 
 // pace is the rate at which the client has got replies, over about pacePeriod.
 type pace struct {
 	replies float64
-	period  time.Duration // that replies covers
+	period  time.Duration // the time over which replies were counted
 	last    clock.Instant // when the last reply arrived
 }
 
@@ -30,8 +30,8 @@ func (p *pace) add(now, sent clock.Instant) {
 	}
 }
 
-// usualInFlight returns the most requests that are in flight at this pace, if each takes so long.
-// It allows twice the mean and a few more, because calls arrive by chance.
+// usualInFlight returns how many requests can be in flight at this pace, if each lasts for length.
+// The result is twice the mean and a few more, because calls arrive at random times.
 func (p *pace) usualInFlight(length time.Duration) int {
 	mean := p.replies * float64(length) / float64(max(p.period, minTolerance))
 	return int(2*mean) + fewInFlight

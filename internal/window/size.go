@@ -110,9 +110,9 @@ func (s *sizer) credits() int {
 	return int(s.size)
 }
 
-// capAt follows the first sign of a slow server: a reply is slow or overdue at the given age of its
-// request. That may be a single pause, so the requests in flight need not become fewer. But before
-// the next prompt reply, they must not become more than the usual load needs at a harmless delay.
+// capAt limits the window from a slow or overdue reply until the next prompt reply. age is how long
+// the request has been in flight. The cause may be a single pause or a longer route, so the limit
+// leaves room for the requests in flight, and for the usual load at a harmless delay.
 func (s *sizer) capAt(now clock.Instant, inFlight int, age time.Duration) {
 	if s.limit == 0 {
 		s.limit = max(inFlight, narrowestCap)
