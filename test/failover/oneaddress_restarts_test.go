@@ -205,7 +205,7 @@ func (f *fronted) stayAtReplica() {
 
 func TestOneAddress_ClientThatReturnsToItsMasterMissesAPromotedReplica(t *testing.T) {
 	t.Parallel()
-	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+	behindOneAddress(t, modesThatWait, 2, func(f *fronted) {
 		time.Sleep(time.Minute) // a young master would count as restarted
 		f.open()
 		old := f.Server
@@ -218,7 +218,7 @@ func TestOneAddress_ClientThatReturnsToItsMasterMissesAPromotedReplica(t *testin
 
 func TestOneAddress_ClientThatReturnsToACompleteMasterDoesNotPause(t *testing.T) {
 	t.Parallel()
-	behindOneAddress(t, "Primary", 2, func(f *fronted) {
+	behindOneAddress(t, modesThatWait, 2, func(f *fronted) {
 		time.Sleep(time.Minute)
 		f.open()
 		for range 3 {
