@@ -8,7 +8,7 @@ require (
 	// This release fixes GHSA-w9rp-vfrh-q8vv. CVE-2026-160082 is fixed only in 5.14.0. It
 	// concerns the TLS setup of connections, and the gate opens none.
 	github.com/jackc/pgx/v5 v5.13.0
-	github.com/redlatch/redlatch v0.0.0-20261231065404-0562ab031758
+	github.com/redlatch/redlatch v0.0.0-20261231081002-92efe90afdbf
 	github.com/stretchr/testify v1.12.1
 )
 
