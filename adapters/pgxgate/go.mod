@@ -5,9 +5,8 @@ go 1.26.0
 replace github.com/redlatch/redlatch => ../..
 
 require (
-	// This release fixes GHSA-w9rp-vfrh-q8vv. CVE-2026-160082 is fixed only in 5.14.0. It
-	// concerns the TLS setup of connections, and the gate opens none.
-	github.com/jackc/pgx/v5 v5.13.0
+	// Older releases have known vulnerabilities, such as CVE-2026-160082 and GHSA-m6r9-8553-h4xj.
+	github.com/jackc/pgx/v5 v5.14.1
 	github.com/redlatch/redlatch v0.0.0-20261231081002-92efe90afdbf
 	github.com/stretchr/testify v1.12.1
 )
