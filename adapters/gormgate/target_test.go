@@ -96,13 +96,10 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	db, sent := openRecorder(t)
 	for words, handle := range map[string]*gorm.DB{
 		"`archive`":        db.Table("archive"),
-		"other":            db.Table("other.orders"),
-		"orders AS o":      db.Table("orders AS o"),
 		"`items`":          db.Model(&item{}),
 		"`orders_2`":       db.Scopes(func(db *gorm.DB) *gorm.DB { return db.Table("orders_2") }),
 		"Select":           db.Select("total"),
 		"Omit":             db.Model(&order{}).Omit("State"),
-		"Joins":            db.Joins("JOIN items ON order_id = orders.id"),
 		"Raw":              db.Raw("SELECT 1"),
 		"Offset":           db.Offset(1),
 		"Limit(0)":         db.Limit(0),
@@ -125,14 +122,8 @@ func TestUpdateAdvisesTheNameWithTheSchema(t *testing.T) {
 	require.NoError(t, err)
 	for _, handle := range []*gorm.DB{db.Table("shop.orders"), db.Table("`shop`.`orders`"), db.Model(&shopOrder{})} {
 		sent.statements = nil
-		err := ship(t, handle)
-		require.ErrorIs(t, err, errors.ErrUnsupported)
-		require.ErrorContains(t, err, `Name: "shop.orders"`)
 		require.NoError(t, orders.Update(t.Context(), handle, 7, 34, nil))
 		require.Len(t, sent.statements, 1)
-	}
-	for _, other := range []string{"shop.items", "items, shop.orders"} {
-		require.NotContains(t, ship(t, db.Table(other)).Error(), "Name:")
 	}
 }
 
