@@ -31,8 +31,10 @@
 // soft-deleted rows, and takes no gorm.Expr. For these, write with GORM after Admit. The Key must
 // be unique among soft-deleted rows too; otherwise use a table of fences.
 //
-// [Gate.Update] follows the conditions of its *gorm.DB and the routing of dbresolver. Admit,
-// AdmitOrInsert and AdmitAll use only its transaction, and ignore its conditions.
+// [Gate.Update] follows the conditions of its *gorm.DB and the routing of dbresolver and
+// gorm.io/sharding. Admit, AdmitOrInsert and AdmitAll use only its transaction, and ignore its
+// conditions and shards. So protect a sharded table either with Update alone, or with a table of
+// fences that is not sharded.
 package gormgate
 
 import (
@@ -49,9 +51,10 @@ import (
 // Gate refuses late writers of one table's rows. It holds no connection and is safe for concurrent
 // use.
 type Gate struct {
-	gate  *sqlgate.Gate
-	table string
-	chain builder
+	gate    *sqlgate.Gate
+	dialect sqlgate.Dialect
+	table   tableName
+	chain   builder
 }
 
 // New describes the gate of a table, as sqlgate.New does. New sees no *gorm.DB, so the Dialect must
@@ -65,7 +68,7 @@ func New(t sqlgate.Table) (*Gate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gormgate: set up GORM: %w", err)
 	}
-	return &Gate{gate: g, table: t.Name, chain: chain}, nil
+	return &Gate{gate: g, dialect: t.Dialect, table: parseTable(t.Name), chain: chain}, nil
 }
 
 // Admit checks the token against the row, sets the row's fence to it, and keeps the row locked
@@ -102,26 +105,35 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 
 // Update checks the token and sets columns of the row in one statement, within a transaction or
 // outside; see [sqlgate.Gate.Update]. ctx governs the statements, in place of the context of db.
+// Scopes see the values of both contexts, those of ctx first.
 //
 // The row must also meet the conditions of db: those of Where, Not, Or and Scopes, and the primary
-// key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. The statements go
-// to the database that dbresolver chooses for updates. No other update callback runs, so a plugin's
-// conditions, such as a tenant filter, do not apply: add them with Where.
+// key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. Joins has no
+// effect, as in GORM's updates. The statements go where dbresolver and gorm.io/sharding send
+// updates. No other update callback runs, so a plugin's conditions, such as a tenant filter, do not
+// apply: add them with Where.
 //
-// Update sends nothing and returns errors.ErrUnsupported if db has a part that it can't apply:
+// Some handles, such as that of Connection, keep the parts of a finished query. If that query was
+// on another table, Update ignores those parts, including the conditions and scopes that the query
+// has used. GORM can make a later Where look like such a part. So add conditions to such a handle
+// with Scopes, or after Session(&gorm.Session{NewDB: true}).
 //
-//   - a Table or Model other than the gate's table, whose schema db may leave out;
+// Update writes nothing and returns errors.ErrUnsupported if db has a part that it can't apply:
+//
+//   - a Table or Model other than the gate's table. If only db names a schema, a further query
+//     checks that this is the default schema; a Name with the schema saves that query;
 //   - a Select or Omit that leaves out a column of set;
-//   - Joins, Raw, Offset, Limit(0), or one of the clauses From, Returning, Set and Update.
+//   - an unsent Raw, Offset, Limit(0), or one of the clauses From, Returning, Set and Update.
 func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, set sqlgate.Values) error {
 	if err := checkUsable(db); err != nil {
 		return err
 	}
+	ctx = withValuesOf(ctx, db)
 	target, err := g.targetOf(ctx, db, set)
 	if err != nil {
-		return fmt.Errorf("gormgate: build the update of %s: %w", g.table, err)
+		return fmt.Errorf("gormgate: build the update of %s: %w", g.table.text, err)
 	}
-	return g.gate.UpdateWhereWith(ctx, connection{target.statement.ConnPool}, key, token, set, target.condition())
+	return g.gate.UpdateWhereWith(ctx, target.driver, key, token, set, target.condition())
 }
 
 // connection is the sqlgate.Driver of GORM.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"gorm.io/gorm"
 	"gorm.io/gorm/callbacks"
@@ -14,11 +14,32 @@ import (
 	"github.com/redlatch/redlatch/fencedlock/gate/sqlgate"
 )
 
-// resolverCallback is the name under which dbresolver registers its choice of the database.
-const resolverCallback = "gorm:db_resolver"
+// target is where GORM would send an update. Its statement has the conditions.
+type target struct {
+	statement *gorm.Statement
+	driver    sqlgate.Driver
+}
 
-// target is where GORM would send an update: its statement has the connection and the conditions.
-type target struct{ statement *gorm.Statement }
+// mergedContext is a call's context that also has the values of the handle's context.
+type mergedContext struct {
+	context.Context
+	fallback func(key any) any
+}
+
+func withValuesOf(ctx context.Context, db *gorm.DB) context.Context {
+	if db.Statement.Context == nil {
+		return ctx
+	}
+	// WithoutCancel hides the value through which context.Cause would find the handle's cause.
+	return mergedContext{ctx, context.WithoutCancel(db.Statement.Context).Value}
+}
+
+func (c mergedContext) Value(key any) any {
+	if value := c.Context.Value(key); value != nil {
+		return value
+	}
+	return c.fallback(key)
+}
 
 // builder is a chain of GORM's callbacks, whose type GORM does not export. A func would do as well,
 // but would make Gate a type that can't be compared.
@@ -40,80 +61,72 @@ func newBuilder() (builder, error) {
 // targetOf works on a copy of db, and changes neither db nor its model.
 func (g *Gate) targetOf(ctx context.Context, db *gorm.DB, set sqlgate.Values) (target, error) {
 	// Without the call of Clauses, Session would bring back the conditions that NewDB has dropped.
-	db = db.Clauses().Session(&gorm.Session{Context: ctx, Logger: logger.Discard})
-	db = g.chain.Execute(db.Scopes(g.prepareStatement))
+	db = db.Clauses().Session(&gorm.Session{Context: ctx, Logger: logger.Discard}).Clauses()
+	if err := g.dropLeftovers(ctx, db); err != nil {
+		return target{}, err
+	}
+	db = g.build(db)
+	if db.Error == nil {
+		route(db)
+	}
 	if db.Error != nil {
 		return target{}, db.Error
 	}
-	t := target{db.Statement}
-	return t, errors.Join(t.checkTable(g.table), t.checkColumns(set), t.checkClauses())
+	driver, err := g.driverFor(ctx, db.Statement)
+	t := target{db.Statement, driver}
+	return t, errors.Join(err, t.checkColumns(set), t.checkClauses())
 }
 
-// prepareStatement is a scope, so that it runs after the caller's scopes.
-func (g *Gate) prepareStatement(db *gorm.DB) *gorm.DB {
-	db = db.Clauses() // a scope may have returned a session, whose statement is shared
-	if db.Statement.Table == "" {
-		db.Statement.Table = withoutSchema(g.table)
+// build runs the chain. A handle that names no table gets the gate's table.
+func (g *Gate) build(db *gorm.DB) *gorm.DB {
+	// GORM rejects a statement without a table, but a default in Table would hide a model's table.
+	placeholder := &clause.Expr{SQL: db.Statement.Quote(g.table.name)}
+	db = g.chain.Execute(db.Scopes(func(db *gorm.DB) *gorm.DB { // after the caller's scopes
+		db = db.Clauses() // a scope may have returned a session, whose statement is shared
+		if db.Statement.TableExpr == nil {
+			db.Statement.TableExpr = placeholder
+		} else if db.Statement.Table == "" {
+			db.Statement.Table = g.table.name
+		}
+		// GORM would assign the real values to the caller's model before the token is checked.
+		db.Statement.Dest = map[string]any{}
+		return db
+	}))
+	if db.Statement.TableExpr == placeholder {
+		db.Statement.TableExpr = nil
 	}
-	// GORM would assign the real values to the caller's model before the gate has checked the token.
-	db.Statement.Dest = map[string]any{}
+	if db.Statement.Table == "" {
+		db.Statement.Table = g.table.name
+	}
 	return db
 }
 
-// completeStatement adds the primary key of the model and the connection that dbresolver chooses.
+// completeStatement adds the primary key of the model.
 func completeStatement(db *gorm.DB) {
 	if db.Statement.SQL.Len() > 0 { // checkClauses can't see it, since the chain resets the SQL
 		_ = db.AddError(unsupported("Raw"))
 	}
-	if db.Error != nil {
-		return
-	}
-	if db.Statement.Schema != nil {
+	if db.Error == nil && db.Statement.Schema != nil {
 		db.Statement.SkipHooks = true // or GORM would set the model's UpdatedAt
 		callbacks.SetupUpdateReflectValue(db)
 		callbacks.ConvertToAssignments(db.Statement) // without values, it only adds the key
 	}
-	if route := db.Callback().Update().Get(resolverCallback); route != nil {
-		route(db)
-	}
-}
-
-func withoutSchema(table string) string {
-	return table[strings.LastIndex(table, ".")+1:]
 }
 
 func unsupported(what string) error {
 	return fmt.Errorf("%w: Update can't apply %s; call Admit, and then write with GORM", errors.ErrUnsupported, what)
 }
 
-// checkTable refuses a Table or Model that is not the gate's table.
-func (t target) checkTable(table string) error {
-	s := t.statement
-	named := s.Quote(s.Table)
-	if s.TableExpr != nil {
-		named = s.TableExpr.SQL
-	} else if s.Schema != nil && s.Table == withoutSchema(table) { // the default of prepareStatement
-		named = s.Quote(s.Schema.Table)
-	}
-	if named == s.Quote(table) || named == s.Quote(withoutSchema(table)) {
-		return nil
-	}
-	err := fmt.Errorf("%w: the *gorm.DB names the table %s, but the gate is for %s",
-		errors.ErrUnsupported, named, s.Quote(table))
-	// The gate can't tell whether the schema is the connection's default.
-	name := strings.NewReplacer("`", "", `"`, "").Replace(named)
-	if withoutSchema(name) == table && s.Quote(name) == named {
-		return fmt.Errorf("%w; if that is the same table, give New the sqlgate.Table with Name: %q", err, name)
-	}
-	return err
-}
-
 // checkColumns refuses a column that GORM would not write.
 func (t target) checkColumns(set sqlgate.Values) error {
 	selection, onlySelected := t.statement.SelectAndOmitColumns(false, false)
+	prefix := t.statement.Table + "."
 	for column := range set {
 		selected, listed := selection[column]
-		if !selected && (listed || onlySelected) {
+		if !listed { // GORM resolves these forms only with a model
+			selected = !onlySelected || selection["*"] || selection[prefix+"*"] || selection[prefix+column]
+		}
+		if !selected {
 			return unsupported(fmt.Sprintf("a Select or Omit that leaves out the column %q", column))
 		}
 	}
@@ -129,8 +142,8 @@ func (t target) checkClauses() error {
 	_, assigns := s.Clauses["SET"]
 	_, returning := s.Clauses["RETURNING"]
 	switch {
-	case len(s.Joins) > 0, len(from.Joins) > 0, len(from.Tables) > 0:
-		return unsupported("Joins or clause.From")
+	case len(from.Joins) > 0, len(from.Tables) > 0:
+		return unsupported("clause.From")
 	case limit.Offset > 0, limit.Limit != nil && *limit.Limit == 0:
 		return unsupported("Offset or Limit(0)")
 	case update != clause.Update{}:
@@ -147,6 +160,12 @@ func (t target) checkClauses() error {
 func (t target) condition() sqlgate.Condition {
 	s := t.statement
 	where := s.Clauses["WHERE"].Expression
+	if list, ok := where.(clause.Where); ok {
+		if len(list.Exprs) == 0 {
+			return nil
+		}
+		where = clause.Where{Exprs: slices.Clone(list.Exprs)} // Build reorders the handle's list
+	}
 	if where == nil {
 		return nil
 	}

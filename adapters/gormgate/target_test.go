@@ -81,6 +81,11 @@ func TestUpdateAddsTheConditionsOfItsHandleAndNothingElse(t *testing.T) {
 		"several keys":   {db.Model([]order{model, {Model: gorm.Model{ID: 7}}}), " AND (`id` IN (8,7))"},
 		"model by value": {db.Model(model), " AND (`id` = 8)"},
 		"nil model":      {db.Model((*order)(nil)), ""},
+		"leading Or":     {db.Or("a = ?", 1).Or("b = ?", 2), " AND (a = 1 OR b = 2)"},
+		"Joins":          {db.Joins("JOIN items ON order_id = orders.id"), ""},
+		"Select all":     {db.Select("*"), ""},
+		"Select table":   {db.Select("orders.*"), ""},
+		"empty Where":    {db.Clauses(clause.Where{}), ""},
 		"without effect": {db.Table("orders").Omit("total").Order("id").Limit(1).Clauses(clause.Locking{Strength: "UPDATE"}), ""},
 	} {
 		for range 3 { // the handle stays as it was
@@ -96,6 +101,7 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	db, sent := openRecorder(t)
 	for words, handle := range map[string]*gorm.DB{
 		"`archive`":        db.Table("archive"),
+		"orders, items":    db.Table("orders, items"),
 		"`items`":          db.Model(&item{}),
 		"`orders_2`":       db.Scopes(func(db *gorm.DB) *gorm.DB { return db.Table("orders_2") }),
 		"Select":           db.Select("total"),
@@ -116,15 +122,44 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	require.NoError(t, ship(t, db))
 }
 
-func TestUpdateAdvisesTheNameWithTheSchema(t *testing.T) {
+func TestUpdateWithASchemaTakesOnlyThatSchema(t *testing.T) {
 	db, sent := openRecorder(t)
 	orders, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "shop.orders"})
 	require.NoError(t, err)
-	for _, handle := range []*gorm.DB{db.Table("shop.orders"), db.Table("`shop`.`orders`"), db.Model(&shopOrder{})} {
+	for _, handle := range []*gorm.DB{db, db.Table("shop.orders"), db.Table("`shop`.`orders`"), db.Model(&shopOrder{})} {
 		sent.statements = nil
 		require.NoError(t, orders.Update(t.Context(), handle, 7, 34, nil))
 		require.Len(t, sent.statements, 1)
 	}
+	for _, other := range []string{"other.orders", "shop.items", "items, shop.orders"} {
+		require.ErrorIs(t, orders.Update(t.Context(), db.Table(other), 7, 34, nil), errors.ErrUnsupported)
+	}
+}
+
+func TestUpdateKeepsTheAliasAndHintOfItsTable(t *testing.T) {
+	db, sent := openRecorder(t)
+	for _, suffix := range []string{" o", " as `o`", " FORCE INDEX (a)", " AS o USE KEY(a, b)"} {
+		sent.statements = nil
+		require.NoError(t, ship(t, db.Table("orders"+suffix)))
+		require.Contains(t, sent.statements[0], "UPDATE `orders`"+suffix+" SET `fence`")
+	}
+}
+
+func TestScopeSeesTheValuesOfBothContexts(t *testing.T) {
+	type key string
+	db, sent := openRecorder(t)
+	ended, cancel := context.WithCancel(context.WithValue(context.WithValue(t.Context(), key("a"), 1), key("b"), 1))
+	cancel()
+	db = db.WithContext(ended).Scopes(func(db *gorm.DB) *gorm.DB {
+		ctx := db.Statement.Context
+		require.NoError(t, context.Cause(ctx))
+		return db.Where("a = ? AND b = ?", ctx.Value(key("a")), ctx.Value(key("b")))
+	})
+	orders, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "orders"})
+	require.NoError(t, err)
+	ctx := context.WithValue(t.Context(), key("b"), 2)
+	require.NoError(t, orders.Update(ctx, db, 7, 34, sqlgate.Values{"state": "shipped"}))
+	require.Equal(t, []string{shipment + " AND (a = 1 AND b = 2)"}, sent.statements)
 }
 
 func TestUpdateRunsNoCallbackButThatOfDBResolver(t *testing.T) {
