@@ -1,6 +1,7 @@
 package multilock_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -101,4 +102,93 @@ func TestMasterThatSentinelsNameNeedsNoProbe(t *testing.T) {
 	client := fixture.Client(t, config.Config{Servers: s.Servers()}, nil)
 	fixture.AwaitColocation(t, client)
 	require.NotContains(t, s.Nodes()[0].Do(t, "INFO", "commandstats").Text(), "cmdstat_del:")
+}
+
+func TestFirstCallOfAClientTakesAFewRoundTrips(t *testing.T) {
+	t.Parallel()
+	const roundTrip = 15 * time.Millisecond
+	for _, members := range []int{2, 3, 4, 100} {
+		for _, opts := range waits {
+			fixture.Virtual(t, func(t *testing.T) {
+				r := fixture.New(t)
+				fixture.LoadScripts(t, &r.Server.Endpoint)
+				r.Relay.RoundTrip(roundTrip)
+				p := answerProbes(r, redistest.Pass())
+				began := time.Now()
+				hold, err := all(r.Client, items(members)...).Lock(t.Context(), opts...)
+				require.NoError(t, err)
+				require.EqualValues(t, min(members, 3), time.Since(began)/roundTrip)
+				require.Equal(t, members > 3, p.atOnce.Load() == 1)
+				r.Release(hold)
+			})
+		}
+	}
+}
+
+func TestCallsThatWaitForAFailingProbeGoInTurnAndDoNotRepeatIt(t *testing.T) {
+	t.Parallel()
+	for name, fault := range probeFaults {
+		fixture.Virtual(t, func(t *testing.T) {
+			p := answerProbes(fixture.New(t), fault.answer)
+			began := time.Now()
+			for range 3 {
+				require.False(t, p.usesOneScript(p.Client, items(10)...), name)
+			}
+			require.Less(t, time.Since(began), 50*time.Millisecond, name)
+			require.EqualValues(t, 1, p.probes.Load(), name)
+		})
+	}
+}
+
+func TestCallRepeatsAProbeThatFoundNoWorkingMaster(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := answerProbes(fixture.New(t), redistest.AnswerError("LOADING the dataset"))
+		for range 3 {
+			require.False(t, p.usesOneScript(p.Client, items(10)...))
+		}
+		require.True(t, answerProbes(p.Fixture, redistest.Pass()).usesOneScript(p.Client, items(10)...))
+	})
+}
+
+// stalledProbe is a fixture whose server is silent from the probe on, until resume is closed.
+func stalledProbe(t *testing.T) (p *probed, resume chan struct{}) {
+	t.Helper()
+	resume = make(chan struct{})
+	r := fixture.New(t, func(c *config.Config) { c.Timeout = 2 * time.Second })
+	return answerProbes(r, redistest.HoldRequest(resume)), resume
+}
+
+func TestCallWaitsForTheProbeForAPartOfItsTime(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, c := range []struct{ deadline, wait, part time.Duration }{
+		{400 * ms, 0, 200 * ms}, {400 * ms, time.Hour, 100 * ms}, {time.Hour, 400 * ms, 100 * ms}, {time.Hour, time.Hour, 500 * ms},
+	} {
+		for _, late := range []time.Duration{-5 * ms, 5 * ms} {
+			fixture.Virtual(t, func(t *testing.T) {
+				p, resume := stalledProbe(t)
+				time.AfterFunc(c.part+late, func() { close(resume) })
+				ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
+				defer cancel()
+				hold := p.TakeAs(ctx, all(p.Client, items(10)...), redlatch.WithWait(c.wait))
+				require.Equal(t, late < 0, p.atOnce.Load() > 0, c)
+				p.Release(hold)
+			})
+		}
+	}
+}
+
+func TestDrainEndsTheWaitForTheProbe(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p, resume := stalledProbe(t)
+		defer close(resume)
+		call := p.Start(all(p.Client, items(10)...))
+		time.Sleep(10 * time.Millisecond)
+		began := time.Now()
+		require.NoError(t, p.Client.Drain(t.Context()))
+		require.ErrorIs(t, call.Ends(), redlatch.ErrClosed)
+		require.Zero(t, time.Since(began))
+	})
 }

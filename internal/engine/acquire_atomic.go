@@ -79,7 +79,11 @@ type atomicAcquisition struct {
 // Acquire, cancelling ctx later does not cancel the contexts of the holds.
 func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) AtomicResult {
 	e := locks[0].Engine
-	if e == nil || params.Note != "" || !e.isOpen() || !e.fitOneScript(locks) {
+	if e == nil || params.Note != "" || !e.isOpen() {
+		return AtomicResult{Outcome: AtomicDeclined}
+	}
+	keys := e.scriptKeys(locks)
+	if keys == nil {
 		return AtomicResult{Outcome: AtomicDeclined}
 	}
 	for _, l := range locks {
@@ -96,6 +100,9 @@ func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) At
 		var cancel context.CancelFunc
 		a.waiting, cancel = lifetime.WithDeadline(ctx, time.Now().Add(params.Wait), nil)
 		defer cancel()
+	}
+	if !a.awaitOneScript(keys) {
+		return AtomicResult{Outcome: AtomicDeclined}
 	}
 	a.deadline = wait.DeadlineOf(a.waiting)
 	a.requests = e.session.NewCallContext(a.waiting)
@@ -117,22 +124,6 @@ func (e *Engine) isOpen() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.session.StateLocked() == session.Open
-}
-
-// fitOneScript reports whether one script can handle all the locks: they must be 2 to
-// MaxAtomicLocks plain locks of this client, whose keys are known to be on one server.
-func (e *Engine) fitOneScript(locks []*Lock) bool {
-	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
-		return false
-	}
-	keys := make([]string, len(locks))
-	for i, l := range locks {
-		if l.Engine != e || !l.Kind.IsPlain() || l.Spin != nil {
-			return false
-		}
-		keys[i] = l.Key
-	}
-	return e.session.Servers.AllowsMultiLockScript(keys)
 }
 
 // admit registers the call with the owner's state for each lock. Unless it fails, the caller must

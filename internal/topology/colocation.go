@@ -33,19 +33,60 @@ var errSplitKeys = errors.New("a key that a script has written was not found, so
 type colocation struct {
 	probing sync.Once // starts watchColocation
 	proven  atomic.Bool
+
+	mu   sync.Mutex       // guards the rest
+	last *colocationProbe // the latest probe that has ended; nil: none
+	next *colocationProbe // the probe that is running or planned; nil before the first call
 }
 
+// colocationProbe is one run of probeColocation.
+type colocationProbe struct {
+	wanted chan struct{} // capacity one: a call waits, so the probe begins without its delay
+	done   chan struct{} // closed when err is set
+	err    error
+}
+
+// advance plans another probe, and makes the planned probe the last.
+func (c *colocation) advance() *colocationProbe {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = c.next
+	c.next = &colocationProbe{wanted: make(chan struct{}, 1), done: make(chan struct{})}
+	return c.next
+}
+
+// request returns the probe for which a call should wait, or nil. Calls repeat only a probe that
+// has found no working master, as during a failover. A probe that has hung or broken the connection
+// might do so for each call.
+func (c *colocation) request() *colocationProbe {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.last != nil && !foundNoMaster(c.last.err) {
+		return nil
+	}
+	select {
+	case c.next.wanted <- struct{}{}:
+	default:
+	}
+	return c.next
+}
+
+func foundNoMaster(err error) bool { return conn.NotSent(err) || reply.Of(err).LayoutChanged() }
+
 // keysAreColocated reports whether the last probe with a result has passed. The first call starts
-// the probes, so a client without multi-locks sends none. No call waits for a probe or repeats it.
+// the probes, so a client without multi-locks sends none.
 func (n *Node) keysAreColocated() bool {
 	proven := n.colocation.proven.Load()
-	n.colocation.probing.Do(func() { n.spawn(n.watchColocation) })
+	n.colocation.probing.Do(func() {
+		first := n.colocation.advance()
+		n.spawn(func() { n.watchColocation(first) })
+	})
 	return proven
 }
 
 // watchColocation probes until the node is closed. An outage leaves the last result in force:
 // otherwise an overloaded server would get a script for each member of each multi-lock.
-func (n *Node) watchColocation() {
+func (n *Node) watchColocation(probe *colocationProbe) {
 	for {
 		delay := colocationInterval
 		err := n.probeColocation()
@@ -60,7 +101,14 @@ func (n *Node) watchColocation() {
 		default:
 			delay = colocationRetry
 		}
-		if !conn.Sleep(n.Life(), delay) {
+		probe.err = err
+		next := n.colocation.advance()
+		close(probe.done)
+		probe = next
+		select {
+		case <-time.After(delay):
+		case <-probe.wanted:
+		case <-n.Life().Done():
 			return
 		}
 	}

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,26 +22,65 @@ type multiLockSupport struct {
 // AllowsMultiLockScript reports whether one script may take or release the locks with these keys.
 // It never waits for the network.
 func (t *Topology) AllowsMultiLockScript(keys []string) bool {
+	allowed, _ := t.judgeMultiLockScript(keys)
+	return allowed
+}
+
+// AwaitMultiLockScript is like AllowsMultiLockScript, but waits for the probe if only its result is
+// missing. It returns false when ctx is done or stop is closed before.
+func (t *Topology) AwaitMultiLockScript(ctx context.Context, keys []string, stop <-chan struct{}) bool {
+	for began := time.Now(); ; {
+		allowed, n := t.judgeMultiLockScript(keys)
+		if n == nil {
+			return allowed
+		}
+		probe := n.colocation.request()
+		if probe == nil {
+			break
+		}
+		select {
+		case <-probe.done:
+		case <-n.Life().Done():
+			return false
+		case <-ctx.Done():
+			return false
+		case <-stop:
+			return false
+		}
+		// The probe can be the client's first request after a failover.
+		if !foundNoMaster(probe.err) || !t.awaitOtherMaster(ctx, keys[0], n, t.noticed(n, probe.err), began) {
+			break
+		}
+	}
+	return t.AllowsMultiLockScript(keys)
+}
+
+// judgeMultiLockScript also returns the master of the keys, if a probe that passes there would
+// allow the script.
+func (t *Topology) judgeMultiLockScript(keys []string) (allowed bool, unproven *Node) {
 	n := t.Master(keys[0])
 	if n == nil || t.Literal() {
-		return false
+		return false, nil
 	}
 	if at := n.multiLocks.refusedAt.Load(); at != nil && time.Since(*at) < refusalLasts {
-		return false
+		return false, nil
 	}
 	if t.Clustered() {
-		return allSame(keys, config.Slot)
+		return allSame(keys, config.Slot), nil
 	}
 	if !t.MayRouteByFirstKey() {
-		return true
+		return true, nil
 	}
 	// A proxy that splits keys would write all locks to the server of the first key, where their
 	// other users do not look. Most such proxies show no replication id. That also gives away a proxy
 	// that routes by prefixes, which the probe can't detect.
 	if n.Identity().History == "" {
-		return false
+		return false, nil
 	}
-	return allSame(keys, config.HashTag) || n.keysAreColocated()
+	if allSame(keys, config.HashTag) || n.keysAreColocated() {
+		return true, nil
+	}
+	return false, n
 }
 
 func allSame[T comparable](keys []string, of func(key string) T) bool {

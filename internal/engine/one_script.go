@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+// probedRoundTrips is what the probe for proxies and the script take together. So many locks are
+// taken as quickly one by one.
+const probedRoundTrips = 3
+
+// scriptKeys returns the keys of the locks, or nil unless they are 2 to MaxAtomicLocks plain locks
+// of this client.
+func (e *Engine) scriptKeys(locks []*Lock) []string {
+	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
+		return nil
+	}
+	keys := make([]string, len(locks))
+	for i, l := range locks {
+		if l.Engine != e || !l.Kind.IsPlain() || l.Spin != nil {
+			return nil
+		}
+		keys[i] = l.Key
+	}
+	return keys
+}
+
+// fitOneScript reports whether one script can handle all the locks: they must have scriptKeys that
+// are known to be on one server.
+func (e *Engine) fitOneScript(locks []*Lock) bool {
+	keys := e.scriptKeys(locks)
+	return keys != nil && e.session.Servers.AllowsMultiLockScript(keys)
+}
+
+// awaitOneScript reports whether one script may take the keys. It waits for the probe for proxies
+// for a part of the call's time, and leaves the rest for taking the locks one by one.
+func (a *atomicAcquisition) awaitOneScript(keys []string) bool {
+	s := a.engine.session
+	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || len(keys) <= probedRoundTrips {
+		return allowed
+	}
+	left := s.Timeouts.Command
+	if deadline, ok := a.waiting.Deadline(); ok {
+		left = min(left, time.Until(deadline))
+	}
+	part := left / 2
+	if a.params.Wait != 0 { // such a call needs the script less, since it tries free locks in batches
+		part = left / 4
+	}
+	ctx, cancel := lifetime.WithDeadline(a.waiting, time.Now().Add(part), nil)
+	defer cancel()
+	return s.Servers.AwaitMultiLockScript(ctx, keys, s.Rejecting(session.ClassNewCall))
+}
