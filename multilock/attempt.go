@@ -3,10 +3,12 @@ package multilock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/acquire"
+	"github.com/redlatch/redlatch/internal/conn"
 )
 
 // noWait is the wait limit that makes tryMember send a single attempt.
@@ -57,6 +59,9 @@ func (a *acquisition) tryMember(ctx *memberContext, i int, wait, lease time.Dura
 		err = context.Cause(ctx)
 	}
 	if errors.Is(err, timeoutErr) {
+		if lookup := conn.SilentLookup(err); lookup != nil {
+			return memberResult{err: atMember(i, fmt.Errorf("%w: %w", timeoutErr, lookup)), timedOut: true}
+		}
 		return memberResult{err: atMember(i, timeoutErr), timedOut: true}
 	}
 	if err != nil {

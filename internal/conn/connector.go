@@ -25,6 +25,9 @@ const (
 // ErrSilent is what requests fail with at once while a server is silent.
 var ErrSilent = errors.New("the server does not answer")
 
+// ErrNoAnswer is a request without an answer of which nothing else is known.
+var ErrNoAnswer = errors.New("no answer in time")
+
 // connector keeps one connection to a server. When that one falls silent, a second one is made
 // beside it, and takes its place as soon as the server answers there.
 type connector struct {
@@ -75,7 +78,10 @@ func (c *connector) isOpen() bool {
 // dialAfterLeader lets the leader connect first, so that a new connection can be compared with the
 // leader's.
 func (c *connector) dialAfterLeader() (*Conn, error) {
-	if c.leader != nil && !c.leader.isOpen() {
+	if c.leader == nil {
+		return c.dial(c.server.lookups.attach(c.server.life), c.alone)
+	}
+	if !c.leader.isOpen() {
 		if _, err := c.leader.conn(urgent{c.server.life}); err != nil {
 			return nil, errors.Unwrap(err) // the caller makes it a NotSentError again
 		}
@@ -136,6 +142,9 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 	case c.closed:
 		return nil, nil, c.server.NotSent(ErrRetired)
 	case c.usableLocked() && (!c.current.suspect() || c.failed != nil && time.Now().Before(c.later)):
+		if c.leader == nil {
+			c.server.lookups.reset()
+		}
 		return nil, c.current, nil
 	case ctx.Err() != nil:
 		return nil, nil, c.server.NotSent(EndOf(ctx))

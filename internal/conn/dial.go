@@ -212,6 +212,9 @@ func (d *dialer) hostOf(conn net.Conn) string {
 }
 
 func (d *dialer) open(ctx context.Context, nd *net.Dialer, address string) (net.Conn, error) {
+	if d.shared == nil {
+		ctx = traceLookups(ctx, d.life)
+	}
 	if d.own != nil {
 		return d.own.dial(ctx, d.network, address)
 	}

@@ -31,7 +31,7 @@ func LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	if addressesOf != nil {
 		return addressesOf(host), nil
 	}
-	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return net.DefaultResolver.LookupNetIP(traceLookups(ctx, ctx), "ip", host)
 }
 
 // IsIP says whether a host is a number and no name.

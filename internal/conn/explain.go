@@ -54,6 +54,8 @@ func explainReply(err error) error {
 	switch {
 	case errors.As(err, &ours): // says all
 		return err
+	case SilentLookup(err) != nil:
+		return fmt.Errorf("check the name server: %w", err)
 	case errors.As(err, &away):
 		return fmt.Errorf("the server closes new connections: %w", err)
 	case explainTLS(err) != nil:

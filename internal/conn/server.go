@@ -27,6 +27,7 @@ type Server struct {
 
 	dismissal atomic.Pointer[dismissal] // the next one
 
+	lookups  lookupWatch
 	vanished func()
 
 	life context.Context // ends with Close
@@ -114,7 +115,9 @@ func (e *NotSentError) Error() string {
 func (e *NotSentError) Unwrap() error { return e.Err }
 
 // NotSent marks an error as one after which nothing was sent to the server.
-func (s *Server) NotSent(err error) error { return &NotSentError{s.address, s.sentinel, err} }
+func (s *Server) NotSent(err error) error {
+	return &NotSentError{s.address, s.sentinel, s.lookups.blame(err)}
+}
 
 // Conn gives the connection for requests, see [connector].
 func (s *Server) Conn(ctx context.Context) (*Conn, error) { return s.requests.conn(ctx) }

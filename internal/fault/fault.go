@@ -3,6 +3,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func FromServer(err error) bool {
 }
 
 // ErrNoAnswer is a request without an answer of which nothing else is known.
-var ErrNoAnswer = errors.New("no answer in time")
+var ErrNoAnswer = conn.ErrNoAnswer
 
 // unavailable is a failed request for a caller. It matches ErrUnavailable and what the server said,
 // but never the end of a context: the request has contexts of its own, and users would take their
@@ -82,7 +83,7 @@ type unavailable struct{ err error }
 func (e *unavailable) Error() string {
 	text := e.err.Error()
 	if IsEndOfContext(e.err) {
-		text = ErrNoAnswer.Error()
+		text = cmp.Or(conn.SilentLookup(e.err), ErrNoAnswer).Error()
 	}
 	return ErrUnavailable.Error() + ": " + text
 }
@@ -108,7 +109,7 @@ func OfOpening(err error) error {
 
 func (e *unavailable) Unwrap() error {
 	if IsEndOfContext(e.err) {
-		return nil
+		return conn.SilentLookup(e.err)
 	}
 	return e.err
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -208,6 +209,8 @@ func (s *Session) awaitServers(ctx context.Context, timeout time.Duration, attem
 	outage := fault.ErrNoAnswer
 	if last := s.connectErr.Load(); last != nil && !fault.IsEndOfContext(*last) {
 		outage = *last
+	} else if last != nil {
+		outage = cmp.Or(conn.SilentLookup(*last), outage)
 	}
 	outage = fault.Describe(fault.OfRequest(fmt.Errorf("not connected yet: %w", outage)))
 	if ctxErr == nil {

@@ -61,6 +61,11 @@ func gather[T any](
 			}
 			timer.Reset(waitForRest)
 		case <-ctx.Done():
+			for i, n := range nodes {
+				if err := n.NotSent(ctx.Err()); !heard[i] && conn.SilentLookup(err) != nil {
+					failures[i] = err
+				}
+			}
 			return good, errors.Join(errors.Join(failures...), conn.EndOf(ctx))
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/conn"
 )
 
 var errDown = errors.New("down")
@@ -44,7 +46,7 @@ func TestAnswersAreWaitedForUntilTheyAreEnough(t *testing.T) {
 				defer cancel()
 				var nodes []*Node
 				for address := range c.answers {
-					nodes = append(nodes, &Node{address: address})
+					nodes = append(nodes, &Node{Server: new(conn.Server), address: address})
 				}
 				began := time.Now()
 				got, err := gather(ctx, patience, nodes, func(_ context.Context, n *Node) (string, error) {

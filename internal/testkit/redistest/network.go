@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/redlatch/redlatch/interop/redisproc"
@@ -29,8 +30,21 @@ var Announce = func(string, func(context.Context) (net.Conn, error)) {}
 // that no made-up name reaches a name server. Call it before the tests start.
 func KeepLookupsLocal() {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		if dial := nameServer.Load(); dial != nil {
+			return (*dial)()
+		}
 		return nil, errors.New("tests ask no name server")
 	}}
+}
+
+var nameServer atomic.Pointer[func() (net.Conn, error)]
+
+// UseNameServer sends the lookups of the process to a test's own name server, until that test ends.
+// Replacing net.DefaultResolver would race with each dial.
+func UseNameServer(t testing.TB, dial func() (net.Conn, error)) {
+	t.Helper()
+	nameServer.Store(&dial)
+	t.Cleanup(func() { nameServer.Store(nil) })
 }
 
 // memoryNet begins each address in memory. It is a part of loopback that no real server of the
