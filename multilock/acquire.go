@@ -74,7 +74,7 @@ func (a *acquisition) run() (*hold, error) {
 			a.resumePanic()
 		}
 		if err != nil && a.caller.Err() != nil {
-			err = fmt.Errorf("%w (%v)", a.contextError(), err) //nolint:errorlint // must not match ErrNotAcquired
+			err = a.contextErrorAfter(err)
 		}
 		if err != nil {
 			return nil, err
@@ -111,7 +111,7 @@ func (a *acquisition) confirm(h *hold) error {
 		return fmt.Errorf("%w (%v)", errLeaseExpired, err) //nolint:errorlint // must not match ErrLost
 	}
 	if a.caller.Err() != nil {
-		return a.contextError()
+		return a.contextErrorAfter(extendErr)
 	}
 	return extendErr
 }

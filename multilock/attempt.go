@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/fault"
 )
 
 // noWait is the wait limit that makes tryMember send a single attempt.
@@ -56,7 +57,7 @@ func (a *acquisition) tryMember(ctx *memberContext, i int, wait, lease time.Dura
 		// The grant arrived after the attempt was cancelled, so give the member back.
 		a.rollBack([]member{{i, hold}})
 		<-ctx.Done() // does not block for long: abandon has run, or is about to cancel ctx
-		err = context.Cause(ctx)
+		err = fault.EndOf(ctx, false)
 	}
 	if errors.Is(err, timeoutErr) {
 		if lookup := conn.SilentLookup(err); lookup != nil {

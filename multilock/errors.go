@@ -60,6 +60,25 @@ func (a *acquisition) contextError() error {
 	return fault.EndOf(a.caller, slices.ContainsFunc(appendLocks(nil, a.lock), closed))
 }
 
+// contextErrorAfter is contextError with the text of the members' failure, which may be nil. Like a
+// single lock's error, it also matches the outage that kept the call from the lock, but never
+// ErrNotAcquired. A failed minority is no such outage while other owners have the rest.
+func (a *acquisition) contextErrorAfter(failure error) error {
+	if failure == nil {
+		return a.contextError()
+	}
+	err := fmt.Errorf("%w (%v)", a.contextError(), failure) //nolint:errorlint // only an outage may match
+	if errors.Is(failure, redlatch.ErrNotAcquired) {
+		return err
+	}
+	for _, outage := range []error{redlatch.ErrUnavailable, redlatch.ErrRefused, redlatch.ErrNotReplicated} {
+		if errors.Is(failure, outage) {
+			err = fault.Marked(err, outage)
+		}
+	}
+	return err
+}
+
 // atMember prefixes err with the member's number, counted from 1, because several members can have
 // the same name. It returns nil if err is nil.
 func atMember(index int, err error) error {

@@ -32,6 +32,8 @@ type quorumCall struct {
 	keepTime time.Duration
 	// stayedBusy marks, by index, the members for which the last round waited without success.
 	stayedBusy map[int]bool
+	// lastOutage is the error of the last round if servers have failed in it, and otherwise nil.
+	lastOutage error
 }
 
 // acquireQuorum takes more than half of the members. Each round tries all members once, and then
@@ -53,6 +55,7 @@ func (a *acquisition) acquireQuorum() ([]member, error) {
 		}
 		a.rollBack(r.held())
 		kind, err := r.failure()
+		err = call.keepOutage(kind, err)
 		a.outage = kind != failureContended
 		if r.tooMany(memberResult.isDown) {
 			outages++
@@ -66,6 +69,19 @@ func (a *acquisition) acquireQuorum() ([]member, error) {
 			return nil, err
 		}
 	}
+}
+
+// keepOutage returns the error to report for a failed round. If the caller's context has cut the
+// round short, its members may name only that context, so the outage of the round before stands.
+func (c *quorumCall) keepOutage(kind failureKind, err error) error {
+	if kind == failureContended {
+		c.lastOutage = nil
+		return err
+	}
+	if c.lastOutage == nil || c.caller.Err() == nil {
+		c.lastOutage = err
+	}
+	return c.lastOutage
 }
 
 // newRound starts a round. Its length varies randomly by a fifth either way, so that competing

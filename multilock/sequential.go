@@ -70,7 +70,7 @@ func (a *acquisition) acquireSequential() (all []member, err error) {
 		// result belongs to the member at s.next. Save that position, because awaitNext resets s if it
 		// releases the held members.
 		position := s.next
-		if result.err != nil && len(s.held) > 0 && a.mayWait() && a.panicked == nil {
+		if result.err != nil && len(s.held) > 0 && a.mayWait() && a.caller.Err() == nil && a.panicked == nil {
 			// The call holds other members, so tryNext did not wait for this member. Wait now.
 			result = a.awaitNext(&s)
 		}

@@ -96,7 +96,8 @@ func (w *Waiter[C]) TryOnce() error {
 	if o.Result == Busy {
 		obstacleRemoved = w.Call.AfterRefusal()
 	}
-	if obstacleRemoved || fault.ConnectionBroke(o.Err) {
+	// A request that was cut off with its call looks broken too. A repetition would hide its error.
+	if obstacleRemoved || (fault.ConnectionBroke(o.Err) && w.Err() == nil) {
 		key := w.params.Key.Name
 		master := w.session.Servers.Master(key)
 		o = w.attemptWithCredit()
