@@ -51,9 +51,9 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 	[ $$status = 0 ] || exit $$status
 
 .PHONY: help setup test test-all test-smoke build-race test-rest test-quick test-root \
-	test-fleets check check-gofmt check-tidy check-comments check-vet check-contract check-lua \
-	test-tools test-modules linter lint-go lint fmt cover demo tool-views test-views api docs \
-	example scripts help-all
+	test-fleets test-failover-race check check-gofmt check-tidy check-comments check-vet \
+	check-contract check-lua test-tools test-modules linter lint-go lint fmt cover demo tool-views \
+	test-views api docs example scripts help-all
 
 MAIN := demo test test-quick test-all lint fmt docs help-all
 
@@ -86,7 +86,7 @@ build-race:
 	@go list -race -export -deps ./... >/dev/null
 
 test-rest: check example build-race linter
-	@scripts/side-by-side.sh test-root test-fleets test-tools test-modules test-views
+	@scripts/side-by-side.sh test-root test-fleets test-failover-race test-tools test-modules test-views
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
 # are left out have little else, or have a target of their own.
@@ -100,13 +100,27 @@ test-root:
 	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) ./test/smoke)"),$(PKGS)))
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
-# that it sees in other tests, the window's tests have one goroutine, and the others test Lua and
-# text. The failovers would take a quarter of an hour: the detector sees them in test-long, and here
-# in the soak and the tests of topology, replication and interop.
-WITHOUT_RACE := ./test/turns ./test/overload ./test/failover ./test/sim ./internal/window ./lua ./test/docs
+# that it sees in other tests, and the others test Lua and text. The failovers would take a quarter
+# of an hour: the detector sees all of them in test-long, and here those of RACED_FAILOVERS.
+WITHOUT_RACE := ./test/turns ./test/overload ./test/failover ./test/sim ./lua ./test/docs
 test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
 	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))
+
+# Cluster and Sentinel: a master dies or is replaced, and a slot moves.
+RACED_FAILOVERS := TestLockSurvivesItsMaster TestPermitSurvivesItsMaster \
+	TestReleaseDuringAFailoverFreesTheLock TestNothingIsLostInAPlannedFailover \
+	TestReleaseMissingOnNewMasterIsRepeated TestLeavingAQueueIsRepeatedOnNewMaster \
+	TestQueuedAcquisitionGoesToTheNewMasterAtOnce TestClientOpensWhileItsMasterIsReplaced \
+	TestHoldsAreRenewedWhileTheirSlotMoves TestWaiterIsWokenByTheReleaseAfterTheSlotHasMoved
+# Single, Primary, MasterSlave and Replicated: the master's role, address or name moves.
+RACED_FAILOVERS += TestLocksFollowTheMasterOfReplicatedServers \
+	TestOneAddress_DemotedMasterIsLeftEachTime TestNameThatLeavesADemotedMasterIsFollowed \
+	TestOneAddress_FirstMultiLockAtANewMasterTakesAFewRoundTrips
+test-failover-race:
+	@$(call tested,.,failover-race,$(TESTFLAGS) -run "^($$(echo $(RACED_FAILOVERS) | tr ' ' '|'))$$" ./test/failover)
+	@for test in $(RACED_FAILOVERS); do grep -qF "\"Test\":\"$$test\"" $(BUILD)/failover-race.json || \
+		{ echo "$$test has not run; update RACED_FAILOVERS in the Makefile" >&2; exit 1; }; done
 
 check: check-gofmt check-tidy check-comments check-vet check-lua ## the quick checks: gofmt, go mod tidy, width of comments, go vet, luacheck
 
