@@ -50,7 +50,7 @@ func answerProbes(r *fixture.Fixture, answer redistest.Action) *probed {
 }
 
 func (p *probed) usesOneScript(c *redlatch.Client, names ...string) bool {
-	p.Release(p.Take(all(c, names...)))
+	p.Release(p.Take(all(c, names...), redlatch.WithWait(0)))
 	return p.atOnce.Swap(0) > 0
 }
 
@@ -107,21 +107,26 @@ func TestMasterThatSentinelsNameNeedsNoProbe(t *testing.T) {
 func TestFirstCallOfAClientTakesAFewRoundTrips(t *testing.T) {
 	t.Parallel()
 	const roundTrip = 15 * time.Millisecond
-	for _, members := range []int{2, 3, 4, 100} {
-		for _, opts := range waits {
-			fixture.Virtual(t, func(t *testing.T) {
-				r := fixture.New(t)
-				fixture.LoadScripts(t, &r.Server.Endpoint)
-				r.Relay.RoundTrip(roundTrip)
-				p := answerProbes(r, redistest.Pass())
-				began := time.Now()
-				hold, err := all(r.Client, items(members)...).Lock(t.Context(), opts...)
-				require.NoError(t, err)
-				require.EqualValues(t, min(members, 3), time.Since(began)/roundTrip)
-				require.Equal(t, members > 3, p.atOnce.Load() == 1)
-				r.Release(hold)
-			})
-		}
+	for _, c := range []struct {
+		members    int
+		wait       time.Duration
+		roundTrips int
+		atOnce     bool
+	}{
+		{2, 0, 2, false}, {3, 0, 3, false}, {4, 0, 3, true}, {100, 0, 3, true},
+		{2, time.Hour, 2, false}, {3, time.Hour, 3, false}, {4, time.Hour, 2, false}, {100, time.Hour, 2, false},
+	} {
+		fixture.Virtual(t, func(t *testing.T) {
+			r := fixture.New(t)
+			fixture.LoadScripts(t, &r.Server.Endpoint)
+			r.Relay.RoundTrip(roundTrip)
+			p := answerProbes(r, redistest.Pass())
+			began := time.Now()
+			hold := r.Take(all(r.Client, items(c.members)...), redlatch.WithWait(c.wait))
+			require.EqualValues(t, c.roundTrips, time.Since(began)/roundTrip, c)
+			require.Equal(t, c.atOnce, p.atOnce.Load() == 1, c)
+			r.Release(hold)
+		})
 	}
 }
 
@@ -159,19 +164,17 @@ func stalledProbe(t *testing.T) (p *probed, resume chan struct{}) {
 	return answerProbes(r, redistest.HoldRequest(resume)), resume
 }
 
-func TestCallWaitsForTheProbeForAPartOfItsTime(t *testing.T) {
+func TestSingleAttemptWaitsForTheProbeForHalfOfItsTime(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
-	for _, c := range []struct{ deadline, wait, part time.Duration }{
-		{400 * ms, 0, 200 * ms}, {400 * ms, time.Hour, 100 * ms}, {time.Hour, 400 * ms, 100 * ms}, {time.Hour, time.Hour, 500 * ms},
-	} {
+	for _, c := range []struct{ deadline, part time.Duration }{{400 * ms, 200 * ms}, {time.Hour, time.Second}} {
 		for _, late := range []time.Duration{-5 * ms, 5 * ms} {
 			fixture.Virtual(t, func(t *testing.T) {
 				p, resume := stalledProbe(t)
 				time.AfterFunc(c.part+late, func() { close(resume) })
 				ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 				defer cancel()
-				hold := p.TakeAs(ctx, all(p.Client, items(10)...), redlatch.WithWait(c.wait))
+				hold := p.TakeAs(ctx, all(p.Client, items(10)...), redlatch.WithWait(0))
 				require.Equal(t, late < 0, p.atOnce.Load() > 0, c)
 				p.Release(hold)
 			})
@@ -184,7 +187,7 @@ func TestDrainEndsTheWaitForTheProbe(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
 		p, resume := stalledProbe(t)
 		defer close(resume)
-		call := p.Start(all(p.Client, items(10)...))
+		call := p.Start(all(p.Client, items(10)...), redlatch.WithWait(0))
 		time.Sleep(10 * time.Millisecond)
 		began := time.Now()
 		require.NoError(t, p.Client.Drain(t.Context()))

@@ -34,22 +34,19 @@ func (e *Engine) fitOneScript(locks []*Lock) bool {
 	return keys != nil && e.session.Servers.AllowsMultiLockScript(keys)
 }
 
-// awaitOneScript reports whether one script may take the keys. It waits for the probe for proxies
-// for a part of the call's time, and leaves the rest for taking the locks one by one.
+// awaitOneScript reports whether one script may take the keys. A single attempt waits for the probe
+// for proxies for half of its time, and leaves the rest for taking the locks one by one. A waiting
+// call tries free locks in batches, which is quicker than the probe and the script.
 func (a *atomicAcquisition) awaitOneScript(keys []string) bool {
 	s := a.engine.session
-	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || len(keys) <= probedRoundTrips {
+	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || a.params.Wait != 0 || len(keys) <= probedRoundTrips {
 		return allowed
 	}
 	left := s.Timeouts.Command
 	if deadline, ok := a.waiting.Deadline(); ok {
 		left = min(left, time.Until(deadline))
 	}
-	part := left / 2
-	if a.params.Wait != 0 { // such a call needs the script less, since it tries free locks in batches
-		part = left / 4
-	}
-	ctx, cancel := lifetime.WithDeadline(a.waiting, time.Now().Add(part), nil)
+	ctx, cancel := lifetime.WithDeadline(a.waiting, time.Now().Add(left/2), nil)
 	defer cancel()
 	return s.Servers.AwaitMultiLockScript(ctx, keys, s.Rejecting(session.ClassNewCall))
 }
