@@ -115,8 +115,10 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 //
 // Some handles, such as that of Connection, keep the parts of a finished query. If that query was
 // on another table, Update ignores those parts, including the conditions and scopes that the query
-// has used. GORM can make a later Where look like such a part. So add conditions to such a handle
-// with Scopes, or after Session(&gorm.Session{NewDB: true}).
+// has used. GORM does not record which conditions those are, so Update may read that table's
+// columns with a further query. A later Where can still be ignored if it names one of those
+// columns, or if the query had a join. So add conditions to such a handle with Scopes, or after
+// Session(&gorm.Session{NewDB: true}).
 //
 // Update writes nothing and returns errors.ErrUnsupported if db has a part that it can't apply:
 //

@@ -2,8 +2,12 @@ package gormgate
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
+	"strings"
 
 	"gorm.io/gorm"
 	"gorm.io/gorm/clause"
@@ -14,7 +18,8 @@ import (
 // The conditions of a query on the gate's table stay, as they do for GORM's update.
 func (g *Gate) dropLeftovers(ctx context.Context, db *gorm.DB) error {
 	s := db.Statement
-	if s.Dest == nil || s.Table == "" && s.TableExpr == nil { // only a query sets Dest
+	finished := s.Dest != nil || hasClause(s, "SELECT") && hasClause(s, "FROM") // Row sets no Dest
+	if !finished || s.Table == "" && s.TableExpr == nil {
 		return nil
 	}
 	own, err := g.isOwnTable(ctx, s, tableOf(s))
@@ -25,11 +30,14 @@ func (g *Gate) dropLeftovers(ctx context.Context, db *gorm.DB) error {
 		dropGeneratedClauses(s)
 		return nil
 	}
-	later := withoutQualifier(laterConditions(s), s.Table)
+	unused, err := g.unusedConditions(ctx, s)
+	if err != nil {
+		return err
+	}
 	for _, name := range []string{"WHERE", "FROM", "LIMIT", "UPDATE", "SET", "RETURNING"} {
 		delete(s.Clauses, name)
 	}
-	s.AddClause(clause.Where{Exprs: later})
+	s.AddClause(clause.Where{Exprs: withoutQualifier(unused, s.Table)})
 	if !g.hasLaterModel(s) {
 		s.Model = nil
 	}
@@ -44,10 +52,10 @@ func dropGeneratedClauses(s *gorm.Statement) {
 	if from, _ := s.Clauses["FROM"].Expression.(clause.From); len(from.Tables) == 0 {
 		delete(s.Clauses, "FROM") // from Joins
 	}
-	if _, created := s.Clauses["INSERT"]; created {
+	if hasClause(s, "INSERT") {
 		delete(s.Clauses, "RETURNING")
 	}
-	if _, updated := s.Clauses["UPDATE"]; updated {
+	if hasClause(s, "UPDATE") {
 		delete(s.Clauses, "SET")
 	}
 }
@@ -59,17 +67,60 @@ func (g *Gate) hasLaterModel(s *gorm.Statement) bool {
 		(s.Schema == nil || s.Schema.ModelType != model.Schema.ModelType)
 }
 
-// laterConditions returns the conditions that were added after the finished query. GORM does not
-// record where a query's conditions end, but it adds the primary key and soft deletion last.
-// Without either, all conditions count as the query's.
-func laterConditions(s *gorm.Statement) []clause.Expression {
+// unusedConditions returns the conditions that the finished query can't have used. GORM does not
+// record where a query's conditions end, but there are two signs: GORM adds the primary key and
+// soft deletion last, and a query's conditions name columns of its tables.
+func (g *Gate) unusedConditions(ctx context.Context, s *gorm.Statement) ([]clause.Expression, error) {
 	where, _ := s.Clauses["WHERE"].Expression.(clause.Where)
-	for i, condition := range slices.Backward(where.Exprs) {
+	doubtful := where.Exprs
+	var later []clause.Expression
+	for i, condition := range where.Exprs {
 		if s.Schema != nil && isAddedLast(s.Schema, columnOf(condition)) {
-			return where.Exprs[i+1:]
+			doubtful, later = where.Exprs[:i], where.Exprs[i+1:]
 		}
 	}
-	return nil
+	from, _ := s.Clauses["FROM"].Expression.(clause.From)
+	joined := from.Joins != nil || len(from.Tables) > 0 // a finished join may leave an empty list
+	switch {
+	case !hasClause(s, "FROM") && !hasClause(s, "UPDATE"): // Raw and Create use no conditions
+		return slices.Concat(doubtful, later), nil
+	case len(doubtful) == 0, joined: // a join may have any column
+		return later, nil
+	}
+	columns, err := readColumns(ctx, s)
+	if err != nil {
+		return nil, fmt.Errorf("read the columns of %s, which the *gorm.DB has queried: %w", tableOf(s).text, err)
+	}
+	unused := slices.DeleteFunc(slices.Clone(doubtful), func(c clause.Expression) bool { return g.namesAny(s, c, columns) })
+	return append(unused, later...), nil
+}
+
+// readColumns asks the database, because a query may have no model, or a model with fewer columns.
+func readColumns(ctx context.Context, s *gorm.Statement) ([]string, error) {
+	query, args := render(s, gorm.Expr("SELECT * FROM ? WHERE 1 = 0", clause.Table{Name: clause.CurrentTable}))
+	rows, err := s.ConnPool.QueryContext(ctx, query, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	columns, err := rows.Columns()
+	return columns, errors.Join(err, rows.Err())
+}
+
+// columnForm matches a word with its table, if it has a table.
+var columnForm = regexp.MustCompile(`(?:(\w+)` + quote + `\.` + quote + `)?([\pL\w$]+)`)
+
+// namesAny tells whether the condition has one of the columns, other than after the gate's table.
+func (g *Gate) namesAny(s *gorm.Statement, condition clause.Expression, columns []string) bool {
+	text, _ := render(s, condition)
+	for _, match := range columnForm.FindAllStringSubmatch(text, -1) {
+		table, word := match[1], match[2]
+		ofGate := table == g.table.name && table != s.Table // another schema may have the same name
+		if !ofGate && slices.ContainsFunc(columns, func(column string) bool { return strings.EqualFold(column, word) }) {
+			return true
+		}
+	}
+	return false
 }
 
 func isAddedLast(model *schema.Schema, column string) bool {

@@ -31,7 +31,8 @@ func route(db *gorm.DB) {
 }
 
 // belongsTo reads a private field, because sql.Conn has no method that returns its pool. If Go
-// renames that field, Update takes a second connection, as GORM does.
+// renames that field, Update takes a second connection, as GORM does. Always keeping the connection
+// would not do: it may lead to a replica, or to a database without the table.
 func belongsTo(conn *sql.Conn, pool gorm.ConnPool) bool {
 	if prepared, ok := pool.(*gorm.PreparedStmtDB); ok {
 		pool = prepared.ConnPool

@@ -36,9 +36,15 @@ func parseTable(text string) tableName {
 
 // tableOf returns the table that GORM would write into the statement.
 func tableOf(s *gorm.Statement) tableName {
-	scratch := &gorm.Statement{DB: s.DB, Context: s.Context, Table: s.Table, TableExpr: s.TableExpr}
-	scratch.WriteQuoted(clause.Table{Name: clause.CurrentTable})
-	return parseTable(scratch.SQL.String())
+	text, _ := render(s, gorm.Expr("?", clause.Table{Name: clause.CurrentTable}))
+	return parseTable(text)
+}
+
+// render returns the SQL of a part of the statement, and does not change the statement.
+func render(s *gorm.Statement, part clause.Expression) (text string, args []any) {
+	scratch := &gorm.Statement{DB: s.DB, Context: s.Context, Table: s.Table, TableExpr: s.TableExpr, Schema: s.Schema}
+	part.Build(scratch)
+	return scratch.SQL.String(), scratch.Vars
 }
 
 // isOwnTable tells whether the statement names the gate's table.

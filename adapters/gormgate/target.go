@@ -139,8 +139,6 @@ func (t target) checkClauses() error {
 	from, _ := s.Clauses["FROM"].Expression.(clause.From)
 	limit, _ := s.Clauses["LIMIT"].Expression.(clause.Limit)
 	update, _ := s.Clauses["UPDATE"].Expression.(clause.Update)
-	_, assigns := s.Clauses["SET"]
-	_, returning := s.Clauses["RETURNING"]
 	switch {
 	case len(from.Joins) > 0, len(from.Tables) > 0:
 		return unsupported("clause.From")
@@ -148,12 +146,17 @@ func (t target) checkClauses() error {
 		return unsupported("Offset or Limit(0)")
 	case update != clause.Update{}:
 		return unsupported("clause.Update")
-	case returning:
+	case hasClause(s, "RETURNING"):
 		return unsupported("clause.Returning")
-	case assigns:
+	case hasClause(s, "SET"):
 		return unsupported("clause.Set")
 	}
 	return nil
+}
+
+func hasClause(s *gorm.Statement, name string) bool {
+	_, ok := s.Clauses[name]
+	return ok
 }
 
 // condition returns the conditions of the update, or nil if it has none.
