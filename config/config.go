@@ -348,6 +348,11 @@ type Config struct {
 	// Range: 1 ms to 24 h; servers tell their age in whole seconds. 0, the default: no delay.
 	RestartDelay time.Duration
 
+	// LoadShedding says when the client drops calls that would not finish in time, so that the other
+	// calls still finish while a master or a lock is overloaded.
+	// Range: ShedAuto, ShedWhenSlow or ShedNever. 0 means the default, ShedAuto.
+	LoadShedding LoadShedding
+
 	file fileNotes
 }
 

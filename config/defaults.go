@@ -266,6 +266,7 @@ func (c *Config) completeWaiting(f *faults) {
 	limit(f, "FallbackPoll", &c.FallbackPoll, DefaultFallbackPoll, 10*time.Millisecond, time.Hour, "")
 	limit(f, "HandOffLimit", &c.HandOffLimit, DefaultHandOffLimit, 1, 10_000, "NoHandOff")
 	limit(f, "HandOffWindow", &c.HandOffWindow, DefaultHandOffWindow, time.Millisecond, time.Minute, "")
+	f.check(c.LoadShedding.valid(), "LoadShedding", c.LoadShedding.String(), "ShedAuto, ShedWhenSlow or ShedNever")
 	for _, none := range []struct {
 		field string
 		value time.Duration
@@ -374,6 +375,7 @@ func (c Config) settings() []slog.Attr {
 		slog.Bool("clockTokens", c.ClockTokens),
 		slog.Duration("tokenIdleAfter", c.TokenIdleAfter),
 		slog.Duration("restartDelay", c.RestartDelay),
+		slog.String("loadShedding", c.LoadShedding.String()),
 	}
 }
 

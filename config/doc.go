@@ -29,8 +29,8 @@
 //
 // These settings exist only in Redlatch: PlainAndSharded, SkipKindCheck, SubscriptionLinger,
 // FallbackPoll, HandOffLimit, HandOffWindow, MaxWait, MaxHold, LongHold, OwnerLabel, Dialer,
-// WaitForStringLocks, ClockTokens, TokenIdleAfter, RestartDelay and DriftMargin. Redisson's
-// settings for threads, pools and codecs do not exist here.
+// WaitForStringLocks, ClockTokens, TokenIdleAfter, RestartDelay, LoadShedding and DriftMargin.
+// Redisson's settings for threads, pools and codecs do not exist here.
 //
 // LoadFile makes a Config from the redisson.yaml of a Java service, or from its files of Spring
 // Boot. A setting that decides which lock is meant is followed or refused. It warns of other

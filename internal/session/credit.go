@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -29,6 +30,9 @@ type Credit struct {
 // call uses that credit. After a true result the caller must call ReturnCredit or ReturnUnused.
 // deadline is the call's deadline, or zero if there is none.
 func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
+	if s.Config.LoadShedding == config.ShedNever {
+		return true
+	}
 	master := s.Servers.Master(key)
 	if c.credit.Valid() && c.master == master {
 		return true

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
@@ -101,7 +102,7 @@ type Section struct {
 // blocked. It skips calls without a deadline, and calls that do not report the length of their hold
 // (Params.Holds).
 func (w *Waiter[C]) joinDemand() {
-	if w.metOwner || !w.params.Holds {
+	if w.metOwner || !w.params.Holds || w.session.Config.LoadShedding == config.ShedNever {
 		return
 	}
 	w.metOwner = true
