@@ -4,7 +4,8 @@
 #   SECONDS=…  how long simulate, soak and each test of fuzz run, and, if given, each run of
 #              bench-cluster
 #   TOPOLOGY=… the servers of soak: single, sentinel or cluster
-#   SEED=…     repeats the faults of a run of soak, or the input of random and spring
+#   SEED=…     repeats the faults of a run of soak, or the input of random, harm and spring
+#   SITUATIONS=… how many situations each judge of harm draws (1000)
 #   REPLICAS=… how many replicas must have each lock of Go in soak; default: as in Redisson
 #   PLANNED=1  the servers of soak get planned work alone, after which no overlap is excused
 #   SERVERS=…  the releases of maintenance (7.0.15,8.8.0,valkey-9.1.0)
@@ -18,6 +19,7 @@ SECONDS ?= 30
 TOPOLOGY ?= single
 SEED ?=
 REPLICAS ?=
+SITUATIONS ?= 1000
 PAIRS ?= 10000000
 # Only from the command line: many environments have a VERSION of their own.
 VERSION :=
@@ -25,7 +27,7 @@ VERSION :=
 # A plain comma would end an argument of $(call).
 comma := ,
 
-.PHONY: test-long random test-virtual contract contract-docker other-servers mysql tool-scan \
+.PHONY: test-long random harm test-virtual contract contract-docker other-servers mysql tool-scan \
 	interop spring matrix simulate mutants mutants-check soak maintenance endurance fuzz bench \
 	bench-quick bench-guard bench-fleet bench-cluster bench-maintenance bench-page api-record \
 	upgrade release pins
@@ -41,6 +43,10 @@ random: ## run the tests that draw their input with a new seed, or with SEED=n
 	@seed=$(or $(SEED),$$((RANDOM * 32768 + RANDOM + 1))); echo "random: SEED=$$seed repeats this input"; \
 	export REDLATCH_SEED=$$seed RAPID_SEED=$$seed; \
 	$(call tested,.,random,$(TESTFLAGS) $$(scripts/packages-with.sh 'rapid[.]Check|seed[.]Of'))
+
+harm: ## compare load shedding with ShedNever in SITUATIONS=n new situations, or from SEED=n on
+	@REDLATCH_SEED=$(or $(SEED),$$((RANDOM * 32768 + RANDOM + 1))) GOGC=300 go test -count=1 -v -timeout 3h \
+		-run DoesNoHarm ./test/overload -situations $(SITUATIONS) $(ARGS) | grep -vE '^ *(=== |--- PASS)'
 
 # The folders, in all modules, with tests on the virtual clock. Such a test can still fail by chance,
 # since the order of goroutines differs from run to run. make simulate repeats test/sim.

@@ -4,6 +4,7 @@
 package overload_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -41,23 +42,35 @@ type site struct {
 	clients []*redlatch.Client
 	log     fixture.LogBuffer // of all clients
 
-	scripts, connections atomic.Int64 // that have reached the relay
+	shedding config.LoadShedding // of the clients that are opened from now on
+
+	scripts, connections, questions atomic.Int64 // that have reached the relay
 }
 
 func newSite(t *testing.T, server *redistest.Server, relay *redistest.Relay, servers config.Servers) *site {
 	s := &site{t: t, server: server, relay: relay, servers: servers}
 	fixture.LoadScripts(t, &server.Endpoint)
 	relay.RoundTrip(ms)
-	relay.OnRequest(func(cmd []string) redistest.Action {
+	s.answerQuestions(redistest.Pass())
+	return s
+}
+
+// answerQuestions sets what becomes of the clients' questions about the server's load.
+func (s *site) answerQuestions(answer redistest.Action) {
+	s.relay.OnRequest(func(cmd []string) redistest.Action {
 		switch cmd[0] {
 		case "EVALSHA":
 			s.scripts.Add(1)
 		case "HELLO":
 			s.connections.Add(1)
+		case "INFO":
+			if cmd[len(cmd)-1] == "commandstats" {
+				s.questions.Add(1)
+				return answer
+			}
 		}
 		return redistest.Pass()
 	})
-	return s
 }
 
 func single(t *testing.T) *site {
@@ -74,7 +87,7 @@ func withReplica(t *testing.T) (*site, *redistest.Replicated) {
 
 func (s *site) open(clients int) *site {
 	for range clients {
-		s.clients = append(s.clients, fixture.Client(s.t, config.Config{Servers: s.servers}, nil, s.log.Option()))
+		s.clients = append(s.clients, fixture.Client(s.t, config.Config{Servers: s.servers, LoadShedding: s.shedding}, nil, s.log.Option()))
 	}
 	return s
 }
@@ -102,8 +115,10 @@ type load struct {
 	deadline time.Duration // of the request's context; 0: none
 	options  []redlatch.AcquireOption
 	work     time.Duration
-	varies   bool   // the work takes between half and one and a half times as long
-	call     caller // nil: Run
+	varies   bool          // the work takes between half and one and a half times as long
+	call     caller        // nil: Run
+	pause    time.Duration // of a pool's worker before each call, on average
+	seed     uint64        // 0: that of the test
 }
 
 type caller = func(context.Context, redlatch.Locker, func(context.Context) error, ...redlatch.AcquireOption) error
@@ -121,7 +136,7 @@ type requests []*request
 
 // offer runs a load, and returns when all its requests have ended.
 func (s *site) offer(l load) (all requests) {
-	random := rand.New(rand.NewPCG(seed.Of(s.t), 1))
+	random := rand.New(rand.NewPCG(cmp.Or(l.seed, seed.Of(s.t)), 1))
 	began := time.Now()
 	var running sync.WaitGroup
 	var at, phaseEnd time.Duration
@@ -151,9 +166,14 @@ func (s *site) pool(workers int, length time.Duration, l load) (all requests) {
 	began := time.Now()
 	for i := range workers {
 		running.Go(func() {
+			random := rand.New(rand.NewPCG(l.seed, uint64(i)))
 			for time.Since(began) < length {
-				r := &request{name: "worker:" + strconv.Itoa(i), arrived: time.Since(began)}
-				l.serve(s.clients[0], r, began, l.work)
+				time.Sleep(time.Duration(2 * random.Float64() * float64(l.pause)))
+				r := &request{name: "worker:" + strconv.Itoa(i), client: i % len(s.clients), arrived: time.Since(began)}
+				if l.name != nil {
+					r.name = l.name(i)
+				}
+				l.serve(s.clients[r.client], r, began, l.work)
 				mu.Lock()
 				all = append(all, r)
 				mu.Unlock()

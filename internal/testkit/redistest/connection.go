@@ -117,7 +117,7 @@ func (c *Connection) requests() {
 // request carries out the part of an action that concerns the command; false says that nothing
 // behind it goes on.
 func (c *Connection) request(cmd []string, raw []byte, action Action, trap *Trap) (goOn bool) {
-	at := c.relay.capacity.schedule(cmd)
+	scheduled := c.relay.capacity.schedule(cmd, raw)
 	switch action.kind {
 	case swallowKind:
 		return false
@@ -132,7 +132,7 @@ func (c *Connection) request(cmd []string, raw []byte, action Action, trap *Trap
 	if action.kind == cutRequestKind || action.kind == answerKind {
 		return action.kind == answerKind
 	}
-	c.sent <- delivery{raw: raw, at: at}
+	c.sent <- scheduled
 	return action.kind != loseReplyKind
 }
 
