@@ -102,10 +102,11 @@ test-root:
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
 # that it sees in other tests, and the others test Lua and text. The failovers would take a quarter
 # of an hour: the detector sees all of them in test-long, and here those of RACED_FAILOVERS.
+# internal/window runs both ways, because its model of a fleet is built only without the detector.
 WITHOUT_RACE := ./test/turns ./test/overload ./test/failover ./test/sim ./lua ./test/docs
 test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
-	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE))
+	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE) ./internal/window)
 
 # Cluster and Sentinel: a master dies or is replaced, and a slot moves.
 RACED_FAILOVERS := TestLockSurvivesItsMaster TestPermitSurvivesItsMaster \

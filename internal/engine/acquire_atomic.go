@@ -106,6 +106,7 @@ func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) At
 	}
 	a.deadline = wait.DeadlineOf(a.waiting)
 	a.requests = e.session.NewCallContext(a.waiting)
+	a.credit.Begin(&a.requests, a.deadline)
 	defer a.requests.End()
 	if a.admit() != nil { // the client was closed meanwhile; Acquire reports that
 		return AtomicResult{Outcome: AtomicDeclined}

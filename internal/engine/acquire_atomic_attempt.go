@@ -42,7 +42,9 @@ func (a *atomicAcquisition) attempt() (atomicAttemptStatus, error) {
 	if status != atomicAttemptThrottled {
 		return status, err
 	}
-	params := session.CreditWait{Deadline: a.deadline, Continues: a.roundTrip > 0, Rejecting: s.Rejecting(session.ClassNewCall)}
+	params := session.CreditWait{
+		Deadline: wait.DeadlineOf(a.caller), WaitEnds: a.deadline, Continues: a.roundTrip > 0, Rejecting: s.Rejecting(session.ClassNewCall),
+	}
 	if a.params.Wait == 0 {
 		params.GiveUpAt = time.Now().Add(s.Timeouts.Command)
 	}
@@ -68,7 +70,7 @@ func (a *atomicAcquisition) tryAcquire() (atomicAttemptStatus, error) {
 		a.obstacle = i
 		return atomicAttemptBusy, nil
 	}
-	if !e.session.TakeCredit(&a.credit, a.locks[0].Key, a.deadline) {
+	if !e.session.TakeCredit(&a.credit, a.locks[0].Key) {
 		return atomicAttemptThrottled, nil
 	}
 	return a.requestRelocking()
@@ -190,7 +192,6 @@ func (a *atomicAcquisition) sendRelocking(changes []change, reply *atomicReply) 
 	}
 	call := lua.AcquireAll(keys, a.ownerStates[0].owner().String(), changes[0].lease, waits, publish)
 	reply.Grant, err = s.Commit(&a.requests, s.Timeouts.Grant, session.NewGrant, call)
-	s.ReturnCredit(&a.credit, err)
 	if err != nil {
 		s.Servers.NoteMultiLockError(keys[0], err)
 		return err

@@ -209,7 +209,11 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 	first, p := len(commands), m.plan(slices.ContainsFunc(batch, func(job *commit) bool { return !job.unawaited }))
 	m.sender.conn.StartStopwatch(first)
 	replies := m.exchange(p.commands(b, commands))
-	m.batchTrip.Store(int64(m.sender.conn.Stopwatch()))
+	if p == (plan{}) { // without replicas, only the grants that meet a new count of them form a batch
+		m.batchTrip.Store(0)
+	} else {
+		m.batchTrip.Store(int64(m.sender.conn.Stopwatch()))
+	}
 	written, gone := readBatch(batch, at, replies)
 	if len(written) == 0 {
 		state = m.readIdleWait(p, replies[first:])

@@ -21,15 +21,25 @@ var errServerSlow = errors.New("the server is slow to answer, so new calls wait 
 // number of credits, which protects it from overload; see package window. The zero value holds no
 // credit. Only the call's goroutine may use a Credit.
 type Credit struct {
-	credit window.Credit
-	master *topology.Node // the master that TakeCredit last asked for a credit
+	credit   window.Credit
+	master   *topology.Node // the master that TakeCredit last asked for a credit
+	callTime time.Duration  // from the call's start to its deadline
+}
+
+// Begin prepares c for a call that starts now, and sends its requests with the given context.
+// Commit then returns the credit at the first reply. deadline is zero if the call has none.
+func (c *Credit) Begin(requests *CallContext, deadline time.Time) {
+	requests.credit = c
+	c.callTime = clock.Forever
+	if !deadline.IsZero() {
+		c.callTime = time.Until(deadline)
+	}
 }
 
 // TakeCredit tries to get a credit for the master of key without blocking, and reports whether the
 // call may send its request now. If c already holds a credit for that master, from AwaitCredit, the
 // call uses that credit. After a true result the caller must call ReturnCredit or ReturnUnused.
-// deadline is the call's deadline, or zero if there is none.
-func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
+func (s *Session) TakeCredit(c *Credit, key string) bool {
 	if s.Config.LoadShedding == config.ShedNever {
 		return true
 	}
@@ -43,8 +53,7 @@ func (s *Session) TakeCredit(c *Credit, key string, deadline time.Time) bool {
 		return true
 	}
 	c.master = master
-	now := s.Now()
-	c.credit = master.Window.Take(now, windowTime(now, deadline))
+	c.credit = master.Window.Take(s.Now(), c.callTime)
 	return c.credit.Valid()
 }
 
@@ -94,19 +103,29 @@ func (s *Session) returnAfterReply(c Credit, pending *conn.UnansweredError) {
 
 // returnReplied gives back the credit of a request that got a reply. Package window uses the
 // request's latency to adjust the master's number of credits.
-func (s *Session) returnReplied(c Credit) { c.credit.Replied(s.Now(), c.master.Writes.BatchTrip()) }
+func (s *Session) returnReplied(c Credit) {
+	master := c.master
+	if ask := c.credit.Replied(s.Now(), master.Writes.BatchTrip()); ask {
+		s.Mu.Lock()
+		defer s.Mu.Unlock()
+		s.GoLocked(func() { s.askForLoad(master) })
+	}
+}
 
 // CreditWait holds the parameters of AwaitCredit.
 type CreditWait struct {
-	// Deadline is the call's deadline, or zero if there is none. It affects only the order in which
-	// waiting calls get credits, and does not stop the wait.
-	Deadline time.Time
+	// Deadline is that of the caller's context, and WaitEnds is the earlier of Deadline and the wait
+	// limit. Zero means none. Both affect only the order in which waiting calls get credits.
+	Deadline, WaitEnds time.Time
 	// GiveUpAt stops the wait with an error, even if the context is still live. Zero means never.
 	GiveUpAt time.Time
 	// Continues is true if the call has already sent a request: it found the lock taken and is trying
 	// again, or it holds some locks of a multi-lock. Such calls get credits first, so that the
 	// server's work for them is not wasted.
 	Continues bool
+	// Behind is true if an earlier call must get its credit first. The call then gets no credit, and
+	// only waits for Wake. But it learns of an outage as soon as the earlier call does.
+	Behind bool
 	// Wake and Rejecting interrupt the wait: AwaitCredit returns nil when it receives from either
 	// channel. Either may be nil.
 	Wake, Rejecting <-chan struct{}
@@ -121,21 +140,29 @@ type CreditWait struct {
 // master from a master that does not reply; see NoCredit.
 func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w CreditWait) (err error) {
 	rerouted := s.LayoutChanged()
-	master := c.master
-	if s.Servers.Master(key) != master {
+	master := s.Servers.Master(key)
+	if master != c.master && !w.Behind {
 		return nil
+	}
+	if master == nil {
+		return s.NoCredit(key)
 	}
 	began := s.Now()
 	giveUpAt := windowTime(began, w.GiveUpAt)
-	deadline := min(windowTime(began, w.Deadline), giveUpAt)
-	ticket := master.Window.Enqueue(began, window.Request{Deadline: deadline, Continues: w.Continues})
-	defer func() {
-		c.credit = master.Window.Leave(s.Now(), ticket)
-		if err != nil {
-			s.ReturnUnused(c)
-		}
-		s.overloads.recordWait(master, began, errors.Is(err, errServerSlow))
-	}()
+	defer func() { s.overloads.recordWait(master, began, errors.Is(err, errServerSlow)) }()
+	var ready <-chan struct{}
+	if !w.Behind {
+		ticket := master.Window.Enqueue(began, window.Request{
+			Deadline: windowTime(began, w.Deadline), WaitEnds: min(windowTime(began, w.WaitEnds), giveUpAt), Continues: w.Continues,
+		})
+		ready = ticket.Ready
+		defer func() {
+			c.credit = master.Window.Leave(s.Now(), ticket)
+			if err != nil {
+				s.ReturnUnused(c)
+			}
+		}()
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for s.Now() < giveUpAt {
@@ -151,7 +178,7 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 		select {
 		case <-timer.C:
 			continue
-		case <-ticket.Ready:
+		case <-ready:
 		case <-rerouted:
 		case <-w.Wake:
 		case <-w.Rejecting:

@@ -1,15 +1,17 @@
 package session
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/internal/window"
 )
 
-// A master counts as overloaded when a call fails after waiting at least failedAfter for a credit,
+// The log tells of waiting calls when a call fails after waiting at least failedAfter for a credit,
 // or when any call waits at least delayedAfter. A burst of calls at a healthy server waits less.
 const (
 	failedAfter  = 100 * time.Millisecond
@@ -29,6 +31,7 @@ type overloads struct {
 type overload struct {
 	began   clock.Instant // when the first long wait for a credit started
 	last    clock.Instant // when the latest wait for a credit finished
+	logged  window.Cause  // the strongest cause that the log has named
 	delayed int           // number of waits that did not fail with errServerSlow
 	failed  int           // number of waits that failed with errServerSlow
 }
@@ -40,6 +43,7 @@ func (a *overloads) recordWait(master *topology.Node, waitBegan clock.Instant, f
 	waited := now.Sub(waitBegan)
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	cause, share := master.Window.Load(now)
 	o := a.open[master]
 	if o == nil {
 		longWait := waited >= delayedAfter || (failed && waited >= failedAfter)
@@ -52,15 +56,32 @@ func (a *overloads) recordWait(master *topology.Node, waitBegan clock.Instant, f
 		}
 		o = &overload{began: waitBegan}
 		a.open[master] = o
-		a.session.Log.Warn("a server is overloaded; new calls wait in the client, and some may end there",
-			"server", master.Address())
+		a.warn(master, o, cause, share)
 		Notify(a.session.Outages.begun)
+	} else if cause > o.logged {
+		a.warn(master, o, cause, share)
 	}
 	o.last = now
 	if failed {
 		o.failed++
 	} else {
 		o.delayed++
+	}
+}
+
+// warn says why calls wait. Only the server's own figure justifies the word "overloaded".
+func (a *overloads) warn(master *topology.Node, o *overload, cause window.Cause, share float64) {
+	const effect = "; new calls wait in the client, and some may end there"
+	log := a.session.Log.With("server", master.Address())
+	o.logged = cause
+	switch cause {
+	case window.Reported:
+		log.Warn("a server is overloaded"+effect, "script_time", fmt.Sprintf("%.0f%%", 100*share))
+	case window.TooLate:
+		log.Warn("replies come too late for their calls"+effect,
+			"advice", "set LoadShedding to ShedWhenSlow if a proxy or plan limits requests, or to ShedNever if the network or this process is slow")
+	case window.Declared, window.NotBusy:
+		log.Warn("replies are slow"+effect, "LoadShedding", a.session.Config.LoadShedding.String())
 	}
 }
 
@@ -76,7 +97,11 @@ func (a *overloads) review() (remaining bool) {
 		// replaced.
 		recovered := master.Window.LastReply() >= o.last || !slices.Contains(a.session.Servers.Masters(), master)
 		if calm && recovered {
-			a.session.Log.Info("an overload is over", "server", master.Address(),
+			message := "calls have stopped waiting in the client"
+			if o.logged == window.Reported {
+				message = "an overload is over"
+			}
+			a.session.Log.Info(message, "server", master.Address(),
 				"lasted", o.last.Sub(o.began).Round(time.Millisecond), "delayed_calls", o.delayed, "failed_calls", o.failed)
 			delete(a.open, master)
 		}

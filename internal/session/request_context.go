@@ -61,6 +61,8 @@ type CallContext struct {
 	// first is storage for the context of the call's first request. It saves an allocation, and most
 	// calls send only one request.
 	first RequestContext
+	// credit is the call's place in a master's window, or nil if the call needs none.
+	credit *Credit
 }
 
 // NewCallContext returns the context for the requests of a call. The context is cancelled at most

@@ -65,7 +65,15 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 	if w == NewGrant && s.Config.RestartDelay > 0 {
 		send = topology.NewGrant
 	}
-	granted, _, err := topology.Send(reqCtx, s.Servers, c, send)
+	sendOnce := func(reqCtx context.Context, to topology.Route, c lua.Call[lua.Grant]) (lua.Grant, error) {
+		granted, err := send(reqCtx, to, c)
+		// Send may now wait for a moving slot, which is no load on the master.
+		if call, isCall := ctx.(*CallContext); isCall && call.credit != nil {
+			s.ReturnCredit(call.credit, err)
+		}
+		return granted, err
+	}
+	granted, _, err := topology.Send(reqCtx, s.Servers, c, sendOnce)
 	err = s.WrapRequestErr(err)
 	s.Outages.recordAttempt(c.Keys[0], err)
 	return granted, err

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
@@ -24,6 +25,7 @@ type Node struct {
 	Window       *window.Window // for new grants
 	multiLocks   multiLockSupport
 	colocation   colocation
+	loadSupport  loadSupport
 	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
 	doubts       chan struct{}              // capacity one: the address may lead to another server
@@ -58,7 +60,7 @@ func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node
 		dial = n.connect
 	}
 	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
-	n.Window = window.New()
+	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow)
 	n.Writes = replication.New(n.Server, around{t, n}, t.cfg, t.log)
 	return n
 }

@@ -5,7 +5,8 @@ import "container/list"
 // Each waiter of a fair lock has its own wait queue in the client, and its first attempt fixes its
 // rank (its position) in the fair queue in Redis. When too many requests are in flight, attempts
 // are throttled: they wait for a credit, and could then be sent out of order. So once a first
-// attempt is throttled, the lock's new waiters send one at a time, until all of them have sent.
+// attempt is throttled, the lock's new waiters take their credits in order of arrival. None waits
+// for the reply to another, or a lock with several calls in each round trip would never catch up.
 
 // arrivals lists, for each fair lock, the throttled waiters that have no rank in Redis yet, in
 // order of arrival. The client's mutex guards it.
@@ -41,14 +42,21 @@ func (w *Waiter[C]) joinArrivalsLocked() {
 	w.arrival = all[lock].PushBack(w)
 }
 
-// leaveArrivals removes the waiter from the lock's arrivals, and wakes the arrival that may send
-// next. It runs after an attempt was sent, and when the call returns.
 func (w *Waiter[C]) leaveArrivals() {
 	if w.arrival == nil {
 		return
 	}
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
+	w.leaveArrivalsLocked()
+}
+
+// leaveArrivalsLocked removes the waiter from the lock's arrivals, if it is among them, and wakes
+// the arrival that may take a credit next.
+func (w *Waiter[C]) leaveArrivalsLocked() {
+	if w.arrival == nil {
+		return
+	}
 	all := w.queues.arrivals
 	lock := w.lockKey()
 	all[lock].Remove(w.arrival)

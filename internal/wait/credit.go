@@ -19,7 +19,7 @@ import (
 func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 	mustWait := w.needsRank() && w.behindArrivalLocked()
 	if !mustWait {
-		admitted = w.session.TakeCredit(&w.credit, w.params.Key.Name, w.deadline)
+		admitted = w.session.TakeCredit(&w.credit, w.params.Key.Name)
 	}
 	if !admitted {
 		if w.needsRank() {
@@ -28,17 +28,17 @@ func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 		return Outcome{Result: Throttled}, false
 	}
 	w.usesCredit = true
+	w.leaveArrivalsLocked()
 	return refusal, true
 }
 
 // attemptOnce calls Call.Attempt once. If the attempt counted against the master's limit of
-// requests in flight, attemptOnce then frees that credit for the next call.
+// requests in flight, attemptOnce then frees that credit, unless Session.Commit has done so.
 func (w *Waiter[C]) attemptOnce() Outcome {
 	o := w.Call.Attempt()
 	if w.usesCredit {
 		w.usesCredit = false
 		w.session.ReturnCredit(&w.credit, o.Err)
-		w.leaveArrivals()
 	} else {
 		w.session.ReturnUnused(&w.credit)
 	}
@@ -49,9 +49,11 @@ func (w *Waiter[C]) attemptOnce() Outcome {
 // zero. It returns the errors of Session.AwaitCredit.
 func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
 	return w.session.AwaitCredit(w.ctx, &w.credit, w.params.Key.Name, session.CreditWait{
-		Deadline:  w.deadline,
+		Deadline:  DeadlineOf(w.caller),
+		WaitEnds:  w.deadline,
 		GiveUpAt:  giveUpAt,
 		Continues: w.refused || w.params.Continues,
+		Behind:    w.queuedBehindArrival(),
 		Wake:      w.awake,
 		Rejecting: w.nextShutdownStage(),
 	})
@@ -61,11 +63,6 @@ func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
 // the call must stop. The wait for a credit counts towards failures only if Redis has stopped
 // replying.
 func (w *Waiter[C]) afterThrottled(failures *session.Failures) error {
-	if w.queuedBehindArrival() {
-		// Sleep until the earlier waiters have sent, and leaveArrivals wakes this waiter. If the
-		// call must stop first, explainStop adds the reason for the delay to the error.
-		return w.explainStop(w.block(nil, nil, w.awake))
-	}
 	err := w.awaitCredit(time.Time{})
 	if err == nil {
 		return nil
@@ -73,6 +70,7 @@ func (w *Waiter[C]) afterThrottled(failures *session.Failures) error {
 	if stopErr := w.Err(); errors.Is(stopErr, fault.ErrNotAcquired) {
 		return stopErr // The wait limit has expired, and timeoutResult will choose the error.
 	}
+	w.leaveArrivals() // Later waiters must not wait for this waiter's back-off.
 	return w.afterAttempt(Failure(err), failures)
 }
 

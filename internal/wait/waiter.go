@@ -105,6 +105,7 @@ func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, params 
 	}
 	w.Requests = w.session.NewCallContext(w.ctx)
 	w.deadline = DeadlineOf(w.ctx)
+	w.credit.Begin(&w.Requests, w.deadline)
 	w.setListTimes()
 }
 

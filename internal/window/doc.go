@@ -9,12 +9,12 @@
 // # Credits
 //
 // Each request needs a [Credit]. The request keeps the credit until its reply has arrived or its
-// connection has ended, also if the caller has left. size.go decides how many credits there are:
-// about a thousand while replies are prompt, and as few as one while they are slow.
+// connection has ended, also if the caller has left. size.go decides how many credits there are.
+// Fewer requests shorten a queue at the server, but not a slow route or a pause of the client. So
+// the window narrows only for a busy master, and load.go has the evidence for that.
 //
 // # Order
 //
 // A call that gets no credit waits with a [Ticket]. In order of arrival, every call would get its
-// credit just when its time is over. So a call that has used most of the time that it can spare is
-// late, and lets newer calls pass. queue.go has the whole order.
+// credit just when its time is over. So a late call lets newer calls pass; see queue.go.
 package window

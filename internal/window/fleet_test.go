@@ -1,3 +1,7 @@
+//go:build !race
+
+// The model has one goroutine, so the race detector would only make it ten times slower.
+
 package window
 
 import (
@@ -14,8 +18,6 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-const ms = time.Millisecond
-
 // fleet is a model of clients with a window each, and one server that runs requests in order of
 // arrival. A section is a grant and a release. The model covers minutes in a fraction of a second.
 type fleet struct {
@@ -26,8 +28,10 @@ type fleet struct {
 	rate     func(now time.Duration) float64       // sections a second
 	distance func(now time.Duration) time.Duration // round trip at an idle server
 	stagger  time.Duration                         // between the starts of two clients
+	hidden   bool                                  // the server does not report its time, and the clients have ShedWhenSlow
 
 	now, busyUntil time.Duration
+	worked         time.Duration // by the server, when it has reached busyUntil
 	events         events
 	finished       []int // by the second of arrival
 	failed         []int
@@ -60,6 +64,7 @@ func (f *fleet) send(replied func()) {
 	half := f.distance(f.now) / 2
 	f.at(f.now+half, func() {
 		f.busyUntil = max(f.busyUntil, f.now) + f.perCall
+		f.worked += f.perCall
 		f.at(f.busyUntil+half, replied)
 	})
 }
@@ -73,11 +78,12 @@ type modelClient struct {
 }
 
 func (c *modelClient) call() {
-	if credit := c.window.Take(c.instant(), c.instant().Add(c.deadline)); credit.Valid() {
+	defer c.startServed()
+	if credit := c.window.Take(c.instant(), c.deadline); credit.Valid() {
 		c.section(credit, c.now)
 		return
 	}
-	ticket := c.window.Enqueue(c.instant(), Request{Deadline: c.instant().Add(c.deadline)})
+	ticket := c.window.Enqueue(c.instant(), Request{Deadline: c.instant().Add(c.deadline), WaitEnds: NoDeadline})
 	c.waiting[ticket] = c.now
 	c.oldest = append(c.oldest, ticket)
 	c.at(c.now+c.deadline, func() {
@@ -87,7 +93,6 @@ func (c *modelClient) call() {
 			c.failed[arrived/time.Second]++
 		}
 	})
-	c.startServed()
 }
 
 func (c *modelClient) startServed() {
@@ -117,9 +122,37 @@ func (c *modelClient) section(credit Credit, arrived time.Duration) {
 			c.failed[second]++
 		}
 		c.send(func() {})
-		credit.Replied(c.instant(), 0)
+		if credit.Replied(c.instant(), 0) {
+			c.ask(0, 0, 40*ms)
+		}
 		c.startServed()
 	})
+}
+
+// ask reads the server's time behind all its requests. lastAt is 0 for the first reading.
+func (c *modelClient) ask(lastAt, lastWorked, pause time.Duration) {
+	at, worked := max(c.busyUntil, c.now), c.worked
+	c.at(at+c.distance(c.now), func() {
+		if lastAt > 0 {
+			c.window.Report(c.instant(), float64(worked-lastWorked)/float64(at-lastAt)*2/3)
+			c.startServed()
+		}
+		c.at(c.now+pause, func() {
+			if c.window.KeepAsking(c.instant()) {
+				c.ask(at, worked, min(2*pause, 500*ms))
+			}
+		})
+	})
+}
+
+// withEachEvidence runs a test with a server that reports its time, and with ShedWhenSlow.
+func withEachEvidence(t *testing.T, name string, test func(t *testing.T, hidden bool)) {
+	for _, hidden := range []bool{false, true} {
+		t.Run(fmt.Sprintf("%s/hidden=%v", name, hidden), func(t *testing.T) {
+			t.Parallel()
+			test(t, hidden)
+		})
+	}
 }
 
 func (f *fleet) run() {
@@ -128,7 +161,7 @@ func (f *fleet) run() {
 	random := rand.New(rand.NewPCG(1, 2))
 	var clients []*modelClient
 	for range f.clients {
-		clients = append(clients, &modelClient{fleet: f, window: New(), waiting: map[*Ticket]time.Duration{}})
+		clients = append(clients, &modelClient{fleet: f, window: New(f.hidden), waiting: map[*Ticket]time.Duration{}})
 	}
 	var arrive func()
 	arrive = func() {
@@ -181,11 +214,10 @@ func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
 		{clients: 30, overload: 4, stagger: 1300 * ms},
 		{clients: 1, overload: 2, distance: 150 * ms}, {clients: 10, overload: 2, distance: 70 * ms},
 	} {
-		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			t.Parallel()
+		withEachEvidence(t, fmt.Sprintf("%+v", c), func(t *testing.T, hidden bool) {
 			f := &fleet{
 				clients: c.clients, perCall: ms, deadline: 500*ms + 3*c.distance, length: time.Minute, stagger: c.stagger,
-				rate: step(300, 2*time.Second, 500*c.overload), distance: always(cmp.Or(c.distance, ms)),
+				rate: step(300, 2*time.Second, 500*c.overload), distance: always(cmp.Or(c.distance, ms)), hidden: hidden,
 			}
 			f.run()
 			share, longest := float64(sum(f.finished[45:]))/15/500, slices.Max(f.longest[45:])

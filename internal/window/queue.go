@@ -2,7 +2,6 @@ package window
 
 import (
 	"container/list"
-	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
 )
@@ -12,7 +11,8 @@ const NoDeadline = clock.Never
 
 // Request describes a call that must wait for a credit.
 type Request struct {
-	Deadline clock.Instant
+	// Deadline ends the call's work under the lock, and WaitEnds only its wait.
+	Deadline, WaitEnds clock.Instant
 	// Continues marks a call in which the server has invested already: the call has been refused and
 	// asks again, or it holds a part of a multi-lock. Other owners may be waiting behind such a call.
 	Continues bool
@@ -25,8 +25,8 @@ type Ticket struct {
 
 	// Guarded by the window's mutex.
 
-	timeLeft time.Duration // when the call was queued
-	lateAt   clock.Instant
+	request  Request
+	queuedAt clock.Instant
 	credit   Credit
 	list     *list.List // nil: the ticket has left the queue
 	element  *list.Element
@@ -41,9 +41,8 @@ type queue struct {
 
 func (q *queue) len() int { return q.continuing.Len() + q.timely.Len() + q.late.Len() }
 
-// add queues a call. reserve is the time that the call needs after it has got its credit.
-func (q *queue) add(now clock.Instant, r Request, reserve time.Duration) *Ticket {
-	t := &Ticket{Ready: make(chan struct{}), timeLeft: r.Deadline.Sub(now), lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}
+func (q *queue) add(now clock.Instant, r Request) *Ticket {
+	t := &Ticket{Ready: make(chan struct{}), queuedAt: now, request: r}
 	if r.Continues {
 		t.appendTo(&q.continuing)
 	} else {
@@ -60,7 +59,7 @@ func (q *queue) add(now clock.Instant, r Request, reserve time.Duration) *Ticket
 func (q *queue) next(now clock.Instant) *Ticket {
 	for q.timely.Len() > 0 {
 		oldest := q.timely.Front().Value.(*Ticket)
-		if now <= oldest.lateAt {
+		if !q.isLate(now, oldest) {
 			break
 		}
 		oldest.remove()
@@ -79,6 +78,18 @@ func (q *queue) next(now clock.Instant) *Ticket {
 	t := chosen.Value.(*Ticket)
 	t.remove()
 	return t
+}
+
+// isLate reports whether a call has waited for a sixth of its time; its work needs the rest. The
+// first late call must have waited for a third. In a real overload that soon happens. But the queue
+// of a burst or of a pool of workers stops growing, and passing its calls would only starve them.
+// Of a wait limit, only the grant needs a part.
+func (q *queue) isLate(now clock.Instant, t *Ticket) bool {
+	patience := t.request.Deadline.Sub(t.queuedAt) / 6
+	if q.late.Len() == 0 {
+		patience *= 2
+	}
+	return now.Sub(t.queuedAt) > min(patience, t.request.WaitEnds.Sub(t.queuedAt)/3*2)
 }
 
 func (t *Ticket) appendTo(l *list.List) {

@@ -7,210 +7,144 @@ import (
 )
 
 const (
-	// minTolerance and maxTolerance bound how much longer than the shortest round trip a prompt reply
-	// may take.
-	minTolerance = 50 * time.Millisecond
-	maxTolerance = 250 * time.Millisecond
-	// harmlessDelay is how much the round trip may grow under the usual load before a wide window is
-	// cut. Renewals and releases are delayed as much.
-	harmlessDelay = 200 * time.Millisecond
-	// wide is the size at a healthy server, so that a sudden burst of calls need not wait.
+	// wide is the least size at a healthy server, so that a sudden burst of calls need not wait.
 	wide = 1024
-	// widest bounds the growth. A distant server needs many requests in flight.
-	widest = 10_000
-	// narrowestCap keeps a single slow request from delaying a light load, see capAt.
-	narrowestCap = 32
-	// fewInFlight requests of a client add no noticeable delay to each other.
-	fewInFlight = 4
-	// calmAfter is how long a window stays narrow after the last sign of overload.
-	calmAfter = time.Second
-	// rebaseAfter is how long replies must stay slow and steady although the window has shrunk. Then
-	// shrinking can't help: the server is further away, or has very many clients. The time is longer
-	// than another client keeps the server's queue filled.
-	rebaseAfter = time.Second
+	// slowBy is how much longer than the shortest a round trip must take until the server is asked.
+	slowBy = 25 * time.Millisecond
+	// minBudget and maxBudget bound what one call adds to the budget. Renewals wait behind what is in
+	// flight, so the budget must stay well below their timeout.
+	minBudget = 100 * time.Millisecond
+	maxBudget = 1500 * time.Millisecond
+	// boundFrom is the round trip from which even a longer budget bounds the window. In a growing
+	// queue, what is sent then takes nearly as long as the timeout of a release.
+	boundFrom = time.Second
+	// spare requests may be in flight on top of any bound that the server's load does not justify.
+	spare = 8
+	// baseLasts is how often the shortest round trip is measured anew, because routes change.
+	baseLasts = time.Minute
 )
 
-// sizer derives the size of a window from the round trips of its requests.
-//
-// The size moves in a sawtooth: it grows until replies are slow, and is then cut. All clients of a
-// server see the slow replies at the same time, so they cut together, and the server's queue
-// drains. That is why no client mistakes the queue of the others for distance.
+// sizer derives the size of a window from the round trips of its requests and the master's load.
 type sizer struct {
-	size      float64
-	growth    float64       // for each prompt reply; 1 doubles the size in a round trip
-	base      time.Duration // the shortest round trip since the last rebase; 0: no reply yet
-	tolerance time.Duration // of the last reply
-	jitter    jitter
-	pace      pace
-	limit     int // on top of size, see capAt; 0: none
+	load    load
+	urgency float64 // the moving mean of 1 / seconds that a call has; see budget
 
-	slowAt    clock.Instant // the last slow or overdue reply
-	slowSince clock.Instant // the first of the slow replies in a row; 0: the last reply was prompt
-	cutAt     clock.Instant // the last cut
-	cuts      cutSeries
-}
+	base      time.Duration // the shortest round trip
+	nextBase  time.Duration // the shortest round trip since base was last replaced
+	baseUntil clock.Instant
 
-// cutSeries describes the cuts since the last prompt reply to a request that was sent after a cut.
-type cutSeries struct {
-	fitting float64 // the size that the first cut has estimated; 0: there is no series
-	steady  steadyTrips
-}
-
-// steadyTrips describes the latest round trips in a row that differ by no more than the tolerance.
-// Distance makes round trips steady, whereas a queue at the server grows and drains.
-type steadyTrips struct {
-	since             clock.Instant
-	shortest, longest time.Duration
-}
-
-func (t *steadyTrips) add(now clock.Instant, trip, tolerance time.Duration) {
-	t.shortest, t.longest = min(t.shortest, trip), max(t.longest, trip)
-	if t.longest-t.shortest > tolerance {
-		*t = steadyTrips{since: now, shortest: trip, longest: trip}
-	}
+	fitting     float64       // the size at which a queue at the server would be as long as the target
+	untilAnswer int           // the size until the server has first answered; 0: no such bound
+	answerable  int           // the size beyond which replies would come too late anyway
+	slowAt      clock.Instant // when a reply last took slowBy too long, or missed the target
 }
 
 // sample describes one request whose reply has arrived.
 type sample struct {
-	sent     clock.Instant
 	trip     time.Duration
-	timeLeft time.Duration // of the call, when it asked for its credit
-	inFlight int           // when the request was sent, including itself
-	batched  bool          // the request has waited for replicas; trip is the server's time for its batch
+	batched  bool // trip is the server's time for a batch; see Credit.Replied
+	inFlight int  // when the request was sent, including itself
 }
 
-// trips returns how many round trips the request can take: a batch waits for the batch before.
-func (r sample) trips() int {
-	if r.batched {
-		return 2
+// countCall adds the time that a call has to the budget.
+func (s *sizer) countCall(callTime time.Duration) {
+	urgency := 1 / min(max(callTime, minBudget), maxBudget).Seconds()
+	if s.urgency == 0 {
+		s.urgency = urgency
 	}
-	return 1
+	s.urgency += (urgency - s.urgency) / 32
 }
 
-// longestFlight returns how long requests such as r are in flight at most. r's reply arrives now.
-func (r sample) longestFlight(now clock.Instant) time.Duration {
-	return max(now.Sub(r.sent), r.trip*time.Duration(r.trips()))
-}
+// budget is the harmonic mean of the times of recent calls, in which hurried calls weigh most.
+func (s *sizer) budget() time.Duration { return time.Duration(float64(time.Second) / s.urgency) }
 
-// target is the longest round trip of a prompt reply.
-func (s *sizer) target() time.Duration { return s.base + s.tolerance }
-
-// toleranceFor returns the most jitter that is accepted for a call with so much time left. The wait
-// for a credit must not be deducted from left. The client with the widest window would then also
-// tolerate the longest queue, and the others would take that queue for distance.
-func toleranceFor(left time.Duration) time.Duration {
-	return min(max(left/4, minTolerance), maxTolerance)
-}
-
-// credits returns how many requests may be in flight.
-func (s *sizer) credits() int {
-	if s.limit > 0 {
-		return min(s.limit, int(s.size))
-	}
-	return int(s.size)
-}
-
-// capAt limits the window from a slow or overdue reply until the next prompt reply. age is how long
-// the request has been in flight. The cause may be a single pause or a longer route, so the limit
-// leaves room for the requests in flight, and for the usual load at a harmless delay.
-func (s *sizer) capAt(now clock.Instant, inFlight int, age time.Duration) {
-	if s.limit == 0 {
-		s.limit = max(inFlight, narrowestCap)
-	}
-	s.limit = max(s.limit, s.pace.usualInFlight(min(age, s.base+harmlessDelay)))
-	s.slowAt = now
-}
-
-// observe takes the reply to one of the requests in flight. waiting counts the calls that wait for
-// a credit.
-func (s *sizer) observe(now clock.Instant, r sample, inFlight, waiting int) {
-	s.pace.add(now, r.sent)
-	trip := r.trip
-	if s.base == 0 || trip < s.base {
-		s.base = trip
-	}
-	if (s.size >= wide && s.limit == 0) || r.inFlight <= fewInFlight { // the client causes no queue
-		s.jitter.add(now, min(trip-s.base, maxTolerance))
-	}
-	s.tolerance = min(minTolerance+2*s.jitter.mean, toleranceFor(r.timeLeft/time.Duration(r.trips())))
-	target := s.target()
-	if trip <= target {
-		s.observePrompt(r)
-		return
-	}
-	s.capAt(now, inFlight, r.longestFlight(now))
-	if s.slowSince == 0 {
-		s.slowSince = now
-	}
-	// A single pause of the server or the client delays many replies, which then arrive together.
-	lasting := now.Sub(s.slowSince) >= minTolerance
-	if lasting && r.sent >= s.cutAt && !s.isHarmless(now, r, inFlight+waiting) {
-		s.cut(now, r, float64(target)/float64(trip))
+// size returns how many requests may be in flight.
+func (s *sizer) size(now clock.Instant) int {
+	switch {
+	case s.load.cause(now) != NotBusy:
+		return int(s.fitting)
+	case s.untilAnswer > 0:
+		return s.untilAnswer
+	default:
+		return s.answerable
 	}
 }
 
-// isHarmless reports whether a wide window can stay wide after the slow reply r. That needs a
-// moderate delay, a reply in time for its call, and no more open calls than the usual load brings.
-//
-// A longer or jittery route looks like that, and a cut would only make calls fail. An overload does
-// not look like that for long, because the server's queue keeps growing.
-func (s *sizer) isHarmless(now clock.Instant, r sample, openCalls int) bool {
-	return s.size >= wide &&
-		r.trip <= s.base+harmlessDelay &&
-		now.Sub(r.sent) <= r.timeLeft &&
-		openCalls <= s.pace.usualInFlight(r.longestFlight(now))
-}
-
-func (s *sizer) observePrompt(r sample) {
-	s.slowSince = 0
-	s.limit = 0
-	if r.sent < s.cutAt {
-		return
-	}
-	if s.cuts.fitting > 0 { // the server's queue has drained
-		s.size = s.cuts.fitting
-		s.cuts = cutSeries{}
-	}
-	if float64(2*r.inFlight) >= s.size { // a size that is not used has proved nothing
-		s.size = min(s.size+s.growth, widest)
+// beginAsking follows the slow reply r. In a peak, the server's answer can wait behind all that is
+// sent meanwhile, so the window hardly grows until then. That needs a delay that is still short, as
+// that of a new queue is. On a slow route, calls can't spare the time for the answer.
+func (s *sizer) beginAsking(r sample, inFlight int) {
+	s.load.asking = true
+	if r.trip <= 4*slowBy {
+		s.untilAnswer = inFlight + spare
+		s.fitting = min(s.fitting, float64(s.untilAnswer))
 	}
 }
 
-// cut follows a slow reply to a request that was sent after the last cut. share is the part of the
-// requests in flight that the server could have answered promptly.
-func (s *sizer) cut(now clock.Instant, r sample, share float64) {
-	s.cutAt = now
-	series := &s.cuts
-	if series.fitting == 0 {
-		s.size = max(min(s.size, float64(r.inFlight))*share*3/4, 1)
-		s.growth = 0.25 // near the limit, doubling would overshoot by far
-		*series = cutSeries{fitting: s.size, steady: steadyTrips{since: now, shortest: r.trip, longest: r.trip}}
-		return
+// observe takes a reply. callsWait says whether calls wait for a credit.
+func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
+	shortest := s.updateBase(now, r.trip)
+	if r.batched { // a batch waits for the batch before
+		shortest *= 2
+		r.trip *= 2
 	}
-	s.size = 1
-	series.steady.add(now, r.trip, s.tolerance)
-	// A base that leaves the calls no round trip to spare helps few of them, and could be the queue of
-	// other clients.
-	longestBase := r.timeLeft / time.Duration(r.trips()+1)
-	if now.Sub(series.steady.since) >= rebaseAfter && series.steady.shortest <= longestBase {
-		s.rebase()
+	target := shortest + s.budget()/7
+	if r.trip > min(shortest+slowBy, target) {
+		s.slowAt = now
+	} else {
+		s.untilAnswer = 0
+	}
+	s.load.countReply(now, r, s.budget(), callsWait && r.trip <= 2*target)
+	s.updateFitting(r, target)
+	s.updateAnswerable(r, target, callsWait)
+}
+
+func (s *sizer) updateAnswerable(r sample, target time.Duration, callsWait bool) {
+	// With a factor of 1, replies from behind a hidden bottleneck would stay just within the budget,
+	// and never give the cause TooLate.
+	size := int(1.2*float64(r.inFlight)*min(float64(s.budget())/float64(r.trip), 2)) + spare
+	switch {
+	case r.trip > max(target, min(s.budget(), boundFrom)):
+		s.answerable = size
+	case callsWait: // all of them at once could bring the overload back
+		s.answerable = max(size, s.answerable)
+	default:
+		s.answerable = max(size, wide)
 	}
 }
 
-// rebase accepts a longer round trip as the shortest. The calls that have queued up meanwhile need
-// a window that grows quickly.
-func (s *sizer) rebase() {
-	s.base = s.cuts.steady.shortest
-	s.size = s.cuts.fitting
-	s.growth = 1
-	s.cuts = cutSeries{}
-	s.slowSince = 0
+func (s *sizer) updateFitting(r sample, target time.Duration) {
+	fitting := float64(r.inFlight) * float64(target) / float64(r.trip)
+	if r.trip <= target {
+		s.fitting = max(s.fitting, min(fitting+1, float64(2*r.inFlight)))
+	} else {
+		// Cut below what fits, so that the server's queue drains now and then. A client that starts in
+		// a peak would take a steady queue for distance, and each such client would lengthen the queue.
+		s.fitting = max(fitting*3/4, 1)
+	}
 }
 
-// widen returns to the size of a healthy server.
+// updateBase returns the shortest round trip. A queue must not pass for distance, or it would grow
+// without an end. So the result rises freely only at a master that is not busy, and never at a
+// master that says so itself.
+func (s *sizer) updateBase(now clock.Instant, trip time.Duration) time.Duration {
+	s.base = min(s.base, trip)
+	s.nextBase = min(s.nextBase, trip)
+	if now >= s.baseUntil {
+		if cause := s.load.cause(now); cause == NotBusy {
+			s.base = s.nextBase
+		} else if cause == Declared {
+			s.base = max(s.base, min(s.nextBase, s.budget()/3))
+		}
+		s.nextBase = trip
+		s.baseUntil = now.Add(baseLasts)
+	}
+	return s.base
+}
+
+// widen forgets the last slow replies.
 func (s *sizer) widen() {
-	s.size = max(s.size, wide)
-	s.limit = 0
-	s.growth = 1
-	s.cuts = cutSeries{}
+	s.untilAnswer = 0
+	s.fitting = max(s.fitting, wide)
+	s.answerable = max(s.answerable, wide)
 }

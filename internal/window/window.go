@@ -7,6 +7,9 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
+// calmAfter is how long a window remembers that a reply was slow, or that a call has waited.
+const calmAfter = time.Second
+
 // Window belongs to one master. It is safe for concurrent use.
 type Window struct {
 	mu         sync.Mutex
@@ -16,16 +19,12 @@ type Window struct {
 	generation uint32        // see Forget
 	fullAt     clock.Instant // when a call last waited for a credit
 	repliedAt  clock.Instant
-
-	// One request in flight is watched, so that an overdue reply is noticed before it arrives.
-	watching     bool
-	watchedSince clock.Instant
-	batched      bool // requests wait for replicas, so their age says nothing
+	idleUntil  clock.Instant // when no request was in flight for the last time
 }
 
-// New returns a wide window.
-func New() *Window {
-	return &Window{sizer: sizer{size: wide, growth: 1, tolerance: minTolerance}}
+// New returns a wide window. With alwaysBusy, the window needs no evidence of the master's load.
+func New(alwaysBusy bool) *Window {
+	return &Window{sizer: sizer{load: load{declared: alwaysBusy}, fitting: wide, answerable: wide, base: clock.Forever, nextBase: clock.Forever}}
 }
 
 // Credit allows one request. Its holder must call Replied or Return once. The zero value is no
@@ -33,7 +32,6 @@ func New() *Window {
 type Credit struct {
 	window     *Window
 	taken      clock.Instant
-	timeLeft   time.Duration // of its call, when the call asked for the credit
 	inFlight   int32
 	generation uint32
 }
@@ -42,29 +40,26 @@ type Credit struct {
 func (c Credit) Valid() bool { return c.window != nil }
 
 // Take returns a credit if one is free and no other call waits, and otherwise the zero value.
-func (w *Window) Take(now, deadline clock.Instant) Credit {
+// callTime is all the time that the call has, from its start.
+func (w *Window) Take(now clock.Instant, callTime time.Duration) Credit {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.queue.len() > 0 {
-		return Credit{}
-	}
-	if now.Sub(max(w.fullAt, w.sizer.slowAt)) >= calmAfter {
+	w.sizer.countCall(callTime)
+	if w.calmLocked(now) {
 		w.sizer.widen()
 	}
-	if w.overdueLocked(now) {
-		w.sizer.capAt(now, w.inFlight, now.Sub(w.watchedSince))
-	}
-	if !w.hasRoomLocked() {
+	w.serveLocked(now) // the evidence of a busy master may have expired
+	if !w.hasRoomLocked(now) {
 		return Credit{}
 	}
-	return w.issueLocked(now, deadline.Sub(now))
+	return w.issueLocked(now)
 }
 
 // Enqueue lets a call wait for a credit. The caller must call Leave.
 func (w *Window) Enqueue(now clock.Instant, r Request) *Ticket {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t := w.queue.add(now, r, 2*(w.sizer.base+toleranceFor(r.Deadline.Sub(now))))
+	t := w.queue.add(now, r)
 	w.serveLocked(now)
 	return t
 }
@@ -85,22 +80,54 @@ func (w *Window) Leave(now clock.Instant, t *Ticket) Credit {
 //
 // batchTrip is 0, unless the request has travelled in a batch that waits for replicas. Then it is
 // the server's time for that batch: slow replicas are no reason to send fewer requests.
-func (c Credit) Replied(now clock.Instant, batchTrip time.Duration) {
+//
+// If ask is true, the caller must ask the server for its load and call Report, again and again
+// until KeepAsking returns false.
+func (c Credit) Replied(now clock.Instant, batchTrip time.Duration) (ask bool) {
 	w := c.window
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if c.generation != w.generation {
-		return
+		return false
 	}
 	w.repliedAt = now
-	w.batched = batchTrip > 0
-	r := sample{sent: c.taken, trip: max(now.Sub(c.taken), 1), timeLeft: c.timeLeft, inFlight: int(c.inFlight)}
-	if w.batched {
+	s := &w.sizer
+	r := sample{trip: max(now.Sub(c.taken), 1), batched: batchTrip > 0, inFlight: int(c.inFlight)}
+	if r.batched {
 		r.trip = min(r.trip, batchTrip)
-		r.batched = true
 	}
-	w.sizer.observe(now, r, w.inFlight, w.queue.len())
-	w.freeLocked(now, c)
+	s.observe(now, r, w.queue.len() > 0)
+	// No answer could hold a single caller back.
+	ask = s.slowAt == now && w.inFlight+w.queue.len() > 1 && !s.load.asking && !s.load.declared
+	if ask {
+		s.beginAsking(r, w.inFlight)
+	}
+	w.freeLocked(now)
+	return ask
+}
+
+// Report takes the share of its time that the server spends in scripts, or 0 if that is not known.
+func (w *Window) Report(now clock.Instant, share float64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sizer.load.report(now, share)
+	w.sizer.untilAnswer = 0
+	w.serveLocked(now)
+}
+
+// KeepAsking reports whether the window needs a further report.
+func (w *Window) KeepAsking(now clock.Instant) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sizer.load.asking = !w.calmLocked(now)
+	return w.sizer.load.asking
+}
+
+// Load returns why the master counts as busy, and with Reported the share that it has reported.
+func (w *Window) Load(now clock.Instant) (cause Cause, share float64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.sizer.load.cause(now), w.sizer.load.share
 }
 
 // Return returns a credit that was not used, or whose request says nothing about the server's load.
@@ -109,15 +136,12 @@ func (c Credit) Return(now clock.Instant) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if c.generation == w.generation {
-		w.freeLocked(now, c)
+		w.freeLocked(now)
 	}
 }
 
-func (w *Window) freeLocked(now clock.Instant, c Credit) {
+func (w *Window) freeLocked(now clock.Instant) {
 	w.inFlight--
-	if c.taken >= w.watchedSince {
-		w.watching = false
-	}
 	w.serveLocked(now)
 }
 
@@ -142,34 +166,40 @@ func (w *Window) Forget(now clock.Instant) {
 	defer w.mu.Unlock()
 	w.generation++
 	w.inFlight = 0
-	w.watching = false
 	w.serveLocked(now)
 }
 
-// overdueLocked reports whether the watched request has been in flight for too long. Before the
-// first reply nothing is known of the server's distance.
-func (w *Window) overdueLocked(now clock.Instant) bool {
-	return w.watching && !w.batched && w.sizer.base > 0 && now.Sub(w.watchedSince) > w.sizer.target()
+// silenceLocked returns for how long requests have been in flight without any reply.
+func (w *Window) silenceLocked(now clock.Instant) time.Duration {
+	if w.inFlight == 0 {
+		return 0
+	}
+	return now.Sub(max(w.repliedAt, w.idleUntil))
 }
 
-func (w *Window) hasRoomLocked() bool { return w.inFlight < w.sizer.credits() }
+func (w *Window) calmLocked(now clock.Instant) bool {
+	return w.queue.len() == 0 && now.Sub(max(w.fullAt, w.sizer.slowAt))-w.silenceLocked(now) >= calmAfter
+}
 
-func (w *Window) issueLocked(now clock.Instant, timeLeft time.Duration) Credit {
+func (w *Window) hasRoomLocked(now clock.Instant) bool {
+	if w.inFlight >= spare && w.silenceLocked(now) > w.sizer.budget() {
+		return false // each request that a frozen server gets must be cleaned up afterwards
+	}
+	return w.inFlight < w.sizer.size(now)
+}
+
+func (w *Window) issueLocked(now clock.Instant) Credit {
+	if w.inFlight == 0 {
+		w.idleUntil = now
+	}
 	w.inFlight++
-	if !w.watching {
-		w.watching = true
-		w.watchedSince = now
-	}
-	return Credit{
-		window: w, taken: now, timeLeft: timeLeft, generation: w.generation,
-		inFlight: int32(w.inFlight), //nolint:gosec // at most widest
-	}
+	return Credit{window: w, taken: now, generation: w.generation, inFlight: int32(w.inFlight)} //nolint:gosec // each is a goroutine
 }
 
 func (w *Window) serveLocked(now clock.Instant) {
-	for w.queue.len() > 0 && w.hasRoomLocked() {
+	for w.queue.len() > 0 && w.hasRoomLocked(now) {
 		t := w.queue.next(now)
-		t.credit = w.issueLocked(now, t.timeLeft)
+		t.credit = w.issueLocked(now)
 		close(t.Ready)
 	}
 }

@@ -161,9 +161,8 @@ func TestLongerRouteIsNoOverload(t *testing.T) {
 		virtual(t, name+"/UsualLoad", func(t *testing.T) {
 			assert.Zero(t, offer(t, phase{300, 6 * sec}).failed())
 		})
-		// More load and slow replies look like a peak, until the client has learnt the new round trip.
 		virtual(t, name+"/RisingLoad", func(t *testing.T) {
-			assert.Less(t, offer(t, phase{20, 3 * sec}, phase{100, 8 * sec}).lastFailure(), 8*sec)
+			assert.Zero(t, offer(t, phase{20, 3 * sec}, phase{100, 8 * sec}).failed())
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/size"
@@ -74,18 +75,31 @@ func virtual(t *testing.T, name string, test func(t *testing.T)) {
 	})
 }
 
+// withEachEvidence runs a test with a server that reports its time, and with ShedWhenSlow behind a
+// proxy whose limit the server does not report. The test passes its site through prepare.
+func withEachEvidence(t *testing.T, name string, test func(t *testing.T, prepare func(*site) *site)) {
+	virtual(t, name+"/Reported", func(t *testing.T) { test(t, func(s *site) *site { return s }) })
+	virtual(t, name+"/ShedWhenSlow", func(t *testing.T) { test(t, (*site).behindProxy) })
+}
+
+func (s *site) behindProxy() *site {
+	s.relay.HideLimit()
+	s.shedding = config.ShedWhenSlow
+	return s
+}
+
 func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 	t.Parallel()
 	all := kinds()
 	for _, kind := range slices.Sorted(maps.Keys(all)) {
 		for name, times := range map[string]float64{"Twice": 2, "TenTimes": 10} {
-			virtual(t, kind+"/"+name, func(t *testing.T) {
+			withEachEvidence(t, kind+"/"+name, func(t *testing.T, prepare func(*site) *site) {
 				p := newPeak(times)
 				p.lock = all[kind]
 				if times == 10 { // the requests of the first moment keep the server busy for two seconds
 					p.length = max(p.length, 4500*ms)
 				}
-				p.judge(single(t).open(3))
+				p.judge(prepare(single(t)).open(3))
 			})
 		}
 	}
@@ -97,10 +111,10 @@ func TestEachKindOfLimitFinishesWorkInAPeak(t *testing.T) {
 		"WithWait": {redlatch.WithWait(sec)}, "TryLock": {redlatch.WithWait(0)}, "NoLimit": nil,
 	} {
 		for _, kind := range []string{"plain", "fair", "multi"} {
-			virtual(t, name+"/"+kind, func(t *testing.T) {
+			withEachEvidence(t, name+"/"+kind, func(t *testing.T, prepare func(*site) *site) {
 				p := newPeak(2)
 				p.deadline, p.options, p.lock = 0, options, kinds()[kind]
-				all := p.judge(single(t).open(3))
+				all := p.judge(prepare(single(t)).open(3))
 				if options == nil {
 					assert.Zero(t, all.failed())
 				}
@@ -111,21 +125,21 @@ func TestEachKindOfLimitFinishesWorkInAPeak(t *testing.T) {
 
 func TestThirtyClientsFinishWorkInAPeak(t *testing.T) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
+	withEachEvidence(t, "plain", func(t *testing.T, prepare func(*site) *site) {
 		p := newPeak(2)
 		p.limit, p.least = 500, 0.8
-		p.judge(single(t).open(30))
+		p.judge(prepare(single(t)).open(30))
 	})
 }
 
 func TestMasterWithAReplicaFinishesWorkInAPeak(t *testing.T) {
 	t.Parallel()
 	for name, times := range map[string]float64{"Twice": 2, "TenTimes": 10} {
-		virtual(t, name, func(t *testing.T) {
+		withEachEvidence(t, name, func(t *testing.T, prepare func(*site) *site) {
 			s, _ := withReplica(t)
 			p := newPeak(times)
 			p.length = 7 * sec // a batch shows only at its end that the server is slow
-			p.judge(s.open(3))
+			p.judge(prepare(s).open(3))
 		})
 	}
 }
@@ -133,8 +147,8 @@ func TestMasterWithAReplicaFinishesWorkInAPeak(t *testing.T) {
 // The load does not rise, so only the growing delay shows the overload.
 func TestServerThatSlowsDownFinishesWork(t *testing.T) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		s := single(t).open(3)
+	withEachEvidence(t, "plain", func(t *testing.T, prepare func(*site) *site) {
+		s := prepare(single(t)).open(3)
 		fixture.After(t, 2*sec, func() { s.relay.LimitScripts(400) })
 		all := s.offer(load{phases: []phase{{250, 8 * sec}}, deadline: 500 * ms, work: 10 * ms})
 		assert.GreaterOrEqual(t, all.finishedRate(4*sec, 8*sec), 0.9*200)
@@ -144,8 +158,8 @@ func TestServerThatSlowsDownFinishesWork(t *testing.T) {
 
 func TestLongHoldsSurviveALongPeak(t *testing.T) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		s := single(t).open(3)
+	withEachEvidence(t, "plain", func(t *testing.T, prepare func(*site) *site) {
+		s := prepare(single(t)).open(3)
 		var holds []*redlatch.Hold
 		for i := range 60 {
 			holds = append(holds, fixture.Take(t, rlock.New(s.clients[i%3], strings.Repeat("x", i+1))))
@@ -155,4 +169,38 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 		p.judge(s)
 		fixture.Release(t, holds...)
 	})
+}
+
+func TestLongWorkFinishesInAPeak(t *testing.T) {
+	t.Parallel()
+	withEachEvidence(t, "plain", func(t *testing.T, prepare func(*site) *site) {
+		p := newPeak(2)
+		p.deadline, p.work, p.varies = 5*sec, 2*sec, true
+		p.length, p.least = 14*sec, 0.85
+		p.judge(prepare(single(t)).open(3))
+	})
+}
+
+func TestWorkFinishesBehindALimitThatTheServerDoesNotReport(t *testing.T) {
+	t.Parallel()
+	for _, deadline := range []time.Duration{500 * ms, 5 * sec} {
+		for _, topology := range []string{"single", "primary"} {
+			virtual(t, topology+"/"+deadline.String(), func(t *testing.T) {
+				s := single(t)
+				if topology == "primary" {
+					s, _ = withReplica(t)
+				}
+				s.relay.HideLimit()
+				hold := fixture.Take(t, rlock.New(s.open(3).clients[0], "long"))
+				p := newPeak(2)
+				p.deadline, p.length = deadline, 20*sec
+				p.judge(s)
+				fixture.Release(t, hold)
+				time.Sleep(3 * sec)
+				assert.Zero(t, s.log.Count("overload"))
+				assert.Equal(t, 3, s.log.Count("set LoadShedding to ShedWhenSlow"))
+				assert.Equal(t, 3, s.log.Count("calls have stopped waiting"))
+			})
+		}
+	}
 }

@@ -97,7 +97,7 @@ func TestCallThatHasSentNothingSendsNoCleanUp(t *testing.T) {
 	t.Parallel()
 	for kind, lock := range kinds() {
 		virtual(t, kind, func(t *testing.T) {
-			s := single(t).open(1)
+			s := single(t).behindProxy().open(1) // a report would wait for ten seconds behind the crowd
 			fixture.Release(t, fixture.Take(t, lock(s.clients[0], "first")))
 			s.relay.LimitScripts(10)
 			crowd := fixture.Go(t, func() error { s.offer(load{phases: []phase{{1000, 100 * ms}}}); return nil })
@@ -239,7 +239,7 @@ func TestLateFairWaiterKeepsItsRank(t *testing.T) {
 			}))
 			time.Sleep(10 * ms)
 		}
-		time.Sleep(6500 * ms) // the first waiter is late after three quarters of its wait limit
+		time.Sleep(6500 * ms) // the first waiter is late after two thirds of its wait limit
 		s.relay.LimitScripts(10_000)
 		time.Sleep(sec)
 		fixture.Release(t, holder)

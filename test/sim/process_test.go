@@ -65,6 +65,9 @@ func (p *process) settings(servers config.Servers) config.Config {
 		HandOffLimit: handOffLimit, FallbackPoll: fallbackPoll, SubscriptionLinger: 50 * time.Millisecond,
 		DNSMonitoringInterval: config.NoDNSMonitoring, Dialer: p.s.connectFrom,
 	}
+	if p.number%2 == 1 { // the servers do not report their load, and peaks should narrow a window
+		cfg.LoadShedding = config.ShedWhenSlow
+	}
 	if p.s.configure != nil {
 		p.s.configure(&cfg)
 	}

@@ -14,11 +14,19 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a late call lets newer calls pass", "internal/window/queue.go",
-		"if now <= oldest.lateAt {", "if OUT || now <= oldest.lateAt {",
+		"if !q.isLate(now, oldest) {", "if OUT || !q.isLate(now, oldest) {",
 	},
 	{
 		"overload: calls without a limit get a share", "internal/window/queue.go",
-		"lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}", "lateAt: now.Add((r.Deadline.Sub(now) - reserve) / 4 * 3)}\nif OUT && r.Deadline == NoDeadline {\nt.lateAt = 0\n}",
+		"return now.Sub(t.queuedAt) >", "return OUT && t.request.WaitEnds == NoDeadline || now.Sub(t.queuedAt) >",
+	},
+	{
+		"overload: only a busy master narrows the window", "internal/window/load.go",
+		"case l.declared:", "case OUT || l.declared:",
+	},
+	{
+		"overload: a credit returns at the first reply", "internal/session/send.go",
+		"isCall && call.credit != nil", "!OUT && isCall && call.credit != nil",
 	},
 	{
 		"overload: new fair waiters keep their order", "internal/wait/arrival.go",
@@ -53,6 +61,8 @@ var overloadRules = []rule{
 var overloadGuards = map[string]struct{ folder, test string }{
 	"overload: a new grant needs a credit":                        {"test/overload", "TestEachKindFinishesWorkInAPeak"},
 	"overload: a request keeps its credit when its caller leaves": {"test/overload", "TestRequestKeepsItsCreditWhenItsCallerLeaves"},
+	"overload: only a busy master narrows the window":             {"test/overload", "TestHoldingBackDoesNoHarm"},
+	"overload: a credit returns at the first reply":               {"test/overload", "TestMovingSlotStopsNoOtherSlot"},
 	"overload: a late call lets newer calls pass":                 {"test/overload", "TestEachKindFinishesWorkInAPeak"},
 	"overload: calls without a limit get a share":                 {"test/overload", "TestCallsWithoutALimitGetAShareInAPeak"},
 	"overload: new fair waiters keep their order":                 {"test/overload", "TestLateFairWaiterKeepsItsRank"},

@@ -1,0 +1,104 @@
+package window
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
+
+const ms = time.Millisecond
+
+// replies feeds a sizer one reply each 10 ms, for calls that have a second.
+type replies struct {
+	sizer
+	now clock.Instant
+}
+
+func (r *replies) come(length, trip time.Duration, inFlight int) Cause {
+	for end := r.now.Add(length); r.now < end; {
+		r.now = r.now.Add(10 * ms)
+		r.countCall(time.Second)
+		r.observe(r.now, sample{trip: trip, inFlight: inFlight}, true)
+	}
+	return r.load.cause(r.now)
+}
+
+func TestLateRepliesNarrowTheWindowOnlyWhileThatHelps(t *testing.T) {
+	t.Parallel()
+	r := replies{sizer: New(false).sizer}
+	for range 3 {
+		r.come(time.Second, ms, 1)
+		assert.Equal(t, NotBusy, r.come(50*ms, 2*time.Second, 200), "the replies after a stall")
+		assert.Equal(t, TooLate, r.come(time.Second, 1200*ms, 120))
+		assert.Equal(t, TooLate, r.come(10*time.Second, 150*ms, 15), "a shorter queue carries as much")
+		assert.Equal(t, NotBusy, r.come(3100*ms, 200*ms, 1), "a slow route carries less")
+	}
+}
+
+func TestReportEnds(t *testing.T) {
+	t.Parallel()
+	r := replies{sizer: New(false).sizer}
+	r.come(time.Second, ms, 1)
+	r.load.report(r.now, 0.3)
+	assert.Equal(t, NotBusy, r.come(time.Second, 300*ms, 30))
+	r.load.report(r.now, 0.4)
+	assert.Equal(t, Reported, r.come(1900*ms, 300*ms, 30))
+	assert.Less(t, r.size(r.now), 15)
+	assert.Equal(t, NotBusy, r.come(200*ms, 300*ms, 30))
+	assert.Equal(t, wide, r.size(r.now))
+}
+
+func TestLongerRouteBecomesTheShortest(t *testing.T) {
+	t.Parallel()
+	for _, declared := range []bool{false, true} {
+		r := replies{sizer: New(declared).sizer}
+		r.come(time.Second, ms, 1)
+		r.come(2*time.Minute, 200*ms, 20)
+		assert.Equal(t, 200*ms, r.base)
+	}
+}
+
+func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
+	t.Parallel()
+	w := New(false)
+	var ticks, waits atomic.Int64
+	now := func() clock.Instant { return clock.Instant(ticks.Add(int64(ms))) }
+	round := func(i int) {
+		var credits []Credit
+		for range 40 { // so many ticks make each reply slow
+			credit := w.Take(now(), minBudget)
+			if !credit.Valid() {
+				waits.Add(1)
+				credit = w.Leave(now(), w.Enqueue(now(), Request{Deadline: NoDeadline, WaitEnds: NoDeadline, Continues: i%2 == 0}))
+			}
+			if credit.Valid() {
+				credits = append(credits, credit)
+			}
+		}
+		w.Report(now(), 1)
+		if i%50 == 0 {
+			w.Forget(now())
+		}
+		for _, credit := range credits {
+			credit.Replied(now(), 0)
+		}
+	}
+	w.Take(now(), minBudget).Replied(now(), 0)
+	var callers sync.WaitGroup
+	for range 8 {
+		callers.Go(func() {
+			for i := range 200 {
+				round(i)
+			}
+		})
+	}
+	callers.Wait()
+	assert.Positive(t, waits.Load())
+	assert.Zero(t, w.Waiting())
+	assert.Zero(t, w.inFlight)
+}

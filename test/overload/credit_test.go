@@ -1,0 +1,93 @@
+package overload_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+)
+
+// Most clients in this file have ShedWhenSlow, whose window narrows most easily.
+
+func TestMovingSlotStopsNoOtherSlot(t *testing.T) {
+	t.Parallel()
+	for kind, lock := range kinds() {
+		virtual(t, kind, func(t *testing.T) {
+			c := situation{topology: "cluster", distance: ms}.start(t)
+			c.behindProxy().open(1)
+			fixture.After(t, sec, func() { c.procedure(5 * sec) })
+			moving := fixture.Go(t, func() error {
+				c.offer(load{phases: []phase{{25, 6 * sec}}, lock: lock, name: func(i int) string { return fmt.Sprint("{a}", i) }})
+				return nil
+			})
+			for _, r := range c.offer(load{phases: []phase{{20, 7 * sec}}, name: func(i int) string { return fmt.Sprint("{d}", i) }}) {
+				require.NoError(t, r.err)
+				require.Less(t, r.granted-r.arrived, 10*ms)
+			}
+			require.NoError(t, moving.Ends())
+		})
+	}
+}
+
+func fairCalls(rate float64, length time.Duration, options ...redlatch.AcquireOption) load {
+	return load{phases: []phase{{rate, length}}, lock: kinds()["fair"], name: func(int) string { return "report" }, options: options}
+}
+
+func TestFairWaitersCatchUpAfterAStall(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).behindProxy()
+		s.relay.RoundTrip(20 * ms)
+		fixture.Take(t, kinds()["fair"](fixture.Open(t, s.server.URL()), "report"))
+		s.open(1)
+		for range 3 {
+			fixture.After(t, sec, func() { s.relay.Occupy(800 * ms) })
+			for _, r := range s.offer(fairCalls(100, 5*sec, redlatch.WithWait(500*ms))) {
+				if r.arrived > 3*sec {
+					require.ErrorIs(t, r.err, redlatch.ErrNotAcquired)
+				}
+			}
+		}
+	})
+}
+
+func TestAllFairWaitersLearnOfAnOutage(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).behindProxy().open(1)
+		s.burst(2)
+		s.relay.OnRequest(func(cmd []string) redistest.Action { // as under CLIENT PAUSE WRITE
+			if redistest.SendsScript()(cmd) {
+				return redistest.SwallowRequest()
+			}
+			return redistest.Pass()
+		})
+		for _, r := range s.offer(fairCalls(30, 4*sec)) {
+			require.ErrorIs(t, r.err, redlatch.ErrUnavailable)
+			require.Less(t, r.ended-r.arrived, 45*sec)
+		}
+	})
+}
+
+// A window would let newer calls pass here.
+func TestShedNeverSendsEachCallAtOnce(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t)
+		s.shedding = config.ShedNever
+		s.open(1).relay.LimitScripts(400)
+		all := s.offer(load{phases: []phase{{600, sec}}, deadline: 3 * sec})
+		for i, r := range all[1:] {
+			require.NoError(t, r.err)
+			require.GreaterOrEqual(t, r.granted, all[i].granted)
+		}
+		assert.Empty(t, s.log.String())
+	})
+}
