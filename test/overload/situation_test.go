@@ -95,7 +95,7 @@ func (s situation) leftToTheSetting(unprotected requests) string {
 		return "a lasting delay with a busy server, a stall or a failover"
 	}
 	longest := min(cmp.Or(s.limit, time.Hour)*2/3, 1500*ms)
-	if slow := unprotected.count(func(r *request) bool { return r.granted-r.arrived > longest }); slow > len(unprotected)/10 {
+	if slow := unprotected.count(func(r *request) bool { return r.granted-r.arrived > longest }); slow > len(unprotected)/100 {
 		return "grants take over two thirds of the deadline, or over 1.5 s"
 	}
 	return ""
