@@ -5,7 +5,7 @@
 #              bench-cluster
 #   TOPOLOGY=… the servers of soak: single, sentinel or cluster
 #   SEED=…     repeats the faults of a run of soak, or the input of random, harm and spring
-#   SITUATIONS=… how many situations each judge of harm draws (1000)
+#   SITUATIONS=… how many situations harm draws (1000), and a fifth as many contended locks
 #   REPLICAS=… how many replicas must have each lock of Go in soak; default: as in Redisson
 #   PLANNED=1  the servers of soak get planned work alone, after which no overlap is excused
 #   SERVERS=…  the releases of maintenance (7.0.15,8.8.0,valkey-9.1.0)

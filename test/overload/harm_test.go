@@ -3,6 +3,7 @@ package overload_test
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -14,15 +15,15 @@ import (
 // The judges in this file check that a protection harms no service that would do well without it.
 // Each draws situations from seeds, and runs the same arrivals with the default and with ShedNever.
 
-var situations = flag.Uint64("situations", 40, "how many situations each judge draws")
+var situations = flag.Uint64("situations", 40, "how many situations to draw; contended locks take longer, and get a fifth")
 
 // judgeEach runs a judge on consecutive seeds, and logs how often it gave each verdict.
-func judgeEach(t *testing.T, judge func(t *testing.T, seed uint64) (verdict string)) {
+func judgeEach(t *testing.T, count uint64, judge func(t *testing.T, seed uint64) (verdict string)) {
 	var mu sync.Mutex
 	verdicts := make(map[string]int)
-	t.Cleanup(func() { t.Logf("verdicts on %d situations: %v", *situations, verdicts) })
+	t.Cleanup(func() { t.Logf("verdicts on %d situations: %v", count, verdicts) })
 	first := seed.Of(t)
-	for n := first; n < first+*situations; n++ {
+	for n := first; n < first+count; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			verdict := judge(t, n)
@@ -40,7 +41,7 @@ func (all requests) failedShare() float64 { return float64(all.failed()) / float
 
 func TestHoldingBackDoesNoHarm(t *testing.T) {
 	t.Parallel()
-	judgeEach(t, func(t *testing.T, seed uint64) string {
+	judgeEach(t, *situations, func(t *testing.T, seed uint64) string {
 		s := drawSituation(seed)
 		var with, without requests
 		fixture.Virtual(t, func(t *testing.T) { with = s.run(t, config.ShedAuto) })
@@ -61,5 +62,36 @@ func TestHoldingBackDoesNoHarm(t *testing.T) {
 		}
 		t.Error(report)
 		return "harmed"
+	})
+}
+
+func TestSheddingWaitersDoesNoHarm(t *testing.T) {
+	t.Parallel()
+	judgeEach(t, max(*situations/5, 1), func(t *testing.T, seed uint64) string {
+		c := drawContention(seed)
+		var with, without []requests
+		fixture.Virtual(t, func(t *testing.T) { without = c.run(t, config.ShedNever) })
+		// In a smaller class, chance decides a tenth of the calls.
+		doesWell := func(class requests) bool { return len(class) >= 30 && class.failedShare() <= 0.2 }
+		if !slices.ContainsFunc(without, doesWell) {
+			return "fails anyway"
+		}
+		fixture.Virtual(t, func(t *testing.T) { with = c.run(t, config.ShedAuto) })
+		var worst float64
+		for i, class := range c.classes {
+			if loss := with[i].failedShare() - without[i].failedShare(); doesWell(without[i]) && loss > 0.1 {
+				t.Logf("%d of %d %s calls failed, and %d with ShedNever: %v", with[i].failed(), len(with[i]), class.name, without[i].failed(), c)
+				worst = max(worst, loss)
+			}
+		}
+		switch {
+		case worst >= 0.2:
+			t.Error("a class has lost twenty more calls in a hundred")
+			return "harmed"
+		case worst > 0:
+			return "slightly harmed"
+		default:
+			return "unharmed"
+		}
 	})
 }
