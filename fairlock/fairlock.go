@@ -70,6 +70,9 @@ var kind = kinds.New(kinds.Kind{
 	Leave: func(t kinds.Target, leaving []lua.Waiter) lua.Call[lua.Leaving] {
 		return lua.FairLeave(keys(t.Key), t.Tombstone, t.Publish, leaving...)
 	},
+	TakeOrLeave: func(t kinds.Target, others []lua.Waiter) lua.Call[lua.Grant] {
+		return lua.FairTakeOrLeave(keys(t.Key), t.Tombstone, t.Lease, lua.Waiter{Owner: t.Field, Wait: t.Wait}, others...)
+	},
 	Look: func(t kinds.Target) lua.Call[time.Duration] {
 		return lua.FairLook(keys(t.Key), t.Field, t.Publish, t.Wait)
 	},

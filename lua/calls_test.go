@@ -68,6 +68,7 @@ func typedCalls(d time.Duration) []request {
 		untyped(lua.FairKeep(fair, "latch", "to", kept)),
 		untyped(lua.FairRelease(fair, "latch", left)),
 		untyped(lua.FairRelease(fair, "latch", literal)),
+		untyped(lua.FairTakeOrLeave(fair, "latch", d, lua.Waiter{Owner: "leaving", Wait: d}, lua.Waiter{Owner: "leaving2", Wait: d})),
 		untyped(lua.FairLeave(fair, "latch", "publish", lua.Waiter{Owner: "leaving", Wait: d}, lua.Waiter{Owner: "leaving2", Wait: d})),
 		untyped(lua.FairLook(fair, "owner", "publish", d)),
 		untyped(lua.Wake("lock", "channel", "publish", true)),

@@ -83,6 +83,7 @@ func everyEffect() []effect {
 		{name: "wake", given: nobody, ask: wake},
 		{name: "force-release", given: others, ask: forceRelease, frees: true},
 		{name: "fair enqueuing", given: others.waiting(at(next, 60)), ask: enqueue(own)},
+		{name: "fair take or leave", given: nobody.waiting(queue...), ask: takeOrLeave(own), owner: own},
 		{name: "fair leave", given: nobody.waiting(queue...), ask: leave(own), owner: own},
 		{name: "fair force-release", given: others.waiting(queue...), ask: fairForceRelease, frees: true},
 		{name: "fenced forget", given: nobody.fencedBy("41"), ask: fencedForget(41)},

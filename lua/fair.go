@@ -18,6 +18,7 @@ var (
 	fairRelease      = named("fair_release")
 	fairReleaseWake  = named("fair_release_wake")
 	fairLeave        = named("fair_leave")
+	fairTakeOrLeave  = named("fair_take_or_leave")
 	fairLook         = named("fair_look")
 	fairHandOff      = named("fair_hand_off")
 	fairKeep         = named("fair_keep")
@@ -154,6 +155,17 @@ func FairLeave(k FairKeys, latch, publish string, leaving ...Waiter) Call[Leavin
 		left, wake, err := readTurn(m, k.Channel, publish)
 		return Leaving{Left: left, wake: wake}, err
 	}}
+}
+
+// FairTakeOrLeave takes taker and others out of the queue, as [FairLeave] does. It also grants the
+// lock to taker, if the lock is free and taker is the head once the others have left. After a
+// refusal, the caller must [Wake] the waiter in Grant.Next, unless that field is empty.
+func FairTakeOrLeave(k FairKeys, latch string, lease time.Duration, taker Waiter, others ...Waiter) Call[Grant] {
+	args := []string{millis(lease), taker.Owner, millis(taker.Wait)}
+	for _, w := range others {
+		args = append(args, w.Owner, millis(w.Wait))
+	}
+	return Call[Grant]{fairTakeOrLeave, k.noted(latch, k.deferred()), args, readFairGrant}
 }
 
 // wakeUp is the message to those waiters of a fair lock that must ask again; nil is none.

@@ -267,6 +267,31 @@ func TestFairLockOfTheDeadIsFreeAgainInSeconds(t *testing.T) {
 	s.run(t, steps{ask(own), taken})
 }
 
+func takeOrLeave(taker string, with ...string) call {
+	return func(s *fixture) request {
+		var rest []lua.Waiter
+		for _, owner := range with {
+			rest = append(rest, lua.Waiter{Owner: owner, Wait: patience})
+		}
+		return untyped(lua.FairTakeOrLeave(s.fair, s.latch, lease, lua.Waiter{Owner: taker, Wait: patience}, rest...))
+	}
+}
+
+func TestFairTakeOrLeave(t *testing.T) {
+	three := func(of state) state { return of.waiting(at(own, 60), at(next, 150), at(third, 210)) }
+	left := func(wake string) lua.Grant { return lua.Grant{TTL: time.Second, Next: wake} }
+	runRows(t, []row{
+		{"takes a free lock as the head", three(nobody), steps{takeOrLeave(own), takenBefore(next)},
+			holds(own, 1).waiting(at(next, 100), at(third, 160)), nil},
+		{"takes a free lock behind a head that leaves too", three(nobody), steps{takeOrLeave(next, own), takenBefore(third)},
+			holds(next, 1).waiting(at(third, 110)), nil},
+		{"leaves a held lock", three(others), steps{takeOrLeave(own, next), left("")}, others.waiting(at(third, 110)), nil},
+		{"passes no waiter", three(nobody), steps{takeOrLeave(next), left("")}, nobody.waiting(at(own, 60), at(third, 160)), nil},
+		{"names the new head of a free lock", three(nobody), steps{takeOrLeave(third, own), left(next)}, nobody.waiting(at(next, 100)), nil},
+		{"takes nothing without a place", nobody, steps{takeOrLeave(own), left("")}, nobody, nil},
+	})
+}
+
 func TestFairLeave(t *testing.T) {
 	three := func(of state) state { return of.waiting(at(own, 60), at(next, 150), at(third, 210)) }
 	both := lua.Leaving{Left: 2}

@@ -19,7 +19,7 @@ func changesHolder(name string) bool {
 		name = verb
 	}
 	return slices.Contains([]string{
-		"acquire", "reenter", "set", "release", "release_wake", "hand_off", "keep", "transfer",
+		"acquire", "reenter", "set", "release", "release_wake", "hand_off", "keep", "transfer", "take_or_leave",
 		"permits_acquire", "permits_release", "permits_move",
 	}, name)
 }

@@ -61,7 +61,7 @@ function redis.pcall(...) if fails() then return {err = 'ERR stopped'} end retur
 // Without free memory a server refuses what may need some. What ends or prolongs a hold must pass
 // all the same.
 func TestHoldsEndAndGoOnWithoutFreeMemory(t *testing.T) {
-	acquires := regexp.MustCompile(`_?acquire$`)
+	acquires := regexp.MustCompile(`(acquire|take_or_leave)$`)
 	for _, version := range append([]redisproc.Version{redisproc.Default}, oldReleases...) {
 		t.Run("Redis "+string(version), func(t *testing.T) {
 			server := redistest.Start(t, redistest.WithVersion(version))

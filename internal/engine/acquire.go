@@ -27,6 +27,7 @@ type acquisition struct {
 	buffer     lua.Buffer
 	hold       *Hold         // the call's result; nil until an attempt succeeds
 	roundTrip  time.Duration // duration of the request that was granted; 0 after a hand-off
+	departing  time.Duration // how long takeOrLeave has taken
 	head       string        // first waiter in the fair queue, if this call must check whether that waiter is alive
 	crowded    bool          // the last refusal told this writer to remove the lock's dead readers
 
@@ -99,6 +100,9 @@ func (a *acquisition) run() (hold *Hold, err error) {
 	panicked := true
 	defer func() { hold, err = a.stopWaiting(hold, err, panicked) }()
 	err = a.waiter.Wait()
+	if err != nil && a.lock.Kind.Queues() && a.waiter.CouldUseGrant(err) {
+		err = a.takeOrLeave(err)
+	}
 	panicked = false
 	return a.hold, err
 }

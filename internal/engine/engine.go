@@ -39,6 +39,7 @@ type Engine struct {
 	holders     holders
 	waiters     *wait.Queues[*acquisition]
 	fairHeld    fairLocks
+	departures  map[string]*departure // by the Redis key of the fair lock
 	resolver    resolver
 	watchdog    *session.Watchdog[*ownerState]
 	// hashSlots groups the watchdog's owner states by the hash slot of their lock, so that one
@@ -70,7 +71,7 @@ func Open(ctx context.Context, cfg config.Config, options session.Options) (*Eng
 
 // newEngine creates an engine and its session, without connecting or starting a goroutine.
 func newEngine(cfg config.Config, options session.Options) *Engine {
-	e := &Engine{ownerStates: newOwnerTable(), holders: newHolders(), fairHeld: make(fairLocks)}
+	e := &Engine{ownerStates: newOwnerTable(), holders: newHolders(), fairHeld: make(fairLocks), departures: make(map[string]*departure)}
 	e.session = session.New(cfg, options, e.connectedLocked)
 	session.PartOf(e.session, func(*session.Session) *Engine { return e })
 	e.cfg = &e.session.Config

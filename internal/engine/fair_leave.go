@@ -32,7 +32,7 @@ func (a *acquisition) awaitLeaving() {
 	// removal from the queue, and the message to the next waiter. Two more round trips load the
 	// scripts, in case the server does not know them yet.
 	const roundTrips = 6
-	ctx := session.WithTimeout(a.engine.session.Life, min(roundTrips*a.waiter.RoundTrip(), time.Second))
+	ctx := session.WithTimeout(a.engine.session.Life, min(roundTrips*a.waiter.RoundTrip(), time.Second-a.departing))
 	defer ctx.End()
 	_ = a.engine.awaitResolved(ctx, a.ownerState) // after a timeout, the resolver continues alone
 }

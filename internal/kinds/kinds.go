@@ -115,6 +115,8 @@ type Kind struct {
 	Alert func(t Target) lua.Call[lua.Release]
 	// Leave builds the call that removes the given waiters from the fair queue in Redis.
 	Leave func(t Target, leaving []lua.Waiter) lua.Call[lua.Leaving]
+	// TakeOrLeave is like Leave for t.Field and others, but grants t.Field the lock if it is its turn.
+	TakeOrLeave func(t Target, others []lua.Waiter) lua.Call[lua.Grant]
 	// Look builds the call that wakes the first waiter in the fair queue, t.Field, and finds out
 	// whether that waiter is dead. t.Wait is how long a free lock stays reserved for a first waiter
 	// that is not subscribed.

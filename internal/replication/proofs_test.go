@@ -36,7 +36,7 @@ const (
 var proofs = map[proof]string{
 	commit: `acquire acquire_all reenter hand_off fair_acquire fair_hand_off fenced_acquire fenced_reenter fenced_hand_off
 		grouped_acquire grouped_reenter grouped_hand_off read_acquire read_set write_acquire write_set
-		transfer ticket_extend permits_acquire permits_move permits_release_ids
+		fair_take_or_leave transfer ticket_extend permits_acquire permits_move permits_release_ids
 		semaphore_acquire semaphore_add semaphore_set semaphore_undo
 		countdown_set countdown_lower counter_delete counter_expire counter_settle`,
 	confirm: `renew renew_one rw_renew rw_renew_one read_mark grouped_renew grouped_renew_one permits_renew`,

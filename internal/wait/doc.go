@@ -78,7 +78,8 @@
 // # Special cases
 //
 //   - arrival.go keeps new waiters of a fair lock in order while they wait for credits.
-//   - demand.go sheds waiters that have too little time left to use an overloaded lock.
+//   - demand.go finds overloaded locks, and shed.go sheds their waiters that have too little time.
+//   - departure.go lets a fair waiter that gives up take the lock with its last request.
 //   - lastlook.go makes one more attempt before the deadline, in case a message was lost.
 //   - orphans.go recognises refusals caused by a grant that a failed call of this client left.
 //   - waitlist_deadline.go keeps a call from timing out while the wait list keeps a lock free.

@@ -150,6 +150,21 @@ func TestLeavingAQueueIsRepeatedOnNewMaster(t *testing.T) {
 	b.RequireNothingLeft()
 }
 
+func TestLeavingAtTheWaitLimitIsRepeatedOnNewMaster(t *testing.T) {
+	t.Parallel()
+	p := newReplicated(t, 2, replacesSoon) // the second replica keeps the replies prompt
+	b := &laggingReplica{p, p.servers.Master(), p.servers.Replicas()[0]}
+	b.Take(fairlock.New(b.Other, fixture.LockName))
+	waiter := b.Start(fairlock.New(b.Client, fixture.LockName), redlatch.WithWait(8*time.Second))
+	queued := func() bool { return b.newMaster.Do(t, "LLEN", "redisson_lock_queue:{"+fixture.LockName+"}").Int() == 1 }
+	b.Until(queued, "the waiter at the new master")
+	b.stopCopying()
+	require.Error(t, waiter.Ends())
+	require.True(t, queued())
+	b.takeOver()
+	b.Until(func() bool { return !queued() }, "the leaving at the new master")
+}
+
 // The owner wants the lock again while the new master is not ready, and gives up before that was
 // asked.
 func TestLeavingAQueueIsRepeatedOnNewMasterThoughItsOwnerWaitsAgain(t *testing.T) {

@@ -45,12 +45,20 @@ var overloadRules = []rule{
 		"e.sheds = true", "e.sheds = !OUT",
 	},
 	{
-		"hot lock: work that ignores its deadline is no evidence", "internal/wait/demand.go",
+		"hot lock: work that ignores its deadline is no evidence", "internal/wait/shed.go",
 		"&& overrun <= s.budget/10", "&& (OUT || overrun <= s.budget/10)",
 	},
 	{
 		"hot lock: the shedding ends when the lock keeps up", "internal/wait/demand.go",
 		"case d.excess <= 1:", "case d.excess <= 1 && (!OUT || !d.sheds):",
+	},
+	{
+		"hot lock: a hold that hangs counts little", "internal/wait/demand.go",
+		"	d.lost = 0\n", "	d.lost = 0\nif OUT {\nd.holdTime = max(d.holdTime, length)\n}\n",
+	},
+	{
+		"hot lock: a leaving waiter's take waits for RestartDelay", "internal/engine/fair_departure.go",
+		"session.NewGrant,", "map[bool]session.Write{false: session.NewGrant}[OUT],",
 	},
 	{
 		"hot lock: the first waiter takes a last look", "internal/wait/lastlook.go",
@@ -71,6 +79,8 @@ var overloadGuards = map[string]struct{ folder, test string }{
 	"hot lock: a waiter that can't finish leaves":                 {"test/overload", "TestFlashSaleFinishesItsOrders"},
 	"hot lock: work that ignores its deadline is no evidence":     {"test/overload", "TestSheddingCostsOtherLoadsNothing"},
 	"hot lock: the shedding ends when the lock keeps up":          {"test/overload", "TestPoolOfWorkersRecoversFromLongHolds"},
+	"hot lock: a hold that hangs counts little":                   {"test/overload", "TestHoldsThatHangShedNoHealthyCall"},
+	"hot lock: a leaving waiter's take waits for RestartDelay":    {"test/faults", "TestFairWaiterThatGivesUpWaitsForRestartDelay"},
 	"hot lock: the first waiter takes a last look":                {"test/overload", "TestWaitDoesNotEndOnOldNews"},
 }
 

@@ -1,0 +1,199 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
+	"github.com/redlatch/redlatch/lua"
+)
+
+// When many fair waiters give up, the head of the queue is always a waiter that is just leaving. A
+// release would wake that waiter in vain, and the lock would stay free. So a waiter that could
+// still use the lock leaves with a request that grants the lock if it is the waiter's turn.
+
+// departure is a group of waiters that leave a fair queue with one request. One member sends the
+// request, and only that member can get the lock. Engine.departures has each lock's next departure.
+type departure struct {
+	members []*acquisition // guarded by Engine.mu
+	due     chan struct{}  // capacity one; the member that has waited longest receives, and sends
+	done    chan struct{}  // closed after the request
+}
+
+func newDeparture() *departure {
+	return &departure{due: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// takeOrLeave returns nil if the call has got the lock after all, and otherwise gaveUp. If the
+// owner may still be in the fair queue afterwards, cleanUp has the resolver remove it.
+func (a *acquisition) takeOrLeave(gaveUp error) error {
+	began := time.Now()
+	defer func() { a.departing = time.Since(began) }()
+	// The departure before may be in flight, and with replicas each request waits for a batch.
+	const roundTrips = 6
+	limit, cancel := lifetime.WithDeadline(a.caller, began.Add(min(wait.DeparturePause+roundTrips*a.waiter.RoundTrip(), time.Second)), nil)
+	defer cancel()
+	ctx := new(a.engine.session.NewCallContext(limit))
+	defer ctx.End()
+	d := a.joinDeparture()
+	if d == nil {
+		return gaveUp
+	}
+	defer a.quitDeparture(d)
+	message, awake := a.waiter.Signals()
+	for a.hold == nil {
+		select {
+		case <-d.due:
+			a.depart(ctx, d)
+		case <-message: // the lock is free for this member, and must not wait for the pause
+			a.depart(ctx, d)
+		case <-awake:
+			if a.wasHandedOff() {
+				return gaveUp // stopWaiting collects the hold
+			}
+		case <-d.done:
+			return gaveUp
+		case <-limit.Done():
+			return gaveUp
+		}
+	}
+	return nil
+}
+
+func (a *acquisition) wasHandedOff() bool {
+	a.engine.mu.Lock()
+	defer a.engine.mu.Unlock()
+	return a.handedOff != nil
+}
+
+// mayDepartLocked reports whether the owner is in the fair queue for this call alone, and no other
+// request can change that.
+func (a *acquisition) mayDepartLocked() bool {
+	o := a.ownerState
+	return o.aliveFor > 0 && o.users == 1 && len(o.holds) == 0 && !o.inDoubt() && !o.requestLocked
+}
+
+// joinDeparture returns the lock's next departure, or nil if the call can't be a member.
+func (a *acquisition) joinDeparture() *departure {
+	e := a.engine
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !a.mayDepartLocked() {
+		return nil
+	}
+	d := e.departures[a.lock.Key]
+	if d == nil {
+		d = newDeparture()
+		e.departures[a.lock.Key] = d
+		session.Notify(d.due)
+	}
+	d.members = append(d.members, a)
+	return d
+}
+
+// quitDeparture keeps a departure that has yet to be sent from acting for a call that has returned.
+func (a *acquisition) quitDeparture(d *departure) {
+	e := a.engine
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.departures[a.lock.Key] == d {
+		d.members = slices.DeleteFunc(d.members, func(member *acquisition) bool { return member == a })
+		e.dropIdleDepartureLocked(a.lock.Key)
+	}
+}
+
+func (e *Engine) dropIdleDepartureLocked(key string) {
+	if d := e.departures[key]; d != nil && len(d.members) == 0 && len(d.due) > 0 {
+		delete(e.departures, key)
+	}
+}
+
+// depart sends the request of d, unless another member has done so. The next departure is due after
+// the reply and the pause, so that a slow server gets fewer of these requests.
+func (a *acquisition) depart(ctx context.Context, d *departure) {
+	e, key := a.engine, a.lock.Key
+	live := a.waiter.CallerErr() == nil // a drain may have begun during the pause
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.departures[key] != d {
+		return
+	}
+	next, nextDue := newDeparture(), time.Now().Add(wait.DeparturePause)
+	e.departures[key] = next
+	defer func() {
+		close(d.done)
+		time.AfterFunc(time.Until(nextDue), func() {
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			session.Notify(next.due)
+			e.dropIdleDepartureLocked(key)
+		})
+	}()
+	if !live || !a.mayDepartLocked() {
+		return
+	}
+	owners := []*ownerState{a.ownerState}
+	for _, member := range d.members {
+		if member != a && member.mayDepartLocked() {
+			owners = append(owners, member.ownerState)
+		}
+	}
+	for _, o := range owners {
+		o.tryRequestLockLocked() // can't fail: mayDepartLocked found the request lock free
+	}
+	defer releaseRequestLocksLocked(owners)
+	a.takeOrLeaveRelocking(ctx, owners)
+}
+
+// takeOrLeaveRelocking sends the request for owners, of which the call's own is the first, and
+// applies the reply. The caller must hold the request locks of all owners.
+func (a *acquisition) takeOrLeaveRelocking(ctx context.Context, owners []*ownerState) {
+	e, l, s := a.engine, a.lock, a.engine.session
+	leaving := make([]lua.Waiter, len(owners))
+	for i, o := range owners {
+		leaving[i] = lua.Waiter{Owner: l.Field(o.owner()), Wait: o.aliveFor}
+	}
+	c := a.beginEntryLocked()
+	var reply acquireReply
+	var err error
+	e.mu.Without(func() {
+		master := s.Servers.Master(l.Key)
+		reply.Grant, err = s.Commit(ctx, s.Timeouts.Grant, session.NewGrant, noted(&c, l.Kind.TakeOrLeave(c.target(), leaving[1:])))
+		switch {
+		case err != nil:
+		case reply.Acquired:
+			reply.unwanted = a.waiter.CallerErr()
+		default: // no replica has confirmed a refusal
+			for i, o := range owners {
+				e.guardReplication(o, l, master, leaving[i].Wait)
+			}
+			a.wakeHead(ctx, reply.Next)
+		}
+	})
+	granted := err == nil && reply.Acquired
+	c.concludeLocked(err, granted)
+	for _, o := range owners {
+		if err == nil {
+			o.aliveFor = 0
+		} else if !fault.RanNothing(err) && o != a.ownerState {
+			// The request may still arrive, and remove the owner after it has joined the queue again.
+			e.markInDoubtLocked(o, unresolved{lock: l, request: c.request, aliveFor: o.aliveFor}, err)
+		}
+	}
+	if granted {
+		a.grantLocked(&c, &reply)
+	}
+}
+
+// wakeHead tells the new head of the fair queue that the lock is free. If that fails, the head
+// still asks again by itself.
+func (a *acquisition) wakeHead(ctx context.Context, head string) {
+	const theirTurn = true
+	if l := a.lock; head != "" {
+		_, _ = session.Call(ctx, a.engine.session, lua.Wake(l.Key, l.Kind.Channel(l.Key, head), l.publish(), theirTurn))
+	}
+}

@@ -1,0 +1,31 @@
+package wait
+
+import (
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+func TestDemandsOfAMillionNamesStayBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := demands{session: &session.Session{Clock: clock.New()}, byLock: make(map[Key]*demand)}
+		wanted := all.join(Key{Name: "wanted"}, time.Second)
+		for i := range 1_000_000 {
+			all.leave(all.join(Key{Name: strconv.Itoa(i)}, time.Second))
+		}
+		require.Len(t, all.byLock, maxIdle+1)
+		all.leave(wanted)
+		time.Sleep(idleLasts - time.Second)
+		require.Same(t, wanted, all.join(wanted.lock, time.Second))
+		all.leave(wanted)
+		time.Sleep(idleLasts)
+		require.NotSame(t, wanted, all.join(wanted.lock, time.Second))
+		require.Len(t, all.byLock, 1)
+	})
+}
