@@ -29,3 +29,28 @@ func TestDemandsOfAMillionNamesStayBounded(t *testing.T) {
 		require.Len(t, all.byLock, 1)
 	})
 }
+
+func TestHoldsThatHangHardlyRaiseTheEstimate(t *testing.T) {
+	d := demand{holdTime: 10 * time.Millisecond}
+	for range 20 {
+		d.countHold(5*time.Second, true)
+		require.Less(t, d.timeForWork(), 30*time.Millisecond)
+		for range 9 {
+			d.countHold(10*time.Millisecond, false)
+		}
+	}
+}
+
+func TestSheddingEndsWhenMostCallsFinish(t *testing.T) {
+	d := demand{holdTime: time.Millisecond}
+	for range 3 {
+		for range maxExcess / 2 {
+			require.False(t, d.sheds)
+			d.countLostCall()
+		}
+		for range maxExcess {
+			require.True(t, d.sheds)
+			d.countHold(time.Millisecond, false)
+		}
+	}
+}

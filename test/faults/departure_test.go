@@ -82,10 +82,20 @@ func TestFairWaiterThatGivesUpWaitsForRestartDelay(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
 		r := fixture.New(t, fixture.Deaf, func(c *config.Config) { c.RestartDelay = 10 * time.Second })
 		time.Sleep(12 * time.Second)
-		waiter := missesItsTurn(r)
+		fixture.LoadScripts(t, &r.Server.Endpoint)
+		r.Take(fairlock.New(r.Other, fixture.LockName))
+		// A restart wakes each waiter. So it comes when the second waiter has given up, and waits for
+		// the pause after the first waiter's request.
+		lock := fairlock.New(r.Client, fixture.LockName)
+		first := r.Start(lock, redlatch.WithWait(lastWait))
+		time.Sleep(2 * time.Millisecond)
+		waiter := r.Start(lock, redlatch.WithWait(lastWait))
+		require.ErrorIs(t, first.Fails(), redlatch.ErrNotAcquired)
+		time.Sleep(3 * time.Millisecond)
 		queue := config.Prefixed(config.QueuePrefix, fixture.LockName)
 		head := r.Server.Do(t, "LINDEX", queue, "0").Text()
-		time.Sleep(lastWait*3/4 - 5*time.Millisecond)
+		require.NotEmpty(t, head)
+		r.Relay.Delay(0, 3*time.Millisecond) // the queue is back before the client notices the restart
 		r.Server.Restart(t)
 		r.Server.Do(t, "RPUSH", queue, head)
 		r.Server.Do(t, "ZADD", config.Prefixed(config.TimeoutPrefix, fixture.LockName), "9000000000000", head)

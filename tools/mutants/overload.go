@@ -78,8 +78,8 @@ var overloadGuards = map[string]struct{ folder, test string }{
 	"overload: a call without a credit reports no other owner":    {"test/overload", "TestCallThatHasSentNothingSendsNoCleanUp"},
 	"hot lock: a waiter that can't finish leaves":                 {"test/overload", "TestFlashSaleFinishesItsOrders"},
 	"hot lock: work that ignores its deadline is no evidence":     {"test/overload", "TestSheddingCostsOtherLoadsNothing"},
-	"hot lock: the shedding ends when the lock keeps up":          {"test/overload", "TestPoolOfWorkersRecoversFromLongHolds"},
-	"hot lock: a hold that hangs counts little":                   {"test/overload", "TestHoldsThatHangShedNoHealthyCall"},
+	"hot lock: the shedding ends when the lock keeps up":          {"internal/wait", "TestSheddingEndsWhenMostCallsFinish"},
+	"hot lock: a hold that hangs counts little":                   {"internal/wait", "TestHoldsThatHangHardlyRaiseTheEstimate"},
 	"hot lock: a leaving waiter's take waits for RestartDelay":    {"test/faults", "TestFairWaiterThatGivesUpWaitsForRestartDelay"},
 	"hot lock: the first waiter takes a last look":                {"test/overload", "TestWaitDoesNotEndOnOldNews"},
 }
