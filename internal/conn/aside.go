@@ -23,20 +23,20 @@ func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.
 	if err != nil {
 		return nil, err
 	}
-	// Bypass Conn.DoMulti, which would suspect the other connections if this connection breaks.
-	var client rueidis.CommandClient = link.Client
-	if link.borrowed {
-		dedicated, release := link.Dedicate()
-		defer release()
-		client = dedicated
-	}
 	pipeline := make([]rueidis.Completed, len(commands))
 	for i, words := range commands {
-		pipeline[i] = client.B().Arbitrary(words...).Build()
+		if command := link.B().Arbitrary(words...); link.borrowed {
+			// rueidis gives a blocking command a connection from its pool. So does Dedicate, but that
+			// ignores ctx, and its release sends commands that the documented ACL does not allow.
+			pipeline[i] = command.Blocking()
+		} else {
+			pipeline[i] = command.Build()
+		}
 	}
 	request := link.watcher.Begin(ctx)
 	defer request.End()
-	results := client.DoMulti(request, pipeline...)
+	// Bypass Conn.DoMulti, which would suspect the other connections if this connection breaks.
+	results := link.Client.DoMulti(request, pipeline...)
 	if results[0].Error() != nil || results[len(results)-1].NonRedisError() != nil {
 		link.Close() // a proxy may close the connection just after its refusal
 	}
