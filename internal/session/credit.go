@@ -153,7 +153,8 @@ func (s *Session) AwaitCredit(ctx context.Context, c *Credit, key string, w Cred
 	var ready <-chan struct{}
 	if !w.Behind {
 		ticket := master.Window.Enqueue(began, window.Request{
-			Deadline: windowTime(began, w.Deadline), WaitEnds: min(windowTime(began, w.WaitEnds), giveUpAt), Continues: w.Continues,
+			Deadline: windowTime(began, w.Deadline), WaitEnds: min(windowTime(began, w.WaitEnds), giveUpAt),
+			CallTime: c.callTime, Continues: w.Continues,
 		})
 		ready = ticket.Ready
 		defer func() {

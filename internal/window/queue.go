@@ -2,6 +2,7 @@ package window
 
 import (
 	"container/list"
+	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
 )
@@ -13,6 +14,8 @@ const NoDeadline = clock.Never
 type Request struct {
 	// Deadline ends the call's work under the lock, and WaitEnds only its wait.
 	Deadline, WaitEnds clock.Instant
+	// CallTime is all the time that the call has, from its start.
+	CallTime time.Duration
 	// Continues marks a call in which the server has invested already: the call has been refused and
 	// asks again, or it holds a part of a multi-lock. Other owners may be waiting behind such a call.
 	Continues bool

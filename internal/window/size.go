@@ -37,11 +37,13 @@ type sizer struct {
 	untilAnswer int           // the size until the server has first answered; 0: no such bound
 	answerable  int           // the size beyond which replies would come too late anyway
 	slowAt      clock.Instant // when a reply last took slowBy too long, or missed the target
+	lateAlone   bool          // replies have been late ever since that to a request that was alone in flight
 }
 
 // sample describes one request whose reply has arrived.
 type sample struct {
 	trip     time.Duration
+	callTime time.Duration
 	batched  bool // trip is the server's time for a batch; see Credit.Replied
 	inFlight int  // when the request was sent, including itself
 }
@@ -94,17 +96,29 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	} else {
 		s.untilAnswer = 0
 	}
-	s.load.countReply(now, r, s.budget(), callsWait && r.trip <= 2*target)
+	budget := s.budgetFor(r)
+	s.load.countReply(now, r, budget, callsWait && r.trip <= 2*target)
 	s.updateFitting(r, target)
-	s.updateAnswerable(r, target, callsWait)
+	s.updateAnswerable(r, target, budget, callsWait)
 }
 
-func (s *sizer) updateAnswerable(r sample, target time.Duration, callsWait bool) {
+// budgetFor returns the time after which r is late. If even a request that was alone in flight has
+// missed the budget, no window can save the hurried calls. They must not keep the window narrow for
+// the other calls, so a reply is then late only if it is late for its own call.
+func (s *sizer) budgetFor(r sample) time.Duration {
+	s.lateAlone = r.trip > s.budget() && (s.lateAlone || r.inFlight == 1)
+	if !s.lateAlone {
+		return s.budget()
+	}
+	return max(s.budget(), min(r.callTime, maxBudget))
+}
+
+func (s *sizer) updateAnswerable(r sample, target, budget time.Duration, callsWait bool) {
 	// With a factor of 1, replies from behind a hidden bottleneck would stay just within the budget,
 	// and never give the cause TooLate.
-	size := int(1.2*float64(r.inFlight)*min(float64(s.budget())/float64(r.trip), 2)) + spare
+	size := int(1.2*float64(r.inFlight)*min(float64(budget)/float64(r.trip), 2)) + spare
 	switch {
-	case r.trip > max(target, min(s.budget(), boundFrom)):
+	case r.trip > max(target, min(budget, boundFrom)):
 		s.answerable = size
 	case callsWait: // all of them at once could bring the overload back
 		s.answerable = max(size, s.answerable)

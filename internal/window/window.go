@@ -32,6 +32,7 @@ func New(alwaysBusy bool) *Window {
 type Credit struct {
 	window     *Window
 	taken      clock.Instant
+	callTime   time.Duration
 	inFlight   int32
 	generation uint32
 }
@@ -52,7 +53,7 @@ func (w *Window) Take(now clock.Instant, callTime time.Duration) Credit {
 	if !w.hasRoomLocked(now) {
 		return Credit{}
 	}
-	return w.issueLocked(now)
+	return w.issueLocked(now, callTime)
 }
 
 // Enqueue lets a call wait for a credit. The caller must call Leave.
@@ -92,7 +93,7 @@ func (c Credit) Replied(now clock.Instant, batchTrip time.Duration) (ask bool) {
 	}
 	w.repliedAt = now
 	s := &w.sizer
-	r := sample{trip: max(now.Sub(c.taken), 1), batched: batchTrip > 0, inFlight: int(c.inFlight)}
+	r := sample{trip: max(now.Sub(c.taken), 1), batched: batchTrip > 0, inFlight: int(c.inFlight), callTime: c.callTime}
 	if r.batched {
 		r.trip = min(r.trip, batchTrip)
 	}
@@ -188,18 +189,18 @@ func (w *Window) hasRoomLocked(now clock.Instant) bool {
 	return w.inFlight < w.sizer.size(now)
 }
 
-func (w *Window) issueLocked(now clock.Instant) Credit {
+func (w *Window) issueLocked(now clock.Instant, callTime time.Duration) Credit {
 	if w.inFlight == 0 {
 		w.idleUntil = now
 	}
 	w.inFlight++
-	return Credit{window: w, taken: now, generation: w.generation, inFlight: int32(w.inFlight)} //nolint:gosec // each is a goroutine
+	return Credit{window: w, taken: now, callTime: callTime, generation: w.generation, inFlight: int32(w.inFlight)} //nolint:gosec // each is a goroutine
 }
 
 func (w *Window) serveLocked(now clock.Instant) {
 	for w.queue.len() > 0 && w.hasRoomLocked(now) {
 		t := w.queue.next(now)
-		t.credit = w.issueLocked(now)
+		t.credit = w.issueLocked(now, t.request.CallTime)
 		close(t.Ready)
 	}
 }

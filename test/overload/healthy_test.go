@@ -2,6 +2,7 @@ package overload_test
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -178,4 +179,21 @@ func TestOneSlowReplyDoesNotDelayTheNextBurst(t *testing.T) {
 		s.relay.RoundTrip(150 * ms)
 		assert.LessOrEqual(t, s.burst(800), 301*ms)
 	})
+}
+
+// The route is too slow for the hurried calls, whether or not the client holds calls back.
+func TestHurriedCallsOnASlowRouteFailNoOtherCalls(t *testing.T) {
+	t.Parallel()
+	for _, roundTrip := range []time.Duration{150 * ms, 300 * ms} {
+		virtual(t, roundTrip.String(), func(t *testing.T) {
+			s := single(t).open(1)
+			fixture.After(t, sec, func() { s.relay.RoundTrip(roundTrip) })
+			hurried := fixture.Go(t, func() error {
+				s.offer(load{phases: []phase{{100, 8 * sec}}, deadline: 100 * ms, name: func(i int) string { return fmt.Sprint("hurried:", i) }})
+				return nil
+			})
+			assert.Zero(t, s.offer(load{phases: []phase{{50, 8 * sec}}, deadline: 3 * sec}).failed())
+			require.NoError(t, hurried.Ends())
+		})
+	}
 }
