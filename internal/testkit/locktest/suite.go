@@ -172,6 +172,9 @@ func (s *suite) sendsNothing(f func()) {
 		delete(sent, "wait")
 		delete(sent, "info") // before these, if the replicas were counted some seconds ago
 	}
+	// After a slow reply, the client asks for the server's load. A script's TIME shows as its EVALSHA.
+	sent["info"] -= sent["time"]
+	delete(sent, "time")
 	if sent["info"] <= 2 { // the second connection asks whom it has reached
 		delete(sent, "info")
 	}
