@@ -13,6 +13,8 @@ const (
 	anySeats = 900
 	// urgentSeats come on top, for renewals and releases alone.
 	urgentSeats = 100
+	// retrySeats leaves as many seats to new calls as releases have; see [Server.BeginRetry].
+	retrySeats = anySeats - urgentSeats
 )
 
 // seat is the right to have one open request on a connection.
@@ -60,6 +62,26 @@ func (urgent) Rank() Rank { return Urgent }
 func AsUrgent(ctx context.Context) context.Context { return urgent{ctx} }
 
 var errCrowded = errors.New("too many requests wait for this server's answer")
+
+// BeginRetry waits until a waiter may ask the server again. After a reconnect, thousands of waiters
+// do so at once, and a new call must not stand behind all of them. Unless the result is an error,
+// which is a [NotSentError], the caller must call EndRetry after its request.
+func (s *Server) BeginRetry(ctx context.Context) error {
+	select {
+	case s.retries <- struct{}{}: // without ctx.Done, which is expensive
+		return nil
+	default:
+	}
+	select {
+	case s.retries <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return s.NotSent(fmt.Errorf("%w: %w", errCrowded, EndOf(ctx)))
+	}
+}
+
+// EndRetry follows a successful BeginRetry.
+func (s *Server) EndRetry() { <-s.retries }
 
 // enter takes a seat, on the connection that has replaced this one if need be. After an error
 // nothing was sent.

@@ -24,6 +24,7 @@ type Server struct {
 
 	connections atomic.Int64  // see Connections
 	doubts      chan struct{} // capacity one, see Doubts
+	retries     chan struct{} // each element is an open request, see BeginRetry
 
 	dismissal atomic.Pointer[dismissal] // the next one
 
@@ -48,6 +49,7 @@ type ServerOptions struct {
 func NewServer(cfg config.Config, o ServerOptions) *Server {
 	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished}
 	s.doubts = make(chan struct{}, 1)
+	s.retries = make(chan struct{}, retrySeats)
 	s.dismissal.Store(&dismissal{done: make(chan struct{})})
 	s.life, s.end = context.WithCancel(context.Background())
 	s.requests.init(s, o.Dial, false, maxSilence(cfg))

@@ -24,7 +24,12 @@ type Credit struct {
 	credit   window.Credit
 	master   *topology.Node // the master that TakeCredit last asked for a credit
 	callTime time.Duration  // from the call's start to its deadline
+	refused  bool           // see NoteRefusal
 }
+
+// NoteRefusal says that the call has found its lock taken. With ShedNever, no window keeps a share
+// for new calls, so Commit bounds the further requests of such calls.
+func (c *Credit) NoteRefusal() { c.refused = true }
 
 // Begin prepares c for a call that starts now, and sends its requests with the given context.
 // Commit then returns the credit at the first reply. deadline is zero if the call has none.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/topology"
@@ -66,11 +67,19 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 		send = topology.NewGrant
 	}
 	sendOnce := func(reqCtx context.Context, to topology.Route, c lua.Call[lua.Grant]) (lua.Grant, error) {
+		call, isCall := ctx.(*CallContext)
+		if !isCall || call.credit == nil {
+			return send(reqCtx, to, c)
+		}
+		if call.credit.refused && s.Config.LoadShedding == config.ShedNever {
+			if err := to.Node().BeginRetry(reqCtx); err != nil {
+				return lua.Grant{}, err
+			}
+			defer to.Node().EndRetry()
+		}
 		granted, err := send(reqCtx, to, c)
 		// Send may now wait for a moving slot, which is no load on the master.
-		if call, isCall := ctx.(*CallContext); isCall && call.credit != nil {
-			s.ReturnCredit(call.credit, err)
-		}
+		s.ReturnCredit(call.credit, err)
 		return granted, err
 	}
 	granted, _, err := topology.Send(reqCtx, s.Servers, c, sendOnce)

@@ -26,6 +26,9 @@ type Route struct {
 	asking   bool  // the redirect was ASK, so the request needs ASKING before it
 }
 
+// Node returns the node that gets the try.
+func (r Route) Node() *Node { return r.node }
+
 // Sender sends a call to the node of a route, once.
 type Sender[T any] func(context.Context, Route, lua.Call[T]) (T, error)
 

@@ -69,6 +69,7 @@ func (w *Waiter[C]) afterAttempt(o Outcome, failures *session.Failures) error {
 		return w.afterThrottled(failures)
 	case Busy:
 		w.refused = true
+		w.credit.NoteRefusal()
 		*failures = w.session.NewFailures()
 		if again := w.Call.AfterRefusal(); !again {
 			return w.awaitRetry(&o)

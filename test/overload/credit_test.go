@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 // Most clients in this file have ShedWhenSlow, whose window narrows most easily.
@@ -89,5 +90,30 @@ func TestShedNeverSendsEachCallAtOnce(t *testing.T) {
 			require.GreaterOrEqual(t, r.granted, all[i].granted)
 		}
 		assert.Empty(t, s.log.String())
+	})
+}
+
+// All waiters ask again after a reconnect, which takes this server 1.3 s.
+func TestShedNeverLetsNewCallsPassAStormOfWaiters(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		const waiters = 1300
+		s := single(t)
+		s.clients = append(s.clients, fixture.Client(t, config.Config{Servers: s.servers, LoadShedding: config.ShedNever, FallbackPoll: time.Hour}, nil))
+		other := fixture.Open(t, s.server.URL())
+		for i := range waiters {
+			name := fmt.Sprint("held:", i)
+			fixture.Take(t, rlock.New(other, name), redlatch.WithLease(time.Hour))
+			fixture.Start(t, rlock.New(s.clients[0], name))
+		}
+		time.Sleep(100 * ms)
+		s.relay.LimitScripts(1000)
+		s.scripts.Store(0)
+		s.server.KillPubSub(t)
+		for _, r := range s.offer(load{phases: []phase{{20, 1500 * ms}}}) {
+			require.NoError(t, r.err)
+			require.Less(t, r.granted-r.arrived, sec)
+		}
+		require.Greater(t, s.scripts.Load(), int64(waiters))
 	})
 }
