@@ -166,7 +166,7 @@ func (s *site) pool(workers int, length time.Duration, l load) (all requests) {
 	began := time.Now()
 	for i := range workers {
 		running.Go(func() {
-			random := rand.New(rand.NewPCG(l.seed, uint64(i)))
+			random := rand.New(rand.NewPCG(l.seed, uint64(i))) //nolint:gosec // an index is not negative
 			for time.Since(began) < length {
 				time.Sleep(time.Duration(2 * random.Float64() * float64(l.pause)))
 				r := &request{name: "worker:" + strconv.Itoa(i), client: i % len(s.clients), arrived: time.Since(began)}

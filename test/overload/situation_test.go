@@ -222,7 +222,7 @@ func (s situation) run(t *testing.T, shedding config.LoadShedding) requests {
 	var troubles sync.WaitGroup
 	defer troubles.Wait()
 	for i, tr := range s.troubles {
-		troubles.Go(func() { c.suffer(tr, rand.New(rand.NewPCG(s.seed, uint64(i)))) })
+		troubles.Go(func() { c.suffer(tr, rand.New(rand.NewPCG(s.seed, uint64(i)))) }) //nolint:gosec // an index is not negative
 	}
 	if s.arrivals == "pool" {
 		return c.pool(int(s.rate), situationLasts, s.load())
