@@ -1,6 +1,11 @@
 package wait
 
-import "container/list"
+import (
+	"container/list"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
 
 // Each waiter of a fair lock has its own wait queue in the client, and its first attempt fixes its
 // rank (its position) in the fair queue in Redis. When too many requests are in flight, attempts
@@ -11,6 +16,16 @@ import "container/list"
 // arrivals lists, for each fair lock, the throttled waiters that have no rank in Redis yet, in
 // order of arrival. The client's mutex guards it.
 type arrivals map[Key]*list.List
+
+// arrival is an element of such a list.
+type arrival struct {
+	at         clock.Instant
+	wakeLocked func()
+}
+
+// headStart is the time in which a waiter with a credit puts its request on the connection. The
+// next waiter allows for that only if it came two head starts later, so that the list catches up.
+const headStart = time.Millisecond
 
 // needsRank reports whether the waiter's next attempt fixes its rank in a fair queue in Redis.
 func (w *Waiter[C]) needsRank() bool { return w.params.Ranked && w.params.Wait != 0 && !w.refused }
@@ -39,7 +54,7 @@ func (w *Waiter[C]) joinArrivalsLocked() {
 	if all[lock] == nil {
 		all[lock] = list.New()
 	}
-	w.arrival = all[lock].PushBack(w)
+	w.arrival = all[lock].PushBack(arrival{w.session.Now(), w.wakeLocked})
 }
 
 func (w *Waiter[C]) leaveArrivals() {
@@ -57,13 +72,31 @@ func (w *Waiter[C]) leaveArrivalsLocked() {
 	if w.arrival == nil {
 		return
 	}
-	all := w.queues.arrivals
-	lock := w.lockKey()
-	all[lock].Remove(w.arrival)
+	w.queues.arrivals.remove(w.lockKey(), w.arrival)
 	w.arrival = nil
-	if next := all[lock].Front(); next != nil {
-		next.Value.(*Waiter[C]).wakeLocked()
-	} else {
+}
+
+// leaveArrivalsToSendLocked is leaveArrivalsLocked for a waiter that has taken its credit.
+func (w *Waiter[C]) leaveArrivalsToSendLocked() {
+	own := w.arrival
+	if own == nil || own.Next() == nil || own.Next().Value.(arrival).at.Sub(own.Value.(arrival).at) < 2*headStart {
+		w.leaveArrivalsLocked()
+		return
+	}
+	w.arrival = nil
+	time.AfterFunc(headStart, func() {
+		w.session.Mu.Lock()
+		defer w.session.Mu.Unlock()
+		w.queues.arrivals.remove(w.lockKey(), own)
+	})
+}
+
+func (all arrivals) remove(lock Key, element *list.Element) {
+	wasFirst := all[lock].Front() == element
+	all[lock].Remove(element)
+	if next := all[lock].Front(); next == nil {
 		delete(all, lock)
+	} else if wasFirst { // a wake-up would cost the first waiter its place in the window
+		next.Value.(arrival).wakeLocked()
 	}
 }

@@ -28,7 +28,7 @@ func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
 		return Outcome{Result: Throttled}, false
 	}
 	w.usesCredit = true
-	w.leaveArrivalsLocked()
+	w.leaveArrivalsToSendLocked()
 	return refusal, true
 }
 

@@ -1,7 +1,9 @@
 package overload_test
 
 import (
+	"context"
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -57,6 +59,38 @@ func TestFairWaitersCatchUpAfterAStall(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Goroutines that the window lets go at the same moment would race for the connection.
+func TestFairWaitersKeepTheirOrderWhenTheWindowOpens(t *testing.T) {
+	t.Parallel()
+	for i := range 10 {
+		virtual(t, strconv.Itoa(i), func(t *testing.T) {
+			s := single(t).open(1)
+			holder := fixture.Take(t, kinds()["fair"](fixture.Open(t, s.server.URL()), "report"))
+			s.offer(load{phases: []phase{{200, 100 * ms}}, deadline: 100 * ms})
+			s.relay.Occupy(900 * ms)
+			var order []int
+			var calls []*fixture.Call
+			for n := range 60 {
+				calls = append(calls, fixture.Go(t, func() error {
+					return redlatch.Run(t.Context(), kinds()["fair"](s.clients[0], "report"), func(context.Context) error {
+						if n > 0 { // the first request has a connection of its own during the stall
+							order = append(order, n)
+						}
+						return nil
+					})
+				}))
+				time.Sleep(12 * ms)
+			}
+			time.Sleep(sec)
+			fixture.Release(t, holder)
+			for _, call := range calls {
+				require.NoError(t, call.Ends())
+			}
+			assert.IsIncreasing(t, order)
+		})
+	}
 }
 
 func TestAllFairWaitersLearnOfAnOutage(t *testing.T) {
