@@ -51,9 +51,9 @@
 //
 // # Data in Redis
 //
-// None of its own (wire-protocol.md §10). Each member is an ordinary lock there, and its release
-// wakes its waiters. So Java takes part with a getMultiLock or a RedissonRedLock over the same
-// names, or with single locks.
+// A multi-lock has no keys of its own (§10 of the [protocol]). Each member is an ordinary lock in
+// Redis, and its release wakes its waiters. So Java takes part with a getMultiLock or a
+// RedissonRedLock over the same names, or with single locks.
 //
 // # Waiting and cost
 //
@@ -74,7 +74,7 @@
 // 0.15 s, and one that refuses connections costs nothing, also if its client has never connected
 // (config.Config.LazyOpen).
 //
-// docs/contributing/multi-locks.md has the steps and their timings.
+// The [design notes] have the steps and their timings.
 //
 // # Lease
 //
@@ -117,4 +117,7 @@
 //
 // A multi-lock has no events of its own: an observer sees those of the members. Shutting a client
 // down waits for its members of the hold; closing it loses them.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+// [design notes]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/multi-locks.md
 package multilock

@@ -99,19 +99,28 @@ func newLock(members []redlatch.Locker, need int, waitBudget time.Duration) *Loc
 // Name returns the distinct names of the members, in the order given, joined by ", ".
 func (l *Lock) Name() string { return l.name }
 
-// Lock waits until the members are held, all of them or a majority; see redlatch.Locker. After an
-// error no member is held. The package documentation describes how Lock waits. ctx is checked
-// between requests to the servers. A call that fails releases its members before it returns, or in
-// the background if a server does not reply before ctx is done or the wait limit expires.
+// Lock waits until the members are held, all of them or a majority. On success it returns one hold
+// for these members, which the caller must unlock. The package documentation describes how Lock
+// waits.
 //
-// Lock returns the errors of redlatch.Locker and of the members. The error is ErrNotAcquired if
-// another owner holds a member or, for NewRed, so many members that no majority is left.
+// ctx limits the waiting, and is the parent of the hold's context. Cancelling ctx later does not
+// release the members. Lock returns at most 0.25 s after ctx is done, plus the time that a fair
+// member needs to leave its queue.
+//
+// On failure Lock returns nil and a [*redlatch.Error], and no member stays held. The members are
+// released before Lock returns, or in the background if a server does not reply in time. The error
+// matches ctx.Err() if ctx is done. It matches [redlatch.ErrNotAcquired] if a wait limit expires
+// while other owners hold a member or, for NewRed, so many members that no majority is left. Other
+// errors come from the members, as [redlatch.Handle.Lock] lists them, or report invalid members or
+// options.
 func (l *Lock) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return l.acquire(ctx, "lock", acquire.NoLimit, opts)
 }
 
-// TryLock tries each member once or, with WithWait, waits up to that limit. Otherwise it behaves
-// like Lock.
+// TryLock tries each member once or, with [redlatch.WithWait], waits up to that limit. On success
+// it returns a hold, which the caller must unlock. It returns nil and [redlatch.ErrNotAcquired] if
+// other owners hold too many members. ctx limits the call, and is the parent of the hold's context.
+// The other errors are those of [Lock.Lock], and no member stays held after any error.
 func (l *Lock) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return l.acquire(ctx, "try lock", 0, opts)
 }

@@ -17,7 +17,10 @@ var _ ownerChecker = (*Lock)(nil)
 
 // IsHeldBy reports whether o holds the lock: all members or, for NewRed, a majority. As with
 // redlatch.WithOwner, o stands for the owner with the same number in each member's client. The
-// members are queried concurrently. Cancelling ctx stops the wait between requests.
+// members are queried concurrently. ctx limits the queries and their retries.
+//
+// IsHeldBy returns false and the members' errors if so many queries fail that the rest can't decide
+// the result. A member without an IsHeldBy method counts as a failed query.
 func (l *Lock) IsHeldBy(ctx context.Context, o redlatch.Owner) (bool, error) {
 	const op = "is held by"
 	if l.invalid != nil {

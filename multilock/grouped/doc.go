@@ -10,11 +10,10 @@
 //
 // # Data in Redis
 //
-// One hash has three fields for each value (wire-protocol.md §11): its holder, the hold count, and
-// the time of its end. The scripts compare that time, value by value, with the server's clock. A
-// Java client compares with its own clock. The watchdog tolerates a difference of less than two
-// thirds of LockWatchdogTimeout. A fixed lease is unprotected at its end for as long as the clocks
-// differ.
+// One hash has three fields for each value (§11 of the [protocol]): its holder, the hold count, and
+// its expiry time. The scripts compare that time, value by value, with the server's clock. A Java
+// client compares with its own clock. The watchdog tolerates a difference of less than two thirds
+// of LockWatchdogTimeout. A fixed lease can expire early, by as much as the clocks differ.
 //
 // # Re-entry
 //
@@ -41,4 +40,6 @@
 // Use a name for grouped locks alone. A grouped lock on the name of a plain or read/write lock is
 // redlatch.ErrWrongType, whatever config.Config.SkipKindCheck says. The reverse is checked too. A
 // plain lock in Java waits until the whole hash is gone.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package grouped

@@ -20,8 +20,8 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Lock is some values of one name that are taken as one. It is immutable, safe for concurrent use,
-// and needs no closing. Besides its own methods, it has those of [redlatch.Handle]:
+// Lock locks a set of values under one name, all together. It is immutable, safe for concurrent
+// use, and needs no closing. Besides its own methods, it has those of [redlatch.Handle]:
 //
 //   - to look: [redlatch.Handle.Name], [redlatch.Handle.IsLocked], [redlatch.Handle.IsHeldBy],
 //     [redlatch.Handle.HoldCount], [redlatch.Handle.RemainingTTL] and [redlatch.Handle.Inspect]
@@ -36,9 +36,10 @@ type Lock struct {
 
 var _ redlatch.Locker = (*Lock)(nil)
 
-// New describes the group of these values under that name. A value that is given twice counts once,
-// and their order means nothing. New sends nothing. If the name is invalid, each call returns
-// redlatch.ErrBadName. To lock a group without values is an error, and nobody holds it.
+// New returns the lock for the given values under name. A value that is given twice counts once,
+// and their order does not matter. New sends nothing. If the name is invalid, each call returns
+// redlatch.ErrBadName. Without values, Lock and TryLock return an error, and queries report a free
+// lock.
 //
 // A value is text, or any bytes, as a Java client with StringCodec writes it: in UTF-8. Beside Java
 // clients with another codec, such as Redisson's default, use [NewWithCodec]. New logs a warning,
@@ -51,9 +52,9 @@ func New(client *redlatch.Client, name string, values ...string) *Lock {
 	return newLock(client, name, set, err)
 }
 
-// NewWithCodec is [New] for values as a Java client with the codec c writes them: strings, int64
-// for Long, or int32 for Integer. Groups exclude each other only where they encode a value alike,
-// so all processes must use one codec for a name, those in Go too.
+// NewWithCodec returns a lock like [New], but encodes the values as a Java client with the codec c
+// writes them: strings, int64 for Long, or int32 for Integer. Groups exclude each other only where
+// they encode a value alike, so all processes must use one codec for a name, those in Go too.
 //
 // If c is no codec, or a string is not valid UTF-8, each call returns redlatch.ErrBadName with the
 // reason.
@@ -71,15 +72,26 @@ func newLock(client *redlatch.Client, name string, set valueSet, invalid error) 
 	return &Lock{ref.New[redlatch.Handle](lock), values, invalid != nil}
 }
 
-// Values are the values of the group, each once, in no particular order. Numbers are in decimal.
+// Values returns a copy of the group's values, each once, in no particular order. Numbers are in
+// decimal.
 func (l *Lock) Values() []string { return slices.Clone(l.values) }
 
-// Lock waits until all values are free and takes them; see redlatch.Locker.
+// Lock waits until all values are free, and takes them together. On success it returns a hold,
+// which the caller must unlock. ctx limits the waiting, and is the parent of the hold's context.
+// Cancelling ctx later does not release the values.
+//
+// On failure Lock returns nil and a [*redlatch.Error], and has taken no value. The error matches
+// ctx.Err() if ctx is done, [redlatch.ErrNotAcquired] if a wait limit expires, and
+// [redlatch.ErrReentry] if the owner holds one of the values as part of a different set.
+// [redlatch.Handle.Lock] lists the other errors.
 func (l *Lock) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return l.acquire(ctx, "lock", l.Handle.Lock, opts)
 }
 
-// TryLock makes one attempt; see redlatch.Locker.
+// TryLock makes one attempt to take all values or, with [redlatch.WithWait], waits up to that
+// limit. On success it returns a hold, which the caller must unlock. It returns nil and
+// [redlatch.ErrNotAcquired] if another owner holds any of the values. ctx limits the call, and is
+// the parent of the hold's context. The other errors are those of [Lock.Lock].
 func (l *Lock) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return l.acquire(ctx, "try lock", l.Handle.TryLock, opts)
 }
