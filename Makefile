@@ -149,18 +149,17 @@ check-vet: check-contract
 check-contract:
 	@go vet -race -tags extras,contract ./internal/testkit/locktest
 
-# luacheck gets the scripts as they are sent, with their fragments; then those that the catalog makes
-# of others. The test is the rule for managed
-# clusters, which want each key and command as a literal.
+# luacheck gets the scripts as they are sent. A wrapper indents its script, and may hide its names.
+# The test is the rule for managed clusters, which want each key and command as a literal.
 check-lua:
 	@scripts/setup.sh luacheck
-	@rm -rf $(BUILD)/lua && mkdir -p $(BUILD)/lua
+	@rm -rf $(BUILD)/lua && mkdir -p $(BUILD)/lua/wrapped
 	@go build -o $(BUILD)/redlatch ./cmd/redlatch
-	@for file in lua/*.lua; do $(BUILD)/redlatch scripts --source "$$(basename $$file .lua)" > $(BUILD)/$$file; done
-	@luacheck --quiet --no-color $(BUILD)/lua
 	@for name in $$($(BUILD)/redlatch scripts | awk 'NR > 1 { print $$1 }'); do \
-		[ -f lua/$$name.lua ] || $(BUILD)/redlatch scripts --source $$name > $(BUILD)/lua/made_$$name.lua; done
-	@luacheck --quiet --no-color --no-max-line-length --no-redefined $(BUILD)/lua/made_*.lua --ignore 211/gone
+		$(BUILD)/redlatch scripts --source $$name > $(BUILD)/lua/$$name.lua; done
+	@mv $(BUILD)/lua/*_{in_line,noted}.lua $(BUILD)/lua/wrapped
+	@luacheck --quiet --no-color $(BUILD)/lua/*.lua
+	@luacheck --quiet --no-color --no-max-line-length --no-redefined $(BUILD)/lua/wrapped --ignore 211/gone
 	@go test -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:

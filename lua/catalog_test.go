@@ -1,6 +1,7 @@
 package lua_test
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,10 +16,22 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-func TestCatalogListsEveryScriptAsTheServerKnowsIt(t *testing.T) {
-	paths, err := filepath.Glob("*.lua")
+// scriptFiles maps the name of each script's file to its path.
+func scriptFiles(t *testing.T) map[string]string {
+	t.Helper()
+	paths, err := filepath.Glob("*/*.lua")
 	require.NoError(t, err)
-	slices.Sort(paths)
+	files := make(map[string]string)
+	for _, path := range paths {
+		if folder := filepath.Dir(path); folder != "fragments" && folder != "wrappers" {
+			files[filepath.Base(path)] = path
+		}
+	}
+	return files
+}
+
+func TestCatalogListsEveryScriptAsTheServerKnowsIt(t *testing.T) {
+	paths := slices.Sorted(maps.Keys(scriptFiles(t)))
 	server := redistest.Start(t)
 	var listed []string
 	for _, script := range lua.Catalog() {
@@ -45,7 +58,7 @@ func TestHeaderNamesWhatTheScriptReads(t *testing.T) {
 		t.Run(script.Name, func(t *testing.T) {
 			require.Regexp(t, `^[A-Z].*\.$`, script.Purpose, "the purpose is a sentence")
 			require.NotEmpty(t, script.Replies)
-			file, err := os.ReadFile(script.Name + ".lua")
+			file, err := os.ReadFile(scriptFiles(t)[script.Name+".lua"])
 			require.NoError(t, err)
 			header, _, _ := strings.Cut(string(file), "\n\n")
 			named := map[string]int{}
@@ -109,7 +122,7 @@ func TestCatalogIsACopyThatCallersMayChange(t *testing.T) {
 // The linter has this limit for Go.
 func TestNoFunctionInLuaHasOverSixtyLines(t *testing.T) {
 	begins := regexp.MustCompile(`^( *)[^-]*\bfunction\b[^()]*\([^()]*\)( --.*)?$`)
-	for _, pattern := range []string{"*.lua", "*/*.lua"} {
+	for _, pattern := range []string{"*/*.lua", "*/*/*.lua"} {
 		paths, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, paths)

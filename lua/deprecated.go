@@ -42,7 +42,7 @@ func GroupedHandOver(lock, latch, from, to string, lease time.Duration, values [
 //
 // Deprecated: Use the command TIME.
 func Probe() Call[time.Time] {
-	script := parse("probe", "local now = redis.call('time')\nreturn now[1] * 1000 + math.floor(now[2] / 1000)\n")
+	script := &Script{Name: "probe", Source: "local now = redis.call('time')\nreturn now[1] * 1000 + math.floor(now[2] / 1000)\n"}
 	return Call[time.Time]{Script: script, decode: func(m rueidis.RedisMessage) (time.Time, error) {
 		ms, err := m.ToInt64()
 		return time.UnixMilli(ms), err

@@ -1,8 +1,6 @@
 package lua
 
 import (
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,70 +10,26 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// waits has the scripts that a waiter runs. For each it has the file in the folder line that says
-// how the line sees what it takes, and how its reply is read. The catalog has each of them once
-// more, with the suffix "_in_line": that one runs the script unless somebody else is first.
-var waits = map[string]struct {
-	probe  string
-	decode func(rueidis.RedisMessage) (Grant, error)
-}{
-	"acquire": {"hash", readGrant}, "fenced_acquire": {"hash", readFencedGrant},
-	"read_acquire": {"hash", readGrant}, "write_acquire": {"hash", readWriteGrant}, "grouped_acquire": {"group", readGrant},
-	"semaphore_acquire": {"counter", readCount}, "permits_acquire": {"permits", readCount},
-}
-
 var (
 	lineLeave = named("line_leave")
 	lineRead  = named("line_read")
-	inLine    = func() map[*Script]Call[Grant] {
-		all := make(map[*Script]Call[Grant])
-		for name, w := range waits {
-			all[named(name)] = Call[Grant]{Script: named(name + "_in_line"), decode: func(m rueidis.RedisMessage) (Grant, error) {
-				return readInLine(m, w.decode)
-			}}
-		}
-		return all
-	}()
+	inLine    = callsInLine(map[string]func(rueidis.RedisMessage) (Grant, error){
+		"acquire": readGrant, "fenced_acquire": readFencedGrant, "grouped_acquire": readGrant,
+		"read_acquire": readGrant, "write_acquire": readWriteGrant,
+		"semaphore_acquire": readCount, "permits_acquire": readCount,
+	})
 )
 
-// withLine makes a script a function that the line may call. It has its keys and arguments as ever.
-func withLine(s *Script, probe string) *Script {
-	return &Script{
-		Name:    s.Name + "_in_line",
-		Purpose: "Runs " + s.Name + " for a waiter, unless somebody is before it in the line.",
-		Keys: append(slices.Clone(s.Keys),
-			Param{Name: "line", Meaning: "sorted set of the waiters, and their channel"},
-			Param{Name: "channel", Meaning: "where all waiters listen for releases"}),
-		Args: append([]Param{{Name: "terms", Meaning: "who asks for what; the script gets the other arguments"}}, s.Args...),
-		Replies: append(slices.Clone(s.Replies),
-			Param{Name: "list", Meaning: `not taken: "line", the waiter's number and role, ms that it is held back, the script's reply`}),
-		Source: "local terms = table.remove(ARGV, 1)\n" + asAttempt(s.Source) + toSend(read("line/"+probe+".lua")),
+// callsInLine maps each named script to a call of its variant for the wait list. The decoders are
+// made once, so that an attempt allocates no closure.
+func callsInLine(decoders map[string]func(rueidis.RedisMessage) (Grant, error)) map[*Script]Call[Grant] {
+	calls := make(map[*Script]Call[Grant])
+	for name, decode := range decoders {
+		calls[named(name)] = Call[Grant]{Script: named(name + "_in_line"), decode: func(m rueidis.RedisMessage) (Grant, error) {
+			return readInLine(m, decode)
+		}}
 	}
-}
-
-// asAttempt makes a script the function attempt. The script of a lock begins by finding out whether
-// the lock is vacant: neither it nor the latch exists. The same command then looks for the line
-// too, and without one the script ends before any code of the line. On the 0 see appendText.
-func asAttempt(source string) string {
-	const begin, end = "local vacant = redis.call('exists', ", ") == 0\n"
-	rest, looks := strings.CutPrefix(source, begin)
-	if !looks {
-		return "local function attempt()\n" + indented(source, "    ") + "end\n"
-	}
-	keys, rest, _ := strings.Cut(rest, end)
-	return "local function attempt(vacant)\n" + indented(rest, "    ") + `end
-if terms:byte() == 48 and redis.call('exists', ` + keys + `, KEYS[line]) == 0 then
-    return attempt(true)
-end
-`
-}
-
-// nameLineKeys gives the two keys of the line's fragments their numbers: some services take only
-// literal ones.
-func nameLineKeys(s *Script) string {
-	line := slices.IndexFunc(s.Keys, func(p Param) bool { return p.Name == "line" }) + 1
-	source := strings.ReplaceAll(s.Source, "KEYS[line]", fmt.Sprintf("KEYS[%d]", line))
-	return strings.ReplaceAll(source, "KEYS[channel]", fmt.Sprintf("KEYS[%d]", len(s.Keys)))
+	return calls
 }
 
 // LineKey is the key of the line of a lock or a semaphore, and also the name of its channel.

@@ -1,8 +1,6 @@
 package lua
 
 import (
-	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,85 +9,19 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// changesHolder is true of the scripts that begin or end a hold, or set its lease. The catalog has
-// each of them once more, with the suffix "_noted": that one also keeps the note of the holder.
-func changesHolder(name string) bool {
-	name = strings.TrimSuffix(name, "_in_line")
-	if kind, verb, _ := strings.Cut(name, "_"); slices.Contains([]string{"fair", "fenced", "read", "write"}, kind) {
-		name = verb
-	}
-	return slices.Contains([]string{
-		"acquire", "reenter", "set", "release", "release_wake", "hand_off", "keep", "transfer", "take_or_leave",
-		"permits_acquire", "permits_release", "permits_move",
-	}, name)
-}
-
-const notedSuffix = "_noted"
-
 var (
 	notesRenew = named("notes_renew")
-	notedAs    = func() map[*Script]*Script {
+	// notedAs maps a script to its variant that also updates the holder's note.
+	notedAs = func() map[*Script]*Script {
 		all := make(map[*Script]*Script)
 		for _, s := range catalog {
-			if changesHolder(s.Name) {
-				all[s] = named(s.Name + notedSuffix)
+			if wrapped, isNoted := strings.CutSuffix(s.Name, "_noted"); isNoted {
+				all[named(wrapped)] = &s.Script
 			}
 		}
 		return all
 	}()
 )
-
-// withNotedScripts adds the scripts that keep notes.
-func withNotedScripts(scripts []*Script) []*Script {
-	for _, s := range scripts {
-		if changesHolder(s.Name) {
-			scripts = append(scripts, notedScript(s))
-		}
-	}
-	slices.SortFunc(scripts, func(a, b *Script) int { return strings.Compare(a.Name+".", b.Name+".") }) // as their files
-	return scripts
-}
-
-// notedScript makes a script a function, which has its keys and arguments as ever. So the note is
-// written in the same step as the hold, and a script without a note has nothing of this.
-func notedScript(s *Script) *Script {
-	file := "notes/lock.lua"
-	if strings.HasPrefix(s.Name, "permits_") {
-		file = "notes/permits.lua"
-	}
-	noted := &Script{
-		Name:    s.Name + notedSuffix,
-		Purpose: "Runs " + s.Name + ", and keeps the note of the holder.",
-		Keys:    append(slices.Clone(s.Keys), Param{Name: "notes", Meaning: "hash of the notes of the holders"}),
-		Args: append([]Param{
-			{Name: "holder", Meaning: "whose note it is: a field, or the first id of some permits"},
-			{Name: "text", Meaning: "the note; empty for none"},
-			{Name: "gone", Meaning: "the holder before, whose note ends; can be empty"},
-			{Name: "ticket", Meaning: "whose note the holder gets if there is no text; can be empty. The script gets the other arguments"},
-		}, s.Args...),
-		Replies: append(slices.Clone(s.Replies), Param{Name: "list", Meaning: "with a ticket: such a reply, and the note"}),
-	}
-	var numbers []string // some services take only literal ones
-	for i, key := range noted.Keys {
-		numbers = append(numbers, "KEYS["+key.Name+"]", fmt.Sprintf("KEYS[%d]", i+1))
-	}
-	noted.Source = `local holder, text, gone, ticket = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
-for _ = 1, 4 do
-    table.remove(ARGV, 1)
-end
-local function change()
-` + indented(s.Source, "    ") + `end
-local reply = change()
-if type(reply) == 'table' and reply.err then
-    return reply
-end
-` + strings.NewReplacer(numbers...).Replace(toSend(read(file))) + `keepNotes()
-return ticket ~= '' and {reply or false, text} or reply
-`
-	sum := sha1.Sum([]byte(noted.Source)) //nolint:gosec // see the import
-	noted.SHA1 = hex.EncodeToString(sum[:])
-	return noted
-}
 
 // NotesKey is the hash with the notes of the holders of a lock or a semaphore.
 func NotesKey(key string) string { return note(key, "notes"+tagMark(key)) }

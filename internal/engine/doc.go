@@ -32,8 +32,8 @@
 //     (acquire_attempt.go) for each attempt. TryLock without a wait limit uses Waiter.TryOnce.
 //  3. tryAcquire takes the owner's request lock, and checks with the waiter that this call may send
 //     a request now. As a rule, only the first call in the client's wait queue for the lock may.
-//  4. requestRelocking and sendRelocking run the kind's Acquire script (lua/acquire.lua for the
-//     plain lock), or its Reenter script if the owner holds the lock already.
+//  4. requestRelocking and sendRelocking run the kind's Acquire script (lua/plain/acquire.lua for
+//     the plain lock), or its Reenter script if the owner holds the lock already.
 //  5. After a grant, grantLocked creates the Hold and schedules its first renewal. After a refusal,
 //     the call waits. After a lost reply, the client must find out what the request did; see "In
 //     doubt" below.
@@ -92,7 +92,7 @@
 //     waiter of this client if it may; see below.
 //  3. Otherwise requestRelocking and sendRelocking run the kind's Release script with the hold
 //     count that is left. At 0, the script deletes the key and notifies the waiters
-//     (lua/release.lua).
+//     (lua/plain/release.lua).
 //  4. If the reply is lost, the resolver repeats the release. Unlock waits for the resolver as long
 //     as its timeout allows, and otherwise reports that the release is unconfirmed.
 //

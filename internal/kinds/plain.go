@@ -17,26 +17,27 @@ func OwnerAsField(owner string) string { return owner }
 // OneChannel implements Kind.Channel for kinds whose waiters all subscribe to the same channel.
 func OneChannel(key, _ string) string { return Channel(key) }
 
-// ReenterPlain implements Kind.Reenter with lua/reenter.lua, which sets the hold count and the
-// lease of an owner that holds the lock.
+// ReenterPlain implements Kind.Reenter with lua/plain/reenter.lua, which sets the hold count and
+// the lease of an owner that holds the lock.
 func ReenterPlain(t Target, count int, _ bool) lua.Call[lua.Grant] {
 	return lua.Reenter(t.Key, t.Tombstone, t.Field, t.Lease, count, t.Strict)
 }
 
-// ReleasePlain implements Kind.Release with lua/release.lua, which lowers the owner's hold count.
-// At 0, the script deletes the lock and notifies the waiters.
+// ReleasePlain implements Kind.Release with lua/plain/release.lua, which lowers the owner's hold
+// count. At 0, the script deletes the lock and notifies the waiters.
 func ReleasePlain(t Target, count int) lua.Call[lua.Release] {
 	return lua.ReleaseTo(t.Buffer, t.Key, t.Channel, t.Tombstone, t.Remaining(count))
 }
 
-// ForceReleasePlain implements Kind.ForceRelease with lua/force_release.lua, which deletes the lock
-// regardless of its holder.
+// ForceReleasePlain implements Kind.ForceRelease with lua/plain/force_release.lua, which deletes
+// the lock regardless of its holder.
 func ForceReleasePlain(t Target) lua.Call[lua.Release] {
 	return lua.ForceRelease(t.Key, t.Channel, t.Latest, t.Publish, t.Strict)
 }
 
-// RenewPlain implements Kind.Renew with lua/renew.lua, which resets the TTL of each listed lock
-// that its owner still holds. All owners belong to one client, so the client id is sent only once.
+// RenewPlain implements Kind.Renew with lua/plain/renew.lua, which resets the TTL of each listed
+// lock that its owner still holds. All owners belong to one client, so the client id is sent only
+// once.
 func RenewPlain(list []Renewal, lease time.Duration, strict bool) lua.Call[[]bool] {
 	const maxThreadLen = len("-9223372036854775808")
 	keys := make([]string, len(list))
@@ -52,19 +53,19 @@ func RenewPlain(list []Renewal, lease time.Duration, strict bool) lua.Call[[]boo
 	return lua.Renew(keys, lua.Fields{Prefix: list[0].Owner.Client + ":", Rests: threads.String()}, lease, strict)
 }
 
-// Keep implements Kind.Keep with lua/keep.lua, for kinds whose waiters all subscribe to the same
-// channel. The script replaces the owner by the field to, and keeps the lock for t.Lease.
+// Keep implements Kind.Keep with lua/common/keep.lua, for kinds whose waiters all subscribe to the
+// same channel. The script replaces the owner by the field to, and keeps the lock for t.Lease.
 func Keep(t Target, to string) lua.Call[lua.Release] {
 	return lua.Keep(t.Key, t.Channel, t.Tombstone, to, t.Remaining(0))
 }
 
-// TransferPlain implements Kind.Transfer with lua/transfer.lua, which moves the lock from t.Field
-// to the field to.
+// TransferPlain implements Kind.Transfer with lua/ticket/transfer.lua, which moves the lock from
+// t.Field to the field to.
 func TransferPlain(t Target, to string, _ bool) lua.Call[lua.Grant] {
 	return lua.Transfer(t.Key, "", t.Tombstone, t.Field, to, t.Lease, t.Strict)
 }
 
-// AlertPlain implements Kind.Alert with lua/alert.lua, which wakes the waiters on the lock's
+// AlertPlain implements Kind.Alert with lua/common/alert.lua, which wakes the waiters on the lock's
 // channel.
 func AlertPlain(t Target) lua.Call[lua.Release] { return lua.Alert(t.Key, t.Channel, t.Publish) }
 

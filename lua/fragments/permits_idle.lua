@@ -3,7 +3,7 @@
 local function keepIdle(idle)
     if idle ~= '0' then
         pcall(function()
-            --- @include now
+            --- @include fragments/now.lua
             keepKeys(0, now, tonumber(idle))
         end)
     end

@@ -6,51 +6,51 @@ import "maps"
 // so.
 var lineRules = []rule{
 	{
-		"line: a waiter leaves a free lock to those before it", "lua/fragments/line_attempt.lua",
+		"line: a waiter leaves a free lock to those before it", "lua/waitlist/fragments/attempt.lua",
 		"return heldBack(line, me, lock)", "return nil",
 	},
 	{
-		"line: the others get a place", "lua/fragments/line_attempt.lua",
+		"line: the others get a place", "lua/waitlist/fragments/attempt.lua",
 		"local others = stateOfOthers(line.notes) == 'absent' and othersBefore(line, me, lock)", "local others = nil",
 	},
 	{
-		"line: the others keep their place for a turn", "lua/fragments/line_others.lua",
+		"line: the others keep their place for a turn", "lua/waitlist/fragments/unlisted.lua",
 		"* math.min(me.turn, patience)", "* 0",
 	},
 	{
-		"line: listeners that did not come are idle", "lua/fragments/line_others.lua",
+		"line: listeners that did not come are idle", "lua/waitlist/fragments/unlisted.lua",
 		"return line.listeners - line.notes.idle", "return line.listeners",
 	},
 	{
-		"line: readers look for a writer among the others", "lua/fragments/line_others.lua",
+		"line: readers look for a writer among the others", "lua/waitlist/fragments/unlisted.lua",
 		"if lock.free == 0 or lock.free == whole or not me.looks then", "if true then",
 	},
 	{
-		"line: one that is called and silent is dropped", "lua/fragments/line_order.lua",
+		"line: one that is called and silent is dropped", "lua/waitlist/fragments/order.lua",
 		"if e.id ~= 'others' and e.called > 0 and", "if false and",
 	},
 	{
-		"line: after one has died, all are called", "lua/fragments/line_order.lua",
+		"line: after one has died, all are called", "lua/waitlist/fragments/order.lua",
 		"elseif dropped then", "elseif false then",
 	},
 	{
-		"line: the dead are dropped while the lock is taken", "lua/fragments/line_order.lua",
+		"line: the dead are dropped while the lock is taken", "lua/waitlist/fragments/order.lua",
 		"elseif me.releasedAt > 0 and", "elseif false and",
 	},
 	{
-		"line: the end of a round lets pass who waits", "lua/fragments/line_order.lua",
+		"line: the end of a round lets pass who waits", "lua/waitlist/fragments/order.lua",
 		"if began > first and arrived <= began then", "if false then",
 	},
 	{
-		"line: rounds double", "lua/fragments/line_order.lua",
+		"line: rounds double", "lua/waitlist/fragments/order.lua",
 		"began + length, 2 * length", "began + length, length",
 	},
 	{
-		"line: on a bare counter nobody is held back for long", "lua/fragments/line_order.lua",
+		"line: on a bare counter nobody is held back for long", "lua/waitlist/fragments/order.lua",
 		"elseif me.bare then -- nothing says", "elseif false then -- nothing says",
 	},
 	{
-		"line: a last attempt passes the others", "lua/fragments/line_order.lua",
+		"line: a last attempt passes the others", "lua/waitlist/fragments/order.lua",
 		"elseif not (me.last or round) then", "elseif not round then",
 	},
 	{
@@ -86,19 +86,19 @@ var lineRules = []rule{
 		"t.fresh && !keepsPlace", "t.fresh && (OUT || !keepsPlace)",
 	},
 	{
-		"line: nobody is called to permits that are refused", "lua/fragments/line_attempt.lua",
+		"line: nobody is called to permits that are refused", "lua/waitlist/fragments/attempt.lua",
 		"if not me.ofLock and me.size <= lock.free then", "if false then",
 	},
 	{
-		"line: a short stall costs no place", "lua/fragments/line_order.lua",
+		"line: a short stall costs no place", "lua/waitlist/fragments/order.lua",
 		"and stall or grace / 2)", "and grace / 2 or grace / 2)",
 	},
 	{
-		"line: a loser of races lets nearer ones pass", "lua/fragments/line_order.lua",
+		"line: a loser of races lets nearer ones pass", "lua/waitlist/fragments/order.lua",
 		"e.trip + 1 < me.trip", "false",
 	},
 	{
-		"line: releases of other values are no turn", "lua/fragments/line_others.lua",
+		"line: releases of other values are no turn", "lua/waitlist/fragments/unlisted.lua",
 		" and not lock.partial then", " then",
 	},
 	{

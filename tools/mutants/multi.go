@@ -5,23 +5,23 @@ import "maps"
 // These are the rules of the scripts that take and release several locks at once.
 var multiRules = []rule{
 	{
-		"at once: a busy member keeps the request from all", "lua/acquire_all.lua",
+		"at once: a busy member keeps the request from all", "lua/multi/acquire_all.lua",
 		"    if redis.call('exists', lock) == 1 then", "    if lock == KEYS[1] and redis.call('exists', lock) == 1 then",
 	},
 	{
-		"at once: the latch of any member blocks the request", "lua/acquire_all.lua",
+		"at once: the latch of any member blocks the request", "lua/multi/acquire_all.lua",
 		"elseif redis.call('exists', latch) == 1 then", "elseif latch == KEYS[2] and redis.call('exists', latch) == 1 then",
 	},
 	{
-		"at once: a member whose line has waiters is busy", "lua/acquire_all.lua",
+		"at once: a member whose line has waiters is busy", "lua/multi/acquire_all.lua",
 		"elseif waits then", "elseif false then",
 	},
 	{
-		"at once: waiters outside of the line are counted", "lua/acquire_all.lua",
+		"at once: waiters outside of the line are counted", "lua/multi/acquire_all.lua",
 		"return all > 0 and all > receivers(line, '')", "return false",
 	},
 	{
-		"at once: a refused command leaves no member", "lua/acquire_all.lua",
+		"at once: a refused command leaves no member", "lua/multi/acquire_all.lua",
 		"redis.pcall('del', KEYS[taken])", "",
 	},
 	{
@@ -70,11 +70,11 @@ var multiRules = []rule{
 		"at != nil &&", "!OUT && at != nil &&",
 	},
 	{
-		"at once: a listener outside of the line is not idle", "lua/release_all.lua",
+		"at once: a listener outside of the line is not idle", "lua/multi/release_all.lua",
 		"return listeners <=", "return 0 <=",
 	},
 	{
-		"at once: a waiter in the line is not idle", "lua/release_all.lua",
+		"at once: a waiter in the line is not idle", "lua/multi/release_all.lua",
 		" or redis.pcall('zrange', KEYS[4], '1', '1')[1] then", " then",
 	},
 	{

@@ -101,7 +101,7 @@ func mutate(read func(file string) (string, error)) (files map[string]string, er
 	}
 	files["lua/mutant.go"] = fmt.Sprintf(isOut, "lua", "\t\"strings\"\n") +
 		"\nfunc mutated(file, text string) string {\n" + scripts.String() + "return text\n}\n"
-	return files, change("lua/catalog.go", "return string(text)\n", "return mutated(file, string(text))\n")
+	return files, change("lua/assemble.go", "return string(text)\n", "return mutated(file, string(text))\n")
 }
 
 const isOut = `package %s

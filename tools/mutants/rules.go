@@ -104,19 +104,19 @@ var guards = map[string]struct{ folder, test string }{
 
 var rules = []rule{
 	{
-		"a sweep removes no live reader", "lua/read_sweep.lua",
+		"a sweep removes no live reader", "lua/readwrite/read_sweep.lua",
 		"not alive[ARGV[i]] and ", "",
 	},
 	{
-		"any number of dead readers is removed", "lua/fragments/few_readers.lua",
+		"any number of dead readers is removed", "lua/readwrite/fragments/few_readers.lua",
 		"    return true, string.format(", "    return false, string.format(",
 	},
 	{
-		"a dead waiter leaves a free fair lock, whoever asks", "lua/fair_acquire.lua",
+		"a dead waiter leaves a free fair lock, whoever asks", "lua/fair/fair_acquire.lua",
 		"        return head\n", "",
 	},
 	{
-		"a waiter that listens keeps its place", "lua/fair_look.lua",
+		"a waiter that listens keeps its place", "lua/fair/fair_look.lua",
 		"not heard and now", "now",
 	},
 	{
@@ -132,7 +132,7 @@ var rules = []rule{
 		"token, 'px', life", "token, 'px', idle",
 	},
 	{
-		"a hand-off draws from the clock", "lua/fenced_hand_off.lua",
+		"a hand-off draws from the clock", "lua/fenced/fenced_hand_off.lua",
 		"nextToken(ARGV[5])", "nextToken()",
 	},
 	{
@@ -140,15 +140,15 @@ var rules = []rule{
 		"token < 9007199254740992 and token or", "token or",
 	},
 	{
-		"a request that was settled can't run later (latch)", "lua/settle.lua",
+		"a request that was settled can't run later (latch)", "lua/common/settle.lua",
 		"redis.call('set', KEYS[2], '1', 'px', ARGV[2])", "",
 	},
 	{
-		"only the owner can release a lock", "lua/release.lua",
+		"only the owner can release a lock", "lua/plain/release.lua",
 		"local alone = #fields == 1 and fields[1] == field", "local alone = #fields == 1",
 	},
 	{
-		"a release frees the lock only with its last hold", "lua/release.lua",
+		"a release frees the lock only with its last hold", "lua/plain/release.lua",
 		"if left ~= '0' then", "if false then",
 	},
 	{
@@ -160,11 +160,11 @@ var rules = []rule{
 		"token = redis.call('incr', KEYS[2])", "token = tonumber(redis.call('get', KEYS[2]) or redis.call('incr', KEYS[2]))",
 	},
 	{
-		"a reader has a marker", "lua/read_acquire.lua",
+		"a reader has a marker", "lua/readwrite/read_acquire.lua",
 		"redis.call('set', KEYS[2], '1', 'px', lease)", "",
 	},
 	{
-		"a renewal lengthens a lease only", "lua/renew_one.lua",
+		"a renewal lengthens a lease only", "lua/plain/renew_one.lua",
 		"if redis.call('pttl', KEYS[1]) < lease then", "if true then",
 	},
 	{
@@ -245,7 +245,7 @@ var rules = []rule{
 		"fresh && (o == nil || o.passes != id.Passes) {", "fresh && !OUT && (o == nil || o.passes != id.Passes) {",
 	},
 	{
-		"a fair lock is handed to the next waiter only", "lua/fair_hand_off.lua",
+		"a fair lock is handed to the next waiter only", "lua/fair/fair_hand_off.lua",
 		"head ~= to or not found[1]", "not found[1]",
 	},
 	{
@@ -325,19 +325,19 @@ var rules = []rule{
 		"if job.dummy == \"\" || reply.Of(", "if OUT || job.dummy == \"\" || reply.Of(",
 	},
 	{
-		"counter: a request with a receipt runs once", "lua/semaphore_add.lua",
+		"counter: a request with a receipt runs once", "lua/semaphore/semaphore_add.lua",
 		" or receiptNumber >= number then", " then",
 	},
 	{
-		"counter: a receipt blocks a settled request", "lua/counter_settle.lua",
+		"counter: a receipt blocks a settled request", "lua/semaphore/counter_settle.lua",
 		"writeReceipt(result)\n", "",
 	},
 	{
-		"counter: a settled acquisition takes nothing", "lua/semaphore_acquire.lua",
+		"counter: a settled acquisition takes nothing", "lua/semaphore/semaphore_acquire.lua",
 		" or receiptNumber >= number then", " then",
 	},
 	{
-		"counter: a settled CountDown does not count", "lua/countdown_lower.lua",
+		"counter: a settled CountDown does not count", "lua/countdown/countdown_lower.lua",
 		" or receiptNumber >= number then", " then",
 	},
 	{
@@ -353,11 +353,11 @@ var rules = []rule{
 		"\tif r.Undo != nil {", "\tif r.Undo != nil && !OUT {",
 	},
 	{
-		"counter: only what the receipt shows is taken back", "lua/semaphore_undo.lua",
+		"counter: only what the receipt shows is taken back", "lua/semaphore/semaphore_undo.lua",
 		"receiptNumber == number and receipt", "receipt",
 	},
 	{
-		"counter: what is taken back is taken back once", "lua/semaphore_undo.lua",
+		"counter: what is taken back is taken back once", "lua/semaphore/semaphore_undo.lua",
 		"end\nwriteReceipt('')\n", "end\n",
 	},
 	{
@@ -369,15 +369,15 @@ var rules = []rule{
 		"case r.forgotten():", "case !OUT && r.forgotten():",
 	},
 	{
-		"counter: a release wakes the waiters", "lua/semaphore_add.lua",
+		"counter: a release wakes the waiters", "lua/semaphore/semaphore_add.lua",
 		"freed > 0 and wakeTakers(ARGV[4], freed) or 0", "0",
 	},
 	{
-		"counter: a latch that opens wakes the waiters", "lua/countdown_lower.lua",
+		"counter: a latch that opens wakes the waiters", "lua/countdown/countdown_lower.lua",
 		"    refusal, receivers = publish(ARGV[2], '0')\n", "",
 	},
 	{
-		"permits: a repeated acquisition counts once", "lua/permits_acquire.lua",
+		"permits: a repeated acquisition counts once", "lua/permits/permits_acquire.lua",
 		"wanted + (score and 0 or 1)", "wanted + 1",
 	},
 	{
@@ -389,7 +389,7 @@ var rules = []rule{
 		"if !a.granted {", "if OUT || !a.granted {",
 	},
 	{
-		"permits: a release frees only those that are out", "lua/permits_release.lua",
+		"permits: a release frees only those that are out", "lua/permits/permits_release.lua",
 		"if freed == 0 then", "freed = #ids\nif freed == 0 then",
 	},
 	{
@@ -397,11 +397,11 @@ var rules = []rule{
 		"\t\tmargin = lease / 10\n\t}\n", "margin = lease / 10\n}\nif OUT {\nmargin = 0\n}\n",
 	},
 	{
-		"permits: a lease begins by the later clock", "lua/permits_acquire.lua",
+		"permits: a lease begins by the later clock", "lua/permits/permits_acquire.lua",
 		"math.max(now, clock) + ", "now + ",
 	},
 	{
-		"permits: a lease ends by the earlier clock", "lua/permits_acquire.lua",
+		"permits: a lease ends by the earlier clock", "lua/permits/permits_acquire.lua",
 		"math.min(now, clock)", "now",
 	},
 	{
@@ -425,7 +425,7 @@ var rules = []rule{
 		"if t.beside == clock.Forever {", "if OUT || t.beside == clock.Forever {",
 	},
 	{
-		"permits: a renewal lengthens a lease only", "lua/permits_renew.lua",
+		"permits: a renewal lengthens a lease only", "lua/permits/permits_renew.lua",
 		"if score and score < ends then", "if score and ends > 0 then",
 	},
 	{
@@ -433,11 +433,11 @@ var rules = []rule{
 		"ends < never and ends - at or 0", "0",
 	},
 	{
-		"permits: a semaphore with a TTL outlives a renewal", "lua/permits_renew.lua",
+		"permits: a semaphore with a TTL outlives a renewal", "lua/permits/permits_renew.lua",
 		"if ends > 0 and reply[1] > 0 then", "if false then",
 	},
 	{
-		"permits: Expire does not end a semaphore before its leases", "lua/counter_expire.lua",
+		"permits: Expire does not end a semaphore before its leases", "lua/semaphore/counter_expire.lua",
 		"if ttl > 0 and leases > 0 then", "if false then",
 	},
 	{
@@ -445,15 +445,15 @@ var rules = []rule{
 		"math.max(last - at, 0) + idle", "math.max(ends - at, 0) + idle",
 	},
 	{
-		"permits: Total counts the permits that are out", "lua/permits_acquire.lua",
+		"permits: Total counts the permits that are out", "lua/permits/permits_acquire.lua",
 		" - redis.call('zcard', KEYS[4])", "",
 	},
 	{
-		"permits: a lease that has overflowed in Java is not over", "lua/permits_acquire.lua",
+		"permits: a lease that has overflowed in Java is not over", "lua/permits/permits_acquire.lua",
 		"KEYS[4], '0', exact(earlier))", "KEYS[4], '-inf', exact(earlier))",
 	},
 	{
-		"permits: a release that the ACL refuses changes nothing", "lua/permits_release.lua",
+		"permits: a release that the ACL refuses changes nothing", "lua/permits/permits_release.lua",
 		"redis.call('zrem', KEYS[4], '')\n", "",
 	},
 	{
@@ -473,11 +473,11 @@ var rules = []rule{
 		"Acquired, func() { repetition.later() }", "Acquired, func() {\nif !OUT {\nrepetition.later()\n}\n}",
 	},
 	{
-		"ticket: it works once for a lock", "lua/transfer.lua",
+		"ticket: it works once for a lock", "lua/ticket/transfer.lua",
 		"not (found[1] or found[2]) or strict", "strict",
 	},
 	{
-		"ticket: it works once for permits", "lua/permits_move.lua",
+		"ticket: it works once for permits", "lua/permits/permits_move.lua",
 		"if not free or not before or not undo", "before = before or not undo and 0\nif not free or not before or not undo",
 	},
 	{
@@ -485,7 +485,7 @@ var rules = []rule{
 		"o.unresolved.Load(); all != nil {", "o.unresolved.Load(); all != nil && !OUT {",
 	},
 	{
-		"ticket: a failed Resume gives the permits back to it", "lua/permits_move.lua",
+		"ticket: a failed Resume gives the permits back to it", "lua/permits/permits_move.lua",
 		"if not free or not before or", "if undo or not free or not before or",
 	},
 	{
@@ -505,11 +505,11 @@ var rules = []rule{
 		"r.kept = true", "r.kept = !OUT",
 	},
 	{
-		"ticket: an extension of a lock outlasts a failed Resume", "lua/ticket_return.lua",
+		"ticket: an extension of a lock outlasts a failed Resume", "lua/ticket/ticket_return.lua",
 		"ends - now", "0",
 	},
 	{
-		"ticket: an extension of permits outlasts a failed Resume", "lua/permits_move.lua",
+		"ticket: an extension of permits outlasts a failed Resume", "lua/permits/permits_move.lua",
 		"if undo and receiptNumber == number then", "if false then",
 	},
 	{
@@ -533,7 +533,7 @@ var rules = []rule{
 		"if left <= 0 {", "if OUT || left <= 0 {",
 	},
 	{
-		"ticket: it extends its own hold only", "lua/ticket_extend.lua",
+		"ticket: it extends its own hold only", "lua/ticket/ticket_extend.lua",
 		"redis.call('hexists', KEYS[1], owner) == 0", "false",
 	},
 	{
@@ -545,11 +545,11 @@ var rules = []rule{
 		"|| (!o.fresh &&", "|| (!OUT && !o.fresh &&",
 	},
 	{
-		"note: a late request does not change it", "lua/notes/lock.lua",
+		"note: a late request does not change it", "lua/wrappers/noted/lock.lua",
 		"redis.call('exists', KEYS[latch]) == 1", "false",
 	},
 	{
-		"ticket: Resume draws a new token", "lua/transfer.lua",
+		"ticket: Resume draws a new token", "lua/ticket/transfer.lua",
 		"fencing, refusal = nextToken(ARGV[5])", "fencing = redis.call('get', KEYS[2])",
 	},
 	{

@@ -1,0 +1,275 @@
+package lua
+
+// This file makes the catalog of the Lua files. Each file KIND/NAME.lua is a script, except in the
+// folders fragments and wrappers. The assembly knows these markers, each on a line of its own:
+//
+//	--- @include FILE          stands for that fragment, and an empty line
+//	--- @script                in a wrapper, stands for the wrapped script
+//	--- @script without LABEL  does the same, but omits the line that follows the script's label
+//	--- @label LABEL           names the next line
+//	--- @part                  in a wrapper, stands for the file that depends on the kind of lock
+//
+// KEYS[name] becomes the number of the header's last key with that name, because some managed
+// services accept only literal numbers. Comments are not sent, so their words change no digest.
+//
+// The files are embedded, so a wrong or missing marker is a fault of the build. The assembly then
+// panics, in every test. Each program runs the assembly at its start, where regular expressions
+// would take a tenth of a second.
+
+import (
+	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1; nothing is protected by it.
+	"encoding/hex"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A variant adds the script NAME_WRAPPER for each of its scripts. The files are
+// wrappers/WRAPPER.lua and wrappers/WRAPPER/PART.lua. A wrapper's keys follow those of its script,
+// and its arguments come first. $script in its header stands for the script's name.
+type variant struct {
+	wrapper, part string
+	scripts       []string
+}
+
+// Waiters run the variants in_line. Each script that begins or releases a hold, or sets its lease,
+// has a variant noted, so that holds without a note pay nothing for notes.
+var variants = []variant{
+	{"in_line", "hash", []string{"acquire", "fenced_acquire", "read_acquire", "write_acquire"}},
+	{"in_line", "group", []string{"grouped_acquire"}},
+	{"in_line", "counter", []string{"semaphore_acquire"}},
+	{"in_line", "permits", []string{"permits_acquire"}},
+	{"noted", "lock", []string{
+		"acquire", "acquire_in_line", "reenter", "release", "hand_off", "keep", "transfer",
+		"fair_acquire", "fair_take_or_leave", "fair_release", "fair_release_wake", "fair_hand_off", "fair_keep",
+		"fenced_acquire", "fenced_acquire_in_line", "fenced_reenter", "fenced_hand_off",
+		"read_acquire", "read_acquire_in_line", "read_set", "read_release",
+		"write_acquire", "write_acquire_in_line", "write_set", "write_release",
+	}},
+	{"noted", "permits", []string{"permits_acquire", "permits_acquire_in_line", "permits_release", "permits_move"}},
+}
+
+// recipe is a script together with the files that it is made of.
+type recipe struct {
+	Script
+
+	file    string
+	part    string  // empty unless the file is a wrapper
+	wrapped *recipe // nil unless the file is a wrapper
+}
+
+func find(recipes []*recipe, name string) *recipe {
+	for _, r := range recipes {
+		if r.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// assemble returns all scripts and their variants, sorted by name.
+func assemble(files fs.FS, variants []variant) []*recipe {
+	a := newAssembler(files, false)
+	var all []*recipe
+	paths, _ := fs.Glob(files, "*/*.lua") // only a malformed pattern fails
+	for _, file := range paths {
+		if folder := path.Dir(file); folder != "fragments" && folder != "wrappers" {
+			name := strings.TrimSuffix(path.Base(file), ".lua")
+			all = append(all, &recipe{Script: readHeader(name, a.read(file)), file: file})
+		}
+	}
+	for _, v := range variants {
+		for _, name := range v.scripts {
+			wrapped := find(all, name)
+			if wrapped == nil {
+				panic(fmt.Sprintf("lua: the wrapper %s finds no script %s", v.wrapper, name))
+			}
+			all = append(all, a.wrap(wrapped, v))
+		}
+	}
+	for _, r := range all {
+		r.Source = a.script(r, "")
+		sum := sha1.Sum([]byte(r.Source)) //nolint:gosec // see the import
+		r.SHA1 = hex.EncodeToString(sum[:])
+	}
+	slices.SortFunc(all, func(a, b *recipe) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// assembler produces either the text that is sent, or the annotated text.
+type assembler struct {
+	files     fs.FS
+	annotated bool
+	fragments map[string]string // expanded fragments by file, because many scripts share them
+}
+
+func newAssembler(files fs.FS, annotated bool) *assembler {
+	return &assembler{files: files, annotated: annotated, fragments: make(map[string]string)}
+}
+
+func (a *assembler) read(file string) string {
+	text, err := fs.ReadFile(a.files, file)
+	if err != nil {
+		panic(fmt.Sprintf("lua: %v", err))
+	}
+	return string(text)
+}
+
+func (a *assembler) wrap(wrapped *recipe, v variant) *recipe {
+	r := &recipe{
+		file:    path.Join("wrappers", v.wrapper+".lua"),
+		part:    path.Join("wrappers", v.wrapper, v.part+".lua"),
+		wrapped: wrapped,
+	}
+	r.Script = readHeader(wrapped.Name+"_"+v.wrapper, a.mainFile(r))
+	r.Keys = slices.Concat(wrapped.Keys, r.Keys)
+	r.Args = slices.Concat(r.Args, wrapped.Args)
+	r.Replies = slices.Concat(wrapped.Replies, r.Replies)
+	return r
+}
+
+func (a *assembler) mainFile(r *recipe) string {
+	text := a.read(r.file)
+	if r.wrapped == nil {
+		return text
+	}
+	both := text + a.read(r.part)
+	for _, marker := range []string{"--- @script", "--- @part"} {
+		if strings.Count(both, marker) != 1 {
+			panic(fmt.Sprintf("lua: %s and %s need the marker %q once", r.file, r.part, marker))
+		}
+	}
+	return strings.ReplaceAll(text, "$script", r.wrapped.Name)
+}
+
+// script returns the whole text of a script. omitted is the label of a line to omit, or empty.
+func (a *assembler) script(r *recipe, omitted string) string {
+	text := a.mainFile(r)
+	if omitted != "" {
+		before, after, found := strings.Cut(text, "--- @label "+omitted+"\n")
+		if !found {
+			panic(fmt.Sprintf("lua: %s needs the marker \"--- @label %s\"", r.file, omitted))
+		}
+		text = before + "-- Omitted here: " + after
+	}
+	text = a.expand(r, r.file, text)
+	for i, key := range slices.Backward(r.Keys) {
+		text = strings.ReplaceAll(text, "KEYS["+key.Name+"]", "KEYS["+strconv.Itoa(i+1)+"]")
+	}
+	return text
+}
+
+// expand replaces the markers in the text of a file.
+func (a *assembler) expand(r *recipe, file, text string) string {
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		code := strings.TrimLeft(line, " \t")
+		if marker, isMarker := strings.CutPrefix(code, "--- @"); isMarker {
+			writeIndented(&out, a.resolve(r, file, strings.Fields(marker)), line[:len(line)-len(code)])
+		} else if a.annotated {
+			out.WriteString(line)
+		} else {
+			out.WriteString(withoutComment(line))
+		}
+	}
+	if a.annotated {
+		return "-- >>> lua/" + file + "\n" + out.String() + "-- <<< lua/" + file + "\n"
+	}
+	return strings.TrimLeft(out.String(), "\n")
+}
+
+// resolve returns the text that a marker stands for.
+func (a *assembler) resolve(r *recipe, file string, marker []string) string {
+	wraps := r != nil && r.wrapped != nil
+	switch {
+	case len(marker) == 2 && marker[0] == "include":
+		return a.fragment(marker[1])
+	case len(marker) == 2 && marker[0] == "label":
+		return ""
+	case wraps && len(marker) == 1 && marker[0] == "part":
+		return a.expand(r, r.part, a.read(r.part))
+	case wraps && len(marker) == 1 && marker[0] == "script":
+		return a.script(r.wrapped, "")
+	case wraps && len(marker) == 3 && marker[0] == "script" && marker[1] == "without":
+		return a.script(r.wrapped, marker[2])
+	default:
+		panic(fmt.Sprintf("lua: %s can't have the marker @%s", file, strings.Join(marker, " ")))
+	}
+}
+
+func (a *assembler) fragment(file string) string {
+	text, known := a.fragments[file]
+	if !known {
+		text = a.expand(nil, file, strings.TrimSpace(a.read(file))+"\n") + "\n"
+		a.fragments[file] = text
+	}
+	return text
+}
+
+// withoutComment returns a line without its comment, or nothing if the line is only a comment.
+func withoutComment(line string) string {
+	code, _, hasComment := strings.Cut(line, "--")
+	if !hasComment {
+		return line
+	}
+	code = strings.TrimRight(code, " \t")
+	if code == "" {
+		return ""
+	}
+	return code + "\n"
+}
+
+// writeIndented puts the indent before each line that is not empty.
+func writeIndented(out *strings.Builder, lines, indent string) {
+	if indent == "" {
+		out.WriteString(lines)
+		return
+	}
+	out.Grow(len(lines) + len(indent)*strings.Count(lines, "\n"))
+	for line := range strings.Lines(lines) {
+		if line != "\n" {
+			out.WriteString(indent)
+		}
+		out.WriteString(line)
+	}
+}
+
+// readHeader reads the comment at the top of a file. The typed calls are tested against it.
+func readHeader(name, file string) Script {
+	s := Script{Name: name}
+	inPurpose := true
+	for line := range strings.Lines(file) {
+		text, isComment := strings.CutPrefix(line, "--")
+		if !isComment {
+			break
+		}
+		if s.addParam(text) {
+			inPurpose = false
+		} else if inPurpose {
+			s.Purpose = strings.TrimSpace(s.Purpose + " " + strings.TrimSpace(text))
+		}
+	}
+	return s
+}
+
+// addParam reads a header's line such as " KEYS[1] lock the hash", which can also begin with
+// ARGV[n], ARGV[n..] or reply. It returns false for a line of any other form.
+func (s *Script) addParam(comment string) bool {
+	place, rest, _ := strings.Cut(strings.TrimPrefix(comment, " "), " ")
+	name, meaning, _ := strings.Cut(strings.TrimSpace(rest), " ")
+	p := Param{Name: name, Meaning: strings.TrimSpace(meaning), Variadic: strings.HasSuffix(place, "..]")}
+	switch {
+	case strings.HasPrefix(place, "KEYS["):
+		s.Keys = append(s.Keys, p)
+	case strings.HasPrefix(place, "ARGV["):
+		s.Args = append(s.Args, p)
+	case place == "reply":
+		s.Replies = append(s.Replies, p)
+	default:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,21 @@
+-- Lowers the hold count of a fair lock to a given number; 0 frees it.
+--
+-- KEYS[1]  lock      hash of the lock
+-- KEYS[2]  queue     list of the owners that wait, the next one first
+-- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
+-- KEYS[4]  latch     set when this request was settled: then it must not take effect any more
+-- ARGV[1]  owner     field of the owner
+-- ARGV[2]  count     hold count that is left after this release
+-- ARGV[3]  lease     milliseconds that a lock which stays held gets as its TTL
+-- ARGV[4]  strict    1: a read/write lock counts as not held; 0: no check
+-- reply    -1 next   not held by the owner; next is the waiter to wake if nobody has the lock
+-- reply    0 next    still held, count times; next is empty
+-- reply    1 next    freed; next is the waiter to wake, empty when nobody waits
+--
+-- The caller wakes the waiter, where fair_release_wake can't run.
+
+--- @include fair/fragments/live_head.lua
+--- @include fragments/set_hold.lua
+--- @include fair/fragments/lower.lua
+--- @include fair/fragments/now_or_zero.lua
+return {fairLower(nowOrZero(), ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')}

@@ -1,0 +1,49 @@
+-- Reads at one moment who holds the values of a group.
+--
+-- KEYS[1]    lock   key of the hash of all groups of one name
+-- ARGV[1..]  value  fields of the values
+-- reply      list   as of inspect: type or kind; longest TTL of a value; owners and counts in turn
+--
+-- The count is that of the value which the owner holds least often, and 0 when it does not hold
+-- them all. When nobody holds any value the type is none.
+
+--- @include fragments/of_lock.lua
+--- @include fragments/kind.lua
+--- @include fragments/now.lua
+local what = redis.call('type', KEYS[1]).ok
+if what ~= 'hash' then
+    return {what, redis.call('pttl', KEYS[1]), {}, {}, '0'}
+end
+local size = redis.call('hlen', KEYS[1])
+if size == 1 or redis.call('hexists', KEYS[1], 'mode') == 1 or not isLock(size, true) then
+    return {kind(size), redis.call('pttl', KEYS[1]), {}, {}, '0'}
+end
+
+local last = 0
+local owners, values, least = {}, {}, {}
+for _, value in ipairs(ARGV) do
+    local holder = redis.call('hget', KEYS[1], value)
+    local holding = value .. ':' .. (holder or '')
+    local ends = holder and tonumber(redis.call('hget', KEYS[1], holding .. ':expire_time') or 0) or 0
+    if ends > now then
+        local count = tonumber(redis.call('hget', KEYS[1], holding .. ':lock_count') or 0)
+        if not values[holder] then
+            owners[#owners + 1], values[holder], least[holder] = holder, 0, count
+        end
+        values[holder], least[holder] = values[holder] + 1, math.min(least[holder], count)
+        last = math.max(last, ends)
+    end
+end
+if last == 0 then
+    return {'none', -2, {}, {}, '0'}
+end
+local fields = {}
+for _, holder in ipairs(owners) do
+    fields[#fields + 1] = holder
+    fields[#fields + 1] = tostring(values[holder] == #ARGV and least[holder] or 0)
+end
+local ttl = redis.call('pttl', KEYS[1])
+if ttl < 0 or last - now < ttl then
+    ttl = last - now
+end
+return {what, ttl, fields, {}, '0'}
