@@ -148,6 +148,18 @@ func TestScriptsAreListedWithTheirSHA1(t *testing.T) {
 	}
 }
 
+func TestScriptIsPrintedWithItsCommentsAndFiles(t *testing.T) {
+	code, text, _ := here(t, "scripts", "--annotated", "acquire_in_line")
+	require.Equal(t, 0, code)
+	want, _ := lua.Annotated("acquire_in_line")
+	require.Equal(t, want, text)
+	require.Contains(t, text, "lua/plain/acquire.lua")
+
+	code, _, message := here(t, "scripts", "--annotated", "lock")
+	require.Equal(t, exitUsage, code)
+	require.Contains(t, message, "acquire_in_line")
+}
+
 func TestVersionSaysWhatTheProgramWasBuiltFrom(t *testing.T) {
 	b := buildOf(&debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"}, Settings: []debug.BuildSetting{
 		{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.time", Value: "2026-01-02T03:04:05Z"}, {Key: "vcs.modified", Value: "true"},

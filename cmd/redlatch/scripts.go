@@ -11,18 +11,21 @@ import (
 
 func newScripts(std stdio) *cobra.Command {
 	var asJSON bool
-	var source string
+	var source, annotated string
 	cmd := &cobra.Command{
 		Use:   "scripts",
 		Short: "List the Lua scripts that Redlatch runs on the server",
 		Long: "scripts lists every script that Redlatch sends, with the SHA-1 that EVALSHA needs.\n" +
 			"Use it to review the scripts, or to allow them one by one.",
-		Example: "  redlatch scripts\n  redlatch scripts --json\n  redlatch scripts --source acquire | sha1sum",
-		Args:    noArgs,
+		Example: "  redlatch scripts\n  redlatch scripts --json\n  redlatch scripts --annotated acquire_in_line\n" +
+			"  redlatch scripts --source acquire | sha1sum",
+		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			switch {
 			case source != "":
 				return printSource(std.out, source)
+			case annotated != "":
+				return printAnnotated(std.out, annotated)
 			case asJSON:
 				return printScriptsJSON(std.out)
 			default:
@@ -32,7 +35,8 @@ func newScripts(std stdio) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array, with keys, arguments and replies")
 	cmd.Flags().StringVar(&source, "source", "", "print the script of this `name`, byte for byte as it is sent")
-	cmd.MarkFlagsMutuallyExclusive("json", "source")
+	cmd.Flags().StringVar(&annotated, "annotated", "", "print the script of this `name` with its comments, and the file of each part")
+	cmd.MarkFlagsMutuallyExclusive("json", "source", "annotated")
 	return cmd
 }
 
@@ -84,12 +88,27 @@ func paramsJSON(params []lua.Param) []paramJSON {
 }
 
 func printSource(out io.Writer, name string) error {
-	var names []string
 	for _, s := range lua.Catalog() {
 		if s.Name == name {
 			_, err := io.WriteString(out, s.Source)
 			return exit(exitUnavailable, err)
 		}
+	}
+	return unknownScript(name)
+}
+
+func printAnnotated(out io.Writer, name string) error {
+	text, found := lua.Annotated(name)
+	if !found {
+		return unknownScript(name)
+	}
+	_, err := io.WriteString(out, text)
+	return exit(exitUnavailable, err)
+}
+
+func unknownScript(name string) error {
+	var names []string
+	for _, s := range lua.Catalog() {
 		names = append(names, s.Name)
 	}
 	return usagef("there is no script %q; the scripts are: %s", name, strings.Join(names, ", "))
