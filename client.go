@@ -31,7 +31,7 @@ type options struct {
 	err       error
 }
 
-// Option is an extra of Open.
+// Option configures the client that [Open] returns.
 type Option func(*options)
 
 // WithLogger sets the logger for background events, such as failed renewals. Default: no log. The
@@ -68,13 +68,13 @@ func WithRedis(r rueidis.Client) Option {
 }
 
 // Open connects to Redis and checks that locks can work there: address, password and permission to
-// run scripts. If a server closes a connection, as in a failover, Open starts over once. If
-// anything else is wrong it fails at once, and leaves nothing behind. A replica at the configured
-// address is only logged, because locks can be inspected there. ctx governs the opening only,
-// together with config.Config.ConnectTimeout. With config.Config.LazyOpen it checks the
-// configuration only, and connects in the background.
+// run scripts. On success it returns the client. If a server closes a connection, as in a failover,
+// Open starts over once. If anything else is wrong it returns nil and an [*Error] at once, and
+// leaves nothing behind. A replica at the configured address is only logged, because locks can be
+// inspected there. ctx governs the opening only, together with config.Config.ConnectTimeout. With
+// config.Config.LazyOpen it checks the configuration only, and connects in the background.
 //
-// Always end the client with Close, also after Drain or Shutdown.
+// Always call [Client.Close], also after Drain or Shutdown.
 func Open(ctx context.Context, cfg config.Config, opts ...Option) (*Client, error) {
 	var o options
 	for _, opt := range opts {
@@ -103,51 +103,56 @@ func Open(ctx context.Context, cfg config.Config, opts ...Option) (*Client, erro
 	return c, nil
 }
 
-// ID is the random UUID in the owner fields of this client's locks: see [Owner.String].
+// ID returns the random UUID in the owner fields of this client's locks: see [Owner.String].
 func (c *Client) ID() string {
 	return c.engine().ID()
 }
 
-// NewOwner makes an owner that is unique in this process.
+// NewOwner returns an owner that is unique in this process.
 func (c *Client) NewOwner() Owner {
 	return Owner{ownership.Owner{Client: c.ID(), Thread: ownership.NewThread()}}
 }
 
 // Drain lets running work finish, and then closes the client. It waits for the holds to be
-// released, and for what the client still releases in the background. Meanwhile a call whose
-// context comes from a live hold of this client may take further locks, and wait for them. So may
-// an owner that enters its lock again. All other acquisitions return ErrClosed, also those that
-// wait already.
+// released, and for what the client still releases in the background. Drain returns nil if nothing
+// is left. While it waits, a call whose context comes from a live hold of this client may take
+// further locks, and wait for them. So may an owner that enters its lock again. All other
+// acquisitions return ErrClosed, also those that wait already.
 //
-// Drain does not wait for the deadline of ctx if a master is gone, and all that is left ends with
-// its lease. Gone means unreachable for config.Config.Timeout, and for 10 s where a failover can
-// come. The releases get one more Timeout, and then the error is ErrUnavailable. It also matches
-// context.DeadlineExceeded, as if Drain had waited.
+// Drain does not wait for the deadline of ctx if a master is gone, and all that is left expires
+// with its lease. Gone means unreachable for config.Config.Timeout, and for 10 s where a failover
+// can come. The releases get one more Timeout, and then the error is ErrUnavailable. It also
+// matches context.DeadlineExceeded, as if Drain had waited.
 //
-// ctx bounds the waiting. When it ends, holds end as by Close, and the error says what was left.
-// It names the three locks that were held longest.
+// ctx bounds the waiting. When ctx is done, the remaining holds are cancelled as by Close. The
+// error then matches ctx.Err(), says what was left, and names the three locks that were held
+// longest.
 //
 // Drain returns at most 0.1 s later, also when a server does not answer. The rest of the closing
-// goes on in the background then, and Close waits for it. So call Close before the process ends:
+// goes on in the background then, and Close waits for it. So call Close before the process exits:
 // the locks of functions that return in time are released then.
 func (c *Client) Drain(ctx context.Context) error {
 	return wrap("drain", c.ID(), c.engine().Session().Drain(ctx, session.ClassNested))
 }
 
-// Shutdown is Drain, but work that is running can't take further locks: new and waiting
-// acquisitions return ErrClosed. Only an owner that holds a lock may still enter it again. Unlike
-// Drain, it waits for a master that is gone until ctx or the leases end.
+// Shutdown waits for the holds to be released, and then closes the client, like [Client.Drain]. But
+// running work can't take further locks: new and waiting acquisitions return ErrClosed. Only an
+// owner that holds a lock may still enter it again.
+//
+// Shutdown returns nil if nothing is left. If ctx is done first, Shutdown closes the client all the
+// same, and returns an error that matches ctx.Err(). Unlike Drain, it waits for an unreachable
+// master until ctx is done or the leases expire.
 func (c *Client) Shutdown(ctx context.Context) error {
 	return wrap("shut down", c.ID(), c.engine().Session().Drain(ctx, session.ClassReentry))
 }
 
-// Close ends the client at once. Waiting calls return ErrClosed, and holds end with ErrClosed as
-// their cause. If a function under [Run] or leader.Run returns within one second, its lock is
-// released. The keys of holds that were not unlocked are left to expire, because their work may
-// still run. A lock that is just being granted is given back, and waiters leave the queues in
-// Redis. One command timeout is the limit for all these requests.
+// Close stops the client at once. Waiting calls return ErrClosed, and the contexts of all holds are
+// cancelled with ErrClosed as their cause. If a function under [Run] or leader.Run returns within
+// one second, its lock is released. The keys of holds that were not unlocked are left to expire,
+// because their work may still run. A lock that is just being granted is given back, and waiters
+// leave the queues in Redis. One command timeout is the limit for all these requests.
 //
-// Close blocks until that is done and the client's goroutines have ended, but does not wait for a
+// Close blocks until that is done and the client's goroutines have exited, but does not wait for a
 // slow Observer. It always returns nil, and can be called again. An Observer must not call it.
 func (c *Client) Close() error {
 	c.engine().Session().Close()

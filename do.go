@@ -11,9 +11,9 @@ import (
 )
 
 // Run runs fn under the lock. It takes the lock with Lock and the given options, calls fn with the
-// hold's context, and releases the lock however fn ends, also by a panic. ctx governs the waiting
-// and the work. fn should stop when its context ends, because the lock may be gone then. fn must
-// wait for the goroutines that it starts, because the lock is released when fn returns.
+// hold's context, and releases the lock when fn returns or panics. ctx governs the waiting and the
+// work. fn should stop when its context is done, because the lock may be lost then. fn must wait
+// for the goroutines that it starts, because the lock is released when fn returns.
 //
 // Run returns nil exactly if fn has returned nil under the lock. Otherwise it returns the error of
 // fn, or one of these. Test for them first, because they can come together with ErrUnavailable:
@@ -21,8 +21,8 @@ import (
 //   - ErrNotStarted: fn has not run. The error also matches that of Lock, such as ErrNotAcquired.
 //     If fn returns the ErrNotStarted of a nested Run, the result matches the cause of that error,
 //     but not ErrNotStarted, because fn itself has run.
-//   - ErrLost: fn has run, and its work was not protected to its end, also because of Close. A
-//     release that finds the lock gone gives ErrLost too, since nobody can tell when it ended.
+//   - ErrLost: fn has run, and the lock was lost or the client closed before fn returned. A
+//     release that finds the lock gone gives ErrLost too, since nobody can tell when it was lost.
 //
 // A release that fails is no error of Run. The log and the observers get the failure, and the
 // client finishes the release in the background. Run waits for a silent server for one
@@ -33,10 +33,12 @@ func Run(ctx context.Context, l Locker, fn func(context.Context) error, opts ...
 	return fault.Without(underLock(ctx, l, fn, opts, logRelease), ErrUnreleased)
 }
 
-// Do is [Run] for a program that must know whether the release is confirmed. If fn has returned nil
-// under the lock and only the release has failed, Do returns ErrUnreleased. So an error of Do can
-// mean that the work is done, and must not be repeated. Test for ErrUnreleased before
-// ErrUnavailable. If fn has failed too, Do returns both errors joined.
+// Do is [Run] for a program that must know whether the release is confirmed. ctx governs the
+// waiting and the work. Do returns nil if both fn and the release succeed, and ErrNotStarted,
+// ErrLost or the error of fn as Run does. If fn has returned nil under the lock and only the
+// release has failed, Do returns ErrUnreleased. So an error of Do can mean that the work is done,
+// and must not be repeated. Test for ErrUnreleased before ErrUnavailable. If fn has failed too, Do
+// returns both errors joined.
 //
 // The error of fn is passed on. If a Do within fn returns ErrUnreleased, that work is done, so fn
 // should go on. If fn returns that error, this Do returns it too, unless its own lock was lost.
@@ -101,8 +103,8 @@ func onlyNotStarted(err error) error {
 }
 
 // HoldOf returns the hold under which [Run], [Do] or leader.Run has called a function, from the
-// context of that function or one made of it. Of several, it is the innermost. Without one it is
-// nil, which is a Hold that holds nothing.
+// context of that function or one made of it. In nested calls it returns the innermost hold.
+// Outside such a call it returns nil, which is a Hold that holds nothing.
 //
 // The function can Detach or Unlock the hold. Run then has nothing to release, and returns the
 // error of the function.

@@ -13,12 +13,12 @@
 //	…
 //	lock := rlock.New(client, "order:1001")
 //	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
-//		return ship(ctx) // ctx ends the moment the lock can no longer be trusted
+//		return ship(ctx) // ctx is cancelled as soon as the lock is lost
 //	})
 //
 // # What is guaranteed
 //
-// While Hold.Err is nil and Hold.Context has not ended, no other owner has the lock. The conditions
+// While Hold.Err is nil and Hold.Context is not done, no other owner has the lock. The conditions
 // are: Redis has not lost the key (by a crash without persistence, a failover before replication,
 // or an operator's DEL), and clocks run at the same speed within config.Config.DriftMargin. Package
 // rwlock adds a condition for read holds beside Java readers. Nobody else's lock is ever released
@@ -37,16 +37,15 @@
 // one process, the lock passes in the order of the calls.
 //
 // A failover can lose a lock that the promoted replica had not got, even if another replica had
-// acknowledged it, and can repeat a fencing token. docs/guarantees.md says what each setting of
-// config.Config.CheckLockSyncedSlaves is good for, and docs/two-owners.md lists all known ways to
-// two owners.
+// acknowledged it, and can repeat a fencing token. The page on [guarantees] says what each setting
+// of config.Config.CheckLockSyncedSlaves is good for, and another page lists all known ways to [two
+// owners].
 //
 // # Data in Redis
 //
 // The lock's name, after the name mapper, is a hash. Its field is "<client id>:<thread id>", its
 // value is the hold count, and the lease is the key's TTL. A message only makes waiters try again;
-// exclusion never depends on it. The repository's docs/contributing/wire-protocol.md has the
-// details.
+// exclusion never depends on it. The description of the [protocol] has the details.
 //
 // # Owners
 //
@@ -82,7 +81,7 @@
 // # Lease and watchdog
 //
 // Without WithLease the lease is config.Config.LockWatchdogTimeout. One goroutine renews all holds
-// of a client, each a third of that time after its last confirmed renewal. A hold is trusted until
+// of a client, each a third of that time after its last confirmed renewal. A hold is valid until
 //
 //	ValidUntil = time before the request was sent + lease − drift margin
 //
@@ -101,9 +100,14 @@
 // If a reply is lost, one script finds out whether the request ran, and blocks it from running
 // later. Then its effect is kept or undone, at once or in the background. It never counts twice.
 //
-// A call returns at most 0.1 s after its context or wait limit has ended, also when the server is
-// frozen. A multi-lock can take 0.25 s, and the waiter of a fair lock up to 1 s more, to leave its
-// queue. The remaining clean-up goes on in the background.
+// A call returns at most 0.1 s after its context is done or its wait limit has expired, also when
+// the server is frozen. A multi-lock can take 0.25 s, and the waiter of a fair lock up to 1 s more,
+// to leave its queue. The remaining clean-up goes on in the background.
 //
-// docs/guarantees.md says how long Lock takes to report an outage if it has no deadline.
+// The [manual] says how long Lock takes to report an outage if it has no deadline.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+// [guarantees]: https://github.com/redlatch/redlatch/blob/main/docs/guarantees.md
+// [two owners]: https://github.com/redlatch/redlatch/blob/main/docs/two-owners.md
+// [manual]: https://github.com/redlatch/redlatch/blob/main/docs/guarantees.md#when-a-call-returns
 package redlatch

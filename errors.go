@@ -10,26 +10,27 @@ import (
 
 // The conditions that a caller can act on. Compare with errors.Is: an *Error wraps them.
 //
-// A condition says what has happened to this call. If the call ends with its context, the error
-// names and matches the cause of that context, but none of the conditions that only the cause has.
+// A condition says what has happened to this call. If the call fails because its context is done,
+// the error names and matches the cause of that context, but none of the conditions that only the
+// cause has.
 var (
 	// ErrNotAcquired: somebody else holds the lock, and the wait, if any, is over. Trying again
-	// later can succeed. When the caller's context ends, its own error is returned instead. A
+	// later can succeed. When the caller's context is done, its own error is returned instead. A
 	// server that is silent, slow or broken gives ErrUnavailable.
 	ErrNotAcquired = fault.ErrNotAcquired
 	// ErrNotHeld: this Hold was released by an earlier Unlock, or is nil. Nothing was sent. It is
 	// also the cause of a hold's context after its release.
 	ErrNotHeld = fault.ErrNotHeld
-	// ErrLost: the lock ended before its release. Its lease passed, its renewal failed, or the key
-	// was deleted, taken over or released by force. Somebody else may hold it. What the work has
-	// written since is unprotected.
+	// ErrLost: the lock was lost before its release. Its lease expired, its renewal failed, or the
+	// key was deleted, taken over or released by force. Somebody else may hold it. What the work
+	// has written since is unprotected.
 	ErrLost = fault.ErrLost
 	// ErrClosed: the client was closed, or is shutting down and admits no new acquisitions.
 	ErrClosed = fault.ErrClosed
 	// ErrUnavailable: the server did not answer, refused the request, or can't be reached, and
 	// trying again did not help. The error says what the server or the network said. After a Lock
 	// nothing is held. It matches context.Canceled or context.DeadlineExceeded only if the caller's
-	// own context has ended, or if Drain gives up before its deadline.
+	// own context is done, or if Drain gives up before its deadline.
 	ErrUnavailable = fault.ErrUnavailable
 	// ErrRefused: the server has answered, and will refuse the request until somebody changes its
 	// settings or the client's: the ACL forbids it, the password is wrong, or a command is unknown.
@@ -40,10 +41,10 @@ var (
 	// also matches the cause, such as ErrNotAcquired or ErrUnavailable, but never ErrLost or
 	// ErrUnreleased.
 	ErrNotStarted = fault.ErrNotStarted
-	// ErrUnreleased: the function of Do has returned nil while it held the lock, and only the release
-	// has failed or is not confirmed. The work is done, and must not be repeated. The lock is released
-	// in the background, or ends with its lease. The error also matches the cause, mostly
-	// ErrUnavailable, so test for this one first. Run never returns it.
+	// ErrUnreleased: the function of Do has returned nil while it held the lock, and only the
+	// release has failed or is not confirmed. The work is done, and must not be repeated. The lock
+	// is released in the background, or expires with its lease. The error also matches the cause,
+	// mostly ErrUnavailable, so test for this one first. Run never returns it.
 	ErrUnreleased = fault.ErrUnreleased
 	// ErrNotReplicated: too few replicas acknowledged the lock in time, or a missing one may have
 	// become the master, and trying again did not help. What was taken is given back.
@@ -67,22 +68,23 @@ var (
 	// was sent.
 	ErrBadTicket = fault.ErrBadTicket
 	// ErrTicketSpent: the ticket holds nothing any more. It was resumed or released before, its
-	// lease is over, or the lock was released by force. Nothing was changed.
+	// lease has expired, or the lock was released by force. Nothing was changed.
 	ErrTicketSpent = fault.ErrTicketSpent
 )
 
-// Error says which operation on which lock failed, and why: an error of this package, the end of a
-// context, or what the server or the network said.
+// Error says which operation on which lock failed, and why: an error of this package, the error of
+// a context, or what the server or the network said.
 type Error struct {
 	Op   string // such as "lock" or "unlock"
 	Name string // the lock's name, as it was given to the constructor
 	Err  error  // the cause, for errors.Is and errors.As
 
-	// Wait is the wait limit of a call that has ended with ErrNotAcquired, from WithWait or the
+	// Wait is the wait limit of a call that has failed with ErrNotAcquired, from WithWait or the
 	// config's MaxWait. It is 0 for a single attempt, and with any other error.
 	Wait time.Duration
 }
 
+// Error returns the operation, the lock's name and the cause, and the wait limit if there is one.
 func (e *Error) Error() string {
 	text := fmt.Sprintf("redlatch: %s %q: %v", e.Op, clip.Text(e.Name), e.Err)
 	if e.Wait > 0 {

@@ -12,7 +12,8 @@ import (
 )
 
 // Hold is one successful acquisition of a lock. It is safe for concurrent use. A nil or zero Hold
-// holds nothing: its methods say ErrNotHeld, so a deferred Unlock is safe also after a failed Lock.
+// holds nothing: its methods return ErrNotHeld, so a deferred Unlock is safe also after a failed
+// Lock.
 //
 // The client renews a Hold without WithLease until Unlock, also if the program has dropped it. The
 // log of [WithLogger] names such a lock once. That takes two renewals, with a garbage collection
@@ -31,18 +32,20 @@ func (h *Hold) held() ref.Holder {
 	return nothing{}
 }
 
-// Unlock releases this hold, once. The lock is free when the last hold of its owner is released.
-// The hold has ended in any case, whatever Unlock returns.
+// Unlock releases this hold, and returns nil on success. The lock is free when the last hold of its
+// owner is released. Whatever Unlock returns, the hold is no longer valid, and its context is
+// cancelled.
 //
-// Unlock waits for the server until ctx ends, and for one config.Config.Timeout at most. It also
-// releases when ctx has already ended. Without an answer it returns ErrUnavailable, and the client
-// repeats the release in the background, until the lease is over at the latest. Then a further
+// Unlock waits for the server until ctx is done, and for one config.Config.Timeout at most. It also
+// releases when ctx is already done. Without a reply it returns ErrUnavailable, and the client
+// repeats the release in the background, until the lease expires at the latest. Then a further
 // Unlock waits in the same way, and returns nil when the lock is released. After a release that the
 // server has confirmed, a further Unlock returns ErrNotHeld and sends nothing.
 //
-// ErrLost says that the lock had ended before the release reached the server. What may still be on
-// the server is released. If the server refuses to notify the waiters, the lock is free, and the
-// error says so. When an answer was lost, nil can also mean that the lock had ended before.
+// Unlock returns [ErrLost] if the lock was lost before the release reached the server. What may
+// still be on the server is released. If the server refuses to notify the waiters, the lock is
+// free, and the error says so. When a reply was lost, nil can also mean that the lock was already
+// gone.
 func (h *Hold) Unlock(ctx context.Context) error {
 	defer runtime.KeepAlive(h) // until the hold has ended, or the log could call it forgotten
 	hold, asked := h.held(), false
@@ -56,15 +59,16 @@ func (h *Hold) Unlock(ctx context.Context) error {
 	return wrap("unlock", hold.Name(), hold.Unlock(ctx))
 }
 
-// Extend gives the lock a new lease, counted from now. It can be shorter than what was left. lease
-// is 1 ms or more; a part of a millisecond is cut off. A lock that the watchdog renews is still
-// renewed, but not while more than the watchdog timeout is left of the lease.
+// Extend gives the lock a new lease, counted from now, and returns nil on success. The lease can be
+// shorter than what was left. lease is 1 ms or more; a part of a millisecond is cut off. A lock
+// that the watchdog renews is still renewed, but not while more than the watchdog timeout is left
+// of the lease.
 //
 // Waiters notice a shorter lease when they next ask, within config.Config.FallbackPoll.
 //
-// ErrLost and ErrNotHeld say that there was nothing to extend. After another error the lease is the
-// old or the new one, and ValidUntil is the earlier end. Extend returns at most 0.1 s after ctx has
-// ended.
+// Extend returns [ErrLost] if the hold is lost, and [ErrNotHeld] if it was released. After another
+// error the lease is the old or the new one, and ValidUntil uses whichever expires first. ctx
+// limits the call, not the lease: Extend returns at most 0.1 s after ctx is done.
 func (h *Hold) Extend(ctx context.Context, lease time.Duration) error {
 	hold := h.held()
 	return wrap("extend", hold.Name(), withEnd(hold, hold.Extend(ctx, lease)))
@@ -81,43 +85,45 @@ func withEnd(hold ref.Holder, err error) error {
 	return err
 }
 
-// Context is the context of the work under the lock. It has the values, deadline and cancellation
-// of the ctx given to Lock. While the owner holds the lock, calls with this context can enter the
-// lock again, also those of several goroutines at a time. After that, each call is a new owner. For
-// locks of other names the context changes nothing.
+// Context returns the context for the work under the lock. It has the values, deadline and
+// cancellation of the ctx given to Lock. While the owner holds the lock, calls with this context
+// can enter the lock again, also those of several goroutines at a time. After that, each call is a
+// new owner. For locks of other names the context changes nothing.
 //
-// It is cancelled the moment the lock can no longer be trusted. Then context.Cause is ErrLost,
-// ErrClosed, or ErrNotHeld after Unlock. The end of the context never releases the lock.
+// The context is cancelled as soon as the hold is lost or released. Then context.Cause is ErrLost,
+// ErrClosed, or ErrNotHeld after Unlock. Cancelling the context's parent never releases the lock.
 func (h *Hold) Context() context.Context {
 	return h.held().Context()
 }
 
-// Lost is closed when the lock ended before Unlock; Err says why. It stays open after Unlock.
+// Lost returns a channel that is closed if the hold is lost before Unlock; Err then says why. The
+// channel stays open after a successful Unlock.
 func (h *Hold) Lost() <-chan struct{} {
 	return h.held().Lost()
 }
 
-// Err is nil while the lock can be trusted. After that it is ErrLost, ErrClosed, or ErrNotHeld
-// after Unlock. It looks at the clock, so that it is right also after the process was stopped.
+// Err returns nil while the hold is valid. After that, the error matches [ErrLost] if the hold was
+// lost, [ErrClosed] if the client was closed, or [ErrNotHeld] after Unlock. Err sends nothing. It
+// reads the clock, so it is also right after the process was paused.
 func (h *Hold) Err() error {
 	hold := h.held()
 	return wrap("hold", hold.Name(), hold.Err())
 }
 
-// ValidUntil is when the lock ends for this process unless it is renewed: the lease, counted from
-// before the request was sent, less a margin for clocks that run at different speeds. It is zero
-// when the hold has ended. Ask again instead of keeping it: Go's clock, with which you compare it,
-// can stand still while the machine is suspended.
+// ValidUntil returns the time until which the hold is valid without a renewal: the lease, counted
+// from before the request was sent, less a margin for clocks that run at different speeds. It
+// returns the zero time once the hold is released or lost. Call it again instead of keeping the
+// result: Go's clock, with which you compare it, can stand still while the machine is suspended.
 func (h *Hold) ValidUntil() time.Time {
 	return h.held().ValidUntil()
 }
 
-// Owner is who holds the lock.
+// Owner returns the owner of this hold, or the zero Owner for a nil Hold.
 func (h *Hold) Owner() Owner {
 	return Owner{h.held().Owner()}
 }
 
-// Token is the fencing token of this hold; 0 unless the lock is a fenced one. For a multi-lock,
+// Token returns the fencing token of this hold, or 0 if the lock is not fenced. For a multi-lock,
 // use [Hold.Tokens].
 func (h *Hold) Token() int64 {
 	return h.held().Token()
@@ -130,8 +136,8 @@ func (h *Hold) Token() int64 {
 // The members of a RedLock have no entry, because each server counts on its own. Nor has a name
 // that is held on several servers. A gate does not protect a lock that has no entry.
 //
-// Tokens sends nothing, and also works after the hold has ended. Each call returns a new map, or
-// nil if there is no token.
+// Tokens sends nothing, and also works after the hold is released or lost. Each call returns a new
+// map, or nil if there is no token.
 func (h *Hold) Tokens() map[string]int64 {
 	hold := h.held()
 	if set, ok := hold.(ref.TokenSet); ok {

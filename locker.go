@@ -18,23 +18,24 @@ import (
 // Locker is what all lock kinds have in common. The packages rlock, fairlock, rwlock, fencedlock
 // and multilock make them.
 type Locker interface {
-	// Name is the name that the lock was made with.
+	// Name returns the name that the lock was made with.
 	Name() string
 
-	// Lock waits for the lock until ctx ends. On success the caller must call Unlock of the Hold.
-	// After an error nothing is held: what the server grants too late is released, in the
-	// background if that takes longer than a moment.
+	// Lock waits for the lock. On success it returns a Hold, which the caller must unlock. On
+	// failure it returns nil and an error, and has acquired nothing: a grant that arrives too late
+	// is released, in the background if necessary.
 	//
 	// ctx governs the waiting, not the hold, except that the hold's context descends from it. Lock
-	// returns at most 0.1 s after ctx has ended, also when the server does not answer. A multi-lock
+	// returns at most 0.1 s after ctx is done, also when the server does not answer. A multi-lock
 	// can take 0.25 s. A fair lock adds up to six round trips, and at most 1 s, to leave its queue.
 	//
-	// Errors: ErrNotAcquired when a wait limit is over, the end of ctx, ErrUnavailable when trying
-	// again did not help, ErrNotReplicated, ErrClosed, ErrReentry, ErrWrongType or ErrBadName.
+	// The error matches ctx.Err() if ctx is done, and ErrNotAcquired if a wait limit expires while
+	// another owner has the lock. [Handle.Lock] lists the other errors.
 	Lock(ctx context.Context, opts ...AcquireOption) (*Hold, error)
 
-	// TryLock makes one attempt, and returns ErrNotAcquired when the lock is not free. With
-	// WithWait it waits that long. Everything else is as in Lock.
+	// TryLock makes one attempt or, with WithWait, waits up to that limit. It returns a Hold on
+	// success, and nil and ErrNotAcquired if the lock is not free. The role of ctx and the other
+	// errors are as in Lock.
 	TryLock(ctx context.Context, opts ...AcquireOption) (*Hold, error)
 }
 
@@ -74,8 +75,8 @@ func WithWait(d time.Duration) AcquireOption {
 }
 
 // WithMaxHold stops the watchdog d after the acquisition, so that a stuck holder does not hold for
-// ever. The lock then ends with its running lease, at most one LockWatchdogTimeout later. d is 1 ms
-// or more. It can't be combined with WithLease, which has no watchdog.
+// ever. The lock then expires with its running lease, at most one LockWatchdogTimeout later. d is
+// 1 ms or more. It can't be combined with WithLease, which has no watchdog.
 func WithMaxHold(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
 		if err := acquire.CheckLease(d); err != nil {
@@ -89,10 +90,10 @@ func WithMaxHold(d time.Duration) AcquireOption {
 // crash. So a job that several hosts start at about the same time runs once, even if it takes only
 // a moment and their clocks differ: each host calls TryLock, and d is longer than the difference.
 //
-// Unlock does not wait. It ends the hold and leaves the lock to an owner that nobody uses, for the
-// rest of d, so the former owner can't enter it either. ForceUnlock frees it at once. If an owner
-// has several holds, the one that keeps the lock longest counts. No lease is shorter than what is
-// left of d, whatever WithLease, WithMaxHold and Extend say. d is 1 ms … 100 years.
+// Unlock does not wait. It cancels the hold's context, and leaves the lock to an owner that nobody
+// uses, for the rest of d, so the former owner can't enter it either. ForceUnlock frees it at once.
+// If an owner has several holds, the one that keeps the lock longest counts. No lease is shorter
+// than what is left of d, whatever WithLease, WithMaxHold and Extend say. d is 1 ms … 100 years.
 //
 // Read locks and multi-locks refuse the option. Hold a plain lock with it around them. An owner
 // can't read under a write lock with a minimum hold: that is ErrReentry.
@@ -113,8 +114,8 @@ const MaxNoteLength = 1024
 // hold, and goes along with a ticket. It can be any MaxNoteLength bytes; the empty text is no note.
 //
 // An owner with several holds of one lock shows the newest note of these. A multi-lock gives the
-// note to each member. A grouped lock returns errors.ErrUnsupported. A permit's note is not
-// prolonged by UpdateLease with its id.
+// note to each member. A grouped lock returns errors.ErrUnsupported. For the note of a permit whose
+// lease is changed by its id, see semaphore.Expirable.UpdateLease.
 func WithNote(text string) AcquireOption {
 	return func(o *acquireOptions) {
 		if len(text) > MaxNoteLength {
@@ -128,8 +129,8 @@ func WithNote(text string) AcquireOption {
 // no closing, and is safe for concurrent use.
 //
 // IsLocked, IsHeldBy, HoldCount, RemainingTTL and Inspect ask the server at each call. The lock can
-// have changed when they return, so they can't replace TryLock. Their errors are the end of ctx,
-// ErrUnavailable, ErrClosed, ErrWrongType and ErrBadName.
+// have changed when they return, so they can't replace TryLock. A failed query returns an [*Error]
+// that matches ctx.Err(), [ErrUnavailable], [ErrClosed], [ErrWrongType] or [ErrBadName].
 type Handle struct {
 	handleRef //nolint:unused // by package ref
 }
@@ -140,15 +141,37 @@ func (h *Handle) lock() *engine.Lock { return ref.Get(h) }
 
 var _ Locker = (*Handle)(nil)
 
-// Name is the name that the lock was made with, before the name mapper.
+// Name returns the name that the lock was made with, before the name mapper.
 func (h *Handle) Name() string { return h.lock().Name }
 
-// Lock waits for the lock; see Locker.
+// Lock waits for the lock. On success it returns a [Hold], which the caller must unlock. If the
+// owner in ctx already holds the lock, Lock re-enters it.
+//
+// ctx limits the waiting, and is the parent of the hold's context. Cancelling ctx later does not
+// release the lock. Lock returns at most 0.1 s after ctx is done, also if the server does not
+// reply. A fair lock can take up to 1 s more to leave its queue.
+//
+// On failure Lock returns nil and an [*Error], and has acquired nothing: a grant that arrives too
+// late is released. Unless an option or the owner in ctx is invalid, the error matches one of
+// these:
+//
+//   - ctx.Err(), if ctx is done first.
+//   - [ErrNotAcquired], if the limit of [WithWait] or config.Config.MaxWait expires while the lock
+//     is busy.
+//   - [ErrUnavailable] or [ErrNotReplicated], if the servers fail and retries do not help.
+//   - [ErrClosed], if the client is closed or is shutting down.
+//   - [ErrReentry], if the owner holds the lock and may not enter it in this way.
+//   - [ErrWrongType] or [ErrBadName], if the name can't be used for this lock.
 func (h *Handle) Lock(ctx context.Context, opts ...AcquireOption) (*Hold, error) {
 	return h.acquire(ctx, "lock", acquire.NoLimit, opts)
 }
 
-// TryLock makes one attempt; see Locker.
+// TryLock makes one attempt or, with [WithWait], waits up to that limit. On success it returns a
+// [Hold], which the caller must unlock. It returns nil and [ErrNotAcquired] if the lock is not
+// free. The other errors are those of [Handle.Lock], and a failed call has acquired nothing.
+//
+// ctx limits the call, and is the parent of the hold's context. Cancelling ctx later does not
+// release the lock.
 func (h *Handle) TryLock(ctx context.Context, opts ...AcquireOption) (*Hold, error) {
 	return h.acquire(ctx, "try lock", 0, opts)
 }
@@ -187,19 +210,23 @@ func (h *Handle) resolve(ctx context.Context, request *acquire.Params, wait time
 	return errors.Join(err, ownerErr)
 }
 
-// IsLocked says whether anybody holds the lock.
+// IsLocked reports whether any owner holds the lock. It returns false and an error if the query
+// fails, or if ctx is done first.
 func (h *Handle) IsLocked(ctx context.Context) (bool, error) {
 	s, err := h.lock().Engine.State(ctx, h.lock())
 	return err == nil && (h.lock().Kind.Locked(s) || h.lock().IsStringLock(s)), wrap("is locked", h.Name(), err)
 }
 
-// HoldCount is how often an owner, of this client or another, holds the lock; 0 if it does not.
+// HoldCount returns the number of holds that o has on the lock, or 0 if o does not hold it. The
+// owner can belong to any client. HoldCount returns 0 and an error if the query fails, or if ctx is
+// done first.
 func (h *Handle) HoldCount(ctx context.Context, o Owner) (int, error) {
 	return h.count(ctx, "hold count", o.id)
 }
 
-// IsHeldBy says whether an owner holds the lock. As WithOwner does, it combines the thread id of o
-// with the id of this lock's client. HoldCount uses the client id of o instead.
+// IsHeldBy reports whether o holds the lock. As WithOwner does, it combines the thread id of o with
+// the id of this lock's client. HoldCount uses the client id of o instead. IsHeldBy returns false
+// and an error if the query fails, or if ctx is done first.
 func (h *Handle) IsHeldBy(ctx context.Context, o Owner) (bool, error) {
 	o.id.Client = h.lock().Engine.ID()
 	count, err := h.count(ctx, "is held by", o.id)
@@ -217,8 +244,9 @@ func (h *Handle) count(ctx context.Context, op string, o ownership.Owner) (int, 
 	return h.lock().Kind.Count(s, h.lock().Field(o)), nil
 }
 
-// RemainingTTL is how long the lock lives unless it is renewed. It is 0 when nobody holds the lock,
-// and negative when the key has no TTL, which no lock library does.
+// RemainingTTL returns the time until the lock expires, unless it is renewed. The result is 0 if
+// nobody holds the lock, and negative if the key has no TTL. RemainingTTL returns 0 and an error if
+// the query fails, or if ctx is done first.
 func (h *Handle) RemainingTTL(ctx context.Context) (time.Duration, error) {
 	s, err := h.lock().Engine.State(ctx, h.lock())
 	if err != nil || s.Type == "none" {
@@ -227,9 +255,13 @@ func (h *Handle) RemainingTTL(ctx context.Context) (time.Duration, error) {
 	return s.TTL, nil
 }
 
-// ForceUnlock frees the lock, no matter who holds it, and wakes the waiters. It returns false when
-// nobody held it. A holder in this client ends with ErrLost at once; others find out at their next
-// renewal. After an error that is not a refusal by the server, the lock may have been freed.
+// ForceUnlock frees the lock, no matter who holds it, and wakes the waiters. It returns true if it
+// has freed the lock, and false if nobody held it. Holds of this client are lost at once, with
+// [ErrLost]; other holders find out at their next renewal. ctx limits the request and its retries.
+//
+// On failure ForceUnlock returns false and an [*Error]. The lock may still have been freed, unless
+// the server has refused the request. If the server frees the lock but refuses to notify the
+// waiters, ForceUnlock returns true and an error.
 func (h *Handle) ForceUnlock(ctx context.Context) (bool, error) {
 	freed, err := h.lock().Engine.ForceRelease(ctx, h.lock())
 	return freed, wrap("force unlock", h.Name(), err)
@@ -259,7 +291,9 @@ type Holder struct {
 	Note  string // see WithNote; empty for a holder without one, such as Java
 }
 
-// Inspect reads who holds the lock, for example during an outage.
+// Inspect returns the lock's state in Redis: its holders, its TTL and, depending on the kind, its
+// queue or token. A free lock has no Holders. Inspect returns the zero Inspection and an error if
+// the query fails, or if ctx is done first.
 func (h *Handle) Inspect(ctx context.Context) (Inspection, error) {
 	s, err := h.lock().Engine.StateWithNotes(ctx, h.lock())
 	if err != nil {

@@ -12,11 +12,13 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 )
 
-// MarshalText returns the owner as String does, so that JSON and logs show it as Redis does.
+// MarshalText returns the owner as String does, so that JSON and logs show it as Redis does. It
+// never fails.
 func (o Owner) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
 // UnmarshalText reads what MarshalText has written. Such an owner is for questions about the locks
-// of other clients, such as Handle.HoldCount. It holds nothing by itself.
+// of other clients, such as Handle.HoldCount. It holds nothing by itself. For any other text,
+// UnmarshalText returns an error and leaves o unchanged.
 func (o *Owner) UnmarshalText(text []byte) error {
 	client, number, ok := strings.Cut(string(text), ":")
 	thread, err := strconv.ParseInt(number, 10, 64)
@@ -27,23 +29,23 @@ func (o *Owner) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// LogValue is the owner as String does.
+// LogValue returns the owner as String does.
 func (o Owner) LogValue() slog.Value { return slog.StringValue(o.String()) }
 
-// MarshalText returns the words of String.
+// MarshalText returns the words of String. It never fails.
 func (k EventKind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// String is the event on one line.
+// String returns the event on one line.
 func (e Event) String() string { return line(e.attrs()) }
 
-// MarshalText returns the line of String.
+// MarshalText returns the line of String. It never fails.
 func (e Event) MarshalText() ([]byte, error) { return []byte(e.String()), nil }
 
 // MarshalJSON returns an object with the fields that are not zero: time, event, kind, lock, owner,
 // took, roundTrip, lease, lastRenewal, server and error. Durations are in seconds.
 func (e Event) MarshalJSON() ([]byte, error) { return object(e.attrs()) }
 
-// LogValue is a group with the fields of MarshalJSON.
+// LogValue returns a group with the fields of MarshalJSON.
 func (e Event) LogValue() slog.Value { return slog.GroupValue(e.attrs()...) }
 
 func (e Event) attrs() []slog.Attr {
@@ -64,17 +66,17 @@ func (e Event) attrs() []slog.Attr {
 	return list
 }
 
-// String is the state on one line.
+// String returns the state on one line.
 func (i Inspection) String() string { return line(i.attrs()) }
 
-// MarshalText returns the line of String.
+// MarshalText returns the line of String. It never fails.
 func (i Inspection) MarshalText() ([]byte, error) { return []byte(i.String()), nil }
 
-// MarshalJSON returns an object with kind, lock, key, holders and ttl, and with mode, queue and
-// token if the lock has such. A holder has an owner and a count. The TTL is in seconds.
+// MarshalJSON returns an object with kind, lock, key, holders and ttl, and with mode, queue, token
+// and stringLock if the lock has such. A holder has an owner and a count. The TTL is in seconds.
 func (i Inspection) MarshalJSON() ([]byte, error) { return object(i.attrs()) }
 
-// LogValue is a group with the fields of MarshalJSON.
+// LogValue returns a group with the fields of MarshalJSON.
 func (i Inspection) LogValue() slog.Value { return slog.GroupValue(i.attrs()...) }
 
 func (i Inspection) attrs() []slog.Attr {

@@ -10,8 +10,9 @@ import (
 
 // With returns a lock whose calls have these options. An option of a call comes first: its
 // WithWait, WithMinHold and WithNote replace the same ones, and its WithLease and WithMaxHold
-// replace both. A wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf] gives
-// the lock's calls for tickets, where Resume has the options, too.
+// replace both. A wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf]
+// exposes the result's ticket methods, and the options also apply to Resume. If an option is
+// invalid, each acquisition returns an error.
 func With(l Locker, opts ...AcquireOption) Locker {
 	defaults, err := acquire.Parse(opts, acquire.NoLimit)
 	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})

@@ -12,13 +12,14 @@ import (
 // are values and can be compared with ==. The zero Owner owns nothing.
 type Owner struct{ id ownership.Owner }
 
-// String is the owner as in Redis: "<client id>:<thread id>".
+// String returns the owner as in Redis: "<client id>:<thread id>".
 func (o Owner) String() string { return o.id.String() }
 
-// ThreadID is the number within the client.
+// ThreadID returns the number that identifies the owner within its client.
 func (o Owner) ThreadID() int64 { return o.id.Thread }
 
-// ClientID is the id of the client; empty for an owner of WithThreadID that no client has used yet.
+// ClientID returns the id of the owner's client. The id is empty for an owner of WithThreadID that
+// no client has used yet.
 func (o Owner) ClientID() string { return o.id.Client }
 
 // parseOwner reads a field of a lock's hash, also a writer's; false when the field is no owner.
@@ -27,9 +28,10 @@ func parseOwner(field string) (o Owner, ok bool) {
 	return o, err == nil
 }
 
-// WithOwner makes calls with ctx act for that owner, on all locks, so that they can enter again
-// what it holds. It is dangerous: all goroutines that get ctx are one owner then, and do not
-// exclude each other. Client.NewOwner makes an owner, and a Hold has one.
+// WithOwner returns a child of ctx whose calls act for o, on all locks, so that they can enter
+// again what o holds. It is dangerous: all goroutines that get this context are one owner then, and
+// do not exclude each other. Client.NewOwner makes an owner, and a Hold has one. With the zero
+// Owner, Lock returns an error.
 //
 // The context also works for the locks of another client. Such a call uses that client's id with
 // the thread id of o. Generated thread ids are unique in the process, so no other owner has it.
@@ -41,13 +43,14 @@ func WithOwner(ctx context.Context, o Owner) context.Context {
 	return ownership.WithOwner(ctx, o.id, err)
 }
 
-// WithThreadID makes calls with ctx act for the owner with that number, on all locks, as Redisson's
-// methods with a threadId parameter do. The caller must keep it unique within the client: two tasks
-// with one number enter each other's locks. Numbers from 1<<62 up to 1<<62 + 1<<56 belong to fresh
-// owners, and are refused when the lock is taken.
+// WithThreadID returns a child of ctx whose calls act for the owner with that number, on all locks,
+// as Redisson's methods with a threadId parameter do. The caller must keep it unique within the
+// client: two tasks with one number enter each other's locks. Numbers from 1<<62 up to 1<<62 +
+// 1<<56 belong to fresh owners, and are refused when the lock is taken.
 func WithThreadID(ctx context.Context, thread int64) context.Context {
 	return ownership.WithOwner(ctx, ownership.Owner{Thread: thread}, ownership.CheckThread(thread))
 }
 
-// WithoutOwner makes each call with ctx act for a fresh owner, even below a hold's context.
+// WithoutOwner returns a child of ctx with which each call acts for a fresh owner, even below a
+// hold's context.
 func WithoutOwner(ctx context.Context) context.Context { return ownership.WithFreshOwner(ctx) }

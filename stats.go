@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// Ping returns nil if every master answers, runs a script, and writes a key that ends at once. It
-// does not check the replicas, config.Config.RestartDelay, or the rights on a lock's name, so Lock
-// can still fail. It asks once, and waits until ctx ends, or for one config.Config.Timeout. The
-// error is ErrUnavailable with the server's name and its words.
+// Ping returns nil if every master answers, runs a script, and writes a key that expires at once.
+// It does not check the replicas, config.Config.RestartDelay, or the rights on a lock's name, so
+// Lock can still fail. It asks once, and waits until ctx is done, or for one config.Config.Timeout.
+// If a master fails, the error matches [ErrUnavailable], and has the server's name and reply. The
+// error matches ctx.Err() if ctx is done, and [ErrClosed] after Close.
 //
 // Ping is good for a readiness probe. It is not good for a liveness probe, because a restart of the
 // process does not repair a server.
@@ -18,7 +19,7 @@ func (c *Client) Ping(ctx context.Context) error {
 	return wrap("ping", c.ID(), c.engine().Session().Ping(ctx))
 }
 
-// Unreachable lists the addresses of the masters that do not answer, in order. It is empty while
+// Unreachable returns the addresses of the masters that do not answer, in order. It is empty while
 // the client is connected to all, and after Close. Before the first connection of a client with
 // config.Config.LazyOpen, it has one entry for the configured servers. It sends nothing and is
 // cheap. A server that answers can still refuse locks: Ping finds that out.
@@ -32,7 +33,8 @@ type Stats struct {
 	Channels int // subscriptions, up to two for a lock that is waited for; they stay for a while after use
 }
 
-// Stats counts what the client has, which is nothing after Close. It sends nothing and is cheap.
+// Stats returns the client's current counts, which are all 0 after Close. It sends nothing and is
+// cheap.
 func (c *Client) Stats() Stats {
 	counts, channels := c.engine().Session().Stats()
 	return Stats{counts.Holds, counts.Waiters, counts.InDoubt, channels}
@@ -48,7 +50,7 @@ type HoldInfo struct {
 	ValidUntil time.Time // as Hold.ValidUntil
 }
 
-// Holds lists what this client holds, the oldest first. It sends nothing.
+// Holds returns the live holds of this client, the oldest first. It sends nothing.
 func (c *Client) Holds() []HoldInfo {
 	var list []HoldInfo
 	for _, h := range c.engine().Session().Holds() {

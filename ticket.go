@@ -23,9 +23,9 @@ type TicketLocker interface {
 
 var _ TicketLocker = (*Handle)(nil)
 
-// TicketsOf returns a Locker with its calls for tickets, such as the result of [With], or of
-// Permits of a semaphore.Expirable. If it has none, as a multi-lock, they return
-// errors.ErrUnsupported.
+// TicketsOf exposes the ticket methods of l. Use it for a Locker whose type hides them, such as the
+// result of [With], or of Permits of a semaphore.Expirable. If l does not support tickets, like a
+// multi-lock, the methods return [errors.ErrUnsupported].
 func TicketsOf(l Locker) TicketLocker {
 	if with, has := l.(TicketLocker); has {
 		return with
@@ -53,19 +53,21 @@ func ticketOf(l TicketLocker, ticket string) Locker {
 	return &ref.Ticket[*Hold, AcquireOption]{Of: l, Text: ticket}
 }
 
-// Detach ends this hold, leaves the lock held for lease, and returns a ticket: a text of about 60
-// characters, and more for a long name. With it, any process can Resume the hold or Release the
+// Detach gives up this hold, leaves the lock held for lease, and returns a ticket: a text of about
+// 60 characters, and more for a long name. With it, any process can Resume the hold or Release the
 // lock, once. Nobody renews the lock meanwhile. lease is 1 ms … 100 years.
 //
-// The hold's context ends as after Unlock, and a later Unlock returns ErrNotHeld and sends nothing.
+// The hold's context is cancelled as by Unlock, and a later Unlock returns ErrNotHeld and sends
+// nothing.
 //
 // Plain, fair, fenced and write locks have tickets, and so do the permits of a semaphore.Expirable.
 // All other holds are refused with errors.ErrUnsupported. So is a hold whose owner has further ones
 // of the same lock, or whose minimum hold is not over.
 //
-// After an error there is no ticket, and Unlock is still due. The hold goes on, unless the error is
-// ErrLost or Err says so: if the server never confirms the request, the client releases the lock.
-// Detach repeats a request whose answer was lost. It returns at most 0.1 s after ctx has ended.
+// On failure Detach returns an empty ticket and an error, and the caller must still call Unlock.
+// The hold stays valid, unless the error is ErrLost or Err says so: if the server never confirms
+// the request, the client releases the lock. Detach repeats a request whose reply was lost. It
+// returns at most 0.1 s after ctx is done.
 func (h *Hold) Detach(ctx context.Context, lease time.Duration) (ticket string, err error) {
 	defer runtime.KeepAlive(h) // see Unlock
 	hold := h.held()
@@ -80,20 +82,23 @@ func (h *Hold) Detach(ctx context.Context, lease time.Duration) (ticket string, 
 	return ticket, wrap("detach", hold.Name(), withEnd(hold, err))
 }
 
-// Resume takes the lock over from a ticket of [Hold.Detach], and returns a hold as Lock does. The
-// lock is not free in between. A fenced lock gets a new token. The hold has an owner of its own,
-// whatever ctx names. The options are those of Lock, but Resume never waits for the lock. The
-// hold has the note of the ticket, unless WithNote gives it another.
+// Resume takes the lock over from a ticket of [Hold.Detach], and returns a hold that the caller
+// must unlock. The lock is not free in between. A fenced lock gets a new token. The hold has an
+// owner of its own, whatever ctx names. The options are those of Lock, but Resume never waits for
+// the lock. The hold has the note of the ticket, unless WithNote gives it another.
 //
-// A ticket works once: of several calls with it, one succeeds, and the others return
-// ErrTicketSpent. So does a call after its lease. ErrBadTicket is a damaged ticket, or that of
-// another lock. Read and grouped locks return errors.ErrUnsupported.
+// On failure Resume returns nil and an error. A ticket works once: of several calls with it, one
+// succeeds, and the others return ErrTicketSpent. So does a call after the ticket's lease has
+// expired. ErrBadTicket reports a damaged ticket, or that of another lock. Read and grouped locks
+// return errors.ErrUnsupported.
 //
 // After any other error, what the server has granted goes back to the ticket, which then works
 // again. Calls of the same client with the ticket wait for that, so Resume can be retried at once.
 // Those of other clients return ErrTicketSpent until then. The client must reach the server within
-// the new hold's lease, or the lock ends as after a crash. Resume returns at most 0.1 s after ctx
-// has ended.
+// the new hold's lease, or the lock expires as after a crash.
+//
+// ctx limits the call, and is the parent of the hold's context. Resume returns at most 0.1 s after
+// ctx is done.
 func (h *Handle) Resume(ctx context.Context, ticket string, opts ...AcquireOption) (*Hold, error) {
 	l := h.lock()
 	terms, err := acquire.Parse(opts, 0)
@@ -109,11 +114,13 @@ func (h *Handle) Resume(ctx context.Context, ticket string, opts ...AcquireOptio
 }
 
 // Release frees the lock that a ticket of [Hold.Detach] holds, and wakes the waiters. It never
-// frees anybody else's lock. Its errors for a ticket are those of Resume.
+// frees anybody else's lock. It returns nil on success, [ErrTicketSpent] if the ticket was used or
+// has expired, and [ErrBadTicket] if the ticket is damaged or belongs to another lock. Read and
+// grouped locks return errors.ErrUnsupported.
 //
-// It also sends its request when ctx has already ended, and returns at most 0.1 s after that end.
-// After ErrUnavailable the lock may be free, and the call can be repeated. When an answer was lost,
-// nil can also mean that the ticket was spent before.
+// Release also sends its request when ctx is already done, and returns at most 0.1 s after ctx is
+// done. After ErrUnavailable the lock may be free, and the call can be repeated. When a reply was
+// lost, nil can also mean that the ticket was spent before.
 func (h *Handle) Release(ctx context.Context, ticket string) error {
 	l := h.lock()
 	t, err := l.Ticket(ticket)
@@ -130,8 +137,10 @@ func (h *Handle) Ticket(ticket string) Locker { return ticketOf(h, ticket) }
 // ExtendTicket makes the lock that a ticket of [Hold.Detach] holds last for lease at least, counted
 // from now. The ticket stays valid, and a longer lease stays as it is. lease is 1 ms … 100 years.
 //
-// Its errors for a ticket are those of Resume. After another error the lease is the old or the new
-// one, and the call can be repeated. It returns at most 0.1 s after ctx has ended.
+// ExtendTicket returns nil on success, and [ErrTicketSpent], [ErrBadTicket] or
+// errors.ErrUnsupported as [Handle.Release] does. After another error the lease is the old or the
+// new one, and the call can be repeated. ctx limits the call, which returns at most 0.1 s after ctx
+// is done.
 func (h *Handle) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
 	l := h.lock()
 	t, err := l.Ticket(ticket)

@@ -39,7 +39,7 @@ type Config struct {
 	// next attempt to connect. Holds stay valid meanwhile, as in any outage. So it may return the
 	// old password for a while during a rotation. But Open fails at once, unless LazyOpen is set.
 	//
-	// It must be safe for concurrent use, and return when ctx ends, which is after ConnectTimeout.
+	// It must be safe for concurrent use, and return when ctx expires, after ConnectTimeout.
 	// It cannot be set with External.
 	// YAML: credentialsResolver, a Java class.
 	Credentials func(ctx context.Context, server CredentialsContext) (Credentials, error)
@@ -159,8 +159,8 @@ type Config struct {
 
 	// CheckLockSyncedSlaves says how many replicas must acknowledge an operation. 0 means the
 	// default, SyncedSlavesAny: one must, unless the master hears from none. With any value but
-	// SyncedSlavesOff, the client also checks that the master was not replaced; docs/two-owners.md
-	// has the limits of that.
+	// SyncedSlavesOff, the client also checks that the master was not replaced. For the limits, see
+	// https://github.com/redlatch/redlatch/blob/main/docs/two-owners.md
 	// A single server is never asked, so it is an error to demand a number of replicas there.
 	// Range: SyncedSlavesAny, SyncedSlavesOff, or SyncedSlavesAtLeast with 1 to 1000.
 	// YAML: checkLockSyncedSlaves; SyncedSlavesOff is the closest to its value false.
@@ -183,7 +183,7 @@ type Config struct {
 
 	// LazyOpen makes redlatch.Open return at once and connect in the background, for a program that
 	// may start before Redis does. Until then a call waits: for ConnectTimeout, or for its wait
-	// limit if it has one, and at most until its context ends. Then it fails with
+	// limit if it has one, and at most until its context is done. Then it fails with
 	// redlatch.ErrUnavailable and the reason. It fails at once if the server has refused the
 	// client, for instance its password. Ping, and TryLock without a wait, wait for one
 	// attempt to connect only. Default: false, and Open fails if it cannot connect.
@@ -224,7 +224,8 @@ type Config struct {
 	// PlainAndSharded makes a cluster's messages use both ways: PUBLISH and SPUBLISH to send,
 	// SUBSCRIBE and SSUBSCRIBE to listen. Set it if services with Redisson before 3.22 share locks
 	// with newer ones. The old ones know only PUBLISH, so without it each side would notice a
-	// release of the other only by timeout (wire-protocol.md §2).
+	// release of the other only by timeout. See §2 of
+	// https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 	//
 	// It costs a second message for each release, which goes to all nodes, and a second
 	// subscription for each channel. Without a cluster, and before Redis 7.0, only PUBLISH and
@@ -240,7 +241,7 @@ type Config struct {
 
 	// FallbackPoll is about the time that a waiter sleeps if a message is lost. Then it asks
 	// Redis again. The time varies by 20 %, so that waiters do not all ask at once. A waiter asks
-	// earlier if the lease of the holder ends earlier.
+	// earlier if the lease of the holder expires earlier.
 	// Range: 10 ms to 1 h. 0 means the default, 10 s.
 	FallbackPoll time.Duration
 
@@ -269,7 +270,7 @@ type Config struct {
 
 	// MaxWait limits the waiting of each Lock, and each Acquire of a semaphore, that is called
 	// without redlatch.WithWait. It has no effect on TryLock, on multi-locks and on countdown
-	// latches. Range: 1 ms to MaxLease. 0, the default: Lock waits until its context ends.
+	// latches. Range: 1 ms to MaxLease. 0, the default: Lock waits until its context is done.
 	MaxWait time.Duration
 
 	// MaxHold is redlatch.WithMaxHold for each acquisition that sets neither that nor a lease of
@@ -307,7 +308,7 @@ type Config struct {
 	// is "tcp" or "unix", and address is as configured, or as reported after NATMapper. If TLS is
 	// set, the client encrypts what Dialer returns. Nil, the default: the client connects directly.
 	//
-	// It must be safe for concurrent use, and return when ctx ends, which is after ConnectTimeout.
+	// It must be safe for concurrent use, and return when ctx expires, after ConnectTimeout.
 	// The connection must outlive ctx, and need not have deadlines. Dialer resolves host names, so
 	// a name must lead to one server at a time. It cannot be set with External.
 	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
@@ -393,9 +394,11 @@ const (
 )
 
 // MaxLease is the longest lease, and the longest time of any setting that is sent to Redis: 100
-// years of 365 days. Redis would accept more, but a time.Duration ends at 292 years. A write lock
-// that is entered again adds lease to lease (wire-protocol.md §6), so there is room for two leases
-// and a margin.
+// years of 365 days. Redis would accept more, but a time.Duration overflows at 292 years. A write
+// lock that is entered again adds lease to lease (§6 of the [protocol]), so there is room for two
+// leases and a margin.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 const MaxLease = 100 * 365 * 24 * time.Hour
 
 // driftFloor is the part of the drift margin that does not depend on the lease: 1 ms for the

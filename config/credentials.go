@@ -10,10 +10,10 @@ type Credentials struct {
 	Username string
 	// Password is the password or token. Empty means the one in Config.
 	Password string
-	// Expires is when the server ends connections that logged in with these credentials. The client
-	// asks for new ones before that, after three quarters of the time, and logs in again on the
-	// connections that it has. Zero means that they last: new ones are needed for new connections
-	// only.
+	// Expires is when the server closes connections that logged in with these credentials. The
+	// client asks for new ones before that, after three quarters of the time, and logs in again on
+	// the connections that it has. Zero means that they last: new ones are needed for new
+	// connections only.
 	Expires time.Time
 }
 

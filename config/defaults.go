@@ -29,6 +29,7 @@ type FieldError struct {
 	sentence bool
 }
 
+// Error returns the name of the setting, what is wrong with it, and what is allowed.
 func (e *FieldError) Error() string {
 	if e.sentence {
 		return "config: " + e.Field + " " + e.Value + "; " + e.Allowed

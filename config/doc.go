@@ -46,10 +46,11 @@
 // # Names of locks
 //
 // Config.MapName returns the name of a lock in Redis. Prefixed and Suffixed return the names of its
-// companion keys and channels (§1 of the repository's docs/contributing/wire-protocol.md).
-// Slot returns the slot of a key in a cluster.
+// companion keys and channels (§1 of the [protocol]). Slot returns the slot of a key in a cluster.
 // SlotSafe checks that all keys of a lock are in one slot. Redisson's rule for braces does not
 // ensure that for names such as "a{b" or "a}b".
 //
 // The package starts no goroutine and opens no connection.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package config

@@ -17,7 +17,9 @@ var ErrName = errors.New("bad lock name")
 const MaxNameLength = 64 << 10
 
 // Besides its own key, a lock has companion keys and channels. Prefixed and Suffixed make their
-// names from these prefixes and this suffix (wire-protocol.md §1).
+// names from these prefixes and this suffix (§1 of the [protocol]).
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 const (
 	ChannelPrefix     = "redisson_lock__channel"
 	RWChannelPrefix   = "redisson_rwlock"
@@ -55,14 +57,16 @@ func (c Config) MapName(name string) (string, error) {
 	return mapped, nil
 }
 
-// Prefixed returns the companion key or channel P(prefix, name) of wire-protocol.md §1. It is
+// Prefixed returns the companion key or channel P(prefix, name) in §1 of the [protocol]. It is
 // prefix:{name}, or prefix:name if the name contains a "{". In a cluster it is in the slot of the
 // name if SlotSafe(name) is nil.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func Prefixed(prefix, name string) string {
 	return string(AppendPrefixed(make([]byte, 0, 128), prefix, name))
 }
 
-// AppendPrefixed appends what Prefixed returns to b.
+// AppendPrefixed appends the result of [Prefixed] to b, and returns the extended slice.
 func AppendPrefixed(b []byte, prefix, name string) []byte {
 	b = append(b, prefix...)
 	if strings.Contains(name, "{") {
@@ -71,9 +75,11 @@ func AppendPrefixed(b []byte, prefix, name string) []byte {
 	return append(append(append(b, ":{"...), name...), '}')
 }
 
-// Suffixed returns the companion key S(name, suffix) of wire-protocol.md §1. It is {name}:suffix,
+// Suffixed returns the companion key S(name, suffix) in §1 of the [protocol]. It is {name}:suffix,
 // or name:suffix if the name contains a "{". In a cluster it is in the slot of the name if
 // SlotSafe(name) is nil.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func Suffixed(name, suffix string) string {
 	if strings.Contains(name, "{") {
 		return name + ":" + suffix
@@ -126,8 +132,8 @@ var crc16 = func() (table [256]uint16) {
 // one in Redis, after NameMapper.
 //
 // A cluster grants a lock with an unsafe name, because that script has one key. But it refuses the
-// release, because that script has several keys. So the lock stays until its lease ends. A single
-// server accepts any name.
+// release, because that script has several keys. So the lock stays until its lease expires. A
+// single server accepts any name.
 func SlotSafe(name string) error {
 	if name == "" {
 		return fmt.Errorf("%w: the name is empty", ErrName)

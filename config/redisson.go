@@ -111,12 +111,16 @@ type FileOptions struct {
 	Advice map[string]string
 }
 
-// LoadRedissonYAML is LoadFile without options.
+// LoadRedissonYAML is [LoadFile] without options. It returns the file's Config and warnings or, on
+// failure, the zero Config, the warnings so far and an error.
 func LoadRedissonYAML(path string) (Config, []Warning, error) { return LoadFile(path, FileOptions{}) }
 
 // LoadFile makes a Config from a redisson.yaml, or from the application.yml or
 // application.properties of a service on Spring Boot, Quarkus or Micronaut. ReadRedissonYAML has
 // the rules. It also reads the files that this one leads to.
+//
+// On success LoadFile returns the Config, and warnings about settings that Go does not follow. If a
+// file can't be read or is invalid, it returns the zero Config, the warnings so far and an error.
 func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -139,11 +143,11 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 	return cfg, warnings, nil
 }
 
-// ReadRedissonYAML makes a Config from the redisson.yaml of a Java service. It knows the keys of
-// Redisson 3.16 to 4.8. The file needs exactly one of singleServerConfig, clusterServersConfig,
-// sentinelServersConfig, masterSlaveServersConfig and replicatedServersConfig. A setting that the
-// file does not have stays zero, so it gets Redisson's default. You may change fields before you
-// open the client.
+// ReadRedissonYAML returns the Config and the warnings for the redisson.yaml of a Java service, or
+// an error if the text can't be read or is invalid. It knows the keys of Redisson 3.16 to 4.8. The
+// file needs exactly one of singleServerConfig, clusterServersConfig, sentinelServersConfig,
+// masterSlaveServersConfig and replicatedServersConfig. A setting that the file does not have stays
+// zero, so it gets Redisson's default. You may change fields before you open the client.
 //
 // # Variables
 //

@@ -39,7 +39,9 @@ func (d Delay) String() string { return d.Min.String() + ".." + d.Max.String() }
 
 // ShardedSubscriptionMode selects the publish and subscribe commands for messages on a cluster. All
 // processes that share a lock must use the same commands: SUBSCRIBE does not receive what SPUBLISH
-// sends, and SSUBSCRIBE does not receive what PUBLISH sends (wire-protocol.md §2).
+// sends, and SSUBSCRIBE does not receive what PUBLISH sends (§2 of the [protocol]).
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 type ShardedSubscriptionMode int
 
 const (
@@ -84,8 +86,10 @@ func (m *ShardedSubscriptionMode) UnmarshalText(text []byte) error {
 
 func (m ShardedSubscriptionMode) valid() bool { return m >= 0 && int(m) < len(shardedNames) }
 
-// SyncedSlaves says how many replicas must acknowledge an operation before it counts as done
-// (wire-protocol.md §12). Use one of the constants or SyncedSlavesAtLeast.
+// SyncedSlaves says how many replicas must acknowledge an operation before it counts as done (§12
+// of the [protocol]). Use one of the constants or SyncedSlavesAtLeast.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 type SyncedSlaves int
 
 const (

@@ -21,19 +21,22 @@ type Latch struct {
 
 type counterRef = ref.To[*counter.Counter] //nolint:unused // see above
 
-// New describes the latch of that name. It sends nothing and needs no closing. If the name is
-// invalid, each call returns redlatch.ErrBadName. On a cluster that includes a name with a hash
-// tag, which Redisson can't use either.
+// New returns the latch of that name. New sends nothing, and the latch needs no closing. If the
+// name is invalid, each call returns redlatch.ErrBadName. On a cluster that includes a name with a
+// hash tag, which Redisson can't use either.
 func New(client *redlatch.Client, name string) *Latch {
 	return ref.New[Latch](counter.New(ref.SessionOf(client), "countdown", name, counter.LatchKeys))
 }
 
-// Name is the name that the latch was made with, before the name mapper.
+// Name returns the name that the latch was made with, before the name mapper.
 func (l *Latch) Name() string { return ref.Get(l).Name }
 
-// TrySetCount sets the count, 0 or more, and returns true, unless the latch has one. A count of 0
-// is kept too, until CountDown or Delete. After ErrUnavailable or ErrNotReplicated the count may
-// have been set.
+// TrySetCount sets the count, 0 or more, and returns true. If the latch already has a count,
+// TrySetCount changes nothing and returns false. A count of 0 is kept too, until CountDown or
+// Delete.
+//
+// ctx limits the request and its retries. On failure TrySetCount returns false and an error. After
+// ErrUnavailable or ErrNotReplicated the count may have been set.
 func (l *Latch) TrySetCount(ctx context.Context, count int64) (bool, error) {
 	if count < 0 {
 		return false, l.wrap("set count", fmt.Errorf("the count %d is negative", count))
@@ -45,11 +48,12 @@ func (l *Latch) TrySetCount(ctx context.Context, count int64) (bool, error) {
 	return answer.Acquired, l.wrap("set count", err)
 }
 
-// CountDown lowers the count by one. At 0 the latch is deleted, and all waiters go on. On an open
-// latch it does nothing. It also counts when ctx has already ended.
+// CountDown lowers the count by one, and returns nil on success. At 0 the latch is deleted, and all
+// waiters go on. On an open latch it does nothing. ctx limits only the wait for the reply:
+// CountDown also counts when ctx is already done.
 //
-// After redlatch.ErrPending the client completes it in the background, so it must not be repeated.
-// After other errors it has not counted.
+// After redlatch.ErrPending the client completes the call in the background, so it must not be
+// repeated. After other errors it has not counted.
 func (l *Latch) CountDown(ctx context.Context) error {
 	c := ref.Get(l)
 	_, err := c.Do(ctx, counter.Change{Completes: true, Call: func(r lua.Receipt) lua.Call[lua.Grant] {
@@ -58,13 +62,16 @@ func (l *Latch) CountDown(ctx context.Context) error {
 	return l.wrap("count down", err)
 }
 
-// Count is the count now; 0 if the latch is open.
+// Count returns the current count, which is 0 if the latch is open. It returns 0 and an error if
+// the query fails, or if ctx is done first.
 func (l *Latch) Count(ctx context.Context) (int64, error) {
 	answer, err := ref.Get(l).Read(ctx)
 	return answer.Count.Value, l.wrap("count", err)
 }
 
-// Wait returns nil when the latch is open. Only ctx limits the waiting.
+// Wait blocks until the latch is open, and then returns nil. Only ctx limits the waiting: if ctx is
+// done first, the error matches ctx.Err(). Wait also fails if the client is closed
+// ([redlatch.ErrClosed]), or if an outage outlasts the retries ([redlatch.ErrUnavailable]).
 func (l *Latch) Wait(ctx context.Context) error {
 	c := ref.Get(l)
 	wanted := counter.Params{Wait: acquire.NoLimit, Taker: looker{c}}
@@ -74,8 +81,11 @@ func (l *Latch) Wait(ctx context.Context) error {
 	return l.wrap("wait", c.Await(ctx, wanted))
 }
 
-// Delete opens the latch, whatever its count, and wakes all waiters. It returns false if there was
-// no count. After ErrUnavailable or ErrNotReplicated the latch may have been deleted.
+// Delete opens the latch, whatever its count, and wakes all waiters. It returns true if the latch
+// had a count, and false otherwise.
+//
+// ctx limits the request and its retries. On failure Delete returns false and an error. After
+// ErrUnavailable or ErrNotReplicated the latch may have been deleted.
 func (l *Latch) Delete(ctx context.Context) (bool, error) {
 	c := ref.Get(l)
 	answer, err := c.Do(ctx, counter.Change{Call: func(r lua.Receipt) lua.Call[lua.Grant] {

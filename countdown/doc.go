@@ -1,5 +1,5 @@
-// Package countdown is Redisson's RCountDownLatch: a count that processes lower, and for whose end
-// others wait. Go and Java can share one.
+// Package countdown is Redisson's RCountDownLatch: a count that processes lower, while others wait
+// for it to reach 0. Go and Java can share one.
 //
 //	loaded := countdown.New(client, "loaded")
 //	loaded.TrySetCount(ctx, 3)
@@ -13,7 +13,7 @@
 // Each CountDown counts once, also when its answer is lost. Where there are replicas, a change
 // returns when they have it, as the acquisition of a lock does.
 //
-// All errors are a *redlatch.Error. Besides those that a method names, they match the end of ctx,
+// All errors are a *redlatch.Error. Besides those that a method names, they match ctx.Err(),
 // redlatch.ErrUnavailable, ErrNotReplicated, ErrClosed, ErrWrongType or ErrBadName. A call returns
-// at most 0.1 s after its ctx has ended.
+// at most 0.1 s after its ctx is done.
 package countdown

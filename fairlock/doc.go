@@ -4,9 +4,9 @@
 // # What is guaranteed
 //
 // At most one owner holds the lock. That owner may enter it several times. All waiters are in one
-// queue in Redis, and its head gets the lock. A waiter gives up when its wait is over, its context
-// has ended, or its client closes. It leaves the queue before its call returns, or, if the server
-// can't be reached, as soon as it can.
+// queue in Redis, and its head gets the lock. A waiter gives up when its wait limit expires, its
+// context is done, or its client closes. It leaves the queue before its call returns, or, if the
+// server can't be reached, as soon as it can.
 //
 // # What is not
 //
@@ -17,9 +17,9 @@
 // subscribed, it drops all waiters of the head's client. A live Java waiter that loses its
 // subscription for that long is dropped too.
 //
-// Mixing wait limits on one lock makes other waiters' deadlines earlier, in Redisson too
-// (wire-protocol.md §14). A live waiter that is dropped for this reason rejoins at the end of the
-// queue, within one fallback poll.
+// Mixing wait limits on one lock makes other waiters' deadlines earlier, in Redisson too (§14 of
+// the [protocol]). A live waiter that is dropped for this reason rejoins at the end of the queue,
+// within one fallback poll.
 //
 // The answer to an acquisition can be lost with the connection. Then the lock is given back, and
 // its waiter joins the end of the queue.
@@ -38,7 +38,7 @@
 // owners. redisson_lock_timeout:{name} is the sorted set of their deadlines, in milliseconds of the
 // server's clock. Each waiter listens on a channel of its own,
 // redisson_lock__channel:{name}:<owner>, on which a release publishes "0" for the head of the queue
-// (wire-protocol.md §5). While another owner of the same client holds the lock, a waiter does not
+// (§5 of the [protocol]). While another owner of the same client holds the lock, a waiter does not
 // listen for the first 20 ms: it expects a hand-off. While a free lock waits for its head,
 // redisson_unlock_latch:{name}:head says since when, and the same name with :deferred has the moves
 // that are put off. Only Redlatch reads these two, and they have a TTL.
@@ -53,4 +53,6 @@
 // behind a head that may be dead asks again when the head is to be dropped, and while the lock is
 // free after a second at the latest. The queue and the deadlines have no TTL. They stay after a
 // crash of all processes, and the first caller that comes later removes them once they expire.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package fairlock

@@ -25,11 +25,11 @@ type Lock struct{ *redlatch.Handle }
 
 var _ redlatch.Locker = (*Lock)(nil)
 
-// Option is an extra of New. The zero Option changes nothing.
+// Option configures the lock that [New] returns. The zero Option changes nothing.
 type Option struct{ set func(*engine.LockOptions) }
 
-// New describes the lock of that name. It sends nothing and needs no closing. If the name is
-// invalid, each call returns redlatch.ErrBadName.
+// New returns the lock of that name. New sends nothing, and the lock needs no closing. If the name
+// is invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string, opts ...Option) *Lock {
 	var o engine.LockOptions
 	for _, opt := range opts {
@@ -41,7 +41,9 @@ func New(client *redlatch.Client, name string, opts ...Option) *Lock {
 }
 
 // NonReentrant makes a second acquisition by an owner that holds the lock fail at once with
-// redlatch.ErrReentry, and change nothing (wire-protocol.md §8; Redisson 4.4 and later).
+// redlatch.ErrReentry, and change nothing (§8 of the [protocol]; Redisson 4.4 and later).
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func NonReentrant() Option {
 	return Option{func(o *engine.LockOptions) { o.NonReentrant = true }}
 }

@@ -4,7 +4,7 @@
 //
 // # Overview
 //
-// A lock in Redis can't stop a holder that was paused. Its lease ends, the next holder takes the
+// A lock in Redis can't stop a holder that was paused. Its lease expires, the next holder takes the
 // lock and writes, and then the first one continues and writes too. Only the resource can refuse
 // that write. It does so by the token:
 //
@@ -49,7 +49,7 @@
 // time in microseconds. It stays below 2^53 until the year 2255. Tokens then also grow through a
 // restart, an old snapshot, a flush, an eviction and a failover. Two owners can still hold the lock
 // after such a loss, but a gate that checks each read and write loses no update. Turning the
-// setting on also ends the refusals after counters were lost.
+// setting on also stops the refusals after counters were lost.
 //
 // This needs the server's clock to have passed the last token that was lost: the clock must not be
 // behind the earlier server's by more than the time between the two grants. Otherwise gates refuse
@@ -62,8 +62,8 @@
 // # Data in Redis
 //
 // The raw name is a hash as in package rlock, with the same channel. redisson_lock_token:{name} is
-// the counter: a string, whose value is the token of the last acquisition (wire-protocol.md §7). It
-// stays when the lock is released, and Token and Inspect read it. By default it has no TTL, and
+// the counter: a string, whose value is the token of the last acquisition (§7 of the [protocol]).
+// It stays when the lock is released, and Token and Inspect read it. By default it has no TTL, and
 // only ForgetToken deletes it. If everybody who takes the name has ClockTokens, let it expire with
 // config.Config.TokenIdleAfter.
 //
@@ -97,4 +97,6 @@
 // As described in package redlatch. A holder that a gate refuses (gate.ErrStale) has lost its lock,
 // whatever its hold says. It gives up the work, undoes what it can, and releases. If a gate refuses
 // every holder, Redis has lost the counter; see above.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package fencedlock

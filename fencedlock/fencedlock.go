@@ -26,14 +26,15 @@ type Lock struct{ *redlatch.Handle }
 
 var _ redlatch.Locker = (*Lock)(nil)
 
-// New describes the lock of that name. It sends nothing and needs no closing. If the name is
-// invalid, each call returns redlatch.ErrBadName.
+// New returns the lock of that name. New sends nothing, and the lock needs no closing. If the name
+// is invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string) *Lock {
 	return &Lock{ref.New[redlatch.Handle](engine.NewLock(ref.Get(client), name, kind, engine.LockOptions{}))}
 }
 
-// Token is the token of the last acquisition by anybody; 0 when there was none, or the counter has
-// expired. It takes nothing.
+// Token returns the token of the last acquisition by any owner, without taking the lock. The result
+// is 0 if there was no acquisition, or if the counter has expired. Token returns 0 and an error if
+// the query fails, or if ctx is done first.
 //
 // Never pass this token to a gate: it may belong to the next holder, so a holder that has lost the
 // lock would be admitted. Use [redlatch.Hold.Token] or [redlatch.Hold.Tokens].
@@ -43,10 +44,10 @@ func (l *Lock) Token(ctx context.Context) (int64, error) {
 }
 
 // ForgetToken deletes the counter of a name that is not used any more, if last is the last token,
-// see Token. It returns false when there is no counter. While somebody holds the lock, or when
-// another token is the last one, it returns redlatch.ErrNotAcquired and changes nothing. A clean-up
-// job can read the token, wait until every holder has surely ended, and call ForgetToken: a lock
-// that was used since keeps its counter.
+// see Token. It returns true if it has deleted the counter, and false if there is no counter. While
+// somebody holds the lock, or when another token is the last one, it returns false and
+// redlatch.ErrNotAcquired and changes nothing. A clean-up job can read the token, wait until every
+// holder has surely finished, and call ForgetToken: a lock that was used since keeps its counter.
 //
 // It is dangerous: the next token is 1. A gate that knows greater tokens refuses the next holders
 // until it is reset. Once it is reset, a late holder with an old, great token would pass it, and
@@ -54,7 +55,7 @@ func (l *Lock) Token(ctx context.Context) (int64, error) {
 // Java either. If in doubt keep the counter: it is one small key. If everybody has
 // config.Config.ClockTokens, the next token comes from the clock, and TokenIdleAfter does this job.
 //
-// ctx is looked at between requests. After an error that is not a refusal by the server, the
+// ctx limits the request and its retries. After an error that is not a refusal by the server, the
 // counter may have been deleted.
 func (l *Lock) ForgetToken(ctx context.Context, last int64) (bool, error) {
 	lock := ref.Get(l.Handle)

@@ -2,12 +2,12 @@
 //
 //	lock := rlock.New(client, "billing:leader")
 //	err := leader.Run(ctx, lock, func(ctx context.Context) error {
-//		return bill(ctx) // ctx ends when this process does not lead any more
+//		return bill(ctx) // ctx is cancelled when this process does not lead any more
 //	})
 //
-// Every process calls [Run]. One of them leads, and the others wait. If the leader ends, another
-// one takes over at once. If it crashes, that takes until its lease ends: config.Config's
-// LockWatchdogTimeout, 30 s by default.
+// Every process calls [Run]. One of them leads, and the others wait. If the leader's function
+// returns, another process takes over at once. If the leader crashes, that takes until its lease
+// expires: config.Config's LockWatchdogTimeout, 30 s by default.
 //
 // # Coming from etcd or Kubernetes
 //
@@ -39,14 +39,16 @@ const longestPause = time.Second
 
 type holdKey struct{}
 
-// Run waits until this process leads, and then calls fn. The context of fn ends when ctx does, or
-// when the leadership is lost. After a loss Run waits until fn has returned, and then waits to lead
-// again. So fn must return soon after the end of its context. Two of its calls never run at a time.
-// fn must wait for the goroutines that it starts, because the lock is released when fn returns.
+// Run waits until this process leads, and then calls fn. The context of fn is cancelled when ctx is
+// done, or when the leadership is lost. After a loss Run waits until fn has returned, and then
+// waits to lead again. So fn must return soon after its context is cancelled. Two of its calls
+// never run at a time. fn must wait for the goroutines that it starts, because the lock is released
+// when fn returns.
 //
-// Run returns what fn returns while it leads, also nil, and gives the leadership up. It also
-// returns when ctx ends, and when waiting can't help: the client was closed, the name is in use by
-// something else, or the server refuses the user. An outage of the servers does not end it.
+// If fn returns while this process leads, or after ctx is done, Run gives the leadership up and
+// returns the result of fn, also nil. If ctx is done while Run waits to lead, the error matches
+// ctx.Err(). Run returns the error of Lock when waiting can't help: the client was closed, the name
+// is in use by something else, or the server refuses the user. During an outage Run keeps trying.
 func Run(ctx context.Context, lock redlatch.Locker, fn func(context.Context) error, opts ...redlatch.AcquireOption) error {
 	pause := backoff.NewExponentialBackOff(backoff.WithMaxInterval(longestPause), backoff.WithMaxElapsedTime(0))
 	for {
@@ -82,8 +84,8 @@ func lead(ctx context.Context, hold *redlatch.Hold, fn func(context.Context) err
 	return ctx.Err() == nil && hold.Err() != nil, err
 }
 
-// Hold is the hold of the leader, for its token and its ValidUntil. It is nil if ctx is not that of
-// a function that Run has called. Do not release it: return from the function.
+// Hold returns the hold of the leader, for its token and its ValidUntil. It returns nil if ctx is
+// not that of a function that Run has called. Do not release it: return from the function.
 func Hold(ctx context.Context) *redlatch.Hold {
 	hold, _ := ctx.Value(holdKey{}).(*redlatch.Hold)
 	return hold

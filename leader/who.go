@@ -20,14 +20,17 @@ type Leader struct {
 	Note string
 }
 
-// Exists says whether anybody leads.
+// Exists reports whether anybody leads.
 func (l Leader) Exists() bool { return l != Leader{} }
 
 var errNoLeader = fmt.Errorf("%w: only plain, fair, fenced and write locks can say who leads", errors.ErrUnsupported)
 
-// Who asks the server who leads. That can have changed when it returns, and a leader that has
-// crashed is named until its lease ends. The errors are those of the lock's Inspect, and
-// errors.ErrUnsupported for a lock that can have several holders, or is made of several.
+// Who returns the current leader, or the zero Leader if nobody leads. The leader can have changed
+// when Who returns, and a leader that has crashed is named until its lease expires.
+//
+// ctx limits the query. On failure Who returns the zero Leader and an error. The errors are those
+// of the lock's Inspect, and errors.ErrUnsupported for a lock that can have several holders, or is
+// made of several.
 func Who(ctx context.Context, lock redlatch.Locker) (Leader, error) {
 	inner, _ := ref.Unwrap(lock)
 	inspectable, can := inner.(interface {
@@ -56,8 +59,9 @@ func Who(ctx context.Context, lock redlatch.Locker) (Leader, error) {
 // asks the server after each interval, which is 1 ms or more. It can miss a leadership that is
 // shorter.
 //
-// Watch returns when ctx ends, and when waiting can't help, as Run does. During an outage of the
-// servers it goes on, and fn is not called.
+// Watch never returns nil. It runs until ctx is done, and the error then matches ctx.Err(). It
+// returns earlier if an argument is invalid, or with an error of [Who] that waiting can't cure,
+// such as redlatch.ErrClosed. During an outage Watch keeps asking, and does not call fn.
 func Watch(ctx context.Context, lock redlatch.Locker, interval time.Duration, fn func(Leader)) error {
 	if interval < time.Millisecond || fn == nil {
 		return fmt.Errorf("leader: Watch needs a function, and an interval of 1ms or more; it is %v", interval)

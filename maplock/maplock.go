@@ -24,8 +24,8 @@ type Key struct {
 	invalid    error
 }
 
-// Of describes a key of the map, or a value of the set, that has this name and this codec in Java.
-// The key is a string, an int64 for a Long, or an int32 for an Integer. Of sends nothing.
+// Of returns the Key for a key of the map, or a value of the set, that has this name and this codec
+// in Java. The key is a string, an int64 for a Long, or an int32 for an Integer. Of sends nothing.
 //
 // If the name is invalid, c is no codec, or a string is not valid UTF-8, each call on the key's
 // locks returns redlatch.ErrBadName with the reason.
@@ -49,43 +49,44 @@ func Of[V codec.Value](client *redlatch.Client, collection string, c codec.Codec
 	return k
 }
 
-// Lock is getLock(key).
+// Lock returns the key's plain lock, like Redisson's getLock(key). It does not acquire the lock.
 func (k Key) Lock(opts ...rlock.Option) *rlock.Lock {
 	l := rlock.New(k.client, k.name("lock"), opts...)
 	k.refuseIfInvalid(l)
 	return l
 }
 
-// FairLock is getFairLock(key).
+// FairLock returns the key's fair lock, like Redisson's getFairLock(key).
 func (k Key) FairLock(opts ...fairlock.Option) *fairlock.Lock {
 	l := fairlock.New(k.client, k.name("fairlock"), opts...)
 	k.refuseIfInvalid(l)
 	return l
 }
 
-// ReadWriteLock is getReadWriteLock(key).
+// ReadWriteLock returns the key's read/write lock, like Redisson's getReadWriteLock(key).
 func (k Key) ReadWriteLock() *rwlock.Lock {
 	l := rwlock.New(k.client, k.name("rw_lock"))
 	k.refuseIfInvalid(l.Read(), l.Write())
 	return l
 }
 
-// Semaphore is getSemaphore(key).
+// Semaphore returns the key's semaphore, like Redisson's getSemaphore(key).
 func (k Key) Semaphore() *semaphore.Semaphore {
 	s := semaphore.New(k.client, k.name("semaphore"))
 	ref.Get(s).Invalidate(k.invalid)
 	return s
 }
 
-// ExpirableSemaphore is getPermitExpirableSemaphore(key).
+// ExpirableSemaphore returns the key's semaphore with expiring permits, like Redisson's
+// getPermitExpirableSemaphore(key).
 func (k Key) ExpirableSemaphore(opts ...semaphore.Option) *semaphore.Expirable {
 	s := semaphore.NewExpirable(k.client, k.name("permitexpirablesemaphore"), opts...)
 	ref.Get(s).Invalidate(k.invalid)
 	return s
 }
 
-// CountDownLatch is getCountDownLatch(key). As in Redisson, it does not work on a cluster: see
-// countdown.New.
+// CountDownLatch returns the key's latch, like Redisson's getCountDownLatch(key). As in Redisson,
+// the latch does not work on a cluster: see [countdown.New].
 func (k Key) CountDownLatch() *countdown.Latch {
 	l := countdown.New(k.client, k.name("countdownlatch"))
 	ref.Get(l).Invalidate(k.invalid)

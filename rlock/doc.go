@@ -13,8 +13,8 @@
 // # Data in Redis
 //
 // The raw name is a hash with one field, the owner, whose value is the hold count. Its TTL is the
-// lease. Messages go to redisson_lock__channel:{name}: "0" when the lock becomes free
-// (see §1 and §3 of the repository's docs/contributing/wire-protocol.md).
+// lease. Messages go to redisson_lock__channel:{name}: "0" when the lock becomes free (§1 and §3 of
+// the [protocol]).
 //
 // Redisson's fenced and fair locks use the same hash: give each name to one kind. These kinds keep
 // each other out. A read/write lock or a grouped multi-lock under the name is redlatch.ErrWrongType
@@ -24,7 +24,7 @@
 //
 // # Lease
 //
-// Each re-entry resets the lease, even to a shorter one, and the owner's other holds then end
+// Each re-entry resets the lease, even to a shorter one, and the owner's other holds then expire
 // earlier too; ValidUntil says when. A release that leaves other holds restores the lease of the
 // latest acquisition, as Redisson does. The watchdog renews in time for the shortest lease.
 //
@@ -33,4 +33,6 @@
 // As described in package redlatch. A key that is not a hash is redlatch.ErrWrongType at once, but
 // see config.Config.WaitForStringLocks. A name whose keys would lie in different slots of a cluster
 // works on a single server only; config.SlotSafe finds such names.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package rlock

@@ -26,11 +26,11 @@ type Lock struct{ *redlatch.Handle }
 
 var _ redlatch.Locker = (*Lock)(nil)
 
-// Option is an extra of New. The zero Option changes nothing.
+// Option configures the lock that [New] returns. The zero Option changes nothing.
 type Option struct{ set func(*engine.LockOptions) }
 
-// New describes the lock of that name. It sends nothing and needs no closing. If the name is
-// invalid, each call returns redlatch.ErrBadName.
+// New returns the lock of that name. New sends nothing, and the lock needs no closing. If the name
+// is invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string, opts ...Option) *Lock {
 	var o engine.LockOptions
 	for _, opt := range opts {
@@ -42,7 +42,9 @@ func New(client *redlatch.Client, name string, opts ...Option) *Lock {
 }
 
 // NonReentrant makes a second acquisition by an owner that holds the lock fail at once with
-// redlatch.ErrReentry, and change nothing (wire-protocol.md §8; Redisson 4.4 and later).
+// redlatch.ErrReentry, and change nothing (§8 of the [protocol]; Redisson 4.4 and later).
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func NonReentrant() Option {
 	return Option{func(o *engine.LockOptions) { o.NonReentrant = true }}
 }
@@ -50,11 +52,13 @@ func NonReentrant() Option {
 // Spin makes waiters ask again after the pauses of a back-off instead of listening for messages,
 // and releases publish none. It is for servers without pub/sub, or where that is too slow. It costs
 // a request per pause. newBackOff is called once for each wait. Nil means Redisson's default:
-// exponential from 1 ms, doubling with some randomness, up to 128 ms. A back-off that stops ends
-// the wait with redlatch.ErrNotAcquired.
+// exponential from 1 ms, doubling with some randomness, up to 128 ms. If the back-off stops, the
+// call returns redlatch.ErrNotAcquired.
 //
 // All users of a lock should poll it. A waiter in Go or in Java that listens finds out about a
-// release only by its own poll or the TTL (wire-protocol.md §9).
+// release only by its own poll or the TTL (§9 of the [protocol]).
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func Spin(newBackOff func() backoff.BackOff) Option {
 	if newBackOff == nil {
 		newBackOff = defaultSpin
@@ -72,7 +76,8 @@ func defaultSpin() backoff.BackOff {
 	)
 }
 
-// ConstantSpin is a back-off for Spin with a constant pause. Redisson's default for that is 64 ms.
+// ConstantSpin returns a back-off for Spin with a constant pause. Redisson's default for that is
+// 64 ms.
 func ConstantSpin(pause time.Duration) func() backoff.BackOff {
 	return func() backoff.BackOff { return backoff.NewConstantBackOff(pause) }
 }

@@ -32,8 +32,8 @@ type Side struct{ *redlatch.Handle }
 
 var _ redlatch.Locker = (*Side)(nil)
 
-// New describes the lock of that name. It sends nothing and needs no closing. If the name is
-// invalid, each call returns redlatch.ErrBadName.
+// New returns the lock of that name. New sends nothing, and the lock needs no closing. If the name
+// is invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string) *Lock {
 	return &Lock{
 		read:  &Side{ref.New[redlatch.Handle](engine.NewLock(ref.Get(client), name, readKind, engine.LockOptions{}))},
@@ -41,10 +41,10 @@ func New(client *redlatch.Client, name string) *Lock {
 	}
 }
 
-// Read is the side that any number of owners can hold at a time, while no other owner writes.
+// Read returns the side that any number of owners can hold at a time, while no other owner writes.
 func (l *Lock) Read() *Side { return l.read }
 
-// Write is the side that one owner holds exclusively.
+// Write returns the side that one owner holds exclusively.
 func (l *Lock) Write() *Side { return l.write }
 
 // How the engine runs the two sides (wire-protocol.md §6).

@@ -22,11 +22,11 @@ var (
 	// semaphore too large for an int in Java, unless Java's releases have made it so before.
 	ErrRange = errors.New("number of permits out of range")
 	// ErrExceedsTotal: a call wants more permits than an [Expirable] has in all, so waiting can't
-	// help. It also ends a waiting call when the total is lowered.
+	// help. A waiting call also returns this error when the total is lowered.
 	ErrExceedsTotal = fault.ErrExceedsTotal
 )
 
-// Never is a lease or a TTL that does not end.
+// Never is a lease or a TTL that does not expire.
 const Never time.Duration = -1
 
 // common has the methods of both semaphores.
@@ -45,11 +45,15 @@ func newCommon(client *redlatch.Client, kind, name string, keys func(string) lua
 	return *ref.New[common](counter.New(ref.SessionOf(client), kind, name, keys))
 }
 
-// Name is the name that the semaphore was made with, before the name mapper.
+// Name returns the name that the semaphore was made with, before the name mapper.
 func (s *common) Name() string { return s.counter().Name }
 
-// TrySetPermits gives the semaphore so many permits, 0 … 2³¹ − 1, and returns true, unless it has
-// been set before. So every process can call it at its start. Until then, acquisitions wait.
+// TrySetPermits gives the semaphore so many permits, 0 … 2³¹ − 1, and returns true. If the
+// semaphore was set before, TrySetPermits changes nothing and returns false. So every process can
+// call it at its start. Until then, acquisitions wait.
+//
+// ctx limits the request and its retries. On failure TrySetPermits returns false and an error. The
+// permits may have been set then, and the call can be repeated.
 func (s *common) TrySetPermits(ctx context.Context, permits int) (bool, error) {
 	return s.set(ctx, permits, false, 0)
 }
@@ -66,7 +70,11 @@ func (s *common) set(ctx context.Context, permits int, always bool, ttl time.Dur
 
 // AddPermits adds permits, or removes some if the number is negative. That can make
 // AvailablePermits negative. As in Java, it removes the TTL of a [Semaphore]. An [Expirable] keeps
-// it, so that its two keys end together.
+// it, so that its two keys expire together.
+//
+// AddPermits returns nil on success. After [redlatch.ErrPending] the client completes the change in
+// the background, so do not repeat it. After any other error, such as [ErrRange], nothing was
+// changed. ctx limits only the wait for the reply: the change also counts when ctx is already done.
 func (s *common) AddPermits(ctx context.Context, permits int) error {
 	if err := checkRange(permits, math.MinInt32, math.MaxInt32); err != nil {
 		return s.wrap("add permits", err)
@@ -90,18 +98,22 @@ func (s *common) read(ctx context.Context) (lua.Grant, error) {
 	return answer, err
 }
 
-// AvailablePermits is how many permits are free now; 0 if the semaphore is not set and has no
-// [Total].
+// AvailablePermits returns the number of free permits, or 0 if the semaphore is not set and has no
+// [Total]. It returns an error if the query fails, or if ctx is done first.
 func (s *common) AvailablePermits(ctx context.Context) (int, error) {
 	answer, err := s.read(ctx)
 	return int(answer.Count.Value), s.wrap("available permits", err)
 }
 
 // Expire makes Redis delete the whole semaphore after ttl, which is 1 ms … 100 years, or [Never].
-// It returns false if there is no semaphore, or no TTL to remove. The end is as that by Delete.
+// It returns true if it has set or removed the TTL, and false if there is no semaphore, or no TTL
+// to remove. The expiry has the same effect as Delete.
 //
-// An [Expirable] lives at least until the last lease of its permits is over, and each acquisition
-// or renewal in Go prolongs it to the end of that lease. Permits without a lease do not keep it.
+// An [Expirable] lives at least until the last lease of its permits expires, and each acquisition
+// or renewal in Go prolongs it until that lease expires. Permits without a lease do not keep it.
+//
+// ctx limits the request and its retries. On failure Expire returns false and an error. The TTL may
+// have been changed then, and the call can be repeated.
 func (s *common) Expire(ctx context.Context, ttl time.Duration) (bool, error) {
 	if err := checkLeaseOrNever(ttl); err != nil {
 		return false, s.wrap("expire", err)
@@ -112,8 +124,8 @@ func (s *common) Expire(ctx context.Context, ttl time.Duration) (bool, error) {
 	}})
 }
 
-// RemainingTTL is how long the semaphore still lives: [Never] without a TTL, and 0 if there is no
-// semaphore.
+// RemainingTTL returns the time until the semaphore expires: [Never] without a TTL, and 0 if there
+// is no semaphore. It returns 0 and an error if the query fails, or if ctx is done first.
 func (s *common) RemainingTTL(ctx context.Context) (time.Duration, error) {
 	answer, err := s.counter().Read(ctx)
 	if err != nil || answer.Count.Missing {
@@ -122,8 +134,11 @@ func (s *common) RemainingTTL(ctx context.Context) (time.Duration, error) {
 	return max(answer.TTL, Never), nil
 }
 
-// Delete deletes the semaphore, and returns false if there was none. Waiters go on waiting. Holders
-// of its permits lose them, and find out at their next request: a renewal, or Unlock.
+// Delete deletes the semaphore and returns true, or false if there was none. Waiters go on waiting.
+// Holders of its permits lose them, and find out at their next request: a renewal, or Unlock.
+//
+// ctx limits the request and its retries. On failure Delete returns false and an error, and the
+// semaphore may have been deleted.
 func (s *common) Delete(ctx context.Context) (bool, error) {
 	c := s.counter()
 	return s.change(ctx, "delete", counter.Change{Call: func(r lua.Receipt) lua.Call[lua.Grant] {

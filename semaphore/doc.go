@@ -24,9 +24,9 @@
 //
 // # Errors
 //
-// All errors are a *redlatch.Error. Besides those that a method names, they match the end of ctx,
+// All errors are a *redlatch.Error. Besides those that a method names, they match ctx.Err(),
 // redlatch.ErrUnavailable, ErrNotReplicated, ErrClosed, ErrWrongType or ErrBadName. A call returns
-// at most 0.1 s after its ctx has ended.
+// at most 0.1 s after its ctx is done.
 //
 // Each call counts once at most, also when its answer is lost or no replica confirms it. After an
 // error:
@@ -35,6 +35,6 @@
 //     [Semaphore] it must reach the server within 5 minutes for that, and logs it if it can't.
 //   - What adds or releases permits has not counted, unless the error is redlatch.ErrPending. Then
 //     the client completes it in the background, so it must not be repeated. These calls also count
-//     when ctx has already ended.
+//     when ctx is already done.
 //   - What sets or deletes something may have done so, and can be repeated.
 package semaphore

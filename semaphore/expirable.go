@@ -36,12 +36,13 @@ type Expirable struct {
 
 var _ redlatch.Locker = (*Expirable)(nil)
 
-// Option is an extra of NewExpirable. The zero Option changes nothing.
+// Option configures the semaphore that [NewExpirable] returns. The zero Option changes nothing.
 type Option struct{ set func(*Expirable) }
 
-// ClockMargin is by how much the clock of a JVM may be ahead of both this machine's and Redis's.
-// Java ends permits by its own clock, so a hold's context ends this much before its lease. It is 0
-// to half of each lease. The default is a tenth of the lease: 3 s with the watchdog.
+// ClockMargin sets by how much the clock of a JVM may be ahead of both this machine's and Redis's.
+// Java expires permits by its own clock, so a hold's context is cancelled this much before its
+// lease expires. d is 0 to half of each lease. The default is a tenth of the lease: 3 s with the
+// watchdog.
 func ClockMargin(d time.Duration) Option {
 	return Option{func(s *Expirable) {
 		if s.margin = d; d < 0 {
@@ -68,9 +69,10 @@ func Total(permits int) Option {
 //
 // The time begins anew with each attempt, release or other change of permits through this
 // Expirable, which also replaces a TTL set by Expire. Queries do not count. It does not begin
-// before the last lease is over, Java's included, and a permit without a lease stops it until Go's
-// next use. But Java's calls do not start it anew: a permit that Java takes after Go's last use
-// ends with the semaphore. Beside Java, choose a d that is longer than any pause of the Go side.
+// before the last lease has expired, Java's included, and a permit without a lease stops it until
+// Go's next use. But Java's calls do not start it anew: a permit that Java takes after Go's last
+// use is deleted with the semaphore. Beside Java, choose a d that is longer than any pause of the
+// Go side.
 func IdleAfter(d time.Duration) Option {
 	return Option{func(s *Expirable) {
 		if err := acquire.CheckLease(d); err != nil {
@@ -80,9 +82,9 @@ func IdleAfter(d time.Duration) Option {
 	}}
 }
 
-// NewExpirable describes the semaphore of that name. It sends nothing and needs no closing. If the
-// name is invalid, each call returns redlatch.ErrBadName. An option out of range is an error of
-// the calls, too.
+// NewExpirable returns the semaphore of that name. NewExpirable sends nothing, and the semaphore
+// needs no closing. If the name is invalid, each call returns redlatch.ErrBadName. An option out of
+// range is an error of the calls, too.
 func NewExpirable(client *redlatch.Client, name string, opts ...Option) *Expirable {
 	s := &Expirable{common: newCommon(client, ticket.Permits, name, counter.ExpirableKeys), margin: -1}
 	for _, opt := range opts {
@@ -96,13 +98,21 @@ func NewExpirable(client *redlatch.Client, name string, opts ...Option) *Expirab
 	return s
 }
 
-// Lock waits for one permit; see redlatch.Locker. Without the option Total, it also waits while
-// the semaphore is not set.
+// Lock waits for one permit. On success it returns a hold, which the caller must unlock. Without
+// the option [Total], Lock also waits while the semaphore is not set. ctx limits the waiting, and
+// is the parent of the hold's context. Cancelling ctx later does not release the permit.
+//
+// On failure Lock returns nil and an error, and has taken no permit. The error matches ctx.Err() if
+// ctx is done, and [redlatch.ErrNotAcquired] if a wait limit expires. The package comment lists the
+// other errors.
 func (s *Expirable) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return s.acquire(ctx, "lock", 1, acquire.NoLimit, opts)
 }
 
-// TryLock makes one attempt for one permit; see redlatch.Locker.
+// TryLock makes one attempt to take a permit or, with [redlatch.WithWait], waits up to that limit.
+// On success it returns a hold, which the caller must unlock. It returns nil and
+// [redlatch.ErrNotAcquired] if no permit is free. ctx limits the call, and is the parent of the
+// hold's context. The other errors are those of [Expirable.Lock].
 func (s *Expirable) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	return s.acquire(ctx, "try lock", 1, 0, opts)
 }
@@ -133,19 +143,24 @@ func (s several) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*
 
 // SetPermits sets how many permits the semaphore has in all, 0 … 2³¹ − 1, also while some are held.
 // If more are held, they stay, and AvailablePermits is negative until enough are released.
+//
+// SetPermits returns nil on success, and [ErrRange] for a number out of range. After another error
+// the total may have been set, and the call can be repeated. ctx limits the request and its
+// retries.
 func (s *Expirable) SetPermits(ctx context.Context, permits int) error {
 	_, err := s.set(ctx, permits, true, 0)
 	return err
 }
 
-// AcquiredPermits is how many permits are held now, by all processes.
+// AcquiredPermits returns the number of permits that all processes hold now. It returns an error if
+// the query fails, or if ctx is done first.
 func (s *Expirable) AcquiredPermits(ctx context.Context) (int, error) {
 	answer, err := s.counter().Read(ctx)
 	return int(answer.Count.Permits), s.wrap("acquired permits", err)
 }
 
-// TotalPermits is the sum of the free and the held permits; 0 if the semaphore is not set and has
-// no [Total].
+// TotalPermits returns the sum of the free and the held permits, or 0 if the semaphore is not set
+// and has no [Total]. It returns an error if the query fails, or if ctx is done first.
 func (s *Expirable) TotalPermits(ctx context.Context) (int, error) {
 	answer, err := s.read(ctx)
 	if answer.Count.Missing {

@@ -22,8 +22,9 @@ type Permit struct {
 	Note string
 }
 
-// Held lists the permits that are held now, by all processes, in the order in which their leases
-// end. It is one request, so it lists the first MaxHeld only; AcquiredPermits counts all.
+// Held returns the permits that are held now, by all processes, in the order in which their leases
+// expire. It is one request, so it lists the first MaxHeld only; AcquiredPermits counts all. Held
+// returns nil and an error if the query fails, or if ctx is done first.
 func (s *Expirable) Held(ctx context.Context) ([]Permit, error) {
 	if ctx.Err() != nil {
 		return nil, s.wrap("held", s.counter().Session.ContextErr(ctx))

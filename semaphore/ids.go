@@ -31,8 +31,8 @@ func idsFrom(first uuid.UUID, permits int) string {
 	return string(ids)
 }
 
-// IDs are the ids of a hold's permits as Java has them, each 32 hexadecimal digits. It is nil for a
-// hold that is not of an [Expirable].
+// IDs returns the ids of a hold's permits as Java has them, each 32 hexadecimal digits. It returns
+// nil for a hold that is not of an [Expirable].
 //
 // To leave permits to Java, call Detach of the hold, which keeps the ids, and pass those on. If
 // anybody releases an id of a live hold, that hold finds out only at its next renewal.
@@ -73,8 +73,13 @@ func parseIDs(list ...string) (string, error) {
 
 var errNoSuchPermit = fmt.Errorf("%w: the semaphore has no such permit: it was released, or its lease is over", fault.ErrNotHeld)
 
-// ReleaseIDs frees 1 … MaxPermitsPerCall permits that any process has taken, in Go or in Java. If
-// one of them is not held any more, it frees none, and returns redlatch.ErrNotHeld.
+// ReleaseIDs frees 1 … MaxPermitsPerCall permits that any process has taken, in Go or in Java. It
+// returns nil on success. If one of them is not held any more, it frees none, and returns
+// redlatch.ErrNotHeld.
+//
+// After [redlatch.ErrPending] the client completes the release in the background. After any other
+// error no permit was freed. ctx limits only the wait for the reply: ReleaseIDs also frees the
+// permits when ctx is already done.
 func (s *Expirable) ReleaseIDs(ctx context.Context, ids ...string) error {
 	permits, err := parseIDs(ids...)
 	if err != nil {
@@ -87,9 +92,12 @@ func (s *Expirable) ReleaseIDs(ctx context.Context, ids ...string) error {
 }
 
 // UpdateLease gives a permit a new lease, counted from now: 1 ms … 100 years, or [Never]. It
-// returns redlatch.ErrNotHeld if the permit is not held any more. For a hold of Go, use its Extend:
-// a hold does not learn of a shorter lease that is set here. The permit's note lasts for the new
-// lease, except with Never: then nothing would ever remove it.
+// returns nil on success, and redlatch.ErrNotHeld if the permit is not held any more. For a hold of
+// Go, use its Extend: a hold does not learn of a shorter lease that is set here. The permit's note
+// lasts for the new lease, except with Never: then nothing would ever remove it.
+//
+// ctx limits the request and its retries. If the request fails, the lease is the old or the new
+// one, and the call can be repeated.
 func (s *Expirable) UpdateLease(ctx context.Context, id string, lease time.Duration) error {
 	permit, err := parseIDs(id)
 	if err = errors.Join(err, checkLeaseOrNever(lease)); err != nil {
@@ -99,8 +107,9 @@ func (s *Expirable) UpdateLease(ctx context.Context, id string, lease time.Durat
 	return s.changeHeld(ctx, "update lease", counter.Change{Call: s.setLease(move, lease != Never)})
 }
 
-// RemainingLease is how long a permit is still held unless it is renewed, or [Never]. It returns
-// redlatch.ErrNotHeld if the permit is not held any more.
+// RemainingLease returns how long a permit is still held unless it is renewed, or [Never]. It
+// returns redlatch.ErrNotHeld if the permit is not held any more. It returns another error if the
+// id is malformed, if the query fails, or if ctx is done first.
 func (s *Expirable) RemainingLease(ctx context.Context, id string) (time.Duration, error) {
 	permit, err := parseIDs(id)
 	if err != nil {

@@ -26,14 +26,16 @@ type Semaphore struct {
 	beyondInt atomic.Bool // it has taken permits that only Java can have put there, and must give them back
 }
 
-// New describes the semaphore of that name. It sends nothing and needs no closing. If the name is
-// invalid, each call returns redlatch.ErrBadName.
+// New returns the semaphore of that name. New sends nothing, and the semaphore needs no closing. If
+// the name is invalid, each call returns redlatch.ErrBadName.
 func New(client *redlatch.Client, name string) *Semaphore {
 	return &Semaphore{common: newCommon(client, "semaphore", name, counter.SemaphoreKeys)}
 }
 
-// TrySetPermitsFor is TrySetPermits for a semaphore that Redis deletes after ttl, which is
-// 1 ms … 100 years.
+// TrySetPermitsFor is TrySetPermits for a semaphore that Redis deletes after ttl, which is 1 ms …
+// 100 years. It returns true if it has set the permits, and false if they were set before. ctx
+// limits the request and its retries. On failure it returns false and an error, and the permits may
+// have been set.
 func (s *Semaphore) TrySetPermitsFor(ctx context.Context, permits int, ttl time.Duration) (bool, error) {
 	if err := acquire.CheckLease(ttl); err != nil {
 		return false, s.wrap("set permits", err)
@@ -41,15 +43,20 @@ func (s *Semaphore) TrySetPermitsFor(ctx context.Context, permits int, ttl time.
 	return s.set(ctx, permits, false, ttl)
 }
 
-// Acquire waits until so many permits are free, 0 … 2³¹ − 1, and takes them all at once. It waits
-// until ctx ends, or returns redlatch.ErrNotAcquired after redlatch.WithWait or the config's
-// MaxWait. It takes no other option.
+// Acquire waits until the given number of permits is free, 0 … 2³¹ − 1, and takes them all at once.
+// It returns nil on success. ctx limits only the waiting. The only allowed option is
+// [redlatch.WithWait].
+//
+// On failure Acquire has taken no permit. The error matches ctx.Err() if ctx is done,
+// [redlatch.ErrNotAcquired] if the limit of WithWait or the config's MaxWait expires, and
+// [ErrRange] if the number is out of range. The package comment lists the other errors.
 func (s *Semaphore) Acquire(ctx context.Context, permits int, opts ...redlatch.AcquireOption) error {
 	return s.acquire(ctx, "acquire", permits, acquire.NoLimit, opts)
 }
 
-// TryAcquire makes one attempt, and returns redlatch.ErrNotAcquired if too few permits are free.
-// With redlatch.WithWait it waits that long.
+// TryAcquire makes one attempt or, with [redlatch.WithWait], waits up to that limit. It returns nil
+// if it has taken the permits, and [redlatch.ErrNotAcquired] if too few are free. ctx limits the
+// call. The other errors are those of [Semaphore.Acquire], and a failed call has taken no permit.
 func (s *Semaphore) TryAcquire(ctx context.Context, permits int, opts ...redlatch.AcquireOption) error {
 	return s.acquire(ctx, "try acquire", permits, 0, opts)
 }
@@ -100,13 +107,18 @@ func (t *counted) Accept() error {
 
 // Release adds so many free permits, 0 … 2³¹ − 1, and wakes the waiters. It does not check that
 // they were taken before, and makes the semaphore if there is none.
+//
+// Release returns nil on success. After [redlatch.ErrPending] the client completes the release in
+// the background, so do not repeat it. After any other error, such as [ErrRange], nothing was
+// added. ctx limits only the wait for the reply: Release also counts when ctx is already done.
 func (s *Semaphore) Release(ctx context.Context, permits int) error {
 	_, err := s.release(ctx, permits, false)
 	return err
 }
 
-// ReleaseIfExists is Release, but does nothing and returns false if there is no semaphore, or
-// permits is 0.
+// ReleaseIfExists adds free permits and returns true. It does nothing and returns false if there is
+// no semaphore, or if permits is 0. On failure it returns false and an error. The errors and the
+// role of ctx are those of [Semaphore.Release].
 func (s *Semaphore) ReleaseIfExists(ctx context.Context, permits int) (bool, error) {
 	return s.release(ctx, permits, true)
 }
@@ -127,7 +139,9 @@ func (s *Semaphore) release(ctx context.Context, permits int, existing bool) (bo
 }
 
 // DrainPermits takes all free permits without waiting, and returns how many they were. As in Java,
-// it also sets a negative number to 0 and returns that, and it removes the semaphore's TTL.
+// it also sets a negative number to 0 and returns that, and it removes the semaphore's TTL. ctx
+// limits the request and its retries. On failure DrainPermits returns 0 and an error, and has taken
+// no permit.
 func (s *Semaphore) DrainPermits(ctx context.Context) (int, error) {
 	c := s.counter()
 	answer, err := c.Do(ctx, counter.Change{Write: session.NewGrant, Undo: s.undo, Call: func(r lua.Receipt) lua.Call[lua.Grant] {

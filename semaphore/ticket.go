@@ -61,8 +61,13 @@ func (s *Expirable) ticket(text string) (*ticket.Ticket, error) {
 	return ticket.For(text, ticket.Permits, c.Keys.Counter)
 }
 
-// Resume takes the permits of a ticket over, as redlatch.Handle.Resume does with a lock. They get
-// new ids, so the ticket works once.
+// Resume takes over the permits of a ticket, and returns a hold that the caller must unlock. The
+// permits get new ids, so the ticket works once. ctx limits the call, and is the parent of the
+// hold's context.
+//
+// On failure Resume returns nil and an error: [redlatch.ErrTicketSpent] if the ticket was used or
+// has expired, and [redlatch.ErrBadTicket] if it is damaged or belongs to something else. After
+// other errors the permits go back to the ticket, as [redlatch.Handle.Resume] describes.
 func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	params, err := acquire.Parse(opts, 0)
 	t, ticketErr := s.ticket(ticket)
@@ -124,8 +129,13 @@ func (h *hold) resume(t *ticket.Ticket, reserved *session.Reservation, note stri
 	return err
 }
 
-// Release frees the permits of a ticket, as redlatch.Handle.Release does with a lock. After the
-// ticket's lease it still succeeds if nobody has taken the permits. For an id, see ReleaseIDs.
+// Release frees the permits of a ticket, and returns nil on success. After the ticket's lease has
+// expired, Release still succeeds if nobody has taken the permits. For an id, see ReleaseIDs.
+//
+// Release returns [redlatch.ErrTicketSpent] if the ticket holds nothing any more, and
+// [redlatch.ErrBadTicket] if it is damaged or belongs to something else. After ErrUnavailable the
+// permits may be free, and the call can be repeated. ctx limits the wait for the reply, as in
+// [redlatch.Handle.Release].
 func (s *Expirable) Release(ctx context.Context, ticket string) error {
 	t, err := s.ticket(ticket)
 	if err != nil {
@@ -144,8 +154,12 @@ func (s *Expirable) Release(ctx context.Context, ticket string) error {
 	return s.wrap("release", c.UseTicket(ctx, t.Owner(), func(*session.Reservation) error { return c.Retry(ctx, try) }))
 }
 
-// ExtendTicket makes the permits of a ticket last for lease at least, as
-// redlatch.Handle.ExtendTicket does with a lock.
+// ExtendTicket makes the permits of a ticket last for lease at least, counted from now. lease is
+// 1 ms … 100 years. ctx limits the request and its retries.
+//
+// ExtendTicket returns nil on success, and [redlatch.ErrTicketSpent] or [redlatch.ErrBadTicket] as
+// [Expirable.Resume] does. After another error the lease is the old or the new one, and the call
+// can be repeated.
 func (s *Expirable) ExtendTicket(ctx context.Context, ticket string, lease time.Duration) error {
 	t, err := s.ticket(ticket)
 	if err = errors.Join(err, acquire.CheckLease(lease)); err != nil {

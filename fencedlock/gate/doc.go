@@ -3,7 +3,7 @@
 // # Overview
 //
 // A lock in Redis excludes, but it can't stop a holder that was paused by a garbage collector, a
-// suspended machine or a slow network. While the holder was paused, its lease ended and another
+// suspended machine or a slow network. While the holder was paused, its lease expired and another
 // holder took the lock and wrote. Then the first one continues and writes too. A fenced lock gives
 // each acquisition a token that is greater than all before it (see package fencedlock). The
 // resource remembers the greatest token that it has seen and refuses older ones. That check is a
@@ -34,7 +34,7 @@
 // A gate compares numbers. Each resource needs a lock of its own that gives it tokens, and no
 // writer may bypass the gate. If the lock's counter of tokens is lost or deleted, counted tokens
 // begin at 1 again. A gate that knows a greater one refuses them all until they have grown beyond
-// it. Set config.Config.ClockTokens to prevent that, or to end it; see package fencedlock.
+// it. Set config.Config.ClockTokens to prevent that, or to recover from it; see package fencedlock.
 //
 // A gate does not order the writes of one holder. What a request with an unknown outcome did is for
 // that holder to find out.

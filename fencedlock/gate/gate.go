@@ -37,8 +37,8 @@ func (e *StaleError) Error() string {
 // Unwrap returns ErrStale.
 func (e *StaleError) Unwrap() error { return ErrStale }
 
-// CheckToken returns an error that wraps ErrNoToken unless the number can be a token, that is, 1 or
-// more.
+// CheckToken returns nil if the number can be a token, that is, 1 or more. Otherwise it returns an
+// error that wraps [ErrNoToken].
 func CheckToken(token int64) error {
 	if token >= 1 {
 		return nil

@@ -10,8 +10,8 @@ import (
 
 // Memory is a gate for resources that live in this process, such as files that it alone writes, or
 // the state of a server to which other processes send their tokens. The zero value is ready to use.
-// It is safe for concurrent use and must not be copied. What it knows ends with the process: a
-// resource that outlives the process needs a gate that does too.
+// It is safe for concurrent use and must not be copied. Its tokens are lost when the process exits:
+// a resource that outlives the process needs a gate that does too.
 //
 // It remembers each resource until Forget, for an older token can always still arrive. Each costs
 // some 100 bytes and its name; where a token waits or has waited in Do, some 100 bytes more.
@@ -43,10 +43,11 @@ type resource struct {
 }
 
 // Admit checks that no greater token has been admitted for the resource, and remembers the token.
-// Its error is nil, a *StaleError or ErrNoToken; with a Limit, also ErrFull.
+// It returns nil if the token is admitted, a [*StaleError] if a greater token is known, and
+// [ErrNoToken] for a number below 1. With a Limit, it can also return ErrFull.
 //
 // Between Admit and a write that follows it, a newer holder can be admitted and write. So call it
-// in the critical section that does the write. Do brings one.
+// in the critical section that does the write. [Memory.Do] provides such a section.
 func (m *Memory) Admit(name string, token int64) error {
 	if err := CheckToken(token); err != nil {
 		return err
@@ -58,11 +59,13 @@ func (m *Memory) Admit(name string, token int64) error {
 }
 
 // Do runs write if the token is admitted. No two writes of one resource run at the same time. When
-// a newer token is admitted, a write that runs ends before the newer one begins, and an older one
-// that waits is refused. write must not call Do for the same resource. Its error is returned as it
-// is; the token stays admitted then. ctx governs the wait for other writes, and is passed to write.
+// a newer token is admitted, a running write finishes before the newer one begins, and an older one
+// that waits is refused. write must not call Do for the same resource. Do returns the result of
+// write unchanged, and the token stays admitted even if write fails. ctx governs the wait for other
+// writes, and is passed to write.
 //
-// Errors beside those of write and of Admit: the cause of ctx's end. write did not run then.
+// If the token is refused, Do returns the error of [Memory.Admit]. If ctx is done first, Do returns
+// context.Cause(ctx). In both cases write has not run.
 func (m *Memory) Do(ctx context.Context, name string, token int64, write func(context.Context) error) error {
 	if write == nil {
 		return errors.New("gate: Do needs a function")
@@ -93,7 +96,7 @@ func (m *Memory) Do(ctx context.Context, name string, token int64, write func(co
 	return write(ctx)
 }
 
-// Newest is the greatest token that has been admitted for the resource; 0 when none is known.
+// Newest returns the greatest token that has been admitted for the resource, or 0 if none is known.
 func (m *Memory) Newest(name string) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,7 +106,7 @@ func (m *Memory) Newest(name string) int64 {
 	return 0
 }
 
-// Len is how many resources are known.
+// Len returns the number of known resources.
 func (m *Memory) Len() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,8 +114,8 @@ func (m *Memory) Len() int {
 }
 
 // Forget makes the resource unknown, so that any token is admitted for it. Call it for a resource
-// that is gone for good. It is false when the resource was not known, or when a Do of it runs or
-// waits; it is remembered then.
+// that is gone for good. Forget returns true if it has removed the resource. It returns false when
+// the resource was not known, or when a Do of it runs or waits; it is remembered then.
 func (m *Memory) Forget(name string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

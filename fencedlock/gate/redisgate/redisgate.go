@@ -21,11 +21,11 @@ type Gate struct {
 	invalid   error // what is wrong with the gate itself
 }
 
-// Option is an extra of New.
+// Option configures the gate that [New] returns.
 type Option struct{ set func(*Gate) }
 
-// New describes a gate. It sends nothing and needs no closing. Each call reports what is wrong with
-// it.
+// New returns a gate that writes through client. New sends nothing, and the gate needs no closing.
+// If client is nil or an option is invalid, each call of the gate returns an error.
 func New(client rueidis.Client, opts ...Option) *Gate {
 	g := &Gate{client: client}
 	if client == nil {
@@ -55,15 +55,16 @@ func WithRetention(d time.Duration) Option {
 // fencePrefix begins the keys of fences.
 const fencePrefix = "redlatch_fence"
 
-// FenceKey is the key that keeps the newest token that has written a key.
+// FenceKey returns the key that keeps the newest token that has written a key.
 func FenceKey(key string) string { return config.Prefixed(fencePrefix, key) }
 
-// Set sets the key to a string, with a TTL of 1 ms or more, or with 0 for none.
+// Set sets the key to a string, with a TTL of 1 ms or more, or with 0 for none. It returns nil if
+// the token was admitted and the value written. ctx limits the wait for the reply.
 //
-// Errors of this and the other writes: *gate.StaleError (gate.ErrStale), gate.ErrNoToken, a key or
-// value that can't be used, all of them with nothing written; or an error of the server or the
-// network. When the server has not answered, the outcome is unknown; the same call can be made
-// again. ctx governs the wait for the answer.
+// Set returns a [*gate.StaleError] if a greater token was admitted, [gate.ErrNoToken] for a token
+// below 1, and another error for an invalid key or TTL. Nothing was written in these cases. Other
+// errors come from ctx, the server or the network. Without a reply the outcome is unknown, and the
+// call can be repeated.
 func (g *Gate) Set(ctx context.Context, key string, token int64, value string, ttl time.Duration) error {
 	if ttl != 0 && (ttl < time.Millisecond || ttl > config.MaxLease) {
 		return fmt.Errorf("redisgate: set %q: the TTL is %v; allowed is %v to %v, or 0 for none",
@@ -74,6 +75,9 @@ func (g *Gate) Set(ctx context.Context, key string, token int64, value string, t
 
 // HSet sets fields of the hash at the key, one at least. Its other fields and its TTL stay. A key
 // that is no hash is an error of the server; the token becomes its fence all the same.
+//
+// HSet returns nil on success, and a [*gate.StaleError] if a greater token was admitted. The other
+// errors are those of [Gate.Set]. ctx limits the wait for the reply.
 func (g *Gate) HSet(ctx context.Context, key string, token int64, fields map[string]string) error {
 	if len(fields) == 0 {
 		return fmt.Errorf("redisgate: set fields of %q: there are none; use Admit to write nothing", key)
@@ -81,18 +85,24 @@ func (g *Gate) HSet(ctx context.Context, key string, token int64, fields map[str
 	return g.write(ctx, "set fields of", key, token, lua.WriteHash(fields))
 }
 
-// Del deletes the key, of whatever type; its fence stays.
+// Del deletes the key, of whatever type; its fence stays. Del returns nil on success, also if there
+// was no key, and a [*gate.StaleError] if a greater token was admitted. The other errors are those
+// of [Gate.Set]. ctx limits the wait for the reply.
 func (g *Gate) Del(ctx context.Context, key string, token int64) error {
 	return g.write(ctx, "delete", key, token, lua.Delete())
 }
 
 // Admit writes nothing but the fence: older tokens are refused from now on. Call it before you read
 // data that late writers must not change afterwards.
+//
+// Admit returns nil on success, and a [*gate.StaleError] if a greater token was admitted. The other
+// errors are those of [Gate.Set]. ctx limits the wait for the reply.
 func (g *Gate) Admit(ctx context.Context, key string, token int64) error {
 	return g.write(ctx, "admit to", key, token, lua.LetThrough())
 }
 
-// Newest is the greatest token that was admitted to the key, 0 when none is known.
+// Newest returns the greatest token that was admitted to the key, or 0 if none is known. It returns
+// 0 and an error if the key is invalid, if the query fails, or if ctx is done first.
 func (g *Gate) Newest(ctx context.Context, key string) (int64, error) {
 	if err := g.check(key); err != nil {
 		return 0, fmt.Errorf("redisgate: read the fence of %q: %w", key, err)

@@ -74,7 +74,7 @@
 // deleted, or use a table of fences.
 //
 // A holder that is paused within its transaction keeps the row locked, and the next holder waits.
-// docs/transactions.md has the setting that ends such a transaction, for each database.
+// The page on [transactions] has the setting that aborts such a transaction, for each database.
 //
 // At an isolation level that works on a snapshot, the database may refuse the statement because the
 // row was changed meanwhile (PostgreSQL's 40001, SQLite's SQLITE_BUSY, a deadlock of any database).
@@ -87,4 +87,6 @@
 // must be a 64-bit integer that is not null; the key column must be unique. With MySQL the driver
 // may count the rows found or the rows changed (go-sql-driver's clientFoundRows): when it counts
 // the rows changed, a second write of equal values costs three more statements.
+//
+// [transactions]: https://github.com/redlatch/redlatch/blob/main/docs/transactions.md
 package sqlgate

@@ -17,10 +17,11 @@ import (
 // to compare a number with texts. Do not use it on a table of business data, where an unknown key
 // would get an empty row.
 //
-// tx is a *sql.Tx, or a wrapper that has its Commit and Rollback. A *sql.DB or *sql.Conn gets
-// ErrNoTransaction, because the row would be free again before the caller's work. The other errors
-// are those of Update, except ErrNoRow. After an error the caller rolls back its transaction. ctx
-// governs the statements.
+// AdmitOrInsert returns nil if the token is admitted, and a [*gate.StaleError] if the fence is
+// greater. tx is a *sql.Tx, or a wrapper that has its Commit and Rollback. A *sql.DB or *sql.Conn
+// gets ErrNoTransaction, because the row would be free again before the caller's work. The other
+// errors are those of Update, except ErrNoRow. After an error the caller rolls back its
+// transaction. ctx governs the statements.
 func (g *Gate) AdmitOrInsert(ctx context.Context, tx DB, key any, token int64) error {
 	if _, ok := tx.(driver.Tx); !ok {
 		return fmt.Errorf("sqlgate: %w: AdmitOrInsert got a %T; pass the *sql.Tx of BeginTx", ErrNoTransaction, tx)
@@ -29,7 +30,8 @@ func (g *Gate) AdmitOrInsert(ctx context.Context, tx DB, key any, token int64) e
 }
 
 // AdmitOrInsertWith is AdmitOrInsert for adapters. The adapter must make sure that tx sends the
-// statements within a transaction.
+// statements within a transaction. The call returns nil if the token is admitted, and otherwise the
+// errors of [Gate.AdmitOrInsert], except ErrNoTransaction. ctx governs the statements.
 func (g *Gate) AdmitOrInsertWith(ctx context.Context, tx Driver, key any, token int64) error {
 	if err := gate.CheckToken(token); err != nil {
 		return err
@@ -73,9 +75,10 @@ func (g *Gate) AdmitOrInsertWith(ctx context.Context, tx Driver, key any, token 
 // The names are admitted in the order of their bytes, so calls with common names wait for each
 // other and do not deadlock. The package comment has MySQL's exception for a rolled-back insert.
 //
-// An empty map or a token below 1 gets gate.ErrNoToken, and nothing is sent. The other errors are
-// those of AdmitOrInsert, and name the lock. Earlier names have been admitted then, so the caller
-// rolls back its transaction. ctx governs the statements.
+// AdmitAll returns nil if all tokens are admitted. An empty map or a token below 1 gets
+// gate.ErrNoToken, and nothing is sent. The other errors are those of AdmitOrInsert, and name the
+// lock. Earlier names have been admitted then, so the caller rolls back its transaction. ctx
+// governs the statements.
 func (g *Gate) AdmitAll(ctx context.Context, tx DB, tokens map[string]int64) error {
 	if _, ok := tx.(driver.Tx); !ok {
 		return fmt.Errorf("sqlgate: %w: AdmitAll got a %T; pass the *sql.Tx of BeginTx", ErrNoTransaction, tx)
@@ -84,7 +87,8 @@ func (g *Gate) AdmitAll(ctx context.Context, tx DB, tokens map[string]int64) err
 }
 
 // AdmitAllWith is AdmitAll for adapters. The adapter must make sure that tx sends the statements
-// within a transaction.
+// within a transaction. The call returns nil if all tokens are admitted, and otherwise the errors
+// of [Gate.AdmitAll], except ErrNoTransaction. ctx governs the statements.
 func (g *Gate) AdmitAllWith(ctx context.Context, tx Driver, tokens map[string]int64) error {
 	if len(tokens) == 0 {
 		return fmt.Errorf("sqlgate: %w: AdmitAll got an empty map; Hold.Tokens has entries only for "+

@@ -32,8 +32,8 @@ type Values map[string]any
 // use.
 type Gate struct{ table Table }
 
-// New describes the gate of a table. It sends nothing. Its error names all faults of the
-// description.
+// New returns the gate of a table. It sends nothing. If t is invalid, New returns nil and an error
+// that names all faults.
 func New(t Table) (*Gate, error) {
 	t, err := t.check()
 	if err != nil {
@@ -42,16 +42,19 @@ func New(t Table) (*Gate, error) {
 	return &Gate{t}, nil
 }
 
-// Admit checks the token against the row and sets the row's fence to it; see Update for its errors.
-// Within a transaction the row stays locked until the end, so what the transaction does after Admit
-// is safe from late writers. On a *sql.DB it only says that there was no newer token at that
-// moment. With GORM use adapters/gormgate: the ConnPool and DB of GORM's transaction are the pool.
+// Admit checks the token against the row and sets the row's fence to it. Within a transaction the
+// row stays locked until the commit or rollback, so what the transaction does after Admit is safe
+// from late writers. On a *sql.DB it only says that there was no newer token at that moment. With
+// GORM use adapters/gormgate: the ConnPool and DB of GORM's transaction are the pool.
+//
+// Admit returns nil on success, a [*gate.StaleError] if the row's fence is greater, and [ErrNoRow]
+// if there is no such row. [Gate.Update] lists the other errors. ctx governs the statements.
 func (g *Gate) Admit(ctx context.Context, db DB, key any, token int64) error {
 	return g.Update(ctx, db, key, token, nil)
 }
 
 // Update sets columns of the row with that key, and its fence to the token, if the row's fence is
-// not greater.
+// not greater. It returns nil if the row was written.
 //
 // Errors: *gate.StaleError (gate.ErrStale), ErrNoRow, gate.ErrNoToken, a fault of the table (a null
 // fence, a Key that several rows have), or the driver's error. Nothing was written then, but for
@@ -62,13 +65,15 @@ func (g *Gate) Update(ctx context.Context, db DB, key any, token int64, set Valu
 	return g.UpdateWith(ctx, standard{db}, key, token, set)
 }
 
-// UpdateWith is Update for adapters. Without values it is Admit.
+// UpdateWith is [Gate.Update] for adapters. Without values it is Admit. It returns nil if the row
+// was written, and otherwise the errors of Update. ctx governs the statements.
 func (g *Gate) UpdateWith(ctx context.Context, db Driver, key any, token int64, set Values) error {
 	return g.UpdateWhereWith(ctx, db, key, token, set, nil)
 }
 
-// UpdateWhereWith is UpdateWith for an adapter that has a further condition, or nil. A row that
-// does not meet the condition gets ErrNoRow, whatever its fence is.
+// UpdateWhereWith is UpdateWith for an adapter that has a further condition, or nil. It returns nil
+// if the row was written. A row that does not meet the condition gets ErrNoRow, whatever its fence
+// is. The other errors are those of [Gate.Update] and of where. ctx governs the statements.
 func (g *Gate) UpdateWhereWith(ctx context.Context, db Driver, key any, token int64, set Values, where Condition) error {
 	if err := gate.CheckToken(token); err != nil {
 		return err
@@ -90,11 +95,14 @@ func (g *Gate) UpdateWhereWith(ctx context.Context, db Driver, key any, token in
 	return g.run(ctx, db, query, args, key, token, where)
 }
 
-// Statement is the statement that Update sends, for callers that do not use database/sql. Its
+// Statement returns the statement that Update sends, for callers that do not use database/sql. Its
 // arguments are the token, the values in the order of the columns, the key, and the token again.
 // When no row was affected, there is no such row or its fence is greater. (MySQL must count the
 // rows found: go-sql-driver's clientFoundRows=true.) The statement admits the token 0 of a lock
 // that is not fenced, so call gate.CheckToken first. UpdateWith does all that for a Driver.
+//
+// Statement returns an error if a column has an invalid name, is repeated, or is the table's key or
+// fence.
 func (g *Gate) Statement(columns ...string) (string, error) {
 	for i, column := range columns {
 		if err := checkName("the column", column); err != nil {

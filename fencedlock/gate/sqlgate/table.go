@@ -18,7 +18,7 @@ const (
 	MySQL                       // also MariaDB
 )
 
-// String is the name of the constant.
+// String returns the name of the constant.
 func (d Dialect) String() string {
 	switch d {
 	case SQLite:
