@@ -85,8 +85,8 @@ func (e *UnansweredError) Answered(limit <-chan struct{}) bool {
 	}
 }
 
-// keepSeat keeps the seat of a request whose caller has left, since rueidis keeps its own. A
-// PING behind it tells when that is free.
+// keepSeat counts an abandoned request as in flight until a later PING returns, because rueidis
+// keeps the request in its queue until the reply arrives.
 func (c *Conn) keepSeat(s seat) *UnansweredError {
 	left := &UnansweredError{error: s.ctx.Err(), done: make(chan struct{}), answered: func() bool { return false }}
 	c.mu.Lock()

@@ -16,7 +16,7 @@ type Peer struct {
 	// Unreported says that the sentinel has no INFO from it yet, as after each failover, and so
 	// gives the default for its priority.
 	Unreported bool
-	// CutOff says that a cluster's master itself suspects it.
+	// CutOff says that the peer's own master in a cluster reports the peer as failing.
 	CutOff bool
 }
 

@@ -17,7 +17,8 @@ const (
 	// master without any: after a failover, they follow it within seconds.
 	recount     = 5 * time.Second
 	recountNone = time.Second
-	// stragglers is how long replicas are waited for that a write can do without.
+	// stragglers bounds the wait for optional replicas, whose acknowledgement a write does not
+	// need.
 	stragglers = 100 * time.Millisecond
 	// askRefusedAgain is after how long a refused command is sent again: users and their rights
 	// change.

@@ -87,7 +87,7 @@ func TestWatchdogOfTenSecondsOutlastsAReplicaThatIsTakenOut(t *testing.T) {
 	}
 }
 
-func TestCallsAtADoubtedMasterLeaveNothing(t *testing.T) {
+func TestFailedCallsLeaveNoLockAtAPossiblyReplacedMaster(t *testing.T) {
 	t.Parallel()
 	virtually(t, "Cancelled", func(t *testing.T) {
 		w := newWatched(t, 2)

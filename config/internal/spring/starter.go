@@ -22,7 +22,7 @@ const (
 type starter struct {
 	*service
 	redisson *redissonyaml.Reader
-	file     *redissonyaml.File // that of redisson
+	file     *redissonyaml.File // the Redisson reader's file
 	boot     release
 	read     []string // the beginnings of the keys that were read
 }

@@ -131,7 +131,7 @@ func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) e
 			moving = append(moving, more...)
 		}
 	}
-	for _, other := range masters { // one of them is about to get the slot, and answers if told to
+	for _, other := range masters { // the master that imports the slot replies after ASKING
 		if err == nil && len(moving) > 0 {
 			var more []Query
 			more, moving, err = s.send(ctx, other, moving, true)
