@@ -1,5 +1,5 @@
 // Mutants shows which tests notice that a safety rule is missing. It builds the simulation and the
-// belief test with all rules of rules.go, each of which can be taken out when the program starts,
+// validity test with all rules of rules.go, each of which can be taken out when the program starts,
 // and runs them without one rule at a time:
 //
 //	mutants [-schedules N] [-partitions N] [-sequences N] [-rule TEXT]
@@ -34,7 +34,7 @@ import (
 func main() {
 	schedules := flag.Int("schedules", 2000, "how many schedules of the simulation to run at most")
 	partitions := flag.Int("partitions", 100, "how many random partitions to run at most; each takes as long as 20 schedules")
-	sequences := flag.Int("sequences", 300, "how many sequences of the belief test to run at most, if the simulation finds nothing")
+	sequences := flag.Int("sequences", 300, "how many sequences of the validity test to run at most, if the simulation finds nothing")
 	only := flag.String("rule", "", "take out only the rules whose names contain this; | stands between several texts")
 	checkOnly := flag.Bool("check", false, "only check that each rule fits to the code")
 	flag.Parse()
@@ -68,11 +68,11 @@ func run(ctx context.Context, schedules, partitions, sequences int, only string,
 		name: "schedule", test: "SchedulesBreakNoPromise", found: regexp.MustCompile(`after (\d+) schedules`),
 		settings: []string{"REDLATCH_SEED=1", "REDLATCH_SCHEDULES=" + strconv.Itoa(schedules)}, patience: searchPatience,
 	}
-	belief := &finder{
-		name: "belief sequence", test: "HoldsBelieveWhatTheServerProtects", found: regexp.MustCompile(`sequence (\d+),`),
-		settings: []string{"REDLATCH_BELIEF_SEQUENCES=" + strconv.Itoa(sequences)}, patience: searchPatience,
+	validity := &finder{
+		name: "validity sequence", test: "HoldsAreValidOnlyWhileTheServerProtectsThem", found: regexp.MustCompile(`sequence (\d+),`),
+		settings: []string{"REDLATCH_VALIDITY_SEQUENCES=" + strconv.Itoa(sequences)}, patience: searchPatience,
 	}
-	if err := errors.Join(simulation.build(ctx, root, "test/sim", simulated, folder), belief.build(ctx, root, "test/belief", mutants, folder)); err != nil {
+	if err := errors.Join(simulation.build(ctx, root, "test/sim", simulated, folder), validity.build(ctx, root, "test/validity", mutants, folder)); err != nil {
 		return err
 	}
 	finders, err := buildGuards(ctx, root, folder, mutants, only)
@@ -87,7 +87,7 @@ func run(ctx context.Context, schedules, partitions, sequences int, only string,
 		if i == 0 || strings.HasPrefix(rules[i-1].name, ofReplicas) {
 			finders[i] = append(finders[i], &known, &drawn)
 		}
-		finders[i] = append(finders[i], simulation, belief)
+		finders[i] = append(finders[i], simulation, validity)
 	}
 	if err := baseline(ctx, finders[0]); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package belief_test
+package validity_test
 
 import (
 	"testing"

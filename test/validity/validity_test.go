@@ -1,6 +1,6 @@
-// Package belief_test compares what holds say of themselves with what the server has, while random
-// things happen to the locks.
-package belief_test
+// Package validity_test compares the validity of holds with their leases on the server, while
+// random things happen to the locks.
+package validity_test
 
 import (
 	"context"
@@ -24,17 +24,17 @@ import (
 )
 
 // seedVariable makes the test repeat the one sequence of that seed, which a failure names.
-const seedVariable = "REDLATCH_BELIEF_SEED"
+const seedVariable = "REDLATCH_VALIDITY_SEED"
 
-// REDLATCH_BELIEF_SEQUENCES runs so many of them in place of 120.
-func TestHoldsBelieveWhatTheServerProtects(t *testing.T) {
+// REDLATCH_VALIDITY_SEQUENCES runs so many of them in place of 120.
+func TestHoldsAreValidOnlyWhileTheServerProtectsThem(t *testing.T) {
 	t.Parallel()
 	if seed, err := strconv.ParseUint(os.Getenv(seedVariable), 10, 64); err == nil {
 		runSequences(t, 50, time.Minute, func(int) uint64 { return seed }) // the times differ, so once may not do
 		return
 	}
 	count, limit := 120, time.Minute
-	if more, err := strconv.Atoi(os.Getenv("REDLATCH_BELIEF_SEQUENCES")); err == nil {
+	if more, err := strconv.Atoi(os.Getenv("REDLATCH_VALIDITY_SEQUENCES")); err == nil {
 		count, limit = more, time.Hour
 	}
 	runSequences(t, count, limit, from(seed.Of(t)))
@@ -383,9 +383,9 @@ func (s *sequence) compare(h *hold) error {
 			return fmt.Errorf("%v is called lost, and was protected for another %v: %w", h, h.seen.atLeast.Sub(now), lost)
 		}
 	case trust.After(server.atMost):
-		return fmt.Errorf("%v is believed in for %v, and protected for %v", h, trust.Sub(now), server.atMost.Sub(now))
+		return fmt.Errorf("%v is valid for %v, and protected for %v", h, trust.Sub(now), server.atMost.Sub(now))
 	case s.tooEarly(server, trust):
-		return fmt.Errorf("%v is believed in for %v only, and protected for %v", h, trust.Sub(now), server.atLeast.Sub(now))
+		return fmt.Errorf("%v is valid for %v only, and protected for %v", h, trust.Sub(now), server.atLeast.Sub(now))
 	}
 	h.seen = server
 	return nil
