@@ -26,7 +26,9 @@
 //
 // Waiters for the same values get them in the order of their calls within a process. Between locks,
 // and between processes, there is no order: a waiter can wait long while others take its values one
-// after the other.
+// after the other. Beside a client that keeps an overlapping set of values busy, a wait can take
+// over half a second even if all holds are short. If the waiter's round trip is over 30 ms, the
+// wait can last for as long as that client stays busy.
 //
 // # Lease
 //

@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/waitlist"
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -263,10 +264,29 @@ func TestWaitersForOneValueDelayNoCallForAnother(t *testing.T) {
 	})
 }
 
+// Each set of values has its own wait list, so the busy client knows the other client only as a
+// subscriber, and pauses for it after a turn. If the busy client sees no hold during the pause, it
+// takes the subscriber for idle, and makes no pause for 15 grace periods. That happens when a whole
+// hold fits between two of its attempts, and when both clients pause for each other.
+//
+// So the longest wait spans a pause, a turn, the pause that seems unused, the idle time, and the
+// turn that is running then. The waiter also needs a round trip each to be refused, to subscribe
+// and to acquire. With a round trip above the grace period it can miss every pause: no bound holds.
 func TestGroupsWithAValueInCommonTakeTurns(t *testing.T) {
 	t.Parallel()
-	got := fleet(t, time.Second, service{callers: 4, lock: group("a")}, service{callers: 1, lock: group("a", "b"), trip: 8 * ms})
-	require.Less(t, got[1].longest, 200*ms)
+	const (
+		work  = 5 * ms
+		turn  = config.DefaultHandOffWindow + work + work/10 + 3*usual // grant, last hand-off, release
+		pause = waitlist.Grace + 2*usual
+		idle  = 15 * waitlist.Grace
+	)
+	for trip := 2 * ms; trip <= waitlist.Grace; trip += 2 * ms {
+		bound := 2*(pause+turn) + idle + 3*trip
+		got := fleet(t, 2*bound,
+			service{callers: 4, lock: group("a"), work: work},
+			service{callers: 1, lock: group("a", "b"), work: work, trip: trip})
+		assert.Less(t, got[1].longest, bound, "with a round trip of %v", trip)
+	}
 }
 
 func group(values ...string) func(*redlatch.Client) redlatch.Locker {
