@@ -17,7 +17,7 @@ var (
 	promiseList = regexp.MustCompile(`(?m)^<!-- promises: (.*) -->$`)
 )
 
-// Only the ids tie the manual to the tests, so that a page can change its sentences.
+// Only the ids tie the two pages to the tests, so that a page can change its sentences.
 func TestPromises_EachIDLinksAPageToTests(t *testing.T) {
 	t.Parallel()
 	rows := make(map[string]bool)
@@ -30,7 +30,8 @@ func TestPromises_EachIDLinksAPageToTests(t *testing.T) {
 	require.NotEmpty(t, rows)
 
 	promised := make(map[string]bool)
-	for _, d := range documents(t) {
+	for _, path := range []string{"docs/guarantees.md", "docs/two-owners.md"} {
+		d := readDocument(t, path)
 		for _, list := range promiseList.FindAllStringSubmatch(d.prose(), -1) {
 			for id := range strings.FieldsSeq(list[1]) {
 				assert.True(t, rows[id], "%s lists %s, which has no row in %s", d.path, id, promisesPage)
@@ -39,6 +40,6 @@ func TestPromises_EachIDLinksAPageToTests(t *testing.T) {
 		}
 	}
 	for id := range rows {
-		assert.True(t, promised[id], "no page lists %s in a line such as <!-- promises: %s -->", id, id)
+		assert.True(t, promised[id], "neither page lists %s in a line such as <!-- promises: %s -->", id, id)
 	}
 }
