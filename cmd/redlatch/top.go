@@ -34,6 +34,9 @@ HELD is for how long the present holder has the lock. With ">", it had the lock
 before top started. RENEWED is how often top saw a renewal since then, and
 PER SEC how often the lock is released in a second.
 
+WAITING counts processes, not calls: "1 client" or "1 in line" can stand for
+many goroutines. Only "queued", at a fair lock, counts each waiter.
+
 Keys: up and down choose a lock, Enter says all about it, Esc goes back, s changes
 the order, / filters by name, q ends.
 
