@@ -42,6 +42,11 @@ a write and a fenced lock with names of its own: one client holds the lock,
 another one waits and must be woken. So it shows whether this user may do what
 these need. With --no-trial, it only reads.
 
+doctor watches each master's load for a second or more. It warns if scripts take
+over a third of the server's time. It also warns if the median round trip takes
+over 100 ms longer than opening a TCP connection, unless the server runs no
+scripts, this machine is too busy, or the delay is steady, as through a tunnel.
+
 The exit code is 0 if all is well, 1 after a warning, and 2 after an error.
 
 With --lock NAME, doctor does something else: it finds out whether the Java

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
@@ -87,12 +86,12 @@ func checkMaster(ctx context.Context, s *locks.Servers, n *topology.Node, name s
 			found = append(found, f)
 		}
 	}
-	distance, err := measure(ctx, s, n)
+	speed, err := checkSpeed(ctx, s, n)
 	var messages []Finding
 	if err == nil {
 		messages, err = checkMessages(ctx, s, n, v)
 	}
-	return slices.Concat(found, distance, messages, checkRights(ctx, s, n, name)), err
+	return slices.Concat(found, speed, messages, checkRights(ctx, s, n, name)), err
 }
 
 // common keeps one of the findings that are the same on all masters.
@@ -246,45 +245,3 @@ func checkMessages(ctx context.Context, s *locks.Servers, n *topology.Node, v vi
 		Advice: "Update the old services, or set PlainAndSharded in Go.",
 	}}, nil
 }
-
-const (
-	pings = 50
-	// skew is how much clocks may differ before Java's fair locks suffer.
-	skew = time.Second
-)
-
-// measure says how far away a server is, and whether its clock is right.
-func measure(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Finding, error) {
-	var times []time.Duration
-	var offset time.Duration
-	for range pings {
-		began := time.Now()
-		var now time.Time
-		if err := s.Ask(ctx, n, locks.Into(&now, locks.AsTime, "TIME")); err != nil {
-			return nil, err
-		}
-		took := time.Since(began)
-		if len(times) == 0 || took < slices.Min(times) {
-			offset = now.Sub(began.Add(took / 2))
-		}
-		times = append(times, took)
-	}
-	slices.Sort(times)
-	median, most, slowest := times[len(times)/2], times[len(times)*95/100], times[len(times)-1]
-	trip := Finding{Level: Fine, Text: fmt.Sprintf("Half of the round trips take up to %s, 95 %% up to %s, and the slowest one %s.",
-		exact(median), exact(most), exact(slowest))}
-	if slowest > s.Config.Timeout/4 {
-		trip.Level, trip.Advice = Warning, fmt.Sprintf("That is much for a Timeout of %v. Look at the network and at the server's load, or set it higher.", s.Config.Timeout)
-	}
-	findings := []Finding{trip}
-	if offset.Abs() > skew {
-		findings = append(findings, Finding{
-			Level: Warning, Text: fmt.Sprintf("The server's clock and this machine's differ by %s.", locks.Short(locks.Millis(offset.Abs()))),
-			Advice: "Fair locks of Java services use the clocks of their machines, and can lose their place in the queue. Use NTP.",
-		})
-	}
-	return findings, nil
-}
-
-// exact rounds the time of a round trip.
-func exact(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }

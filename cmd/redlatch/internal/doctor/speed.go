@@ -1,0 +1,175 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/internal/window"
+)
+
+const (
+	pings = 50
+	dials = 5
+	// loadPeriod is the shortest time over which the load is measured. In the milliseconds that the
+	// pings of a near server take, a single script would look like an overload.
+	loadPeriod = time.Second
+	// queueDelay is how much longer than opening a connection the median round trip may take.
+	queueDelay = 100 * time.Millisecond
+	// maxStall is how late this process may wake before its own delays could pass for a queue. A
+	// round trip needs several wake-ups.
+	maxStall = queueDelay / 5
+	// skew is how much clocks may differ before Java's fair locks suffer.
+	skew = time.Second
+)
+
+// timings are sorted, and not empty.
+type timings []time.Duration
+
+func (t timings) percentile(p int) time.Duration { return t[min(len(t)*p/100, len(t)-1)] }
+
+// steady reports whether nearly all times are within a quarter of the shortest time.
+func (t timings) steady() bool { return t.percentile(90)-t[0] <= t[0]/4 }
+
+// speed holds the measurements of one server.
+type speed struct {
+	trips timings
+	// connect is the time to open a TCP connection, or 0 if it was not measured. The kernel accepts a
+	// connection however busy Redis is, so this time is the distance alone.
+	connect    time.Duration
+	share      float64 // of the server's time that went to scripts during the round trips
+	shareKnown bool
+	stall      time.Duration // how late this process wakes from a sleep, on average
+}
+
+// checkSpeed says how fast a server answers, how busy the server is, and whether its clock is right.
+func checkSpeed(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Finding, error) {
+	before, tellsLoad := n.ReadLoad(ctx)
+	period := time.After(loadPeriod)
+	trips, offset, err := timeRoundTrips(ctx, s, n)
+	if err != nil {
+		return nil, err
+	}
+	measured := speed{trips: trips}
+	if trips.percentile(50) > queueDelay { // only then, because a port with TLS logs each bare connection
+		measured.connect = timeConnect(ctx, n, s.Config.ConnectTimeout)
+		measured.stall = timeStall()
+	}
+	if tellsLoad {
+		select {
+		case <-period:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if after, known := n.ReadLoad(ctx); known {
+			measured.share, measured.shareKnown = after.ShareSince(before)
+		}
+	}
+	findings := []Finding{measured.judgeRoundTrips(s.Config.Timeout), measured.judgeLoad()}
+	if offset.Abs() > skew {
+		findings = append(findings, Finding{
+			Level: Warning, Text: fmt.Sprintf("The server's clock and this machine's differ by %s.", locks.Short(locks.Millis(offset.Abs()))),
+			Advice: "Fair locks of Java services use the clocks of their machines, and can lose their place in the queue. Use NTP.",
+		})
+	}
+	return findings, nil
+}
+
+// timeRoundTrips also returns how far the server's clock is ahead of this machine's.
+func timeRoundTrips(ctx context.Context, s *locks.Servers, n *topology.Node) (trips timings, offset time.Duration, err error) {
+	for range pings {
+		began := time.Now()
+		var now time.Time
+		if err := s.Ask(ctx, n, locks.Into(&now, locks.AsTime, "TIME")); err != nil {
+			return nil, 0, err
+		}
+		took := time.Since(began)
+		if len(trips) == 0 || took < slices.Min(trips) {
+			offset = now.Sub(began.Add(took / 2))
+		}
+		trips = append(trips, took)
+	}
+	slices.Sort(trips)
+	return trips, offset, nil
+}
+
+// timeConnect returns the median time to open a TCP connection to the node, without a DNS lookup. It
+// returns 0 for a Unix socket, or if a connection fails.
+func timeConnect(ctx context.Context, n *topology.Node, timeout time.Duration) time.Duration {
+	host := n.Host()
+	_, port, err := net.SplitHostPort(n.Address())
+	if err != nil || host == "" {
+		return 0
+	}
+	dialer := net.Dialer{Timeout: timeout}
+	var times timings
+	for range dials {
+		began := time.Now()
+		opened, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(host, port))
+		if err != nil {
+			return 0
+		}
+		times = append(times, max(time.Since(began), 1)) // a coarse clock can measure 0
+		_ = opened.Close()
+	}
+	slices.Sort(times)
+	return times.percentile(50)
+}
+
+// timeStall measures how long this process waits for a processor after a sleep. Opening a near
+// connection needs no wake-up, and so does not show that delay.
+func timeStall() time.Duration {
+	began := time.Now()
+	for range pings {
+		time.Sleep(time.Millisecond)
+	}
+	return time.Since(began)/pings - time.Millisecond
+}
+
+func (s speed) judgeRoundTrips(timeout time.Duration) Finding {
+	median, slowest := s.trips.percentile(50), s.trips.percentile(100)
+	f := Finding{Level: Fine, Text: fmt.Sprintf("Half of the round trips take up to %s, 95 %% up to %s, and the slowest one %s.",
+		exact(median), exact(s.trips.percentile(95)), exact(slowest))}
+	if s.connect > 0 {
+		f.Text += fmt.Sprintf(" Opening a TCP connection takes %s.", exact(s.connect))
+	}
+	// A tunnel accepts connections at its near end, so its delay is unexplained too. But a queue
+	// grows and shrinks, and a server that has run no script has no queue of locks.
+	idle := s.shareKnown && s.share == 0
+	unexplained := s.connect > 0 && median-s.connect > queueDelay && !idle
+	starved := s.stall > maxStall
+	switch {
+	case unexplained && !starved && !s.trips.steady():
+		f.Level = Warning
+		f.Advice = "Requests probably wait in a queue: the server is overloaded, or a proxy or plan limits them. " +
+			"See Sizing and LoadShedding in docs/operations.md. If you use a tunnel, run doctor where the services run."
+	case slowest > timeout/4:
+		f.Level = Warning
+		f.Advice = fmt.Sprintf("That is much for a Timeout of %v. Look at the network and at the server's load, or set it higher.", timeout)
+	case unexplained && starved:
+		f.Advice = "This machine is too busy to tell whether requests wait in a queue. Run doctor on another machine."
+	case unexplained:
+		f.Advice = "The delay is steady, as through a tunnel to a distant server. If the server is near, look for a proxy or plan that limits requests."
+	}
+	return f
+}
+
+func (s speed) judgeLoad() Finding {
+	if !s.shareKnown {
+		return Finding{Level: Fine, Text: "The server does not say which share of its time goes to scripts."}
+	}
+	f := Finding{Level: Fine, Text: fmt.Sprintf("Scripts take %.0f %% of the server's time.", 100*s.share)}
+	if s.share > window.BusyShare {
+		f.Level = Warning
+		f.Text += " The server is overloaded, or close to it."
+		f.Advice = "Take fewer locks, or spread them over a cluster; see Sizing and LoadShedding in docs/operations.md. SLOWLOG GET shows slow scripts of other programs."
+	}
+	return f
+}
+
+// exact rounds the time of a round trip.
+func exact(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
