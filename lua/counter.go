@@ -29,13 +29,13 @@ var (
 type CounterKeys struct {
 	Counter string
 	Channel string
-	Permits string // the sorted set of a semaphore whose permits expire; else empty
-	Long    bool   // the counter is a long in Java, as that of a latch is; else an int
+	Permits string // sorted set of held permits; empty unless the semaphore is expirable
+	Long    bool   // true: the counter is a Java long, as for a countdown latch; false: an int
 
-	// These are for a semaphore whose permits expire.
+	// The following fields apply only to an expirable semaphore.
 
-	Total int           // an acquisition or addition sets it if there is no counter; 0: it does not
-	Idle  time.Duration // the keys end so long after the last lease or change; 0: their TTL stays
+	Total int           // acquiring or adding creates a missing counter with this total; 0: off
+	Idle  time.Duration // the keys expire this long after the last lease or change; 0: off
 }
 
 func (k CounterKeys) permits() string { return cmp.Or(k.Permits, k.Counter) }
@@ -49,43 +49,45 @@ func (k CounterKeys) limit() string {
 	return strconv.Itoa(math.MaxInt32)
 }
 
-// Receipt makes a request on a counter count once. A request that takes effect writes its number
-// and its result into a key, and is ignored if that key has this number or a greater one. So a key
-// serves one request at a time, with growing numbers.
+// Receipt is an idempotency key for requests on a counter. A request that takes effect stores its
+// sequence number and its result in the key. The server ignores a request whose number is not
+// greater than the stored number, and Grant.Acquired is then false. So use each key for one request
+// at a time, with increasing numbers.
 type Receipt struct {
-	Name   string // of the key among those of one counter; unique among all clients
+	Name   string // suffix of the key's name; must be unique among all clients of the counter
 	Number int64
 }
 
-// ReceiptLife is how long the key of a Receipt lives.
+// ReceiptLife is the TTL of a [Receipt]'s key.
 const ReceiptLife = 5 * time.Minute
 
 func (r Receipt) number() string { return strconv.FormatInt(r.Number, 10) }
 
-// with are the keys that most scripts of a counter begin with.
+// with returns the keys in the order that most counter scripts expect: the counter, the channel,
+// the receipt, and then any further keys.
 func (k CounterKeys) with(r Receipt, more ...string) []string {
 	return append([]string{k.Counter, k.Channel, note(k.Counter, r.Name)}, more...)
 }
 
-// Count is what a script of a semaphore or a latch says of it. Grant.Acquired says that the script
-// took effect.
+// Count is the state of a semaphore or a countdown latch, as a script reports it in Grant.Count.
+// Grant.Acquired reports whether the script took effect.
 type Count struct {
-	Value     int64 // the free permits or the count, after the script
-	Permits   int64 // how many are out, if they expire; not all scripts say it
-	Freed     int64 // how many PermitsRelease has freed
-	Receivers int   // how many clients of this server got the message; -1: the server refused it
-	Missing   bool  // there is no counter
-	Overflow  bool  // the value would be too large or too small for Java; nothing was changed
+	Value     int64 // number of free permits, or the latch's count, after the script
+	Permits   int64 // number of held expirable permits; 0 if the script does not report it
+	Freed     int64 // number of permits that PermitsRelease released
+	Receivers int   // clients of this server that received the message; -1: publishing failed
+	Missing   bool  // the counter does not exist, or a receipt or tombstone blocked the request
+	Overflow  bool  // the new value would overflow Java's type, so nothing was changed
 }
 
-// Reservation is how a waiter stands to the one that waits for several permits, and has reserved
-// them. That note in Redis only orders the waiters of Redlatch: its loss costs nothing but
-// fairness.
+// Reservation says how an attempt makes and respects reservations. A reservation sets permits aside
+// for the oldest waiter that needs several permits. It only orders Redlatch's waiters, so losing
+// its key affects fairness, but not safety.
 type Reservation struct {
-	ID    string        // of the waiter
-	Age   time.Duration // how long it has waited; it leaves permits to older ones. Negative: to nobody
-	For   time.Duration // for how long it reserves what it is refused; 0: not at all
-	Pause bool          // it keeps the reservation for that time, but leaves the permits to others
+	ID    string        // identifies the waiter
+	Age   time.Duration // time waited so far; older reservations win. Negative: ignore them
+	For   time.Duration // TTL of the reservation to make after a refusal; 0: make none
+	Pause bool          // keep the reservation, but let other waiters take the permits
 }
 
 func (r Reservation) args() []string {
@@ -98,44 +100,61 @@ func (r Reservation) args() []string {
 
 func (k CounterKeys) reservation() string { return note(k.Counter, "reserved") }
 
-// CounterSettle blocks a request whose answer was lost. If it has taken effect before, the reply is
-// Acquired, and Count.Value is what its receipt has.
+// CounterSettle builds the call that resolves a request whose reply was lost. If the request took
+// effect, Grant.Acquired is true, and Count.Value is the result stored in the receipt. Otherwise
+// Grant.Acquired is false, and the request can no longer run. If this call fails, the request stays
+// in doubt.
 func CounterSettle(k CounterKeys, r Receipt) Call[Grant] {
 	return Call[Grant]{counterSettle, []string{k.Counter, k.permits(), note(k.Counter, r.Name)}, []string{r.number()}, readCount}
 }
 
-// CounterRead reads a counter and its TTL. now is the caller's time.
+// CounterRead builds the call that reads a counter into Grant.Count, and its TTL into Grant.TTL.
+// now is the caller's time. Count.Missing is true if the counter does not exist. The call fails if
+// a key holds other data.
 func CounterRead(k CounterKeys, now time.Time) Call[Grant] {
 	return Call[Grant]{counterRead, []string{k.Counter, k.permits()}, []string{epochMillis(now)}, readCount}
 }
 
-// CounterExpire sets the TTL of a semaphore; 0 removes it. The keys outlive each lease that ends.
+// CounterExpire builds the call that sets a semaphore's TTL, or removes the TTL if ttl is 0. The
+// TTL is raised to cover the longest finite lease. Grant.Acquired is true on success, and false if
+// there is no counter, or no TTL to remove. The call fails if a key holds other data.
 func CounterExpire(k CounterKeys, r Receipt, ttl time.Duration) Call[Grant] {
 	keys := []string{k.Counter, k.permits(), note(k.Counter, r.Name)}
 	return Call[Grant]{counterExpire, keys, []string{r.number(), millisOrZero(ttl)}, readCount}
 }
 
-// CounterDelete deletes a semaphore or a latch. Unless publish is empty, it publishes a 0.
+// CounterDelete builds the call that deletes a semaphore or a countdown latch. Unless publish is
+// empty, the call publishes 0, which wakes a latch's waiters. Grant.Acquired is true on success,
+// and false if there was nothing to delete. The call fails if a key holds other data.
 func CounterDelete(k CounterKeys, r Receipt, publish string) Call[Grant] {
 	return Call[Grant]{counterDelete, k.with(r, k.permits()), []string{r.number(), publish}, readCount}
 }
 
-// CountdownSet sets the count of a latch that has none.
+// CountdownSet builds the call that creates a countdown latch with the given count. Grant.Acquired
+// is true on success, and false if the latch already exists. The call fails if the key holds other
+// data.
 func CountdownSet(k CounterKeys, r Receipt, count int64, publish string) Call[Grant] {
 	return Call[Grant]{countdownSet, k.with(r), []string{r.number(), strconv.FormatInt(count, 10), publish}, readCount}
 }
 
-// CountdownLower lowers the count of a latch by one.
+// CountdownLower builds the call that decrements a countdown latch, and wakes the waiters at 0.
+// Grant.Acquired is true even if the latch was already open, and false only if the receipt blocks
+// the request. The call fails if the key holds other data.
 func CountdownLower(k CounterKeys, r Receipt, publish string) Call[Grant] {
 	return Call[Grant]{countdownLower, k.with(r), []string{r.number(), publish}, readCount}
 }
 
-// SemaphoreAcquire takes so many permits, 1 or more.
+// SemaphoreAcquire builds the call that acquires the given number of permits, which must be at
+// least 1. Grant.Acquired is true on a grant, and false if too few permits are available or the
+// counter is missing. Count.Value is the number of permits left. The call fails if a key holds
+// other data.
 func SemaphoreAcquire(k CounterKeys, r Receipt, permits int, w Reservation) Call[Grant] {
 	return takePermits(k, r, strconv.Itoa(permits), w)
 }
 
-// SemaphoreDrain takes all free permits. Count.Value is how many they were.
+// SemaphoreDrain builds the call that acquires all free permits. On success, Grant.Acquired is
+// true, and Count.Value is the number of permits taken. Count.Missing is true if the counter does
+// not exist. The call fails if a key holds other data.
 func SemaphoreDrain(k CounterKeys, r Receipt) Call[Grant] {
 	return takePermits(k, r, "all", Reservation{})
 }
@@ -145,13 +164,18 @@ func takePermits(k CounterKeys, r Receipt, wanted string, w Reservation) Call[Gr
 	return Call[Grant]{semaphoreAcquire, keys, append([]string{r.number(), wanted}, w.args()...), readCount}
 }
 
-// SemaphoreUndo blocks the SemaphoreAcquire or SemaphoreDrain of a receipt, and gives back what it
-// has taken. It can be repeated.
+// SemaphoreUndo builds the call that undoes the [SemaphoreAcquire] or [SemaphoreDrain] request with
+// receipt r. The call releases any permits that the request took, and keeps the request from
+// running later. The call is idempotent, and sets Grant.Acquired even if there was nothing to undo.
+// It fails if a key holds other data.
 func SemaphoreUndo(k CounterKeys, r Receipt, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreUndo, k.with(r), []string{r.number(), publish}, readCount}
 }
 
-// SemaphoreRelease adds free permits. With existing, it does nothing where there is no counter.
+// SemaphoreRelease builds the call that adds free permits, and wakes the waiters. On success,
+// Grant.Acquired is true, and Count.Value is the number of free permits. Nothing changes if the
+// counter would overflow (Count.Overflow), or if existing is true and there is no counter
+// (Count.Missing). The call fails if a key holds other data.
 func SemaphoreRelease(k CounterKeys, r Receipt, permits int, existing bool, publish string) Call[Grant] {
 	way := "release"
 	if existing {
@@ -160,7 +184,9 @@ func SemaphoreRelease(k CounterKeys, r Receipt, permits int, existing bool, publ
 	return addPermits(k, r, permits, way, publish)
 }
 
-// SemaphoreAdd adds free permits, also a negative number, and removes the counter's TTL.
+// SemaphoreAdd builds the call that adds free permits, and removes the counter's TTL. permits may
+// be negative. Grant.Acquired is true on success, and false if the counter would overflow
+// (Count.Overflow). The call fails if a key holds other data.
 func SemaphoreAdd(k CounterKeys, r Receipt, permits int, publish string) Call[Grant] {
 	return addPermits(k, r, permits, "add", publish)
 }
@@ -170,27 +196,33 @@ func addPermits(k CounterKeys, r Receipt, permits int, way, publish string) Call
 	return Call[Grant]{semaphoreAdd, k.with(r, k.permits()), args, readCount}
 }
 
-// SemaphoreSet sets the total of the permits: always, or only where there is no counter. ttl is for
-// a new counter; 0 is none.
+// SemaphoreSet builds the call that sets a semaphore's total number of permits. ttl applies only to
+// a new counter, and 0 means no TTL. On success, Grant.Acquired is true. Unless always is true, an
+// existing counter stays unchanged, and Grant.Acquired is false. The call fails if a key holds
+// other data.
 func SemaphoreSet(k CounterKeys, r Receipt, total int, always bool, ttl time.Duration, publish string) Call[Grant] {
 	args := []string{r.number(), strconv.Itoa(total), flag(always), millisOrZero(ttl), publish, k.idle()}
 	return Call[Grant]{semaphoreSet, k.with(r, k.permits()), args, readCount}
 }
 
-// SemaphoreWithdraw ends the reservation of a waiter, if it has one.
+// SemaphoreWithdraw builds the call that cancels a waiter's reservation. Grant.Acquired is true on
+// success, and false if the waiter had no reservation. The call fails if a key has the wrong type.
 func SemaphoreWithdraw(k CounterKeys, id, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreWithdraw, []string{k.Counter, k.Channel, k.reservation()}, []string{id, publish}, readCount}
 }
 
-// SemaphoreRemind wakes the waiters if permits are free. Count.Value is how many.
+// SemaphoreRemind builds the call that wakes the waiters again if permits are free. Grant.Acquired
+// reports whether any permits are free, and Count.Value is their number. The call fails if the key
+// has the wrong type.
 func SemaphoreRemind(k CounterKeys, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreRemind, []string{k.Counter, k.Channel}, []string{publish}, readCount}
 }
 
 func epochMillis(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
 
-// readCount reads the reply that all scripts of counters have: what was done, the value, a TTL, the
-// receivers, and the permits that are out and were freed.
+// readCount decodes the array reply that the counter scripts share. Its elements are the status,
+// the counter's value, a TTL, the message's receivers, the held permits, and the released permits.
+// The status is 1 (done), 0 (refused), -1 (no counter) or -2 (overflow).
 func readCount(m rueidis.RedisMessage) (Grant, error) {
 	n, err := readNumbers(m)
 	return Grant{
@@ -199,7 +231,8 @@ func readCount(m rueidis.RedisMessage) (Grant, error) {
 	}, err
 }
 
-// readNumbers reads a list of up to six numbers, which can be text. Those that are left out are 0.
+// readNumbers decodes an array of one to six integers, which may be sent as strings. Missing
+// elements at the end are returned as 0.
 func readNumbers(m rueidis.RedisMessage) (numbers [6]int64, err error) {
 	list, err := m.ToArray()
 	if err == nil && (len(list) == 0 || len(list) > len(numbers)) {

@@ -25,35 +25,40 @@ var (
 	fairForceRelease = named("fair_force_release")
 )
 
-// FairKeys are the keys of a fair lock.
+// FairKeys are the keys of a fair lock. Section 5 of the wire [protocol] describes their contents.
+//
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 type FairKeys struct {
 	Lock     string
 	Queue    string
 	Timeouts string
-	Channel  string // what the waiters' own channels begin with; a colon and the owner follow
+	Channel  string // prefix of the waiters' channels, which are named "<prefix>:<owner>"
 }
 
 func (k FairKeys) list(more ...string) []string {
 	return append([]string{k.Lock, k.Queue, k.Timeouts}, more...)
 }
 
-// note is a key beside a lock that only these scripts use. It has a TTL, and its name is that of a
-// latch, which ACL rules allow and tools know to be no lock.
+// note returns the name of an auxiliary key of a lock, such as a receipt or a reservation. Such
+// keys have a TTL, and only Redlatch uses them. They share the prefix of tombstones, because ACL
+// rules already allow that prefix, and tools do not mistake such keys for locks.
 func note(lock, about string) string {
 	name := config.AppendPrefixed(make([]byte, 0, 128), config.UnlockLatchPrefix, lock)
 	return string(append(append(name, ':'), about...))
 }
 
-// noted is list for the scripts that keep the note about the head of the queue.
+// noted returns the keys for a script that uses the head record, which is always the fifth key. The
+// record tracks how long a free lock has waited for the head of its queue.
 func (k FairKeys) noted(fourth string, more ...string) []string {
 	keys := append(make([]string, 0, 5+len(more)), k.Lock, k.Queue, k.Timeouts, fourth, note(k.Lock, "head"))
 	return append(keys, more...)
 }
 
-// deferred is the note about the moves of the times of death that grants have put off.
+// deferred returns the key that stores a postponed reduction of the waiters' queue deadlines; see
+// fair/fragments/advance.lua.
 func (k FairKeys) deferred() string { return note(k.Lock, "deferred") }
 
-// Waiter is an owner in the queue of a fair lock, and for how long it counts as alive there.
+// Waiter is an owner in a fair queue. Wait is the wait time that the owner passed to [FairAcquire].
 type Waiter struct {
 	Owner string
 	Wait  time.Duration
@@ -61,22 +66,29 @@ type Waiter struct {
 
 // Leaving is the reply to FairLeave.
 type Leaving struct {
-	Left int // how many of the owners were in the queue
+	Left int // number of waiters that were removed from the queue
 	wake *wakeUp
 }
 
-// FairAcquire takes a fair lock for an owner without holds. With enqueue it gives the owner a place
-// in the queue, where it counts as alive for the time wait (wire-protocol.md §5). Grant.TTL is then
-// the time until it is worth asking again without a message. A refusal that has Grant.Next asks the
-// caller to look at that waiter, see [FairLook].
+// FairAcquire builds the call that acquires a fair lock for an owner without holds. With enqueue, a
+// refused owner joins the fair queue. The owner's queue deadline, after which it counts as dead, is
+// the previous waiter's deadline (or the lock's expiry) plus wait.
+//
+// On a grant, Grant.Acquired is true, and Grant.Next is the next waiter, if any. On a refusal,
+// Grant.TTL is the time after which to retry if no message arrives. If a refusal sets Grant.Next,
+// the caller should check that waiter with [FairLook]. The call fails if a key holds other data or,
+// with strict, another kind of lock.
 func FairAcquire(k FairKeys, latch, owner string, lease, wait time.Duration, enqueue, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, millis(wait), flag(enqueue), flag(strict)}
 	return Call[Grant]{fairAcquire, k.noted(latch, k.deferred()), args, readFairGrant}
 }
 
-// FairLook wakes the head of the queue of a free lock again, and replies for how much longer it can
-// be alive: 0 if it is dead, and less than 0 if nothing says so. A head is dead if it does not
-// listen, the lock has been free for the time wait, and it has not followed a last call.
+// FairLook builds the call that wakes the head of a free lock's queue again, and checks whether the
+// head is dead. A head is dead if it is not subscribed, the lock has been free for longer than
+// wait, and the head has not reacted to a final wake-up.
+//
+// The result is 0 if the head is dead, and negative if there is no sign of that. A positive result
+// is the time after which to check again. The call fails if a key has the wrong type.
 func FairLook(k FairKeys, head, publish string, wait time.Duration) Call[time.Duration] {
 	keys, args := k.noted(k.Channel+":"+head), []string{head, publish, millis(wait)}
 	return Call[time.Duration]{fairLook, keys, args, func(m rueidis.RedisMessage) (time.Duration, error) {
@@ -85,15 +97,20 @@ func FairLook(k FairKeys, head, publish string, wait time.Duration) Call[time.Du
 	}}
 }
 
-// FairHandOff passes a fair lock between two owners of one client; not acquired when from does not
-// hold it, or another waiter than to is next. wait is as in [FairAcquire].
+// FairHandOff builds the call that hands a fair lock to another owner of the same client. wait is
+// the new owner's wait time, as in [FairAcquire].
+//
+// On success, Grant.Acquired is true, and Grant.Next is the next waiter, if any. Grant.Acquired is
+// false if the owner "from" does not hold the lock, or the owner "to" is not the head of the queue.
+// The call fails if a key has the wrong type.
 func FairHandOff(k FairKeys, latch, from, to string, lease, wait time.Duration, strict bool) Call[Grant] {
 	args := []string{from, to, millis(lease), millis(wait), flag(strict)}
 	return Call[Grant]{fairHandOff, k.list(latch, k.deferred()), args, readFairGrant}
 }
 
-// readFairGrant reads a list with the next waiter, if there is one, a TTL, or the head to look
-// at. In contrast to other locks, nil is no grant.
+// readFairGrant decodes the reply to an attempt on a fair lock. An array is a grant, and may name
+// the next waiter. An integer is a refusal with a retry time. A string is a refusal that names the
+// head of the queue. Unlike for other locks, nil is not a grant.
 func readFairGrant(m rueidis.RedisMessage) (Grant, error) {
 	if m.IsString() {
 		head, err := m.ToString()
@@ -111,7 +128,9 @@ func readFairGrant(m rueidis.RedisMessage) (Grant, error) {
 	return grant, err
 }
 
-// FairRelease lowers a fair lock's count, and wakes the next waiter (wire-protocol.md §5).
+// FairRelease builds the call that lowers a fair lock's hold count to d.Count. At 0, the call
+// releases the lock, wakes the next waiter, and sets Release.Freed. Release.Held is false if the
+// owner did not hold the lock. The call fails if a key has the wrong type.
 func FairRelease(k FairKeys, latch string, d Remaining) Call[Release] {
 	args := []string{d.Owner, strconv.Itoa(d.Count), millis(d.Lease), flag(d.Strict)}
 	if !d.Literal {
@@ -123,7 +142,9 @@ func FairRelease(k FairKeys, latch string, d Remaining) Call[Release] {
 	}}
 }
 
-// FairKeep is [Keep] for a fair lock. All waiters are woken, to learn when the lock ends.
+// FairKeep is [Keep] for a fair lock: the placeholder owner "to" holds the lock for d.Lease. The
+// call wakes all waiters, so that they learn the new TTL. Release.Held is true on success, and
+// false if d.Owner did not hold the lock. The call fails if a key has the wrong type.
 func FairKeep(k FairKeys, latch, to string, d Remaining) Call[Release] {
 	args := []string{d.Owner, to, millis(d.Lease), flag(d.Strict)}
 	return Call[Release]{fairKeep, k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
@@ -132,8 +153,10 @@ func FairKeep(k FairKeys, latch, to string, d Remaining) Call[Release] {
 	}}
 }
 
-// FairForceRelease frees a fair lock whoever holds it, and wakes the next waiter (wire-protocol.md
-// §5). latest is as in [ForceRelease].
+// FairForceRelease builds the call that releases a fair lock regardless of its owner, and wakes the
+// next waiter. Release.Freed is true on success, and false if the lock was already free. After the
+// deadline latest (see [ForceRelease]), a held lock stays held, and Release.TooLate is set. The
+// call fails if the key holds other data or, with strict, another kind of lock.
 func FairForceRelease(k FairKeys, latest int64, publish string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), flag(strict)}
 	return Call[Release]{fairForceRelease, k.list(), args, func(m rueidis.RedisMessage) (Release, error) {
@@ -144,8 +167,10 @@ func FairForceRelease(k FairKeys, latest int64, publish string, strict bool) Cal
 	}}
 }
 
-// FairLeave takes waiters out of the queue, as if they left one after the other (wire-protocol.md
-// §5).
+// FairLeave builds the call that removes waiters from the fair queue, as if they left one after the
+// other. If the head leaves while the lock is free, the call wakes the new head. Leaving.Left
+// counts the removed waiters, and omits owners that were not queued. The call fails if a key has
+// the wrong type.
 func FairLeave(k FairKeys, latch, publish string, leaving ...Waiter) Call[Leaving] {
 	args := make([]string, 0, 2*len(leaving))
 	for _, w := range leaving {
@@ -157,9 +182,10 @@ func FairLeave(k FairKeys, latch, publish string, leaving ...Waiter) Call[Leavin
 	}}
 }
 
-// FairTakeOrLeave takes taker and others out of the queue, as [FairLeave] does. It also grants the
-// lock to taker, if the lock is free and taker is the head once the others have left. After a
-// refusal, the caller must [Wake] the waiter in Grant.Next, unless that field is empty.
+// FairTakeOrLeave builds the call that removes taker and others from the queue, as [FairLeave]
+// does. If the lock is free and all waiters ahead of taker are leaving, taker gets the lock, and
+// Grant.Acquired is true. After a refusal, the caller must [Wake] the waiter in Grant.Next, unless
+// that field is empty. The call fails if a key has the wrong type.
 func FairTakeOrLeave(k FairKeys, latch string, lease time.Duration, taker Waiter, others ...Waiter) Call[Grant] {
 	args := []string{millis(lease), taker.Owner, millis(taker.Wait)}
 	for _, w := range others {
@@ -168,18 +194,19 @@ func FairTakeOrLeave(k FairKeys, latch string, lease time.Duration, taker Waiter
 	return Call[Grant]{fairTakeOrLeave, k.noted(latch, k.deferred()), args, readFairGrant}
 }
 
-// wakeUp is the message to those waiters of a fair lock that must ask again; nil is none.
+// wakeUp lists the channels of the fair-lock waiters that the client must wake after a script. A
+// nil *wakeUp wakes no waiter.
 //
-// The client sends it after a script that can't publish it: that would have to form the name of the
-// waiter's channel, and managed clusters refuse scripts that do. So a client that dies between the
-// two wakes nobody. That is as if it had died before the release: the waiters ask again when the
-// TTL that they were told is over.
+// The client publishes the message because some managed clusters reject a script that builds a
+// channel's name. If the client crashes before publishing, the effect is the same as a crash before
+// the release: the waiters retry when the TTL from their last refusal runs out.
 type wakeUp struct {
 	channels []string
 	commands string
 }
 
-// readTurn reads a number, and after it the waiters to wake. An empty one stands for nobody.
+// readTurn decodes an array reply that contains a number, followed by the waiters to wake. Empty
+// strings in place of waiters are skipped.
 func readTurn(m rueidis.RedisMessage, channel, commands string) (n int, wake *wakeUp, err error) {
 	list, err := m.ToArray()
 	if err != nil {
@@ -205,8 +232,9 @@ func readTurn(m rueidis.RedisMessage, channel, commands string) (n int, wake *wa
 	return n, wake, err
 }
 
-// publish sends the message, and returns the server's words if it refuses. Without an answer, or
-// while the channel moves to another server, the waiter may not be woken. It asks again by itself.
+// publish wakes the waiters, and returns the server's error text if the server rejects a message.
+// Network errors and redirects are ignored, because a waiter that misses the message retries on its
+// own timer.
 func (w *wakeUp) publish(ctx context.Context, conn Conn) (refusal string) {
 	if w == nil {
 		return ""
@@ -229,8 +257,8 @@ func (w *wakeUp) publish(ctx context.Context, conn Conn) (refusal string) {
 	return refusal
 }
 
-// wakeNamed wakes the waiters that a reply names, if it names any. To ask the reply for a method
-// instead would cost each script an allocation.
+// wakeNamed wakes the waiters that a decoded reply lists, if any. It uses a type switch because
+// calling an interface method would cost an allocation for every script call.
 func wakeNamed(ctx context.Context, conn Conn, value any) {
 	switch turn := value.(type) {
 	case *Release:
@@ -240,7 +268,8 @@ func wakeNamed(ctx context.Context, conn Conn, value any) {
 	}
 }
 
-// wakeNext does what is left to do after the script.
+// wakeNext wakes the waiters that the script listed. If the lock was released but the server
+// rejects the message, wakeNext stores the error text in r.Unpublished.
 func (r *Release) wakeNext(ctx context.Context, conn Conn) {
 	if refusal := r.wake.publish(ctx, conn); r.Freed && refusal != "" {
 		r.Unpublished, r.Untold = refusal, refusal

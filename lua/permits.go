@@ -11,14 +11,15 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// The functions in this file are for a semaphore whose permits expire. Each takes ids as one
-// string, with PermitIDLength bytes for a permit, and at most MaxPermits of them. now is the
-// caller's time.
+// The functions in this file build the calls for an expirable semaphore. The parameter ids is a
+// concatenation of at most MaxPermits permit ids, with PermitIDLength bytes each. The parameter now
+// is the caller's time.
 
-// The limits of ids.
+// PermitIDLength is the length of a permit id in bytes. MaxPermits is the maximum number of permit
+// ids in one ids string.
 const (
 	PermitIDLength = 16
-	MaxPermits     = 1000 // Lua can pass about 8000 values to a command
+	MaxPermits     = 1000 // well below Lua's limit of about 8000 arguments for a command
 )
 
 var (
@@ -32,12 +33,16 @@ var (
 	permitsRenew      = named("permits_renew")
 )
 
-// latch is the key that blocks the acquisition of ids. The first one names them all.
+// latch returns the key of the tombstone that blocks a delayed acquisition of ids. The key is named
+// after the first id, which is enough to identify the hold.
 func (k CounterKeys) latch(ids string) string {
 	return note(k.Counter, hex.EncodeToString([]byte(ids[:min(len(ids), PermitIDLength)])))
 }
 
-// PermitsAcquire takes permits with these ids. It can be repeated.
+// PermitsAcquire builds the idempotent call that acquires one permit for each id, all or none. On a
+// grant, Grant.Acquired is true. On a refusal, Grant.TTL is the time until a lease or a reservation
+// expires, or -1 ms if none will expire. Count.Missing is true if there is no counter, or if a
+// tombstone blocks the ids. The call fails if a key holds other data.
 func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Time, w Reservation, publish string) Call[Grant] {
 	keys := []string{k.Counter, k.Channel, k.latch(ids), k.Permits, k.reservation()}
 	args := append(append(make([]string, 0, 10), ids, millis(lease), epochMillis(now), publish), w.args()...)
@@ -45,35 +50,46 @@ func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Tim
 	return Call[Grant]{permitsAcquire, keys, args, readCount}
 }
 
-// PermitsRelease frees those of the permits that are out. It can be repeated. block is for how long
-// a PermitsAcquire with the same ids is ignored afterwards, or 0.
+// PermitsRelease builds the idempotent call that releases each given permit that is still held. If
+// block is positive, a tombstone blocks [PermitsAcquire] for the same ids for that long.
+//
+// On success, Grant.Acquired is true, and Count.Freed counts the released permits. Grant.Acquired
+// is false if no given permit was held, or there is no counter. The call fails if a key holds other
+// data.
 func PermitsRelease(k CounterKeys, ids string, block time.Duration, publish string) Call[Grant] {
 	keys := []string{k.Counter, k.Channel, k.latch(ids), k.Permits}
 	return Call[Grant]{permitsRelease, keys, []string{ids, millisOrZero(block), publish, k.idle()}, readCount}
 }
 
-// PermitsBlock only does the blocking of PermitsRelease: it frees an id that nobody has.
+// PermitsBlock builds the call that writes the tombstone for ids, but leaves their permits held. It
+// runs [PermitsRelease] with an all-zero id, which no permit has, so Grant.Acquired is false even
+// on success. The call fails if a key holds other data.
 func PermitsBlock(k CounterKeys, ids string, block time.Duration) Call[Grant] {
 	call := PermitsRelease(k, ids, block, "")
 	call.Args[0] = string(make([]byte, PermitIDLength))
 	return call
 }
 
-// PermitsReleaseAll frees all of the permits, or none if one is not out.
+// PermitsReleaseAll builds the call that releases all given permits, or none. Grant.Acquired is
+// true on success, and false if any permit is missing or expired, or there is no counter. The call
+// fails if a key holds other data.
 func PermitsReleaseAll(k CounterKeys, r Receipt, ids string, now time.Time, publish string) Call[Grant] {
 	args := []string{r.number(), ids, epochMillis(now), publish, k.idle()}
 	return Call[Grant]{permitsReleaseIDs, k.with(r, k.Permits), args, readCount}
 }
 
-// Move is a new lease for permits, under the same ids or under new ones.
+// Move describes a change of held permits for [PermitsMove]. The permits with the ids From get a
+// new lease and the ids To, which may equal From.
 type Move struct {
 	From, To string
-	Lease    time.Duration // negative: it never ends
-	Undo     bool          // it takes back the request of its receipt, and blocks that; it can be repeated
-	AtLeast  bool          // a lease that lasts longer is left alone
+	Lease    time.Duration // the new lease; negative: the permits never expire
+	Undo     bool          // undo and block the earlier request with the same receipt; idempotent
+	AtLeast  bool          // keep the current lease if it expires later than the new lease
 }
 
-// PermitsMove changes all of the permits, or none if one is not out.
+// PermitsMove builds the call that applies m to all of its permits, or to none. Grant.Acquired is
+// true on success, and false if any permit is missing or expired, or there is no counter. With
+// m.Undo, Grant.Acquired is true in these cases too. The call fails if a key holds other data.
 func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string) Call[Grant] {
 	lease := "-1"
 	if m.Lease >= 0 {
@@ -87,13 +103,16 @@ func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string
 	return Call[Grant]{permitsMove, k.with(r, k.Permits), args, readCount}
 }
 
-// PermitsLease reads what is left of the lease of one permit, as Grant.TTL: -1 ms if it never ends.
+// PermitsLease builds the call that reads a permit's remaining lease into Grant.TTL, where -1 ms
+// means that the permit never expires. Grant.Acquired is false if the permit is missing or expired.
+// The call fails if a key holds other data.
 func PermitsLease(k CounterKeys, id string, now time.Time) Call[Grant] {
 	return Call[Grant]{permitsLease, []string{k.Counter, k.Permits}, []string{id, epochMillis(now)}, readCount}
 }
 
-// PermitsCheck reads the remaining lease of each hold, which is given by its ids: the time until
-// its first permit ends, or 0 if a permit is gone.
+// PermitsCheck builds the call that reads the remaining lease of several holds. Each element of
+// holds contains one hold's permit ids. Result i is the time until the first permit of holds[i]
+// expires, or 0 if that hold is lost. A failed call does not mean that the holds are lost.
 func PermitsCheck(k CounterKeys, holds []string, now time.Time) Call[[]time.Duration] {
 	read := func(m rueidis.RedisMessage) ([]time.Duration, error) {
 		numbers, err := m.AsIntSlice()
@@ -112,13 +131,15 @@ func PermitsCheck(k CounterKeys, holds []string, now time.Time) Call[[]time.Dura
 	return Call[[]time.Duration]{permitsCheck, []string{k.Counter, k.Permits}, append([]string{epochMillis(now)}, holds...), read}
 }
 
-// PermitsRenew renews the ids of each hold that has all its permits. A lease of 0 only looks.
+// PermitsRenew builds the call that renews several holds. Each element of holds contains one hold's
+// permit ids. Result i is true if holds[i] was renewed, and false if that hold is lost. With a
+// lease of 0, the call only checks the holds. A failed call does not mean that the holds are lost.
 func PermitsRenew(k CounterKeys, holds []string, lease time.Duration, now time.Time) Call[[]bool] {
 	return PermitsRenewWithin(k, holds, lease, now, -1)
 }
 
-// PermitsRenewWithin is PermitsRenew, but fails if the server's clock is more than lag behind now.
-// A negative lag is no limit.
+// PermitsRenewWithin is like [PermitsRenew], but the call fails and renews nothing if the server's
+// clock is more than lag behind the caller's time now. A negative lag disables this check.
 func PermitsRenewWithin(k CounterKeys, holds []string, lease time.Duration, now time.Time, lag time.Duration) Call[[]bool] {
 	most := "-1"
 	if lag >= 0 {
@@ -128,14 +149,16 @@ func PermitsRenewWithin(k CounterKeys, holds []string, lease time.Duration, now 
 	return Call[[]bool]{permitsRenew, []string{k.Counter, k.Permits}, args, readRenewed(len(holds))}
 }
 
-// Permit is one that is out.
+// Permit describes a held permit, as [PermitsHeld] lists it.
 type Permit struct {
-	ID    string        // as Redis has it: 16 bytes, or 32 digits from Redisson before 3.17
-	Lease time.Duration // what is left of it; negative: it never ends
-	Note  string        // see Noted
+	ID    string        // the stored id: 16 bytes, or 32 hex digits from Redisson before 3.17
+	Lease time.Duration // remaining lease; negative: the permit never expires
+	Note  string        // the holder's note, or empty; see Noted
 }
 
-// PermitsHeld lists so many of the permits that are out, those first that end first.
+// PermitsHeld builds the call that lists the held permits in the order of their expiry. most limits
+// the length of the list, which is empty if no permit is held. The call fails if a key holds other
+// data.
 func PermitsHeld(k CounterKeys, most int, now time.Time) Call[[]Permit] {
 	keys := []string{k.Counter, k.Permits, NotesKey(k.Counter)}
 	return Call[[]Permit]{permitsHeld, keys, []string{strconv.Itoa(most), epochMillis(now)}, readPermits}

@@ -1,15 +1,19 @@
--- Lowers the count of a countdown latch by one; at 0 it deletes the latch and wakes the waiters.
+-- Decrements a countdown latch; at 0, deletes the latch and wakes the waiters.
 --
--- KEYS[1]  counter  the count
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- ARGV[1]  number   of this request
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    1 0 -1 receivers  counted, also on an open latch; receivers is -1 if PUBLISH is refused
--- reply    0        this request was blocked
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  the countdown latch's count
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    1 0 -1 receivers  decremented, or the latch was already open; receivers is -1 if publishing failed
+-- reply    0        the receipt blocks this request, which has already run or been resolved
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- An open latch gets a receipt too. Otherwise a repetition could count for its next use.
+-- The receipt is written even if the latch is already open. Otherwise a repeated request could
+-- decrement the latch after a new count was set.
+--
+-- Java: As in Redisson's countDown, the last decrement deletes the key and publishes 0, which wakes
+-- all waiters.
 
 --- @include fragments/counter.lua
 --- @include fragments/receipt.lua

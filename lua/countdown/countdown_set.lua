@@ -1,14 +1,16 @@
--- Sets the count of a countdown latch that has none.
+-- Sets a countdown latch's count, unless the latch already exists.
 --
--- KEYS[1]  counter  the count
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- ARGV[1]  number   of this request
--- ARGV[2]  count    0 or more
--- ARGV[3]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    1 0 -1 receivers  set; receivers is -1 if the message was refused
--- reply    0        there is a count; nothing was changed
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  the countdown latch's count
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  count    initial count, 0 or more
+-- ARGV[3]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    1 0 -1 receivers  set; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the latch already exists, or the receipt blocks this request; nothing was changed
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
+--
+-- Java: Redisson sees the same key and message as after its own trySetCount.
 
 --- @include fragments/counter.lua
 --- @include fragments/receipt.lua
@@ -19,5 +21,6 @@ if wrong or before or receiptNumber >= number then
 end
 redis.call('set', KEYS[1], ARGV[2])
 writeReceipt(0)
-local refusal, receivers = publish(ARGV[3], '1') -- the waiters of a JVM sleep again after it
+-- The message 1 tells Redisson that the latch is closed again, so that its waiters block.
+local refusal, receivers = publish(ARGV[3], '1')
 return {1, 0, -1, refusal and -1 or receivers}

@@ -1,27 +1,33 @@
--- Takes a fair lock for an owner that holds nothing of it yet, or gives it a place in the queue.
+-- Grants a fair lock to an owner without holds, or adds the owner to the fair queue.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time in ms when each is dead
--- KEYS[4]  latch     set when this request was settled: then it must not take effect any more
--- KEYS[5]  note      since when the free lock has waited for its head
--- KEYS[6]  deferred  the moves of the times of death that grants have put off
--- ARGV[1]  lease     milliseconds until the lock expires by itself
--- ARGV[2]  owner     field of the owner
--- ARGV[3]  wait      milliseconds for which a waiter counts as alive
--- ARGV[4]  enqueue   1 to join the queue, 0 to ask only
--- ARGV[5]  strict    1 to refuse a lock of another kind, 0 to wait for it as Redisson does
--- reply    list      taken: the owner's count is 1; the list has the next waiter, if there is one
--- reply    integer   not taken: milliseconds until it is worth asking again without a message; -1 when not known, -2 when the lock expired meanwhile (in miniredis alone)
--- reply    string    not taken: the free lock has waited for this head for long; see fair_look
--- reply    error     WRONGTYPE and what the hash is instead; nothing was changed
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]  latch     tombstone: if it exists, this request must neither take the lock nor join the queue
+-- KEYS[5]  note      head record: stores since when the free lock has waited for the head of the queue
+-- KEYS[6]  deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- ARGV[1]  lease     milliseconds until the lock expires
+-- ARGV[2]  owner     the owner's field in the hash
+-- ARGV[3]  wait      wait time in milliseconds; a new waiter's deadline is this long after the last waiter's
+-- ARGV[4]  enqueue   1: join the fair queue after a refusal; 0: do not join
+-- ARGV[5]  strict    1: fail if the hash is another kind of lock; 0: wait for that lock, as Redisson does
+-- reply    list      grant, with hold count 1; the list contains the next waiter, or is empty
+-- reply    integer   refusal: ms until the next attempt; -1: unknown; -2: the lock just expired (miniredis only)
+-- reply    string    refusal: this head of the queue has not taken the free lock; check it with fair_look
+-- reply    error     WRONGTYPE: a key holds another kind of lock, or other data; the lock is unchanged
 --
--- While the lock is free, the head of the queue takes it in a moment, and that moves the times of
--- death. So nobody is sent away for more than a second then. A waiter behind a dead head is told to
--- come back when that one is dropped.
+-- Each waiter has a queue deadline, called "death" in the code. A head whose deadline has passed is
+-- dropped from the queue, so the waiters behind the head are told to retry by that deadline.
+--
+-- While the lock is free, the retry time is at most one second, because the head will probably take
+-- the lock soon, and that grant changes all deadlines.
+--
+-- Java: Redisson uses the same hash, queue and deadlines, so Java and Go waiters share one order.
+-- Redisson does not read the other three keys.
 
 --- @include fragments/expire.lua
-if redis.call('exists', KEYS[1], KEYS[2], KEYS[3], KEYS[4]) == 0 then -- free, and nobody waits
+-- Fast path: the lock is free, the queue is empty, and no tombstone exists.
+if redis.call('exists', KEYS[1], KEYS[2], KEYS[3], KEYS[4]) == 0 then
     redis.call('hset', KEYS[1], ARGV[2], '1')
     return expire(ARGV[1]) or {}
 end
@@ -33,10 +39,12 @@ end
 local lease, owner, wait = ARGV[1], ARGV[2], tonumber(ARGV[3])
 local enqueue, strict = ARGV[4] == '1', ARGV[5] == '1'
 
--- Repairs a queue in which not every waiter has one place and one time of death, as a crash, an
--- eviction or an old Redisson can leave it. A waiter without a time gets the given one. Second
--- places go, and times without a place. If the keys have anything but owners, they are somebody's
--- data: then it changes nothing, and returns false.
+-- repair gives each waiter exactly one queue entry and one deadline. A crash, an eviction or an old
+-- Redisson can leave the two keys inconsistent. repair removes duplicate entries and orphaned
+-- deadlines, and sets each missing deadline to the argument death.
+--
+-- If a member does not look like "<client id>:<thread id>", the keys hold an application's data.
+-- repair then changes nothing, and returns false.
 local function repair(death)
     local queue, timed = redis.call('lrange', KEYS[2], '0', '-1'), redis.call('zrange', KEYS[3], '0', '-1')
     for _, list in ipairs({queue, timed}) do
@@ -63,14 +71,16 @@ local function repair(death)
     return true
 end
 
--- Says whether there are as many places as times of death. The documented ACL rule has neither LLEN
--- nor ZCARD, and to read both keys whole would cost each waiter the length of the queue. So this
--- looks for the end of the queue, and compares the last few.
+-- sameLength reports whether the queue and the set of deadlines have the same length. The
+-- documented ACL rule allows neither LLEN nor ZCARD, and reading both keys whole would be slow for
+-- a long queue. So a binary search finds the queue's tail, and only the tails' lengths are
+-- compared.
 local function sameLength(head)
     if not head then
         return #redis.call('zrange', KEYS[3], '0', '0') == 0
     end
-    local low, high = 0, 4 -- the queue has a place low, and no place high
+    -- Find bounds such that the queue has an entry at index low, and no entry at index high.
+    local low, high = 0, 4
     while redis.call('lindex', KEYS[2], string.format('%d', high)) do
         low, high = high, 4 * high
     end
@@ -91,14 +101,16 @@ if fields > 0 then
     --- @include fragments/of_lock.lua
     --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
+    -- A fair lock has one field, so a hash with more fields is another kind of lock, or other data.
     if strict and fields > 1 or not isLock(fields, true) then
         return refuse(kind(fields))
     end
 end
 local ttl = fields > 0 and redis.call('pttl', KEYS[1]) or 0
 
--- A waiter that is alive asks again when the lock's TTL is over, at the latest. So one without a
--- time of death gets a few seconds more than that, and not a whole wait.
+-- Repair the queue if the entries and the deadlines do not match. A live waiter retries at the
+-- latest when the lock's TTL runs out. So a missing deadline is set at most 5 seconds after that
+-- time, instead of a full wait time after it.
 local head, death = liveHead(now)
 if head and not death or not sameLength(head) then
     if not repair(now + math.max(ttl, 0) + math.min(wait, 5000)) then
@@ -107,23 +119,26 @@ if head and not death or not sameLength(head) then
     head, death = liveHead(now)
 end
 
+-- note is the head record. foreign is set if the record's key holds other data, which must stay.
 local note, foreign
 if head then
     note, foreign = readNote()
-elseif readDeferred() then -- it is of an earlier queue
+elseif readDeferred() then
+    -- The queue is empty, so the postponed reduction of deadlines belongs to an earlier queue.
     redis.call('del', KEYS[6])
 end
 
 local blocked = redis.call('exists', KEYS[4]) == 1
 local free = fields == 0 and (not head or head == owner)
+-- Grant if the lock is free and no waiter is ahead, or if the hash already has the owner's field.
 if not blocked and (free or redis.call('hexists', KEYS[1], owner) == 1) then
     redis.call('hset', KEYS[1], owner, '1')
     local refusal = expire(lease)
     if refusal then
         return refusal
     end
-    -- The lock goes first: if the script stops here, the same request finds its hold, and leaves
-    -- the queue then.
+    -- Leave the queue only after the lock is written. If the script fails between the two steps, a
+    -- repeated request finds the owner's field, and removes the queue entry then.
     if head == owner then
         dropHead(owner)
     end
@@ -137,32 +152,41 @@ if not blocked and (free or redis.call('hexists', KEYS[1], owner) == 1) then
     return redis.call('lrange', KEYS[2], '0', '0')
 end
 
+-- The attempt is refused. Add the owner to the queue, unless the owner is already queued.
 if enqueue and not blocked and not redis.call('zscore', KEYS[3], owner) then
     local last = redis.call('lindex', KEYS[2], '-1')
     local before = last and tonumber(redis.call('zscore', KEYS[3], last)) or now + ttl
-    before = math.max(before, now) -- the last one may be dead
+    -- The last waiter's deadline may already have passed.
+    before = math.max(before, now)
     redis.call('rpush', KEYS[2], owner)
     local timed = redis.pcall('zadd', KEYS[3], string.format('%.0f', before + wait), owner)
-    if type(timed) == 'table' and timed.err then -- without a time of death, the place would never end
+    if type(timed) == 'table' and timed.err then
+        -- Undo the RPUSH, because a queue entry without a deadline would never expire.
         redis.call('lrem', KEYS[2], '-1', owner)
         return timed
     end
     head = head or owner
 end
 
--- A holder can keep the lock for longer than a waiter counts as alive. But the head is alive, since
--- it asks. So all times of death move later when half of its wait is over: it has a full one again.
+-- A holder can keep the lock beyond the head's deadline. An attempt by the head proves that the
+-- head is alive. So if less than half of its wait time remains, extend all deadlines until the head
+-- has its full wait time again.
 if enqueue and head == owner and death and death - now < wait / 2 then
     moveDeaths(now + wait - death)
 end
 
+-- Track in the head record how long a free lock has waited for the head, which may have crashed. A
+-- head whose deadline is within one second needs no record, because the head is dropped soon
+-- anyway.
 local behind = head and head ~= owner
 if fields > 0 and note then
     redis.call('del', KEYS[5])
 elseif fields == 0 and behind and death - now > 1000 and not foreign then
     if not note or note.head ~= head or note.death ~= death then
         writeNote({since = now, looked = now, called = 0, death = death, head = head}, now)
-    elseif math.abs(now - note.looked) >= 900 then -- one caller a second looks, of all processes
+    elseif math.abs(now - note.looked) >= 900 then
+        -- Ask this caller to check the head with fair_look. Across all clients, only about one
+        -- caller per second is asked.
         --- @include fair/fragments/catch_up.lua
         note.looked, note.death = now, death - catchUp(note.since)
         writeNote(note, now)

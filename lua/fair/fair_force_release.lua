@@ -1,16 +1,19 @@
--- Frees a fair lock whoever holds it.
+-- Releases a fair lock regardless of its owner.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
--- ARGV[1]  latest    time in ms after which the request frees nobody, by the server's clock
--- ARGV[2]  strict    1 to refuse a lock of another kind, 0 to free it as Redisson does
--- reply    0 next    nobody held it; next is empty
--- reply    1 next    freed; next is the waiter to wake, empty when nobody waits
--- reply    time next arrived after that: the server's time; nothing was changed, and next is empty
--- reply    error     WRONGTYPE and what the hash is instead; nothing was changed
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- ARGV[1]  latest    deadline of this request, in ms since the epoch by the server's clock
+-- ARGV[2]  strict    1: fail if the hash is another kind of lock; 0: release that lock, as Redisson does
+-- reply    0 next    the lock was already free; next is empty
+-- reply    1 next    released; next is the waiter to wake, or empty if the queue is empty
+-- reply    time next  the request missed its deadline and did nothing; time is the server's; next is empty
+-- reply    error     WRONGTYPE: the key holds another kind of lock, or other data; nothing was changed
 --
--- The caller wakes the waiter, as after fair_release.
+-- The script publishes nothing. The caller wakes the next waiter.
+--
+-- Java: The keys change as in Redisson's forceUnlock: the hash is deleted, and live waiters stay
+-- queued.
 
 --- @include fragments/of_lock.lua
 --- @include fragments/kind.lua
@@ -19,7 +22,7 @@
 --- @include fragments/now.lua
 local latest, strict = tonumber(ARGV[1]), ARGV[2] == '1'
 
--- A key of another type fails here, before anything is deleted.
+-- HLEN fails if the key is not a hash, so a key of another type is never deleted.
 local fields = redis.call('hlen', KEYS[1])
 if strict and fields > 1 then
     return refuse(kind(fields))

@@ -1,19 +1,21 @@
--- Gives a fair lock from an owner straight to the next waiter, which is one of the same client.
+-- Hands a fair lock directly to the next waiter. Both owners belong to the same client.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
--- KEYS[4]  latch     set when this request was settled: then it must not take effect any more
--- KEYS[5]  deferred  the moves of the times of death that grants have put off
--- ARGV[1]  from      field of the owner that releases; it must hold the lock
--- ARGV[2]  to        field of the owner that acquires; it must be the first in the queue
--- ARGV[3]  lease     milliseconds until the lock expires by itself
--- ARGV[4]  wait      milliseconds for which the new owner counted as alive in the queue
--- ARGV[5]  strict    1: a read/write lock counts as not held; 0: no check
--- reply    list      handed off: to holds the lock once; the list has the next waiter, if any
--- reply    0         from does not hold the lock, or another waiter is first; the lock is as before
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]  latch     tombstone: if it exists, this request must do nothing
+-- KEYS[5]  deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- ARGV[1]  from      field of the releasing owner, which must hold the lock
+-- ARGV[2]  to        field of the new owner, which must be the head of the queue
+-- ARGV[3]  lease     milliseconds until the lock expires
+-- ARGV[4]  wait      the new owner's wait time in milliseconds, as passed to fair_acquire
+-- ARGV[5]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
+-- reply    list      grant: the new owner has hold count 1; the list contains the next waiter, or is empty
+-- reply    0         refusal: "from" does not hold the lock, "to" is not the head, or the tombstone exists
 --
--- Nothing is published, and the key is at no time gone: the lock was never free.
+-- The lock is never free during a hand-off, so the script publishes nothing.
+--
+-- Java: Redisson sees a new owner in the hash. A hand-off never overtakes a queued Java waiter.
 
 --- @include fair/fragments/live_head.lua
 --- @include fair/fragments/move_deaths.lua
@@ -23,6 +25,7 @@
 local from, to, lease, wait, strict = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
 
 local head, death = liveHead(now)
+-- Only a read/write lock has the field "mode".
 local found = redis.call('hmget', KEYS[1], from, 'mode')
 if head ~= to or not found[1] or strict and found[2] or redis.call('exists', KEYS[4]) == 1 then
     return 0

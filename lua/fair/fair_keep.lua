@@ -1,19 +1,23 @@
--- Keeps a fair lock for a while after its release: it gives the lock to an owner that nobody uses.
+-- Keeps a fair lock for the rest of its minimum hold. A placeholder replaces the releasing owner
+-- until the lock expires.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
--- KEYS[4]  latch     set when this request was settled: then it must not take effect any more
--- ARGV[1]  from      field of the owner that releases; it must hold the lock
--- ARGV[2]  to        field that no client uses for a hold
--- ARGV[3]  lease     milliseconds until the lock expires by itself
--- ARGV[4]  strict    1: a read/write lock counts as not held; 0: no check
--- reply    -1 queue  from does not hold the lock any more; the waiters to wake follow
--- reply    0 queue   kept; the waiters to wake follow
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]  latch     tombstone: if it exists, this request must do nothing
+-- ARGV[1]  from      field of the releasing owner, which must hold the lock
+-- ARGV[2]  to        field of the placeholder owner, which no client uses for a hold
+-- ARGV[3]  lease     milliseconds until the lock expires
+-- ARGV[4]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
+-- reply    -1 queue  not held by "from"; the waiters to wake follow, unless the tombstone exists
+-- reply    0 queue   the placeholder now holds the lock; the waiters to wake follow
 --
--- The lock may now end earlier than the waiters were told, and no message comes then. So the caller
--- wakes them, and they learn the new TTL. All must know it: the head can give up before the end.
--- They are also woken if from holds nothing: this can be the repetition after a lost reply.
+-- The lock may now expire earlier than the waiters expect, and an expiry publishes no message. So
+-- the caller wakes the waiters, which then learn the new TTL. Waking only the head is not enough,
+-- because the head may give up first. The waiters are also listed if "from" no longer holds the
+-- lock, because this request may be a retry after a lost reply.
+--
+-- Java: Redisson sees an ordinary lock of another owner, and waits until the lock expires.
 
 --- @include fair/fragments/live_head.lua
 --- @include fragments/pass_hold.lua
@@ -26,7 +30,8 @@ end
 local found = redis.call('hmget', KEYS[1], from, 'mode')
 local outcome = -1
 if found[1] and not (strict and found[2]) then
-    liveHead(nowOrZero()) -- drops the dead ones
+    -- Drop the waiters at the front of the queue whose deadlines have passed.
+    liveHead(nowOrZero())
     passHold(from, to, lease)
     outcome = 0
 end

@@ -1,17 +1,20 @@
--- Takes waiters that give up out of the queue of a fair lock.
+-- Removes waiters that give up from the fair queue.
 --
 -- KEYS[1]    lock      hash of the lock
--- KEYS[2]    queue     list of the owners that wait, the next one first
--- KEYS[3]    timeouts  sorted set of the same owners, by the time when each is dead
--- KEYS[4]    latch     set when this request was settled: then it must not take effect any more
--- KEYS[5]    note      since when the free lock has waited for its head
--- KEYS[6]    deferred  the moves of the times of death that grants have put off
--- ARGV[1..]  leaving   fields of the owners; after each for how many ms it counted as alive
--- reply      n next    n of them were in the queue; next is the waiter to wake, or empty
+-- KEYS[2]    queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]    timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]    latch     tombstone: if it exists, this request must do nothing
+-- KEYS[5]    note      head record: stores since when the free lock has waited for the head of the queue
+-- KEYS[6]    deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- ARGV[1..]  leaving   pairs of a leaving waiter's owner field and its wait time in milliseconds
+-- reply      n next    n waiters were removed; next is the waiter to wake, or empty
 --
--- When a waiter leaves, those behind it count as dead sooner: by its wait, but by no more than
--- what it had left after the one before it. When the lock is free and its head leaves, the
--- message to that one is lost: so the caller wakes the new head, as after fair_release.
+-- When a waiter leaves, the deadlines behind that waiter are reduced; see
+-- fair/fragments/remove.lua. If the head leaves while the lock is free, the release message went to
+-- a waiter that no longer wants the lock. So the caller must wake the new head.
+--
+-- Java: Redisson's waiters move up in the queue, and get earlier deadlines, as when a Java waiter
+-- gives up.
 
 if redis.call('exists', KEYS[4]) == 1 then
     return {0, ''}

@@ -1,23 +1,28 @@
--- Wakes the head of the queue of a free fair lock again, and says whether it is dead.
+-- Checks whether the head of a free fair lock's queue is dead. The script wakes the head again, and
+-- counts the receivers of that message.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
--- KEYS[4]  channel   where the head listens
--- KEYS[5]  note      since when the free lock has waited for its head
--- ARGV[1]  owner     field of the head
--- ARGV[2]  publish   PUBLISH, SPUBLISH, or both with a space between
--- ARGV[3]  wait      milliseconds for which a free lock waits for a head that does not listen
--- reply    -1        it listens, or it still has time, or the lock does not wait for it any more
--- reply    n         it has got its last call: look again in so many milliseconds
--- reply    0         it is dead
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]  channel   the head's own channel
+-- KEYS[5]  note      head record: stores since when the free lock has waited for the head of the queue
+-- ARGV[1]  owner     owner field of the head to check
+-- ARGV[2]  publish   commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[3]  wait      milliseconds for which a free lock waits for a head that is not subscribed
+-- reply    -1        the head is subscribed or still has time, or the lock no longer waits for this head
+-- reply    n         the head was sent its final wake-up; check again in n milliseconds
+-- reply    0         the head is dead: it did not take the lock after its final wake-up
 --
--- The server does not count a waiter that listens at a replica. But that one gets the message, and
--- takes the lock. So no head is dead before it has had a moment to follow a last call.
+-- The count of receivers omits a waiter that subscribes at a replica, although that waiter gets the
+-- message. So a head counts as dead only if the lock is still free 250 ms after a final wake-up.
+--
+-- Java: A Redisson waiter at the head receives the usual release message 0, and tries to take the
+-- lock.
 
 --- @include fair/fragments/note.lua
 --- @include fragments/now.lua
 local owner, commands, wait = ARGV[1], ARGV[2], tonumber(ARGV[3])
+-- The head has this many milliseconds to take the lock after its final wake-up.
 local moment = 250
 
 if redis.call('hlen', KEYS[1]) > 0 or redis.call('lindex', KEYS[2], '0') ~= owner then
@@ -27,10 +32,11 @@ local note = readNote()
 if not note or note.head ~= owner or note.death ~= tonumber(redis.call('zscore', KEYS[3], owner)) then
     return -1
 end
--- A message that the server refuses shows nothing.
+-- If publishing fails, assume that the head is subscribed, because the error proves nothing.
 local heard = commands ~= 'PUBLISH' and redis.pcall('spublish', KEYS[4], '0') ~= 0
 heard = commands ~= 'SPUBLISH' and redis.pcall('publish', KEYS[4], '0') ~= 0 or heard
 
+-- called is the time of the final wake-up, or 0 while the head is subscribed or still has time.
 local called = 0
 if not heard and now - note.since > wait then
     called = note.called > 0 and math.min(note.called, now) or now

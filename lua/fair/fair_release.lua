@@ -1,18 +1,21 @@
--- Lowers the hold count of a fair lock to a given number; 0 frees it.
+-- Lowers a fair lock's hold count, and releases the lock at 0.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
--- KEYS[4]  latch     set when this request was settled: then it must not take effect any more
--- ARGV[1]  owner     field of the owner
--- ARGV[2]  count     hold count that is left after this release
--- ARGV[3]  lease     milliseconds that a lock which stays held gets as its TTL
--- ARGV[4]  strict    1: a read/write lock counts as not held; 0: no check
--- reply    -1 next   not held by the owner; next is the waiter to wake if nobody has the lock
--- reply    0 next    still held, count times; next is empty
--- reply    1 next    freed; next is the waiter to wake, empty when nobody waits
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]  latch     tombstone: if it exists, this request must do nothing
+-- ARGV[1]  owner     the owner's field in the hash
+-- ARGV[2]  count     the owner's hold count after this release
+-- ARGV[3]  lease     the lock's new TTL in milliseconds, if holds remain
+-- ARGV[4]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
+-- reply    -1 next   not held, or the tombstone exists; next is the waiter to wake if the lock is free
+-- reply    0 next    the owner still holds the lock, with the given hold count; next is empty
+-- reply    1 next    released; next is the waiter to wake, or empty if the queue is empty
 --
--- The caller wakes the waiter, where fair_release_wake can't run.
+-- This script is for servers that reject fair_release_wake. It publishes nothing, so the caller
+-- must wake the next waiter.
+--
+-- Java: The keys change as in Redisson's unlock. The release message follows in a separate command.
 
 --- @include fair/fragments/live_head.lua
 --- @include fragments/set_hold.lua

@@ -1,26 +1,32 @@
--- Lowers the hold count of a fair lock to a given number; 0 frees it and wakes the next waiter.
+-- Lowers a fair lock's hold count; at 0, releases the lock and wakes the next waiter.
 --
 -- KEYS[1]  lock      hash of the lock
--- KEYS[2]  queue     list of the owners that wait, the next one first
--- KEYS[3]  timeouts  sorted set of the same owners, by the time when each is dead
--- KEYS[4]  latch     set when this request was settled: then it must not take effect any more
--- KEYS[5]  note      since when the free lock has waited for its head
--- ARGV[1]  owner     field of the owner
--- ARGV[2]  count     hold count that is left after this release
--- ARGV[3]  lease     milliseconds that a lock which stays held gets as its TTL
--- ARGV[4]  strict    1: a read/write lock counts as not held; 0: no check
--- ARGV[5]  publish   PUBLISH, SPUBLISH, or both with a space between
--- ARGV[6]  channel   what the waiters' own channels begin with; a colon and the owner follow
--- reply    nil       not held by the owner; if nobody has the lock, the next waiter was woken
--- reply    0         still held, count times
--- reply    1         freed
--- reply    string    freed, but the server refused the message: its words
+-- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
+-- KEYS[4]  latch     tombstone: if it exists, this request must do nothing
+-- KEYS[5]  note      head record: stores since when the free lock has waited for the head of the queue
+-- ARGV[1]  owner     the owner's field in the hash
+-- ARGV[2]  count     the owner's hold count after this release
+-- ARGV[3]  lease     the lock's new TTL in milliseconds, if holds remain
+-- ARGV[4]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
+-- ARGV[5]  publish   commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[6]  channel   prefix of the waiters' channels; each waiter subscribes to "<prefix>:<owner>"
+-- reply    nil       not held, or the tombstone exists; if the lock is free, the next waiter was woken
+-- reply    0         the owner still holds the lock, with the given hold count
+-- reply    1         the lock was released
+-- reply    string    released, but publishing failed; the string is the server's error
 --
--- If the next waiter does not listen, it may be dead. Then three behind it get a message that makes
--- waiters of Redlatch look, and that Redisson ignores. Managed clusters refuse a script that forms
--- the name of a channel. They get fair_release.
+-- If the head of the queue is not subscribed, the head may have crashed. The script then publishes
+-- the message 2 to the waiters behind the head, which makes Redlatch's waiters check the head.
+--
+-- Some managed clusters reject a script that builds a channel's name. The client uses fair_release
+-- there.
+--
+-- Java: A Redisson waiter at the head receives the usual release message 0. Redisson ignores the
+-- message 2.
 
-if ARGV[2] == '0' and redis.call('exists', KEYS[2], KEYS[4]) == 0 then -- nobody waits
+-- Fast path: the owner releases its last hold, the queue is empty, and no tombstone exists.
+if ARGV[2] == '0' and redis.call('exists', KEYS[2], KEYS[4]) == 0 then
     local fields = redis.call('hkeys', KEYS[1])
     if #fields == 1 and fields[1] == ARGV[1] then
         redis.call('del', KEYS[1])
@@ -35,6 +41,8 @@ end
 local now = nowOrZero()
 local done, waiter = fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
 local refusal, listeners = nil, 0
+-- publish sends a message to one waiter, adds the receivers to listeners, and stores the first
+-- error in refusal. A failed command counts as one receiver, so that the waiter does not seem dead.
 local function publish(next, message)
     for command in ARGV[5]:gmatch('%u+') do
         local reply = redis.pcall(command, ARGV[6] .. ':' .. next, message)
@@ -45,13 +53,16 @@ end
 if waiter ~= '' then
     publish(waiter, '0')
 end
-if done == 1 and waiter ~= '' and listeners == 0 then -- its time runs from now, also if nobody asks
+if done == 1 and waiter ~= '' and listeners == 0 then
+    -- The head is not subscribed. Write the head record now, so that the head's time to take the
+    -- lock counts from this release, and not from another waiter's next attempt.
     --- @include fair/fragments/note.lua
     local death = tonumber(redis.call('zscore', KEYS[3], waiter))
     if death and now > 0 and not select(2, readNote()) then
         writeNote({since = now, looked = now, called = 0, death = death, head = waiter}, now)
     end
 end
+-- If the head is not subscribed, notify the next 100 waiters, but stop after three receivers.
 for _, next in ipairs(waiter ~= '' and listeners == 0 and redis.call('lrange', KEYS[2], '1', '100') or {}) do
     publish(next, '2')
     if listeners >= 3 then

@@ -1,16 +1,19 @@
--- Takes waiters that give up out of the queue of a fair lock, and grants the lock to the first of
--- them if the lock is free and no remaining waiter is ahead of that owner.
+-- Removes waiters from the fair queue, and makes a last attempt for one of these waiters. The first
+-- waiter in the arguments gets the lock if the lock is free and all waiters ahead are leaving too.
 --
 -- KEYS[1]    lock      hash of the lock
--- KEYS[2]    queue     list of the owners that wait, the next one first
--- KEYS[3]    timeouts  sorted set of the same owners, by the time when each is dead
+-- KEYS[2]    queue     fair queue: list of the waiting owners; the first is the head
+-- KEYS[3]    timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]    latch     tombstone: if it exists, this request must do nothing
--- KEYS[5]    note      since when the free lock has waited for its head
--- KEYS[6]    deferred  the moves of the times of death that grants have put off
--- ARGV[1]    lease     milliseconds until the lock expires by itself
--- ARGV[2..]  leaving   fields of the owners; after each for how many ms it counted as alive
--- reply      list      taken: the first owner's count is 1; the list has the next waiter, if there is one
--- reply      string    not taken: the waiter that the caller must wake, or empty
+-- KEYS[5]    note      head record: stores since when the free lock has waited for the head of the queue
+-- KEYS[6]    deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- ARGV[1]    lease     milliseconds until the lock expires
+-- ARGV[2..]  leaving   pairs of a leaving waiter's owner field and its wait time in milliseconds
+-- reply      list      grant to the first given waiter, with hold count 1; lists the next waiter, if any
+-- reply      string    refusal: the waiter that the caller must wake, or empty
+--
+-- Java: Redisson sees waiters leave the queue, and possibly an ordinary grant. No Java waiter is
+-- overtaken.
 
 if redis.call('exists', KEYS[4]) == 1 then
     return ''
@@ -28,11 +31,12 @@ for i = 2, #ARGV, 2 do
     waits[ARGV[i]] = tonumber(ARGV[i + 1])
 end
 
+-- Skip the other leaving waiters at the front of the queue, to see whether the owner is next.
 local place = 1
 while queue[place] and queue[place] ~= owner and waits[queue[place]] do
     place = place + 1
 end
--- These reads also fail on a key of another type, before anything is written.
+-- These reads come before any write, so that a key of the wrong type causes no partial change.
 local free = redis.call('hlen', KEYS[1]) == 0
 local takes = free and queue[place] == owner and redis.call('zscore', KEYS[3], owner)
 if takes then

@@ -1,5 +1,6 @@
--- Reads the counter KEYS[1], which is nil if there is none. The second result is an error if the
--- key holds anything but a long: that is somebody's data. Java's releases can go beyond an int.
+-- readCounter returns the value of the counter KEYS[1], or nil if the key does not exist. If the
+-- value is not a 64-bit integer, the key holds an application's data, and the second result is an
+-- error. Values beyond 32 bits are valid, because releasing permits in Java can produce them.
 local function readCounter()
     local text = redis.call('get', KEYS[1])
     if not text then
@@ -7,7 +8,8 @@ local function readCounter()
     end
     local value = tonumber(text)
     if value and text:find('^%-?[1-9][%d.]*e%+[89]$') and value % 1e8 == 0 and math.abs(value) < 2 ^ 31 then
-        -- Earlier releases of Redlatch left this on Redis 7.2.0 to 7.2.4, and INCRBY refuses it.
+        -- Rewrite a value such as "1e+8" as plain digits, which INCRBY requires. Earlier versions
+        -- of Redlatch stored such values on Redis 7.2.0 to 7.2.4.
         redis.call('set', KEYS[1], string.format('%.0f', value), 'keepttl')
     elseif not (text == '0' or text:find('^%-?[1-9]%d*$')) or math.abs(value) > 2 ^ 63 then
         return nil, redis.error_reply('WRONGTYPE the string is no counter of a semaphore or a countdown latch')

@@ -1,5 +1,6 @@
--- Lets the idle time, unless it is 0, begin anew after a change. Needs permits_keep. The change has
--- counted by then, so a command that the ACL refuses must not fail the script.
+-- keepIdle restarts a semaphore's idle timeout after a change. idle is the timeout in milliseconds;
+-- "0" disables it. Errors such as an ACL denial are ignored, because the change has already taken
+-- effect, and the script must report success. Needs fragments/permits_keep.lua.
 local function keepIdle(idle)
     if idle ~= '0' then
         pcall(function()

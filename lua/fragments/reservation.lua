@@ -1,7 +1,11 @@
--- A reservation is a note of the oldest waiter for several permits: since when it waits, for how
--- many, and its id. While it pauses it is for 0 permits, so that no younger one fills the pause.
--- Returns how many permits a waiter of that age must leave, or nil if the note is not an older
--- waiter's; and whether it is its own. With a negative age it leaves none.
+-- A reservation sets permits aside for the oldest waiter that needs several permits. Its value is
+-- "<start of the wait> <permits> <waiter id>". A paused reservation has 0 permits: other waiters
+-- may take permits, but a younger waiter cannot replace the reservation.
+--
+-- readReservation parses that value ("note") for the waiter "id", which has waited for "age" ms at
+-- the time "at". The first result is the number of permits reserved by an older waiter. It is nil
+-- if no older waiter has the reservation, or if age is negative. The second result is true if the
+-- reservation is this waiter's own.
 local function readReservation(note, at, id, age)
     local since, permits, by = (note or ''):match('^(%d+) (%d+) (.+)$')
     if not by or by == id or age < 0 or tonumber(since) > at - age then
@@ -10,6 +14,7 @@ local function readReservation(note, at, id, age)
     return tonumber(permits), false
 end
 
+-- newReservation formats the reservation of a waiter that has waited for "age" ms at the time "at".
 local function newReservation(at, id, age, permits)
     return string.format('%.0f %.0f ', at - age, permits) .. id
 end

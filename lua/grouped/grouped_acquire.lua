@@ -1,31 +1,36 @@
--- Takes the values of a group for an owner that holds nothing of it yet: all of them, or none.
+-- Grants all values of a group, or none. The owner must have no hold of this group yet.
 --
--- KEYS[1]    lock     hash of all groups of one name
--- KEYS[2]    latch    set when this request was settled: then it must not take effect any more
--- KEYS[3]    note     exists for a while after a big hash was found to be a lock
--- ARGV[1]    lease    milliseconds until the values are free by themselves
--- ARGV[2]    owner    owner of the group
--- ARGV[3]    prefix   what this owner's fields begin with, whatever the group
--- ARGV[4..]  value    fields of the values
--- reply      nil      taken: the owner's count is 1
--- reply      integer  a value is held: ms until all are free, or the hash's TTL when blocked
--- reply      error    WRONGTYPE and what the hash is instead; nothing was changed
--- reply      error    REENTRY and the number of a value that the same owner holds in another group
+-- KEYS[1]    lock     hash shared by all groups with this lock name
+-- KEYS[2]    latch    tombstone: if it exists, this request must do nothing
+-- KEYS[3]    note     cached check: if this key exists, the large hash was recently verified to be a lock
+-- ARGV[1]    lease    milliseconds until the locks on the values expire
+-- ARGV[2]    owner    the owner's id, with a suffix that identifies the group
+-- ARGV[3]    prefix   the owner's id without the group's suffix; finds the owner's holds of other groups
+-- ARGV[4..]  value    the hash field of each value in the group
+-- reply      nil      grant, with hold count 1
+-- reply      integer  refusal: ms until all wanted values are free; the hash's TTL if the tombstone exists
+-- reply      error    WRONGTYPE: the key holds another kind of lock, or other data; nothing was changed
+-- reply      error    REENTRY and the index (from 1) of a value that this owner holds in another group
 --
--- A value's field names its owner; beside it stand until when, in ms since the epoch, and how
--- often. A time that has passed frees the value, although its fields are still there. now is the
--- server's, so that clients' clocks don't matter among those that do the same; Redisson takes its
--- own. What an earlier owner has left is removed here: a name that is always in use would collect
--- it for ever, since the hash as a whole never expires, and Redisson would count on from it if that
--- owner came back. An owner that stands there although its client knows of no hold is a left-over
--- of that same owner, counted from 1 again.
+-- Each locked value has three fields in the hash:
+--   <value>                      the owner
+--   <value>:<owner>:expire_time  when the lease expires, in milliseconds since the epoch
+--   <value>:<owner>:lock_count   the hold count
+--
+-- A value is free after its expiry time, although its fields remain. A grant deletes the previous
+-- owner's fields. Otherwise a hash that is always in use would grow without limit, and Redisson
+-- would continue from the old hold count if that owner returned. If the requesting owner itself has
+-- left-over fields, its hold count restarts at 1.
+--
+-- Java: Redisson's getMultiLock(name, values) uses the same fields, with the JVM's clock. This
+-- script uses the server's clock, so the clocks of Go clients do not matter.
 
 --- @include fragments/expire.lua
 --- @include fragments/now.lua
 local lease, owner, prefix = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 
--- A group has three fields for each value. One field alone is a plain lock, and mode is that of a
--- read/write lock.
+-- Reject other kinds of locks. A grouped lock has at least three fields, while a plain lock has one
+-- field, and a read/write lock has the field "mode".
 local fields = redis.call('hlen', KEYS[1])
 if fields > 0 then
     --- @include fragments/of_lock.lua
@@ -34,7 +39,8 @@ if fields > 0 then
     if fields == 1 or redis.call('hexists', KEYS[1], 'mode') == 1 then
         return refuse(kind(fields))
     end
-    -- To read a big hash for each entry would take too long. So the note stands for that.
+    -- Verifying a large hash on every attempt would be too slow. So for more than 16 fields,
+    -- KEYS[3] caches the result for one second, plus one millisecond for each field.
     if fields <= 16 or redis.call('exists', KEYS[3]) == 0 then
         if not isLock(fields) then
             return refuse(noLock)
@@ -44,6 +50,8 @@ if fields > 0 then
         end
     end
 end
+-- Find other owners of the wanted values. last is their latest expiry time, and stale lists the
+-- prefixes of their fields, which a grant deletes.
 local last = 0
 local stale = {}
 for i = 4, #ARGV do
@@ -58,7 +66,7 @@ for i = 4, #ARGV do
         stale[#stale + 1] = value .. ':' .. holder
     end
 end
--- For a hash that lost its last field, Kvrocks still says the TTL that it had.
+-- Use -2 (no key) for an empty hash, because Kvrocks still reports the old TTL of such a hash.
 local left = fields > 0 and redis.call('pttl', KEYS[1]) or -2
 if redis.call('exists', KEYS[2]) == 1 then
     return left
@@ -81,15 +89,20 @@ end
 for i = 4, #ARGV do
     local holding = ARGV[i] .. ':' .. owner
     redis.call('hset', KEYS[1], ARGV[i], owner, holding .. ':expire_time', ends, holding .. ':lock_count', '1')
+    -- A new hash (left is -2) gets its TTL directly after its first value is written.
     local refusal = i == 4 and left == -2 and expire(ARGV[1])
     if refusal then
         return refusal
     end
 end
-for _, holding in ipairs(stale) do -- last, so that no value names an owner without a time
+-- Delete the previous owners' fields last. If the script fails earlier, each value's owner still
+-- has an expiry time.
+for _, holding in ipairs(stale) do
     redis.call('hdel', KEYS[1], holding .. ':expire_time', holding .. ':lock_count')
 end
-if left ~= -1 and redis.call('pttl', KEYS[1]) < 0 then -- the lease was over before the last value, see set_hold
+-- A very short lease can expire during this script, and HSET then recreates the hash without a TTL.
+-- Delete such a hash; see fragments/set_hold.lua.
+if left ~= -1 and redis.call('pttl', KEYS[1]) < 0 then
     redis.call('del', KEYS[1])
 end
 return nil

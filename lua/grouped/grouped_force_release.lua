@@ -1,17 +1,19 @@
--- Frees the values of a group whoever holds them, one owner or several, and wakes all waiters.
+-- Releases a group's values regardless of their owners, and wakes all waiters.
 --
--- KEYS[1]    lock     hash of all groups of one name
--- KEYS[2]    channel  where waiters listen
--- ARGV[1]    latest   time in ms after which the request frees nobody, by the server's clock
--- ARGV[2]    publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[3..]  value    fields of the values
--- reply      0        nobody held any of them
--- reply      1        freed
--- reply      time     arrived after that: the server's time; nothing was changed
--- reply      string   freed, but the server refused the message: its words
--- reply      error    WRONGTYPE and what the hash is instead; nothing was changed
+-- KEYS[1]    lock     hash shared by all groups with this lock name
+-- KEYS[2]    channel  channel that the waiters subscribe to
+-- ARGV[1]    latest   deadline of this request, in ms since the epoch by the server's clock
+-- ARGV[2]    publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[3..]  value    the hash field of each value in the group
+-- reply      0        all values were already free
+-- reply      1        at least one value was released
+-- reply      time     the server's time, if the request missed its deadline; nothing was changed
+-- reply      string   released, but publishing failed; the string is the server's error
+-- reply      error    WRONGTYPE: the key holds another kind of lock, or other data; nothing was changed
 --
--- On the two messages see grouped_release.
+-- All values share one channel, so the script must wake all waiters; see grouped_release.
+--
+-- Java: Redisson finds the values free. Its waiters receive the messages 1 and 0, and retry.
 
 --- @include fragments/of_lock.lua
 --- @include fragments/kind.lua

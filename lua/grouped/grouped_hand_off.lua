@@ -1,15 +1,17 @@
--- Gives the values of a group from an owner straight to the next one of the same client.
+-- Hands a group's values directly to another owner of the same client.
 --
--- KEYS[1]    lock   hash of all groups of one name
--- KEYS[2]    latch  set when this request was settled: then it must not take effect any more
--- ARGV[1]    from   owner of the group that releases; it must hold all values
--- ARGV[2]    to     owner of the same group that acquires
--- ARGV[3]    lease  milliseconds until the values are free by themselves
--- ARGV[4..]  value  fields of the values
--- reply      1      handed off: to holds the group once
--- reply      0      from does not hold all values any more; nothing was changed
+-- KEYS[1]    lock   hash shared by all groups with this lock name
+-- KEYS[2]    latch  tombstone: if it exists, this request must do nothing
+-- ARGV[1]    from   the releasing owner, which must hold all values
+-- ARGV[2]    to     the new owner
+-- ARGV[3]    lease  milliseconds until the locks on the values expire
+-- ARGV[4..]  value  the hash field of each value in the group
+-- reply      1      grant: the new owner holds the group with hold count 1
+-- reply      0      refusal: "from" no longer holds all values, or the tombstone exists; nothing was changed
 --
--- Nothing is published: the values were never free.
+-- The values are never free during a hand-off, so the script publishes nothing.
+--
+-- Java: Redisson sees a new owner and a new expiry time for each value. Its waiters are not woken.
 
 --- @include grouped/fragments/set_group.lua
 --- @include fragments/now.lua

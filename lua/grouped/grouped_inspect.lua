@@ -1,11 +1,14 @@
--- Reads at one moment who holds the values of a group.
+-- Reads atomically which owners hold a group's values.
 --
--- KEYS[1]    lock   key of the hash of all groups of one name
--- ARGV[1..]  value  fields of the values
--- reply      list   as of inspect: type or kind; longest TTL of a value; owners and counts in turn
+-- KEYS[1]    lock   hash shared by all groups with this lock name
+-- ARGV[1..]  value  the hash field of each value in the group
+-- reply      list   {key type or lock kind, longest remaining lease in ms, {owner, hold count, ...}, {}, "0"}
 --
--- The count is that of the value which the owner holds least often, and 0 when it does not hold
--- them all. When nobody holds any value the type is none.
+-- The reply has the same format as the reply of inspect. An owner's hold count is its lowest count
+-- among the values, or 0 if the owner holds only some of the values. If all values are free, the
+-- type is "none".
+--
+-- Java: Redisson sees no change. Its owners are listed like any others.
 
 --- @include fragments/of_lock.lua
 --- @include fragments/kind.lua
@@ -20,6 +23,7 @@ if size == 1 or redis.call('hexists', KEYS[1], 'mode') == 1 or not isLock(size, 
 end
 
 local last = 0
+-- For each owner, "values" counts the held values, and "least" is their lowest hold count.
 local owners, values, least = {}, {}, {}
 for _, value in ipairs(ARGV) do
     local holder = redis.call('hget', KEYS[1], value)

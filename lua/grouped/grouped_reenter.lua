@@ -1,20 +1,23 @@
--- Sets the hold count of an owner that holds a group already, and its lease.
+-- Sets the hold count and the lease of a group that the owner already holds.
 --
--- KEYS[1]    lock   hash of all groups of one name
--- KEYS[2]    latch  set when this request was settled: then it must not take effect any more
--- ARGV[1]    lease  milliseconds until the values are free by themselves
--- ARGV[2]    owner  owner of the group
--- ARGV[3]    count  hold count after this entry
--- ARGV[4]    add    1 for an entry, which shortens no lease, 0 when only the lease is set anew
--- ARGV[5..]  value  fields of the values
--- reply      1      entered: the owner's count is count
--- reply      0      the owner does not hold all values any more; nothing was changed
+-- KEYS[1]    lock   hash shared by all groups with this lock name
+-- KEYS[2]    latch  tombstone: if it exists, this request must do nothing
+-- ARGV[1]    lease  milliseconds until the locks on the values expire
+-- ARGV[2]    owner  the owner's id, with a suffix that identifies the group
+-- ARGV[3]    count  the owner's hold count after this request
+-- ARGV[4]    add    1: a re-entry, which never shortens the lease; 0: set the lease even if it is shorter
+-- ARGV[5..]  value  the hash field of each value in the group
+-- reply      1      grant: the owner has the given hold count
+-- reply      0      refusal: the owner no longer holds all values, or the tombstone exists; nothing changed
+--
+-- Java: Redisson sees the new lock_count and expire_time of each value. Nothing is published.
 
 --- @include grouped/fragments/set_group.lua
 --- @include fragments/now.lua
 local owner, count, add = ARGV[2], ARGV[3], ARGV[4] == '1'
 local ends = now + tonumber(ARGV[1])
 
+-- Check that the owner holds every value, and collect in "due" the expiry fields to update.
 local due = {}
 for i = 5, #ARGV do
     local field = ARGV[i] .. ':' .. owner .. ':expire_time'

@@ -1,20 +1,23 @@
--- Lowers the hold count of a group to a given number; 0 frees its values and wakes all waiters.
+-- Lowers a group's hold count; at 0, releases the values and wakes all waiters.
 --
--- KEYS[1]    lock     hash of all groups of one name
--- KEYS[2]    channel  where waiters listen
--- KEYS[3]    latch    set when this request was settled: then it must not take effect any more
--- ARGV[1]    owner    owner of the group
--- ARGV[2]    count    hold count that is left after this release
--- ARGV[3]    lease    milliseconds that values which stay held have left at least
--- ARGV[4]    publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[5..]  value    fields of the values
--- reply      nil      the owner does not hold all values; with count 0 its own are freed
--- reply      0        still held, count times
--- reply      n        freed; n - 1 clients of this server got the message
--- reply      string   freed, but the server refused the message: its words
+-- KEYS[1]    lock     hash shared by all groups with this lock name
+-- KEYS[2]    channel  channel that the waiters subscribe to
+-- KEYS[3]    latch    tombstone: if it exists, this request must do nothing
+-- ARGV[1]    owner    the owner's id, with a suffix that identifies the group
+-- ARGV[2]    count    the owner's hold count after this release
+-- ARGV[3]    lease    minimum remaining lease in milliseconds, if holds remain
+-- ARGV[4]    publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[5..]  value    the hash field of each value in the group
+-- reply      nil      the tombstone exists, or a value is lost (count 0 then still releases the other values)
+-- reply      0        the owner still holds the lock, with the given hold count
+-- reply      n        released; n - 1 clients of this server received the message
+-- reply      string   released, but publishing failed; the string is the server's error
 --
--- All values share the channel, and a JVM wakes a single waiter for a 0, who may wait for another
--- value. So a 1 goes before it, which wakes all that sleep; the 0 is for the one who is about to.
+-- All values share one channel, so the script must wake all waiters.
+--
+-- Java: The usual release message 0 wakes only one waiter in a JVM, and that waiter may want
+-- another value. So the script first publishes 1, which wakes all sleeping waiters, and then 0,
+-- which reaches a waiter that is about to sleep.
 
 --- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
@@ -25,6 +28,8 @@ local owner, count, lease, commands = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[
 if redis.call('exists', KEYS[3]) == 1 then
     return nil
 end
+-- "own" lists the values that still name this owner, and "due" lists the expiry fields to extend.
+-- "held" stays true only if the owner has every value with an unexpired lease.
 local own, due = {}, {}
 local held = true
 for i = 5, #ARGV do

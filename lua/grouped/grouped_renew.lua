@@ -1,14 +1,17 @@
--- Renews the leases of one group of values in many hashes, each only where its owner still holds
+-- Renews the same group of values in many hashes. A group is renewed only if its owner still holds
 -- all values.
 --
--- KEYS[1..]  lock   hashes, each of all groups of one name
--- ARGV[1]    lease  milliseconds that each group has left at least
--- ARGV[2..]  part   owner of the group, one for each hash, and then the fields of the values
--- reply      list   the number renewed, then the index (from 1) of each group that is lost
+-- KEYS[1..]  lock   one hash for each grouped lock to renew
+-- ARGV[1]    lease  minimum remaining lease after the renewal, in milliseconds
+-- ARGV[2..]  part   first one owner for each key, then the hash field of each value in the group
+-- reply      list   the number of renewed groups, then the index (from 1) of each lost group
 --
--- A lease that lasts longer is left alone, so that a renewal which arrives late can't shorten one
--- that was given since. A key that is no hash any more is one lost group, and must not end the
--- renewal of the others; any other error says nothing about the groups, and ends all of it.
+-- A longer lease stays unchanged, so that a delayed renewal cannot shorten a newer lease.
+--
+-- If a key is no longer a hash, only that group is lost, and the other groups are still renewed.
+-- Any other error fails the whole script, because the error does not show which groups are held.
+--
+-- Java: Redisson sees later expiry times and a longer TTL, as after its own renewal.
 
 --- @include fragments/now.lua
 local lease = tonumber(ARGV[1])
@@ -33,7 +36,9 @@ for k, lock in ipairs(KEYS) do
     end
     if held then
         reply[1] = reply[1] + 1
-        redis.call('hdel', lock, '') -- as in setGroup
+        -- This HDEL deletes nothing. A server that is out of memory accepts the HSET below only
+        -- after another write in the same script.
+        redis.call('hdel', lock, '')
         local left = redis.call('pttl', lock)
         if left >= 0 and left < lease then
             redis.call('pexpire', lock, ARGV[1])

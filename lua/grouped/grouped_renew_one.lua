@@ -1,13 +1,15 @@
--- Renews the lease of one group of values if its owner still holds them all, as grouped_renew does
--- in many hashes.
+-- Renews one group's lease if the owner still holds all values.
 --
--- KEYS[1]    lock   hash of all groups of one name
--- ARGV[1]    lease  milliseconds that the group has left at least
--- ARGV[2]    owner  owner of the group
--- ARGV[3..]  value  fields of the values
--- reply      list   {1}: renewed; {0, 1}: not all values are held by this owner any more
+-- KEYS[1]    lock   hash shared by all groups with this lock name
+-- ARGV[1]    lease  minimum remaining lease after the renewal, in milliseconds
+-- ARGV[2]    owner  the owner's id, with a suffix that identifies the group
+-- ARGV[3..]  value  the hash field of each value in the group
+-- reply      list   {1}: renewed; {0, 1}: lost, because the owner no longer holds all values
 --
--- Some proxies refuse a script whose keys are not written as literals, such as grouped_renew.
+-- This is grouped_renew for a single hash. Some proxies reject grouped_renew, because they require
+-- a literal number in each access to a key.
+--
+-- Java: Redisson sees later expiry times and a longer TTL, as after its own renewal.
 
 --- @include grouped/fragments/set_group.lua
 --- @include fragments/now.lua

@@ -1,31 +1,35 @@
--- Takes permits that expire.
+-- Grants all requested permits of an expirable semaphore, or none.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  latch    set when these ids were given up: then they must not be taken any more
--- KEYS[4]  permits  sorted set of the permits that are out, by the end of their leases
--- KEYS[5]  note     the reservation of a waiter for several permits
--- ARGV[1]  ids      of the permits, 16 bytes each
--- ARGV[2]  lease    milliseconds until they expire
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  latch    tombstone: if it exists, this request must do nothing
+-- KEYS[4]  permits  sorted set of the ids of held permits, scored by expiry time
+-- KEYS[5]  note     reservation: sets permits aside for a waiter that needs several
+-- ARGV[1]  ids      concatenated permit ids, 16 bytes each
+-- ARGV[2]  lease    milliseconds until the permits expire
 -- ARGV[3]  clock    the caller's time, in milliseconds since the epoch
--- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[5]  id       of the waiter
--- ARGV[6]  age      milliseconds that it has waited; negative to ignore a reservation
--- ARGV[7]  reserve  milliseconds for which it has the reservation if it is refused; 0: not at all
--- ARGV[8]  pause    1: that reservation is for no permits; else 0
--- ARGV[9]  total    how many permits the semaphore gets if there is no counter; 0: it stays unset
--- ARGV[10] idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
--- reply    1 free            taken; so many are left
--- reply    0 free ttl 0 out  refused; ttl is when a lease or a reservation ends, or -1
--- reply    -1       there is no counter, or the latch is set
--- reply    error    WRONGTYPE; nothing was changed
+-- ARGV[4]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[5]  id       the waiter's id, which identifies its reservation
+-- ARGV[6]  age      milliseconds that the waiter has waited; negative: ignore any reservation
+-- ARGV[7]  reserve  TTL in milliseconds of the reservation to make after a refusal; 0: make none
+-- ARGV[8]  pause    1: keep the reservation, but set no permits aside; 0: reserve the wanted permits
+-- ARGV[9]  total    total permits with which to create a missing counter; 0: do not create the counter
+-- ARGV[10] idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
+-- reply    1 free   grant; free is the number of permits left
+-- reply    0 free ttl 0 out  refusal; ttl: ms until a lease or reservation expires, or -1; out: held permits
+-- reply    -1       the counter does not exist, or the tombstone exists
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- Java sets and ends leases by its own clock. So a lease begins by the later of the server's and
--- the caller's clock, and ends by the earlier one. Ids that are there already are not counted
--- again, and their lease does not get shorter: a request that runs twice counts once.
+-- A repeated request is harmless: ids that are already in the sorted set take no further permits,
+-- and their leases never get shorter.
 --
--- Each request frees the permits whose lease is over: Java's scripts fail beyond 8000 of them. Java
--- never frees one with a negative score, which is a lease that has overflowed.
+-- Each attempt also frees up to 2000 expired permits, because Redisson's scripts fail if about 8000
+-- accumulate. A negative score is an expiry time that overflowed in Java. Neither Redisson nor this
+-- script frees such a permit.
+--
+-- Java: Redisson's RPermitExpirableSemaphore uses the same counter and sorted set, with the JVM's
+-- clock. To allow for clock differences, a lease starts at the later of the server's and the
+-- caller's time, and counts as expired only when both clocks agree.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -42,6 +46,7 @@ local ends, earlier, idle = math.max(now, clock) + tonumber(ARGV[2]), math.min(n
 local older, own = readReservation(redis.call('get', KEYS[5]), now, id, age)
 local reserved = older or 0
 
+-- "over" is the number of expired permits to remove. "freed" counts the permits that become free.
 local over, freed = math.min(redis.call('zcount', KEYS[4], '0', exact(earlier)), 2000), 0
 if not free then
     free = tonumber(ARGV[9]) - redis.call('zcard', KEYS[4])
@@ -50,19 +55,22 @@ if not free then
         redis.call('set', KEYS[1], exact(free), 'px', ARGV[10])
     else
         redis.call('set', KEYS[1], exact(free))
-        redis.pcall('persist', KEYS[4]) -- if the set ended alone, its permits would never come back
+        -- The new counter has no TTL. If the sorted set expired alone, its permits would be lost.
+        redis.pcall('persist', KEYS[4])
     end
 end
 if over > 0 then
     local first = redis.call('zcount', KEYS[4], '-inf', '-1')
     local expired = redis.call('zrange', KEYS[4], exact(first), exact(first + over - 1))
-    redis.call('incrby', KEYS[1], '0') -- the ACL must not refuse it after ZREM
+    -- Test the permission: if the ACL denies INCRBY, the script fails before ZREM removes permits.
+    redis.call('incrby', KEYS[1], '0')
     for _, permit in ipairs(expired) do
         redis.call('zrem', KEYS[4], permit)
     end
     free, freed = redis.call('incrby', KEYS[1], exact(over)), math.max(freed, 0) + over
 end
 
+-- Count the ids that are not in the sorted set yet. Only these ids need free permits.
 local wanted = 0
 for _, permit in ipairs(ids) do
     local score = tonumber(redis.call('zscore', KEYS[4], permit))
@@ -81,9 +89,13 @@ if not granted then
         keepKeys(0, earlier, idle)
     end
     local out = redis.call('zcard', KEYS[4])
+    -- Reserve only if no older waiter has the reservation, and the semaphore's total is large
+    -- enough.
     if not older and ARGV[7] ~= '0' and #ids <= free + out then
         redis.pcall('set', KEYS[5], newReservation(now, id, age, ARGV[8] == '1' and 0 or #ids), 'px', ARGV[7])
     end
+    -- Find the time until the next permit expires, skipping negative scores. The reply treats 1e12
+    -- ms (about 30 years) or more as "never".
     local first = exact(redis.call('zcount', KEYS[4], '-inf', '-1'))
     local ttl = (tonumber(redis.call('zrange', KEYS[4], first, first, 'withscores')[2]) or math.huge) - earlier
     if reserved > 0 then
@@ -92,14 +104,15 @@ if not granted then
     return {0, free, ttl < 1e12 and math.max(ttl, 0) or -1, 0, out}
 end
 
--- First, so that a server without free memory grants nothing, and the ACL can't refuse it later.
+-- Adding 0 fails before the grant if the ACL denies INCRBY, or if the server is out of memory.
 redis.call('incrby', KEYS[1], '0')
 local life, score = keepKeys(ends, earlier, idle), exact(ends)
 for _, permit in ipairs(ids) do
     redis.call('zadd', KEYS[4], score, permit)
 end
 free = redis.call('incrby', KEYS[1], exact(0 - wanted))
-if life then -- the set can be new
+-- Set the TTL again, because ZADD may have just created the sorted set.
+if life then
     redis.call('pexpire', KEYS[4], life)
 end
 if own then

@@ -1,16 +1,19 @@
--- Reads how long the permits of several holds of one semaphore are certainly still out.
+-- Reads the remaining lease of several holds of one expirable semaphore.
 --
--- KEYS[1]  counter  the free permits; the sorted set again while a slot moves
--- KEYS[2]  permits  sorted set of the permits that are out, by the end of their leases
+-- KEYS[1]  counter  number of free permits; same as KEYS[2] while the cluster migrates the slot
+-- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
 -- ARGV[1]  clock    the caller's time, in milliseconds since the epoch
--- ARGV[2..] ids     of the permits of one hold, 16 bytes each
--- reply    list     for each hold the milliseconds until its first permit ends; 0: the hold is lost
+-- ARGV[2..] ids     one argument for each hold: its concatenated permit ids, 16 bytes each
+-- reply    list     for each hold, the milliseconds until its first permit expires; 0: the hold is lost
 --
--- The later of the two clocks counts, because a JVM with either clock can end a permit. Without a
--- counter all holds are lost, as in a renewal.
+-- If the counter does not exist, all holds are lost, as in permits_renew.
+--
+-- Java: Redisson sees no change. A JVM expires permits by its own clock, which may match the
+-- server's or the caller's clock. So this script uses the later of these two times.
 
 --- @include permits/fragments/permit_ids.lua
 --- @include fragments/now.lua
+-- "longest" caps each result at about 285 years, which fits Go's time.Duration.
 local later, longest = math.max(now, tonumber(ARGV[1])), 9000000000000
 local there = redis.call('exists', KEYS[1]) == 1 and redis.call('type', KEYS[2]).ok == 'zset'
 local reply = {}

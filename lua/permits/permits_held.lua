@@ -1,12 +1,14 @@
--- Lists the permits that are out, those first that end first.
+-- Lists the held permits in the order of their expiry.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  permits  sorted set of the permits that are out, by the end of their leases
--- KEYS[3]  notes    hash of the notes of the holders, see wrappers/noted/permits.lua
--- ARGV[1]  most     how many are listed at most
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
+-- KEYS[3]  notes    hash of the holders' notes; see wrappers/noted/permits.lua
+-- ARGV[1]  most     maximum number of permits to list
 -- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
--- reply    list     for each its id; the milliseconds that are left of its lease, or -1; its note
--- reply    error    WRONGTYPE
+-- reply    list     three elements for each permit: id, remaining lease in ms (-1: unlimited), holder's note
+-- reply    error    WRONGTYPE: a key holds other data
+--
+-- Java: Redisson sees no change. Its permits are listed too, with empty notes.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -17,17 +19,23 @@ if wrong then
 end
 local most, at, reply = tonumber(ARGV[1]), math.min(now, tonumber(ARGV[2])), {}
 local noted = redis.call('type', KEYS[3]).ok == 'hash'
+-- list appends up to count permits to the reply, starting at the index first of the sorted set.
 local function list(first, count)
     if count > 0 then
         local some = redis.call('zrange', KEYS[2], exact(first), exact(first + count - 1), 'withscores')
         for i = 1, #some, 2 do
             local ends = tonumber(some[i + 1])
             reply[#reply + 1] = some[i]
+            -- A permit never expires if its score is negative, or is Redisson's 922337203685477.
             reply[#reply + 1] = ends >= 0 and ends < 922337203685477 and ends - at or -1
+            -- A note is stored under the first 12 bytes of the permit id. The stored value has 4
+            -- more id bytes before the note's text.
             reply[#reply + 1] = (noted and redis.call('hget', KEYS[3], some[i]:sub(1, 12)) or ''):sub(5)
         end
     end
 end
 list(redis.call('zcount', KEYS[2], '-inf', exact(at)), most)
-list(0, math.min(redis.call('zcount', KEYS[2], '-inf', '-1'), most - #reply / 3)) -- they have overflowed in Java
+-- List permits with negative scores last: their expiry time overflowed in Java, so they never
+-- expire.
+list(0, math.min(redis.call('zcount', KEYS[2], '-inf', '-1'), most - #reply / 3))
 return reply

@@ -1,12 +1,15 @@
--- Reads what is left of the lease of a permit.
+-- Reads a permit's remaining lease.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  permits  sorted set of the permits that are out, by the end of their leases
--- ARGV[1]  id       of the permit, 16 bytes
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
+-- ARGV[1]  id       the permit's id, 16 bytes
 -- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
--- reply    1 0 ttl  milliseconds; -1: it never ends
--- reply    0        it is not out, or its lease is over
--- reply    error    WRONGTYPE
+-- reply    1 0 ttl  ttl is the remaining lease in milliseconds, or -1 if the permit never expires
+-- reply    0        the permit is not held, or has expired
+-- reply    error    WRONGTYPE: a key holds other data
+--
+-- Java: Redisson sees no change. Its score 922337203685477 means "never expires", and so does a
+-- negative score, which results from an overflow.
 
 --- @include fragments/counter.lua
 --- @include fragments/now.lua

@@ -1,24 +1,26 @@
--- Gives permits a new lease, and maybe new ids; all or none.
+-- Gives permits a new lease, and optionally new ids. The script changes all given permits, or none.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- KEYS[4]  permits  sorted set of the permits that are out, by the end of their leases
--- ARGV[1]  number   of this request
--- ARGV[2]  from     ids of the permits, 16 bytes each
--- ARGV[3]  to       as many ids that they have from now on; can be the same
--- ARGV[4]  lease    milliseconds until they expire; -1: never
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- KEYS[4]  permits  sorted set of the ids of held permits, scored by expiry time
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  from     the permits' current ids, concatenated, 16 bytes each
+-- ARGV[3]  to       the permits' new ids, in the same order; may equal the current ids
+-- ARGV[4]  lease    milliseconds until the permits expire; -1: never
 -- ARGV[5]  clock    the caller's time, in milliseconds since the epoch
--- ARGV[6]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[7]  undo     1: this takes back the request of that number, and blocks it; 2: a later end stays; else 0
--- ARGV[8]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
--- reply    1        done; with undo, also if there was nothing to take back
--- reply    0        one of them is not out, or its lease is over; nothing was changed
--- reply    error    WRONGTYPE; nothing was changed
+-- ARGV[6]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[7]  undo     0: set the lease; 1: undo and block the request with this number; 2: keep a longer lease
+-- ARGV[8]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
+-- reply    1        the permits were changed; an undo also replies 1 if there was nothing to undo
+-- reply    0        a permit is missing or expired, the counter is missing, or the receipt blocks the request
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- A waiter of Java sleeps until the end that it was told, so a shorter lease wakes the waiters.
+-- The receipt stores the permits' previous expiry time, so that an undo can restore at least that
+-- time.
 --
--- The result in the receipt is the end that the permits had. An undo gives them no earlier one.
+-- Java: A Redisson waiter sleeps until the expiry time that its last attempt returned. So the
+-- script wakes the waiters if a lease gets shorter.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -39,6 +41,7 @@ end
 if not free or not before or not undo and receiptNumber >= number then
     return wrong or {undo and 1 or 0}
 end
+-- 922337203685477 is Redisson's score for a permit that never expires.
 local ends = ARGV[4] == '-1' and 922337203685477 or math.max(now, clock) + tonumber(ARGV[4])
 if undo and receiptNumber == number then
     ends = math.max(ends, tonumber(receipt:match(' (%d+)$')) or 0)
@@ -46,9 +49,12 @@ elseif ARGV[7] == '2' then
     ends = math.max(ends, before)
 end
 writeReceipt('')
-redis.call('zrem', KEYS[4], '') -- the ACL must not refuse it after ZADD
+-- Test the permission: if the ACL denies ZREM, the script fails before ZADD adds the new ids.
+redis.call('zrem', KEYS[4], '')
 keepKeys(ends, math.min(now, clock), tonumber(ARGV[8]))
-for i, id in ipairs(to) do -- first: an empty set would lose its TTL
+-- Add each new id before removing the old id, because Redis deletes an empty set along with its
+-- TTL.
+for i, id in ipairs(to) do
     redis.call('zadd', KEYS[4], exact(ends), id)
     if id ~= from[i] then
         redis.call('zrem', KEYS[4], from[i])
@@ -57,7 +63,8 @@ end
 if not undo then
     writeReceipt(exact(math.min(before, 922337203685477)))
 end
-keepIdle(ARGV[8]) -- a lease that it has replaced may have been the last one
+-- Compute the keys' TTL again, because the replaced lease may have been the longest lease.
+keepIdle(ARGV[8])
 if ends < before then
     wakeTakers(ARGV[6], 1)
 end

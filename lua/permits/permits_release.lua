@@ -1,19 +1,24 @@
--- Frees those of a hold's permits that are still out, and wakes the waiters.
+-- Releases a hold's remaining permits, and wakes the waiters.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  latch    blocks permits_acquire for these ids
--- KEYS[4]  permits  sorted set of the permits that are out, by the end of their leases
--- ARGV[1]  ids      of the permits, 16 bytes each
--- ARGV[2]  block    milliseconds for which the latch is set; 0: it is not needed
--- ARGV[3]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[4]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
--- reply    1 free -1 receivers out freed  receivers is -1 if the message was refused
--- reply    0        none of them was out
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  latch    tombstone that this script writes, so that a delayed permits_acquire cannot take these ids
+-- KEYS[4]  permits  sorted set of the ids of held permits, scored by expiry time
+-- ARGV[1]  ids      concatenated permit ids, 16 bytes each
+-- ARGV[2]  block    the tombstone's TTL in milliseconds; 0: write no tombstone
+-- ARGV[3]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[4]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
+-- reply    1 free -1 receivers out freed  counts of free, held and released permits; receivers -1: publishing failed
+-- reply    0        none of the permits was held, or the counter does not exist
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- An id is used for one hold only, so a request that runs twice or late frees nobody else's permit.
--- A counter that is gone is not made anew: its value would be wrong, and block trySetPermits.
+-- Ids are never reused, so a repeated or delayed request cannot release another hold's permits.
+--
+-- A missing counter is not recreated. Its value would be wrong, and its existence would make
+-- trySetPermits refuse to set the right value.
+--
+-- Java: Redisson sees an ordinary release: the ids leave the sorted set, the counter rises, and
+-- waiters are woken.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -27,10 +32,12 @@ if wrong then
     return wrong
 end
 local ids, seen, freed, out = permitIDs(ARGV[1]), {}, 0, redis.call('zcard', KEYS[4])
+-- Count the given ids that are still in the sorted set. A duplicate id counts once.
 for _, id in ipairs(ids) do
     freed, seen[id] = freed + (not seen[id] and redis.call('zscore', KEYS[4], id) and 1 or 0), true
 end
--- The ACL must not refuse it after INCRBY. A server without free memory lets the other writes pass.
+-- This ZREM removes nothing. If the ACL denies ZREM, the script fails before the counter rises.
+-- Also, a server that is out of memory accepts the writes below only after this first write.
 redis.call('zrem', KEYS[4], '')
 if ARGV[2] ~= '0' then
     redis.call('set', KEYS[3], '1', 'px', ARGV[2])

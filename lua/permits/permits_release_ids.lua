@@ -1,17 +1,19 @@
--- Frees permits by their ids, all or none, and wakes the waiters.
+-- Releases all given permits or none, and wakes the waiters.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- KEYS[4]  permits  sorted set of the permits that are out, by the end of their leases
--- ARGV[1]  number   of this request
--- ARGV[2]  ids      of the permits, 16 bytes each, and no two alike
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- KEYS[4]  permits  sorted set of the ids of held permits, scored by expiry time
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  ids      concatenated permit ids, 16 bytes each, without duplicates
 -- ARGV[3]  clock    the caller's time, in milliseconds since the epoch
--- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[5]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
--- reply    1 free -1 receivers  freed; receivers is -1 if the message was refused
--- reply    0        one of them is not out, or its lease is over; nothing was changed
--- reply    error    WRONGTYPE; nothing was changed
+-- ARGV[4]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[5]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
+-- reply    1 free -1 receivers  released; free is the new counter; receivers is -1 if publishing failed
+-- reply    0        a permit is missing or expired, the counter is missing, or the receipt blocks the request
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
+--
+-- Java: Redisson sees an ordinary release. The ids may belong to permits that Java acquired.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -29,7 +31,8 @@ if not earliestEnd(ids, math.min(now, tonumber(ARGV[3]))) or not before or recei
     return wrong or {0}
 end
 writeReceipt('')
-redis.call('zrem', KEYS[4], '') -- the ACL must not refuse it after INCRBY
+-- Test the permission: if the ACL denies ZREM, the script fails before the counter rises.
+redis.call('zrem', KEYS[4], '')
 local free = redis.call('incrby', KEYS[1], exact(#ids))
 for _, id in ipairs(ids) do
     redis.call('zrem', KEYS[4], id)

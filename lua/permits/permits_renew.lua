@@ -1,20 +1,24 @@
 -- Renews the permits of several holds of one semaphore.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  permits  sorted set of the permits that are out, by the end of their leases
--- ARGV[1]  lease    milliseconds that each has left at least; 0 only looks for them
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
+-- ARGV[1]  lease    minimum remaining lease after the renewal, in ms; 0: only check that the permits are held
 -- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
--- ARGV[3]  idle     milliseconds for which keys with a TTL outlive that lease
--- ARGV[4]  lag      milliseconds by which the server's clock may be behind the caller's; -1: any
--- ARGV[5..] ids     of the permits of one hold, 16 bytes each
--- reply    list     how many holds were renewed; then the number of each other one, from 1
--- reply    error    the server's clock is further behind; nothing was changed
+-- ARGV[3]  idle     keys that have a TTL live at least this many milliseconds longer than the new lease
+-- ARGV[4]  lag      milliseconds by which the server's clock may be behind the caller's; -1: no limit
+-- ARGV[5..] ids     one argument for each hold: its concatenated permit ids, 16 bytes each
+-- reply    list     the number of renewed holds, then the index (from 1) of each lost hold
+-- reply    error    the server's clock is behind by more than lag; nothing was changed
 --
--- A hold is lost if it lacks a permit, or the lease of one is over: that counts as free already. So
--- are all holds without a counter: whoever sets it anew may not know of them.
+-- A hold is lost if any of its permits is missing or expired, because an expired permit already
+-- counts as free. All holds are lost if the counter is missing, because a client that recreates the
+-- counter may not count their permits.
 --
--- While a slot moves, each of the two keys can be on another node. Then the script runs once for
--- each, with that key as both: for the sorted set, and for the counter with one hold without ids.
+-- While a cluster migrates the slot, the two keys can be on different nodes. The caller then runs
+-- the script once for each key, and passes that key in both positions. The run for the counter gets
+-- a single hold without ids.
+--
+-- Java: Redisson sees later expiry times in the sorted set. Nothing is published.
 
 --- @include fragments/exact.lua
 --- @include permits/fragments/permit_ids.lua
@@ -23,10 +27,13 @@ local clock = tonumber(ARGV[2])
 if ARGV[4] ~= '-1' and clock - now > tonumber(ARGV[4]) then
     return redis.error_reply('ERR the clock of the server is ' .. exact(clock - now) .. ' ms behind that of the client')
 end
+-- "ends" is the new expiry time. A permit has expired if its score is at most "over".
 local ends, over = ARGV[1] == '0' and 0 or math.max(now, clock) + tonumber(ARGV[1]), math.min(now, clock)
 local there = redis.call('exists', KEYS[1]) == 1 and (KEYS[1] == KEYS[2] or redis.call('type', KEYS[2]).ok == 'zset')
 if there and (KEYS[1] ~= KEYS[2] or ARGV[5] ~= '') then
-    redis.call('zrem', KEYS[2], '') -- a server without free memory refuses ZADD only as the first write
+    -- This ZREM removes nothing. A server that is out of memory accepts the ZADD below only after
+    -- another write in the same script.
+    redis.call('zrem', KEYS[2], '')
 end
 local reply = {0}
 for i = 5, #ARGV do
@@ -46,6 +53,7 @@ for i = 5, #ARGV do
         end
     end
 end
+-- The renewed holds are all holds (#ARGV - 4) minus the lost holds (#reply - 1).
 reply[1] = #ARGV - 3 - #reply
 if ends > 0 and reply[1] > 0 then
     local life = ends - over + tonumber(ARGV[3])

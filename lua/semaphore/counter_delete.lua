@@ -1,22 +1,26 @@
 -- Deletes a semaphore or a countdown latch.
 --
--- KEYS[1]  counter  the free permits, or the count
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- KEYS[4]  permits  sorted set of the permits that are out; the counter again where there is none
--- ARGV[1]  number   of this request
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
--- reply    1 0 -1 receivers  deleted; receivers is -1 if the message was refused
--- reply    0        there was nothing
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  a semaphore's number of free permits, or a countdown latch's count
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- KEYS[4]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  publish  PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- reply    1 0 -1 receivers  deleted; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the keys do not exist, or the receipt blocks this request
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- A latch that is gone is open. Redisson publishes 1 for that, which leaves its waiters asleep.
+-- A deleted countdown latch counts as open, so its waiters must be woken.
+--
+-- Java: The message 0 wakes Redisson's waiters at a countdown latch. Redisson's own delete
+-- publishes 1, which leaves the waiters asleep.
 
 --- @include fragments/counter.lua
 --- @include fragments/receipt.lua
 --- @include fragments/publish.lua
 local value, wrong = readCounter()
 local first = KEYS[4] ~= KEYS[1] and redis.call('zrange', KEYS[4], '0', '0')[1]
+-- Never delete other data. A permit id has 16 bytes, or 32 hex digits in Redisson before 3.17.
 if first and #first ~= 16 and not (#first == 32 and first:find('^%x+$')) then
     wrong = redis.error_reply('WRONGTYPE the sorted set has no permits, but other data')
 end

@@ -1,21 +1,25 @@
 -- Sets or removes the TTL of all keys of a semaphore.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  permits  sorted set of the permits that are out; the counter again where there is none
--- KEYS[3]  receipt  makes the request count once
--- ARGV[1]  number   of this request
--- ARGV[2]  ttl      milliseconds; 0 removes the TTL
--- reply    1        done
--- reply    0        there is no counter, or no TTL to remove
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  ttl      new TTL in milliseconds; 0 removes the TTL
+-- reply    1        the TTL was set or removed
+-- reply    0        the counter does not exist, there is no TTL to remove, or the receipt blocks this request
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- The keys outlive the last lease that has an end: its holder trusts it.
+-- The TTL is raised to cover the longest finite lease, because the permit's holder relies on that
+-- lease.
+--
+-- Java: Redisson sees the same TTL on the counter and on the sorted set. Nothing is published.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
 --- @include fragments/receipt.lua
 local value, wrong = readCounter()
 local ttl = tonumber(ARGV[2])
+-- Count the permits below the score 922337203685477, which Redisson uses for "never expires".
 local leases = KEYS[2] ~= KEYS[1] and redis.call('zcount', KEYS[2], '-inf', '922337203685476') or 0
 if not value or receiptNumber >= number then
     return wrong or {0}

@@ -1,11 +1,13 @@
--- Reads a semaphore or a countdown latch, and changes nothing.
+-- Reads the state of a semaphore or a countdown latch.
 --
--- KEYS[1]  counter  the free permits, or the count
--- KEYS[2]  permits  sorted set of the permits that are out; the counter again where there is none
+-- KEYS[1]  counter  a semaphore's number of free permits, or a countdown latch's count
+-- KEYS[2]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
 -- ARGV[1]  clock    the caller's time, in milliseconds since the epoch
--- reply    1 value ttl 0 out  permits whose lease is over count as free, and not as out
--- reply    -1 0 -2 0 out      there is no counter
--- reply    error    WRONGTYPE
+-- reply    1 value ttl 0 out  the counter's value, its TTL in ms, and the number of held permits
+-- reply    -1 0 -2 0 out  the counter does not exist; out is the number of held permits
+-- reply    error    WRONGTYPE: a key holds other data
+--
+-- Java: Redisson sees no change. Expired permits are reported as free, but stay in the sorted set.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -16,11 +18,13 @@ end
 local out, over = 0, 0
 if KEYS[2] ~= KEYS[1] then
     --- @include fragments/now.lua
+    -- Count the permits that have expired by both the server's and the caller's clock.
     over = redis.call('zcount', KEYS[2], '0', exact(math.min(now, tonumber(ARGV[1]))))
     out = redis.call('zcard', KEYS[2]) - over
 end
 if not value then
     return {-1, 0, -2, 0, out}
 end
--- A number is exact below 2^53 only, and the count of a latch can be larger.
+-- Return the stored text if no permit has expired. Lua numbers are exact only below 2^53, and a
+-- countdown latch's count can be larger.
 return {1, over == 0 and redis.call('get', KEYS[1]) or value + over, redis.call('pttl', KEYS[1]), 0, out}

@@ -1,14 +1,18 @@
--- Finds out whether a request on a counter took effect, and blocks it from doing so later.
+-- Resolves a counter request whose reply was lost. The script reports whether the request took
+-- effect, and keeps the request from running later.
 --
--- KEYS[1]  counter  of a semaphore or a countdown latch
--- KEYS[2]  permits  sorted set of the permits that are out; the counter again where there is none
--- KEYS[3]  receipt  makes the request count once
--- ARGV[1]  number   of that request
--- reply    1 result  it took effect, with this result
--- reply    0 keys    it did not, and never will; so many of the first two keys exist
+-- KEYS[1]  counter  a semaphore's number of free permits, or a countdown latch's count
+-- KEYS[2]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- ARGV[1]  number   sequence number of the request to resolve
+-- reply    1 result  the request took effect, and stored this result in the receipt
+-- reply    0 keys   the request took no effect, and never will; keys is EXISTS of KEYS[1] and KEYS[2]
 --
--- The receipt is written in both cases, so that WAIT on this connection covers the request. The
--- counter comes first, because some proxies send a script to the server of its first key.
+-- The script writes the receipt in both cases, so that a following WAIT on this connection also
+-- waits for the replication of the original request. The counter is the first key, because some
+-- proxies route a script by its first key.
+--
+-- Java: Redisson sees no change, because it does not read receipts.
 
 --- @include fragments/receipt.lua
 local result = receiptNumber == number and receipt:match(' (.+)$') or ''

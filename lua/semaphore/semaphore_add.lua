@@ -1,20 +1,23 @@
--- Adds to the free permits of a semaphore of either kind, and wakes the waiters.
+-- Adds free permits to a plain or expirable semaphore, and wakes the waiters.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- KEYS[4]  permits  sorted set of the permits that are out; the counter again where there is none
--- ARGV[1]  number   of this request
--- ARGV[2]  permits  how many; can be negative
--- ARGV[3]  way      "release"; "existing" does nothing without a counter; "add" removes its TTL
--- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[5]  limit    the largest sum; a counter that is beyond it already can grow further
--- ARGV[6]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
--- ARGV[7]  total    to which they are added if there is no counter, with those that are out; 0: none
--- reply    1 free -1 receivers  added; so many are free; receivers is -1 if the message was refused
--- reply    -1       there is no counter
--- reply    -2       the sum would not fit an int of Java; nothing was changed
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- KEYS[4]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  permits  number of permits to add; can be negative
+-- ARGV[3]  way      "release": just add; "existing": add only if the counter exists; "add": also remove its TTL
+-- ARGV[4]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[5]  limit    maximum of free plus held permits; ignored if the semaphore already exceeds it
+-- ARGV[6]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
+-- ARGV[7]  total    if the counter is missing, start from this total of free plus held permits; 0: no total
+-- reply    1 free -1 receivers  added; free is the new counter; receivers is -1 if publishing failed
+-- reply    -1       the counter is missing and way is "existing", or the receipt blocks this request
+-- reply    -2       the result would overflow a Java int; nothing was changed
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
+--
+-- Java: The counter changes as in Redisson's release or addPermits, and Redisson's waiters are
+-- woken.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -28,9 +31,11 @@ local before, wrong = readCounter()
 if wrong or not before and way == 'existing' or receiptNumber >= number then
     return wrong or {-1}
 end
-local out = KEYS[4] ~= KEYS[1] and redis.call('zcard', KEYS[4]) or 0 -- they come back
+-- Held permits count toward the limit, because their release adds them to the counter.
+local out = KEYS[4] ~= KEYS[1] and redis.call('zcard', KEYS[4]) or 0
 local anew = not before and ARGV[7] ~= '0'
 local free = (anew and tonumber(ARGV[7]) - out or before or 0) + permits
+-- Reject a change that crosses the upper limit, or goes below the smallest Java int.
 if free + out > limit and free + out - permits <= limit or permits < 0 and free < -2147483648 then
     return {-2}
 end
@@ -40,7 +45,8 @@ if way == 'add' or anew then
 else
     redis.call('incrby', KEYS[1], ARGV[2])
 end
-if not before and out > 0 then -- if the set ended alone, its permits would never come back
+if not before and out > 0 then
+    -- The new counter has no TTL. If the sorted set expired alone, its permits would be lost.
     redis.pcall('persist', KEYS[4])
 end
 writeReceipt(exact(free))

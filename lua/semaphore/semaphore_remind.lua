@@ -1,10 +1,13 @@
--- Wakes the waiters of a semaphore once more if permits are still free.
+-- Wakes a semaphore's waiters again if permits are still free.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- ARGV[1]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    1 free -1 receivers  permits are free; receivers is -1 if the message was refused
--- reply    0        none is
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- ARGV[1]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    1 free -1 receivers  free permits remain; receivers counts notified clients, -1 if publishing failed
+-- reply    0        no permit is free, so nothing was published
+--
+-- Java: A release may wake too few of Redisson's waiters; see fragments/wake_takers.lua. This
+-- script wakes further waiters, and changes no key.
 
 --- @include fragments/publish.lua
 --- @include fragments/wake_takers.lua

@@ -1,20 +1,23 @@
--- Sets how many permits a semaphore of either kind has, and wakes the waiters.
+-- Sets the total permits of a plain or expirable semaphore, and wakes the waiters.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- KEYS[4]  permits  sorted set of the permits that are out; the counter again where there is none
--- ARGV[1]  number   of this request
--- ARGV[2]  total    how many permits there are, with those that are out
--- ARGV[3]  always   1 also changes a counter that is there; 0 leaves it
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- KEYS[4]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- ARGV[1]  number   sequence number of this request
+-- ARGV[2]  total    total number of permits, including the held permits in the sorted set
+-- ARGV[3]  always   1: also change an existing counter; 0: only create a missing counter
 -- ARGV[4]  ttl      milliseconds until a new counter expires; 0: never
--- ARGV[5]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[6]  idle     milliseconds after the last lease at which the keys end; 0: their TTL stays
--- reply    1 free -1 receivers  set; receivers is -1 if the message was refused
--- reply    0        there is a counter; nothing was changed
--- reply    error    WRONGTYPE; nothing was changed
+-- ARGV[5]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[6]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
+-- reply    1 free -1 receivers  set; free is the new counter; receivers is -1 if publishing failed
+-- reply    0        the counter exists and "always" is 0, or the receipt blocks this request
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- Permits can be out without a counter, if that was evicted. They count, or the total would grow.
+-- Permits can still be held after the counter was evicted. A new counter excludes these permits,
+-- because their release would otherwise raise the semaphore above its total.
+--
+-- Java: Redisson sees an ordinary counter. Its waiters are woken if permits became free.
 
 --- @include fragments/exact.lua
 --- @include fragments/counter.lua
@@ -30,12 +33,14 @@ if wrong or before and ARGV[3] == '0' or receiptNumber >= number then
 end
 local free = tonumber(ARGV[2]) - out
 if before then
+    -- Adding 0 fails before any change if the ACL denies INCRBY, or if the server is out of memory.
     redis.call('incrby', KEYS[1], '0')
     writeReceipt('')
     redis.call('incrby', KEYS[1], exact(free - before))
 elseif ARGV[4] == '0' then
     redis.call('set', KEYS[1], exact(free))
-    if out > 0 then -- if the set ended alone, its permits would never come back
+    if out > 0 then
+        -- The new counter has no TTL. If the sorted set expired alone, its permits would be lost.
         redis.pcall('persist', KEYS[4])
     end
 else

@@ -1,14 +1,18 @@
--- Gives back what one request of semaphore_acquire has taken, and blocks it if it has not run.
+-- Undoes one semaphore_acquire request. The script releases the permits that the request took, and
+-- keeps the request from running later.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  receipt  makes the request count once
--- ARGV[1]  number   of that request
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    1        nothing of the request is left
--- reply    error    WRONGTYPE; nothing was changed
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
+-- ARGV[1]  number   sequence number of the request to undo
+-- ARGV[2]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    1        the request holds no permits now, and cannot take any later
+-- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- It is one script, because a new master may not have the request. It has no receipt then.
+-- One script both reads the receipt and releases the permits. With two scripts, a failover between
+-- them could release permits at a new master that never saw the acquisition.
+--
+-- Java: Redisson sees an ordinary release, or no change if the request took no permits.
 
 --- @include fragments/counter.lua
 --- @include fragments/receipt.lua
@@ -18,8 +22,11 @@ local free, wrong = readCounter()
 if wrong then
     return wrong
 end
+-- The receipt's result is the number of permits that the request took. The script clears the result
+-- below, so that a repeated undo releases nothing.
 local taken = free and receiptNumber == number and receipt:match(' (.+)$')
 if taken then
+    -- Rewrite the receipt unchanged: if the ACL denies SET, the script fails before the release.
     writeReceipt(taken)
     free = redis.call('incrby', KEYS[1], taken)
 end

@@ -1,12 +1,15 @@
--- Ends the reservation of a waiter that gives up, and wakes those who have left the permits to it.
+-- Cancels the reservation of a waiter that gives up. If permits are free, the script wakes the
+-- other waiters, which may now take these permits.
 --
--- KEYS[1]  counter  the free permits
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  note     the reservation
--- ARGV[1]  id       of the waiter
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    1        it had the reservation
--- reply    0        it had none
+-- KEYS[1]  counter  number of free permits
+-- KEYS[2]  channel  channel that the waiters subscribe to
+-- KEYS[3]  note     reservation: sets permits aside for a waiter that needs several
+-- ARGV[1]  id       the waiter's id, which identifies its reservation
+-- ARGV[2]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    1        the waiter's reservation was cancelled
+-- reply    0        the waiter had no reservation; nothing was changed
+--
+-- Java: Redisson ignores reservations. The message 1 only makes one of its waiters retry.
 
 --- @include fragments/publish.lua
 if (redis.call('get', KEYS[3]) or ''):match('^%d+ %d+ (.+)$') ~= ARGV[1] then

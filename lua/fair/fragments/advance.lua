@@ -1,4 +1,5 @@
--- Counts the waiters of Redlatch at the front. Their thread ids are just above 2^62.
+-- countOurs counts the consecutive Redlatch waiters at the front of a list. Redlatch's thread ids
+-- are just above 2^62, so they have 19 digits and begin with 46116.
 local function countOurs(waiters)
     for i = 1, #waiters do
         if waiters[i]:sub(-20, -15) ~= ':46116' then
@@ -8,23 +9,31 @@ local function countOurs(waiters)
     return #waiters
 end
 
--- Follows the grant to a head with that wait and time of death. Needs move_deaths. The others'
--- times move earlier, by what the head had left of its wait. Redisson takes off the whole wait, so
--- there one that joined late with a short wait can count as dead at once.
+-- advance reduces all queue deadlines after the head got the lock. at is the current time, waited
+-- is the head's wait time, and died is the head's deadline. Needs fair/fragments/move_deaths.lua.
 --
--- A move costs the length of the queue. So where n waiters of Redlatch are next, one move serves
--- n / 16 grants. A time that is too late drops nobody, and the move is made long before it is the
--- turn of Java, which does not know the note.
+-- The reduction is the unused part of the head's wait time. Redisson subtracts the whole wait time,
+-- which can at once expire a waiter that joined late with a short wait time.
+--
+-- A reduction costs one command for each waiter. So if the next n waiters are Redlatch's, and n is
+-- at least 32, the reductions of n / 16 grants are summed in KEYS[deferred] and applied together.
+-- This is safe, because a deadline that is too late drops no waiter. Redisson does not know that
+-- key, but the sum is applied long before a Java waiter reaches the head.
 local function advance(at, waited, died)
     local deferred, taken = readDeferred()
     local late = math.min(waited + (deferred and deferred.late or 0), died - at)
     local grants = deferred and deferred.grants or 0
+    -- first is the earliest deadline. It is read only if this grant may postpone its reduction.
     local first = grants > 0 and tonumber(redis.call('zrange', KEYS[3], '0', '0', 'withscores')[2])
     if not first then
-        if deferred then -- first, so that a script that stops moves nobody twice
+        -- Delete the sum before applying it, so that a failed script never causes a double
+        -- reduction.
+        if deferred then
             redis.call('del', KEYS[deferred])
         end
         local waiters = moveDeaths(-late)
+        -- Decide how many grants share the next reduction. Postpone nothing if the queue is short,
+        -- or if the key for the sum holds other data.
         grants = #waiters >= 32 and (deferred or not taken) and math.floor(countOurs(waiters) / 16) or 0
         if grants < 2 then
             return

@@ -1,6 +1,9 @@
--- Makes the moves that grants have put off, and returns by how many ms. Needs move_deaths. The head
--- keeps its whole wait from the given time: while its time of death was too late, its asking has
--- not moved that later. So a note that has outlived its queue drops nobody at once either.
+-- catchUp applies the postponed reduction of the queue deadlines, and returns the applied amount in
+-- milliseconds. Needs fair/fragments/move_deaths.lua.
+--
+-- The reduction is limited, so that the head keeps its full wait time after the time "from". The
+-- head needs this limit because its attempts did not extend a deadline that still seemed far away.
+-- The limit also keeps a reduction left over from an earlier queue from expiring a waiter at once.
 local function catchUp(from)
     local deferred = readDeferred()
     if not deferred then

@@ -1,5 +1,7 @@
--- Lowers the hold count of a fair lock; 0 frees it. Returns what the replies of fair_release begin
--- with, and the waiter to wake, if any.
+-- fairLower sets the owner's hold count in the fair lock KEYS[1], and releases the lock at count 0.
+-- The first result is 1 (released), 0 (still held) or -1 (not held, or the tombstone KEYS[4]
+-- exists). The second result is the waiter to wake, or an empty string. Needs
+-- fair/fragments/live_head.lua and fragments/set_hold.lua.
 local function fairLower(now, owner, count, lease, strict)
     local head = liveHead(now) or ''
     local found = redis.call('hmget', KEYS[1], owner, 'mode')
@@ -13,9 +15,11 @@ local function fairLower(now, owner, count, lease, strict)
         setHold(owner, count, lease)
         return 0, ''
     end
+    -- A read/write lock gets here only without strict. Its whole hash is deleted, as in Redisson.
     if redis.call('hlen', KEYS[1]) == 1 or found[2] == 'read' or found[2] == 'write' then
         redis.call('del', KEYS[1])
-    else -- somebody has written into the hash meanwhile
+    else
+        -- Another program has added fields to the hash, so remove only the owner's field.
         redis.call('hdel', KEYS[1], owner)
     end
     return 1, head

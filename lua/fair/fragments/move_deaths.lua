@@ -1,4 +1,5 @@
--- Moves the times of death KEYS[3] of all waiters by some milliseconds, and returns the waiters.
+-- moveDeaths adds "by" milliseconds to every queue deadline in KEYS[3]. It returns the waiters in
+-- the order of their deadlines.
 local function moveDeaths(by)
     local all, text = redis.call('zrange', KEYS[3], '0', '-1'), string.format('%.0f', by)
     for i = 1, #all do
@@ -7,9 +8,12 @@ local function moveDeaths(by)
     return all
 end
 
--- In a long queue, grants put off their moves: see fair_advance. The note KEYS[deferred] has by how
--- many ms all times of death are too late, how many more grants may add to that, and the wait of
--- the head. The second result says that the key is there, also if it is not ours to write.
+-- readDeferred reads the postponed reduction of the queue deadlines from KEYS[deferred]; see
+-- fair/fragments/advance.lua. It returns nil, or a table with these fields:
+--   late    milliseconds that must still be subtracted from every deadline
+--   grants  number of further grants that may postpone their reduction
+--   wait    the head's wait time in milliseconds
+-- The second result is set if the key exists, even with other data that must not be overwritten.
 local function readDeferred()
     local text = redis.pcall('get', KEYS[deferred])
     if type(text) ~= 'string' then

@@ -1,8 +1,11 @@
--- The note KEYS[5] says since when a free lock has waited for the head of its queue. It is in Redis
--- because the callers that find this out can each be gone in a moment. It has: since when the lock
--- is free; when a caller was last told to look at the head; when the head got its last call, or 0;
--- the head's time of death; the head. The last two name one stay at the head: the same owner has
--- another time of death when it waits again.
+-- readNote reads the head record KEYS[5], which tracks how long a free lock has waited for the head
+-- of its queue. The record is unrelated to a holder's note. It is stored in Redis because each
+-- caller that sees the delay may stop waiting soon. Times are in milliseconds since the epoch:
+--   since   when the lock was first seen free
+--   looked  when a caller was last asked to check the head with fair_look
+--   called  when the head was sent its final wake-up, or 0
+--   death   the head's queue deadline, which distinguishes this wait from the owner's later waits
+--   head    the head's owner field
 local function readNote()
     local text = redis.pcall('get', KEYS[5])
     text = type(text) == 'table' and '' or text
@@ -13,10 +16,13 @@ local function readNote()
             death = tonumber(death), head = head,
         }
     end
-    return nil, text -- the key is not there, or it is not ours to write
+    -- No record exists. text is false for a missing key, and a string if the key holds other data,
+    -- which must not be overwritten.
+    return nil, text
 end
 
--- The note ends when the head counts as dead anyway.
+-- writeNote stores the head record; at is the current time. The record expires at the head's
+-- deadline, because the head can then be dropped without any check.
 local function writeNote(note, at)
     local text = string.format('%.0f %.0f %.0f %.0f ', note.since, note.looked, note.called, note.death)
     redis.call('set', KEYS[5], text .. note.head, 'px', string.format('%.0f', math.max(note.death - at, 1)))

@@ -1,5 +1,6 @@
--- The server's time for a release, or 0 if the user may read no clock. A free fair lock is granted
--- without a clock, so its release must work without one. At time 0, no waiter counts as dead.
+-- nowOrZero returns the server's time in milliseconds, or 0 if the ACL denies every way to read the
+-- clock. A free fair lock is granted without the clock, so the release must also work without the
+-- clock. At time 0, no waiter's deadline has passed.
 local function nowOrZero()
     local known, time = pcall(function()
         --- @include fragments/now.lua

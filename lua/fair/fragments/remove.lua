@@ -1,12 +1,21 @@
--- Removes waiters from a fair queue. queue is the whole list, and waits has the wait in ms of each
--- owner that leaves. Sets left to the number of removed waiters, and head to the waiter to wake.
+-- This fragment removes waiters from the fair queue. It expects the variables now, queue (all
+-- waiters in order) and waits (each leaving owner's wait time in ms). It defines left (the number
+-- of removed waiters) and head (the waiter to wake, or false). Needs note.lua, move_deaths.lua and
+-- catch_up.lua from fair/fragments.
 local note = queue[1] and waits[queue[1]] and readNote()
+-- noted is true if the head is leaving, and the head record describes this head.
 local noted = note and note.head == queue[1] and note.death == tonumber(redis.call('zscore', KEYS[3], queue[1]))
 
-redis.call('zrem', KEYS[3], '') -- as in dropHead
-catchUp(now) -- those who would have done it may be leaving
+-- Test the permission: if the ACL denies ZREM, the script fails before the queue changes.
+redis.call('zrem', KEYS[3], '')
+-- Apply any postponed reduction of the deadlines now, because the waiters whose grants would apply
+-- the reduction may be leaving.
+catchUp(now)
 local left, sooner, gone, headLeft = 0, 0, {}, false
-local before = now -- when the waiter before is dead
+-- Each leaving waiter reduces the deadlines behind it by its wait time, but at most by the gap
+-- between its deadline and the previous waiter's deadline ("before"). "sooner" sums these
+-- reductions.
+local before = now
 for i, waiter in ipairs(queue) do
     local death = tonumber(redis.call('zscore', KEYS[3], waiter))
     if waits[waiter] then
@@ -22,12 +31,15 @@ for i, waiter in ipairs(queue) do
     end
     before = death or before
 end
-for waiter in pairs(waits) do -- one can have a time without a place
+-- A leaving waiter can have a deadline but no queue entry. Remove such deadlines too.
+for waiter in pairs(waits) do
     redis.call('zrem', KEYS[3], waiter)
 end
 local head = headLeft and redis.call('exists', KEYS[1]) == 0 and redis.call('lindex', KEYS[2], '0')
 local death = noted and head and tonumber(redis.call('zscore', KEYS[3], head))
-if death and death > now then -- the lock is free for as long as before, so dead processes don't add up
+if death and death > now then
+    -- The new head inherits the time since which the lock has been free. Otherwise each crashed
+    -- waiter in a row would add its own delay.
     writeNote({since = note.since, looked = now, called = 0, death = death, head = head}, now)
 elseif note then
     redis.call('del', KEYS[5])

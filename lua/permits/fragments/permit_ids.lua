@@ -1,5 +1,6 @@
--- Splits the ids of permits, which have 16 bytes each. An id of Redisson before 3.17 has 32 digits.
--- It comes alone, after one byte that marks it.
+-- permitIDs splits a string into permit ids of 16 bytes each. Redisson before 3.17 uses ids of 32
+-- hex digits. The caller passes such an id alone, after one marker byte, so the string has 33
+-- bytes.
 local function permitIDs(text)
     if #text == 33 then
         return {text:sub(2)}

@@ -1,5 +1,6 @@
--- Returns the earliest end of some permits in the sorted set KEYS[4], or nil if one of them is not
--- there or is over at that time. A negative score is a lease that has overflowed in Java: no end.
+-- earliestEnd returns the earliest expiry time of the given permits in the sorted set KEYS[4]. It
+-- returns nil if any permit is missing, or has expired by the time "at". A negative score results
+-- from an overflow in Java, and means that the permit never expires.
 local function earliestEnd(ids, at)
     local earliest = math.huge
     for _, id in ipairs(ids) do
