@@ -14,12 +14,18 @@ var (
 	markKeys   = named("mark_keys")
 )
 
-// AcquireAll takes plain locks for an owner without holds: all, or none (wire-protocol.md §10).
-// keys has four for each lock: its hash, the request's latch, its [LineKey], and its channel. A
-// refusal has Grant.Obstacle, Grant.Singly and Grant.Java.
+// AcquireAll returns a call that grants several plain locks to an owner, either all or none. The
+// owner must not hold any of the locks yet. keys has four entries for each lock: its hash, the
+// request's tombstone, its [LineKey] and its channel.
 //
-// With waits, a lock whose line has waiters counts as busy. With publish, which is as in
-// [Remaining], a refusal is Singly if somebody waits for a busy lock outside of its line.
+// On a grant, Grant.Acquired is true. On a refusal, Grant.Obstacle is the index of the lock that
+// caused the refusal, and Grant.Singly and Grant.Java give the reason. If the server rejects a
+// write, the call undoes its grants and fails.
+//
+// If waits is true, a free lock counts as busy while its wait list has entries. If publish is not
+// empty (see [Remaining]), the call also looks for waiters that do not use the wait list, and sets
+// Grant.Singly if a busy lock has such waiters.
+// See §10 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func AcquireAll(keys []string, owner string, lease time.Duration, waits bool, publish string) Call[Grant] {
 	return Call[Grant]{acquireAll, keys, []string{millis(lease), owner, flag(waits), publish}, func(m rueidis.RedisMessage) (Grant, error) {
 		if m.IsNil() {
@@ -43,28 +49,35 @@ func AcquireAll(keys []string, owner string, lease time.Duration, waits bool, pu
 	}}
 }
 
-// Released is what ReleaseAll has done with one lock.
+// Released is the result of [ReleaseAll] for one lock.
 type Released struct {
 	Release
-	Failed bool // the server has refused a command, and the lock is as it was
+	Failed bool // the server rejected a command, and this lock is unchanged
 }
 
-// ReleaseAll frees plain locks of one owner (wire-protocol.md §10). keys has three for each lock:
-// its hash, its channel, and the request's latch. publish and strict are as in [Remaining].
+// ReleaseAll returns a call that releases several plain locks of one owner. keys has three entries
+// for each lock: its hash, its channel and the request's tombstone. [Remaining] describes publish
+// and strict.
+//
+// The result has one element for each lock, whose Held is false if the owner did not hold that
+// lock. A server error at the first lock fails the call. An error at a later lock only sets that
+// lock's Failed.
+// See §10 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReleaseAll(keys []string, owner, publish string, strict bool) Call[[]Released] {
 	var withLines []string
 	for lock := range slices.Chunk(keys, 3) {
 		withLines = append(withLines, lock...)
-		withLines = append(withLines, lock[0]) // stands for no line
+		withLines = append(withLines, lock[0]) // the lock's own key here means "no wait list"
 	}
 	return ReleaseAllWithLines(withLines, owner, publish, strict)
 }
 
-// ReleaseAllWithLines is [ReleaseAll] with a fourth key for each lock, its [LineKey]. Receivers is
-// 0 if the message has reached only Redlatch clients that no longer wait for the lock.
+// ReleaseAllWithLines is like [ReleaseAll], but takes a fourth key for each lock: its wait list,
+// from [LineKey]. Release.Receivers is then 0 if the release message reached only Redlatch clients
+// that no longer wait for the lock.
 func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call[[]Released] {
 	args := []string{owner, "0", "1", publish, flag(strict)}
-	if publish == "PUBLISH" && strict { // the script's defaults
+	if publish == "PUBLISH" && strict { // the script's defaults need not be sent
 		args = args[:1]
 	}
 	return Call[[]Released]{releaseAll, keys, args, func(m rueidis.RedisMessage) ([]Released, error) {
@@ -87,9 +100,11 @@ func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call
 	}}
 }
 
-// MarkKeys sets each key to an empty string that expires after ttl. The keys must be unused. If a
-// later command for a single key misses that key, the address splits keys among servers, and
-// [AcquireAll] is not safe there.
+// MarkKeys returns a call that sets each key to an empty string, which expires after ttl. The keys
+// must be unused. The call has no result, and fails if the server rejects a write.
+//
+// If a later command for a single key does not find that key, the address spreads keys over several
+// servers, and [AcquireAll] is not safe there.
 func MarkKeys(keys []string, ttl time.Duration) Call[struct{}] {
 	return Call[struct{}]{markKeys, keys, []string{millis(ttl)}, func(rueidis.RedisMessage) (struct{}, error) { return struct{}{}, nil }}
 }

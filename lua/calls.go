@@ -11,33 +11,33 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// Grant is the reply to an attempt to take a lock.
+// Grant is the reply to an attempt to acquire a lock. Acquired is false for a refusal.
 type Grant struct {
 	Acquired  bool
-	Crowded   bool          // a writer was refused, and should look whether the readers live: see ReadSweep
-	Shortened bool          // see Transfer
-	Singly    bool          // after AcquireAll: that lock may be free, but only its own request can take it
-	Java      bool          // after AcquireAll: the holder of that lock has a thread id as Java has them
-	Obstacle  int32         // after AcquireAll: the index of the first lock that was in the way
-	Note      *string       // see Note.Ticket; nil: the reply does not say
-	TTL       time.Duration // when not acquired: how long the lock may still be held; -1 ms when it has no TTL, -2 ms when it has just gone
-	Token     int64         // fencing token of this acquisition, 0 where the kind has none
-	Next      string        // the next waiter of a fair lock that was acquired, or see FairAcquire; empty: none
-	Count     Count         // of a semaphore or a countdown latch
-	Place     LinePlace     // when not acquired by a call of InLine
+	Crowded   bool          // a writer was refused, and should run ReadSweep to remove expired readers
+	Shortened bool          // after Transfer: the TTL may be shorter now, so the caller must run Alert
+	Singly    bool          // after AcquireAll: the lock at Obstacle may be free, but must be acquired separately
+	Java      bool          // after AcquireAll: the holder of the lock at Obstacle seems to be a Java thread
+	Obstacle  int32         // after AcquireAll: the index, from 0, of the lock that caused the refusal
+	Note      *string       // the holder's note, if the call had a Note.Ticket; otherwise nil
+	TTL       time.Duration // after a refusal: the lock's TTL; -1 ms if it has no TTL, -2 ms if its key does not exist
+	Token     int64         // the fencing token of this grant; 0 if the lock is not fenced
+	Next      string        // the next waiter in a fair lock's queue, or empty; for a refusal, see FairAcquire
+	Count     Count         // the state of a semaphore or a countdown latch
+	Place     LinePlace     // after a refusal of an InLine call: the client's place in the wait list
 }
 
-// Release is the reply to an attempt to release.
+// Release is the reply to a request that releases a lock.
 type Release struct {
-	Held        bool     // false: the owner did not hold the lock
-	Freed       bool     // nobody holds the lock any more
-	Crowded     bool     // many readers are left, and the caller should look whether they live: see ReadSweep
-	Receivers   int      // how many clients of this server got the message; not all kinds say it
-	Unpublished string   // the server's words when it freed the lock but refused to publish the message
-	Hash        []string // fields and values of a read lock with other readers, after the release
-	TooLate     int64    // the server's time in ms when a forced release came too late and freed nobody; else 0
+	Held        bool     // the owner held the lock when the request arrived
+	Freed       bool     // the lock is free now, or a write lock has changed to read mode
+	Crowded     bool     // many readers remain, and the caller should run ReadSweep to remove expired readers
+	Receivers   int      // how many subscribers on this server got the release message; 0 if the script does not count them
+	Unpublished string   // the server's error text if the lock was released but publishing failed
+	Hash        []string // a read lock's remaining fields and values, which the caller passes to ReadTrim
+	TooLate     int64    // the server's time in Unix ms if a forced release missed its deadline; otherwise 0
 
-	// Untold is Unpublished.
+	// Untold has the same value as Unpublished.
 	//
 	// Deprecated: Use Unpublished.
 	Untold string
@@ -45,14 +45,14 @@ type Release struct {
 	wake *wakeUp
 }
 
-// State is what Inspect reads.
+// State is a snapshot of a lock in Redis, as returned by [Inspect].
 type State struct {
-	Type   string // as the TYPE command says it; "none" when there is no key; other words for a hash that is no lock
+	Type   string // the reply of TYPE, such as "hash" or "none"; "hash with other data" if the hash is not a lock
 	TTL    time.Duration
 	Fields map[string]string
-	Queue  []string          // who waits, the next one first
-	Token  int64             // the last fencing token
-	Notes  map[string]string // by field, see InspectNotes; nil if no holder has one
+	Queue  []string          // the waiters of a fair lock, beginning with the next waiter
+	Token  int64             // the most recent fencing token, or 0
+	Notes  map[string]string // each holder's note by its field, with InspectNotes; nil if there are no notes
 }
 
 var (
@@ -69,77 +69,104 @@ var (
 	wake         = named("wake")
 )
 
-// OtherKind is how the server's reply begins when a script meets a lock of another kind; what it is
-// follows. As a parameter, strict asks for that. A script of a holder then finds that it does not
-// hold the lock. Without strict the kinds meet as in Redisson (wire-protocol.md §14).
+// OtherKind is the beginning of the error text with which a script rejects a hash that is not the
+// expected kind of lock. The rest of the text describes the hash.
+//
+// The parameter strict of this package's functions turns on the check for other kinds. An
+// acquisition or a forced release then fails with this error. A re-entry, renewal or release
+// reports that the owner does not hold the lock. Without strict, different kinds of lock with the
+// same name affect each other as they do in Redisson.
+// See §14 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 const OtherKind = reply.OtherKindWords
 
-// Acquire takes a plain lock for an owner without holds (wire-protocol.md §3).
+// Acquire returns a call that acquires a plain lock for an owner that does not hold it yet. latch
+// is the request's tombstone key (see [Settle]), and b may be nil.
+//
+// On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock. The
+// call fails with WRONGTYPE if the key contains other data; for strict, see [OtherKind].
+// See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func Acquire(b *Buffer, lock, latch, owner string, lease time.Duration, strict bool) Call[Grant] {
 	words := b.store(lock, latch, millis(lease), owner, flag(strict))
 	return Call[Grant]{acquire, words[:2:2], words[2:], readGrant}
 }
 
-// Reenter sets the count and the lease of an owner, for an entry or an extension; not acquired when
-// the owner does not hold the lock (wire-protocol.md §3).
+// Reenter returns a call that sets the hold count and the lease of a plain lock, for a re-entry or
+// an extension. Grant.Acquired is true on success. It is false, and nothing changes, if the owner
+// no longer holds the lock.
+// See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func Reenter(lock, latch, owner string, lease time.Duration, count int, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(strict)}
 	return Call[Grant]{reenter, []string{lock, latch}, args, readEntry}
 }
 
-// Remaining is what a release leaves behind.
+// Remaining contains the arguments of a release: the owner, and the holds that the owner keeps.
 type Remaining struct {
 	Owner   string
-	Count   int           // holds of the owner that remain; 0 frees the lock
-	Lease   time.Duration // TTL of a lock that stays held
-	Publish string        // PUBLISH, SPUBLISH, or both with a space between; empty tells nobody
-	Strict  bool          // look for another kind where an owner could stand in one; see OtherKind
-	Literal bool          // the server takes only scripts that name each key and channel as a literal KEYS[n]
+	Count   int           // the owner's hold count after the release; 0 releases the lock
+	Lease   time.Duration // the lock's new TTL if Count is not 0
+	Publish string        // PUBLISH, SPUBLISH, or both separated by a space; empty publishes no message
+	Strict  bool          // do not release another kind of lock with the same name; see OtherKind
+	Literal bool          // the server accepts only scripts that name each key and channel as a literal KEYS[n]
 }
 
-// ReleaseTo lowers a plain lock's count (wire-protocol.md §3).
+// ReleaseTo returns a call that lowers the owner's hold count of a plain lock to d.Count. At 0, the
+// call releases the lock, wakes the waiters, and sets Release.Freed. Release.Held is false, and the
+// lock is unchanged, if the owner did not hold the lock.
+// See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReleaseTo(b *Buffer, lock, channel, latch string, d Remaining) Call[Release] {
 	words := b.store(lock, channel, latch, d.Owner, strconv.Itoa(d.Count), millis(d.Lease), d.Publish, flag(d.Strict))
-	if d.Count == 0 && d.Publish == "PUBLISH" && d.Strict { // the script's defaults
+	if d.Count == 0 && d.Publish == "PUBLISH" && d.Strict { // the script's defaults need not be sent
 		words = words[:4:4]
 	}
 	return Call[Release]{release, words[:3:3], words[3:], readRelease}
 }
 
-// args has room for what some scripts add.
+// args returns the arguments that the release scripts share. The slice has spare capacity, because
+// some callers append further arguments.
 func (d Remaining) args() []string {
 	return append(make([]string, 0, 8), d.Owner, strconv.Itoa(d.Count), millis(d.Lease), d.Publish)
 }
 
-// Settle blocks a request whose answer was lost for a time, 1 ms at least, and reads the owner's
-// hold count.
+// Settle returns a call that resolves a request whose reply was lost. The call writes the request's
+// tombstone at the key latch, so that the request does nothing if it arrives later. block is the
+// tombstone's TTL, and is raised to at least 1 ms.
+//
+// The result is the owner's hold count, or 0 if the owner does not hold the lock. If the call
+// fails, the outcome of the request is still unknown.
 func Settle(lock, latch, owner string, block time.Duration) Call[int] {
 	return Call[int]{settle, []string{lock, latch}, []string{owner, millis(block)}, readInt}
 }
 
-// ForceRelease frees a plain lock whoever holds it (wire-protocol.md §3). After latest, a time of
-// the server in milliseconds, it frees nobody, and replies the time.
+// ForceRelease returns a call that releases a plain lock regardless of its owner. Release.Freed is
+// true on success, and false if the lock was already free. The call fails with WRONGTYPE if the key
+// contains other data; for strict, see [OtherKind].
+//
+// latest is a deadline in Unix milliseconds on the server's clock. After the deadline, the call
+// leaves a held lock unchanged, and returns the server's time in Release.TooLate.
+// See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ForceRelease(lock, channel string, latest int64, publish string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), publish, flag(strict)}
 	return Call[Release]{forceRelease, []string{lock, channel}, args, readForced}
 }
 
-// Fields names many fields in few bytes. The fields of a client all begin with its id. To repeat
-// it for each lock would double the size of a renewal.
+// Fields is a compact list of owners' fields. All fields of a client begin with the client's id,
+// and repeating that id for each lock would double the size of a renewal request.
 type Fields struct {
-	Prefix string // what each field begins with
-	Rests  string // the rest of each field, with spaces between; none is empty or has a space
+	Prefix string // the common prefix of all fields
+	Rests  string // the fields without Prefix, separated by spaces; each must be non-empty and contain no space
 }
 
-// Renew renews the lease of each lock that its owner still holds (wire-protocol.md §4). owners has
-// one field for each lock, in the same order.
+// Renew returns a call that raises the TTL of each lock to at least lease. owners has one field for
+// each lock, in the same order. For each lock, the result is true if the lock was renewed, and
+// false if its owner no longer holds it. If the call fails, some locks may have been renewed.
+// See §4 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func Renew(locks []string, owners Fields, lease time.Duration, strict bool) Call[[]bool] {
 	args := []string{millis(lease), flag(strict), owners.Prefix, owners.Rests}
 	return Call[[]bool]{oneOrMany(len(locks), renewOne, renew), locks, args, readRenewed(len(locks))}
 }
 
-// oneOrMany chooses the script for one key, which passes also where keys must be written as
-// literals.
+// oneOrMany chooses between the script for a single lock and the script for many locks. The
+// single-lock script also works behind proxies that accept only literal key indexes.
 func oneOrMany(locks int, one, many *Script) *Script {
 	if locks == 1 {
 		return one
@@ -147,29 +174,34 @@ func oneOrMany(locks int, one, many *Script) *Script {
 	return many
 }
 
-// HandOff gives a plain lock from one owner of a client to another; not acquired when from does not
-// hold it.
+// HandOff returns a call that passes a plain lock directly between two owners of one client.
+// Grant.Acquired is true on success. It is false, and nothing changes, if the owner "from" no
+// longer holds the lock.
 func HandOff(lock, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	return Call[Grant]{handOff, []string{lock, latch}, []string{from, to, millis(lease), flag(strict)}, readEntry}
 }
 
-// Keep releases all holds of d.Owner, and keeps the lock for d.Lease under the field to, which must
-// be nobody's. d.Count is not used.
+// Keep returns a call that releases all holds of d.Owner, but keeps the lock busy for d.Lease. The
+// lock moves to the placeholder field "to", which no real owner may use. d.Count is ignored.
+// Release.Held is true on success, and false if d.Owner did not hold the lock.
 func Keep(lock, channel, latch, to string, d Remaining) Call[Release] {
 	args := []string{d.Owner, to, millis(d.Lease), d.Publish, flag(d.Strict)}
 	return Call[Release]{keep, []string{lock, channel, latch}, args, readRelease}
 }
 
-// Wake wakes those who listen on a channel of a free lock, and says how many they are on that
-// server; -1 when it is not known, because the lock is not free or the message was refused. If it
-// is not their turn, it leaves those of Redisson asleep: behind a head that does not take the lock,
-// they would ask again and again without a pause.
+// Wake returns a call that publishes a message on a channel of a free lock. The result is the
+// number of subscribers on that server, or -1 if the lock is held or publishing failed.
+//
+// If turn is true, the message wakes the subscribers. Otherwise Redisson ignores the message. Pass
+// false for a waiter that is not first in the fair queue: a woken Redisson waiter would retry
+// without a pause until the first waiter takes the lock.
 func Wake(lock, channel, publish string, turn bool) Call[int] {
 	return Call[int]{wake, []string{lock, channel}, []string{publish, flag(turn)}, readInt}
 }
 
-// Inspect reads type, TTL and fields of a lock. beside is the key of its queue or of
-// its fencing token, and empty for a lock that has neither.
+// Inspect returns a call that reads the type, TTL and fields of a lock. beside is the key of the
+// lock's fair queue or token counter, or empty if the lock has neither. A missing key or a key with
+// other data is not an error: State.Type reports both cases.
 func Inspect(lock, beside string) Call[State] {
 	if beside == "" {
 		beside = lock
@@ -184,12 +216,12 @@ func millis(d time.Duration) string {
 	return strconv.FormatInt(max(d.Milliseconds(), 1), 10)
 }
 
-// longest is the longest time that is read from a reply. Java can set a lease of millions of years,
-// and a Duration ends at 292.
+// longest caps the durations in replies. Java can set a lease of millions of years, but a
+// time.Duration overflows at 292 years.
 const longest = 200 * 365 * 24 * time.Hour
 
-// duration reads milliseconds. -1 and -2 are those of PTTL. What is lower has overflowed on its way
-// from a script.
+// duration converts the milliseconds of a reply to a Duration, capped at longest. It keeps PTTL's
+// special values -1 and -2. A lower number is a huge TTL that has overflowed in the script's reply.
 func duration(ms int64) time.Duration {
 	if ms < -2 || ms > longest.Milliseconds() {
 		return longest
@@ -227,8 +259,8 @@ func readBool(m rueidis.RedisMessage) (bool, error) {
 	return n == 1, err
 }
 
-// readRenewed says for each lock whether it was renewed. The reply names only those that were not,
-// since a client can have a million locks.
+// readRenewed returns a decoder that reports for each lock whether it was renewed. The reply lists
+// only the lost locks, to stay small when a client holds a million locks.
 func readRenewed(locks int) func(rueidis.RedisMessage) ([]bool, error) {
 	return func(m rueidis.RedisMessage) ([]bool, error) {
 		numbers, err := m.AsIntSlice()
@@ -281,7 +313,8 @@ func readState(m rueidis.RedisMessage) (State, error) {
 	return s, err
 }
 
-// readForced reads the reply of a forced release: the server's words, or a number.
+// readForced decodes the reply to a forced release. The reply is a number, or an error text if
+// publishing failed.
 func readForced(m rueidis.RedisMessage) (Release, error) {
 	if m.IsString() {
 		return readRelease(m)
@@ -290,8 +323,9 @@ func readForced(m rueidis.RedisMessage) (Release, error) {
 	return forced(n), err
 }
 
-// forced says what the number in the reply of a forced release means: 0 for a lock that nobody
-// held, 1 for one that was freed, and otherwise the time of a request that came too late.
+// forced decodes the numeric reply to a forced release: 0 if the lock was already free, and 1 if it
+// was released. A greater number is the server's time, and means that the request missed its
+// deadline.
 func forced(n int64) Release {
 	if n > 1 {
 		return Release{TooLate: n}

@@ -6,39 +6,40 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// GroupReentry begins the error with which GroupedAcquire refuses an owner that would wait for
-// itself.
+// GroupReentry is the beginning of the error text that [GroupedAcquire] returns if an owner would
+// have to wait for its own hold.
 //
 // Deprecated: Use package multilock/grouped, which returns redlatch.ErrReentry.
 const GroupReentry = "REENTRY"
 
-// Departure is what a release leaves of an owner's holds.
+// Departure contains the arguments of a release.
 //
 // Deprecated: Use [Remaining], which is the same type.
 type Departure = Remaining
 
-// HandOver gives a plain lock from one owner of a client to another.
+// HandOver is the former name of [HandOff], and returns the same call.
 //
 // Deprecated: Use [HandOff].
 func HandOver(lock, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	return HandOff(lock, latch, from, to, lease, strict)
 }
 
-// FencedHandOver gives a fenced lock from one owner of a client to another.
+// FencedHandOver is the former name of [FencedHandOff], and returns the same call.
 //
 // Deprecated: Use [FencedHandOff].
 func FencedHandOver(lock, token, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	return FencedHandOff(lock, token, latch, from, to, lease, strict)
 }
 
-// GroupedHandOver gives a group from one owner of a client to another.
+// GroupedHandOver is the former name of [GroupedHandOff], and returns the same call.
 //
 // Deprecated: Use [GroupedHandOff].
 func GroupedHandOver(lock, latch, from, to string, lease time.Duration, values []string) Call[Grant] {
 	return GroupedHandOff(lock, latch, from, to, lease, values)
 }
 
-// Probe reads the server's clock with a script. No lock runs it, so it is not in the [Catalog].
+// Probe returns a call whose result is the server's time. The call fails if the server forbids TIME
+// in scripts. Redlatch itself never sends this script, so the [Catalog] does not list it.
 //
 // Deprecated: Use the command TIME.
 func Probe() Call[time.Time] {

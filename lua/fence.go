@@ -12,20 +12,22 @@ import (
 
 var fenceSet = named("fence_set")
 
-// FenceWrite is what FenceSet does to the data of a token that is let through: one of WriteString,
-// WriteHash, Delete, LetThrough.
+// FenceWrite is the write that [FenceSet] performs if it accepts the token. Create a FenceWrite
+// with [WriteString], [WriteHash], [Delete] or [LetThrough].
 type FenceWrite struct {
 	command string
 	expire  time.Duration
 	parts   []string
 }
 
-// WriteString sets the data to a string; expire is its TTL, 1 ms at least, or 0 for none.
+// WriteString returns a write that sets the data key to a string. expire is the key's TTL, or 0 for
+// no TTL. Any other value below 1 ms is raised to 1 ms.
 func WriteString(value string, expire time.Duration) FenceWrite {
 	return FenceWrite{"SET", expire, []string{value}}
 }
 
-// WriteHash sets fields of a hash and leaves its others and its TTL alone.
+// WriteHash returns a write that sets the given fields of a hash. The hash keeps its other fields
+// and its TTL.
 func WriteHash(fields map[string]string) FenceWrite {
 	w := FenceWrite{command: "HSET"}
 	for _, field := range slices.Sorted(maps.Keys(fields)) {
@@ -34,15 +36,20 @@ func WriteHash(fields map[string]string) FenceWrite {
 	return w
 }
 
-// Delete removes the data; what is known of tokens stays.
+// Delete returns a write that deletes the data key. The newest token stays recorded.
 func Delete() FenceWrite { return FenceWrite{command: "DEL"} }
 
-// LetThrough writes nothing.
+// LetThrough returns a write that leaves the data unchanged, so [FenceSet] only checks and records
+// the token.
 func LetThrough() FenceWrite { return FenceWrite{command: "NONE"} }
 
-// FenceSet writes data unless newest holds a token beyond the given one, and returns 0; else the
-// newest token. newest, in the slot of data, is forgotten when nobody was let through for the time
-// keep, 1 ms at least, or 0 for never.
+// FenceSet returns a call that applies w to the key data, unless a greater fencing token was
+// accepted before. The result is 0 on success, and that greater token on a refusal. If the write
+// fails, the token may already be recorded.
+//
+// The key newest records the greatest accepted token, and must be in the same hash slot as data.
+// Each accepted call sets that key's TTL to keep, but at least 1 ms. If keep is 0, the key never
+// expires.
 func FenceSet(data, newest string, token int64, keep time.Duration, w FenceWrite) Call[int64] {
 	args := append([]string{strconv.FormatInt(token, 10), millisOrZero(keep), w.command, millisOrZero(w.expire)}, w.parts...)
 	return Call[int64]{fenceSet, []string{data, newest}, args, readNewest}

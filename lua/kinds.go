@@ -28,36 +28,50 @@ var (
 	rwForceRelease  = named("rw_force_release")
 )
 
-// FencedAcquire takes a fenced lock for an owner without holds (wire-protocol.md §7).
+// FencedAcquire returns a call that acquires a fenced lock for an owner that does not hold it yet.
+// token is the key of the token counter.
+//
+// On a grant, Grant.Acquired is true, and Grant.Token is the new fencing token. Refusals and errors
+// are those of [Acquire]. The call also fails, with NOTOKEN, if the token counter is invalid or
+// would overflow.
+// See §7 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func FencedAcquire(lock, token, latch, owner string, lease time.Duration, strict bool) Call[Grant] {
 	return Call[Grant]{fencedAcquire, []string{lock, token, latch}, []string{millis(lease), owner, flag(strict)}, readFencedGrant}
 }
 
-// FencedReenter raises the count of an owner to count, with a new token for an entry
-// (wire-protocol.md §7).
+// FencedReenter returns a call that sets the hold count and the lease of a fenced lock. On success,
+// Grant.Token is a new token if entry is true, and otherwise the counter's current value.
+// Grant.Acquired is false if the owner no longer holds the lock. The call fails with NOTOKEN if it
+// needs a new token, and the counter is invalid or would overflow.
+// See §7 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func FencedReenter(lock, token, latch, owner string, lease time.Duration, count int, entry, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(entry), flag(strict)}
 	return Call[Grant]{fencedReenter, []string{lock, token, latch}, args, readFencedGrant}
 }
 
-// FencedHandOff passes a fenced lock between two owners of one client.
+// FencedHandOff returns a call that passes a fenced lock directly between two owners of one client.
+// On success, Grant.Token is the next owner's new token. Grant.Acquired is false if the owner
+// "from" no longer holds the lock. The call fails with NOTOKEN if the token counter is invalid or
+// would overflow.
 func FencedHandOff(lock, token, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	args := []string{from, to, millis(lease), flag(strict)}
 	return Call[Grant]{fencedHandOff, []string{lock, token, latch}, args, readFencedGrant}
 }
 
-// Forgetting is the reply to FencedForget.
+// Forgetting is the result of [FencedForget]: the token counter was deleted, or why it was not.
 type Forgetting int
 
-// What FencedForget can reply.
+// The possible results of [FencedForget].
 const (
-	Forgotten  Forgetting = 1
-	NoCounter  Forgetting = 0
-	StillHeld  Forgetting = -1
-	NotTheLast Forgetting = -2
+	Forgotten  Forgetting = 1  // the token counter was deleted
+	NoCounter  Forgetting = 0  // the token counter did not exist
+	StillHeld  Forgetting = -1 // the lock is held, so the counter was kept
+	NotTheLast Forgetting = -2 // the counter does not have the expected value, so it was kept
 )
 
-// FencedForget deletes the counter of a fenced lock that nobody holds, if last is its last token.
+// FencedForget returns a call that deletes a fenced lock's token counter, if the lock is free and
+// the counter equals last. The result is [Forgotten] on success, and otherwise the reason for the
+// refusal. The call fails with WRONGTYPE if the lock's key contains other data.
 func FencedForget(lock, token string, last int64) Call[Forgetting] {
 	return Call[Forgetting]{fencedForget, []string{lock, token}, []string{strconv.FormatInt(last, 10)}, readForgetting}
 }
@@ -71,64 +85,85 @@ func readForgetting(m rueidis.RedisMessage) (Forgetting, error) {
 type RWKeys struct {
 	Lock    string
 	Channel string
-	Marker  string // lives as long as the owner's read holds
-	Latch   string
+	Marker  string // a key whose TTL is the lease of the owner's read holds
+	Latch   string // the request's tombstone; see Settle
 }
 
+// swept returns the key of the timer that says when the next ReadSweep is due.
 func (k RWKeys) swept() string { return note(k.Lock, "swept") }
 
-// ReadAcquire takes the read side for an owner without read holds. writer is the owner's field as a
-// writer (wire-protocol.md §6). With writes, the owner must have the write side.
+// ReadAcquire returns a call that acquires a read lock for an owner without read holds. writer is
+// the same owner's write field. If writes is true, the call is refused unless the owner holds the
+// write lock.
+//
+// On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock. The
+// call fails with WRONGTYPE if the key contains other data; for strict, see [OtherKind].
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReadAcquire(k RWKeys, owner, writer string, lease time.Duration, strict, writes bool) Call[Grant] {
 	args := []string{millis(lease), owner, writer, flag(strict), flag(writes)}
 	return Call[Grant]{readAcquire, []string{k.Lock, k.Marker, k.Latch, note(k.Lock, "kind")}, args, readGrant}
 }
 
-// ReadSet sets the count of an owner's read holds, and when the last of them ends; not acquired
-// when the owner has none (wire-protocol.md §6).
+// ReadSet returns a call that sets the count of an owner's read holds, and their longest lease.
+// Grant.Acquired is true on success. It is false, and nothing changes, if the owner no longer holds
+// the read lock.
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReadSet(k RWKeys, owner string, lease time.Duration, count int, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(strict)}
 	return Call[Grant]{readSet, []string{k.Lock, k.Marker, k.Latch}, args, readEntry}
 }
 
-// ReadRelease lowers the count of an owner's read holds (wire-protocol.md §6). Where a few other
-// readers are left, Release.Hash is what [ReadTrim] needs.
+// ReadRelease returns a call that lowers the count of an owner's read holds to d.Count.
+// Release.Held is false if the owner had no read hold, and Release.Freed is true if no holder
+// remains.
+//
+// If Release.Hash is set, the caller should pass it to [ReadTrim]. If Release.Crowded is true, the
+// caller should run [ReadSweep].
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReadRelease(k RWKeys, d Remaining) Call[Release] {
 	keys := []string{k.Lock, k.Channel, k.Marker, k.Latch, k.swept(), note(k.Lock, "kind")}
 	return Call[Release]{readSideRelease, keys, d.args(), readReadRelease}
 }
 
-// ReadLeave is [ReadRelease] of the only hold that an owner has had, whose lease was changed by
-// renewals at most. It asks for no [ReadTrim] where the lock has the TTL of another reader.
+// ReadLeave is like [ReadRelease] with the count 0, but often saves the [ReadTrim] request: it
+// returns no Release.Hash if the lock's TTL comes from another reader. Use ReadLeave only if the
+// owner has had a single hold, and nothing but renewals has changed that hold's lease.
 func ReadLeave(k RWKeys, owner, publish string) Call[Release] {
 	call := ReadRelease(k, Remaining{Owner: owner, Publish: publish})
-	call.Args[2] = "0" // the lease
+	call.Args[2] = "0" // the lease 0 allows the script to skip ReadTrim
 	return call
 }
 
-// MaxTrimMarkers is how many read holds ReadTrim can look at.
+// MaxTrimMarkers is the maximum number of markers in one call of [ReadTrim] or [ReadSweep].
 const MaxTrimMarkers = 8
 
-// ReadTrim ends a read lock with the longest of its read holds, and frees it when none is alive.
-// hash is what the release saw, and markers are those of all owners in it, at most MaxTrimMarkers.
+// ReadTrim returns a call that sets a read lock's TTL to the longest lease of its remaining
+// readers. hash is the Release.Hash from [ReadRelease]. markers are the marker keys of all read
+// holds in that hash, at most [MaxTrimMarkers].
+//
+// If all leases have expired, the call releases the lock and sets Release.Freed. If a field of the
+// lock is new or has changed since ReadRelease, the call changes nothing.
 func ReadTrim(k RWKeys, hash, markers []string, publish string) Call[Release] {
 	keys := append([]string{k.Lock, k.Channel}, markers...)
 	for len(keys) < 2+MaxTrimMarkers {
-		keys = append(keys, k.Latch) // it does not exist
+		keys = append(keys, k.Latch) // fill the unused positions with a key that does not exist
 	}
 	return Call[Release]{readTrim, keys, append([]string{publish}, hash...), readRelease}
 }
 
-// ReadHold is a marker that [ReadSweep] looks at.
+// ReadHold identifies a read hold that [ReadSweep] checks for expiry.
 type ReadHold struct {
-	Marker string
-	Reader string // its field
-	Count  int    // the hold count that the reader must have to be removed; 0 to look only
+	Marker string // the key whose TTL is the hold's lease
+	Reader string // the reader's field in the lock's hash
+	Count  int    // the reader is removed only if it still has this hold count; 0 never removes the reader
 }
 
-// ReadSweep removes each reader of which all the given markers are gone, and frees the lock when
-// nobody is left. It takes at most MaxTrimMarkers, and replies the TTL of each in milliseconds: -1
-// when it has none, -2 when it is gone.
+// ReadSweep returns a call that removes expired readers, and releases the lock if no reader
+// remains. A reader has expired if none of its given markers exists. holds has at most
+// [MaxTrimMarkers] elements.
+//
+// The result is each marker's TTL in milliseconds: -1 if the marker has no TTL, and -2 if it does
+// not exist.
 func ReadSweep(k RWKeys, holds []ReadHold, publish string) Call[[]int64] {
 	keys, args := []string{k.Lock, k.Channel}, []string{publish}
 	for _, h := range holds {
@@ -146,13 +181,16 @@ func ReadSweep(k RWKeys, holds []ReadHold, publish string) Call[[]int64] {
 	}}
 }
 
-// RWRenewal is an owner in a read/write lock whose leases are to be renewed.
+// RWRenewal identifies one owner of a read/write lock for [RWRenew].
 type RWRenewal struct {
 	Lock, Marker   string
-	Reader, Writer string // the owner's fields; empty where it has no such holds
+	Reader, Writer string // the owner's read and write fields; empty if the owner has no such hold
 }
 
-// RWRenew renews the leases of owners of read/write locks (wire-protocol.md §4).
+// RWRenew returns a call that renews the leases of several owners of read/write locks. For each
+// owner, the result is true if its leases were renewed, and false if it has lost the lock. If the
+// call fails, some leases may have been renewed.
+// See §4 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func RWRenew(list []RWRenewal, lease time.Duration, strict bool) Call[[]bool] {
 	keys, args := make([]string, 0, 2*len(list)), make([]string, 0, 2*len(list)+2)
 	args = append(args, millis(lease), flag(strict))
@@ -162,18 +200,25 @@ func RWRenew(list []RWRenewal, lease time.Duration, strict bool) Call[[]bool] {
 	return Call[[]bool]{oneOrMany(len(list), rwRenewOne, rwRenew), keys, args, readRenewed(len(list))}
 }
 
-// ReadMark renews the marker of an owner's read holds, and not the lock.
+// ReadMark returns a call that renews only a reader's marker key, and not the lock's hash. The
+// result has one element: true on success, and false if the marker does not exist.
 func ReadMark(marker string, lease time.Duration) Call[[]bool] {
 	return Call[[]bool]{readMark, []string{marker}, []string{millis(lease)}, readRenewed(1)}
 }
 
-// WriteAcquire takes the write side for an owner without write holds (wire-protocol.md §6).
+// WriteAcquire returns a call that acquires a write lock for an owner without write holds.
+//
+// On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock. If
+// the lock has many readers, a refusal either sets Grant.Crowded, or caps Grant.TTL at one second.
+// The call fails with WRONGTYPE if the key contains other data; for strict, see [OtherKind].
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteAcquire(k RWKeys, writer string, lease time.Duration, strict bool) Call[Grant] {
 	args := []string{millis(lease), writer, flag(strict)}
 	return Call[Grant]{writeAcquire, []string{k.Lock, k.Latch, k.swept()}, args, readWriteGrant}
 }
 
-// readWriteGrant reads the reply to a writer. A TTL in a list asks for a sweep.
+// readWriteGrant decodes the reply of write_acquire. An array reply is a refusal that contains the
+// lock's TTL, and tells the caller to run ReadSweep.
 func readWriteGrant(m rueidis.RedisMessage) (Grant, error) {
 	if !m.IsArray() {
 		return readGrant(m)
@@ -185,20 +230,28 @@ func readWriteGrant(m rueidis.RedisMessage) (Grant, error) {
 	return Grant{TTL: duration(ttl[0]), Crowded: true}, nil
 }
 
-// WriteSet sets the count and the lease of a writer; not acquired when it has no holds
-// (wire-protocol.md §6).
+// WriteSet returns a call that sets the count and the lease of an owner's write holds.
+// Grant.Acquired is true on success. It is false, and nothing changes, if the owner no longer holds
+// the write lock.
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteSet(k RWKeys, writer string, lease time.Duration, count int) Call[Grant] {
 	args := []string{millis(lease), writer, strconv.Itoa(count)}
 	return Call[Grant]{writeSet, []string{k.Lock, k.Marker, k.Latch}, args, readEntry}
 }
 
-// WriteRelease lowers the count of a writer (wire-protocol.md §6).
+// WriteRelease returns a call that lowers the count of an owner's write holds to d.Count. At 0, the
+// call releases the write lock, wakes the waiters, and sets Release.Freed. The owner keeps its read
+// holds. Release.Held is false if the owner had no write hold.
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteRelease(k RWKeys, d Remaining) Call[Release] {
 	return Call[Release]{writeRelease, []string{k.Lock, k.Channel, k.Marker, k.Latch}, d.args(), readRelease}
 }
 
-// RWForceRelease frees one side of a read/write lock whoever holds it (wire-protocol.md §6). latest
-// is as in [ForceRelease].
+// RWForceRelease returns a call that releases a read/write lock regardless of its owners, if the
+// lock is in the given mode. message is published to the waiters: "0" for the mode "read", and "1"
+// for "write". Release.Freed is true on success, and false if the lock was free or in the other
+// mode. [ForceRelease] describes the deadline latest and the errors.
+// See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func RWForceRelease(lock, channel string, latest int64, publish, mode, message string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), publish, mode, message, flag(strict)}
 	return Call[Release]{rwForceRelease, []string{lock, channel}, args, readForced}
@@ -211,8 +264,8 @@ func flag(b bool) string {
 	return "0"
 }
 
-// readReadRelease reads the reply of a reader's release. A list is the hash with those that are
-// left.
+// readReadRelease decodes the reply of read_release. An array reply contains the lock's remaining
+// fields and values.
 func readReadRelease(m rueidis.RedisMessage) (Release, error) {
 	if m.IsInt64() {
 		if n, _ := m.ToInt64(); n < 0 {
@@ -226,13 +279,14 @@ func readReadRelease(m rueidis.RedisMessage) (Release, error) {
 	return Release{Held: true, Hash: hash}, err
 }
 
-// readEntry reads the reply of an entry without a token.
+// readEntry decodes a reply that is 1 for a grant and 0 for a refusal.
 func readEntry(m rueidis.RedisMessage) (Grant, error) {
 	entered, err := readBool(m)
 	return Grant{Acquired: entered}, err
 }
 
-// readFencedGrant reads -1 and a token, or a TTL and -1.
+// readFencedGrant decodes a fenced lock's reply: {-1, token} for a grant, or {TTL, -1} for a
+// refusal.
 func readFencedGrant(m rueidis.RedisMessage) (Grant, error) {
 	pair, err := m.AsIntSlice()
 	if err != nil {
@@ -244,7 +298,7 @@ func readFencedGrant(m rueidis.RedisMessage) (Grant, error) {
 	switch ttl, token := pair[0], pair[1]; {
 	case token == -1:
 		return Grant{TTL: duration(ttl)}, nil
-	case ttl == -1 && token >= 0: // 0 where the owner keeps the token that it has
+	case ttl == -1 && token >= 0: // the token is 0 if an extension of the lease finds no valid counter
 		return Grant{Acquired: true, Token: token}, nil
 	default:
 		return Grant{}, fmt.Errorf("fenced lock: the server replied %d and %d, which is neither a token nor a TTL", ttl, token)

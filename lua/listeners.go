@@ -2,8 +2,9 @@ package lua
 
 var readListeners = named("read_listeners")
 
-// ReadListeners counts the clients that wait for a read/write lock while readers hold it. The reply
-// is -1 if readers do not hold it, or the server refuses the message by which it counts.
+// ReadListeners returns a call that counts the clients that wait for a read/write lock while
+// readers hold it. The call publishes a message, and its result is the number of receivers. The
+// result is -1 if the lock is not in read mode, or if publishing failed.
 func ReadListeners(lock, channel, publish string) Call[int] {
 	return Call[int]{readListeners, []string{lock, channel}, []string{publish}, readInt}
 }

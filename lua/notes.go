@@ -23,22 +23,26 @@ var (
 	}()
 )
 
-// NotesKey is the hash with the notes of the holders of a lock or a semaphore.
+// NotesKey returns the key of the hash that stores the holders' notes of a lock or a semaphore.
 func NotesKey(key string) string { return note(key, "notes"+tagMark(key)) }
 
-// Note is the text that a holder has after a call. A holder is a field of a lock, or the first id
-// of the permits of one hold.
+// Note tells [Noted] which note (the text of the option WithNote) to store for a holder. For a
+// lock, a holder is an owner's field. For permits, a holder is the first permit id of a hold.
 type Note struct {
 	Holder string
-	Text   string // empty: it has none
-	Gone   string // the holder from which the call takes the lock; its note ends
-	// Ticket is the holder whose note this one gets if it has no Text. Grant.Note tells which it has
-	// then. The ticket keeps its note, unseen, in case it gets the lock back.
+	Text   string // the holder's note; empty for no note
+	Gone   string // the previous holder, whose note is deleted if the call takes the lock from it
+	// Ticket optionally names a ticket whose note Holder inherits if Text is empty. Grant.Note then
+	// returns Holder's note. The ticket's own note stays in Redis, hidden from Inspect, in case the
+	// lock goes back to the ticket.
 	Ticket string
 }
 
-// Noted makes a call keep a note, in the same step. The note is there if the holder holds after the
-// call, and otherwise it is gone. A call that changes no holder is returned as it is, and so is one
+// Noted returns a variant of call that also updates a holder's note, in the same script. The note
+// is stored if the holder holds the lock or permits after the call, and is deleted otherwise. The
+// result is the same as that of call, except for Grant.Note.
+//
+// Noted returns call unchanged if its script does not support notes, such as a renewal or a script
 // of a grouped lock.
 func Noted[T any](call Call[T], n Note) Call[T] {
 	script, decode := notedAs[call.Script], call.decode
@@ -64,8 +68,11 @@ func Noted[T any](call Call[T], n Note) Call[T] {
 	}}
 }
 
-// RenewNotes gives the notes of a lock or a semaphore a lease at least. With apart, the call has no
-// other key, so that it can follow them while their slot moves.
+// RenewNotes returns a call that raises the TTL of the holders' notes of a lock or a semaphore to
+// at least lease. Unless the call fails, its result is a single true, even if there are no notes.
+//
+// If apart is true, the call uses only the key of the notes. That is needed while a cluster
+// migrates the hash slot, when the lock and its notes can be on different nodes.
 func RenewNotes(key string, lease time.Duration, apart bool) Call[[]bool] {
 	notes := NotesKey(key)
 	if apart {
@@ -74,7 +81,8 @@ func RenewNotes(key string, lease time.Duration, apart bool) Call[[]bool] {
 	return Call[[]bool]{notesRenew, []string{key, notes}, []string{millis(lease)}, readRenewed(1)}
 }
 
-// InspectNotes makes a call of [Inspect] read State.Notes, too. Any other is returned as it is.
+// InspectNotes returns a variant of an [Inspect] call that also reads State.Notes. It returns any
+// other call unchanged.
 func InspectNotes(call Call[State]) Call[State] {
 	if call.Script == inspect {
 		call.Keys = []string{call.Keys[0], call.Keys[1], NotesKey(call.Keys[0])}
@@ -82,8 +90,9 @@ func InspectNotes(call Call[State]) Call[State] {
 	return call
 }
 
-// InspectFields narrows a call of Inspect to the TTL and some fields of the hash, so that its cost
-// does not grow with the lock's readers or waiters. It returns any other call unchanged.
+// InspectFields returns a variant of an [Inspect] call that reads only the type, the TTL and the
+// given fields. So the cost does not grow with the number of readers or waiters. InspectFields
+// returns any other call unchanged.
 func InspectFields(call Call[State], fields ...string) Call[State] {
 	if call.Script == inspect {
 		call.Keys, call.Args = []string{call.Keys[0], call.Keys[0], call.Keys[0]}, fields

@@ -8,7 +8,8 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// Call is one request to the server: a script, what it is sent, and how its reply is read.
+// Call is a prepared request: a script, its keys and arguments, and a decoder for the reply.
+// Building a Call sends nothing. [Run] sends the Call, and returns its result or an error.
 type Call[T any] struct {
 	Script *Script
 	Keys   []string
@@ -16,15 +17,17 @@ type Call[T any] struct {
 	decode func(rueidis.RedisMessage) (T, error)
 }
 
-// Buffer is memory for the keys and arguments of one Call and its place in the line, which saves
-// allocations. A Call can still be in a queue when its caller has gone on. So no memory is used
-// twice, and further Calls allocate, as they do with a nil Buffer.
+// Buffer saves allocations by providing memory for the keys and arguments of one Call, including
+// those that [InLine] adds. The memory is never reused, because a request can still be in a send
+// queue after its caller has returned. If the Buffer is full or nil, a Call allocates its own
+// memory.
 type Buffer struct {
 	words [13]string
 	used  int
 }
 
-// reserve returns an empty slice with room for so many words.
+// reserve returns an empty slice with the capacity words. It allocates only if b is nil or has too
+// little room.
 func (b *Buffer) reserve(words int) []string {
 	if b == nil || b.used+words > len(b.words) {
 		return make([]string, 0, words)
@@ -41,18 +44,23 @@ type Result[T any] struct {
 	Err   error
 }
 
-// Conn is where calls go: a rueidis client, one node of it, or a connection kept for oneself.
+// Conn sends commands to Redis. It can be a rueidis client, the client of a single node, or a
+// dedicated connection.
 type Conn interface {
 	B() rueidis.Builder
 	Do(ctx context.Context, cmd rueidis.Completed) rueidis.RedisResult
 	DoMulti(ctx context.Context, cmds ...rueidis.Completed) []rueidis.RedisResult
 }
 
-// Run sends the call by its SHA-1 and, where the server does not know the script (a restart, a
-// failover, SCRIPT FLUSH), in full. A server that answers NOSCRIPT has run nothing, so that the
-// call takes effect once at most.
+// Run sends the call with EVALSHA. If the server replies NOSCRIPT, for example after a restart, a
+// failover or SCRIPT FLUSH, Run sends the script's source with EVAL. NOSCRIPT means that nothing
+// has run, so the call takes effect at most once.
 //
-// ctx governs the wait for the reply only: a call whose ctx ends may still take effect.
+// On success, Run returns the decoded reply. A refusal, such as for a busy lock, is a reply and not
+// an error. On failure, Run returns the error of the server, the connection or the decoder.
+//
+// ctx limits only the wait for the reply. The call may still take effect after ctx is cancelled or
+// has expired, or after the connection has failed.
 func Run[T any](ctx context.Context, conn Conn, call Call[T]) (T, error) {
 	result := conn.Do(ctx, call.BySHA1(conn.B()))
 	if IsNoScript(result.Error()) {
@@ -61,8 +69,9 @@ func Run[T any](ctx context.Context, conn Conn, call Call[T]) (T, error) {
 	return finish(ctx, conn, call, result)
 }
 
-// RunAsking is Run on the node that a slot is just moving to, which serves such a request only
-// right after ASKING, on the same connection.
+// RunAsking is like [Run], but for a cluster node that is importing the call's hash slot. Such a
+// node accepts the request only directly after the command ASKING on the same connection, so
+// RunAsking sends both together.
 func RunAsking[T any](ctx context.Context, conn Conn, call Call[T]) (T, error) {
 	result := conn.DoMulti(ctx, conn.B().Asking().Build(), call.BySHA1(conn.B()))[1]
 	if IsNoScript(result.Error()) {
@@ -71,8 +80,9 @@ func RunAsking[T any](ctx context.Context, conn Conn, call Call[T]) (T, error) {
 	return finish(ctx, conn, call, result)
 }
 
-// RunAll sends the calls in one pipeline, and those which the server did not know in a second one.
-// Results stand in the order of the calls; each has its own error.
+// RunAll sends the calls in one pipeline. Calls that get the reply NOSCRIPT are sent again with
+// their source, in a second pipeline. The results are in the order of the calls, and each has its
+// own value or error, as described for [Run].
 func RunAll[T any](ctx context.Context, conn Conn, calls []Call[T]) []Result[T] {
 	if len(calls) == 0 {
 		return nil
@@ -104,7 +114,8 @@ func RunAll[T any](ctx context.Context, conn Conn, calls []Call[T]) []Result[T] 
 	return results
 }
 
-// finish reads the reply, and sends the messages that the script has left to the client.
+// finish decodes the reply. Some scripts of the fair lock only return the waiters to wake, and
+// finish then publishes the messages to those waiters.
 func finish[T any](ctx context.Context, conn Conn, call Call[T], result rueidis.RedisResult) (T, error) {
 	value, err := call.Read(result)
 	if err == nil {
@@ -113,17 +124,19 @@ func finish[T any](ctx context.Context, conn Conn, call Call[T], result rueidis.
 	return value, err
 }
 
-// BySHA1 is the command that runs a script which the server knows.
+// BySHA1 returns the call as an EVALSHA command, which fails with NOSCRIPT if the server has not
+// cached the script.
 func (c Call[T]) BySHA1(b rueidis.Builder) rueidis.Completed {
 	return b.Evalsha().Sha1(c.Script.SHA1).Numkeys(int64(len(c.Keys))).Key(c.Keys...).Arg(c.Args...).Build()
 }
 
-// InFull is the command that brings the script along.
+// InFull returns the call as an EVAL command, which contains the script's source.
 func (c Call[T]) InFull(b rueidis.Builder) rueidis.Completed {
 	return b.Eval().Script(c.Script.Source).Numkeys(int64(len(c.Keys))).Key(c.Keys...).Arg(c.Args...).Build()
 }
 
-// Read reads the reply to either.
+// Read decodes the reply to a command from [Call.BySHA1] or [Call.InFull]. It returns an error if
+// the command failed, or if the reply has an unexpected form.
 func (c Call[T]) Read(result rueidis.RedisResult) (T, error) {
 	message, err := result.ToMessage()
 	if err != nil && !rueidis.IsRedisNil(err) {
@@ -133,5 +146,6 @@ func (c Call[T]) Read(result rueidis.RedisResult) (T, error) {
 	return c.decode(message)
 }
 
-// IsNoScript says whether a server did not know a script, and so has run nothing.
+// IsNoScript reports whether err is a NOSCRIPT reply: the server did not have the script, and has
+// run nothing.
 func IsNoScript(err error) bool { return reply.Of(err).Kind == reply.NoScript }

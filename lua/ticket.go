@@ -14,9 +14,13 @@ var (
 	fairAlert    = named("fair_alert")
 )
 
-// Transfer gives a lock from one field to another, one of which is a ticket's. It can be repeated.
-// counter is the key from which it draws a fencing token, or empty. Grant.Shortened asks the caller
-// to [Alert] the waiters.
+// Transfer returns a call that moves a lock from an owner's field to a ticket's field, or the
+// reverse. counter is the key of the token counter, or empty if no fencing token is needed. The
+// call is safe to repeat.
+//
+// Grant.Acquired is true on success, and false if neither field holds the lock. If Grant.Shortened
+// is true, the caller must [Alert] the waiters. The call fails with NOTOKEN if the token counter is
+// invalid or would overflow.
 func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	if counter == "" {
 		counter = lock
@@ -28,24 +32,30 @@ func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict
 	}}
 }
 
-// TicketExtend gives a lock a lease at least, if the field of a ticket holds it. It can be
-// repeated.
+// TicketExtend returns a call that raises the TTL of a ticket's lock to at least lease. ticket is
+// the ticket's field. Grant.Acquired is true on success, and false if the ticket does not hold the
+// lock. The call is safe to repeat.
 func TicketExtend(lock, ticket string, lease time.Duration) Call[Grant] {
 	return Call[Grant]{ticketExtend, []string{lock, NotesKey(lock)}, []string{ticket, millis(lease)}, readEntry}
 }
 
-// TicketReturn takes back a [Transfer] from a ticket. The ticket gets the lease, or what is left of
-// a longer one from [TicketExtend]. It can be repeated. The caller must [Alert] the waiters.
+// TicketReturn returns a call that gives a lock back to its ticket, which undoes a [Transfer]. The
+// lock's TTL becomes lease, unless [TicketExtend] has set a later expiry. The call is safe to
+// repeat.
+//
+// On success, Grant.Acquired is true, and the caller must [Alert] the waiters. Grant.Acquired is
+// false if the owner "from" does not hold the lock.
 func TicketReturn(lock, from, ticket string, lease time.Duration) Call[Grant] {
 	return Call[Grant]{ticketReturn, []string{lock, NotesKey(lock)}, []string{from, ticket, millis(lease)}, readEntry}
 }
 
-// Alert makes the waiters of a lock ask again, so that they learn its new TTL.
+// Alert returns a call that wakes all waiters of a held lock, so that they try again and learn its
+// new TTL. The result carries no information, and a failure to publish is not reported.
 func Alert(lock, channel, publish string) Call[Release] {
 	return Call[Release]{alert, []string{lock, channel}, []string{publish}, readRelease}
 }
 
-// FairAlert is [Alert] for a fair lock.
+// FairAlert is like [Alert], but wakes each waiter in a fair lock's queue.
 func FairAlert(k FairKeys, publish string) Call[Release] {
 	return Call[Release]{fairAlert, []string{k.Lock, k.Queue}, nil, func(m rueidis.RedisMessage) (Release, error) {
 		_, wake, err := readTurn(m, k.Channel, publish)

@@ -5,14 +5,16 @@ import (
 	"time"
 )
 
-// Tokens says how fencing tokens are drawn. With the zero value they are counted, as in Redisson.
+// Tokens selects how fencing tokens are generated. With the zero value, each token is the previous
+// token plus 1, as in Redisson.
 type Tokens struct {
 	Clock     bool          // a token is at least the server's time in microseconds
-	IdleAfter time.Duration // with Clock: the counter expires so long after the clock has passed it; 0: never
+	IdleAfter time.Duration // with Clock: the counter expires this long after the time in its last token; 0: never
 }
 
-// Apply makes a call of [FencedAcquire], [FencedReenter], [FencedHandOff] or [Transfer] draw its
-// token in this way. The call keeps its script, and gets one more argument.
+// Apply returns a variant of call that generates its token as t specifies. call must come from
+// [FencedAcquire], [FencedReenter], [FencedHandOff] or [Transfer]. The variant runs the same
+// script, with one more argument if t.Clock is true.
 func (t Tokens) Apply(call Call[Grant]) Call[Grant] {
 	if !t.Clock {
 		return call

@@ -1,15 +1,19 @@
--- Makes all waiters ask again, because the lock ends earlier than they were told.
+-- Wakes all waiters of a lock whose TTL has become shorter.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- ARGV[1]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
--- reply    0        done
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- ARGV[1]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- reply    0        always
 --
--- Nobody publishes the end of a TTL, and a waiter of Java sleeps until the one that it knows.
+-- No message is published when a lock expires. So the waiters must try again now, to learn the new
+-- TTL.
+--
+-- Java: Redisson's waiters are all woken by the messages 1 and 0. They would otherwise sleep for
+-- the old, longer TTL.
 
 --- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
-if redis.call('exists', KEYS[1]) == 1 then -- else its release has woken them
+if redis.call('exists', KEYS[1]) == 1 then -- a release would already have woken the waiters
     publishToAll(ARGV[1])
 end
 return 0

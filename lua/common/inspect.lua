@@ -1,12 +1,14 @@
--- Reads the state of a lock at one moment.
+-- Reads the state of a lock atomically, and changes nothing.
 --
 -- KEYS[1]  lock    key of the lock
--- KEYS[2]  beside  queue (a list) or fencing token (a string); the lock again if it has neither
--- KEYS[3]  notes   hash of the notes of its holders; the lock again if they are not wanted
--- ARGV[1..] owner  the only fields to read; without any, the whole hash is read
--- reply    list    type; TTL in ms (-1 none, -2 no key); fields and values in turn; queue; token; if there are any, fields and notes in turn
+-- KEYS[2]  beside  the fair queue (a list) or the token counter (a string); repeats the lock's key to read neither
+-- KEYS[3]  notes   hash of the holders' notes; repeats the lock's key to read no notes
+-- ARGV[1..] owner  the fields to read; without arguments, the script reads the whole hash
+-- reply    list    the key's type; its TTL in ms (-1: no TTL; -2: no key); pairs of field and value; the fair queue; the token; pairs of field and note, if any
 --
--- A hash that is no lock has words that say so as its type.
+-- If the script reads a whole hash that is not a lock, it returns the type "hash with other data".
+--
+-- Java: Redisson sees no change. The result includes Redisson's holders and queued waiters.
 
 --- @include fragments/of_lock.lua
 local what = redis.call('type', KEYS[1]).ok
@@ -35,7 +37,7 @@ elseif beside == 'string' then
 end
 local notes = {}
 if KEYS[3] ~= KEYS[1] and redis.call('type', KEYS[3]).ok == 'hash' then
-    for i = 1, #fields, 2 do -- those of earlier holders can still be there
+    for i = 1, #fields, 2 do -- read only the current holders' notes, because old notes can remain
         local note = redis.call('hget', KEYS[3], fields[i])
         if note then
             notes[#notes + 1] = fields[i]

@@ -1,18 +1,25 @@
--- Keeps a lock for a while after its release: it gives the lock to an owner that nobody uses.
+-- Keeps a lock busy after an early Unlock, until its minimum hold time is over. The script moves
+-- the lock to a placeholder owner.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  latch    set when this request was settled: then it must not take effect any more
--- ARGV[1]  from     field of the owner that releases; it must hold the lock
--- ARGV[2]  to       field that no client uses for a hold
--- ARGV[3]  lease    milliseconds until the lock expires by itself
--- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
--- ARGV[5]  strict   1: a read/write lock counts as not held; 0: no check
--- reply    nil      from does not hold the lock any more; nothing was changed
--- reply    0        kept
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- KEYS[3]  latch    tombstone: if it exists, this request must do nothing
+-- ARGV[1]  from     the current owner's field
+-- ARGV[2]  to       the placeholder's field, which no real owner uses
+-- ARGV[3]  lease    the lock's new TTL in milliseconds
+-- ARGV[4]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- ARGV[5]  strict   1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- reply    nil      the owner `from` no longer holds the lock, or the tombstone exists; nothing was changed
+-- reply    0        the placeholder holds the lock
 --
--- Under its own field, the owner could enter the lock again. The lock may now end earlier than
--- waiters were told, and nobody publishes the end of a TTL. So all of them are told to ask again.
+-- The placeholder is needed because the old owner could acquire the lock again if its own field
+-- stayed in the hash.
+--
+-- The new TTL can be shorter than the TTL that the waiters have read, and no message is published
+-- when a lock expires. So the script wakes all waiters, which then read the new TTL.
+--
+-- Java: Redisson sees a lock that stays busy under a new owner. The messages 1 and 0 wake its
+-- waiters.
 
 --- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua

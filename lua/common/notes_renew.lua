@@ -1,9 +1,14 @@
--- Renews the notes of the holders of a lock or a semaphore.
+-- Renews the TTL of the holders' notes of a lock or a semaphore.
 --
--- KEYS[1]  lock   key of either; the notes again while a slot moves, and can have them on two nodes
--- KEYS[2]  notes  hash of the notes
--- ARGV[1]  lease  milliseconds that they have left at least
--- reply    list   {1}
+-- KEYS[1]  lock   the key of the lock or semaphore; the notes are renewed only if this key exists
+-- KEYS[2]  notes  hash of the holders' notes
+-- ARGV[1]  lease  the minimum TTL of the notes in milliseconds
+-- reply    list   always {1}
+--
+-- While a cluster migrates a hash slot, the two keys can be on different nodes. The client then
+-- passes the notes hash as both keys.
+--
+-- Java: Redisson does not read the notes.
 
 if redis.call('exists', KEYS[1]) == 1 and redis.call('pttl', KEYS[2]) < tonumber(ARGV[1]) then
     redis.call('pexpire', KEYS[2], ARGV[1])

@@ -1,16 +1,20 @@
--- Finds out whether a request whose answer was lost took effect, and blocks it from doing so later.
+-- Resolves a request whose reply was lost. The script writes the request's tombstone, and returns
+-- the owner's hold count, which shows whether the request has run.
 --
--- KEYS[1]  lock   hash of the lock
--- KEYS[2]  latch  of the lost request
--- ARGV[1]  owner  field of the owner
--- ARGV[2]  block  milliseconds for which the request is blocked
--- reply    integer  hold count of the owner, 0 when it has none
+-- KEYS[1]  lock   the lock's hash
+-- KEYS[2]  latch  the tombstone to write, which keeps that request from running later
+-- ARGV[1]  owner  the owner's field in the hash
+-- ARGV[2]  block  the tombstone's TTL in milliseconds
+-- reply    integer  the owner's hold count; 0 if the owner does not hold the lock
 --
--- A command can sit in a socket, a proxy or a frozen server long after its client gave up. The
--- latch makes the answer of this script final.
+-- A request can wait in a socket, a proxy or a frozen server long after its client has given up.
+-- The tombstone ensures that such a request can't change the hold count after this script has read
+-- it.
+--
+-- Java: Redisson sees no change of the lock, and does not read this tombstone.
 
--- The first line changes nothing, unless the latch is there. A server without free memory refuses
--- SET only as the first write of a script.
+-- PEXPIRE comes first because it needs no memory. A server that is out of memory rejects SET only
+-- if SET is the first write of the script.
 redis.call('pexpire', KEYS[2], ARGV[2])
 redis.call('set', KEYS[2], '1', 'px', ARGV[2])
 return tonumber(redis.call('hget', KEYS[1], ARGV[1]) or 0)

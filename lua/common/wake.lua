@@ -1,11 +1,13 @@
--- Wakes those who listen on a channel of a free lock, or only counts them.
+-- Counts the subscribers of a free lock's channel, and optionally wakes them.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where they listen
--- ARGV[1]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[2]  turn     1 to wake them; 0 to send a message that Redisson ignores
--- reply    n        so many clients of this server got the message
--- reply    -1       not known: the lock is not free, or the server refused the message
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel to publish on, such as the channel of one waiter of a fair lock
+-- ARGV[1]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[2]  turn     1: publish the release message 0; 0: publish the message 2, only to count the subscribers
+-- reply    n        the number of subscribers on this server that received the message
+-- reply    -1       unknown: the lock is held, or publishing failed
+--
+-- Java: Redisson's waiter tries again after the message 0, and ignores the message 2.
 
 --- @include fragments/publish.lua
 if redis.call('hlen', KEYS[1]) > 0 then

@@ -1,22 +1,27 @@
--- Writes a key in the name of a fencing token, unless a newer token has been here before.
+-- Writes a key unless an earlier request for that key had a newer fencing token.
 --
--- KEYS[1]    data     what is written
--- KEYS[2]    newest   newest token that was let through, in the slot of the data
--- ARGV[1]    fencing  the writer's token: a decimal number from 1 on, without leading zeros
--- ARGV[2]    keep     milliseconds from now until the newest token is forgotten, 0 for never
--- ARGV[3]    write    SET, HSET, DEL, or NONE to be let through and write nothing
--- ARGV[4]    expire   for SET: milliseconds until the data expires, 0 for never
--- ARGV[5..]  part     for SET the value; for HSET fields and their values in turn
--- reply      nil      let through, and written
--- reply      string   refused: the newest token; nothing was changed
+-- KEYS[1]    data     the key to write
+-- KEYS[2]    newest   stores the newest token accepted so far; in the same hash slot as data
+-- ARGV[1]    fencing  the writer's token: a positive decimal number without leading zeros
+-- ARGV[2]    keep     the TTL of the key newest in milliseconds; 0: no TTL
+-- ARGV[3]    write    the command: SET, HSET or DEL; NONE only checks and records the token
+-- ARGV[4]    expire   for SET: the TTL of the data in milliseconds; 0: no TTL
+-- ARGV[5..]  part     for SET: the value; for HSET: pairs of field and value
+-- reply      nil      the token was accepted, and the command has run
+-- reply      string   refused: this is the newest token; nothing was changed
 --
--- Equal tokens are one holder's, who may write as often as it likes. The newest token is set before
--- the data: should the write fail, for a wrong type or for what the user may not do, then nobody
--- has been let through by it who should not be.
+-- A token that equals the newest token is accepted, so a holder can write many times.
+--
+-- The script records the token before it writes the data. So older tokens stay excluded even if the
+-- write fails, for example because of the key's type or the ACL.
+--
+-- Java: Redisson does not use the key newest. The script also accepts the tokens of Redisson's
+-- RFencedLock, because both libraries share the token counter.
 
 local fencing, keep, write, expire = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 
--- As text: numbers are exact up to 2^53 only here.
+-- Reports whether token a is less than token b. The tokens are compared as strings, because Lua's
+-- numbers are exact only up to 2^53.
 local function older(a, b)
     if #a ~= #b then
         return #a < #b

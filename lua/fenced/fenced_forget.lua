@@ -1,14 +1,16 @@
--- Deletes the counter of a fenced lock that is used no more: unless somebody holds the lock, or has
--- drawn a later token.
+-- Deletes the token counter of an unused fenced lock. The lock must be free, and the counter must
+-- have the expected value.
 --
--- KEYS[1]  lock   hash of the lock
+-- KEYS[1]  lock   the lock's hash
 -- KEYS[2]  token  counter of the fencing tokens
--- ARGV[1]  last   the token that must be the last one: a decimal number
--- reply    1      deleted: the next token is 1
+-- ARGV[1]  last   the expected value of the counter, as a decimal number
+-- reply    1      the counter was deleted, so counting starts again at 1
 -- reply    0      there is no counter
 -- reply    -1     the lock is held; nothing was changed
--- reply    -2     another token is the last one; nothing was changed
--- reply    error  WRONGTYPE: the hash is no lock; nothing was changed
+-- reply    -2     the counter has a different value; nothing was changed
+-- reply    error  WRONGTYPE: the key is not a lock; nothing was changed
+--
+-- Java: Redisson shares the counter, so its tokens also start again at 1.
 
 local fields = redis.call('hlen', KEYS[1])
 if fields > 0 then
@@ -21,7 +23,7 @@ local last = redis.call('get', KEYS[2])
 if not last then
     return 0
 end
--- As text: numbers are exact up to 2^53 only here.
+-- The tokens are compared as strings, because Lua's numbers are exact only up to 2^53.
 if last ~= ARGV[1] then
     return -2
 end

@@ -1,18 +1,20 @@
--- Gives a fenced lock from an owner straight to the next one of the same client, with a new token.
+-- Passes a fenced lock directly to the next owner in the same client, with a new token.
 --
--- KEYS[1]  lock   hash of the lock
+-- KEYS[1]  lock   the lock's hash
 -- KEYS[2]  token  counter of the fencing tokens
--- KEYS[3]  latch  set when this request was settled: then it must not take effect any more
--- ARGV[1]  from   field of the owner that releases; it must hold the lock
--- ARGV[2]  to     field of the owner that acquires
--- ARGV[3]  lease  milliseconds until the lock expires by itself
--- ARGV[4]  strict 1: a read/write lock counts as not held; 0: no check
--- ARGV[5]  idle   only for tokens from the clock: milliseconds that the counter stays, 0 for ever
--- reply    -1 token  handed off: to holds the lock once, and this is its fencing token
--- reply    0 -1      from does not hold the lock any more; nothing was changed
--- reply    error     NOTOKEN: the counter has no next token; nothing was changed
+-- KEYS[3]  latch  tombstone: if it exists, this request must do nothing
+-- ARGV[1]  from   the current owner's field
+-- ARGV[2]  to     the next owner's field
+-- ARGV[3]  lease  the lock's new TTL in milliseconds
+-- ARGV[4]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[5]  idle   optional, selects tokens from the clock: milliseconds until an unused counter expires; 0: never
+-- reply    -1 token  handed off: the next owner has the hold count 1 and this fencing token
+-- reply    0 -1      the owner `from` no longer holds the lock, or the tombstone exists; nothing was changed
+-- reply    error     NOTOKEN: the token counter is invalid or would overflow; nothing was changed
 --
--- Nothing is published, and the key is at no time gone: the lock was never free.
+-- The lock is never free during a hand-off, so the script publishes no message.
+--
+-- Java: Redisson sees a lock that stays busy, with a new owner, a new TTL and a higher token.
 
 --- @include fragments/begin_write.lua
 --- @include fragments/next_token.lua

@@ -1,18 +1,21 @@
--- Counts one more entry of an owner that holds a fenced lock already; each entry has a token of its
--- own.
+-- Sets the hold count and the lease of a fenced lock that the owner holds. A re-entry gets a new
+-- token, but an extension of the lease does not.
 --
--- KEYS[1]  lock   hash of the lock
+-- KEYS[1]  lock   the lock's hash
 -- KEYS[2]  token  counter of the fencing tokens
--- KEYS[3]  latch  set when this request was settled: then it must not take effect any more
--- ARGV[1]  lease  milliseconds until the lock expires by itself
--- ARGV[2]  owner  field of the owner
--- ARGV[3]  count  hold count after this entry
--- ARGV[4]  fence  1 when this is an acquisition, 0 when only the lease is set anew
--- ARGV[5]  strict 1: a read/write lock counts as not held; 0: no check
--- ARGV[6]  idle   only for tokens from the clock: milliseconds that the counter stays, 0 for ever
--- reply    -1 token  entered: the owner's count is count; token is the newest one
--- reply    0 -1      the owner does not hold the lock any more; nothing was changed
--- reply    error     NOTOKEN: the counter has no next token; nothing was changed
+-- KEYS[3]  latch  tombstone: if it exists, this request must do nothing
+-- ARGV[1]  lease  the lock's new TTL in milliseconds
+-- ARGV[2]  owner  the owner's field in the hash
+-- ARGV[3]  count  the owner's new hold count
+-- ARGV[4]  fence  1: a re-entry, which gets a new token; 0: an extension of the lease
+-- ARGV[5]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[6]  idle   optional, selects tokens from the clock: milliseconds until an unused counter expires; 0: never
+-- reply    -1 token  the hold count and the lease were set; token is the counter's value, or 0 without a counter
+-- reply    0 -1      the owner no longer holds the lock, or the tombstone exists; nothing was changed
+-- reply    error     NOTOKEN: the token counter is invalid or would overflow; nothing was changed
+--
+-- Java: Redisson sees the new hold count and TTL. Its RFencedLock also issues a new token for each
+-- re-entry.
 
 --- @include fragments/begin_write.lua
 --- @include fragments/next_token.lua

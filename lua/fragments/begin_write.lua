@@ -1,6 +1,9 @@
--- Changes nothing: no lock has a field without a name. A server without free memory refuses writes
--- that may need some, but only as the first write of a script. After this one they pass. And
--- if the user may not run HDEL, the script ends before its other writes.
+-- beginWrite runs a write command that changes nothing: it deletes the empty field name, which no
+-- lock has, from the hash KEYS[1]. Scripts call it before their real writes, for two reasons.
+--
+-- A server that is out of memory rejects a command such as HSET only if it is the script's first
+-- write, so the later writes succeed. And if the ACL forbids HDEL, the script fails here, before it
+-- has changed anything.
 local function beginWrite()
     redis.call('hdel', KEYS[1], '')
 end

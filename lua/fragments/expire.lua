@@ -1,5 +1,5 @@
--- Gives the new key KEYS[1] its TTL. A key that can't get one is deleted, because it would never
--- end; the error is returned.
+-- expire sets the TTL of the new lock KEYS[1] to lease milliseconds, and returns nil. If PEXPIRE
+-- fails, expire returns the error and deletes the lock, which would otherwise never expire.
 local function expire(lease)
     local reply = redis.pcall('pexpire', KEYS[1], lease)
     if reply ~= 1 and type(reply) == 'table' and reply.err then

@@ -1,6 +1,9 @@
--- Says whether the hash KEYS[1], which has so many fields, is a lock. Needs of_lock. A huge hash
--- without a TTL is none, and is not read. With glance, a big one with a TTL is not read either, and
--- passes: that is for who will not change it.
+-- isLock reports whether the hash KEYS[1] is a lock. length is its number of fields. The script
+-- must include of_lock.lua first.
+--
+-- Reading a big hash is slow, so there are two shortcuts. A hash with over 1000 fields and no TTL
+-- is not a lock. If glance is true, a hash with over 16 fields and a TTL is assumed to be a lock.
+-- Only a caller that will not change such a hash may set glance.
 local function isLock(length, glance)
     if length > 16 then
         local ttl = redis.call('pttl', KEYS[1])
@@ -13,8 +16,9 @@ end
 
 local noLock = 'record of other data, and no lock'
 
--- Says what kind of lock the hash KEYS[1] is. Read/write locks have a mode; plain, fair and fenced
--- ones have one field; grouped ones have several fields and no mode.
+-- kind describes the hash KEYS[1] for an error message. length is its number of fields. A
+-- read/write lock has the field mode. A plain, fair or fenced lock has one field. A grouped lock
+-- has several fields and no mode.
 local function kind(length)
     if not isLock(length, true) then
         return noLock

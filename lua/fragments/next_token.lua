@@ -1,9 +1,9 @@
--- Draws the next token from the counter KEYS[2]. Numbers are exact below 2^53 only here, so a
--- greater token is read again, as text. If the next number is no token, nothing is changed, and the
--- second result is an error.
+-- nextToken advances the counter KEYS[2], and returns the new fencing token. If the counter is
+-- invalid or would overflow, nextToken changes nothing, and returns nil and an error reply.
 --
--- With idle, the token is at least the server's time in microseconds. Unless idle is 0, the counter
--- expires so many milliseconds after the clock has passed it.
+-- If idle is nil, the counter grows by 1. Otherwise the token comes from the clock: it is at least
+-- the server's time in microseconds. The counter then expires idle milliseconds after the clock has
+-- passed the token, or never if idle is '0'.
 local function nextToken(idle)
     local last = redis.call('get', KEYS[2]) or '0'
     if not last:find('^%d+$') then
@@ -14,21 +14,27 @@ local function nextToken(idle)
     end
     if not idle then
         local token = redis.call('incr', KEYS[2])
+        -- Lua's numbers are exact only below 2^53, so read a greater token again as a string.
         return token < 9007199254740992 and token or redis.call('get', KEYS[2])
     end
 
     local now = redis.pcall('time')
     if now[1] then
-        now = now[1] .. ('00000' .. now[2]):sub(-6) -- as text, which is cheaper than to format a number
+        -- Append the microseconds as six digits. Joining strings is faster than formatting a
+        -- number.
+        now = now[1] .. ('00000' .. now[2]):sub(-6)
     else
-        -- Scripts may not call TIME here, so a TTL tells the clock, as in the fragment now. The
-        -- counter serves for that, because it is set anew below. A refusal of PTTL shows first.
+        -- This server forbids TIME in scripts. So let the counter expire at a known time, far in
+        -- the future, and subtract its TTL to get the current time. The code below overwrites that
+        -- expiry. The first PTTL makes the script fail before the write if the ACL forbids PTTL.
         local far = '99999999999999'
         redis.call('pttl', KEYS[2])
         redis.call('set', KEYS[2], last, 'pxat', far)
         now = string.format('%.0f000', far - redis.call('pttl', KEYS[2]))
     end
     local token, life = now, idle
+    -- Tokens must always grow. If the counter has already reached the clock's value, add 1 to the
+    -- counter instead, and lengthen its TTL by the time that it is ahead of the clock.
     if #last > #now or #last == #now and last >= now then
         redis.call('incr', KEYS[2])
         token = redis.call('get', KEYS[2])

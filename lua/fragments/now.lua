@@ -1,20 +1,22 @@
--- The server's time in milliseconds since the epoch. Clients' clocks may differ, and would end each
--- other's times.
+-- now is the server's time in Unix milliseconds. Scripts use the server's clock because a client
+-- with a fast clock would expire the entries of other clients too early.
 local now = redis.pcall('time')
 if now[1] then
     now = now[1] * 1000 + math.floor(now[2] / 1000)
 else
-    -- Scripts may not call TIME here. The TTL of a key that ends at a known time tells the same
-    -- clock. The first key is the only one that each script has, and it is put back as it was. Each
-    -- command for that runs once before, so that a refusal changes nothing.
+    -- This server forbids TIME in scripts. So let a key expire at a known time, far in the future,
+    -- and subtract its TTL to get the current time. The code uses KEYS[1], which every script has,
+    -- and restores that key afterwards. Each restoring command is tried before the key changes, so
+    -- a command that the ACL forbids leaves the key as it was.
     local far, before = '99999999999999', redis.call('pttl', KEYS[1])
-    if before == -2 then
-        -- Once the key exists, its release needs PEXPIREAT. A user without it must get no grant.
+    if before == -2 then -- the key does not exist
+        -- Test that the ACL allows PEXPIREAT. The release will need that command to read the time,
+        -- and a user who can't release must not get a grant.
         redis.call('pexpireat', KEYS[1], far)
         redis.call('del', KEYS[1])
         redis.call('set', KEYS[1], '', 'pxat', far)
     else
-        if before == -1 then
+        if before == -1 then -- the key has no TTL
             redis.call('persist', KEYS[1])
         end
         redis.call('pexpireat', KEYS[1], far)

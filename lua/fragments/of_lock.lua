@@ -1,7 +1,7 @@
--- Says whether the fields and values of a hash are all such as locks have, of whichever kind.
--- Redisson and Redlatch name a client by a UUID. A Redisson transaction adds its own id to the
--- owner. A mode alone is no lock.
+-- ofLock reports whether a hash contains only fields that some kind of lock uses. hash is the reply
+-- of HGETALL for KEYS[1]. A hash with only the field mode is not a lock.
 local function ofLock(hash)
+    -- In Redisson and Redlatch, an owner is "<client UUID>:<thread id>".
     local anOwner = '%x%x%x%x%x%x%x%x%-%x%x%x%x%-%x%x%x%x%-%x%x%x%x%-%x+:%-?%d+'
     local onlyOwner = '^' .. anOwner .. '$'
     for i = 1, #hash, 2 do
@@ -9,16 +9,21 @@ local function ofLock(hash)
         local known
         if field == 'mode' then
             known = #hash > 2 and (value == 'read' or value == 'write')
-        elseif value == '1' and field:find(onlyOwner) then -- most fields, at a third of the cost
+        elseif value == '1' and field:find(onlyOwner) then -- the usual case, checked at a third of the cost
             known = true
         elseif tonumber(value) then
+            -- A field with a numeric value is an owner, with or without the suffix :write, or else
+            -- a grouped lock's "<value>:<owner>:expire_time" or "<value>:<owner>:lock_count".
             local rest = field:match('^' .. anOwner .. '(.*)$')
             local beside = not rest and field:match('^[^:]+:' .. anOwner .. '.*:([%a_]+)$')
+            -- A Redisson transaction appends its id of 32 hex digits to the field. Remove that id.
             if rest and #rest > 32 then
                 rest = rest:match('^(.*):' .. ('%x'):rep(32) .. '$')
             end
             known = rest == '' or rest == ':write' or beside == 'expire_time' or beside == 'lock_count'
-        elseif value:find('^' .. anOwner) then -- a value of a group is 16 bytes in base64
+        elseif value:find('^' .. anOwner) then
+            -- A grouped lock maps each locked value to its owner. The field is usually the value's
+            -- 16-byte digest, which has 22 characters in base64.
             known = #field == 22 or redis.call('hexists', KEYS[1], field .. ':' .. value .. ':lock_count') == 1
         end
         if not known then

@@ -1,6 +1,8 @@
--- Gives the lock KEYS[1] from its holder to another owner, who then holds it once. The first HDEL
--- changes nothing. If the user may not run it, the script ends before the lock has two owners. On
--- the last step see set_hold.
+-- passHold moves the lock KEYS[1] from the owner `from` to the owner `to`, whose hold count becomes
+-- 1. lease is the lock's new TTL in milliseconds.
+--
+-- The first HDEL changes nothing. If the ACL forbids HDEL, the script fails there, before the lock
+-- has two owners.
 local function passHold(from, to, lease)
     redis.call('hdel', KEYS[1], '')
     redis.call('pexpire', KEYS[1], lease)
@@ -8,6 +10,8 @@ local function passHold(from, to, lease)
     if from ~= to then
         redis.call('hdel', KEYS[1], from)
     end
+    -- Before Redis 7.2, PEXPIRE with a lease of 1 ms can delete the lock at once. HSET then creates
+    -- the lock again without a TTL. Delete such a lock, because it would never expire.
     if redis.call('pttl', KEYS[1]) < 0 then
         redis.call('del', KEYS[1])
     end

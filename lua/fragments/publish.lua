@@ -1,8 +1,12 @@
--- Publishes a message on the channel KEYS[2] by each of the commands: PUBLISH, SPUBLISH, or both
--- with a space between. Returns the server's words when it refuses, such as for a user that may not
--- publish there. That must not fail the script: the lock is free by then, and the caller must know
--- it. The second result is how many clients of this server got the message. Those of Redlatch
--- can listen in both ways, and must count once: so it is the larger number, and not the sum.
+-- publish sends a message on the channel KEYS[2]. commands is PUBLISH, SPUBLISH, both separated by
+-- a space, or empty to send nothing.
+--
+-- The first result is nil, or the server's error text, for example if the ACL forbids the channel.
+-- Such an error must not fail the script, because the client must learn that the lock was released.
+--
+-- The second result is the number of subscribers on this server that received the message. It is
+-- the larger of the two commands' counts, not their sum, because a Redlatch client can subscribe in
+-- both ways.
 local function publish(commands, message)
     local sharded, plain = 0, 0
     if commands ~= '' and commands ~= 'PUBLISH' then

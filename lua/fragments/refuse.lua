@@ -1,4 +1,5 @@
--- The reply to a hash that is not what the caller takes it for.
+-- refuse returns the error reply for a hash that is not the expected kind of lock. Its argument
+-- describes the hash that was found.
 local function refuse(what)
     return redis.error_reply('WRONGTYPE the hash is a ' .. what)
 end

@@ -1,10 +1,11 @@
--- Sets the hold count and the lease of an owner that holds the lock KEYS[1]. The lease goes first:
--- a server without free memory refuses HSET, but only as the first write of a script. Before Redis
--- 7.2, a lease of a millisecond can be over while PEXPIRE sets it. Then the lock is deleted, and
--- HSET makes it anew, without an end.
+-- setHold sets an owner's hold count in the lock KEYS[1], and sets the lock's TTL to lease
+-- milliseconds. PEXPIRE comes first, because a server that is out of memory rejects HSET only if
+-- HSET is the first write of the script.
 local function setHold(owner, count, lease)
     redis.call('pexpire', KEYS[1], lease)
     redis.call('hset', KEYS[1], owner, count)
+    -- Before Redis 7.2, PEXPIRE with a lease of 1 ms can delete the lock at once. HSET then creates
+    -- the lock again without a TTL. Delete such a lock, because it would never expire.
     if redis.call('pttl', KEYS[1]) < 0 then
         redis.call('del', KEYS[1])
     end

@@ -1,35 +1,43 @@
--- Takes several plain locks for an owner that holds none of them yet: all, or none.
+-- Grants several plain locks to one owner, either all or none. The owner must not hold any of the
+-- locks yet.
 --
--- KEYS[1..]  lock     hash of a lock, then the request's latch for it, its line and its channel; and so on
--- ARGV[1]    lease    milliseconds until the locks expire by themselves
--- ARGV[2]    owner    field of the owner
--- ARGV[3]    waits    1: the caller can wait, so a lock whose line has waiters counts as busy
--- ARGV[4]    publish  as in release, to count who waits for the busy locks; empty to count nobody
--- reply      nil      taken: the owner's count is 1 in each lock
--- reply      n        none taken: lock n, from 1, is busy
--- reply      -n       none taken: lock n needs the script acquire, which knows all rare cases
--- reply      {n}      none taken: the holder of lock n has a thread id as Java has them
+-- KEYS[1..]  lock     four keys for each lock: its hash, the request's tombstone, its wait list and its channel
+-- ARGV[1]    lease    each lock's TTL in milliseconds
+-- ARGV[2]    owner    the owner's field in the hash
+-- ARGV[3]    waits    1: the caller can wait, so a free lock counts as busy if its wait list has entries
+-- ARGV[4]    publish  the commands for counting a busy lock's subscribers: PUBLISH, SPUBLISH or both; empty: do not count
+-- reply      nil      granted: the owner's hold count is 1 in each lock
+-- reply      n        refused: lock number n (from 1) is busy
+-- reply      -n       refused: lock n must be acquired separately, by the script acquire, which handles the rare cases
+-- reply      {n}      refused: lock n is busy, and its holder's thread id looks like a Java thread id
 --
--- Each lock has a latch of its own, because the client settles each by itself. One latch blocks the
--- whole request.
+-- Each lock has its own tombstone, because after a lost reply the client resolves each lock
+-- separately. If any of the tombstones exists, the script grants nothing.
+--
+-- Java: Redisson sees ordinary plain locks. It ignores the message 2, which the script publishes to
+-- count subscribers.
 
 local lease, owner, waits, commands = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4]
 
+-- Publishes a message, and returns the number of subscribers that received it. An error counts as
+-- 0.
 local function receivers(channel, message)
     local sharded = commands ~= 'PUBLISH' and redis.pcall('spublish', channel, message)
     local plain = commands ~= 'SPUBLISH' and redis.pcall('publish', channel, message)
     return math.max(type(sharded) == 'number' and sharded or 0, type(plain) == 'number' and plain or 0)
 end
 
--- Says whether somebody listens for releases, but not to the line: see countOthers in line_others.
--- Such a waiter gets its turn only if a waiter of the line enters it there.
+-- Reports whether unlisted clients, such as Java, wait for the lock. They subscribe to the lock's
+-- channel, but not to the wait list's channel (line). They get a turn only if a listed waiter adds
+-- an entry for them, which this script does not do. See countUnlisted in
+-- waitlist/fragments/unlisted.lua.
 local function othersWait(line, channel)
     local all = commands ~= '' and receivers(channel, '2') or 0
     return all > 0 and all > receivers(line, '')
 end
 
--- Returns the sign of the reply if something keeps the request from a lock, or 0 for Java. The
--- thread ids that Redlatch makes have 19 digits.
+-- Checks one lock, and returns nil if the lock can be granted. Otherwise the result is 1 if the
+-- lock is busy, 0 if its holder seems to be Java, and -1 if the lock must be acquired separately.
 local function obstacle(lock, latch, line, channel)
     if redis.call('exists', lock) == 1 then
         --- @include fragments/of_lock.lua
@@ -37,19 +45,24 @@ local function obstacle(lock, latch, line, channel)
         if not hash or hash[1] == owner or not ofLock(hash) then
             return -1
         end
+        -- Redlatch generates thread ids with 19 digits, so a shorter id suggests a Java holder.
         return #hash[1]:match('%d*$') < 19 and 0 or othersWait(line, channel) and -1 or 1
     elseif redis.call('exists', latch) == 1 then
         return -1
     elseif waits then
-        local first = redis.pcall('zrange', line, '0', '1') -- the notes, and an entry
+        local first = redis.pcall('zrange', line, '0', '1') -- the wait list's header and first entry
+        -- unseen is the header's fifth number. It is 1 if there seem to be unlisted clients that
+        -- can't be counted as subscribers.
         local unseen = (first[1] or ''):match('^notes %d+ %d+ %d+ %d+ (%d)')
         if unseen == '1' then
-            return -1 -- waiters that nobody can count get their turns by the line alone
+            return -1 -- only an acquisition through the wait list gives those clients a turn
         end
         return unseen and first[2] and (othersWait(line, channel) and -1 or 1)
     end
 end
 
+-- busy is the number of the first busy lock. If the script counts subscribers, the loop continues
+-- after that lock, because a later lock may need the reply -n or {n}.
 local busy
 for i = 1, #KEYS, 4 do
     if redis.call('exists', KEYS[i], KEYS[i + 1], KEYS[i + 2]) > 0 then
@@ -70,7 +83,8 @@ for i = 1, #KEYS, 4 do
     if reply == 1 then
         reply = redis.pcall('pexpire', KEYS[i], lease)
     end
-    if type(reply) == 'table' and reply.err then -- no lock stays without the rest, or without a TTL
+    if type(reply) == 'table' and reply.err then
+        -- Undo all grants, so that the owner has no partial set of locks, and no lock lacks a TTL.
         for taken = 1, i, 4 do
             redis.pcall('del', KEYS[taken])
         end

@@ -1,8 +1,13 @@
--- Writes short-lived keys, to test whether all keys of an address are on one server.
+-- Writes short-lived keys, to test whether an address stores all keys on one server.
 --
--- KEYS[1..]  mark    a key that nobody uses
--- ARGV[1]    expire  milliseconds until the keys expire by themselves
+-- KEYS[1..]  mark    an unused key
+-- ARGV[1]    expire  each key's TTL in milliseconds
 -- reply      nil     all keys were written
+--
+-- The client then looks for each key with a separate command. If a key is missing, a proxy spreads
+-- the keys over several servers, and acquire_all is not safe at that address.
+--
+-- Java: Redisson does not use these keys.
 
 for i = 1, #KEYS do
     redis.call('set', KEYS[i], '', 'px', ARGV[1])

@@ -1,25 +1,33 @@
--- Frees several plain locks of one owner: it runs the script release for each of them.
+-- Releases several plain locks of one owner. It runs the script release for each lock.
 --
 -- KEYS[1]    lock     hash of the first lock
--- KEYS[2]    channel  where its waiters listen
--- KEYS[3]    latch    as in release
--- KEYS[4..]  line     its line, or the lock again to count idle clients too; then the same four keys of each further lock
--- ARGV[1]    owner    field of the owner
--- ARGV[2]    zero     the count of release
--- ARGV[3]    unused   the lease of release, which that count does not need
--- ARGV[4]    publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[5]    strict   1: a read/write lock counts as not held; 0: no check
--- reply      list     for each lock the reply of release, but 0 for nil, -1 for an error, and 1 if only idle clients got the message
+-- KEYS[2]    channel  the channel that the first lock's waiters subscribe to
+-- KEYS[3]    latch    tombstone: if it exists, this request must not release the first lock
+-- KEYS[4..]  line     the first lock's wait list, or its hash again to skip the check for idle subscribers; then these four keys for each further lock
+-- ARGV[1]    owner    the owner's field in the hash
+-- ARGV[2]    zero     always 0: the hold count after the release
+-- ARGV[3]    unused   fills the position of release's argument lease, which is not read at count 0
+-- ARGV[4]    publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[5]    strict   1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- reply      list     for each lock, the reply of release, except: 0 replaces nil; -1 means an error; 1 if no subscriber still waits
 --
--- An error at the first lock is that of the script: nothing has changed then, and the client must
--- learn that the server is a replica, for example. A later error must not hide what was freed.
+-- An error at the first lock fails the script. Nothing has changed yet, and the client needs the
+-- error, for example to learn that the server is a replica. An error at a later lock only gives -1
+-- for that lock, so that the client still learns which locks were released.
+--
+-- Java: Redisson sees an ordinary release of each lock: the hash is deleted, and the message 0
+-- wakes one waiter in each process.
 
 local function release(KEYS)
     --- @include plain/release.lua
 end
 
--- A Redlatch client stays subscribed for a while after its wait. It listens to the line too, as
--- Java never does, but has no entry there. The line's first member holds its notes.
+-- Reports whether all subscribers of a lock are idle, which means that they no longer wait.
+-- listeners is the number of subscribers that received the release message.
+--
+-- A Redlatch client stays subscribed for a while after its wait. Unlike Java, it also subscribes to
+-- the wait list's channel KEYS[4]. So all subscribers are idle if that channel has at least as many
+-- subscribers, and the wait list has no entry after its header.
 local function allIdle(KEYS, listeners)
     if KEYS[4] == KEYS[1] or redis.pcall('zrange', KEYS[4], '1', '1')[1] then
         return false

@@ -1,18 +1,23 @@
--- Takes a plain lock for an owner that holds nothing of it yet.
+-- Grants a plain lock unless another owner holds it. The client uses this script for an owner's
+-- first hold.
 --
--- KEYS[1]  lock    hash of the lock
--- KEYS[2]  latch   set when this request was settled: then it must not take effect any more
--- ARGV[1]  lease   milliseconds until the lock expires by itself
--- ARGV[2]  owner   field of the owner
--- ARGV[3]  strict  1 to refuse a lock of another kind, 0 to wait for it as Redisson does
--- reply    nil     taken: the owner's count is 1
--- reply    integer taken by somebody else: remaining TTL in ms, -1 without one, -2 when blocked
--- reply    error   WRONGTYPE and what the key is instead; nothing was changed
+-- KEYS[1]  lock    the lock's hash
+-- KEYS[2]  latch   tombstone: if it exists, this request must do nothing
+-- ARGV[1]  lease   the lock's new TTL in milliseconds
+-- ARGV[2]  owner   the owner's field in the hash
+-- ARGV[3]  strict  1: another kind of lock at this key is an error; 0: it counts as busy, as in Redisson
+-- reply    nil     granted: the owner's hold count is 1
+-- reply    integer refused: the lock's TTL in ms; -1 if it has no TTL; -2 if it is free but the tombstone exists
+-- reply    error   WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
 --
--- An owner that stands in the hash although its client knows of no hold is a left-over of that same
--- owner (its trust ended before the TTL did): the lock is its own, and is counted from 1 again.
+-- The hash can still contain the owner's field from a lost hold, because the client gives up a hold
+-- before its TTL expires. The script then grants the lock, and resets the hold count to 1.
+--
+-- Java: Redisson sees the same hash that its own RLock writes: the owner's field with the hold
+-- count, and the lease as the TTL.
 
--- The wait list makes this check itself, in the command that also looks for the list.
+-- vacant is true if neither the lock nor the tombstone exists. The wait list's wrapper omits this
+-- line, and sets vacant with an EXISTS that also checks for the wait list.
 --- @label vacancy
 local vacant = redis.call('exists', KEYS[1], KEYS[2]) == 0
 --- @include fragments/expire.lua
@@ -25,15 +30,19 @@ if not vacant then
     local strict = ARGV[3] == '1'
     local fields = redis.pcall('hlen', KEYS[1])
     if type(fields) ~= 'number' then
-        -- The client may take this for the lock of another library, and wait.
+        -- The key is not a hash. A string with a TTL gets its own error text, because it can be
+        -- another library's lock, which the client may choose to wait for.
         if redis.call('type', KEYS[1]).ok == 'string' and redis.call('pttl', KEYS[1]) ~= -1 then
             return redis.error_reply('WRONGTYPE the key is a string with a TTL')
         end
-        fields = redis.call('hlen', KEYS[1]) -- raises the error, unless the key has just expired
+        fields = redis.call('hlen', KEYS[1]) -- raises WRONGTYPE, unless the key has just expired
     end
+    -- This kind of lock has exactly one field. In strict mode, more fields are an error. A hash
+    -- that is not a lock is always an error.
     if strict and fields > 1 or fields > 0 and not isLock(fields, true) then
         return refuse(kind(fields))
     end
+    -- Refuse if another owner holds the lock, or if the tombstone exists.
     if fields > 0 and redis.call('hexists', KEYS[1], owner) == 0 or redis.call('exists', KEYS[2]) == 1 then
         return redis.call('pttl', KEYS[1])
     end

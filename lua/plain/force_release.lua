@@ -1,15 +1,20 @@
--- Frees a plain lock whoever holds it, and wakes one waiter of each process.
+-- Releases a plain lock regardless of its owner, and wakes the waiters.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- ARGV[1]  latest   time in ms after which the request frees nobody, by the server's clock
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
--- ARGV[3]  strict   1 to refuse a lock of another kind, 0 to free it as Redisson does
--- reply    0        nobody held it
--- reply    1        freed
--- reply    time     arrived after that: the server's time; nothing was changed
--- reply    string   freed, but the server refused the message: its words
--- reply    error    WRONGTYPE and what the hash is instead; nothing was changed
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- ARGV[1]  latest   the request's deadline, in Unix milliseconds on the server's clock
+-- ARGV[2]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- ARGV[3]  strict   1: another kind of lock at this key is an error; 0: it is released too, as in Redisson
+-- reply    0        the lock was already free
+-- reply    1        the lock was released
+-- reply    time     the deadline has passed, and this is the server's time; nothing was changed
+-- reply    string   the lock was released, but publishing failed with this error text
+-- reply    error    WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
+--
+-- The deadline keeps a delayed request from releasing the lock of a later owner.
+--
+-- Java: Redisson sees the same effect as from its own forceUnlock. The hash is deleted, and the
+-- message 0 wakes one waiter in each process.
 
 --- @include fragments/of_lock.lua
 --- @include fragments/kind.lua
@@ -18,7 +23,7 @@
 --- @include fragments/now.lua
 local latest, commands, strict = tonumber(ARGV[1]), ARGV[2], ARGV[3] == '1'
 
--- A key of another type fails here, before anything is deleted.
+-- If the key is not a hash, HLEN fails the script before anything is deleted.
 local fields = redis.call('hlen', KEYS[1])
 if strict and fields > 1 then
     return refuse(kind(fields))

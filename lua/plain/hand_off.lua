@@ -1,15 +1,17 @@
--- Gives a plain lock from an owner straight to the next one of the same client.
+-- Passes a plain lock directly to the next owner in the same client.
 --
--- KEYS[1]  lock   hash of the lock
--- KEYS[2]  latch  set when this request was settled: then it must not take effect any more
--- ARGV[1]  from   field of the owner that releases; it must hold the lock
--- ARGV[2]  to     field of the owner that acquires
--- ARGV[3]  lease  milliseconds until the lock expires by itself
--- ARGV[4]  strict 1: a read/write lock counts as not held; 0: no check
--- reply    1      handed off: to holds the lock once
--- reply    0      from does not hold the lock any more; nothing was changed
+-- KEYS[1]  lock   the lock's hash
+-- KEYS[2]  latch  tombstone: if it exists, this request must do nothing
+-- ARGV[1]  from   the current owner's field
+-- ARGV[2]  to     the next owner's field
+-- ARGV[3]  lease  the lock's new TTL in milliseconds
+-- ARGV[4]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- reply    1      handed off: the next owner's hold count is 1
+-- reply    0      the owner `from` no longer holds the lock, or the tombstone exists; nothing was changed
 --
--- Nothing is published, and the key is at no time gone: the lock was never free.
+-- The lock is never free during a hand-off, so the script publishes no message.
+--
+-- Java: Redisson sees a lock that stays busy, with a new owner and a new TTL.
 
 --- @include fragments/pass_hold.lua
 local from, to, lease, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'

@@ -1,13 +1,16 @@
--- Sets the count and the lease of an owner that holds a plain lock: for an entry, or an extension.
+-- Sets the hold count and the lease of a plain lock that the owner holds. The client uses this
+-- script when the owner locks again, or extends its lease.
 --
--- KEYS[1]  lock    hash of the lock
--- KEYS[2]  latch   set when this request was settled: then it must not take effect any more
--- ARGV[1]  lease   milliseconds until the lock expires by itself
--- ARGV[2]  owner   field of the owner
--- ARGV[3]  count   hold count of the owner from now on
--- ARGV[4]  strict  1: a read/write lock counts as not held; 0: no check
--- reply    1       done
--- reply    0       the owner does not hold the lock any more; nothing was changed
+-- KEYS[1]  lock    the lock's hash
+-- KEYS[2]  latch   tombstone: if it exists, this request must do nothing
+-- ARGV[1]  lease   the lock's new TTL in milliseconds
+-- ARGV[2]  owner   the owner's field in the hash
+-- ARGV[3]  count   the owner's new hold count
+-- ARGV[4]  strict  1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- reply    1       the hold count and the lease were set
+-- reply    0       the owner no longer holds the lock, or the tombstone exists; nothing was changed
+--
+-- Java: Redisson sees the new hold count and TTL, as after a re-entry of its own RLock.
 
 --- @include fragments/set_hold.lua
 local lease, owner, count, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'

@@ -1,34 +1,40 @@
--- Lowers the hold count of a plain lock to a given number; 0 frees it and wakes one waiter of each
--- process.
+-- Lowers an owner's hold count of a plain lock, and releases the lock at 0.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  latch    set when this request was settled: then it must not take effect any more
--- ARGV[1]  owner    field of the owner
--- ARGV[2]  count    hold count that is left after this release
--- ARGV[3]  lease    milliseconds that a lock which stays held gets as its TTL
--- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
--- ARGV[5]  strict   1: a read/write lock counts as not held; 0: no check
--- reply    nil      the owner does not hold the lock, or the latch is set; if nobody has the lock, the waiters were woken
--- reply    0        still held, count times
--- reply    n        freed; n - 1 clients of this server got the message
--- reply    string   freed, but the server refused the message: its words
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- KEYS[3]  latch    tombstone: if it exists, this request must do nothing
+-- ARGV[1]  owner    the owner's field in the hash
+-- ARGV[2]  count    the owner's hold count after this release
+-- ARGV[3]  lease    the lock's new TTL in milliseconds, if count is not 0
+-- ARGV[4]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- ARGV[5]  strict   1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- reply    nil      the owner does not hold the lock, or the tombstone exists; if the lock is free, the waiters were woken
+-- reply    0        the hold count was set, and the owner still holds the lock
+-- reply    n        the lock was released; n - 1 subscribers on this server received the message
+-- reply    string   the lock was released, but publishing failed with this error text
 --
--- The usual release sends the owner alone, which stands for the count 0, PUBLISH and strict: each
--- argument costs the server a third of what a command does.
+-- Usually the client sends only the argument owner, because each argument costs the server a third
+-- as much as a command. The defaults are count 0, PUBLISH and strict 1.
 --
--- The count is set and not decremented: the client knows what must be left, so a request that runs
--- twice counts once. An owner can stand in a read/write lock of the same name as a reader: to free
--- that would take it from all readers.
+-- The script sets the hold count instead of decrementing it, so a request that runs twice releases
+-- only one hold.
 --
--- An extension can make the lease shorter. Waiters still sleep for the TTL that they have read. So
--- they are woken, too, when the lock has ended by then.
+-- The strict check protects a read/write lock with the same name. A reader's field looks like a
+-- plain owner's field, and deleting that hash would take the lock from all readers.
+--
+-- The script also wakes the waiters if the lock has already expired. The owner may have shortened
+-- its lease, while the waiters still sleep for the longer TTL that they read earlier.
+--
+-- Java: Redisson sees the same effect as from its own unlock. At count 0 the hash is deleted, and
+-- the message 0 wakes one waiter in each process.
 
 local field, fields = ARGV[1], redis.call('hkeys', KEYS[1])
 local alone = #fields == 1 and fields[1] == field
+-- Fast path: the hash has only this owner's field, the defaults apply, and there is no tombstone.
 if alone and not ARGV[2] and redis.call('exists', KEYS[3]) == 0 then
     redis.call('del', KEYS[1])
     local heard = redis.pcall('publish', KEYS[2], '0')
+    -- heard is the number of subscribers, or an error table if PUBLISH failed.
     return heard ~= 0 and type(heard) == 'table' and heard.err or 1 + heard
 end
 
@@ -49,7 +55,7 @@ if left ~= '0' then
 end
 if alone or mode == 'read' or mode == 'write' then
     redis.call('del', KEYS[1])
-else -- somebody has written into the hash meanwhile
+else -- another program has added fields to the hash, so keep those fields
     redis.call('hdel', KEYS[1], field)
 end
 local refusal, receivers = publish(commands, '0')

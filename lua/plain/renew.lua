@@ -1,15 +1,19 @@
--- Renews the leases of many locks, each only where its owner still holds it.
+-- Renews the lease of each given lock that its owner still holds.
 --
 -- KEYS[1..]  lock   hashes of the locks
--- ARGV[1]    lease  milliseconds that each lock has left at least
--- ARGV[2]    strict 1: a read/write lock counts as not held; 0: no check
--- ARGV[3]    prefix what the fields of all owners begin with
--- ARGV[4]    rests  the rest of the field, one word for each lock, with spaces between
--- reply      list   the number renewed, then the index (from 1) of each lock that is lost
+-- ARGV[1]    lease  each lock's minimum TTL in milliseconds
+-- ARGV[2]    strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[3]    prefix the common prefix of the owners' fields
+-- ARGV[4]    rests  for each lock, its owner's field without the prefix; separated by spaces
+-- reply      list   the number of renewed locks, then the index (from 1) of each lost lock
 --
--- A key that is no hash any more is one lost lock, and must not end the renewal of the others; any
--- other error says nothing about the locks, and ends all of it. A lease that lasts longer is left
--- alone, so that a renewal which arrives late can't shorten one that was given since.
+-- A key that is no longer a hash counts as a lost lock, and the other locks are still renewed. Any
+-- other error fails the script, because such an error does not show that a lock is lost.
+--
+-- The script never shortens a TTL, so a delayed renewal can't undo a longer lease that was set
+-- later.
+--
+-- Java: Redisson sees only longer TTLs, as after a renewal by its own watchdog.
 
 local lease, strict = tonumber(ARGV[1]), ARGV[2] == '1'
 local prefix, rests = ARGV[3], ARGV[4]

@@ -1,13 +1,16 @@
--- Renews the lease of one lock if its owner still holds it, as renew does for many.
+-- Renews the lease of one lock if its owner still holds it.
 --
--- KEYS[1]  lock   hash of the lock
--- ARGV[1]  lease  milliseconds that the lock has left at least
--- ARGV[2]  strict 1: a read/write lock counts as not held; 0: no check
--- ARGV[3]  prefix what the field of the owner begins with
--- ARGV[4]  rest   the rest of that field
--- reply    list   {1}: renewed; {0, 1}: not held by this owner any more
+-- KEYS[1]  lock   the lock's hash
+-- ARGV[1]  lease  the lock's minimum TTL in milliseconds
+-- ARGV[2]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[3]  prefix the first part of the owner's field
+-- ARGV[4]  rest   the rest of the owner's field
+-- reply    list   {1}: renewed; {0, 1}: the owner no longer holds the lock
 --
--- Some proxies refuse a script whose keys are not written as literals, such as renew.
+-- This is the script renew for a single lock. Some proxies reject renew, because they accept only
+-- literal key indexes.
+--
+-- Java: Redisson sees only a longer TTL, as after a renewal by its own watchdog.
 
 local lease, strict, owner = tonumber(ARGV[1]), ARGV[2] == '1', ARGV[3] .. ARGV[4]
 

@@ -1,12 +1,16 @@
--- Counts the clients that wait for a read/write lock while readers hold it. Only writers wait then.
+-- Counts the clients that wait for a read/write lock while readers hold it. Only writers have to
+-- wait for such a lock.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- ARGV[1]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    n        so many clients of this server listen
--- reply    -1       not known: readers do not hold the lock, or the server refused the message
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- ARGV[1]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    n        the number of subscribers on this server
+-- reply    -1       unknown: the lock is not in read mode, or publishing failed
 --
--- It counts by a message that Redisson ignores. PUBSUB NUMSUB would need a further permission.
+-- The script publishes the message 2 and counts its receivers, because PUBSUB NUMSUB would need
+-- another ACL permission.
+--
+-- Java: Redisson's waiting clients are counted, and ignore the message 2.
 
 --- @include fragments/publish.lua
 if redis.call('hget', KEYS[1], 'mode') ~= 'read' then

@@ -1,16 +1,19 @@
--- Sets the count and the lease of an owner's read holds: for an entry, or an extension.
+-- Sets the count and the lease of an owner's read holds. The client uses this script when a reader
+-- locks again, or extends its lease.
 --
--- KEYS[1]  lock    hash of the lock
--- KEYS[2]  marker  lives as long as the owner's read holds
--- KEYS[3]  latch   set when this request was settled: then it must not take effect any more
--- ARGV[1]  lease   milliseconds until the last of the holds expires by itself
--- ARGV[2]  owner   field of the owner
--- ARGV[3]  count   hold count of the owner from now on
--- ARGV[4]  strict  1: a lock without a mode counts as not held; 0: no check
--- reply    1       done
--- reply    0       the owner does not hold the read side any more; nothing was changed
+-- KEYS[1]  lock    the lock's hash
+-- KEYS[2]  marker  a key whose TTL is the lease of the owner's read holds
+-- KEYS[3]  latch   tombstone: if it exists, this request must do nothing
+-- ARGV[1]  lease   the longest lease of the owner's read holds, in milliseconds
+-- ARGV[2]  owner   the owner's field in the hash
+-- ARGV[3]  count   the owner's new hold count
+-- ARGV[4]  strict  1: if the key is another kind of lock, the owner does not count as its holder; 0: no check
+-- reply    1       the hold count and the lease were set
+-- reply    0       the owner no longer holds the read lock, or the tombstone exists; nothing was changed
 --
--- The lock itself gets a shorter lease only when nobody else is in it.
+-- The script shortens the lock's TTL only if the lock has no other reader and no writer.
+--
+-- Java: Redisson sees the reader's new hold count, and the new TTL of its marker.
 
 local lease, owner, count, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1'
 
@@ -18,7 +21,8 @@ local found = redis.call('hmget', KEYS[1], owner, 'mode')
 if not found[1] or strict and not found[2] or redis.call('exists', KEYS[3]) == 1 then
     return 0
 end
--- First what needs no memory: a server that has none left refuses only a script's first write.
+-- PEXPIRE comes first because it needs no memory. A server that is out of memory rejects SET only
+-- if SET is the first write of the script.
 redis.call('pexpire', KEYS[2], lease)
 redis.call('set', KEYS[2], '1', 'px', lease)
 redis.call('hset', KEYS[1], owner, count)

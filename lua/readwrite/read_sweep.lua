@@ -1,21 +1,27 @@
--- Removes those of some readers that have no marker any more, and frees the lock when nobody is
--- left.
+-- Removes expired readers from a lock with many readers. A reader has expired if none of its given
+-- markers exists. The script releases the lock if no reader remains.
 --
--- KEYS[1]   lock     hash of the lock
--- KEYS[2]   channel  where waiters listen
--- KEYS[3]   marker   of a read hold; any key of the lock where there are fewer than eight
--- KEYS[4]   marker   of another one, and so on
--- KEYS[5]   marker   of another one
--- KEYS[6]   marker   of another one
--- KEYS[7]   marker   of another one
--- KEYS[8]   marker   of another one
--- KEYS[9]   marker   of another one
--- KEYS[10]  marker   of another one
--- ARGV[1]   publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[2..] reader   for each marker its reader, and the count that this one must have to be removed
--- reply     list     the TTL of each marker in ms: -1 when it has none, -2 when it is gone
+-- KEYS[1]   lock     the lock's hash
+-- KEYS[2]   channel  the channel that waiters subscribe to
+-- KEYS[3]   marker   a key whose TTL is the lease of a read hold; unused marker positions repeat the lock's key
+-- KEYS[4]   marker   the same for the next read hold
+-- KEYS[5]   marker   the same for the next read hold
+-- KEYS[6]   marker   the same for the next read hold
+-- KEYS[7]   marker   the same for the next read hold
+-- KEYS[8]   marker   the same for the next read hold
+-- KEYS[9]   marker   the same for the next read hold
+-- KEYS[10]  marker   the same for the next read hold
+-- ARGV[1]   publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[2..] reader   a pair for each marker: the reader's field and hold count; a reader with a different count is kept
+-- reply     list     the TTL of each marker in ms; -1 if it has no TTL; -2 if it does not exist
 --
--- It leaves the TTL of the lock alone: readers that it does not see can need that.
+-- The script checks only some of the readers. So it does not shorten the lock's TTL, which the
+-- other readers may need.
+--
+-- The script always takes eight markers, because some proxies accept only literal key indexes.
+--
+-- Java: Redisson's readers have markers too, and are removed by the same rule. If the lock is
+-- released, the message 0 wakes one waiter in each process.
 
 --- @include fragments/publish.lua
 local all = {
@@ -33,7 +39,9 @@ end
 local fields = redis.call('hlen', KEYS[1])
 for i = 2, #ARGV, 2 do
     if not alive[ARGV[i]] and redis.call('hget', KEYS[1], ARGV[i]) == ARGV[i + 1] then
-        if fields == 2 then -- in one step: a mode alone would be no lock
+        if fields == 2 then
+            -- The last reader leaves. Delete the whole hash with one command, because a hash with
+            -- only the field mode would not be recognised as a lock.
             redis.call('del', KEYS[1])
             publish(ARGV[1], '0')
             break

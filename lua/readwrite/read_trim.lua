@@ -1,21 +1,29 @@
--- Ends a read lock together with the longest of the read holds that are left, and frees it when
--- there is none: a reader that has crashed leaves its field, and nobody else would remove that.
+-- Sets a read lock's TTL to the longest lease of its remaining readers. If all their leases have
+-- expired, the script releases the lock.
 --
--- KEYS[1]   lock     hash of the lock
--- KEYS[2]   channel  where waiters listen
--- KEYS[3]   marker   of a read hold; a key that does not exist where there are fewer than eight
--- KEYS[4]   marker   of another one, and so on
--- KEYS[5]   marker   of another one
--- KEYS[6]   marker   of another one
--- KEYS[7]   marker   of another one
--- KEYS[8]   marker   of another one
--- KEYS[9]   marker   of another one
--- KEYS[10]  marker   of another one
--- ARGV[1]   publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[2..] hash     fields and values that the lock had when its markers were named
--- reply     0        readers remain, or somebody has entered since
--- reply     1        freed
--- reply     string   freed, but the server refused the message: its words
+-- KEYS[1]   lock     the lock's hash
+-- KEYS[2]   channel  the channel that waiters subscribe to
+-- KEYS[3]   marker   a key whose TTL is the lease of a read hold; unused marker positions name a key that does not exist
+-- KEYS[4]   marker   the same for the next read hold
+-- KEYS[5]   marker   the same for the next read hold
+-- KEYS[6]   marker   the same for the next read hold
+-- KEYS[7]   marker   the same for the next read hold
+-- KEYS[8]   marker   the same for the next read hold
+-- KEYS[9]   marker   the same for the next read hold
+-- KEYS[10]  marker   the same for the next read hold
+-- ARGV[1]   publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[2..] hash     the fields and values that read_release returned; the markers belong to these readers
+-- reply     0        the lock was not released: readers remain, or the hash has changed since read_release
+-- reply     1        the lock was released
+-- reply     string   the lock was released, but publishing failed with this error text
+--
+-- The client runs this script after read_release. A crashed reader never removes its field, so
+-- without this script that field would keep the lock busy until the lock's TTL expires.
+--
+-- The script always takes eight markers, because some proxies accept only literal key indexes.
+--
+-- Java: Redisson does the same as part of its own read unlock, with the same markers. If the lock
+-- is released, the message 0 wakes one waiter in each process.
 
 local verbs = ARGV[1]
 
@@ -25,7 +33,9 @@ local fields = redis.call('hlen', KEYS[1])
 if fields == 0 or 2 * fields > #ARGV - 1 then
     return 0
 end
--- Readers that have left since do not matter. They rely on this request: see read_release.
+-- Stop if a field is new or has changed since read_release, because the given markers may then be
+-- incomplete. Continue if readers have only left: those readers may have skipped their own
+-- read_trim, and rely on this request to shorten the TTL.
 local named, hash = {}, redis.call('hgetall', KEYS[1])
 for i = 2, #ARGV, 2 do
     named[ARGV[i]] = ARGV[i + 1]
@@ -44,7 +54,7 @@ for _, left in ipairs({
     redis.call('pttl', KEYS[7]), redis.call('pttl', KEYS[8]), redis.call('pttl', KEYS[9]), redis.call('pttl', KEYS[10]),
 }) do
     if left == -1 then
-        return 0 -- somebody has taken the TTL from a marker, and its reader still holds the lock
+        return 0 -- this marker has no TTL, so its reader still holds the lock
     end
     longest = math.max(longest, left)
 end

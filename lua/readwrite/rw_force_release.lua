@@ -1,18 +1,23 @@
--- Frees a read/write lock that is in the given mode, whoever holds it, and wakes the waiters. The
--- read holds of a writer end with its write hold.
+-- Releases a read/write lock in the given mode, regardless of its owners. The script wakes the
+-- waiters. Releasing a write lock also releases the writer's own read holds.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- ARGV[1]  latest   time in ms after which the request frees nobody, by the server's clock
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between
--- ARGV[3]  mode     read or write: frees the lock in this mode only
--- ARGV[4]  message  what waiters are told: 0 for the read side, 1 for the write side
--- ARGV[5]  strict   1 to refuse a lock without a mode, 0 to find nothing to free in it as Redisson does
--- reply    0        the lock is not in that mode
--- reply    1        freed
--- reply    time     arrived after that: the server's time; nothing was changed
--- reply    string   freed, but the server refused the message: its words
--- reply    error    WRONGTYPE and what the hash is instead; nothing was changed
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- ARGV[1]  latest   the request's deadline, in Unix milliseconds on the server's clock
+-- ARGV[2]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[3]  mode     read or write: the lock is released only if it is in this mode
+-- ARGV[4]  message  the message to publish: 0 for the mode read, 1 for the mode write
+-- ARGV[5]  strict   1: another kind of lock at this key is an error; 0: it gives the reply 0, as in Redisson
+-- reply    0        the lock is free, or not in the given mode; nothing was changed
+-- reply    1        the lock was released
+-- reply    time     the deadline has passed, and this is the server's time; nothing was changed
+-- reply    string   the lock was released, but publishing failed with this error text
+-- reply    error    WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
+--
+-- The deadline keeps a delayed request from releasing the lock of a later owner.
+--
+-- Java: Redisson sees the hash deleted, as by its own forceUnlock. The message 0 wakes one waiter
+-- in each process, and the message 1 wakes all waiters.
 
 local latest, verbs, side, word, strict = tonumber(ARGV[1]), ARGV[2], ARGV[3], ARGV[4], ARGV[5] == '1'
 

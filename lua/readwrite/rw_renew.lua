@@ -1,14 +1,19 @@
--- Renews the leases of many owners of read/write locks, each only where the owner still holds.
+-- Renews the leases of each given owner that still holds its read/write lock.
 --
--- KEYS[1..]  lock   hash of a lock, then the marker of the owner's read holds; a pair for each owner
--- ARGV[1]    lease  milliseconds that each lock and marker has left at least
--- ARGV[2]    strict 1: a lock without a mode counts as not held; 0: no check
--- ARGV[3..]  owner  for each pair the owner's field as a reader and as a writer; empty where it is not one
--- reply      list   the number renewed, then the index (from 1) of each pair that is lost
+-- KEYS[1..]  lock   a pair for each owner: the lock's hash, and the marker key whose TTL is the owner's read lease
+-- ARGV[1]    lease  the minimum TTL of each lock and marker, in milliseconds
+-- ARGV[2]    strict 1: if the key is another kind of lock, the owner does not count as its holder; 0: no check
+-- ARGV[3..]  owner  a pair for each owner: its read field and its write field; empty if it has no such hold
+-- reply      list   the number of renewed owners, then the index (from 1) of each owner that has lost its lock
 --
--- Other owners' markers are not touched: that of a reader that has crashed must end. A key that is
--- no hash any more is one lost lock; any other error says nothing about the locks, and ends all of
--- it.
+-- The script does not renew the markers of other owners, because a crashed reader's marker must
+-- expire.
+--
+-- A key that is no longer a hash counts as a lost lock, and the other locks are still renewed. Any
+-- other error fails the script, because such an error does not show that a lock is lost.
+--
+-- Java: Redisson sees longer TTLs of the hashes and markers, as after a renewal by its own
+-- watchdog.
 
 local lease, strict = tonumber(ARGV[1]), ARGV[2] == '1'
 
@@ -23,7 +28,9 @@ for i = 1, #KEYS / 2 do
     local held = (reader == '' or found[1]) and (writer == '' or found[2])
     if held and not found.err and not (strict and not found[3]) then
         if reader ~= '' and redis.call('pttl', marker) < lease and redis.call('pexpire', marker, ARGV[1]) == 0 then
-            redis.call('set', marker, '1', 'px', ARGV[1]) -- without it the next reader to leave frees the lock
+            -- Create the missing marker again. Without a marker this reader looks expired, and
+            -- another reader's release could delete the lock.
+            redis.call('set', marker, '1', 'px', ARGV[1])
         end
         if redis.call('pttl', lock) < lease then
             redis.call('pexpire', lock, ARGV[1])

@@ -1,14 +1,18 @@
--- Renews the leases of one owner of a read/write lock if it still holds, as rw_renew does for many.
+-- Renews the leases of one owner if it still holds its read/write lock.
 --
--- KEYS[1]  lock    hash of the lock
--- KEYS[2]  marker  lives as long as the owner's read holds
--- ARGV[1]  lease   milliseconds that the lock and the marker have left at least
--- ARGV[2]  strict  1: a lock without a mode counts as not held; 0: no check
--- ARGV[3]  owner   field of the owner as a reader, empty if it is none
--- ARGV[4]  writer  field of the owner as a writer, empty if it is none
--- reply    list    {1}: renewed; {0, 1}: not held by this owner any more
+-- KEYS[1]  lock    the lock's hash
+-- KEYS[2]  marker  a key whose TTL is the lease of the owner's read holds
+-- ARGV[1]  lease   the minimum TTL of the lock and the marker, in milliseconds
+-- ARGV[2]  strict  1: if the key is another kind of lock, the owner does not count as its holder; 0: no check
+-- ARGV[3]  owner   the owner's read field; empty if the owner has no read hold
+-- ARGV[4]  writer  the owner's write field; empty if the owner has no write hold
+-- reply    list    {1}: renewed; {0, 1}: the owner no longer holds the lock
 --
--- Some proxies refuse a script whose keys are not written as literals, such as rw_renew.
+-- This is the script rw_renew for a single owner. Some proxies reject rw_renew, because they accept
+-- only literal key indexes.
+--
+-- Java: Redisson sees longer TTLs of the hash and the marker, as after a renewal by its own
+-- watchdog.
 
 local lease, strict, reader, writer = tonumber(ARGV[1]), ARGV[2] == '1', ARGV[3], ARGV[4]
 
@@ -21,7 +25,9 @@ if not held or strict and not found[3] then
     return {0, 1}
 end
 if reader ~= '' and redis.call('pttl', KEYS[2]) < lease and redis.call('pexpire', KEYS[2], ARGV[1]) == 0 then
-    redis.call('set', KEYS[2], '1', 'px', ARGV[1]) -- without it the next reader to leave frees the lock
+    -- Create the missing marker again. Without a marker this reader looks expired, and another
+    -- reader's release could delete the lock.
+    redis.call('set', KEYS[2], '1', 'px', ARGV[1])
 end
 if redis.call('pttl', KEYS[1]) < lease then
     redis.call('pexpire', KEYS[1], ARGV[1])

@@ -1,17 +1,22 @@
--- Takes the write side of a read/write lock for an owner that holds nothing of that side yet.
+-- Grants a write lock unless readers or another writer hold the lock. The client uses this script
+-- for an owner's first write hold.
 --
--- KEYS[1]  lock    hash of the lock: mode, a field for each reader, at most one for a writer
--- KEYS[2]  latch   set when this request was settled: then it must not take effect any more
--- KEYS[3]  note    says when the lock is to be swept next
--- ARGV[1]  lease   milliseconds until the lock expires by itself
--- ARGV[2]  writer  field of the owner as a writer
--- ARGV[3]  strict  1 to refuse a lock without a mode, 0 to enter it as Redisson does
--- reply    nil     taken: the writer's count is 1
--- reply    integer taken by readers or another writer: remaining TTL in milliseconds, -1 when the hash has none
--- reply    list    taken by many readers, who can be dead: the TTL; it is time for read_sweep
--- reply    error   WRONGTYPE and what the hash is instead; nothing was changed
+-- KEYS[1]  lock    the lock's hash: the field mode, a field for each reader, and at most one write field
+-- KEYS[2]  latch   tombstone: if it exists, this request must do nothing
+-- KEYS[3]  note    sweep timer: a key that says when to look for expired readers again
+-- ARGV[1]  lease   the lock's new TTL in milliseconds
+-- ARGV[2]  writer  the owner's write field, which has the suffix :write
+-- ARGV[3]  strict  1: another kind of lock at this key is an error; 0: it counts as free, as in Redisson
+-- reply    nil     granted: the writer's hold count is 1
+-- reply    integer refused: the lock's TTL in ms (-1: no TTL; -2: no hash); at most 1000 with over eight read holds
+-- reply    list    refused: {TTL}; the lock has over eight read holds, and the client should run read_sweep to remove expired readers
+-- reply    error   WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
+--
+-- Java: Redisson sees the same hash that its own write lock creates: the mode write, and the
+-- owner's write field with the hold count.
 
--- The wait list makes this check itself, in the command that also looks for the list.
+-- vacant is true if neither the lock nor the tombstone exists. The wait list's wrapper omits this
+-- line, and sets vacant with an EXISTS that also checks for the wait list.
 --- @label vacancy
 local vacant = redis.call('exists', KEYS[1], KEYS[2]) == 0
 local lease, writer, strict = ARGV[1], ARGV[2], ARGV[3] == '1'
@@ -22,7 +27,8 @@ if fields > 0 then
     --- @include fragments/of_lock.lua
     --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
-    -- In miniredis, a lock can expire between two commands. That is no lock of another kind.
+    -- A hash without a mode is not a read/write lock. EXISTS is for the test server miniredis,
+    -- where the lock can expire between two commands of a script.
     if strict and not mode and redis.call('exists', KEYS[1]) == 1 then
         return refuse(kind(fields))
     end
@@ -33,7 +39,9 @@ end
 if mode == 'read' then
     --- @include readwrite/fragments/few_readers.lua
     if not fewReaders(fields) then
-        -- The TTL of such a lock can be that of a reader that has left. Only a sweep shows its end.
+        -- With many readers, a release does not shorten the lock's TTL. So all readers can expire
+        -- long before the lock does, and only read_sweep detects that. Ask the client for a sweep
+        -- if one is due, and otherwise let the client try again within a second.
         local ttl = redis.call('pttl', KEYS[1])
         local due, value, life = sweepDue(fields, redis.pcall('get', KEYS[3]), redis.call('pttl', KEYS[3]))
         if not due then
@@ -48,10 +56,11 @@ if not open or not vacant and redis.call('exists', KEYS[2]) == 1 then
     return redis.call('pttl', KEYS[1])
 end
 redis.call('hset', KEYS[1], 'mode', 'write', writer, '1')
+-- With over two fields, the hash also has read holds, so do not shorten its TTL.
 if fields <= 2 or redis.call('pttl', KEYS[1]) < tonumber(lease) then
     local set = redis.pcall('pexpire', KEYS[1], lease)
     if type(set) == 'table' and set.err then
-        if not mode then -- nothing may stay without a TTL
+        if not mode then -- PEXPIRE failed, so delete the new lock, which would never expire
             redis.call('del', KEYS[1])
         end
         return set

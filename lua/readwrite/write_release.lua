@@ -1,21 +1,22 @@
--- Lowers the count of a writer's holds to a given number; 0 frees the lock, or leaves the same
--- owner's read holds.
+-- Lowers an owner's count of write holds, and releases the write lock at 0. If the owner also has
+-- read holds, the lock then changes to read mode.
 --
--- KEYS[1]  lock     hash of the lock
--- KEYS[2]  channel  where waiters listen
--- KEYS[3]  marker   lives as long as the same owner's read holds
--- KEYS[4]  latch    set when this request was settled: then it must not take effect any more
--- ARGV[1]  writer   field of the owner as a writer
--- ARGV[2]  count    hold count that is left after this release
--- ARGV[3]  lease    milliseconds that a lock which stays held gets as its TTL
--- ARGV[4]  publish  PUBLISH, SPUBLISH, or both with a space between
--- reply    nil      the owner does not hold the write side; when there is no read/write lock, the waiters were woken
--- reply    0        still held, count times
--- reply    n        freed, or left to this owner's read holds; n - 1 clients of this server got the message
--- reply    string   as n, but the server refused the message: its words
+-- KEYS[1]  lock     the lock's hash
+-- KEYS[2]  channel  the channel that waiters subscribe to
+-- KEYS[3]  marker   a key whose TTL is the lease of the owner's read holds, if the owner also reads
+-- KEYS[4]  latch    tombstone: if it exists, this request must do nothing
+-- ARGV[1]  writer   the owner's write field, which has the suffix :write
+-- ARGV[2]  count    the owner's hold count after this release
+-- ARGV[3]  lease    the lock's new TTL in milliseconds, if count is not 0; the marker's TTL is used if it is longer
+-- ARGV[4]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    nil      the owner has no write hold, or the tombstone exists; if no read/write lock exists, the waiters were woken
+-- reply    0        the hold count was set, and the owner still holds the lock
+-- reply    n        the write lock was released; n - 1 subscribers on this server received the message
+-- reply    string   the write lock was released, but publishing failed with this error text
 --
--- Redisson tells nobody of a lock that is left to readers, so other readers sleep until its TTL.
--- Here they are woken: they may enter, and a message is only an invitation to ask.
+-- Java: Redisson's waiters are all woken by the messages 1 and 0. Redisson itself publishes nothing
+-- when a lock changes to read mode, so waiting readers sleep for the whole TTL. This script wakes
+-- them, because they can now get the lock. That is safe, because a woken waiter only tries again.
 
 --- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
@@ -34,13 +35,15 @@ if left ~= '0' then
     setHold(writer, left, string.format('%.0f', math.max(tonumber(ttl), redis.call('pttl', KEYS[3]))))
     return 0
 end
-if redis.call('hlen', KEYS[1]) <= 2 then
+if redis.call('hlen', KEYS[1]) <= 2 then -- only the mode and this writer, so there are no read holds
     redis.call('del', KEYS[1])
 else
     --- @include fragments/begin_write.lua
     beginWrite()
     redis.call('hset', KEYS[1], 'mode', 'read')
-    if redis.call('hdel', KEYS[1], writer) == 0 then -- in miniredis, a lock can expire while a script runs
+    if redis.call('hdel', KEYS[1], writer) == 0 then
+        -- In the test server miniredis, the lock can expire while a script runs. HSET has then
+        -- created a hash with only the mode.
         redis.call('del', KEYS[1])
     end
 end

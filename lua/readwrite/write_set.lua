@@ -1,13 +1,17 @@
--- Sets the count and the lease of an owner's write holds: for an entry, or an extension.
+-- Sets the count and the lease of an owner's write holds. The client uses this script when a writer
+-- locks again, or extends its lease.
 --
--- KEYS[1]  lock    hash of the lock
--- KEYS[2]  marker  lives as long as the same owner's read holds
--- KEYS[3]  latch   set when this request was settled: then it must not take effect any more
--- ARGV[1]  lease   milliseconds until the write holds expire by themselves
--- ARGV[2]  writer  field of the owner as a writer
--- ARGV[3]  count   hold count of the writer from now on
--- reply    1       done
--- reply    0       the owner does not hold the write side any more; nothing was changed
+-- KEYS[1]  lock    the lock's hash
+-- KEYS[2]  marker  a key whose TTL is the lease of the owner's read holds, if the owner also reads
+-- KEYS[3]  latch   tombstone: if it exists, this request must do nothing
+-- ARGV[1]  lease   the lock's new TTL in milliseconds; the marker's TTL is used if it is longer
+-- ARGV[2]  writer  the owner's write field, which has the suffix :write
+-- ARGV[3]  count   the writer's new hold count
+-- reply    1       the hold count and the lease were set
+-- reply    0       the owner no longer holds the write lock, or the tombstone exists; nothing was changed
+--
+-- Java: Redisson sees the new hold count and TTL. Its own re-entry adds the lease to the current
+-- TTL, whereas this script replaces the TTL.
 
 --- @include fragments/set_hold.lua
 local lease, writer, count = tonumber(ARGV[1]), ARGV[2], ARGV[3]

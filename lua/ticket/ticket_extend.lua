@@ -1,14 +1,18 @@
--- Lengthens the lease of a lock that a ticket holds.
+-- Extends the lease of a lock that a ticket holds.
 --
--- KEYS[1]  lock   hash of the lock
--- KEYS[2]  notes  hash of the notes of its holders
--- ARGV[1]  owner  field of the ticket
--- ARGV[2]  lease  milliseconds that the lock has left at least
--- reply    1      done
+-- KEYS[1]  lock   the lock's hash
+-- KEYS[2]  notes  hash of the holders' notes
+-- ARGV[1]  owner  the ticket's field in the lock's hash
+-- ARGV[2]  lease  the lock's minimum TTL in milliseconds
+-- reply    1      the lock's TTL is now at least the lease
 -- reply    0      the ticket does not hold the lock; nothing was changed
 --
--- The text of the ticket has its first end. So the new one is written down for ticket_return. A
--- lease that lasts longer is left alone: then the request can be repeated, and can come late.
+-- The ticket's text contains only the original expiry time. So the script stores the new expiry
+-- time in the notes hash, in the field "<owner>:ends", where ticket_return reads it.
+--
+-- The script never shortens the TTL, so a repeated or delayed request is harmless.
+--
+-- Java: Redisson sees only a longer TTL, and does not read the notes hash.
 
 --- @include fragments/begin_write.lua
 --- @include fragments/now.lua

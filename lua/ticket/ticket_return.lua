@@ -1,12 +1,16 @@
--- Gives a lock back to the ticket from which a call has taken it in vain.
+-- Gives a lock back to its ticket after a failed attempt to resume the ticket.
 --
--- KEYS[1]  lock   hash of the lock
--- KEYS[2]  notes  hash of the notes of its holders
--- ARGV[1]  from   field of that call, which nobody uses again; so the request can come late
--- ARGV[2]  to     field of the ticket
--- ARGV[3]  lease  milliseconds that the ticket has left, unless ticket_extend has given it more
--- reply    1      done
--- reply    0      from does not hold the lock; nothing was changed
+-- KEYS[1]  lock   the lock's hash
+-- KEYS[2]  notes  hash of the holders' notes
+-- ARGV[1]  from   the field of the owner that tried to resume the ticket
+-- ARGV[2]  to     the ticket's field in the lock's hash
+-- ARGV[3]  lease  the ticket's remaining lease in milliseconds; a later expiry from ticket_extend takes precedence
+-- reply    1      the ticket holds the lock again
+-- reply    0      the owner `from` does not hold the lock; nothing was changed
+--
+-- The client never uses the field `from` again, so a delayed request is harmless.
+--
+-- Java: Redisson sees a lock that stays busy, with a new owner and a new TTL.
 
 --- @include fragments/pass_hold.lua
 --- @include fragments/now.lua

@@ -1,20 +1,21 @@
--- Gives a lock from an owner to a ticket, or from a ticket to an owner.
+-- Moves a lock from an owner to a ticket, or from a ticket to an owner.
 --
--- KEYS[1]  lock   hash of the lock
--- KEYS[2]  token  counter of the fencing tokens; the lock again if no token is to be drawn
--- KEYS[3]  latch  set when this request was settled: then it must not take effect any more
--- ARGV[1]  from   field that holds the lock
--- ARGV[2]  to     field that nobody else uses
--- ARGV[3]  lease  milliseconds until the lock expires by itself
--- ARGV[4]  strict 1: a read/write lock counts as not held; 0: no check
--- ARGV[5]  idle   only for tokens from the clock: milliseconds that the counter stays, 0 for ever
--- reply    1 token shorter  to holds the lock; shorter is 1 if waiters may expect a later end
--- reply    0      neither holds the lock; nothing was changed
--- reply    error  NOTOKEN: the counter has no next token; nothing was changed
+-- KEYS[1]  lock   the lock's hash
+-- KEYS[2]  token  counter of the fencing tokens; repeats the lock's key if no token is needed
+-- KEYS[3]  latch  tombstone: if it exists, this request must do nothing
+-- ARGV[1]  from   the current holder's field
+-- ARGV[2]  to     the next holder's field, which no other owner or ticket uses
+-- ARGV[3]  lease  the lock's new TTL in milliseconds
+-- ARGV[4]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[5]  idle   optional, selects tokens from the clock: milliseconds until an unused counter expires; 0: never
+-- reply    1 token shorter  moved; token is the fencing token or 0; shorter is 1 if the TTL may have become shorter
+-- reply    0      neither field holds the lock, or the tombstone exists; nothing was changed
+-- reply    error  NOTOKEN: the token counter is invalid or would overflow; nothing was changed
 --
--- The key is at no time gone. If to holds the lock already, this is a repetition after a lost
--- answer. It changes nothing then, but it writes, so that WAIT on this connection covers the first.
--- If the counter was lost in between, the clock gives a new token.
+-- The lock is never free during the move. The client can safely repeat the request.
+--
+-- Java: Redisson sees a lock that stays busy, with a new owner and a new TTL. A ticket's field
+-- looks like any other owner's field.
 
 --- @include fragments/begin_write.lua
 --- @include fragments/next_token.lua
@@ -28,7 +29,11 @@ if not (found[1] or found[2]) or strict and found[3] or redis.call('exists', KEY
 end
 beginWrite()
 if found[2] then
+    -- The lock has already moved, so the client is repeating a request whose reply was lost. Write
+    -- the same value again, so that WAIT on this connection also covers the first request's writes.
     redis.call('hset', KEYS[1], to, found[2])
+    -- Return the current token. If the counter was lost meanwhile and tokens come from the clock,
+    -- issue a new token.
     return {1, fenced and (redis.call('get', KEYS[2]) or ARGV[5] and nextToken(ARGV[5])) or 0, 1}
 end
 local fencing, refusal = 0, nil

@@ -1,4 +1,6 @@
--- Returns the hash KEYS[1] of a read lock if read_trim can name the markers of all its read holds.
+-- fewReaders returns the fields and values of the read lock KEYS[1] if the lock has at most eight
+-- read holds, which is the limit of read_trim. Otherwise it returns nil. length is the number of
+-- fields, including the field mode.
 local function fewReaders(length)
     if length > 9 then
         return nil
@@ -10,10 +12,14 @@ local function fewReaders(length)
     return holds <= 8 and hash or nil
 end
 
--- Says whether it is time to sweep a lock with more, by the value and the TTL of its note. The
--- value is the TTL at which the next sweep is due. A sweep costs the server some microseconds for
--- each reader, and the pause is a millisecond for each. The second result is the value of a new
--- note, if there must be one, and the third its TTL, which outlasts the lock's.
+-- sweepDue reports whether it is time to run read_sweep, which removes expired readers from the
+-- lock KEYS[1]. length is the lock's number of fields. text and left are the value and the TTL of
+-- the sweep timer, a key beside the lock. A sweep is due if that key does not exist, or if its TTL
+-- has fallen to its value.
+--
+-- If a sweep is due, sweepDue also returns the timer's next value and TTL. The timer outlasts the
+-- lock by over 10 seconds. A sweep costs the server a few microseconds for each reader, so the
+-- pause between sweeps grows too: 1 ms for each field, from 20 ms up to 5 seconds.
 local function sweepDue(length, text, left)
     if text and (type(text) ~= 'string' or not text:find('^%d+$') or left < 0 or left > tonumber(text)) then
         return false

@@ -1,6 +1,8 @@
--- Makes the notes follow the lock: a field has its note while it holds, and all end with the lock.
+-- keepNotes updates the holders' notes after the wrapped script has run on the lock KEYS[1]. A
+-- holder has its note only while it holds the lock, and the notes hash expires with the lock. The
+-- variables holder, text, gone and ticket come from wrappers/noted.lua.
 local function keepNotes()
-    if redis.call('exists', KEYS[latch]) == 1 then -- the request is late, and so is its note
+    if redis.call('exists', KEYS[latch]) == 1 then -- a request with a tombstone must not change notes
         return
     end
     local ttl = redis.call('pttl', KEYS[1])
@@ -15,7 +17,9 @@ local function keepNotes()
         text = redis.call('hget', KEYS[notes], ticket) or ''
     end
     local life = string.format('%.0f', ttl)
-    redis.call('pexpire', KEYS[notes], life) -- if the user may not, that shows before HSET
+    -- PEXPIRE also runs before HSET. If the ACL forbids PEXPIRE, the function then fails before it
+    -- creates a hash without a TTL.
+    redis.call('pexpire', KEYS[notes], life)
     local holds = redis.call('hexists', KEYS[1], holder) == 1
     if holds and text ~= '' then
         redis.call('hset', KEYS[notes], holder, text)
@@ -23,8 +27,9 @@ local function keepNotes()
     else
         redis.call('hdel', KEYS[notes], holder)
     end
-    -- Readers that have crashed leave their notes, and spent tickets theirs and their ends, which
-    -- the others keep alive. Those of this ticket stay, because the lock can go back to it.
+    -- Crashed readers and used tickets leave fields in the notes hash, which does not expire while
+    -- other holders renew it. Delete those fields when the hash is much bigger than the lock. Keep
+    -- the fields of this request's ticket, because the lock can go back to that ticket.
     if holds and redis.call('hlen', KEYS[notes]) > 2 * redis.call('hlen', KEYS[1]) + 8 then
         for _, field in ipairs(redis.call('hkeys', KEYS[notes])) do
             if field ~= ticket and field ~= ticket .. ':ends' and redis.call('hexists', KEYS[1], field) == 0 then
