@@ -30,7 +30,7 @@ comma := ,
 .PHONY: test-long random harm test-virtual contract contract-docker other-servers mysql tool-scan \
 	interop spring matrix simulate mutants mutants-check soak maintenance endurance fuzz bench \
 	bench-quick bench-guard bench-fleet bench-cluster bench-maintenance bench-page api-record \
-	upgrade release pins
+	upgrade replay release pins
 
 test-long: export REDLATCH_LONG = 1
 test-long: ## what make test-all shortens, at its full size and all with the race detector
@@ -172,6 +172,10 @@ api-record: ## for a release: add what is new to the files in api; it never remo
 upgrade: ## test a program built on each release beside one built on the working tree; VERSION=… also records that
 	@scripts/setup.sh go redis
 	@go test -count=1 -timeout 30m -tags extras,upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
+
+replay: ## compare the wait list's scripts with those of AGAINST=commit (HEAD) in random histories
+	@scripts/setup.sh go redis
+	@go test -count=1 -v -timeout 30m -tags extras,upgrade -run WaitListBehaves ./test/upgrade -against=$(or $(AGAINST),HEAD) $(ARGS)
 
 release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
 	@scripts/release.sh "$${VERSION:-}"
