@@ -2,56 +2,68 @@
 //
 // # Overview
 //
-// Every change of a lock is one script, so that it is atomic: no reader sees half of it. A file
-// holds one operation. Its header is the contract: KEYS, ARGV, and each reply that a caller must
-// expect. One Go function builds the call, with types instead of positions, and a test compares the
-// headers with what the functions send.
+// Each change to a lock is one script, so no client sees half of a change. A script's header says
+// what the script decides, lists its keys, arguments and replies, and says what Java sees of it.
+// One Go function builds each [Call], and [Run] sends the call and decodes the reply.
 //
-// What several scripts have in common stands in the folder fragments. A line "--- @include NAME"
-// puts it in when the catalog is built. Lua makes each function anew in each run, so the scripts
-// that run most include a fragment in the branch that needs it. Commands get text only: a server
-// formats a number as a floating-point one, which is slow, and differs between releases.
+// [Catalog] lists the name, digest and source of every script; nothing else is ever sent by EVAL or
+// SCRIPT LOAD. The file digests.txt has the names and digests for an allowlist. [Annotated] returns
+// a whole script with its comments, and so does the tool. This is the script of a plain Lock:
+//
+//	redlatch scripts --annotated acquire_in_line
+//
+// # Files
+//
+//	plain, fair, fenced,
+//	readwrite, grouped    the scripts of each kind of lock
+//	multi                 several plain locks in one script
+//	semaphore, permits    semaphores, and their permits that expire
+//	countdown             countdown latches
+//	ticket                holds that pass from one process to another
+//	common                scripts that serve several kinds
+//	waitlist              the order of the waiting clients, called "line" in names
+//	fragments             code that several kinds include; a kind can also have its own fragments
+//	wrappers              code that runs around a script, for [InLine] and [Noted]
+//
+// assemble.go puts the scripts together when the program starts, and explains the markers. Lua
+// creates each function anew in each run, so frequent scripts include a fragment only in the branch
+// that needs it. Commands get only text, because a server formats a number slowly, and differently
+// from version to version.
+//
+// Commands and keys are written as literals, because some proxies in front of a cluster refuse all
+// other scripts. The scripts for many locks and fair_release_wake can't be written that way, so
+// behind such a proxy other scripts do their work.
 //
 // # What is guaranteed
 //
-// A script is sent by its SHA-1 first, and in full when the server answers NOSCRIPT, within the
-// same call. So a restarted server, a failover or SCRIPT FLUSH costs one round trip and no lock.
-// Nothing here is ever sent again by itself: only NOSCRIPT, which proves that nothing ran, leads to
-// a second sending.
+// A script is sent by its digest first, and in full when the server replies NOSCRIPT, within the
+// same call. So a restart, a failover or SCRIPT FLUSH costs one round trip and no lock. NOSCRIPT
+// proves that nothing ran; after any other failure, this package does not send the script again.
 //
-// States and messages are those of wire-protocol.md §3–7, which Redisson reads and writes too. Two
-// differences matter most. The hold count is set to the number that the client knows, and not
-// incremented or decremented, so a request that runs twice counts once. And each request that sets
-// a count has a latch key of its own, which exists only after a lost answer: it blocks the lost
-// request from taking effect later, when the caller has gone on. (Redisson's latch guards the
-// release only, and each release writes one.)
+// Keys and messages are those of the [protocol] that Redisson reads and writes too. Two
+// differences from Redisson matter most. A script sets the hold count instead of incrementing it,
+// so a request that runs twice counts once. And each request that sets a count has its own
+// tombstone, a key that the parameters call "latch". The client writes the tombstone only after a
+// lost reply, to keep the request from taking effect later. Redisson's latch guards only releases,
+// and each release writes a latch.
 //
 // A script that stops half-way leaves no lock without a TTL, and the same request can do the rest.
 // Whichever command the ACL refuses, a lock is as before or as after the script, never in between.
-// What ends or prolongs a hold works on a server without free memory, too.
+// Releases and renewals also work on a server without free memory.
 //
-// A lock of another kind under the name is recognised by what its hash has: a mode (read/write),
-// one field and no mode (plain, fair and fenced, which are alike), or more fields without a mode
-// (grouped). A script that would take or free the lock is refused, see [OtherKind]. A holder finds
-// that it does not hold the lock, also when its own field is there: a reader has the same field as
-// a plain owner. On the way to success this costs no command.
+// The fields of a hash show the kind of lock. A read/write lock has the field "mode". Plain, fair
+// and fenced locks have one field, and can't be told apart. A grouped lock has several fields and
+// no mode. A script refuses to take or free a lock of another kind; see [OtherKind]. An owner does
+// not count as the holder of such a lock even if its field is there, because a reader has the same
+// field as a plain owner. A successful call needs no extra command for this check.
 //
-// A hash is a lock only if all its fields are such as locks have. Any other one is somebody's data:
-// no script deletes it, writes into it or gives it a TTL, also without the check for another kind.
-// Latches and markers are known by their names, which have the client's random id.
+// A hash is a lock only if all its fields have the form of a lock's fields. Any other hash is an
+// application's data: no script deletes it, writes to it or gives it a TTL, even if the check for
+// another kind is off. Tombstones and readers' markers need no such check, because their names
+// contain the client's random id.
 //
-// The notes of holders stand in a hash beside the lock. [Noted] makes a call keep them: it has a
-// script of its own, which is the plain one and then a file of the folder notes.
+// Semaphores and countdown latches are counters, without an owner whose count a script could set.
+// A [Receipt], or the ids of the permits, make each of their requests count once.
 //
-// Semaphores and countdown latches are counters. They have no owner and no count to set, so their
-// requests count once by a [Receipt], or by the ids of their permits.
-//
-// # For reviewers
-//
-// [Catalog] lists name, SHA-1, purpose and source of every script; nothing else is ever sent by
-// EVAL or SCRIPT LOAD. A server whose ACL allows only listed scripts needs exactly these.
-//
-// Commands and keys are written as literals, because some proxies before a cluster refuse all else.
-// Where a script can't be (those for many locks, and fair_release_wake), another one does the
-// same there.
+// [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package lua

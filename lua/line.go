@@ -32,8 +32,9 @@ func callsInLine(decoders map[string]func(rueidis.RedisMessage) (Grant, error)) 
 	return calls
 }
 
-// LineKey is the key of the line of a lock or a semaphore, and also the name of its channel.
-// variant is empty, except for the groups of a grouped lock, which have a line each.
+// LineKey returns the key of the wait list ("line") of a lock or a semaphore, which is also the
+// name of the list's channel. variant is empty, except in a grouped lock, where each group of
+// values has its own list.
 func LineKey(key, variant string) string {
 	return string(appendLineKey(make([]byte, 0, 128), key, variant))
 }
@@ -43,7 +44,8 @@ func appendLineKey(b []byte, key, variant string) []byte {
 	return append(append(b, variant...), tagMark(key)...)
 }
 
-// tagMark keeps apart the keys beside the different locks a and {a}, which have the same prefix.
+// tagMark returns a suffix for the keys that accompany a lock. Without the suffix, the different
+// locks "a" and "{a}" would share these keys, because both names become "{a}" there.
 func tagMark(key string) string {
 	if strings.Contains(key, "{") {
 		return ":tagged"
@@ -54,39 +56,42 @@ func tagMark(key string) string {
 // LineWant is what a waiter asks for: a number of permits, WantAll or WantToRead.
 type LineWant int64
 
-// A lock counts as WantAll units, so that the line can treat it as it does a semaphore.
+// A lock counts as WantAll units, so that the wait list can treat locks and semaphores alike. An
+// exclusive holder needs all units, and a reader needs WantToRead units.
 const (
 	WantAll    LineWant = 1 << 50
 	WantToRead LineWant = 1 << 32
 )
 
-// LineTerms say who makes an attempt. Times are rounded up to milliseconds.
+// LineTerms describe a waiter's attempt to the wait list. Times are rounded up to milliseconds.
+// Unlisted clients are clients that wait without using the list, as Java does. A client's turn
+// lasts from a grant to the release in Redis.
 type LineTerms struct {
-	Key     string // of the lock or the counter
-	Variant string // see LineKey
-	Channel string // where releases are published
-	Publish string // as in Remaining; if it is empty, nobody is called or counted
-	Client  string // its id; without spaces, as Kind is
-	Kind    string // a client has one entry for each kind, and each number of permits
+	Key     string // the key of the lock or the semaphore
+	Variant string // the group of a grouped lock, as in LineKey; otherwise empty
+	Channel string // the channel on which releases are published
+	Publish string // PUBLISH, SPUBLISH, or both with a space between; empty if the waiter polls
+	Client  string // the client's id, without spaces
+	Kind    string // the kind of lock, without spaces; a client has one entry for each Kind and Want
 	Want    LineWant
-	Number  int64         // of the place that it has had since its last grant; 0: none
+	Number  int64         // LinePlace.Number from the waiter's previous attempt, or 0
 	Age     time.Duration // for how long the call has waited
-	Trip    time.Duration // how long it needs to answer a call
-	Turn    time.Duration // how long its last turn was; the others get as long each
-	Life    time.Duration // it asks again within that time
-	Ago     time.Duration // with Released: since when
+	Trip    time.Duration // how long the client needs to react to a notification
+	Turn    time.Duration // how long a turn each unlisted client gets
+	Life    time.Duration // the waiter tries again within this time, so the list must last as long
+	Ago     time.Duration // if Released is set: how long ago the release message arrived
 
-	Guest     bool // not queued: the waiter leaves others their places, but takes none
-	Last      bool // the waiter has no time for another attempt, so it passes those outside the line
-	Released  bool // the waiter has heard a release since its last attempt
-	AfterTurn bool // the waiter's own turn has just ended
-	Counts    bool // somebody has heard the release that ended that turn
-	Blind     bool // a pause is due, for waiters that can't be counted
-	Bare      bool // the semaphore has no total, so there may never be enough permits for the others
-	Looks     bool // the waiter reads, and beside other readers checks for a writer outside the line
+	Guest     bool // the waiter respects the list's order, but gets no entry
+	Last      bool // the call has no time for another attempt, so it goes ahead of unlisted clients
+	Released  bool // the waiter has received a release message since its last attempt
+	AfterTurn bool // the waiter's client has just released the lock
+	Counts    bool // another client received that release, so the script counts unlisted clients
+	Blind     bool // this busy client must pause for waiters that can't be counted, such as pollers
+	Bare      bool // the semaphore has no total, so earlier waiters may never get enough permits
+	Looks     bool // this reader must check whether an unlisted writer waits
 }
 
-// ID names the entry of a waiter in the messages of the line.
+// ID returns the id of the waiter's entry, by which the wait list's messages address the waiter.
 func (t *LineTerms) ID() string { return string(t.appendID(nil)) }
 
 func (t *LineTerms) appendID(b []byte) []byte {
@@ -97,13 +102,19 @@ func (t *LineTerms) appendID(b []byte) []byte {
 	return b
 }
 
-// appendText appends the script's argument. Its first digit says whether a free lock without a line
-// needs a closer look.
+// appendText appends the script's argument terms, which waitlist/fragments/request.lua parses. The
+// first digit is 1 if the script must look for unlisted clients even at a free lock.
 func (t *LineTerms) appendText(b []byte) []byte {
 	b = append(b, flag(t.Counts || t.Blind)...)
-	for i, set := range [...]bool{t.Guest, t.Last, t.Released, t.AfterTurn, t.Counts, t.Blind, t.Bare, t.Looks} {
-		if set {
-			b = append(b, "glrtcbsw"[i])
+	for _, f := range [...]struct {
+		letter byte
+		set    bool
+	}{
+		{'g', t.Guest}, {'l', t.Last}, {'r', t.Released}, {'t', t.AfterTurn},
+		{'c', t.Counts}, {'b', t.Blind}, {'s', t.Bare}, {'w', t.Looks},
+	} {
+		if f.set {
+			b = append(b, f.letter)
 		}
 	}
 	b = append(t.appendID(append(b, ' ')), ' ')
@@ -122,35 +133,36 @@ func (t *LineTerms) appendText(b []byte) []byte {
 	return append(append(b, ' '), t.Publish...)
 }
 
-// LineRole says when a waiter asks after a release.
+// LineRole says how soon after a release a waiter tries to take the lock.
 type LineRole uint8
 
-// The roles. The zero value is that of a waiter without a line.
+// The roles of waiters. A waiter that is in no wait list has the zero value, AsksFirst.
 const (
-	AsksFirst  LineRole = iota // at once
-	AsksSecond                 // if it hears nothing of the first one
-	AsksLater                  // if it hears nothing of either
+	AsksFirst  LineRole = iota // the waiter tries at once
+	AsksSecond                 // the waiter tries if no message reports the first waiter's attempt
+	AsksLater                  // the waiter tries if the second waiter stays silent too
 )
 
-// LinePlace is where a waiter stands after an attempt that has brought nothing.
+// LinePlace is a waiter's place in the wait list after an attempt without a grant.
 type LinePlace struct {
-	Number int64 // for its next LineTerms; 0 if it has not entered the line
+	Number int64 // LineTerms.Number for the next attempt; 0 if the waiter has not entered the list
 	Role   LineRole
-	// HeldBack is 0 if what it wants is taken. Otherwise that is free but somebody else is first,
-	// and the waiter should ask again after so long. The rest of the Grant is empty then.
+	// HeldBack is 0 if the lock is busy. Otherwise the lock is free but kept for an earlier waiter,
+	// and the caller should try again after this time. The rest of the Grant is then empty.
 	HeldBack time.Duration
 }
 
-// InLine makes an acquisition respect the line of waiters, and enter it if it brings nothing. The
-// line only delays attempts, and never decides who holds anything. A call for which there is no
-// line, such as that of a fair lock, is returned as it is. So is any call with the zero terms.
+// InLine returns an acquisition that respects the wait list. On success, the result is that of
+// call. Otherwise the waiter enters the list, and Grant.Place has its place. The list only delays
+// attempts, and never decides who holds a lock. InLine returns call unchanged if t.Want is 0, or if
+// the kind of lock has no wait list, as a fair lock has none.
 func InLine(b *Buffer, call Call[Grant], t *LineTerms) Call[Grant] {
 	lined, waits := inLine[call.Script]
 	if !waits || t.Want == 0 {
 		return call
 	}
 	key := appendLineKey(make([]byte, 0, 256), t.Key, t.Variant)
-	text, keys := string(t.appendText(key)), len(call.Keys)+2 // one string for both costs one allocation
+	text, keys := string(t.appendText(key)), len(call.Keys)+2 // key and terms share one allocation
 	words := append(b.reserve(keys+1+len(call.Args)), call.Keys...)
 	words = append(append(words, text[:len(key)], t.Channel, text[len(key):]), call.Args...)
 	lined.Keys, lined.Args = words[:keys:keys], words[keys:]
@@ -188,25 +200,28 @@ func roleOf(mark string) LineRole {
 	}
 }
 
-// LineLeave takes the entry of a waiter out of the line. It needs only the terms up to Want, and
-// Number saves the search.
+// LineLeave returns a call that removes a waiter's entry from the wait list. The result is 0, also
+// if there was no entry. The call needs only the fields of t up to Want; with t.Number, the script
+// need not search the whole list.
 func LineLeave(t *LineTerms) Call[int] {
 	args := []string{t.ID(), t.Publish, strconv.FormatInt(max(t.Number, 0), 10)}
 	return Call[int]{lineLeave, []string{LineKey(t.Key, t.Variant)}, args, readInt}
 }
 
-// LineNews is what a message on the channel of a line says to one waiter.
+// LineNews is what a message on a wait list's channel tells one waiter.
 type LineNews struct {
-	Called bool // it must ask now
+	Called bool // the waiter must try now
 	Role   LineRole
 	First  int64 // the number of the first entry; 0 if it is not known
-	// State says that the message has the rest: it follows somebody else's attempt.
+	// State is true if the message reports another waiter's attempt. Only then are Spare and TTL
+	// valid.
 	State bool
-	Spare LineWant      // what is free beyond what those get who were called
-	TTL   time.Duration // when that may change without a message; -1 ms: never
+	Spare LineWant      // the units that stay free once the notified waiters have taken theirs
+	TTL   time.Duration // after this time more units may be free without a message; -1 ms for never
 }
 
-// ReadLineNews reads a message for the waiter with that id. ok is false if it says nothing.
+// ReadLineNews parses a message for the waiter whose [LineTerms.ID] is id. ok is false if the
+// message is empty or malformed.
 func ReadLineNews(message, id string) (news LineNews, ok bool) {
 	words := strings.Fields(message)
 	if len(words) < 4 {
@@ -231,16 +246,18 @@ func ReadLineNews(message, id string) (news LineNews, ok bool) {
 	return news, true
 }
 
-// LineEntry is a process that waits, or all those that do not enter the line.
+// LineEntry is an entry of a wait list. It stands for one waiting client, or for all unlisted
+// clients together: Java's processes, and versions of Redlatch without a wait list.
 type LineEntry struct {
-	Client string        // its id; empty for the others: Java's processes, and older releases of Redlatch
-	Kind   string        // of the lock or semaphore; empty for the others
-	Want   LineWant      // 0 for the others
-	Others int           // how many those are; 0 if they could not be counted
-	Waited time.Duration // since it entered, by the server's clock
+	Client string        // the client's id; empty for the unlisted clients
+	Kind   string        // the kind of lock or semaphore; empty for the unlisted clients
+	Want   LineWant      // what the client waits for; 0 for the unlisted clients
+	Others int           // the number of unlisted clients; 0 if they could not be counted
+	Waited time.Duration // the age of the entry, by the server's clock
 }
 
-// LineRead reads a line, the first entry first. A key that is no line has no entries.
+// LineRead returns a call that reads the entries of a wait list in their order. key is a result of
+// [LineKey]. The result is empty if the key is missing or holds other data.
 func LineRead(key string) Call[[]LineEntry] {
 	return Call[[]LineEntry]{lineRead, []string{key}, nil, func(m rueidis.RedisMessage) ([]LineEntry, error) {
 		texts, err := m.AsStrSlice()
@@ -277,5 +294,6 @@ func lineEntry(words []string, now int64) LineEntry {
 	return e
 }
 
-// lineMillis does not overflow, whatever a message says.
+// lineMillis converts milliseconds to a Duration. The cap keeps a huge number in a message from
+// overflowing.
 func lineMillis(n int64) time.Duration { return time.Duration(min(n, 1<<43)) * time.Millisecond }

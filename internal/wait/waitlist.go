@@ -71,8 +71,9 @@ func (w *Waiter[C]) planAttempt() (p *place, attemptAt clock.Instant) {
 // channel, and onListMessage for the wait list's channel.
 func (w *Waiter[C]) messageHandlers(p *place) (onRelease, onListMessage func(string)) {
 	now := w.session.Now
-	// The script publishes a probe on the lock's channel to count the subscribers (countOthers in
-	// line_others.lua). A probe is no release. Its text is "2" for a lock and "0" for permits.
+	// The script publishes a probe on the lock's channel to count the subscribers
+	// (lua/waitlist/fragments/unlisted.lua). A probe is no release. Its text is "2" for a lock and
+	// "0" for permits.
 	probe := "2"
 	if w.params.List.Want < lua.WantToRead {
 		probe = "0"

@@ -1,46 +1,58 @@
--- Takes a waiter that gives up out of the line, and calls those who are first then.
+-- Removes a waiter that gives up from the wait list, and notifies the waiters that are now first.
 --
--- KEYS[1]  line     sorted set of the waiters, and their channel
--- ARGV[1]  id       of the entry
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to tell nobody
--- ARGV[3]  number   of the entry; with 0 the whole line is searched
--- reply    0        done
+-- KEYS[1]  line     the wait list, a sorted set; also the name of the list's channel
+-- ARGV[1]  id       id of the waiter's entry
+-- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to notify nobody
+-- ARGV[3]  number   number of the waiter's entry; with 0 the whole list is searched
+-- reply    0        always, also if the list had no such entry
 --
--- It also calls the id itself: the same client can have entered again meanwhile.
+-- Java: Redisson uses neither the wait list nor its channel, and sees nothing of this script.
 
 --- @include waitlist/fragments/store.lua
--- Sends a message on the channel of the line, or with toOthers on that of the lock. Returns how
--- many clients of this server got it, or nil if the server refused it.
-local function tell(commands, message, toOthers)
-    local sharded, plain = 0, 0
-    if commands ~= '' and commands ~= 'PUBLISH' then
-        sharded = toOthers and redis.pcall('spublish', KEYS[line], message)
-            or redis.pcall('spublish', KEYS[line], message)
-    end
-    if commands ~= '' and commands ~= 'SPUBLISH' then
-        plain = toOthers and redis.pcall('publish', KEYS[line], message)
-            or redis.pcall('publish', KEYS[line], message)
-    end
-    return type(sharded) == 'number' and type(plain) == 'number' and math.max(sharded, plain) or nil
+--- @include waitlist/fragments/publish.lua
+local id = ARGV[1]
+local entriesToRead = frontLength
+if ARGV[3] == '0' then
+    entriesToRead = allEntries
 end
-
-local line = readLine(ARGV[3] == '0' and -1 or head, tonumber(ARGV[3]))
-local place = line and placeOf(line, ARGV[1])
-if not place then
+local list = readList(entriesToRead, tonumber(ARGV[3]))
+if not list then
     return 0
 end
-remove(line, place)
-local calls, sum = {'!' .. ARGV[1]}, 0
-for i = 1, #line do
-    local e = entry(line, i)
-    if e.id ~= 'others' then
-        sum = sum + (e.want == 'r' and oneRead or whole)
-        if sum > whole then
+local vacated = placeOf(list, id)
+if not vacated then
+    return 0
+end
+removeEntry(list, vacated)
+
+-- The leaving client is notified too, because another of its calls may have begun to wait with the
+-- same entry meanwhile. That call then enters the list again.
+local notifications = {'!' .. id}
+-- The front of the list is one waiter, or a run of readers. Only waiters that have moved up to the
+-- front need a notification.
+local wanted = 0
+for place = 1, #list do
+    local entry = entryAt(list, place)
+    if entry.id ~= unlistedId then
+        if entry.want == 'r' then
+            wanted = wanted + oneReader
+        else
+            wanted = wanted + wholeLock
+        end
+        if wanted > wholeLock then
             break
         end
-        calls[#calls + 1] = i >= place and '!' .. e.id or nil
+        if place >= vacated then
+            notifications[#notifications + 1] = '!' .. entry.id
+        end
     end
 end
-writeLine(line, sum > 0 and math.max(redis.call('pttl', KEYS[1]), 1) or 0)
-tell(ARGV[2], '- 0 0 0 ' .. table.concat(calls, ' '))
+
+local ttl = 0 -- a list without waiters is deleted
+if wanted > 0 then
+    ttl = math.max(redis.call('pttl', KEYS[1]), 1)
+end
+writeList(list, ttl)
+-- The sender "-" tells the receivers that the three numbers say nothing about the lock.
+publishToList(ARGV[2], '- 0 0 0 ' .. table.concat(notifications, ' '))
 return 0

@@ -1,9 +1,34 @@
 -- Runs $script for a waiter, unless the wait list keeps the lock for an earlier waiter.
 --
--- KEYS[line]  line     sorted set of the waiters; also the name of the list's channel
--- KEYS[channel]  channel  where releases are published
--- ARGV[1]  terms    who asks for what; the wrapped script gets the other arguments
--- reply    list     not granted: "line", the waiter's number, its role, ms that it is held back, and the refusal if there was an attempt
+-- KEYS[line]  line     the wait list, a sorted set; also the name of the list's channel
+-- KEYS[channel]  channel  the lock's channel, where releases are published
+-- ARGV[1]  terms    describes the waiter and its request; readWaiter has the format
+-- reply    list     not granted: "line", the number of the waiter's entry, its role, for how many ms it is held back, and the wrapped script's refusal if that script ran
+--
+-- The wrapped script becomes the function attempt. It gets the other arguments, numbered from 1,
+-- and its grants and errors are returned unchanged. Only attempt decides who holds the lock. The
+-- wait list ("line" in names and in the manual) can only delay an attempt, so that clients get the
+-- lock in the order of their arrival. A contended acquisition has these steps:
+--
+--   1. A client's attempt is refused. The client gets an entry at the end of the list, and the
+--      reply tells the client its role: "+" is first, "?" is second, and "" is later.
+--   2. The holder releases the lock by another script, which publishes on the lock's channel.
+--   3. The first client runs this script again, gets the lock, and loses its entry. A message on
+--      the list's channel tells the remaining clients their new roles.
+--   4. If that message does not come, a later client runs this script. That client is "held back":
+--      the lock is free, but attempt is not called. The script notifies the first client, and a
+--      later run removes the first client's entry if that client has not tried by then.
+--
+-- A client's "turn" lasts from a grant to its release in Redis. Permits are ordered like locks,
+-- and the comments say "lock" for both. Lua needs each function before its use, so the main
+-- function, attemptInOrder, stands near the end.
+--
+-- Java: Redisson ignores the list, and sees the lock as the wrapped script leaves it. Its waiters
+-- are "unlisted clients", for which the list leaves the lock free in turn. To count them, this
+-- script publishes a message on the lock's channel that wakes no blocked thread of Redisson.
 
 local terms = table.remove(ARGV, 1)
+-- The first character is 1 if the waiter must look for unlisted clients even at a free lock.
+local allowsFastPath = terms:sub(1, 1) == '0'
+
 --- @part

@@ -7,51 +7,51 @@ import "maps"
 var lineRules = []rule{
 	{
 		"line: a waiter leaves a free lock to those before it", "lua/waitlist/fragments/attempt.lua",
-		"return heldBack(line, me, lock)", "return nil",
+		"return holdBackTime(list, waiter, lock)", "return nil",
 	},
 	{
-		"line: the others get a place", "lua/waitlist/fragments/attempt.lua",
-		"local others = stateOfOthers(line.notes) == 'absent' and othersBefore(line, me, lock)", "local others = nil",
+		"line: the others get a place", "lua/waitlist/fragments/enter.lua",
+		"local unlisted = unlistedAhead(list, waiter, lock)", "local unlisted = nil",
 	},
 	{
 		"line: the others keep their place for a turn", "lua/waitlist/fragments/unlisted.lua",
-		"* math.min(me.turn, patience)", "* 0",
+		"* math.min(waiter.turnLength, patience)", "* 0",
 	},
 	{
 		"line: listeners that did not come are idle", "lua/waitlist/fragments/unlisted.lua",
-		"return line.listeners - line.notes.idle", "return line.listeners",
+		"return list.unlistedCount - header.idleCount", "return list.unlistedCount",
 	},
 	{
 		"line: readers look for a writer among the others", "lua/waitlist/fragments/unlisted.lua",
-		"if lock.free == 0 or lock.free == whole or not me.looks then", "if true then",
+		"return readersHold and waiter.checksForWriter", "return false",
 	},
 	{
 		"line: one that is called and silent is dropped", "lua/waitlist/fragments/order.lua",
-		"if e.id ~= 'others' and e.called > 0 and", "if false and",
+		"if isListed and entry.notifiedAt > 0 and", "if false and",
 	},
 	{
 		"line: after one has died, all are called", "lua/waitlist/fragments/order.lua",
-		"elseif dropped then", "elseif false then",
+		"if hasRemoved then", "if false then",
 	},
 	{
 		"line: the dead are dropped while the lock is taken", "lua/waitlist/fragments/order.lua",
-		"elseif me.releasedAt > 0 and", "elseif false and",
+		"elseif waiter.releasedAt > 0 and", "elseif false and",
 	},
 	{
 		"line: the end of a round lets pass who waits", "lua/waitlist/fragments/order.lua",
-		"if began > first and arrived <= began then", "if false then",
+		"if began > firstBegan and arrived <= began then", "if false then",
 	},
 	{
 		"line: rounds double", "lua/waitlist/fragments/order.lua",
-		"began + length, 2 * length", "began + length, length",
+		"length = 2 * length", "length = length",
 	},
 	{
 		"line: on a bare counter nobody is held back for long", "lua/waitlist/fragments/order.lua",
-		"elseif me.bare then -- nothing says", "elseif false then -- nothing says",
+		"elseif waiter.atPlainSemaphore then", "elseif false then",
 	},
 	{
 		"line: a last attempt passes the others", "lua/waitlist/fragments/order.lua",
-		"elseif not (me.last or round) then", "elseif not round then",
+		"elseif not waiter.isLastTry then", "else",
 	},
 	{
 		"line: a call is a last one in time", "internal/wait/waitlist.go",
@@ -87,19 +87,19 @@ var lineRules = []rule{
 	},
 	{
 		"line: nobody is called to permits that are refused", "lua/waitlist/fragments/attempt.lua",
-		"if not me.ofLock and me.size <= lock.free then", "if false then",
+		"if not waiter.wantsLock and waiter.units <= lock.free then", "if false then",
 	},
 	{
 		"line: a short stall costs no place", "lua/waitlist/fragments/order.lua",
-		"and stall or grace / 2)", "and grace / 2 or grace / 2)",
+		"allowed = stall", "allowed = grace / 2",
 	},
 	{
 		"line: a loser of races lets nearer ones pass", "lua/waitlist/fragments/order.lua",
-		"e.trip + 1 < me.trip", "false",
+		"entry.roundTrip + 1 < waiter.roundTrip", "false",
 	},
 	{
 		"line: releases of other values are no turn", "lua/waitlist/fragments/unlisted.lua",
-		" and not lock.partial then", " then",
+		" and not lock.sharesChannel", "",
 	},
 	{
 		"line: a shared spin lock is not handed off", "internal/engine/unlock_handoff.go",

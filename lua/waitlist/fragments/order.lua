@@ -1,127 +1,237 @@
--- The order of the entries, and whom an attempt must let go first.
+-- The order of the wait list: which earlier entries hold a waiter back, and for how long. The time
+-- since an event is taken with math.abs, so that a clock that goes back can't cause a long wait.
 
--- Inserts an entry behind all entries whose number is not higher, and returns its place.
-local function insert(line, e)
-    local place = #line + 1
-    while place > 1 and entry(line, place - 1).number > e.number do
+-- Inserts an entry behind all entries whose number is not higher.
+local function insertEntry(list, entry)
+    local place = #list + 1
+    while place > 1 and entryAt(list, place - 1).number > entry.number do
         place = place - 1
     end
-    table.insert(line, place, e)
-    return place
+    table.insert(list, place, entry)
 end
 
-local function call(line, e, now)
-    if e.called == 0 and e.id ~= 'others' then
-        line.calls[#line.calls + 1], e.called = '!' .. e.id, now
+-- Returns the first entry that does not belong to the unlisted clients, or nil.
+local function firstListed(list)
+    local first = entryAt(list, 1)
+    if first and first.id == unlistedId then
+        return entryAt(list, 2)
+    end
+    return first
+end
+
+-- Makes the next message tell an entry's client to try at once, unless it was told so already.
+local function notify(list, entry, now)
+    if entry.notifiedAt == 0 and entry.id ~= unlistedId then
+        list.notifications[#list.notifications + 1] = '!' .. entry.id
+        entry.notifiedAt = now
     end
 end
 
--- How long the line still waits for an entry that was called. Half of its grace period was the
--- silence before the call. One that waits for holders to leave would lose all that it has gained.
-local function leftToAnswer(e, now, free)
-    return (free > 0 and sizeOf(e.want) > free and stall or grace / 2) + e.trip - math.abs(now - e.called)
+-- Returns how many ms a notified client has left to try before its entry is removed.
+local function timeToAnswer(entry, now, free)
+    -- The first half of the grace period has passed between the release and the notification.
+    local allowed = grace / 2
+    if free > 0 and unitsOf(entry.want) > free then
+        -- This client waits for several holders to release. Without its entry, new holders would
+        -- take the units that are free by now, so the client gets more time.
+        allowed = stall
+    end
+    return allowed + entry.roundTrip - math.abs(now - entry.notifiedAt)
 end
 
--- Drops those before the waiter that were called and have not come. Where one has died, many may
--- have, so the rest is called at once.
-local function dropSilent(line, me, free)
-    local i, dropped = 1, false
-    while line[i] ~= me.entry do
-        local e = entry(line, i)
-        if e.id ~= 'others' and e.called > 0 and leftToAnswer(e, me.now, free) <= 0 then
-            dropped, i = remove(line, i), i - 1
-        elseif dropped then
-            call(line, e, me.now)
-        elseif e.id ~= 'others' and me.size == whole then -- this one is in its way in any case
+-- Removes the entries ahead of the waiter whose clients were notified and have not tried in time.
+-- Clients often die together. So after a removal all further entries ahead are notified at once,
+-- and their time limits run side by side.
+local function removeSilent(list, waiter, free)
+    local place = 1
+    local hasRemoved = false
+    while list[place] ~= waiter.entry do
+        local entry = entryAt(list, place)
+        local isListed = entry.id ~= unlistedId
+        if isListed and entry.notifiedAt > 0 and timeToAnswer(entry, waiter.now, free) <= 0 then
+            removeEntry(list, place)
+            hasRemoved = true
+        else
+            if hasRemoved then
+                notify(list, entry, waiter.now)
+            elseif isListed and waiter.units == wholeLock then
+                return -- this entry holds the waiter back, so later entries need no check
+            end
+            place = place + 1
+        end
+    end
+end
+
+-- A blocker is an entry that needs more units than are free, such as a writer behind readers. It
+-- holds back smaller requests so that it does not starve. But a present holder may be waiting for
+-- such a request, which would be a deadlock. So a blocker blocks in rounds that double, such as
+-- 2 s, 4 s and 8 s, and after each round the waiters that have arrived by then may pass.
+-- Returns how many ms the waiter must still wait for the blocker, or 0 if the waiter may pass.
+local function restOfRound(waiter, blocker)
+    local firstBegan = math.min(blocker.blocksSince, waiter.now)
+    local length = patience
+    if not waiter.wantsLock then
+        -- The blocker's wait so far shows how long permits are held. The first round lasts as
+        -- long, up to 30 s.
+        local waited = firstBegan - blocker.number / 1000
+        length = math.max(patience, math.min(waited, 30000))
+    end
+    local began = firstBegan
+    while waiter.now >= began + length do
+        began = began + length
+        length = 2 * length
+    end
+    local arrived = waiter.now - waiter.age
+    if began > firstBegan and arrived <= began then
+        return 0
+    elseif waiter.atPlainSemaphore then
+        -- There may never be enough permits for the blocker, so only the start of a round blocks.
+        return math.max(math.min(began, arrived) + patience - waiter.now, 0)
+    end
+    return began + length - waiter.now
+end
+
+-- Returns in how many ms a waiter behind a blocker should try again, or nil if the waiter may pass.
+-- The waiter comes back early enough to notice that the blocker's client has died.
+local function waitForBlocker(list, waiter, lock, blocker)
+    local rest = restOfRound(waiter, blocker)
+    if rest == 0 then
+        return nil
+    end
+    if math.abs(waiter.now - blocker.seenAt) >= stall then
+        notify(list, blocker, waiter.now)
+    end
+    if blocker.notifiedAt > 0 then
+        return math.min(rest, timeToAnswer(blocker, waiter.now, lock.free))
+    end
+    return math.min(rest, blocker.seenAt + stall - waiter.now)
+end
+
+-- Starts the rounds of all blockers from a place up to the waiter's entry. Their rounds then run
+-- side by side, and do not add up.
+local function markBlockersFrom(list, waiter, lock, place)
+    if waiter.units == wholeLock then
+        return -- the whole lock is free, so no entry needs more than is free
+    end
+    while list[place] ~= waiter.entry do
+        local entry = entryAt(list, place)
+        if entry.id ~= unlistedId and unitsOf(entry.want) > lock.free then
+            markBlocking(entry, waiter.now)
+        end
+        place = place + 1
+    end
+end
+
+-- Returns how many units are kept free for count unlisted clients during their turn.
+local function unitsForUnlisted(waiter, lock, count)
+    if waiter.wantsLock then
+        return wholeLock
+    elseif lock.hasSeveralHolders then
+        return 2 * math.max(count, 1)
+    end
+    return math.max(count, 1)
+end
+
+-- Enough units are free for the waiter, but the entries ahead of it take their units first. Returns
+-- for how many ms the waiter is held back, or nil if enough units remain for the waiter.
+local function holdBackTime(list, waiter, lock)
+    local free = lock.free
+    -- A waiter that may pass the first blocker also passes later blockers and unlisted clients.
+    local passes = false
+    local place = 1
+    while list[place] ~= waiter.entry do
+        local entry = entryAt(list, place)
+        local units = unitsOf(entry.want)
+        local wait
+        if entry.id == unlistedId then
+            if not passes then
+                local checkIn = advanceUnlisted(list, waiter, lock, entry, free)
+                if not checkIn then
+                    removeUnlisted(list, waiter, place)
+                    place = place - 1
+                elseif not waiter.isLastTry then
+                    free = free - unitsForUnlisted(waiter, lock, units)
+                    if free < waiter.units then
+                        wait = checkIn
+                    end
+                end
+            end
+        elseif units > free then
+            markBlocking(entry, waiter.now)
+            if not passes then
+                wait = waitForBlocker(list, waiter, lock, entry)
+                passes = not wait
+            end
+        elseif not waiter.isLastTry or entry.roundTrip <= grace then
+            -- The earlier client goes first. The exception is a call's last attempt, which must
+            -- not fail at a free lock because a slow client, such as a poller, is ahead.
+            notify(list, entry, waiter.now)
+            free = free - units
+            if free < waiter.units then
+                wait = timeToAnswer(entry, waiter.now, lock.free)
+            end
+        end
+        place = place + 1
+        if wait then
+            markBlockersFrom(list, waiter, lock, place)
+            return math.max(wait, 1)
+        end
+    end
+    return nil
+end
+
+-- The waiter is first, but an unlisted client was quicker to take the released lock. If that goes
+-- on for a grace period, the waiter moves behind the clients with a shorter round trip. These
+-- clients could win such a race, and would otherwise starve behind the waiter.
+local function recordLostRace(list, waiter)
+    local header = list.header
+    if header.losingSince == 0 then
+        header.losingSince = waiter.now
+    end
+    if waiter.now - header.losingSince <= grace then
+        return
+    end
+    for place = #list, 2, -1 do
+        local entry = entryAt(list, place)
+        if entry.id ~= unlistedId and entry.roundTrip + 1 < waiter.roundTrip then
+            table.remove(list, 1)
+            waiter.entry.number = entry.number + 1
+            insertEntry(list, waiter.entry)
+            list.orderChanged = true
             return
         end
-        i = i + 1
     end
 end
 
--- Returns for how long entry e, which can't be served yet, still holds the waiter back; 0: not at
--- all. The entry blocks in rounds that double, such as 2 s, 4 s and 8 s, until a round outlasts the
--- present holds. When a round ends, the waiters that have arrived by then may pass. For permits,
--- the first round is as long as e has already waited, which shows how long permits are held.
-local function leftOfRound(me, e)
-    local first, arrived = math.min(e.blocks, me.now), me.now - me.age
-    local began, length = first, math.max(patience, me.ofLock and 0 or math.min(first - e.number / 1000, 30000))
-    while me.now >= began + length do
-        began, length = began + length, 2 * length
-    end
-    if began > first and arrived <= began then
-        return 0
-    elseif me.bare then -- nothing says that there will ever be enough for it
-        return math.max(math.min(began, arrived) + patience - me.now, 0)
-    end
-    return began + length - me.now
-end
-
--- Returns for how long a waiter that could be served must leave it to those before it, or nil. Of
--- those that can't be served, only the round of the first one counts, so that rounds never add up.
-local function heldBack(line, me, lock)
-    local free, now, i, round, wait = lock.free, me.now, 1, nil, nil
-    while line[i] ~= me.entry and not (wait and me.size == whole) do
-        local e = entry(line, i)
-        local size = sizeOf(e.want)
-        if e.id == 'others' then
-            local kept = wait or round or turnOfOthers(line, me, lock, e, free)
-            if not kept then
-                removeOthers(line, me, i)
-                i = i - 1
-            elseif not (me.last or round) then
-                free = free - (me.ofLock and whole or math.max(size, 1) * (lock.several and 2 or 1))
-                wait = wait or free < me.size and kept
-            end
-        elseif size > (wait and lock.free or free) then
-            e.blocks = e.blocks > 0 and e.blocks or now
-            round = round or leftOfRound(me, e)
-            if not wait and round > 0 then
-                if math.abs(now - e.seen) >= stall then
-                    call(line, e, now)
-                end
-                wait = math.min(round, e.called > 0 and leftToAnswer(e, now, lock.free) or e.seen + stall - now)
-            end
-        elseif not (wait or me.last and e.trip > grace) then -- a call must not fail for a slow poller
-            call(line, e, now)
-            free = free - size
-            wait = free < me.size and leftToAnswer(e, now, lock.free)
-        end
-        i = i + 1
-    end
-    return wait and math.max(wait, 1)
-end
-
--- The first of the line has lost a race. If that goes on, it lets those pass who are nearer to the
--- server: they could win, and would otherwise starve with it.
-local function lostRace(line, me)
-    line.notes.lostAt = line.notes.lostAt > 0 and line.notes.lostAt or me.now
-    for i = me.now - line.notes.lostAt > grace and #line or 0, 2, -1 do
-        local e = entry(line, i)
-        if e.id ~= 'others' and e.trip + 1 < me.trip then
-            me.entry.number, line.moved = e.number + 1, true
-            return insert(line, table.remove(line, 1))
+-- Updates the list when too few units are free for the waiter. Redis has no timers, so only
+-- attempts can notice dead clients, lost races and the end of the unlisted clients' turn.
+local function updateWhileBusy(list, waiter, lock)
+    local header = list.header
+    local first = entryAt(list, 1)
+    if waiter.atPlainSemaphore and header.turnEnds == 0 and waiter.releasedAt + 1 >= header.turnBegan then
+        if countUnlisted(list, waiter) > 0 then
+            -- Unlisted clients took the released permits out of turn. For the length of a turn,
+            -- all listed clients now race for each release too.
+            header.openUntil = waiter.now + waiter.turnLength
         end
     end
-end
-
--- What an attempt does for the line although it can't be served.
-local function whileTaken(line, me, lock)
-    local first, races = entry(line, 1), lock.free == 0 and not lock.partial and (me.ofLock or me.size == 1)
-    if me.bare and line.notes.ends == 0 and me.releasedAt + 1 >= line.notes.mark and countOthers(line, me) > 0 then
-        line.notes.openUntil = me.now + me.turn -- the others were faster, so all ask after a release
-    end
-    if races and first == me.entry and me.releasedAt > line.notes.mark then
-        lostRace(line, me)
-    elseif me.releasedAt > 0 and me.entry.text and not me.front then
-        -- Those before it were silent. They may be dead, behind others that take each release.
-        dropSilent(line, me, lock.free)
-        local ahead = entry(line, entry(line, 1).id == 'others' and 2 or 1)
-        if ahead ~= me.entry then
-            call(line, ahead, me.now)
+    local oneReleaseSuffices = waiter.wantsLock or waiter.units == 1
+    local isTakenAgain = lock.free == 0 and waiter.releasedAt > header.turnBegan and not lock.sharesChannel
+    if first == waiter.entry and oneReleaseSuffices and isTakenAgain then
+        recordLostRace(list, waiter)
+    elseif waiter.releasedAt > 0 and waiter.entry.text and not waiter.wasFirst then
+        -- The waiter tries out of order because no earlier client reacted to a release. Those
+        -- clients may be dead, which no free lock reveals if unlisted clients take each release.
+        removeSilent(list, waiter, lock.free)
+        local ahead = firstListed(list)
+        if ahead ~= waiter.entry then
+            notify(list, ahead, waiter.now)
         end
     end
-    if first.id == 'others' and not turnOfOthers(line, me, lock, first, lock.free) then
-        removeOthers(line, me, 1)
+    if first.id == unlistedId then
+        local checkIn = advanceUnlisted(list, waiter, lock, first, lock.free)
+        if not checkIn then
+            removeUnlisted(list, waiter, 1)
+        end
     end
 end

@@ -1,14 +1,22 @@
--- Sends a message on the channel of the line, or with toOthers on that of the lock. Returns how
--- many clients of this server got it, or nil if the server refused it.
-local function tell(commands, message, toOthers)
-    local sharded, plain = 0, 0
+-- Returns the number of receivers from the replies of SPUBLISH and PUBLISH, or nil if the server
+-- refused either command. A client can subscribe in both ways, so the replies are not added up.
+local function receivers(sharded, plain)
+    if type(sharded) == 'number' and type(plain) == 'number' then
+        return math.max(sharded, plain)
+    end
+    return nil
+end
+
+-- Publishes a message on the wait list's channel. commands is PUBLISH, SPUBLISH, both, or empty to
+-- publish nothing. Returns how many clients of this server received the message, or nil on failure.
+local function publishToList(commands, message)
+    local sharded = 0
+    local plain = 0
     if commands ~= '' and commands ~= 'PUBLISH' then
-        sharded = toOthers and redis.pcall('spublish', KEYS[channel], message)
-            or redis.pcall('spublish', KEYS[line], message)
+        sharded = redis.pcall('spublish', KEYS[line], message)
     end
     if commands ~= '' and commands ~= 'SPUBLISH' then
-        plain = toOthers and redis.pcall('publish', KEYS[channel], message)
-            or redis.pcall('publish', KEYS[line], message)
+        plain = redis.pcall('publish', KEYS[line], message)
     end
-    return type(sharded) == 'number' and type(plain) == 'number' and math.max(sharded, plain) or nil
+    return receivers(sharded, plain)
 end

@@ -1,102 +1,178 @@
--- Reads and writes the sorted set KEYS[line]; docs/contributing/wire-protocol.md has the fields.
--- A line is a table of entries by their place. An entry stays text until somebody needs it.
-local noted = {
-    'idle', 'idleUntil', 'countAt', 'pauseAt', 'unseen', 'mark', 'ends', 'came',
-    'placed', 'lostAt', 'lead', 'openUntil',
+-- Reads and writes the wait list, the sorted set KEYS[line]. Its first member is the header, and
+-- each further member is the entry of a waiting client. Unless a comment says otherwise, a time is
+-- in milliseconds of the server's clock, and 0 means that the time is not set.
+
+-- The header is stored as the word "notes" and these numbers, in this order. Most fields concern
+-- the unlisted clients, which wait for the lock without using the list, as Java does.
+local headerFields = {
+    'idleCount', -- how many unlisted clients did not take the lock when it was left free for them
+    'idleUntil', -- until this time, the idle clients get no further turn
+    'countAt', -- at a plain semaphore, unlisted clients get no entry before this time
+    'pollersAt', -- waiters that poll get no entry before this time
+    'hasUncounted', -- 1 if unlisted clients that can't be counted took the lock in their last turn
+    'turnBegan', -- when the latest turn began, of a listed client or of the unlisted clients
+    'turnEnds', -- when the current turn of the unlisted clients is over
+    'tookLock', -- 1 if an unlisted client has taken the lock in its current turn
+    'hasEntry', -- 1 if the unlisted clients have an entry in the list
+    'losingSince', -- since when other clients have taken the lock ahead of the list's first waiter
+    'lead', -- for how many ms unlisted clients have held the lock outside their turns
+    'openUntil', -- at a plain semaphore, all waiters try after each release until this time
 }
-local head = 64 -- so many entries are read from the front
 
--- A lock is a number of units, of which a reader needs a few, and any other holder all.
-local whole, oneRead = 2 ^ 50, 2 ^ 32
+local unlistedId = 'others' -- the id of the one entry that all unlisted clients share
+local frontLength = 64 -- a script reads this many entries from the front, which bounds its cost
+local allEntries = -1
 
-local function digits(n)
-    return string.format('%.0f', n)
+-- Locks and semaphores share this code, so both count in units. A permit is one unit. An exclusive
+-- holder needs all units of a lock, and a reader needs a small part of them.
+local wholeLock = 2 ^ 50
+local oneReader = 2 ^ 32
+
+-- Formats a whole number as text. Lua's own conversion would give a large number an exponent.
+local function digits(number)
+    return string.format('%.0f', number)
 end
 
-local function entry(line, place)
-    local text = line[place]
+-- Returns the entry at a place of the list. An entry is parsed only when it is first needed.
+local function entryAt(list, place)
+    local text = list[place]
     if type(text) == 'string' then
-        local number, id, want, trip, seen, called, blocks = text:match('^(%d+) (%S+) (%w+) (%d+) (%d+) (%d+) (%d+)')
-        line[place] = {
-            text = text, number = tonumber(number) or 0, id = id or '?', want = want or 'w', trip = tonumber(trip) or 0,
-            seen = tonumber(seen) or 0, called = tonumber(called) or 0, blocks = tonumber(blocks) or 0,
+        local number, id, want, roundTrip, seenAt, notifiedAt, blocksSince =
+            text:match('^(%d+) (%S+) (%w+) (%d+) (%d+) (%d+) (%d+)')
+        list[place] = {
+            text = text, -- the member as Redis has it; nil in an entry that is not stored yet
+            number = tonumber(number) or 0, -- the arrival time in microseconds, which is the score
+            id = id or '?', -- the client's id, a colon, and the kind of lock
+            want = want or 'w', -- "w" for the whole lock, "r" to read, or a number of permits
+            roundTrip = tonumber(roundTrip) or 0, -- ms that the client needs to react to a message
+            seenAt = tonumber(seenAt) or 0, -- when the client last ran this script
+            notifiedAt = tonumber(notifiedAt) or 0, -- when the client was told to try; 0 once it has
+            blocksSince = tonumber(blocksSince) or 0, -- since when the entry delays smaller requests
         }
     end
-    return line[place]
+    return list[place]
 end
 
-local function placeOf(line, id)
+-- Returns the place of the entry with an id, or nil. The search parses no entry.
+local function placeOf(list, id)
     local word = ' ' .. id .. ' '
-    for place, e in ipairs(line) do
-        if type(e) == 'table' and e.id == id or type(e) == 'string' and e:find(word, 1, true) then
+    for place, entry in ipairs(list) do
+        if type(entry) == 'string' then
+            if entry:find(word, 1, true) then
+                return place
+            end
+        elseif entry.id == id then
             return place
         end
     end
+    return nil
 end
 
-local function remove(line, place)
-    line.stale[#line.stale + 1], line.moved = entry(line, place).text, true
-    return table.remove(line, place)
+local function removeEntry(list, place)
+    list.obsolete[#list.obsolete + 1] = entryAt(list, place).text
+    list.orderChanged = true
+    table.remove(list, place)
 end
 
--- Reads the first entries, the one with a number, and the last one. Those between them matter only
--- when they have moved up. Returns nil if the key is no line, which must then be left alone.
-local function readLine(first, number)
-    local line = redis.pcall('zrange', KEYS[line], '0', digits(first))
-    if line.err or line[1] and not line[1]:find('^notes [%d ]+$') then
+-- Returns the list as an array of entries: the first count entries, the entry with ownNumber, and
+-- the last entry. Entries between these matter only once they have moved up. Returns nil if the
+-- key can't be read or holds other data, which the caller must then leave alone.
+local function readList(count, ownNumber)
+    local list = redis.pcall('zrange', KEYS[line], '0', digits(count))
+    if list.err then
         return nil
     end
-    line.text, line.notes, line.stale, line.calls = line[1] and table.remove(line, 1), {}, {}, {}
-    local values = {(line.text or ''):match('^notes' .. (' ?(%d*)'):rep(#noted))}
-    for i, name in ipairs(noted) do
-        line.notes[name] = tonumber(values[i] or '') or 0
-    end
-    if #line ~= first then
-        line.notes.placed = placeOf(line, 'others') and 1 or 0
-    elseif values[#noted] == '' then -- an older release has left out placed
-        return readLine(-1)
-    else
-        if number > entry(line, first).number then
-            line[#line + 1] = redis.pcall('zrange', KEYS[line], digits(number), digits(number), 'byscore')[1]
+    if list[1] then
+        if not list[1]:find('^notes [%d ]+$') then
+            return nil
         end
-        local last = redis.call('zrange', KEYS[line], '-1', '-1')[1]
-        line[#line + 1] = last ~= entry(line, #line).text and last or nil
+        list.storedHeader = table.remove(list, 1) -- stays nil if Redis has no list yet
     end
-    return line
+    list.obsolete = {} -- members that writeList must remove from the sorted set
+    list.notifications = {} -- "!id" for each client that the next message tells to try at once
+    list.header = {}
+    local values = {(list.storedHeader or ''):match('^notes' .. (' ?(%d*)'):rep(#headerFields))}
+    for i, name in ipairs(headerFields) do
+        list.header[name] = tonumber(values[i] or '') or 0
+    end
+
+    local isComplete = #list ~= count
+    if isComplete then
+        list.header.hasEntry = 0
+        if placeOf(list, unlistedId) then
+            list.header.hasEntry = 1
+        end
+        return list
+    end
+    -- Older versions of Redlatch write a shorter header, without hasEntry. Only the whole list
+    -- then shows whether the unlisted clients have an entry.
+    if values[#headerFields] == '' then
+        return readList(allEntries)
+    end
+    if ownNumber > entryAt(list, count).number then
+        list[#list + 1] = redis.pcall('zrange', KEYS[line], digits(ownNumber), digits(ownNumber), 'byscore')[1]
+    end
+    local last = redis.call('zrange', KEYS[line], '-1', '-1')[1]
+    if last ~= entryAt(list, #list).text then
+        list[#list + 1] = last
+    end
+    return list
 end
 
--- Writes the changes; the key lasts for life ms at least, and is deleted if that is none. It
--- returns false or raises an error if the server refuses a command. PEXPIRE is tried before
--- anything is written, so that no key is left without a TTL.
-local function writeLine(line, life)
-    if life <= 0 then
-        return not line.text or redis.call('del', KEYS[line])
-    end
-    local ttl, notes, added = digits(math.max(life, line[1] and redis.call('pttl', KEYS[line]) or 0)), {'notes'}, {}
+-- Returns the new text of each member that has changed, and adds its old text to list.obsolete.
+local function changedMembers(list)
+    local changed = {}
     local function replace(old, new)
         if new ~= old then
-            added[#added + 1], line.stale[#line.stale + 1] = new, old
+            changed[#changed + 1] = new
+            list.obsolete[#list.obsolete + 1] = old
         end
     end
-    for i, name in ipairs(noted) do
-        notes[i + 1] = line.notes[name] == 0 and '0' or digits(line.notes[name])
-    end
-    replace(line.text, table.concat(notes, ' '))
-    for _, e in ipairs(line) do
-        if type(e) == 'table' then
-            replace(e.text, string.format('%.0f %s %s %.0f %.0f %.0f %.0f',
-                e.number, e.id, e.want, e.trip, e.seen, e.called, e.blocks))
+    local words = {'notes'}
+    for i, name in ipairs(headerFields) do
+        if list.header[name] == 0 then
+            words[i + 1] = '0' -- most fields are 0, and formatting a number is slow
+        else
+            words[i + 1] = digits(list.header[name])
         end
     end
+    replace(list.storedHeader, table.concat(words, ' '))
+    for _, entry in ipairs(list) do
+        if type(entry) == 'table' then -- an entry that was never parsed can't have changed
+            replace(entry.text, string.format('%.0f %s %s %.0f %.0f %.0f %.0f',
+                entry.number, entry.id, entry.want, entry.roundTrip, entry.seenAt, entry.notifiedAt, entry.blocksSince))
+        end
+    end
+    return changed
+end
+
+-- Stores the list's changes with a TTL of at least minTTL ms, or deletes the list if minTTL is 0.
+-- Returns true on success. If the server refuses a command, returns false or raises the error.
+local function writeList(list, minTTL)
+    if minTTL <= 0 then
+        if list.storedHeader then
+            redis.call('del', KEYS[line])
+        end
+        return true
+    end
+    if list[1] then -- the remaining waiters rely on the present TTL, so it must not get shorter
+        minTTL = math.max(minTTL, redis.call('pttl', KEYS[line]))
+    end
+    local ttl = digits(minTTL)
+    local changed = changedMembers(list)
+    -- If the ACL forbids PEXPIRE, this call fails before ZADD can create a key without a TTL.
     redis.call('pexpire', KEYS[line], ttl)
-    for _, text in ipairs(line.stale) do
-        redis.call('zrem', KEYS[line], text)
+    for _, member in ipairs(list.obsolete) do
+        redis.call('zrem', KEYS[line], member)
     end
-    for _, text in ipairs(added) do
-        if type(redis.pcall('zadd', KEYS[line], text:match('^%d+') or '0', text)) == 'table' then
+    for _, member in ipairs(changed) do
+        local score = member:match('^%d+') or '0' -- the header has the score 0, and so stays first
+        local failed = type(redis.pcall('zadd', KEYS[line], score, member)) == 'table'
+        if failed then
             redis.call('del', KEYS[line])
             return false
         end
     end
-    return redis.call('pexpire', KEYS[line], ttl)
+    redis.call('pexpire', KEYS[line], ttl)
+    return true
 end

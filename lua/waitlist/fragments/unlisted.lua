@@ -1,109 +1,245 @@
--- The others listen for releases, but not to the line. They share one entry, with these states:
+-- Unlisted clients, such as Java's, wait for the lock without using the wait list. They share one
+-- entry. When that entry is first, the listed clients leave the lock free for them. The entry's
+-- field want is the number of these clients, or 0 if they can't be counted because they poll or
+-- subscribe at another server. Its field notifiedAt says since when the lock is free for them.
+
+-- Returns the state of the unlisted clients. The states follow in this order, and each of the last
+-- three states can lead back to the first:
 --
---   absent --a waiter arrives and counts them--> queued --first, and there is room--> offered
---     ^                                            |                                   |   |
---     +---- gone, or they have had their share ----+                                   |   | they
---     +---- the room stays free for a grace period: they count as idle ----------------+   | come
---     +---- their time is over, or the room stays free ------------------------ using <----+
-local function stateOfOthers(notes)
-    return notes.placed == 0 and 'absent' or notes.ends == 0 and 'queued' or notes.came == 0 and 'offered' or 'using'
-end
-
--- How many others are not known to be idle. The message is one that wakes no thread of Redisson.
-local function countOthers(line, me)
-    if not line.listeners then
-        local all = tell(me.commands, me.ofLock and '2' or '0', true) or 0
-        line.listeners = all > 0 and math.max(all - (tell(me.commands, '') or all), 0) or 0
-        line.notes.idle = me.now < line.notes.idleUntil and math.min(line.notes.idle, line.listeners) or 0
+--   absent   They have no entry. A waiter that enters the list counts them, and adds the entry.
+--   queued   Their entry waits until it is first and the lock is released.
+--   offered  Their turn has begun. If the lock stays free for a grace period, they count as idle.
+--   using    They have taken the lock. The entry stays until their turn is over, or until the lock
+--            stays free for a grace period.
+local function unlistedState(header)
+    if header.hasEntry == 0 then
+        return 'absent'
+    elseif header.turnEnds == 0 then
+        return 'queued'
+    elseif header.tookLock == 0 then
+        return 'offered'
     end
-    return line.listeners - line.notes.idle
+    return 'using'
 end
 
--- Says for how many others an arrival must make an entry: 0 for some that nobody can count, or nil.
-local function othersBefore(line, me, lock)
-    local notes = line.notes
-    if lock.partial and me.now < notes.idleUntil then -- listeners for other values come and go
-        return nil
-    elseif me.want == 'r' and not me.counts then -- readers wait only while a writer holds
-        if lock.free == 0 or lock.free == whole or not me.looks then
-            return nil
+-- Returns how many clients of this server subscribe to the lock's channel. The count is the reply
+-- to a message that wakes no blocked thread of Redisson: "2" for a lock, and "0" for permits.
+local function countSubscribers(waiter)
+    if waiter.polls then
+        return 0
+    end
+    local message = '0'
+    if waiter.wantsLock then
+        message = '2'
+    end
+    local sharded = 0
+    local plain = 0
+    if waiter.commands ~= 'PUBLISH' then
+        sharded = redis.pcall('spublish', KEYS[channel], message)
+    end
+    if waiter.commands ~= 'SPUBLISH' then
+        plain = redis.pcall('publish', KEYS[channel], message)
+    end
+    return receivers(sharded, plain) or 0
+end
+
+-- Returns the number of unlisted clients that are not known to be idle. An unlisted client
+-- subscribes to the lock's channel, but not to the list's channel. Redis is asked once in a run.
+local function countUnlisted(list, waiter)
+    local header = list.header
+    if not list.unlistedCount then
+        list.unlistedCount = 0
+        local all = countSubscribers(waiter)
+        if all > 0 then
+            local listed = publishToList(waiter.commands, '') or all
+            list.unlistedCount = math.max(all - listed, 0)
         end
-    elseif me.bare and me.now < math.max(notes.countAt, notes.openUntil) then
-        return nil
-    elseif me.size <= lock.free and not (me.counts or me.pauses or me.afterTurn and line.text) then
+        if waiter.now < header.idleUntil then
+            header.idleCount = math.min(header.idleCount, list.unlistedCount)
+        else
+            header.idleCount = 0
+        end
+    end
+    return list.unlistedCount - header.idleCount
+end
+
+-- Reports whether a waiter that enters the list must look for unlisted clients first.
+local function mustCountUnlisted(list, waiter, lock)
+    local header = list.header
+    if lock.sharesChannel and waiter.now < header.idleUntil then
+        -- Clients that wait for other values of a grouped lock subscribe and leave all the time.
+        -- So a new subscriber is no reason for a new turn.
+        return false
+    elseif waiter.want == 'r' and not waiter.releaseWasHeard then
+        -- While only readers hold the lock, any client that waits must be a writer.
+        local readersHold = lock.free ~= 0 and lock.free ~= wholeLock
+        return readersHold and waiter.checksForWriter
+    elseif waiter.atPlainSemaphore and waiter.now < math.max(header.countAt, header.openUntil) then
+        return false
+    elseif waiter.units > lock.free or waiter.releaseWasHeard or waiter.mustYield then
+        return true
+    end
+    return waiter.afterOwnTurn and list.storedHeader ~= nil
+end
+
+-- Returns how many unlisted clients go ahead of a waiter that enters the list. Returns 0 to give a
+-- turn to clients that can't be counted, and nil if the unlisted clients need no entry.
+local function unlistedAhead(list, waiter, lock)
+    local header = list.header
+    if unlistedState(header) ~= 'absent' or not mustCountUnlisted(list, waiter, lock) then
         return nil
     end
-    if countOthers(line, me) > 0 then
-        return countOthers(line, me)
+    local count = countUnlisted(list, waiter)
+    if count > 0 then
+        return count
+    elseif not waiter.afterOwnTurn or waiter.now < header.idleUntil then
+        return nil
     end
-    local due = notes.unseen == 1 and me.commands ~= '' or me.pauses
-    return due and me.afterTurn and me.now >= notes.idleUntil and 0
+    local expectsUncounted = header.hasUncounted == 1 and not waiter.polls
+    if expectsUncounted or waiter.mustYield then
+        return 0
+    end
+    return nil
 end
 
--- Notes that a turn begins. What the others have taken out of turn until then adds to their lead.
-local function markTurn(notes, now)
-    notes.lead = notes.lead + (notes.lostAt > 0 and math.max(now - notes.lostAt, 0) or 0)
-    notes.mark, notes.lostAt = now, 0
+-- Records that a turn begins. If unlisted clients have been taking the lock ahead of the first
+-- waiter, that time is added to their lead, which shortens their next turns.
+local function beginTurn(header, now)
+    if header.losingSince > 0 then
+        header.lead = header.lead + math.max(now - header.losingSince, 0)
+    end
+    header.turnBegan = now
+    header.losingSince = 0
 end
 
--- From queued to offered. Returns false if they are gone, or their lead is over half of the turn.
-local function offer(line, me, lock, count)
-    local notes = line.notes
-    markTurn(notes, me.now)
-    -- Where the turns of the line run beside theirs, they keep their place for a whole round.
-    local due = (math.max(count, 1) + (lock.several and #line - 1 or 0)) * math.min(me.turn, patience)
-    local lead = lock.several and 0 or math.min(notes.lead, 3 * due)
-    notes.ends, notes.came, notes.lead = me.now + due - lead, 0, math.max(lead - due, 0)
-    return 2 * lead <= due and (count == 0 or countOthers(line, me) > 0)
+-- Begins the turn of count unlisted clients, which moves them from queued to offered. Returns false
+-- if they get no turn, because they have left or because their lead is over half of the turn.
+local function offerTurn(list, waiter, lock, count)
+    local header = list.header
+    beginTurn(header, waiter.now)
+    local turns = math.max(count, 1)
+    local lead = header.lead
+    if lock.hasSeveralHolders then
+        -- Listed clients hold other permits at the same time. So the unlisted clients keep their
+        -- entry until each listed client has had a turn too.
+        turns = turns + #list - 1
+        lead = 0
+    end
+    local length = turns * math.min(waiter.turnLength, patience)
+    lead = math.min(lead, 3 * length) -- a long lead costs the unlisted clients three turns at most
+    header.turnEnds = waiter.now + length - lead
+    header.tookLock = 0
+    header.lead = math.max(lead - length, 0)
+    if 2 * lead > length then
+        return false
+    end
+    return count == 0 or countUnlisted(list, waiter) > 0
 end
 
--- The others can't be served, but a reader could: they are a writer. Returns how long it waits.
-local function besideReaders(line, me, e)
-    e.blocks = e.blocks > 0 and e.blocks or me.now
-    local waited = math.abs(me.now - e.blocks)
-    if (me.looks or waited >= patience) and countOthers(line, me) <= 0 then
+-- Records since when an entry that needs more units than are free delays smaller requests.
+local function markBlocking(entry, now)
+    if entry.blocksSince == 0 then
+        entry.blocksSince = now
+    end
+end
+
+-- Readers hold the lock, so an unlisted client that waits is a writer. Returns for how many ms a
+-- new reader must wait for that writer, or nil if the writer has left or has used up its time.
+local function waitForUnlistedWriter(list, waiter, entry)
+    markBlocking(entry, waiter.now)
+    local waited = math.abs(waiter.now - entry.blocksSince)
+    local mustCheck = waiter.checksForWriter or waited >= patience
+    if mustCheck and countUnlisted(list, waiter) <= 0 then
         return nil
     elseif waited < patience then
         return math.min(math.max(grace, waited / 2), patience - waited)
     end
-    line.notes.idle, line.notes.idleUntil = line.listeners, me.now + 5000
+    -- The subscriber may never want the lock, so readers ignore it for the next five seconds.
+    list.header.idleCount = list.unlistedCount
+    list.header.idleUntil = waiter.now + 5000
+    return nil
 end
 
--- Moves the others' entry e on, for which so much is free. Returns for how long they keep their
--- place at least, or nil if it is over.
-local function turnOfOthers(line, me, lock, e, free)
-    local notes, now, count, room = line.notes, me.now, sizeOf(e.want), free >= (me.ofLock and whole or 1)
-    if stateOfOthers(notes) == 'queued' then
-        if not room and me.size <= lock.free then
-            return besideReaders(line, me, e)
-        elseif not room and me.releasedAt <= notes.mark then
-            return grace
-        elseif not offer(line, me, lock, count) then
+-- Records that count unlisted clients did not take the lock in their turn.
+local function markIdle(list, waiter, count)
+    local header = list.header
+    header.idleCount = header.idleCount + count
+    header.hasUncounted = 0
+    -- idleUntil keeps the list's key alive, which prevents the fast path. A client that is alone
+    -- at the lock would pay that price for nothing.
+    local isAlone = count == 0 and #list <= 2 and placeOf(list, waiter.id)
+    if not isAlone then
+        header.idleUntil = waiter.now + 15 * grace
+    end
+end
+
+-- Updates the state of the unlisted clients' entry. free is the number of units that earlier
+-- entries leave over. Returns in how many ms the waiter should check again, or nil if the caller
+-- must remove the entry.
+local function advanceUnlisted(list, waiter, lock, entry, free)
+    local header = list.header
+    local now = waiter.now
+    local count = unitsOf(entry.want)
+    local isFree = free >= 1
+    if waiter.wantsLock then
+        isFree = free >= wholeLock
+    end
+    if unlistedState(header) == 'queued' then
+        if not isFree and waiter.units <= lock.free then
+            return waitForUnlistedWriter(list, waiter, entry)
+        elseif not isFree and waiter.releasedAt <= header.turnBegan then
+            return grace -- the previous holder has not released the lock yet
+        elseif not offerTurn(list, waiter, lock, count) then
             return nil
         end
     end
-    if not room or me.releasedAt > notes.mark and not lock.partial then
-        notes.came, notes.unseen, e.called = 1, count == 0 and 1 or 0, 0
+
+    -- An unlisted client has used the turn if the lock is taken, or was released during the turn.
+    local releasedInTurn = waiter.releasedAt > header.turnBegan and not lock.sharesChannel
+    if releasedInTurn or not isFree then
+        header.tookLock = 1
+        header.hasUncounted = 0
+        if count == 0 then
+            header.hasUncounted = 1
+        end
+        entry.notifiedAt = 0
     end
-    e.called = room and e.called == 0 and now or e.called
-    local left = room and (count > 0 and grace or grace / 2) - math.abs(now - e.called) or math.huge
-    if stateOfOthers(notes) == 'using' then
-        left = now < notes.mark and 0 or math.min(left, notes.ends - now) -- the clock can go back
-    elseif left <= 0 then
-        notes.idle, notes.unseen = notes.idle + count, 0
-        -- This note keeps the key alive, which makes attempts dearer. One who is alone needs none.
-        if count > 0 or #line > 2 or not placeOf(line, me.id) then
-            notes.idleUntil = now + 15 * grace
+
+    local left = math.huge
+    if isFree then
+        if entry.notifiedAt == 0 then
+            entry.notifiedAt = now
+        end
+        left = grace - math.abs(now - entry.notifiedAt)
+        if count == 0 then -- uncounted clients may not exist, so they get half a grace period
+            left = left - grace / 2
         end
     end
-    -- The waiter looks twice in a grace period: a whole hold can fit into one.
-    return left > 0 and (room and math.min(left, grace / 2) or left)
+    if unlistedState(header) == 'using' then
+        if now < header.turnBegan then -- the server's clock has gone back
+            return nil
+        end
+        left = math.min(left, header.turnEnds - now)
+    elseif left <= 0 then
+        markIdle(list, waiter, count)
+    end
+
+    if left <= 0 then
+        return nil
+    elseif isFree then
+        -- The waiter checks twice in a grace period, or it could miss a short hold entirely.
+        return math.min(left, grace / 2)
+    end
+    return left
 end
 
-local function removeOthers(line, me, place)
-    remove(line, place)
-    line.notes.placed, line.notes.ends = 0, 0
-    if me.bare then -- nobody keeps such a permit for a turn, so the line gets one as a whole
-        line.notes.countAt = me.now + me.turn
+local function removeUnlisted(list, waiter, place)
+    removeEntry(list, place)
+    list.header.hasEntry = 0
+    list.header.turnEnds = 0
+    if waiter.atPlainSemaphore then
+        -- A client can't pass such permits from call to call, so its turn would be one grant. To
+        -- balance the unlisted clients' turn, the listed clients now share a turn of equal length.
+        list.header.countAt = waiter.now + waiter.turnLength
     end
 end

@@ -1,29 +1,47 @@
--- The line of a group, which is free while none of its values is held.
+-- The wait list for a group of values, which is free while none of the values is held.
+
 local function attempt()
     --- @script
 end
-local function granted(reply)
+
+local function isGrant(reply)
     return not reply
 end
+
 --- @include waitlist/fragments/fast_path.lua
 --- @include waitlist/fragments/store.lua
 --- @include waitlist/fragments/publish.lua
 --- @include waitlist/fragments/request.lua
 --- @include waitlist/fragments/unlisted.lua
 --- @include waitlist/fragments/order.lua
+--- @include waitlist/fragments/enter.lua
+--- @include waitlist/fragments/record.lua
 --- @include waitlist/fragments/attempt.lua
-return inLine(terms, attempt, granted, function(me)
-    local last, one = 0, nil
-    for i = 4, #ARGV do
-        local holder = redis.pcall('hget', KEYS[1], ARGV[i])
-        one = type(holder) == 'string' and (i == 4 or one == holder) and holder
+-- Returns the state of the group, with the fields that attemptInOrder describes.
+local function readGroup(waiter)
+    local firstValue = 4 -- the index in ARGV at which the group's values begin
+    local lastExpiry = 0
+    local holderOfAll
+    for i = firstValue, #ARGV do
+        local holder = redis.pcall('hget', KEYS[lock], ARGV[i])
         if type(holder) == 'string' then
-            local ends = redis.call('hget', KEYS[1], ARGV[i] .. ':' .. holder .. ':expire_time')
-            last = math.max(last, ends and tonumber(ends) or 0)
+            local expiry = redis.call('hget', KEYS[lock], ARGV[i] .. ':' .. holder .. ':expire_time')
+            if expiry then
+                lastExpiry = math.max(lastExpiry, tonumber(expiry) or 0)
+            end
+        else
+            holder = nil
+        end
+        if i == firstValue then
+            holderOfAll = holder
+        elseif holder ~= holderOfAll then
+            holderOfAll = nil
         end
     end
-    if last > me.now then
-        return {free = 0, ttl = last - me.now, holder = one, partial = true}
+    if lastExpiry > waiter.now then
+        return {free = 0, ttl = lastExpiry - waiter.now, holder = holderOfAll, sharesChannel = true}
     end
-    return {free = whole, ttl = -1, partial = true}
-end)
+    return {free = wholeLock, ttl = -1, sharesChannel = true}
+end
+
+return attemptInOrder(readGroup)

@@ -1,30 +1,50 @@
--- The line of a semaphore whose permits expire. Those that have expired count as free.
+-- The wait list for a semaphore whose permits expire. Expired permits count as free.
+
 local function attempt()
     --- @script
 end
-local function granted(reply)
+
+local function isGrant(reply)
     return reply[1] == 1
 end
+
 --- @include waitlist/fragments/fast_path.lua
 --- @include waitlist/fragments/store.lua
 --- @include waitlist/fragments/publish.lua
 --- @include waitlist/fragments/request.lua
 --- @include waitlist/fragments/unlisted.lua
 --- @include waitlist/fragments/order.lua
+--- @include waitlist/fragments/enter.lua
+--- @include waitlist/fragments/record.lua
 --- @include waitlist/fragments/attempt.lua
-return inLine(terms, attempt, granted, function(me)
-    local never = redis.pcall('zcount', KEYS[4], '-inf', '-1') -- Java frees none with a negative score
-    if type(never) ~= 'number' then
+-- Returns the state of the semaphore, with the fields that attemptInOrder describes.
+local function readSemaphore(waiter)
+    -- A permit's score is its expiry time. A negative score has overflowed, and Java never frees
+    -- such a permit. So the next permit to expire is the first one after the negative scores.
+    local overflowed = redis.pcall('zcount', KEYS[permits], '-inf', '-1')
+    if type(overflowed) ~= 'number' then
         return {free = 0, ttl = -1}
     end
-    local free = tonumber(redis.pcall('get', KEYS[1]))
-    local first = redis.call('zrange', KEYS[4], digits(never), digits(never), 'withscores')
-    local ttl = (tonumber(first[2]) or math.huge) - me.now
-    local several = (free or 0) + redis.call('zcard', KEYS[4]) > me.size
-    if free and ttl <= 0 then
-        free = free + redis.call('zcount', KEYS[4], '0', digits(me.now))
+    local counter = tonumber(redis.pcall('get', KEYS[counter]))
+    local nextToExpire = redis.call('zrange', KEYS[permits], digits(overflowed), digits(overflowed), 'withscores')
+    local ttl = (tonumber(nextToExpire[2]) or math.huge) - waiter.now
+    local free = counter or 0
+    local total = free + redis.call('zcard', KEYS[permits])
+    if counter and ttl <= 0 then
+        free = free + redis.call('zcount', KEYS[permits], '0', digits(waiter.now))
     end
-    local taken = redis.call('zscore', KEYS[4], ARGV[1]:sub(1, 16))
-    ttl = ttl < 1e12 and math.max(ttl, 0) or -1
-    return {free = math.max(free or 0, 0), ttl = ttl, several = several, taken = taken}
-end)
+    if ttl < 1e12 then
+        ttl = math.max(ttl, 0)
+    else
+        ttl = -1 -- a lease of over 30 years stands for a permit that never expires
+    end
+    local firstPermitId = ARGV[1]:sub(1, 16)
+    return {
+        free = math.max(free, 0),
+        ttl = ttl,
+        hasSeveralHolders = total > waiter.units,
+        alreadyGranted = redis.call('zscore', KEYS[permits], firstPermitId),
+    }
+end
+
+return attemptInOrder(readSemaphore)
