@@ -64,7 +64,8 @@ func WithLease(d time.Duration) AcquireOption {
 // WithWait bounds the waiting: after d the call returns ErrNotAcquired, or ErrUnavailable if the
 // server did not answer by then. 0 is a single attempt, and negative values are an error. An
 // attempt that is under way when d is over gets 50 ms more for its reply. If that reply grants the
-// lock, the call succeeds.
+// lock, the call succeeds. A waiter of a fair lock then leaves the queue, which can take up to a
+// second, and still succeeds if its turn has come by then.
 func WithWait(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
 		if d < 0 {

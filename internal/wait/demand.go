@@ -44,6 +44,7 @@ type demand struct {
 	idle      *list.Element // in demands.idle; nil while there are waiters
 	idleSince clock.Instant
 	holdTime  time.Duration // the estimate of the usual hold
+	lostEver  uint64        // counts like episode.lost, but is never reset
 	episode
 }
 

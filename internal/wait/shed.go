@@ -29,6 +29,8 @@ type Section struct {
 	demand *demand     // the load record that counts this waiter; nil once the call has stopped waiting
 	timer  *time.Timer // runs the next checkTimeLeft
 	ended  bool        // End has recorded the hold, and must not count it again
+
+	lostBefore uint64 // demand.lostEver at the start of the wait
 }
 
 // joinDemand counts the call among the waiters of its lock, the first time that the call is
@@ -48,6 +50,7 @@ func (w *Waiter[C]) joinDemand() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	s.demand = all.join(s.lock, max(s.budget, time.Millisecond))
+	s.lostBefore = s.demand.lostEver
 	// Make the first check when half of the call's time has passed, so that no call is shed sooner.
 	s.timer = time.AfterFunc(s.budget/2, w.checkTimeLeft)
 	w.section = s
@@ -95,10 +98,13 @@ func (s *Section) leaveDemandLocked() {
 	case s.granted.IsZero():
 		if time.Until(s.deadline) <= s.budget/2 { // a caller that leaves early tells nothing
 			s.demand.lost++
+			s.demand.lostEver++
 			s.demand.countLostCall()
 		}
-	case s.deadline.Sub(s.granted) > s.budget/2:
-		s.demand.episode = episode{} // So short a wait shows that the queue is gone.
+	case s.deadline.Sub(s.granted) > s.budget/2 && s.demand.lostEver == s.lostBefore:
+		// A short wait shows that the queue is gone, unless other waiters were lost meanwhile: the
+		// shedding itself shortens the waits, and any wait is short for a call with a distant deadline.
+		s.demand.episode = episode{}
 	}
 	s.demands.leave(s.demand)
 	s.demand = nil

@@ -53,6 +53,34 @@ func TestFlashSaleFinishesInAnyFleet(t *testing.T) {
 	}
 }
 
+func TestFlashSaleFinishesLongWork(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"plain", "fair"} {
+		for _, work := range []time.Duration{300 * ms, 400 * ms} {
+			virtual(t, kind+"/"+work.String(), func(t *testing.T) {
+				l, _ := sale(kind)
+				limit := 1 / work.Seconds()
+				l.work = work
+				l.phases = []phase{{5 * limit, 20 * sec}}
+				share := single(t).open(1).offer(l).finishedRate(5*sec, 20*sec) / limit
+				t.Log(share)
+				assert.GreaterOrEqual(t, share, 0.8)
+			})
+		}
+	}
+}
+
+func TestPatientCallsDoNotEndTheShedding(t *testing.T) {
+	t.Parallel()
+	flood := contention{seed: 1, kind: "plain", clients: 1, distance: ms, length: 10 * sec, classes: []class{{"usual", 40, sec, 50 * ms}, {"patient", 5, 10 * sec, 50 * ms}}}
+	virtual(t, flood.kind, func(t *testing.T) {
+		all := flood.run(t, config.ShedAuto)
+		share := (all[0].finishedRate(4*sec, flood.length) + all[1].finishedRate(4*sec, flood.length)) / 20
+		t.Log(share)
+		assert.GreaterOrEqual(t, share, 0.85)
+	})
+}
+
 func TestSaleShedsOnlyCallsThatMayBeShed(t *testing.T) {
 	t.Parallel()
 	flood := contention{seed: 1, kind: "plain", clients: 1, distance: ms, length: 5 * sec, classes: []class{{"usual", 200, sec, 50 * ms}, {"patient", 2, 0, ms}}}
