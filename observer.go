@@ -82,9 +82,9 @@ func (all observers) observeFrom(i int, e event.Event) {
 // EventKind says what happened.
 type EventKind int
 
-// The kinds of events. Each Lock or TryLock ends with EventAcquired or EventNotAcquired, and each
-// hold with EventReleased or EventLost. So do Resume, the Acquire of a semaphore and the Wait of a
-// countdown latch, but the last two bring no hold. Detach ends a hold with EventReleased.
+// The kinds of events. Each Lock or TryLock reports EventAcquired or EventNotAcquired when it
+// returns. So do Resume, the Acquire of a semaphore and the Wait of a countdown latch, but the last
+// two bring no hold. Each hold reports EventReleased or EventLost; Detach counts as a release.
 const (
 	// EventWaiting: a call begins to wait, because the lock is taken or the server has failed.
 	EventWaiting = EventKind(event.Waiting)
@@ -100,8 +100,8 @@ const (
 	EventHandedOff = EventKind(event.HandedOff)
 	// EventReleased: Unlock returned Err (nil on success), for a hold that lasted the time Took.
 	EventReleased = EventKind(event.Released)
-	// EventLost: a hold ended before its release, for the reason Err. ErrClosed says that the client
-	// was closed.
+	// EventLost: a hold was lost before its release, for the reason Err. ErrClosed says that the
+	// client was closed.
 	EventLost = EventKind(event.Lost)
 	// EventRenewed: the watchdog renewed the lock's lease.
 	EventRenewed = EventKind(event.Renewed)
@@ -114,13 +114,42 @@ const (
 	// for the reason Err. Until the next one works, they find a free lock only by asking.
 	EventSubscriptionLost = EventKind(event.SubscriptionLost)
 	// EventSubscriptionBack: there is such a connection again, after the time Took. This event does
-	// not come if the calls have ended before.
+	// not come if the calls have returned before.
 	EventSubscriptionBack = EventKind(event.SubscriptionBack)
 	// EventLayoutChanged: some locks have another master now, or their single server has restarted.
 	EventLayoutChanged = EventKind(event.LayoutChanged)
 	// EventCounted: a call that changes a semaphore or a countdown latch without a hold, such as
 	// Release or CountDown, returned Err (nil on success) after the time Took.
 	EventCounted = EventKind(event.Counted)
+	// EventMultiLock: the Lock or TryLock of a multi-lock returned Err (nil on success) after the time
+	// Took. LockKind is "multi", and Name is that of the first member. Of the clients whose members
+	// were tried, the first with an observer reports this event.
+	EventMultiLock = EventKind(event.MultiLock)
+	// EventHeldBack: a call begins to wait in the client, because too many requests to its server are
+	// in flight. See config.LoadShedding.
+	EventHeldBack = EventKind(event.HeldBack)
+	// EventShed: a call has left its lock's queue, because too little time is left for its work.
+	// EventNotAcquired follows when its deadline expires.
+	EventShed = EventKind(event.Shed)
+	// EventCutOff: a call has spent most of its time waiting for a lock that changes hands, and its
+	// deadline has then expired during the hold, after the time Took. EventReleased follows.
+	EventCutOff = EventKind(event.CutOff)
+)
+
+// Cause is the client's diagnosis of a failed call. It is meant for metrics and alerts, and can be
+// wrong for a single call, as in the first seconds of an outage.
+type Cause string
+
+// The causes of failed calls.
+const (
+	// CauseSlowServer: Redis answers, but too late. The server is overloaded, or the route is slow.
+	CauseSlowServer = Cause(event.SlowServer)
+	// CauseHotLock: the lock changes hands, but the call's turn did not come in time.
+	CauseHotLock = Cause(event.HotLock)
+	// CauseHeldLock: the lock was taken, and the client has seen no release. The lock may be stuck.
+	CauseHeldLock = Cause(event.HeldLock)
+	// CauseOutage: Redis does not answer, or refuses the request.
+	CauseOutage = Cause(event.Outage)
 )
 
 // String is the kind in words.
@@ -132,9 +161,9 @@ type Event struct {
 	Kind EventKind
 	Time time.Time // when it happened
 
-	// Context is the one given to Lock or TryLock, for its values such as a trace. It may have
-	// ended, or serve another request by now: see [CapturingObserver]. For renewals and servers it is
-	// an empty one.
+	// Context is the one given to Lock or TryLock, for its values such as a trace. It may be
+	// cancelled, or serve another request by now: see [CapturingObserver]. For renewals and servers it
+	// is an empty context.
 	Context context.Context
 
 	LockKind string // such as "plain"; also "semaphore", "permits" (which expire) and "countdown"
@@ -152,6 +181,13 @@ type Event struct {
 
 	Server string // the address, for a subscription
 	Err    error  // why it failed or was lost; nil on success
+
+	// Cause says why the call of an EventNotAcquired or EventMultiLock has failed. It is empty after
+	// a cancellation or a wrong use, and if the call found its lock taken and did not wait.
+	Cause Cause
+	// Member marks an EventAcquired, EventNotAcquired or EventMultiLock of a call that a multi-lock
+	// made for a member. Leave such events out to count each of the program's calls once.
+	Member bool
 }
 
 // withCaptured is the Context of an event for a CapturingObserver. It still has the caller's
@@ -171,9 +207,9 @@ func (e Event) Captured() context.Context {
 }
 
 // Result says in one word what Err means: "ok", "taken" (somebody else holds the lock), "canceled"
-// (the caller's context has ended), "unavailable", "lost", "closed", "spent" (a ticket has expired,
-// or was used before), or "error" for a wrong use of the lock. These are all words, so they are
-// good for the label of a metric.
+// (the caller's context was cancelled or has expired), "unavailable", "lost", "closed", "spent" (a
+// ticket has expired, or was used before), or "error" for a wrong use of the lock. These are all
+// words, so they are good for the label of a metric.
 func (e Event) Result() string {
 	for _, result := range results {
 		if errors.Is(e.Err, result.err) {
@@ -186,7 +222,7 @@ func (e Event) Result() string {
 	return "error"
 }
 
-// results are in the order in which they count: a loss, or a call that its caller has ended, can
+// results are in the order in which they count: a loss, or a cancelled call, can
 // also say what the server's fault was.
 var results = []struct {
 	err  error
@@ -201,6 +237,6 @@ func newEvent(e event.Event) Event {
 	return Event{
 		Kind: EventKind(e.Kind), Time: e.Time, Owner: Owner{e.Owner}, Took: e.Took,
 		RoundTrip: e.RoundTrip, Lease: e.Lease, LastRenewal: e.Renewed, Server: e.Server, Err: e.Err,
-		LockKind: e.LockKind, Name: e.Lock,
+		LockKind: e.LockKind, Name: e.Lock, Cause: Cause(e.Cause), Member: e.Member,
 	}
 }

@@ -407,6 +407,6 @@ func TestObserverSeesEachMemberThatIsTakenAtOnce(t *testing.T) {
 				require.Greater(r, e.Took, 20*time.Millisecond)
 			}
 		}
-		require.Equal(r, []string{"not acquired b", "waiting b", "acquired a", "acquired b", "released a", "released b"}, got)
+		require.Equal(r, []string{"not acquired b", "multi-lock a", "waiting b", "acquired a", "acquired b", "multi-lock a", "released a", "released b"}, got)
 	})
 }

@@ -146,12 +146,14 @@ func (l *Lock) acquire(ctx context.Context, op string, defaultWait time.Duration
 		return nil, l.wrap(op, err)
 	}
 	a := &acquisition{lock: l, params: params, parent: ctx, owner: l.ownerFor(ctx), waitBudget: l.waitBudget}
-	a.contention = &wait.Contention{Context: ownership.WithDefaultOwner(ctx, a.owner)}
+	a.contention = &wait.Contention{Context: ownership.WithDefaultOwner(ctx, a.owner), Outer: wait.ContentionOf(ctx)}
 	a.caller = a.contention
+	began := time.Now()
 	if params.Wait > 0 {
-		a.deadline = time.Now().Add(params.Wait)
+		a.deadline = began.Add(params.Wait)
 	}
 	h, err := a.run()
+	a.report(time.Since(began), err)
 	if err != nil {
 		return nil, &redlatch.Error{Op: op, Name: l.name, Err: err, Wait: params.LimitOf(err)}
 	}

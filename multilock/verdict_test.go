@@ -65,7 +65,7 @@ func TestObserverSeesOneWholeWaitForABusyMember(t *testing.T) {
 					require.True(t, e.Kind != redlatch.EventAcquired || e.Took >= busyFor, e.Took)
 				}
 			}
-			require.Equal(t, []redlatch.EventKind{redlatch.EventWaiting, redlatch.EventAcquired, redlatch.EventReleased}, kinds)
+			require.Equal(t, []redlatch.EventKind{redlatch.EventWaiting, redlatch.EventAcquired, redlatch.EventMultiLock, redlatch.EventReleased}, kinds)
 		})
 	}
 }

@@ -162,7 +162,7 @@ func overflowOr(answer lua.Grant, err error) error {
 // waitParams returns the parameters of an acquisition, with the client's wait limit where the call
 // has none.
 func (s *common) waitParams(permits int, params acquire.Params) counter.Params {
-	wanted := counter.Params{Permits: permits, Wait: params.Wait}
+	wanted := counter.Params{Permits: permits, Wait: params.Wait, Member: params.Member}
 	if session := s.counter().Session; session != nil {
 		wanted.Owner = ownership.Owner{Client: session.ID, Thread: ownership.NewThread()}
 		if params.Wait == acquire.NoLimit && session.Config.MaxWait > 0 && !params.Member {

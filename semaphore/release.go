@@ -81,7 +81,9 @@ type unlockCall struct {
 func (h *hold) Unlock(ctx context.Context) error {
 	s, hasTime := h.session(), ctx.Err() == nil // asked first, since the work's context ends with the hold
 	u := unlockCall{hold: h, began: s.Now()}
-	h.section.End()
+	if tooLate := h.section.End(); tooLate {
+		h.ReportCutOff(h)
+	}
 	if err := u.begin(); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -82,7 +83,13 @@ func (s *Expirable) Resume(ctx context.Context, ticket string, opts ...redlatch.
 	began := h.session().Now()
 	err = s.counter().UseTicket(ctx, t.Owner(), func(reserved *session.Reservation) error { return h.resume(t, reserved, params.Note) })
 	report := h.Event(h, event.NotAcquired, h.session().Now().Sub(began), err)
+	report.Member = params.Member
+	blame := wait.Blame{Outage: s.counter().IsDown(err)}
+	if params.Member {
+		wait.ContentionOf(ctx).AddBlame(h.session(), blame)
+	}
 	if err != nil {
+		report.Cause = blame.Cause(err, report.Took)
 		h.session().Events.Report(report)
 		return nil, s.wrap("resume", err)
 	}

@@ -1,6 +1,10 @@
 package conn
 
-import "context"
+import (
+	"context"
+	"slices"
+	"time"
+)
 
 // Doubts gets a signal when the connection for requests has ended or was replaced, and after Doubt.
 // One goroutine may read it.
@@ -17,6 +21,17 @@ func (s *Server) Doubt() {
 // Connections is how many there have been for requests. Between two of them, the server may have
 // restarted.
 func (s *Server) Connections() int64 { return s.connections.Load() }
+
+// HeardWithin reports whether any reply has arrived within d on a connection that requests share.
+// An overloaded server still sends replies when its connection already counts as silent.
+func (s *Server) HeardWithin(d time.Duration) bool {
+	heard := func(c *Conn) bool {
+		return c != nil && c.wire != nil && time.Since(time.Unix(0, c.wire.alive.Load())) < d
+	}
+	s.requests.mu.Lock()
+	defer s.requests.mu.Unlock()
+	return heard(s.requests.current) || slices.ContainsFunc(s.requests.retired, heard)
+}
 
 // announce tells the server of a new connection, if it is the one for requests.
 func (c *connector) announce(conn *Conn) {

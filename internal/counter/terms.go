@@ -18,6 +18,8 @@ type Params struct {
 	Wait time.Duration
 	// Owner names the call in events.
 	Owner ownership.Owner
+	// Member is true if a multi-lock makes the call.
+	Member bool
 	// Unbounded: nothing says whether there can ever be so many permits.
 	Unbounded bool
 	Taker     Taker

@@ -28,6 +28,7 @@ type waiter struct {
 	owner   wait.Owner[*waiter]
 	unset   bool          // at its last refusal the semaphore had no counter
 	trip    time.Duration // of its grant
+	blame   wait.Blame    // set when the call returns
 
 	// Guarded by the session's mutex.
 
@@ -53,6 +54,10 @@ func (c *Counter) Await(ctx context.Context, params Params) error {
 	}
 	w := &waiter{Params: params, counter: c, caller: c.Capture(ctx), began: c.Session.Now()}
 	err := fault.Describe(w.admitAndRun())
+	w.blame = w.waiting.Conclude(err, c.IsDown(err))
+	if w.Member {
+		wait.ContentionOf(ctx).AddBlame(c.Session, w.blame)
+	}
 	if err != nil {
 		w.report(event.NotAcquired, err)
 		return err
@@ -266,9 +271,10 @@ func (w *waiter) Report(k event.Kind) { w.report(k, nil) }
 
 func (w *waiter) report(k event.Kind, err error) {
 	if c := w.counter; c.Session.Events.Wants(k) {
+		took := c.Session.Now().Sub(w.began)
 		c.Session.Events.Report(event.Event{
 			Kind: k, Context: w.caller, Lock: c.Name, LockKind: c.Kind, Owner: w.Owner,
-			Took: c.Session.Now().Sub(w.began), RoundTrip: w.trip, Err: err,
+			Took: took, RoundTrip: w.trip, Err: err, Cause: w.blame.Cause(err, took), Member: w.Member,
 		})
 	}
 }

@@ -44,11 +44,8 @@ func (e *Engine) Acquire(ctx context.Context, l *Lock, params acquire.Params) (h
 	if err = a.admit(); err == nil {
 		hold, err = a.run()
 	}
-	switch {
-	case err == nil:
-		a.report(event.Acquired, nil)
-	case e != nil: // a lock made from a nil client has no engine, and so no observers
-		a.report(event.NotAcquired, err)
+	if e != nil { // a lock made from a nil client has no engine, and so no observers
+		a.reportResult(err)
 	}
 	return hold, err
 }
@@ -204,19 +201,32 @@ func (a *acquisition) describe(err error) error {
 // capped at MaxHold.
 func (a *acquisition) lease() time.Duration { return a.engine.leaseOf(&a.params) }
 
+// reportResult tells the observers, and an enclosing multi-lock, how the call has gone.
+func (a *acquisition) reportResult(err error) {
+	blame := a.waiter.Conclude(err, a.lock.IsDown(err))
+	if a.params.Member {
+		wait.ContentionOf(a.caller).AddBlame(a.engine.session, blame)
+	}
+	k := event.Acquired
+	if err != nil {
+		k = event.NotAcquired
+	}
+	a.report(k, err, blame)
+}
+
 // report sends an event about this call to the client's observers, if there are any.
-func (a *acquisition) report(k event.Kind, err error) {
+func (a *acquisition) report(k event.Kind, err error, blame wait.Blame) {
 	if !a.engine.session.Events.Wants(k) {
 		return
 	}
 	a.engine.reportCall(&callEvent{
-		kind: k, ctx: a.caller, lock: a.lock, owner: a.params.Owner,
-		took: a.params.Waited + time.Since(a.began), roundTrip: a.roundTrip, err: err,
+		kind: k, ctx: a.caller, lock: a.lock, owner: a.params.Owner, member: a.params.Member,
+		took: a.params.Waited + time.Since(a.began), roundTrip: a.roundTrip, err: err, blame: blame,
 	})
 }
 
 // Report implements wait.Call: it sends an event of the waiter to the client's observers.
-func (a *acquisition) Report(k event.Kind) { a.report(k, nil) }
+func (a *acquisition) Report(k event.Kind) { a.report(k, nil, wait.Blame{}) }
 
 // Channel implements wait.Call: it returns the pub/sub channel that announces the lock's releases
 // to this owner.

@@ -70,6 +70,8 @@ type atomicAcquisition struct {
 	roundTrip time.Duration // duration of the last request; 0 until a request was sent
 	obstacle  int           // index of the lock that blocked the last attempt; 0 if none did
 	firstBusy *Lock         // the first lock that made the call wait; nil if it has not waited
+	heldBack  bool          // event.HeldBack has been reported
+	blame     wait.Blame    // has no time behind owners: the polls take at most a quarter of the wait
 }
 
 // AcquireAtomic takes several locks for one owner with one script: all of them, or none. If a lock
@@ -113,6 +115,8 @@ func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) At
 	}
 	defer a.finish()
 	outcome, err := a.run()
+	a.blame.Outage = locks[0].IsDown(err)
+	wait.ContentionOf(ctx).AddBlame(e.session, a.blame)
 	if outcome != AtomicDeclined { // after a decline, the caller's Acquire calls report the events
 		a.reportResult(err)
 	}
@@ -272,7 +276,10 @@ func (a *atomicAcquisition) report(k event.Kind, l *Lock, err error) {
 	if !e.session.Events.Wants(k) {
 		return
 	}
-	c := callEvent{kind: k, ctx: a.values, lock: l, owner: a.params.Owner, took: e.now().Sub(a.began), err: err}
+	c := callEvent{
+		kind: k, ctx: a.values, lock: l, owner: a.params.Owner, member: true,
+		took: e.now().Sub(a.began), err: err, blame: a.blame,
+	}
 	if k == event.Acquired {
 		c.roundTrip = a.roundTrip
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/session"
@@ -41,6 +42,10 @@ func (a *atomicAcquisition) attempt() (atomicAttemptStatus, error) {
 	status, err := a.tryAcquire()
 	if status != atomicAttemptThrottled {
 		return status, err
+	}
+	if !a.heldBack {
+		a.heldBack = true
+		a.report(event.HeldBack, a.locks[0], nil)
 	}
 	params := session.CreditWait{
 		Deadline: wait.DeadlineOf(a.caller), WaitEnds: a.deadline, Continues: a.roundTrip > 0, Rejecting: s.Rejecting(session.ClassNewCall),

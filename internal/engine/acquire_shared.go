@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/wait"
 )
 
 // This file contains the steps that Acquire (one lock) and AcquireAtomic (several locks) share:
@@ -45,6 +46,8 @@ type callEvent struct {
 	took      time.Duration // time since the call began
 	roundTrip time.Duration // duration of the request that was granted; 0 if there was none
 	err       error
+	blame     wait.Blame
+	member    bool // a multi-lock has made the call
 }
 
 // reportCall queues an event of an acquiring call for the observers. Callers check Events.Wants
@@ -53,7 +56,7 @@ func (e *Engine) reportCall(c *callEvent) {
 	c.owner.Client = e.session.ID
 	e.session.Events.Report(event.Event{
 		Kind: c.kind, Context: c.ctx, Lock: c.lock.Name, LockKind: c.lock.Kind.Name, Owner: c.owner,
-		Took: c.took, RoundTrip: c.roundTrip, Err: c.err,
+		Took: c.took, RoundTrip: c.roundTrip, Err: c.err, Cause: c.blame.Cause(c.err, c.took), Member: c.member,
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/ticket"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -44,10 +45,15 @@ func (e *Engine) Resume(ctx context.Context, l *Lock, t *ticket.Ticket, params a
 	})
 	report := event.Event{
 		Kind: event.Acquired, Context: ctx, Lock: l.Name, LockKind: l.Kind.Name, Owner: owner,
-		Took: time.Since(began), RoundTrip: r.roundTrip, Err: err,
+		Took: time.Since(began), RoundTrip: r.roundTrip, Err: err, Member: params.Member,
+	}
+	blame := wait.Blame{Outage: l.IsDown(err)}
+	if params.Member {
+		wait.ContentionOf(ctx).AddBlame(e.session, blame)
 	}
 	if err != nil {
 		report.Kind = event.NotAcquired
+		report.Cause = blame.Cause(err, report.Took)
 	}
 	e.session.Events.Report(report)
 	return hold, err

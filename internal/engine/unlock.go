@@ -81,7 +81,9 @@ func (h *Hold) Unlock(ctx context.Context) error {
 	began := e.now()
 	// Check ctx before the hold ends: ctx may be the hold's own context, which Unlock cancels.
 	u := &unlockCall{hold: h, ctxWasLive: ctx.Err() == nil}
-	h.section.End()
+	if tooLate := h.section.End(); tooLate {
+		h.ReportCutOff(h)
+	}
 	inOrder, err := u.begin(began)
 	if err != nil {
 		return err

@@ -34,7 +34,9 @@ func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error, handled boo
 	locks := make([]*Lock, len(holds))
 	for i, h := range holds {
 		locks[i] = h.lock
-		h.section.End()
+		if tooLate := h.section.End(); tooLate {
+			h.ReportCutOff(h)
+		}
 	}
 	u := &atomicUnlock{engine: e}
 	began := e.now()

@@ -32,6 +32,21 @@ const (
 	SubscriptionBack
 	LayoutChanged
 	Counted
+	MultiLock
+	HeldBack
+	Shed
+	CutOff
+)
+
+// Cause says why a call has failed. The root package documents the values.
+type Cause string
+
+// The causes of failed calls.
+const (
+	SlowServer Cause = "slow server"
+	HotLock    Cause = "hot lock"
+	HeldLock   Cause = "held lock"
+	Outage     Cause = "outage"
 )
 
 var eventNames = map[Kind]string{
@@ -39,7 +54,7 @@ var eventNames = map[Kind]string{
 	Lost: "lost", Renewed: "renewed", RenewalFailed: "renewal failed",
 	Waiting: "waiting", Woken: "woken", HandedOff: "handed off", HeldLong: "held long",
 	SubscriptionLost: "subscription lost", SubscriptionBack: "subscription back", LayoutChanged: "layout changed",
-	Counted: "counted",
+	Counted: "counted", MultiLock: "multi-lock", HeldBack: "held back", Shed: "shed", CutOff: "cut off",
 }
 
 func (k Kind) String() string { return eventNames[k] }
@@ -58,6 +73,8 @@ type Event struct {
 	Renewed   time.Time
 	Server    string
 	Err       error
+	Cause     Cause
+	Member    bool
 
 	write func() // writes a record of Queue.Logger; all else is empty then
 }

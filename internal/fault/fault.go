@@ -125,6 +125,12 @@ func Unanswered(err error) bool {
 	return errors.As(err, &failed) && IsEndOfContext(failed.err)
 }
 
+// RequestTimedOut is like Unanswered, but includes the timeouts of the network.
+func RequestTimedOut(err error) bool {
+	var failed *unavailable
+	return errors.As(err, &failed) && (IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
+}
+
 // UseAnotherName is what to do about a name under which there is a lock of another kind.
 const UseAnotherName = "the name is in use by a lock of another kind; choose another name"
 

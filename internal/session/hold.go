@@ -69,6 +69,12 @@ func (r *HoldReport) Live(h Hold, token int64, validUntil clock.Instant) Live {
 	}
 }
 
+// ReportCutOff reports that the caller's deadline has expired during a hold that came too late.
+func (r *HoldReport) ReportCutOff(h Hold) {
+	s := sessionOf(h)
+	s.Events.Report(r.Event(h, event.CutOff, s.Now().Sub(r.Since), nil))
+}
+
 // ReportRelease reports the result of an Unlock or a Detach of a live hold. began is when that call
 // started. localHandOff is true if a waiter in this client got the lock without a request to Redis,
 // so that there is no round trip to report. The caller must not hold the client's mutex.

@@ -60,6 +60,7 @@ func (w *Waiter[C]) afterAttempt(o Outcome, failures *session.Failures) error {
 		return w.Err()
 	}
 	if o.Result == Busy || o.Result == Behind || o.Result == Early {
+		w.watchLock(&o)
 		w.joinDemand()
 	}
 	switch o.Result {

@@ -2,8 +2,12 @@ package wait
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/session"
 )
 
 // Contention is a context through which a multi-lock learns whether any of its member locks had to
@@ -11,7 +15,14 @@ import (
 // simply have been slow.
 type Contention struct {
 	context.Context
-	seen atomic.Bool
+	// Outer belongs to the enclosing multi-lock, or is nil. A member's call can outlive the hold, and
+	// must not look for Outer in the caller's context then.
+	Outer *Contention
+	seen  atomic.Bool
+
+	mu       sync.Mutex       // guards the rest
+	blame    Blame            // the sum over the members' calls
+	observed *session.Session // the first client of a member that has an observer
 }
 
 type contentionKey struct{}
@@ -38,12 +49,36 @@ func (c *Contention) Note() {
 		return
 	}
 	if alreadySeen := c.seen.Swap(true); !alreadySeen {
-		ContentionOf(c.Context).Note()
+		c.Outer.Note()
 	}
 }
 
 // Seen reports whether Note has recorded another owner.
 func (c *Contention) Seen() bool { return c.seen.Load() }
+
+// AddBlame records what the call of a member of the client s has waited for, in c and in the
+// Contention of each enclosing multi-lock. It does nothing if c is nil.
+func (c *Contention) AddBlame(s *session.Session, b Blame) {
+	for ; c != nil; c = c.Outer {
+		c.mu.Lock()
+		c.blame.hot += b.hot
+		c.blame.held += b.held
+		c.blame.slowed = c.blame.slowed || b.slowed
+		c.blame.Outage = c.blame.Outage || b.Outage
+		if c.observed == nil && s.Events.Wants(event.MultiLock) {
+			c.observed = s
+		}
+		c.mu.Unlock()
+	}
+}
+
+// Blame returns what the members have waited for, and the client that reports the multi-lock's
+// call. That is nil if no member with an observer was tried.
+func (c *Contention) Blame() (*session.Session, Blame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.observed, c.blame
+}
 
 // DeadlineOf returns the earliest deadline of ctx and of the multi-locks that enclose the call, or
 // the zero time if there is none. The context that a multi-lock gives to a member has no deadline

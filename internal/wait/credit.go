@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/session"
 )
@@ -48,6 +49,10 @@ func (w *Waiter[C]) attemptOnce() Outcome {
 // awaitCredit sleeps until a Throttled attempt should be repeated, or until giveUpAt unless that is
 // zero. It returns the errors of Session.AwaitCredit.
 func (w *Waiter[C]) awaitCredit(giveUpAt time.Time) error {
+	if !w.heldBack {
+		w.heldBack = true
+		w.Call.Report(event.HeldBack)
+	}
 	return w.session.AwaitCredit(w.ctx, &w.credit, w.params.Key.Name, session.CreditWait{
 		Deadline:  DeadlineOf(w.caller),
 		WaitEnds:  w.deadline,

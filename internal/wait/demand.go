@@ -27,8 +27,8 @@ const (
 	maxLogged = 100
 )
 
-// demands tracks the load on each lock for which calls with a deadline wait, or have just waited.
-// The client's mutex guards it.
+// demands tracks the load on each lock for which calls with a deadline or a wait limit wait, or
+// have just waited. The client's mutex guards it.
 type demands struct {
 	session     *session.Session
 	byLock      map[Key]*demand
@@ -40,12 +40,13 @@ type demands struct {
 // demand tracks the load on one lock.
 type demand struct {
 	lock      Key
-	waiters   int           // the number of calls with a deadline that wait for the lock
+	waiters   int           // the number of calls of join without a leave
 	idle      *list.Element // in demands.idle; nil while there are waiters
 	idleSince clock.Instant
 	holdTime  time.Duration // the estimate of the usual hold
 	lostEver  uint64        // counts like episode.lost, but is never reset
 	episode
+	turnover
 }
 
 // episode describes a period in which calls fail at a lock. The zero value means that none do.
@@ -59,17 +60,21 @@ type episode struct {
 	cutOff bool // a deadline has cut off a hold, so waiters need time for their work
 }
 
-// join counts a further waiter of a lock. budget is the time that the waiter has.
+// join counts a further waiter of a lock. budget is the time that the waiter has, or 0 if the
+// waiter only watches the lock.
 func (all *demands) join(lock Key, budget time.Duration) *demand {
 	all.forgetIdle()
 	d := all.byLock[lock]
 	if d == nil {
-		// The first hold is no first estimate: it may hang, or be cut off after a moment.
-		d = &demand{lock: lock, holdTime: budget / 32}
+		d = &demand{lock: lock}
 		all.byLock[lock] = d
 	} else if d.idle != nil {
 		all.idle.Remove(d.idle)
 		d.idle = nil
+	}
+	if d.holdTime == 0 {
+		// The first hold is no first estimate: it may hang, or be cut off after a moment.
+		d.holdTime = budget / 32
 	}
 	d.waiters++
 	return d
@@ -134,8 +139,15 @@ func (d *demand) timeForWork() time.Duration {
 	return 2*d.holdTime - d.holdTime*time.Duration(min(d.lost, 32))/64
 }
 
-// logLocked warns that waiters of a lock are being shed, within the bounds logPeriod and maxLogged.
-func (all *demands) logLocked(key string, holdTime time.Duration) {
+// countLossLocked records a call that has run out of time at a lock that changes hands.
+func (all *demands) countLossLocked(d *demand) {
+	if hot := d.countLoss(all.session.Now()); hot {
+		all.logLocked(d.lock.Name, "its calls run out of time")
+	}
+}
+
+// logLocked names a hot lock, within the bounds logPeriod and maxLogged.
+func (all *demands) logLocked(key, effect string, attrs ...any) {
 	if now := all.session.Now(); all.logged == nil || now.Sub(all.loggedSince) >= logPeriod {
 		all.logged = make(map[string]bool)
 		all.loggedSince = now
@@ -144,6 +156,5 @@ func (all *demands) logLocked(key string, holdTime time.Duration) {
 		return
 	}
 	all.logged[key] = true
-	all.session.Log.Warn("a lock is wanted more often than it can serve; waiters that can't finish in time leave its queue",
-		"lock", clip.Text(key), "hold", holdTime.Round(time.Microsecond))
+	all.session.Log.Warn("a lock is wanted more often than it can serve; "+effect, append([]any{"lock", clip.Text(key)}, attrs...)...)
 }

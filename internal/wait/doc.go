@@ -78,6 +78,7 @@
 // # Special cases
 //
 //   - arrival.go keeps new waiters of a fair lock in order while they wait for credits.
+//   - blame.go finds why a call has failed, and turnover.go whether its lock changes hands.
 //   - demand.go finds overloaded locks, and shed.go sheds their waiters that have too little time.
 //   - departure.go lets a fair waiter that gives up take the lock with its last request.
 //   - lastlook.go makes one more attempt before the deadline, in case a message was lost.

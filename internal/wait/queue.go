@@ -173,6 +173,7 @@ func (w *Waiter[C]) LeaveLocked(err error) {
 	if q == nil {
 		return
 	}
+	w.keepEvidenceLocked()
 	wasFirst := q.first == w
 	if wasFirst && w.queueErr == nil && fault.FromServer(err) {
 		for other := w.next; other != nil; other = other.next {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/event"
 )
 
 // This file sheds load from a lock that gets more calls than it can serve. Waiters are served in
@@ -28,6 +29,7 @@ type Section struct {
 
 	demand *demand     // the load record that counts this waiter; nil once the call has stopped waiting
 	timer  *time.Timer // runs the next checkTimeLeft
+	late   bool        // the call has spent most of its time waiting for a hot lock
 	ended  bool        // End has recorded the hold, and must not count it again
 
 	lostBefore uint64 // demand.lostEver at the start of the wait
@@ -37,7 +39,7 @@ type Section struct {
 // blocked. It skips calls without a deadline, and calls that do not report the length of their hold
 // (Params.Holds).
 func (w *Waiter[C]) joinDemand() {
-	if w.metOwner || !w.params.Holds || w.session.Config.LoadShedding == config.ShedNever {
+	if w.metOwner || !w.params.Holds {
 		return
 	}
 	w.metOwner = true
@@ -56,6 +58,9 @@ func (w *Waiter[C]) joinDemand() {
 	w.section = s
 }
 
+// mayShed is false with ShedNever. Holds are measured then too, to report those that are cut off.
+func (all *demands) mayShed() bool { return all.session.Config.LoadShedding != config.ShedNever }
+
 // checkTimeLeft sheds the waiter if it has too little time left to finish its work, and otherwise
 // schedules the next check.
 func (w *Waiter[C]) checkTimeLeft() {
@@ -63,7 +68,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 	defer w.session.Mu.Unlock()
 	s := w.section
 	d := s.demand
-	if d == nil || w.queue == nil {
+	if d == nil || w.queue == nil || !w.queues.demands.mayShed() {
 		return
 	}
 	left := time.Until(s.deadline)
@@ -112,12 +117,15 @@ func (s *Section) leaveDemandLocked() {
 }
 
 func (w *Waiter[C]) leaveDemand() {
-	if w.section == nil {
+	if w.watched == nil {
 		return
 	}
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
-	w.section.leaveDemandLocked()
+	if w.section != nil {
+		w.section.leaveDemandLocked()
+	}
+	w.queues.demands.leave(w.watched)
 }
 
 // AwaitEnd returns the final error of a call that has left its queue and cleaned up. err is the
@@ -127,6 +135,7 @@ func (w *Waiter[C]) AwaitEnd(err error) error {
 	if !errors.Is(err, errShed) {
 		return err
 	}
+	w.Call.Report(event.Shed)
 	for {
 		if stopErr := w.block(nil, nil, nil); stopErr != nil {
 			return stopErr
@@ -144,10 +153,11 @@ func (w *Waiter[C]) BeginSection() *Section {
 }
 
 // End records the length of the hold, whose release begins now. It does nothing if s is nil. The
-// caller must not hold the client's mutex.
-func (s *Section) End() {
+// caller must not hold the client's mutex. End reports whether a hot lock has left the work too
+// little time, which the caller reports as event.CutOff.
+func (s *Section) End() (tooLate bool) {
 	if s == nil {
-		return
+		return false
 	}
 	length := max(time.Since(s.granted), time.Microsecond)
 	cutOff := s.wasCutOff()
@@ -156,14 +166,20 @@ func (s *Section) End() {
 	defer mu.Unlock()
 	d := s.demands.byLock[s.lock]
 	if s.ended || d == nil {
-		return
+		return false
 	}
 	s.ended = true
-	if d.sheds && d.cutOff && d.lost > 0 && !cutOff {
+	if s.demands.mayShed() && d.sheds && d.cutOff && d.lost > 0 && !cutOff {
 		// Early in an episode, the estimate is still too low.
-		s.demands.logLocked(s.lock.Name, max(d.holdTime, length))
+		s.demands.logLocked(s.lock.Name, "waiters that can't finish in time leave its queue",
+			"hold", max(d.holdTime, length).Round(time.Microsecond))
 	}
 	d.countHold(length, cutOff)
+	tooLate = cutOff && s.late
+	if tooLate {
+		s.demands.countLossLocked(d)
+	}
+	return tooLate
 }
 
 // wasCutOff reports whether the hold is being released at about its deadline, which suggests that

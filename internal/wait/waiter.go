@@ -52,6 +52,7 @@ type Waiter[C Call] struct {
 	credit     session.Credit // the right to send one request, for the current or the next attempt
 	usesCredit bool           // the current attempt was admitted with credit, and must return it
 	metOwner   bool           // another owner has blocked an attempt, so joinDemand has already run
+	heldBack   bool           // event.HeldBack has been reported
 	lastLook   *time.Timer    // triggers one more attempt before the deadline; nil until it is planned
 
 	roundTrip time.Duration // how long the latest refused attempt took; 0 before the first refusal
@@ -83,6 +84,10 @@ type Waiter[C Call] struct {
 	// section measures the call's hold for load shedding. It is nil unless the caller's context has
 	// a deadline and another owner has blocked the call.
 	section *Section
+	// watched is the record of the lock, from the time blockedAt when a call with a deadline or a wait
+	// limit was first blocked. It is nil for other calls.
+	watched   *demand
+	blockedAt clock.Instant
 	// arrival is the waiter's element in Queues.arrivals, or nil. Only the call's own goroutine
 	// changes the field, so that goroutine may read it without the mutex.
 	arrival *list.Element

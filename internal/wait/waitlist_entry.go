@@ -53,6 +53,12 @@ func (p *place) plan() (attemptAt clock.Instant, heldBack bool) {
 	return p.AttemptAt(), p.HeldBack()
 }
 
+func (p *place) lastRelease() clock.Instant {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ReleasedAt()
+}
+
 // mayHaveEntryLocked reports whether the wait list in Redis may contain an entry for the queue.
 func (p *place) mayHaveEntryLocked() bool { return p.leaveParams != nil }
 

@@ -174,6 +174,9 @@ func (p *Place) AttemptAt() clock.Instant {
 // as the waiter knows.
 func (p *Place) HeldBack() bool { return p.state == stateHeldBack }
 
+// ReleasedAt returns when the latest release message arrived, or 0 if none has.
+func (p *Place) ReleasedAt() clock.Instant { return p.releasedAt }
+
 // delay returns the head start that the waiter gives to the clients ahead of it in the list.
 func (p *Place) delay() time.Duration {
 	switch p.role {

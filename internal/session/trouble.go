@@ -1,0 +1,36 @@
+package session
+
+import (
+	"errors"
+
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// IsDown reports whether a call has failed with err because the resource's master does not answer
+// or refuses requests. A master whose replies still arrive, however late, is not down.
+func (r *Resource) IsDown(err error) bool {
+	if err == nil || errors.Is(err, fault.ErrNotAcquired) {
+		return false
+	}
+	refused := errors.Is(err, fault.ErrNotReplicated) || (errors.Is(err, fault.ErrUnavailable) && !isDelay(err))
+	if refused || !r.Session.isConnected() {
+		return true
+	}
+	master := r.Session.Servers.Master(r.Key)
+	return master == nil || (master.Current() == nil && !master.HeardWithin(r.Session.Timeouts.Command))
+}
+
+// isDelay reports whether err only says that a reply has not come in time.
+func isDelay(err error) bool {
+	return fault.RequestTimedOut(err) || errors.Is(err, fault.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
+		errors.Is(err, errServerSlow) || errors.Is(err, fault.ErrLate)
+}
+
+// Overloaded reports whether calls have lately waited long for the credits of key's master.
+func (s *Session) Overloaded(key string) bool {
+	master := s.Servers.Master(key)
+	s.overloads.mu.Lock()
+	defer s.overloads.mu.Unlock()
+	return s.overloads.open[master] != nil
+}

@@ -1,0 +1,85 @@
+package wait
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/event"
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// This file finds the cause of a failed call, for its event. The error does not tell: the same
+// deadline expires behind a slow server, a hot lock and a stuck lock.
+
+// quickReply is the time within which no server is called slow, however little time a call had.
+const quickReply = 25 * time.Millisecond
+
+// Blame says what a call has waited for. The rest of its time went to the server.
+type Blame struct {
+	hot  time.Duration // behind owners that came and went
+	held time.Duration // behind an owner, without a sign of a release
+	// slowed is true if the owners came and went at the pace of a slow server.
+	slowed bool
+	// Outage is true if the call's server does not answer, or refuses requests.
+	Outage bool
+}
+
+// Cause returns why a call has failed with err after the time took. It returns "" after a success,
+// a cancellation or a wrong use, and for a call that has found its lock taken without waiting.
+func (b Blame) Cause(err error, took time.Duration) event.Cause {
+	taken := errors.Is(err, fault.ErrNotAcquired)
+	unavailable := errors.Is(err, fault.ErrUnavailable) || errors.Is(err, fault.ErrNotReplicated)
+	troubled := taken || unavailable || errors.Is(err, context.DeadlineExceeded)
+	behindOwners := b.hot+b.held > took/3 || (taken && b.hot+b.held > 0)
+	switch {
+	case !troubled, errors.Is(err, context.Canceled):
+		return ""
+	case behindOwners && b.hot > b.held:
+		return event.HotLock
+	case behindOwners:
+		return event.HeldLock
+	case taken && !b.slowed:
+		return ""
+	case b.Outage:
+		return event.Outage
+	case unavailable || took > quickReply:
+		return event.SlowServer
+	default:
+		return ""
+	}
+}
+
+// Conclude records the result of the call, and returns what the call has waited for. Call it once,
+// after End. outage is true if the call has failed while its server was down.
+func (w *Waiter[C]) Conclude(err error, outage bool) Blame {
+	d := w.watched
+	if d == nil || outage {
+		return Blame{Outage: outage}
+	}
+	overloaded := w.session.Overloaded(w.params.Key.Name)
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	now := w.session.Now()
+	waited := now.Sub(w.blockedAt)
+	isLatch := w.mode == modeSubscribe && !w.params.Ranked
+	if err == nil && !isLatch {
+		d.countGrant(now)
+	}
+	switch {
+	case d.takenAt < w.blockedAt: // The call has only waited for the requests of earlier calls.
+		return Blame{}
+	case !d.changedSince(w.blockedAt):
+		d.heat = 0
+		return Blame{held: waited}
+	case overloaded || d.roundTrip > max(waited/4, quickReply):
+		return Blame{slowed: true}
+	}
+	if err == nil && w.section != nil {
+		w.section.late = waited > w.section.budget/2
+	}
+	if errors.Is(err, fault.ErrNotAcquired) || errors.Is(err, context.DeadlineExceeded) {
+		w.queues.demands.countLossLocked(d)
+	}
+	return Blame{hot: waited}
+}
