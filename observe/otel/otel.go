@@ -17,6 +17,11 @@
 //
 // error.type is a word of redlatch.Event.Result, such as "taken" or "lost", and absent on success.
 //
+// redlatch.lock.calls counts a multi-lock's call once, with the kind "multi" and the group of its
+// first member; the other metrics count its members. Its error.type is "deadline" in place of
+// "canceled" if the context has expired, and its redlatch.cause is a redlatch.Cause or absent.
+//
+//	redlatch.lock.calls           {call}     the program's calls of Lock and TryLock
 //	redlatch.lock.wait.duration   s          calls of Lock and TryLock
 //	redlatch.lock.hold.duration   s          holds; with error.type "lost" if they were lost
 //	redlatch.request.duration     s          answers to "acquire", "renew" and "release"
@@ -64,7 +69,7 @@ type Observer struct {
 	meter               metric.Meter
 	group               func(name string) string
 	wait, hold, request metric.Float64Histogram
-	events              metric.Int64Counter
+	calls, events       metric.Int64Counter
 	measure             func() error // begins to measure the clients, once
 
 	mu      sync.Mutex                             // guards clients
@@ -100,6 +105,9 @@ func New(o Options) (*Observer, error) {
 	v.request = duration("redlatch.request.duration", "Duration of the requests to Redis.")
 	events, fault := v.meter.Int64Counter("redlatch.event.count", metric.WithUnit("{event}"), metric.WithDescription("Other events."))
 	v.events = events
+	faults = errors.Join(faults, fault)
+	v.calls, fault = v.meter.Int64Counter("redlatch.lock.calls", metric.WithUnit("{call}"),
+		metric.WithDescription("Calls of Lock and TryLock; a multi-lock counts once."))
 	return v, errors.Join(faults, fault)
 }
 
@@ -167,9 +175,11 @@ func (v *Observer) Observe(e redlatch.Event) {
 	e.Context = e.Captured()
 	switch e.Kind {
 	case redlatch.EventAcquired, redlatch.EventNotAcquired:
-		v.record(v.wait, e, e.Took, v.lock(e)...)
+		v.recordCall(e)
 		v.answered("acquire", e)
 		v.span("redlatch wait", e, e.Time)
+	case redlatch.EventMultiLock:
+		v.recordCall(e)
 	case redlatch.EventReleased, redlatch.EventLost:
 		v.record(v.hold, e, e.Took, v.lock(e)...)
 		v.answered("release", e)
@@ -179,6 +189,36 @@ func (v *Observer) Observe(e redlatch.Event) {
 	default:
 		v.events.Add(e.Context, 1, metric.WithAttributes(attribute.String("redlatch.event", e.Kind.String())))
 	}
+}
+
+// recordCall measures the wait for a single lock, and counts a call that the program has made.
+func (v *Observer) recordCall(e redlatch.Event) {
+	of := v.lock(e)
+	if e.Err != nil {
+		of = append(of, attribute.String("error.type", e.Result()))
+	}
+	// Both instruments share the attributes of a success, and one allocation for their options.
+	attributes := metric.WithAttributes(of...)
+	options := &struct {
+		wait [1]metric.RecordOption
+		call [1]metric.AddOption
+	}{[1]metric.RecordOption{attributes}, [1]metric.AddOption{attributes}}
+	if e.Kind != redlatch.EventMultiLock {
+		v.wait.Record(e.Context, e.Took.Seconds(), options.wait[:]...)
+	}
+	if e.Member {
+		return
+	}
+	if e.Err != nil {
+		if e.Result() == "canceled" && errors.Is(e.Err, context.DeadlineExceeded) {
+			of = append(v.lock(e), attribute.String("error.type", "deadline"))
+		}
+		if e.Cause != "" {
+			of = append(of, attribute.String("redlatch.cause", string(e.Cause)))
+		}
+		options.call[0] = metric.WithAttributes(of...)
+	}
+	v.calls.Add(e.Context, 1, options.call[:]...)
 }
 
 func (v *Observer) answered(request string, e redlatch.Event) {

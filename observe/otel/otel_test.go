@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 	"weak"
@@ -20,6 +21,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/observe/otel"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -69,6 +71,36 @@ func TestWaitsAndHoldsAreSpansInTheTraceOfTheirCall(t *testing.T) {
 	require.Equal(t, map[string][]string{"redlatch wait": {"", "taken", ""}, "redlatch hold": {"lost", ""}}, results)
 	last := exporter.GetSpans()[4]
 	require.GreaterOrEqual(t, last.EndTime.Sub(last.StartTime), 20*time.Millisecond)
+}
+
+func TestEachCallCountsOnceWithItsOwnResult(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		reader := metric.NewManualReader()
+		observer, err := otel.New(otel.Options{Metrics: metric.NewMeterProvider(metric.WithReader(reader))})
+		require.NoError(t, err)
+		c := fixture.Observed(t, redistest.Start(t).URL(), observer)
+		fixture.Take(t, rlock.New(c, "b"))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err = multilock.New(rlock.New(c, "a"), rlock.New(c, "b")).Lock(ctx)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		synctest.Wait()
+		var all metricdata.ResourceMetrics
+		require.NoError(t, reader.Collect(t.Context(), &all))
+		calls := make(map[string]int64)
+		for _, m := range all.ScopeMetrics[0].Metrics {
+			if m.Name == "redlatch.lock.calls" {
+				for _, point := range m.Data.(metricdata.Sum[int64]).DataPoints {
+					calls[point.Attributes.Encoded(attribute.DefaultEncoder())] = point.Value
+				}
+			}
+		}
+		require.Equal(t, map[string]int64{
+			"redlatch.lock.kind=plain": 1,
+			"error.type=deadline,redlatch.cause=held lock,redlatch.lock.kind=multi": 1,
+		}, calls)
+	})
 }
 
 func TestNamesThatAreNoUTF8AreNotGivenToExporters(t *testing.T) {
@@ -156,7 +188,9 @@ func TestMetricsHaveTheDurationsAndWhatAClientHas(t *testing.T) {
 					found[m.Name+" "+value(of, "redlatch.lock.group")+value(of, "redlatch.request")+" "+value(of, "error.type")] = point.Count
 				}
 			case metricdata.Sum[int64]:
-				found[m.Name] = uint64(data.DataPoints[0].Value) //nolint:gosec // it counts
+				for _, point := range data.DataPoints {
+					found[m.Name] += uint64(point.Value) //nolint:gosec // it counts
+				}
 			}
 		}
 		return found
@@ -164,9 +198,9 @@ func TestMetricsHaveTheDurationsAndWhatAClientHas(t *testing.T) {
 	want := map[string]uint64{
 		"redlatch.lock.wait.duration orders ": 2, "redlatch.lock.wait.duration orders taken": 1, "redlatch.lock.hold.duration orders ": 1,
 		"redlatch.request.duration acquire ": 2, "redlatch.request.duration release ": 1,
-		"redlatch.lock.holds": 1, "redlatch.lock.waiters": 0, "redlatch.channels": 0, "redlatch.in_doubt": 0, "redlatch.connected": 1,
+		"redlatch.lock.calls": 3, "redlatch.lock.holds": 1, "redlatch.lock.waiters": 0, "redlatch.channels": 0, "redlatch.in_doubt": 0, "redlatch.connected": 1,
 	}
-	fixture.Until(t, func() bool { return collected()["redlatch.lock.wait.duration orders taken"] == 1 }, "the last event")
+	fixture.Until(t, func() bool { return collected()["redlatch.lock.calls"] == 3 }, "the last event")
 	require.Equal(t, want, collected())
 	fixture.Release(t, hold)
 }

@@ -9,11 +9,16 @@
 // # Metrics
 //
 // Label kind is the kind of lock, such as "plain". Label result is a word of redlatch.Event.Result,
-// such as "ok", "taken" or "lost". With Options.Group, the first five also have the label lock.
+// such as "ok", "taken" or "lost". With Options.Group, the first six also have the label lock.
 //
+// redlatch_calls_total counts a multi-lock's call once, with the kind "multi" and the group of its
+// first member; the other metrics count its members. Its result is "deadline" in place of
+// "canceled" if the context has expired, and its cause is a redlatch.Cause or empty.
+//
+//	redlatch_calls_total{kind,result,cause}      the program's calls of Lock and TryLock
 //	redlatch_wait_seconds{kind}                  how long calls took, also without success
 //	redlatch_hold_seconds{kind}                  how long locks were held
-//	redlatch_acquisitions_total{kind,result}     calls of Lock and TryLock
+//	redlatch_acquisitions_total{kind,result}     the same for single locks and members
 //	redlatch_waits_total{kind}                   of these, the calls that had to wait
 //	redlatch_holds_ended_total{kind,result}      holds that were released ("ok") or lost
 //	redlatch_renewals_total{result}              renewals of leases, one for each lock
@@ -27,6 +32,8 @@
 package prometheus
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -52,8 +59,8 @@ type Options struct {
 type Metrics struct {
 	options Options
 
-	wait, hold, roundTrip                      *prometheus.HistogramVec
-	acquired, waits, ended, renewals, happened *prometheus.CounterVec
+	wait, hold, roundTrip                             *prometheus.HistogramVec
+	calls, acquired, waits, ended, renewals, happened *prometheus.CounterVec
 
 	holds, waiters, channels, inDoubt, connected *prometheus.Desc
 
@@ -92,7 +99,8 @@ func New(o Options) *Metrics {
 		wait:      histogram("wait_seconds", "How long calls of Lock and TryLock took, also without success.", lock...),
 		hold:      histogram("hold_seconds", "How long locks were held.", lock...),
 		roundTrip: histogram("round_trip_seconds", "How long the server took for a request.", "request"),
-		acquired:  counter("acquisitions_total", "Calls of Lock and TryLock.", result...),
+		calls:     counter("calls_total", "Calls of Lock and TryLock; a multi-lock counts once.", slices.Concat(result, []string{"cause"})...),
+		acquired:  counter("acquisitions_total", "Calls of Lock and TryLock; a multi-lock counts for each member that it tries.", result...),
 		waits:     counter("waits_total", "Calls of Lock and TryLock that had to wait.", lock...),
 		ended:     counter("holds_ended_total", "Holds that were released (ok) or lost.", result...),
 		renewals:  counter("renewals_total", "Renewals of leases.", "result"),
@@ -109,6 +117,7 @@ func New(o Options) *Metrics {
 	for _, k := range []redlatch.EventKind{
 		redlatch.EventWoken, redlatch.EventHandedOff, redlatch.EventHeldLong,
 		redlatch.EventSubscriptionLost, redlatch.EventSubscriptionBack, redlatch.EventLayoutChanged,
+		redlatch.EventHeldBack, redlatch.EventShed, redlatch.EventCutOff,
 	} {
 		m.happened.WithLabelValues(k.String())
 	}
@@ -134,10 +143,14 @@ func (m *Metrics) Observe(e redlatch.Event) {
 		m.ended.WithLabelValues(append(lock, "lost")...)
 		m.acquired.WithLabelValues(append(lock, "unavailable")...)
 		m.answered("acquire", e)
+		m.countCall(lock, e)
 	case redlatch.EventNotAcquired:
 		lock := m.labels(e)
 		m.wait.WithLabelValues(lock...).Observe(e.Took.Seconds())
 		m.acquired.WithLabelValues(append(lock, e.Result())...).Inc()
+		m.countCall(lock, e)
+	case redlatch.EventMultiLock:
+		m.countCall(m.labels(e), e)
 	case redlatch.EventWaiting:
 		lock := m.labels(e)
 		m.waits.WithLabelValues(lock...).Inc()
@@ -155,6 +168,17 @@ func (m *Metrics) Observe(e redlatch.Event) {
 	}
 }
 
+func (m *Metrics) countCall(lock []string, e redlatch.Event) {
+	if e.Member {
+		return
+	}
+	result := e.Result()
+	if result == "canceled" && errors.Is(e.Err, context.DeadlineExceeded) {
+		result = "deadline"
+	}
+	m.calls.WithLabelValues(append(lock, result, string(e.Cause))...).Inc()
+}
+
 // answered leaves out events without a request, such as that of a lost hold.
 func (m *Metrics) answered(request string, e redlatch.Event) {
 	if e.RoundTrip > 0 {
@@ -162,9 +186,9 @@ func (m *Metrics) answered(request string, e redlatch.Event) {
 	}
 }
 
-// labels are the values of kind and lock. There is room for one more.
+// labels are the values of kind and lock. There is room for two more.
 func (m *Metrics) labels(e redlatch.Event) []string {
-	values := make([]string, 1, 3)
+	values := make([]string, 1, 4)
 	values[0] = e.LockKind
 	if m.options.Group == nil {
 		return values
@@ -182,7 +206,7 @@ func (m *Metrics) labels(e redlatch.Event) []string {
 }
 
 func (m *Metrics) vectors() []prometheus.Collector {
-	return []prometheus.Collector{m.wait, m.hold, m.roundTrip, m.acquired, m.waits, m.ended, m.renewals, m.happened}
+	return []prometheus.Collector{m.wait, m.hold, m.roundTrip, m.calls, m.acquired, m.waits, m.ended, m.renewals, m.happened}
 }
 
 // Describe is for the registry.

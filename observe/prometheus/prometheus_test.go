@@ -1,6 +1,7 @@
 package prometheus_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -19,8 +21,10 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/observe/prometheus"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 func TestMain(m *testing.M) { fixture.Main(m) }
@@ -86,6 +90,35 @@ func TestAScrapeShowsWhatHappenedToLocks(t *testing.T) {
 			`redlatch_round_trip_seconds_count{request="release"} 1`,
 			"redlatch_holds 0", "redlatch_waiters 0",
 		)
+	})
+}
+
+func TestEachCallCountsOnceWithItsOwnResult(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		m := prometheus.New(prometheus.Options{Group: func(name string) string { return name }})
+		server := redistest.Start(t)
+		c, other := open(t, server.URL(), m), open(t, server.URL(), m)
+		last := rlock.New(other, "c")
+		all := multilock.New(multilock.New(rlock.New(c, "a"), semaphore.NewExpirable(c, "b", semaphore.Total(1))), last)
+		fixture.Release(t, fixture.Take(t, all))
+		fixture.Take(t, last)
+		expires, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := all.Lock(expires)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		cancelled, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		_, err = all.Lock(cancelled)
+		require.ErrorIs(t, err, context.Canceled)
+		synctest.Wait()
+		require.ElementsMatch(t, []string{
+			`redlatch_calls_total{cause="",kind="multi",lock="a",result="ok"} 1`,
+			`redlatch_calls_total{cause="",kind="plain",lock="c",result="ok"} 1`,
+			`redlatch_calls_total{cause="held lock",kind="multi",lock="a",result="deadline"} 1`,
+			`redlatch_calls_total{cause="",kind="multi",lock="a",result="canceled"} 1`,
+		}, regexp.MustCompile(`redlatch_calls_total\{.*`).FindAllString(scraped(t, m), -1))
+		await(t, m, `redlatch_acquisitions_total{kind="plain",lock="c",result="canceled"} 2`)
 	})
 }
 
