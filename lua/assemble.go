@@ -147,6 +147,9 @@ func (a *assembler) mainFile(r *recipe) string {
 
 // script returns the whole text of a script. omitted is the label of a line to omit, or empty.
 func (a *assembler) script(r *recipe, omitted string) string {
+	if r.Source != "" && !a.annotated && omitted == "" {
+		return r.Source
+	}
 	text := a.mainFile(r)
 	if omitted != "" {
 		before, after, found := strings.Cut(text, "--- @label "+omitted+"\n")

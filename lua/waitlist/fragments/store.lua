@@ -93,7 +93,11 @@ local function readList(count, ownNumber)
     list.header = {}
     local values = {(list.storedHeader or ''):match('^notes' .. (' ?(%d*)'):rep(#headerFields))}
     for i, name in ipairs(headerFields) do
-        list.header[name] = tonumber(values[i] or '') or 0
+        if values[i] == '0' then
+            list.header[name] = 0 -- most fields are 0, and parsing a number is slow
+        else
+            list.header[name] = tonumber(values[i] or '') or 0
+        end
     end
 
     local isComplete = #list ~= count
