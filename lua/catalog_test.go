@@ -61,6 +61,7 @@ func TestHeaderNamesWhatTheScriptReads(t *testing.T) {
 			file, err := os.ReadFile(scriptFiles(t)[script.Name+".lua"])
 			require.NoError(t, err)
 			header, _, _ := strings.Cut(string(file), "\n\n")
+			require.Contains(t, header, "\n-- Java: ", "the header says what Java sees")
 			named := map[string]int{}
 			for _, m := range heading.FindAllStringSubmatch(header, -1) {
 				named[m[1]]++

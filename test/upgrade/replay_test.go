@@ -106,6 +106,9 @@ func (h *history) play() {
 	h.clients = pick(h, 1, 2, 3, 3, 5, 8, 150)
 	h.situation.Micros = 1_800_000_000_000_000
 	longestPause, releaseEvery := pick[int64](h, 2_000, 20_000, 20_000, 200_000, 900_000), pick(h, 2, 5, 30)
+	if h.clients > 100 { // few entries expire, so the list grows beyond the part that a script reads
+		longestPause, releaseEvery = 100, 30
+	}
 	for h.step = 1; h.step <= 300; h.step++ {
 		h.situation.Micros += h.Int64N(longestPause)
 		h.situation.Refused = ""
