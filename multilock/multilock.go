@@ -84,7 +84,7 @@ func newLock(members []redlatch.Locker, need int, waitBudget time.Duration) *Loc
 	}
 	if l.size > maxLocks {
 		l.invalid = fmt.Errorf("a multi-lock of %d locks; at most %d are allowed: "+
-			"take them in batches, or use one lock for the whole set", l.size, maxLocks)
+			"take them in batches, releasing each batch before the next, or use one lock for the whole set", l.size, maxLocks)
 		return l
 	}
 	l.members = slices.Clone(members)

@@ -46,7 +46,8 @@ type speed struct {
 	stall      time.Duration // how late this process wakes from a sleep, on average
 }
 
-// checkSpeed says how fast a server answers, how busy the server is, and whether its clock is right.
+// checkSpeed says how fast a server answers, how busy the server is, and whether its clock is
+// right.
 func checkSpeed(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Finding, error) {
 	before, tellsLoad := n.ReadLoad(ctx)
 	period := time.After(loadPeriod)
@@ -97,8 +98,8 @@ func timeRoundTrips(ctx context.Context, s *locks.Servers, n *topology.Node) (tr
 	return trips, offset, nil
 }
 
-// timeConnect returns the median time to open a TCP connection to the node, without a DNS lookup. It
-// returns 0 for a Unix socket, or if a connection fails.
+// timeConnect returns the median time to open a TCP connection to the node, without a DNS lookup.
+// It returns 0 for a Unix socket, or if a connection fails.
 func timeConnect(ctx context.Context, n *topology.Node, timeout time.Duration) time.Duration {
 	host := n.Host()
 	_, port, err := net.SplitHostPort(n.Address())
