@@ -12,12 +12,12 @@ import (
 )
 
 // Hold is one successful acquisition of a lock. It is safe for concurrent use. A nil or zero Hold
-// holds nothing: its methods return ErrNotHeld, so a deferred Unlock is safe also after a failed
-// Lock.
+// holds nothing: each method with an error result returns ErrNotHeld, so a deferred Unlock is safe
+// also after a failed Lock.
 //
 // The client renews a Hold without WithLease until Unlock, also if the program has dropped it. The
-// log of [WithLogger] names such a lock once. That takes two renewals, with a garbage collection
-// between them.
+// log of [WithLogger] names such a lock once, when the garbage collector has found the dropped
+// Hold. That is at the second renewal at the earliest.
 type Hold struct {
 	holdRef //nolint:unused // by package ref
 }

@@ -65,7 +65,7 @@ func ticketOf(l TicketLocker, ticket string) Locker {
 // of the same lock, or whose minimum hold is not over.
 //
 // On failure Detach returns an empty ticket and an error, and the caller must still call Unlock.
-// The hold stays valid, unless the error is ErrLost or Err says so: if the server never confirms
+// [Hold.Err] then says whether the hold is still valid: if the server never confirms
 // the request, the client releases the lock. Detach repeats a request whose reply was lost. It
 // returns at most 0.1 s after ctx is done.
 func (h *Hold) Detach(ctx context.Context, lease time.Duration) (ticket string, err error) {

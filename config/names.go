@@ -131,9 +131,9 @@ var crc16 = func() (table [256]uint16) {
 // returns an error that wraps ErrName, with the reason and a key in another slot. The name is the
 // one in Redis, after NameMapper.
 //
-// A cluster grants a lock with an unsafe name, because that script has one key. But it refuses the
-// release, because that script has several keys. So the lock stays until its lease expires. A
-// single server accepts any name.
+// A cluster grants Redisson a lock with an unsafe name, because that script has one key. But it
+// refuses the release, because that script has several keys. So the lock stays until its lease
+// expires. A single server accepts any name.
 func SlotSafe(name string) error {
 	if name == "" {
 		return fmt.Errorf("%w: the name is empty", ErrName)

@@ -1,4 +1,5 @@
-// Package lua is the catalog of the scripts that Redlatch runs on a server, and their only callers.
+// Package lua is the catalog of the scripts that Redlatch runs on a server, with a typed Go
+// function for each script.
 //
 // # Overview
 //
@@ -27,8 +28,8 @@
 //
 // assemble.go puts the scripts together when the program starts, and explains the markers. Lua
 // creates each function anew in each run, so frequent scripts include a fragment only in the branch
-// that needs it. Commands get only text, because a server formats a number slowly, and differently
-// from version to version.
+// that needs it. Scripts pass numbers to commands as strings, because a server formats a number
+// slowly, and differently from version to version.
 //
 // Commands and keys are written as literals, because some proxies in front of a cluster refuse all
 // other scripts. The scripts for many locks and fair_release_wake can't be written that way, so

@@ -86,7 +86,7 @@ type LineTerms struct {
 	Released  bool // the waiter has received a release message since its last attempt
 	AfterTurn bool // the waiter's client has just released the lock
 	Counts    bool // another client received that release, so the script counts unlisted clients
-	Blind     bool // this busy client must pause for waiters that can't be counted, such as pollers
+	Blind     bool // the client keeps retaking the lock, and must leave it free briefly for possible pollers
 	Bare      bool // the semaphore has no total, so earlier waiters may never get enough permits
 	Looks     bool // this reader must check whether an unlisted writer waits
 }

@@ -55,8 +55,8 @@ func NonReentrant() Option {
 // exponential from 1 ms, doubling with some randomness, up to 128 ms. If the back-off stops, the
 // call returns redlatch.ErrNotAcquired.
 //
-// All users of a lock should poll it. A waiter in Go or in Java that listens finds out about a
-// release only by its own poll or the TTL (§9 of the [protocol]).
+// If one client of a lock uses Spin, all clients should. A waiter in Go or in Java that listens
+// finds out about a release only by its own poll or the TTL (§9 of the [protocol]).
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func Spin(newBackOff func() backoff.BackOff) Option {

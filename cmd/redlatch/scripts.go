@@ -20,11 +20,11 @@ func newScripts(std stdio) *cobra.Command {
 		Example: "  redlatch scripts\n  redlatch scripts --json\n  redlatch scripts --annotated acquire_in_line\n" +
 			"  redlatch scripts --source acquire | sha1sum",
 		Args: noArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case source != "":
 				return printSource(std.out, source)
-			case annotated != "":
+			case cmd.Flags().Changed("annotated"):
 				return printAnnotated(std.out, annotated)
 			case asJSON:
 				return printScriptsJSON(std.out)
