@@ -137,15 +137,16 @@ groups:
           description: A lock is probably stuck. "redlatch top" shows which, and "redlatch inspect" who holds it.
 
       # A wait is in the histogram only after its end. Leave out jobs that wait on purpose, such as
-      # those with a leader. A call with its first request in flight is a waiter too, so the process must
-      # listen for a release, or have far more waiters than its finished calls explain.
+      # those with a leader. The parentheses leave out waiters that finished calls explain: requests in
+      # flight, and calls that take turns within the process, which need no message.
       - alert: RedlatchStuckWaiters
         expr: >-
           sum by (job, instance) (redlatch_waiters) > 0
           unless sum by (job, instance) (increase(redlatch_events_total{event=~"woken|handed off"}[2m])) > 0
           unless (
-            sum by (job, instance) (redlatch_channels) == 0
-            and sum by (job, instance) (redlatch_waiters) < 2 * sum by (job, instance) (rate(redlatch_wait_seconds_sum[2m]))
+            sum by (job, instance) (redlatch_waiters) < 2 * sum by (job, instance) (rate(redlatch_wait_seconds_sum[2m]))
+            and (sum by (job, instance) (redlatch_channels) == 0 or sum by (job, instance) (rate(redlatch_waits_total[2m])) > 0)
+            unless sum by (job, instance) (rate(redlatch_calls_total{cause="held lock"}[2m])) > 0
           )
           unless on (job) ALERTS{alertname=~"Redlatch(ServerSlow|Disconnected|Unavailable|HotLock)", alertstate="firing"}
         for: 10m

@@ -93,3 +93,14 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: '{alertname="RedlatchDisconnected"}', value: 1}]
       - {expr: 'count(ALERTS)', eval_time: 5m}
+
+  - interval: 1m
+    name: calls that take turns without any message are not stuck
+    input_series:
+      - {series: 'redlatch_waiters{job="shop", instance="a"}', values: 2x20}
+      - {series: 'redlatch_channels{job="shop", instance="a"}', values: 2x20}
+      - {series: 'redlatch_waits_total{job="shop", instance="a", kind="plain"}', values: 0+30x20}
+      - {series: 'redlatch_wait_seconds_sum{job="shop", instance="a", kind="plain"}', values: 0+120x20}
+      - {series: 'redlatch_acquisitions_total{job="shop", instance="a", kind="plain", result="ok"}', values: 0+30x20}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 20m}
