@@ -103,8 +103,9 @@ func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call
 // MarkKeys returns a call that sets each key to an empty string, which expires after ttl. The keys
 // must be unused. The call has no result, and fails if the server rejects a write.
 //
-// If a later command for a single key does not find that key, the address spreads keys over several
-// servers, and [AcquireAll] is not safe there.
+// The call tests whether all keys reach one server. The caller then looks for each key with a
+// separate command. If a key is missing, a proxy spreads the keys over several servers, and
+// [AcquireAll] is not safe behind that proxy.
 func MarkKeys(keys []string, ttl time.Duration) Call[struct{}] {
 	return Call[struct{}]{markKeys, keys, []string{millis(ttl)}, func(rueidis.RedisMessage) (struct{}, error) { return struct{}{}, nil }}
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// Grant is the reply to an attempt to acquire a lock. Acquired is false for a refusal.
+// Grant is the reply to an attempt to acquire a lock. Acquired is false for a refusal. Calls that
+// re-enter, extend or move a lock, or that change a counter, also return a Grant. For those calls,
+// Acquired means that the request took effect.
 type Grant struct {
 	Acquired  bool
 	Crowded   bool          // a writer was refused, and should run ReadSweep to remove expired readers
@@ -19,7 +21,7 @@ type Grant struct {
 	Singly    bool          // after AcquireAll: the lock at Obstacle may be free, but must be acquired separately
 	Java      bool          // after AcquireAll: the holder of the lock at Obstacle seems to be a Java thread
 	Obstacle  int32         // after AcquireAll: the index, from 0, of the lock that caused the refusal
-	Note      *string       // the holder's note, if the call had a Note.Ticket; otherwise nil
+	Note      *string       // after a Noted call with Note.Ticket set: the new holder's note (see WithNote); otherwise nil
 	TTL       time.Duration // after a refusal: the lock's TTL; -1 ms if it has no TTL, -2 ms if its key does not exist
 	Token     int64         // the fencing token of this grant; 0 if the lock is not fenced
 	Next      string        // the next waiter in a fair lock's queue, or empty; for a refusal, see FairAcquire
@@ -52,7 +54,7 @@ type State struct {
 	Fields map[string]string
 	Queue  []string          // the waiters of a fair lock, beginning with the next waiter
 	Token  int64             // the most recent fencing token, or 0
-	Notes  map[string]string // each holder's note by its field, with InspectNotes; nil if there are no notes
+	Notes  map[string]string // after InspectNotes: maps each holder's field to its note (see WithNote); nil if there are no notes
 }
 
 var (
@@ -80,7 +82,8 @@ var (
 const OtherKind = reply.OtherKindWords
 
 // Acquire returns a call that acquires a plain lock for an owner that does not hold it yet. latch
-// is the request's tombstone key (see [Settle]), and b may be nil.
+// is the request's tombstone: if that key exists, the call does nothing (see [Settle]). b provides
+// memory for the call, and may be nil.
 //
 // On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock. The
 // call fails with WRONGTYPE if the key contains other data; for strict, see [OtherKind].
@@ -106,7 +109,7 @@ type Remaining struct {
 	Lease   time.Duration // the lock's new TTL if Count is not 0
 	Publish string        // PUBLISH, SPUBLISH, or both separated by a space; empty publishes no message
 	Strict  bool          // do not release another kind of lock with the same name; see OtherKind
-	Literal bool          // the server accepts only scripts that name each key and channel as a literal KEYS[n]
+	Literal bool          // a proxy rejects scripts that compute a key or channel, so use only scripts with constant indexes such as KEYS[1]
 }
 
 // ReleaseTo returns a call that lowers the owner's hold count of a plain lock to d.Count. At 0, the
@@ -166,7 +169,8 @@ func Renew(locks []string, owners Fields, lease time.Duration, strict bool) Call
 }
 
 // oneOrMany chooses between the script for a single lock and the script for many locks. The
-// single-lock script also works behind proxies that accept only literal key indexes.
+// single-lock script also works behind proxies that accept only constant key indexes, such as
+// KEYS[1].
 func oneOrMany(locks int, one, many *Script) *Script {
 	if locks == 1 {
 		return one
@@ -192,9 +196,9 @@ func Keep(lock, channel, latch, to string, d Remaining) Call[Release] {
 // Wake returns a call that publishes a message on a channel of a free lock. The result is the
 // number of subscribers on that server, or -1 if the lock is held or publishing failed.
 //
-// If turn is true, the message wakes the subscribers. Otherwise Redisson ignores the message. Pass
-// false for a waiter that is not first in the fair queue: a woken Redisson waiter would retry
-// without a pause until the first waiter takes the lock.
+// If turn is true, the message wakes the subscribers. If turn is false, the call only counts them,
+// with a message that Redisson ignores. Pass false for a waiter that is not first in the fair
+// queue: a woken Redisson waiter would retry without a pause until the first waiter takes the lock.
 func Wake(lock, channel, publish string, turn bool) Call[int] {
 	return Call[int]{wake, []string{lock, channel}, []string{publish, flag(turn)}, readInt}
 }
@@ -210,7 +214,7 @@ func Inspect(lock, beside string) Call[State] {
 }
 
 func millis(d time.Duration) string {
-	if d == 30*time.Second { // the default lease needs no allocation
+	if d == 30*time.Second { // a constant saves an allocation for the default lease
 		return "30000"
 	}
 	return strconv.FormatInt(max(d.Milliseconds(), 1), 10)

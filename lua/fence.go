@@ -47,9 +47,9 @@ func LetThrough() FenceWrite { return FenceWrite{command: "NONE"} }
 // accepted before. The result is 0 on success, and that greater token on a refusal. If the write
 // fails, the token may already be recorded.
 //
-// The key newest records the greatest accepted token, and must be in the same hash slot as data.
-// Each accepted call sets that key's TTL to keep, but at least 1 ms. If keep is 0, the key never
-// expires.
+// The parameter newest names the key that records the greatest accepted token. That key must be in
+// the same hash slot as data. Each accepted call sets that key's TTL to keep, but at least 1 ms. If
+// keep is 0, the key never expires.
 func FenceSet(data, newest string, token int64, keep time.Duration, w FenceWrite) Call[int64] {
 	args := append([]string{strconv.FormatInt(token, 10), millisOrZero(keep), w.command, millisOrZero(w.expire)}, w.parts...)
 	return Call[int64]{fenceSet, []string{data, newest}, args, readNewest}

@@ -40,9 +40,10 @@ func FencedAcquire(lock, token, latch, owner string, lease time.Duration, strict
 }
 
 // FencedReenter returns a call that sets the hold count and the lease of a fenced lock. On success,
-// Grant.Token is a new token if entry is true, and otherwise the counter's current value.
-// Grant.Acquired is false if the owner no longer holds the lock. The call fails with NOTOKEN if it
-// needs a new token, and the counter is invalid or would overflow.
+// Grant.Token is a new token if entry is true (the owner locks again), and the latest token if
+// entry is false (the owner only extends its lease). Grant.Acquired is false if the owner no longer
+// holds the lock. The call fails with NOTOKEN if it needs a new token, and the counter is invalid
+// or would overflow.
 // See §7 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func FencedReenter(lock, token, latch, owner string, lease time.Duration, count int, entry, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(entry), flag(strict)}
@@ -85,16 +86,19 @@ func readForgetting(m rueidis.RedisMessage) (Forgetting, error) {
 type RWKeys struct {
 	Lock    string
 	Channel string
-	Marker  string // a key whose TTL is the lease of the owner's read holds
-	Latch   string // the request's tombstone; see Settle
+	Marker  string // a separate key for this reader, which expires when the reader's lease expires
+	Latch   string // the request's tombstone: if this key exists, the request does nothing; see Settle
 }
 
-// swept returns the key of the timer that says when the next ReadSweep is due.
+// swept returns the key that limits how often ReadSweep looks for expired readers. The scripts use
+// the key's TTL as a countdown to the next sweep.
 func (k RWKeys) swept() string { return note(k.Lock, "swept") }
 
 // ReadAcquire returns a call that acquires a read lock for an owner without read holds. writer is
-// the same owner's write field. If writes is true, the call is refused unless the owner holds the
-// write lock.
+// the hash field "<owner>:write", which exists if this owner also holds the write lock.
+//
+// Set writes if the owner locks for reading under its own write lock. The call is then refused if
+// that write lock is lost, because a grant would hide the loss from the owner.
 //
 // On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock. The
 // call fails with WRONGTYPE if the key contains other data; for strict, see [OtherKind].
@@ -126,20 +130,22 @@ func ReadRelease(k RWKeys, d Remaining) Call[Release] {
 }
 
 // ReadLeave is like [ReadRelease] with the count 0, but often saves the [ReadTrim] request: it
-// returns no Release.Hash if the lock's TTL comes from another reader. Use ReadLeave only if the
-// owner has had a single hold, and nothing but renewals has changed that hold's lease.
+// returns no Release.Hash if another reader has set the lock's TTL, which then needs no shortening.
+// Use ReadLeave only if the owner has had a single hold, and nothing but renewals has changed that
+// hold's lease.
 func ReadLeave(k RWKeys, owner, publish string) Call[Release] {
 	call := ReadRelease(k, Remaining{Owner: owner, Publish: publish})
-	call.Args[2] = "0" // the lease 0 allows the script to skip ReadTrim
+	call.Args[2] = "0" // the lease 0 lets the script decide that no ReadTrim is needed
 	return call
 }
 
-// MaxTrimMarkers is the maximum number of markers in one call of [ReadTrim] or [ReadSweep].
+// MaxTrimMarkers is the maximum number of markers in one call of [ReadTrim] or [ReadSweep]. A
+// marker is a key that expires with the lease of a read hold.
 const MaxTrimMarkers = 8
 
 // ReadTrim returns a call that sets a read lock's TTL to the longest lease of its remaining
-// readers. hash is the Release.Hash from [ReadRelease]. markers are the marker keys of all read
-// holds in that hash, at most [MaxTrimMarkers].
+// readers. hash is the Release.Hash from [ReadRelease]. markers are the keys that track the leases
+// of all read holds in that hash, at most [MaxTrimMarkers].
 //
 // If all leases have expired, the call releases the lock and sets Release.Freed. If a field of the
 // lock is new or has changed since ReadRelease, the call changes nothing.
@@ -159,7 +165,7 @@ type ReadHold struct {
 }
 
 // ReadSweep returns a call that removes expired readers, and releases the lock if no reader
-// remains. A reader has expired if none of its given markers exists. holds has at most
+// remains. A reader has expired if none of its ReadHold.Marker keys exists. holds has at most
 // [MaxTrimMarkers] elements.
 //
 // The result is each marker's TTL in milliseconds: -1 if the marker has no TTL, and -2 if it does
@@ -184,7 +190,7 @@ func ReadSweep(k RWKeys, holds []ReadHold, publish string) Call[[]int64] {
 // RWRenewal identifies one owner of a read/write lock for [RWRenew].
 type RWRenewal struct {
 	Lock, Marker   string
-	Reader, Writer string // the owner's read and write fields; empty if the owner has no such hold
+	Reader, Writer string // the hash fields that count the owner's read and write holds; empty if there is no such hold
 }
 
 // RWRenew returns a call that renews the leases of several owners of read/write locks. For each
@@ -200,17 +206,21 @@ func RWRenew(list []RWRenewal, lease time.Duration, strict bool) Call[[]bool] {
 	return Call[[]bool]{oneOrMany(len(list), rwRenewOne, rwRenew), keys, args, readRenewed(len(list))}
 }
 
-// ReadMark returns a call that renews only a reader's marker key, and not the lock's hash. The
-// result has one element: true on success, and false if the marker does not exist.
+// ReadMark returns a call that renews only the key that tracks a reader's lease (its marker), and
+// not the lock's hash. It is needed while a cluster migrates the hash slot, when the two keys can
+// be on different nodes. The result has one element: true on success, and false if the marker does
+// not exist.
 func ReadMark(marker string, lease time.Duration) Call[[]bool] {
 	return Call[[]bool]{readMark, []string{marker}, []string{millis(lease)}, readRenewed(1)}
 }
 
 // WriteAcquire returns a call that acquires a write lock for an owner without write holds.
 //
-// On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock. If
-// the lock has many readers, a refusal either sets Grant.Crowded, or caps Grant.TTL at one second.
-// The call fails with WRONGTYPE if the key contains other data; for strict, see [OtherKind].
+// On a grant, Grant.Acquired is true. On a refusal, Grant.TTL is the remaining TTL of the lock.
+// Many readers can all expire long before their lock does. So with many readers, a refusal either
+// sets Grant.Crowded to ask for a [ReadSweep], or caps Grant.TTL at one second so that the caller
+// retries soon. The call fails with WRONGTYPE if the key contains other data; for strict, see
+// [OtherKind].
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteAcquire(k RWKeys, writer string, lease time.Duration, strict bool) Call[Grant] {
 	args := []string{millis(lease), writer, flag(strict)}
@@ -250,7 +260,7 @@ func WriteRelease(k RWKeys, d Remaining) Call[Release] {
 // RWForceRelease returns a call that releases a read/write lock regardless of its owners, if the
 // lock is in the given mode. message is published to the waiters: "0" for the mode "read", and "1"
 // for "write". Release.Freed is true on success, and false if the lock was free or in the other
-// mode. [ForceRelease] describes the deadline latest and the errors.
+// mode. [ForceRelease] describes the parameter latest and the errors.
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func RWForceRelease(lock, channel string, latest int64, publish, mode, message string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), publish, mode, message, flag(strict)}
@@ -279,7 +289,8 @@ func readReadRelease(m rueidis.RedisMessage) (Release, error) {
 	return Release{Held: true, Hash: hash}, err
 }
 
-// readEntry decodes a reply that is 1 for a grant and 0 for a refusal.
+// readEntry decodes a reply that is 1 if the request took effect, and 0 otherwise. Grant.Acquired
+// is true for 1.
 func readEntry(m rueidis.RedisMessage) (Grant, error) {
 	entered, err := readBool(m)
 	return Grant{Acquired: entered}, err

@@ -27,14 +27,16 @@ var (
 func NotesKey(key string) string { return note(key, "notes"+tagMark(key)) }
 
 // Note tells [Noted] which note (the text of the option WithNote) to store for a holder. For a
-// lock, a holder is an owner's field. For permits, a holder is the first permit id of a hold.
+// lock, Holder is the owner's field in the lock's hash. For a semaphore, Holder is the id of the
+// hold's first permit.
 type Note struct {
 	Holder string
 	Text   string // the holder's note; empty for no note
 	Gone   string // the previous holder, whose note is deleted if the call takes the lock from it
-	// Ticket optionally names a ticket whose note Holder inherits if Text is empty. Grant.Note then
-	// returns Holder's note. The ticket's own note stays in Redis, hidden from Inspect, in case the
-	// lock goes back to the ticket.
+	// Ticket is set when Holder takes over a hold from a ticket (see [Transfer]). It names the ticket,
+	// in the same form as Holder. If Text is empty, Holder gets a copy of the ticket's note.
+	// Grant.Note returns the note that Holder has afterwards. The ticket's own note stays in Redis,
+	// hidden from Inspect, in case the lock goes back to the ticket.
 	Ticket string
 }
 

@@ -26,8 +26,8 @@ type Buffer struct {
 	used  int
 }
 
-// reserve returns an empty slice with the capacity words. It allocates only if b is nil or has too
-// little room.
+// reserve returns an empty slice with room for the given number of strings. It allocates only if b
+// is nil or has too little room.
 func (b *Buffer) reserve(words int) []string {
 	if b == nil || b.used+words > len(b.words) {
 		return make([]string, 0, words)

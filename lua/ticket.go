@@ -15,12 +15,13 @@ var (
 )
 
 // Transfer returns a call that moves a lock from an owner's field to a ticket's field, or the
-// reverse. counter is the key of the token counter, or empty if no fencing token is needed. The
+// reverse. A ticket is a text that stands for a hold while the hold passes from one process to
+// another. counter is the key of the token counter, or empty if no fencing token is needed. The
 // call is safe to repeat.
 //
-// Grant.Acquired is true on success, and false if neither field holds the lock. If Grant.Shortened
-// is true, the caller must [Alert] the waiters. The call fails with NOTOKEN if the token counter is
-// invalid or would overflow.
+// Grant.Acquired is true on success, and false if neither "from" nor "to" holds the lock. If
+// Grant.Shortened is true, the caller must [Alert] the waiters. The call fails with NOTOKEN if the
+// token counter is invalid or would overflow.
 func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	if counter == "" {
 		counter = lock
@@ -33,8 +34,8 @@ func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict
 }
 
 // TicketExtend returns a call that raises the TTL of a ticket's lock to at least lease. ticket is
-// the ticket's field. Grant.Acquired is true on success, and false if the ticket does not hold the
-// lock. The call is safe to repeat.
+// the hash field to which [Transfer] has moved the lock. Grant.Acquired is true on success, and
+// false if the ticket does not hold the lock. The call is safe to repeat.
 func TicketExtend(lock, ticket string, lease time.Duration) Call[Grant] {
 	return Call[Grant]{ticketExtend, []string{lock, NotesKey(lock)}, []string{ticket, millis(lease)}, readEntry}
 }

@@ -9,7 +9,7 @@ import (
 // token plus 1, as in Redisson.
 type Tokens struct {
 	Clock     bool          // a token is at least the server's time in microseconds
-	IdleAfter time.Duration // with Clock: the counter expires this long after the time in its last token; 0: never
+	IdleAfter time.Duration // with Clock: the token counter expires after this long without a new token (later if it is ahead of the clock); 0: never
 }
 
 // Apply returns a variant of call that generates its token as t specifies. call must come from

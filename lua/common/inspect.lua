@@ -1,10 +1,10 @@
 -- Reads the state of a lock atomically, and changes nothing.
 --
 -- KEYS[1]  lock    key of the lock
--- KEYS[2]  beside  the fair queue (a list) or the token counter (a string); repeats the lock's key to read neither
--- KEYS[3]  notes   hash of the holders' notes; repeats the lock's key to read no notes
+-- KEYS[2]  beside  the fair queue (a list) or the token counter (a string); to read neither, the client passes the lock's key here
+-- KEYS[3]  notes   the hash that stores each holder's note (the text of WithNote); to read no notes, the client passes the lock's key here
 -- ARGV[1..] owner  the fields to read; without arguments, the script reads the whole hash
--- reply    list    the key's type; its TTL in ms (-1: no TTL; -2: no key); pairs of field and value; the fair queue; the token; pairs of field and note, if any
+-- reply    list    the array {key's type, TTL in ms (-1: no TTL; -2: no key), {field, value, ...}, fair queue, last token, {field, note, ...}}; the notes are omitted if there are none
 --
 -- If the script reads a whole hash that is not a lock, it returns the type "hash with other data".
 --

@@ -7,8 +7,8 @@
 -- ARGV[1]  from     the current owner's field
 -- ARGV[2]  to       the placeholder's field, which no real owner uses
 -- ARGV[3]  lease    the lock's new TTL in milliseconds
--- ARGV[4]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
--- ARGV[5]  strict   1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[4]  publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- ARGV[5]  strict   1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
 -- reply    nil      the owner `from` no longer holds the lock, or the tombstone exists; nothing was changed
 -- reply    0        the placeholder holds the lock
 --
@@ -18,8 +18,8 @@
 -- The new TTL can be shorter than the TTL that the waiters have read, and no message is published
 -- when a lock expires. So the script wakes all waiters, which then read the new TTL.
 --
--- Java: Redisson sees a lock that stays busy under a new owner. The messages 1 and 0 wake its
--- waiters.
+-- Java: Redisson sees a lock that stays busy under a new owner. The script publishes "1" and then
+-- "0", which together wake all of Redisson's waiters.
 
 --- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua

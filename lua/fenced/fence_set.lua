@@ -3,19 +3,19 @@
 -- KEYS[1]    data     the key to write
 -- KEYS[2]    newest   stores the newest token accepted so far; in the same hash slot as data
 -- ARGV[1]    fencing  the writer's token: a positive decimal number without leading zeros
--- ARGV[2]    keep     the TTL of the key newest in milliseconds; 0: no TTL
+-- ARGV[2]    keep     the TTL of the key `newest` in milliseconds; 0: no TTL
 -- ARGV[3]    write    the command: SET, HSET or DEL; NONE only checks and records the token
 -- ARGV[4]    expire   for SET: the TTL of the data in milliseconds; 0: no TTL
 -- ARGV[5..]  part     for SET: the value; for HSET: pairs of field and value
 -- reply      nil      the token was accepted, and the command has run
--- reply      string   refused: this is the newest token; nothing was changed
+-- reply      string   refused: the writer's token is too old, and the string is the newest accepted token; nothing was changed
 --
 -- A token that equals the newest token is accepted, so a holder can write many times.
 --
--- The script records the token before it writes the data. So older tokens stay excluded even if the
--- write fails, for example because of the key's type or the ACL.
+-- The script records the token before it writes the data. So later requests with older tokens are
+-- refused even if the write fails, for example because of the key's type or the ACL.
 --
--- Java: Redisson does not use the key newest. The script also accepts the tokens of Redisson's
+-- Java: Redisson does not use the key `newest`. The script also accepts the tokens of Redisson's
 -- RFencedLock, because both libraries share the token counter.
 
 local fencing, keep, write, expire = ARGV[1], ARGV[2], ARGV[3], ARGV[4]

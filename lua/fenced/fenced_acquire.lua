@@ -6,18 +6,19 @@
 -- KEYS[3]  latch    tombstone: if it exists, this request must do nothing
 -- ARGV[1]  lease    the lock's new TTL in milliseconds
 -- ARGV[2]  owner    the owner's field in the hash
--- ARGV[3]  strict   1: another kind of lock at this key is an error; 0: it counts as busy, as in Redisson
--- ARGV[4]  idle     optional, selects tokens from the clock: milliseconds until an unused counter expires; 0: never
--- reply    -1 token  granted: the hold count is 1; the fencing token is a number or a string
--- reply    ttl -1    refused: the lock's TTL in ms; -1 if it has no TTL; -2 if it is free but the tombstone exists
--- reply    error     WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
--- reply    error     NOTOKEN: the token counter is invalid or would overflow; nothing was changed
+-- ARGV[3]  strict   1: another kind of lock at this key is an error; 0: such a lock counts as busy, as in Redisson
+-- ARGV[4]  idle     optional: if given, tokens are based on the server's clock, and the counter expires after this many ms without a new token (0: never)
+-- reply    -1       the array {-1, token}: granted with the hold count 1; token is the fencing token, as a number or a string
+-- reply    ttl      the array {ttl, -1}: refused; ttl is the lock's TTL in ms, -1 if it has no TTL, or -2 if it is free but the tombstone exists
+-- reply    error    WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
+-- reply    error    NOTOKEN: the token counter is invalid or would overflow; nothing was changed
 --
 -- Java: Redisson's RFencedLock uses the same hash and the same token counter, so tokens grow across
 -- both libraries.
 
--- vacant is true if neither the lock nor the tombstone exists. The wait list's wrapper omits this
--- line, and sets vacant with an EXISTS that also checks for the wait list.
+-- vacant is true if neither the lock nor the tombstone exists. To save a command, the _in_line
+-- variant of this script omits the statement below. That variant runs the wait list's code first,
+-- which sets vacant with a single EXISTS for the lock, the tombstone and the wait list.
 --- @label vacancy
 local vacant = redis.call('exists', KEYS[1], KEYS[3]) == 0
 --- @include fragments/expire.lua
@@ -30,8 +31,8 @@ if not vacant then
     --- @include fragments/refuse.lua
     local strict = ARGV[3] == '1'
     local fields = redis.call('hlen', KEYS[1])
-    -- This kind of lock has exactly one field. In strict mode, more fields are an error. A hash
-    -- that is not a lock is always an error.
+    -- Fail if the hash is application data and not a lock. In strict mode, also fail if the hash
+    -- has several fields, because only other kinds of lock have more than one field.
     if strict and fields > 1 or fields > 0 and not isLock(fields, true) then
         return refuse(kind(fields))
     end

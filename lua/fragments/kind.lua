@@ -1,9 +1,10 @@
 -- isLock reports whether the hash KEYS[1] is a lock. length is its number of fields. The script
 -- must include of_lock.lua first.
 --
--- Reading a big hash is slow, so there are two shortcuts. A hash with over 1000 fields and no TTL
--- is not a lock. If glance is true, a hash with over 16 fields and a TTL is assumed to be a lock.
--- Only a caller that will not change such a hash may set glance.
+-- Reading all fields of a big hash is slow, so isLock guesses from the TTL in two cases. It returns
+-- false for a hash with over 1000 fields and no TTL. If glance is true, it returns true for a hash
+-- with over 16 fields and a TTL. That guess can mistake application data for a lock, so set glance
+-- only if the script will not change such a hash.
 local function isLock(length, glance)
     if length > 16 then
         local ttl = redis.call('pttl', KEYS[1])
@@ -17,7 +18,7 @@ end
 local noLock = 'record of other data, and no lock'
 
 -- kind describes the hash KEYS[1] for an error message. length is its number of fields. A
--- read/write lock has the field mode. A plain, fair or fenced lock has one field. A grouped lock
+-- read/write lock has the field "mode". A plain, fair or fenced lock has one field. A grouped lock
 -- has several fields and no mode.
 local function kind(length)
     if not isLock(length, true) then

@@ -2,8 +2,8 @@
 -- invalid or would overflow, nextToken changes nothing, and returns nil and an error reply.
 --
 -- If idle is nil, the counter grows by 1. Otherwise the token comes from the clock: it is at least
--- the server's time in microseconds. The counter then expires idle milliseconds after the clock has
--- passed the token, or never if idle is '0'.
+-- the server's time in microseconds. idle is then the counter's TTL in milliseconds, or '0' for no
+-- TTL. If the token is ahead of the clock, the TTL is longer by that difference.
 local function nextToken(idle)
     local last = redis.call('get', KEYS[2]) or '0'
     if not last:find('^%d+$') then
@@ -20,13 +20,14 @@ local function nextToken(idle)
 
     local now = redis.pcall('time')
     if now[1] then
-        -- Append the microseconds as six digits. Joining strings is faster than formatting a
-        -- number.
+        -- TIME returns seconds and microseconds. Join them to get the Unix time in microseconds.
+        -- Joining strings is faster than formatting a number.
         now = now[1] .. ('00000' .. now[2]):sub(-6)
     else
         -- This server forbids TIME in scripts. So let the counter expire at a known time, far in
         -- the future, and subtract its TTL to get the current time. The code below overwrites that
-        -- expiry. The first PTTL makes the script fail before the write if the ACL forbids PTTL.
+        -- expiry. The first PTTL only tests the permission: if the ACL forbids PTTL, the script
+        -- fails before SET.
         local far = '99999999999999'
         redis.call('pttl', KEYS[2])
         redis.call('set', KEYS[2], last, 'pxat', far)

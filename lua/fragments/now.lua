@@ -5,13 +5,14 @@ if now[1] then
     now = now[1] * 1000 + math.floor(now[2] / 1000)
 else
     -- This server forbids TIME in scripts. So let a key expire at a known time, far in the future,
-    -- and subtract its TTL to get the current time. The code uses KEYS[1], which every script has,
-    -- and restores that key afterwards. Each restoring command is tried before the key changes, so
-    -- a command that the ACL forbids leaves the key as it was.
+    -- and subtract its TTL to get the current time. The code borrows KEYS[1], which every script
+    -- has, and restores the key afterwards. The DEL and PERSIST before the change only test the
+    -- permissions: if the ACL forbids restoring the key, the script fails while the key is still
+    -- unchanged.
     local far, before = '99999999999999', redis.call('pttl', KEYS[1])
     if before == -2 then -- the key does not exist
-        -- Test that the ACL allows PEXPIREAT. The release will need that command to read the time,
-        -- and a user who can't release must not get a grant.
+        -- This PEXPIREAT changes nothing, but fails if the ACL forbids the command. A later release
+        -- needs PEXPIREAT to read the time, and a client must not acquire what it can't release.
         redis.call('pexpireat', KEYS[1], far)
         redis.call('del', KEYS[1])
         redis.call('set', KEYS[1], '', 'pxat', far)

@@ -1,8 +1,8 @@
 -- passHold moves the lock KEYS[1] from the owner `from` to the owner `to`, whose hold count becomes
 -- 1. lease is the lock's new TTL in milliseconds.
 --
--- The first HDEL changes nothing. If the ACL forbids HDEL, the script fails there, before the lock
--- has two owners.
+-- The first HDEL only tests that the ACL allows HDEL. Without this test, the script could add the
+-- new owner and then fail to remove the old owner.
 local function passHold(from, to, lease)
     redis.call('hdel', KEYS[1], '')
     redis.call('pexpire', KEYS[1], lease)

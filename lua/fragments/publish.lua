@@ -5,8 +5,8 @@
 -- Such an error must not fail the script, because the client must learn that the lock was released.
 --
 -- The second result is the number of subscribers on this server that received the message. It is
--- the larger of the two commands' counts, not their sum, because a Redlatch client can subscribe in
--- both ways.
+-- the larger of the two commands' counts, not their sum, because a Redlatch client can use both
+-- SUBSCRIBE and SSUBSCRIBE, and must count only once.
 local function publish(commands, message)
     local sharded, plain = 0, 0
     if commands ~= '' and commands ~= 'PUBLISH' then

@@ -1,6 +1,6 @@
 -- setHold sets an owner's hold count in the lock KEYS[1], and sets the lock's TTL to lease
--- milliseconds. PEXPIRE comes first, because a server that is out of memory rejects HSET only if
--- HSET is the first write of the script.
+-- milliseconds. PEXPIRE comes first so that setHold works on a server that is out of memory. Such a
+-- server rejects HSET only as a script's first write.
 local function setHold(owner, count, lease)
     redis.call('pexpire', KEYS[1], lease)
     redis.call('hset', KEYS[1], owner, count)

@@ -4,12 +4,12 @@
 -- KEYS[1..]  lock     four keys for each lock: its hash, the request's tombstone, its wait list and its channel
 -- ARGV[1]    lease    each lock's TTL in milliseconds
 -- ARGV[2]    owner    the owner's field in the hash
--- ARGV[3]    waits    1: the caller can wait, so a free lock counts as busy if its wait list has entries
+-- ARGV[3]    waits    1: refuse even a free lock if clients are in its wait list, so that the caller does not overtake them; 0: take free locks at once
 -- ARGV[4]    publish  the commands for counting a busy lock's subscribers: PUBLISH, SPUBLISH or both; empty: do not count
 -- reply      nil      granted: the owner's hold count is 1 in each lock
 -- reply      n        refused: lock number n (from 1) is busy
--- reply      -n       refused: lock n must be acquired separately, by the script acquire, which handles the rare cases
--- reply      {n}      refused: lock n is busy, and its holder's thread id looks like a Java thread id
+-- reply      -n       refused: lock n is a special case (such as other data at its key, or Java waiters), so the client must acquire it separately
+-- reply      {n}      the array {n}: refused; lock n is busy, and its holder seems to be a Java thread
 --
 -- Each lock has its own tombstone, because after a lost reply the client resolves each lock
 -- separately. If any of the tombstones exists, the script grants nothing.
@@ -27,10 +27,13 @@ local function receivers(channel, message)
     return math.max(type(sharded) == 'number' and sharded or 0, type(plain) == 'number' and plain or 0)
 end
 
--- Reports whether unlisted clients, such as Java, wait for the lock. They subscribe to the lock's
--- channel, but not to the wait list's channel (line). They get a turn only if a listed waiter adds
--- an entry for them, which this script does not do. See countUnlisted in
--- waitlist/fragments/unlisted.lua.
+-- Reports whether the lock has waiters that do not use the wait list (unlisted clients, such as
+-- Java). All waiters subscribe to the lock's channel, but only users of the wait list also
+-- subscribe to the channel `line`. So the function compares the two numbers of subscribers.
+--
+-- Such a lock must be acquired separately. Unlisted clients get a turn only through an entry that
+-- another waiter adds to the wait list for them, and this script adds no entries. See countUnlisted
+-- in waitlist/fragments/unlisted.lua.
 local function othersWait(line, channel)
     local all = commands ~= '' and receivers(channel, '2') or 0
     return all > 0 and all > receivers(line, '')
@@ -51,8 +54,9 @@ local function obstacle(lock, latch, line, channel)
         return -1
     elseif waits then
         local first = redis.pcall('zrange', line, '0', '1') -- the wait list's header and first entry
-        -- unseen is the header's fifth number. It is 1 if there seem to be unlisted clients that
-        -- can't be counted as subscribers.
+        -- The wait list's first member is a header: "notes" and several numbers. The fifth number
+        -- (unseen) is 1 if clients outside the wait list, such as Java, seem to want the lock
+        -- although counting subscribers does not show them.
         local unseen = (first[1] or ''):match('^notes %d+ %d+ %d+ %d+ (%d)')
         if unseen == '1' then
             return -1 -- only an acquisition through the wait list gives those clients a turn
@@ -61,8 +65,9 @@ local function obstacle(lock, latch, line, channel)
     end
 end
 
--- busy is the number of the first busy lock. If the script counts subscribers, the loop continues
--- after that lock, because a later lock may need the reply -n or {n}.
+-- Check all locks before granting any. busy is the index (from 1) of the first busy lock. Unless
+-- commands is empty, the loop continues after that lock: a later lock may have a Java holder or
+-- need a separate acquisition, and the client must learn that first.
 local busy
 for i = 1, #KEYS, 4 do
     if redis.call('exists', KEYS[i], KEYS[i + 1], KEYS[i + 2]) > 0 then

@@ -1,6 +1,6 @@
 -- Writes short-lived keys, to test whether an address stores all keys on one server.
 --
--- KEYS[1..]  mark    an unused key
+-- KEYS[1..]  mark    the test keys to write, which nothing else may use
 -- ARGV[1]    expire  each key's TTL in milliseconds
 -- reply      nil     all keys were written
 --

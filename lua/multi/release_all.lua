@@ -3,20 +3,20 @@
 -- KEYS[1]    lock     hash of the first lock
 -- KEYS[2]    channel  the channel that the first lock's waiters subscribe to
 -- KEYS[3]    latch    tombstone: if it exists, this request must not release the first lock
--- KEYS[4..]  line     the first lock's wait list, or its hash again to skip the check for idle subscribers; then these four keys for each further lock
+-- KEYS[4..]  line     the first lock's wait list (or the lock's key, to ignore the wait list); then the same four keys for each further lock
 -- ARGV[1]    owner    the owner's field in the hash
 -- ARGV[2]    zero     always 0: the hold count after the release
--- ARGV[3]    unused   fills the position of release's argument lease, which is not read at count 0
--- ARGV[4]    publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[5]    strict   1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
--- reply      list     for each lock, the reply of release, except: 0 replaces nil; -1 means an error; 1 if no subscriber still waits
+-- ARGV[3]    unused   ignored; keeps the later arguments at the positions that the script release expects
+-- ARGV[4]    publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[5]    strict   1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
+-- reply      list     an array with one result for each lock: 0 (not held), -1 (error), 1 (released, and no subscriber still waits), or else the reply of the script release
 --
 -- An error at the first lock fails the script. Nothing has changed yet, and the client needs the
 -- error, for example to learn that the server is a replica. An error at a later lock only gives -1
 -- for that lock, so that the client still learns which locks were released.
 --
--- Java: Redisson sees an ordinary release of each lock: the hash is deleted, and the message 0
--- wakes one waiter in each process.
+-- Java: Redisson sees an ordinary release of each lock: the hash is deleted, and the release
+-- message "0" wakes one waiter in each process.
 
 local function release(KEYS)
     --- @include plain/release.lua
@@ -25,9 +25,10 @@ end
 -- Reports whether all subscribers of a lock are idle, which means that they no longer wait.
 -- listeners is the number of subscribers that received the release message.
 --
--- A Redlatch client stays subscribed for a while after its wait. Unlike Java, it also subscribes to
--- the wait list's channel KEYS[4]. So all subscribers are idle if that channel has at least as many
--- subscribers, and the wait list has no entry after its header.
+-- A Redlatch client stays subscribed for a while after it stops waiting, so a subscriber need not
+-- be a waiter. Two checks rule out waiters. No Redlatch client waits if the wait list KEYS[4]
+-- contains at most its header. No Java client waits if the channel named KEYS[4], which only
+-- Redlatch uses, has at least as many subscribers as the lock's channel.
 local function allIdle(KEYS, listeners)
     if KEYS[4] == KEYS[1] or redis.pcall('zrange', KEYS[4], '1', '1')[1] then
         return false

@@ -5,19 +5,25 @@
 -- KEYS[2]  latch   tombstone: if it exists, this request must do nothing
 -- ARGV[1]  lease   the lock's new TTL in milliseconds
 -- ARGV[2]  owner   the owner's field in the hash
--- ARGV[3]  strict  1: another kind of lock at this key is an error; 0: it counts as busy, as in Redisson
+-- ARGV[3]  strict  1: another kind of lock at this key is an error; 0: such a lock counts as busy, as in Redisson
 -- reply    nil     granted: the owner's hold count is 1
 -- reply    integer refused: the lock's TTL in ms; -1 if it has no TTL; -2 if it is free but the tombstone exists
 -- reply    error   WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
 --
--- The hash can still contain the owner's field from a lost hold, because the client gives up a hold
--- before its TTL expires. The script then grants the lock, and resets the hold count to 1.
+-- Normally the tombstone does not exist. If the client gets no reply to this request, the client
+-- writes the tombstone with the script settle. The request may still be on its way to the server,
+-- and would otherwise take a lock that no caller is going to release.
+--
+-- The script also grants the lock if the hash already contains this owner's field, and resets the
+-- hold count to 1. Such a field remains from an earlier hold: for safety, the client treats a hold
+-- as lost shortly before the lock expires in Redis.
 --
 -- Java: Redisson sees the same hash that its own RLock writes: the owner's field with the hold
 -- count, and the lease as the TTL.
 
--- vacant is true if neither the lock nor the tombstone exists. The wait list's wrapper omits this
--- line, and sets vacant with an EXISTS that also checks for the wait list.
+-- vacant is true if neither the lock nor the tombstone exists. To save a command, the _in_line
+-- variant of this script omits the statement below. That variant runs the wait list's code first,
+-- which sets vacant with a single EXISTS for the lock, the tombstone and the wait list.
 --- @label vacancy
 local vacant = redis.call('exists', KEYS[1], KEYS[2]) == 0
 --- @include fragments/expire.lua
@@ -37,8 +43,8 @@ if not vacant then
         end
         fields = redis.call('hlen', KEYS[1]) -- raises WRONGTYPE, unless the key has just expired
     end
-    -- This kind of lock has exactly one field. In strict mode, more fields are an error. A hash
-    -- that is not a lock is always an error.
+    -- Fail if the hash is application data and not a lock. In strict mode, also fail if the hash
+    -- has several fields, because only other kinds of lock have more than one field.
     if strict and fields > 1 or fields > 0 and not isLock(fields, true) then
         return refuse(kind(fields))
     end

@@ -3,18 +3,18 @@
 -- KEYS[1]  lock     the lock's hash
 -- KEYS[2]  channel  the channel that waiters subscribe to
 -- ARGV[1]  latest   the request's deadline, in Unix milliseconds on the server's clock
--- ARGV[2]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
--- ARGV[3]  strict   1: another kind of lock at this key is an error; 0: it is released too, as in Redisson
+-- ARGV[2]  publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- ARGV[3]  strict   1: another kind of lock at this key is an error; 0: such a lock is released too, as in Redisson
 -- reply    0        the lock was already free
 -- reply    1        the lock was released
--- reply    time     the deadline has passed, and this is the server's time; nothing was changed
+-- reply    time     the server's time in Unix ms: the request arrived after its deadline, so nothing was changed
 -- reply    string   the lock was released, but publishing failed with this error text
 -- reply    error    WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
 --
 -- The deadline keeps a delayed request from releasing the lock of a later owner.
 --
 -- Java: Redisson sees the same effect as from its own forceUnlock. The hash is deleted, and the
--- message 0 wakes one waiter in each process.
+-- release message "0" wakes one waiter in each process.
 
 --- @include fragments/of_lock.lua
 --- @include fragments/kind.lua

@@ -5,7 +5,7 @@
 -- ARGV[1]  from   the current owner's field
 -- ARGV[2]  to     the next owner's field
 -- ARGV[3]  lease  the lock's new TTL in milliseconds
--- ARGV[4]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[4]  strict 1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
 -- reply    1      handed off: the next owner's hold count is 1
 -- reply    0      the owner `from` no longer holds the lock, or the tombstone exists; nothing was changed
 --

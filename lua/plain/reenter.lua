@@ -6,7 +6,7 @@
 -- ARGV[1]  lease   the lock's new TTL in milliseconds
 -- ARGV[2]  owner   the owner's field in the hash
 -- ARGV[3]  count   the owner's new hold count
--- ARGV[4]  strict  1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
+-- ARGV[4]  strict  1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
 -- reply    1       the hold count and the lease were set
 -- reply    0       the owner no longer holds the lock, or the tombstone exists; nothing was changed
 --

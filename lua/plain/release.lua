@@ -6,15 +6,15 @@
 -- ARGV[1]  owner    the owner's field in the hash
 -- ARGV[2]  count    the owner's hold count after this release
 -- ARGV[3]  lease    the lock's new TTL in milliseconds, if count is not 0
--- ARGV[4]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
--- ARGV[5]  strict   1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
--- reply    nil      the owner does not hold the lock, or the tombstone exists; if the lock is free, the waiters were woken
+-- ARGV[4]  publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space; empty: publish nothing
+-- ARGV[5]  strict   1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
+-- reply    nil      the owner does not hold the lock, or the tombstone exists; the script still wakes the waiters if the lock is free
 -- reply    0        the hold count was set, and the owner still holds the lock
--- reply    n        the lock was released; n - 1 subscribers on this server received the message
+-- reply    n        the lock was released; n is 1 plus the number of subscribers on this server that got the release message
 -- reply    string   the lock was released, but publishing failed with this error text
 --
--- Usually the client sends only the argument owner, because each argument costs the server a third
--- as much as a command. The defaults are count 0, PUBLISH and strict 1.
+-- All arguments after `owner` are optional, and default to count 0, PUBLISH and strict 1. The
+-- client usually omits them to save server time: three arguments cost as much as one command.
 --
 -- The script sets the hold count instead of decrementing it, so a request that runs twice releases
 -- only one hold.
@@ -26,11 +26,12 @@
 -- its lease, while the waiters still sleep for the longer TTL that they read earlier.
 --
 -- Java: Redisson sees the same effect as from its own unlock. At count 0 the hash is deleted, and
--- the message 0 wakes one waiter in each process.
+-- the release message "0" wakes one waiter in each process.
 
 local field, fields = ARGV[1], redis.call('hkeys', KEYS[1])
 local alone = #fields == 1 and fields[1] == field
--- Fast path: the hash has only this owner's field, the defaults apply, and there is no tombstone.
+-- Fast path: the hash has only this owner's field, only ARGV[1] was sent, and there is no
+-- tombstone.
 if alone and not ARGV[2] and redis.call('exists', KEYS[3]) == 0 then
     redis.call('del', KEYS[1])
     local heard = redis.pcall('publish', KEYS[2], '0')

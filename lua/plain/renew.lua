@@ -1,11 +1,11 @@
 -- Renews the lease of each given lock that its owner still holds.
 --
 -- KEYS[1..]  lock   hashes of the locks
--- ARGV[1]    lease  each lock's minimum TTL in milliseconds
--- ARGV[2]    strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
--- ARGV[3]    prefix the common prefix of the owners' fields
+-- ARGV[1]    lease  each lock's new TTL in milliseconds; a longer TTL is kept
+-- ARGV[2]    strict 1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
+-- ARGV[3]    prefix the text that all owners' fields begin with, sent only once to keep the request small
 -- ARGV[4]    rests  for each lock, its owner's field without the prefix; separated by spaces
--- reply      list   the number of renewed locks, then the index (from 1) of each lost lock
+-- reply      list   the array {number of renewed locks, index, ...}, with the index (from 1) of each lock that its owner no longer holds
 --
 -- A key that is no longer a hash counts as a lost lock, and the other locks are still renewed. Any
 -- other error fails the script, because such an error does not show that a lock is lost.

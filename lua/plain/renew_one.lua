@@ -1,14 +1,14 @@
 -- Renews the lease of one lock if its owner still holds it.
 --
 -- KEYS[1]  lock   the lock's hash
--- ARGV[1]  lease  the lock's minimum TTL in milliseconds
--- ARGV[2]  strict 1: if the key is a read/write lock, the owner does not count as its holder; 0: no check
--- ARGV[3]  prefix the first part of the owner's field
+-- ARGV[1]  lease  the lock's new TTL in milliseconds; a longer TTL is kept
+-- ARGV[2]  strict 1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
+-- ARGV[3]  prefix the start of the owner's field in the hash; the whole field is prefix followed by rest
 -- ARGV[4]  rest   the rest of the owner's field
--- reply    list   {1}: renewed; {0, 1}: the owner no longer holds the lock
+-- reply    list   the array {1}: renewed; the array {0, 1}: the owner no longer holds the lock
 --
 -- This is the script renew for a single lock. Some proxies reject renew, because they accept only
--- literal key indexes.
+-- constant key indexes such as KEYS[1], and not KEYS[i].
 --
 -- Java: Redisson sees only a longer TTL, as after a renewal by its own watchdog.
 

@@ -1,25 +1,26 @@
 -- Grants a read lock unless another owner holds the write lock. The client uses this script for an
 -- owner's first read hold.
 --
--- KEYS[1]  lock    the lock's hash: the field mode, a field for each reader, and at most one write field
--- KEYS[2]  marker  a key whose TTL is the lease of the owner's read holds
+-- KEYS[1]  lock    the lock's hash: the field "mode" (read or write), and a field with the hold count of each reader or writer
+-- KEYS[2]  marker  a separate key for this reader, which expires when the reader's lease expires
 -- KEYS[3]  latch   tombstone: if it exists, this request must do nothing
--- KEYS[4]  note    cached check: exists for a short time after a big hash was verified to be a lock
+-- KEYS[4]  note    a short-lived key that records that a big hash is a valid lock, so that read_acquire need not check all fields for each reader
 -- ARGV[1]  lease   the lease of the read hold in milliseconds
 -- ARGV[2]  owner   the owner's field in the hash
--- ARGV[3]  writer  the same owner's write field, which has the suffix :write
--- ARGV[4]  strict  1: another kind of lock at this key is an error; 0: it counts as free, as in Redisson
--- ARGV[5]  writes  1: the owner should already hold the write lock, so refuse if it has lost that lock
+-- ARGV[3]  writer  the hash field that exists if this owner also holds the write lock: "<owner>:write"
+-- ARGV[4]  strict  1: another kind of lock at this key is an error; 0: such a lock counts as free, as in Redisson
+-- ARGV[5]  writes  1: the owner locks for reading under its own write lock, so refuse if that write lock is lost; 0: an ordinary reader
 -- reply    nil     granted: the owner's hold count is 1
 -- reply    integer refused: the lock's TTL in ms; -1 if it has no TTL; -2 if the hash does not exist
 -- reply    error   WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
 --
--- Java: Redisson sees an ordinary reader. Redisson writes one marker for each read hold, numbered
--- from 1 to the hold count, and uses their longest TTL. Redlatch writes only marker 1, with the
--- owner's longest lease, which has the same effect.
+-- Java: Redisson sees an ordinary reader. Redisson writes a numbered marker key for each of a
+-- reader's holds, and only the longest TTL of these keys matters. So Redlatch writes only the key
+-- with the number 1, and gives it the reader's longest lease.
 
--- vacant is true if neither the lock nor the tombstone exists. The wait list's wrapper omits this
--- line, and sets vacant with an EXISTS that also checks for the wait list.
+-- vacant is true if neither the lock nor the tombstone exists. To save a command, the _in_line
+-- variant of this script omits the statement below. That variant runs the wait list's code first,
+-- which sets vacant with a single EXISTS for the lock, the tombstone and the wait list.
 --- @label vacancy
 local vacant = redis.call('exists', KEYS[1], KEYS[3]) == 0
 local lease, owner, writer = ARGV[1], ARGV[2], ARGV[3]
@@ -31,8 +32,9 @@ if fields > 0 then
     --- @include fragments/of_lock.lua
     --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
-    -- A hash without a mode is not a read/write lock. EXISTS is for the test server miniredis,
-    -- where the lock can expire between two commands of a script.
+    -- In strict mode, reject another kind of lock: only a read/write lock has the field "mode".
+    -- EXISTS rules out that the field is missing because the lock has just expired. That can happen
+    -- in the middle of a script on the test server miniredis.
     if strict and not mode and redis.call('exists', KEYS[1]) == 1 then
         return refuse(kind(fields))
     end

@@ -3,12 +3,12 @@
 --
 -- KEYS[1]  lock     the lock's hash
 -- KEYS[2]  channel  the channel that waiters subscribe to
--- ARGV[1]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[1]  publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space
 -- reply    n        the number of subscribers on this server
--- reply    -1       unknown: the lock is not in read mode, or publishing failed
+-- reply    -1       the subscribers were not counted: the lock is not in read mode, or publishing failed
 --
--- The script publishes the message 2 and counts its receivers, because PUBSUB NUMSUB would need
--- another ACL permission.
+-- To count the subscribers, the script publishes the dummy message "2": PUBLISH returns the number
+-- of receivers. PUBSUB NUMSUB would need another ACL permission.
 --
 -- Java: Redisson's waiting clients are counted, and ignore the message 2.
 

@@ -1,11 +1,11 @@
--- Renews only a reader's marker, and not the lock's hash.
+-- Renews only the key that tracks a reader's lease (its marker), and not the lock's hash.
 --
--- KEYS[1]  marker  a key whose TTL is the lease of the owner's read holds
--- ARGV[1]  lease   the marker's minimum TTL in milliseconds
--- reply    list    {1}: renewed; {0, 1}: there is no marker
+-- KEYS[1]  marker  a separate key for this reader, which expires when the reader's lease expires
+-- ARGV[1]  lease   the marker's new TTL in milliseconds; a longer TTL is kept
+-- reply    list    the array {1}: renewed; the array {0, 1}: there is no marker
 --
--- While a cluster migrates a hash slot, the marker and the hash can be on different nodes. One
--- script can't renew both keys then.
+-- While a cluster migrates a hash slot, the marker and the hash can be on different nodes. rw_renew
+-- can't reach both keys then, so the client renews the marker with this script.
 --
 -- Java: Redisson sees from the marker's TTL that the reader still holds the lock.
 

@@ -2,12 +2,12 @@
 -- locks again, or extends its lease.
 --
 -- KEYS[1]  lock    the lock's hash
--- KEYS[2]  marker  a key whose TTL is the lease of the owner's read holds
+-- KEYS[2]  marker  a separate key for this reader, which expires when the reader's lease expires
 -- KEYS[3]  latch   tombstone: if it exists, this request must do nothing
 -- ARGV[1]  lease   the longest lease of the owner's read holds, in milliseconds
 -- ARGV[2]  owner   the owner's field in the hash
 -- ARGV[3]  count   the owner's new hold count
--- ARGV[4]  strict  1: if the key is another kind of lock, the owner does not count as its holder; 0: no check
+-- ARGV[4]  strict  1: treat the lock as not held if its hash is not a read/write lock; 0: skip this check
 -- reply    1       the hold count and the lease were set
 -- reply    0       the owner no longer holds the read lock, or the tombstone exists; nothing was changed
 --
@@ -21,8 +21,8 @@ local found = redis.call('hmget', KEYS[1], owner, 'mode')
 if not found[1] or strict and not found[2] or redis.call('exists', KEYS[3]) == 1 then
     return 0
 end
--- PEXPIRE comes first because it needs no memory. A server that is out of memory rejects SET only
--- if SET is the first write of the script.
+-- This PEXPIRE lets the SET below succeed on a server that is out of memory. Such a server rejects
+-- SET only as a script's first write, and always accepts PEXPIRE.
 redis.call('pexpire', KEYS[2], lease)
 redis.call('set', KEYS[2], '1', 'px', lease)
 redis.call('hset', KEYS[1], owner, count)

@@ -1,27 +1,29 @@
--- Removes expired readers from a lock with many readers. A reader has expired if none of its given
--- markers exists. The script releases the lock if no reader remains.
+-- Removes expired readers from a lock with many readers. The client passes the readers' markers,
+-- which are keys that expire with the read leases. A reader has expired if none of its markers
+-- exists. The script releases the lock if no reader remains.
 --
 -- KEYS[1]   lock     the lock's hash
 -- KEYS[2]   channel  the channel that waiters subscribe to
--- KEYS[3]   marker   a key whose TTL is the lease of a read hold; unused marker positions repeat the lock's key
--- KEYS[4]   marker   the same for the next read hold
--- KEYS[5]   marker   the same for the next read hold
--- KEYS[6]   marker   the same for the next read hold
--- KEYS[7]   marker   the same for the next read hold
--- KEYS[8]   marker   the same for the next read hold
--- KEYS[9]   marker   the same for the next read hold
--- KEYS[10]  marker   the same for the next read hold
--- ARGV[1]   publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[2..] reader   a pair for each marker: the reader's field and hold count; a reader with a different count is kept
--- reply     list     the TTL of each marker in ms; -1 if it has no TTL; -2 if it does not exist
+-- KEYS[3]   marker   a key that expires with the lease of one read hold; with fewer than eight markers, the client pads with the lock's key
+-- KEYS[4]   marker   the marker key of another read hold, like the first marker
+-- KEYS[5]   marker   the marker key of another read hold, like the first marker
+-- KEYS[6]   marker   the marker key of another read hold, like the first marker
+-- KEYS[7]   marker   the marker key of another read hold, like the first marker
+-- KEYS[8]   marker   the marker key of another read hold, like the first marker
+-- KEYS[9]   marker   the marker key of another read hold, like the first marker
+-- KEYS[10]  marker   the marker key of another read hold, like the first marker
+-- ARGV[1]   publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space
+-- ARGV[2..] reader   two arguments for each marker: the reader's field and its expected hold count; a reader whose count differs is not removed
+-- reply     list     an array with the TTL of each marker in ms; -1 if it has no TTL; -2 if it does not exist
 --
 -- The script checks only some of the readers. So it does not shorten the lock's TTL, which the
 -- other readers may need.
 --
--- The script always takes eight markers, because some proxies accept only literal key indexes.
+-- The script always takes eight markers, because some proxies reject a loop over KEYS[i]. They
+-- accept only constant indexes such as KEYS[3].
 --
 -- Java: Redisson's readers have markers too, and are removed by the same rule. If the lock is
--- released, the message 0 wakes one waiter in each process.
+-- released, the release message "0" wakes one waiter in each process.
 
 --- @include fragments/publish.lua
 local all = {
@@ -41,7 +43,7 @@ for i = 2, #ARGV, 2 do
     if not alive[ARGV[i]] and redis.call('hget', KEYS[1], ARGV[i]) == ARGV[i + 1] then
         if fields == 2 then
             -- The last reader leaves. Delete the whole hash with one command, because a hash with
-            -- only the field mode would not be recognised as a lock.
+            -- only the field "mode" would not be recognised as a lock.
             redis.call('del', KEYS[1])
             publish(ARGV[1], '0')
             break

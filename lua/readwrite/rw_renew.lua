@@ -1,10 +1,10 @@
 -- Renews the leases of each given owner that still holds its read/write lock.
 --
--- KEYS[1..]  lock   a pair for each owner: the lock's hash, and the marker key whose TTL is the owner's read lease
--- ARGV[1]    lease  the minimum TTL of each lock and marker, in milliseconds
--- ARGV[2]    strict 1: if the key is another kind of lock, the owner does not count as its holder; 0: no check
--- ARGV[3..]  owner  a pair for each owner: its read field and its write field; empty if it has no such hold
--- reply      list   the number of renewed owners, then the index (from 1) of each owner that has lost its lock
+-- KEYS[1..]  lock   two keys for each owner: the lock's hash, and the owner's marker, a key that expires with its read lease
+-- ARGV[1]    lease  the new TTL of each lock and marker in milliseconds; a longer TTL is kept
+-- ARGV[2]    strict 1: treat the lock as not held if its hash is not a read/write lock; 0: skip this check
+-- ARGV[3..]  owner  two arguments for each owner: the hash fields that count its read holds and its write holds; each is empty if there is no such hold
+-- reply      list   the array {number of renewed owners, index, ...}, with the index (from 1) of each owner that has lost its lock
 --
 -- The script does not renew the markers of other owners, because a crashed reader's marker must
 -- expire.
@@ -28,8 +28,9 @@ for i = 1, #KEYS / 2 do
     local held = (reader == '' or found[1]) and (writer == '' or found[2])
     if held and not found.err and not (strict and not found[3]) then
         if reader ~= '' and redis.call('pttl', marker) < lease and redis.call('pexpire', marker, ARGV[1]) == 0 then
-            -- Create the missing marker again. Without a marker this reader looks expired, and
-            -- another reader's release could delete the lock.
+            -- PEXPIRE found no marker (the key that tracks this reader's lease), so create the
+            -- marker again. Otherwise this reader looks expired, and another reader's release could
+            -- delete the lock.
             redis.call('set', marker, '1', 'px', ARGV[1])
         end
         if redis.call('pttl', lock) < lease then

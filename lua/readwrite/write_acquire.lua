@@ -1,22 +1,23 @@
 -- Grants a write lock unless readers or another writer hold the lock. The client uses this script
 -- for an owner's first write hold.
 --
--- KEYS[1]  lock    the lock's hash: the field mode, a field for each reader, and at most one write field
+-- KEYS[1]  lock    the lock's hash: the field "mode" (read or write), and a field with the hold count of each reader or writer
 -- KEYS[2]  latch   tombstone: if it exists, this request must do nothing
--- KEYS[3]  note    sweep timer: a key that says when to look for expired readers again
+-- KEYS[3]  note    sweep timer: a key whose TTL tells when the client should next run read_sweep to remove expired readers
 -- ARGV[1]  lease   the lock's new TTL in milliseconds
--- ARGV[2]  writer  the owner's write field, which has the suffix :write
--- ARGV[3]  strict  1: another kind of lock at this key is an error; 0: it counts as free, as in Redisson
+-- ARGV[2]  writer  the hash field that counts the owner's write holds: "<owner>:write"
+-- ARGV[3]  strict  1: another kind of lock at this key is an error; 0: such a lock counts as free, as in Redisson
 -- reply    nil     granted: the writer's hold count is 1
--- reply    integer refused: the lock's TTL in ms (-1: no TTL; -2: no hash); at most 1000 with over eight read holds
--- reply    list    refused: {TTL}; the lock has over eight read holds, and the client should run read_sweep to remove expired readers
+-- reply    integer refused: the lock's TTL in ms (-1: no TTL; -2: no hash); capped at 1000 if the lock has over eight read holds, so that the writer retries soon
+-- reply    list    the array {lock's TTL in ms}: refused; the lock has over eight read holds, and the client should run read_sweep to remove expired readers
 -- reply    error   WRONGTYPE: the key contains other data or another kind of lock; nothing was changed
 --
--- Java: Redisson sees the same hash that its own write lock creates: the mode write, and the
--- owner's write field with the hold count.
+-- Java: Redisson sees the same hash that its own write lock creates: the field "mode" is "write",
+-- and the field "<owner>:write" has the hold count.
 
--- vacant is true if neither the lock nor the tombstone exists. The wait list's wrapper omits this
--- line, and sets vacant with an EXISTS that also checks for the wait list.
+-- vacant is true if neither the lock nor the tombstone exists. To save a command, the _in_line
+-- variant of this script omits the statement below. That variant runs the wait list's code first,
+-- which sets vacant with a single EXISTS for the lock, the tombstone and the wait list.
 --- @label vacancy
 local vacant = redis.call('exists', KEYS[1], KEYS[2]) == 0
 local lease, writer, strict = ARGV[1], ARGV[2], ARGV[3] == '1'
@@ -27,8 +28,9 @@ if fields > 0 then
     --- @include fragments/of_lock.lua
     --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
-    -- A hash without a mode is not a read/write lock. EXISTS is for the test server miniredis,
-    -- where the lock can expire between two commands of a script.
+    -- In strict mode, reject another kind of lock: only a read/write lock has the field "mode".
+    -- EXISTS rules out that the field is missing because the lock has just expired. That can happen
+    -- in the middle of a script on the test server miniredis.
     if strict and not mode and redis.call('exists', KEYS[1]) == 1 then
         return refuse(kind(fields))
     end
@@ -56,7 +58,8 @@ if not open or not vacant and redis.call('exists', KEYS[2]) == 1 then
     return redis.call('pttl', KEYS[1])
 end
 redis.call('hset', KEYS[1], 'mode', 'write', writer, '1')
--- With over two fields, the hash also has read holds, so do not shorten its TTL.
+-- Set the lock's TTL to the lease. If the hash has more fields than "mode" and the writer, only
+-- lengthen the TTL: the other fields are read holds, which may have a longer lease.
 if fields <= 2 or redis.call('pttl', KEYS[1]) < tonumber(lease) then
     local set = redis.pcall('pexpire', KEYS[1], lease)
     if type(set) == 'table' and set.err then

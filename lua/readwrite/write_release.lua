@@ -3,20 +3,21 @@
 --
 -- KEYS[1]  lock     the lock's hash
 -- KEYS[2]  channel  the channel that waiters subscribe to
--- KEYS[3]  marker   a key whose TTL is the lease of the owner's read holds, if the owner also reads
+-- KEYS[3]  marker   a key that expires when the owner's read lease expires; absent if the owner has no read hold
 -- KEYS[4]  latch    tombstone: if it exists, this request must do nothing
--- ARGV[1]  writer   the owner's write field, which has the suffix :write
+-- ARGV[1]  writer   the hash field that counts the owner's write holds: "<owner>:write"
 -- ARGV[2]  count    the owner's hold count after this release
--- ARGV[3]  lease    the lock's new TTL in milliseconds, if count is not 0; the marker's TTL is used if it is longer
--- ARGV[4]  publish  the commands to use: PUBLISH, SPUBLISH, or both separated by a space
--- reply    nil      the owner has no write hold, or the tombstone exists; if no read/write lock exists, the waiters were woken
+-- ARGV[3]  lease    the lock's new TTL in milliseconds, if count is not 0; raised to the owner's remaining read lease if that is longer
+-- ARGV[4]  publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space
+-- reply    nil      the owner has no write hold, or the tombstone exists; the script still wakes the waiters if the read/write lock is gone
 -- reply    0        the hold count was set, and the owner still holds the lock
--- reply    n        the write lock was released; n - 1 subscribers on this server received the message
+-- reply    n        the write lock was released; n is 1 plus the number of subscribers on this server that got the release message
 -- reply    string   the write lock was released, but publishing failed with this error text
 --
--- Java: Redisson's waiters are all woken by the messages 1 and 0. Redisson itself publishes nothing
--- when a lock changes to read mode, so waiting readers sleep for the whole TTL. This script wakes
--- them, because they can now get the lock. That is safe, because a woken waiter only tries again.
+-- Java: The script publishes "1" and then "0", which together wake all of Redisson's waiters.
+-- Redisson itself publishes nothing when a lock changes to read mode, so waiting readers sleep for
+-- the whole TTL. This script wakes them, because they can now get the lock. That is safe, because a
+-- woken waiter only tries again.
 
 --- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
@@ -42,8 +43,8 @@ else
     beginWrite()
     redis.call('hset', KEYS[1], 'mode', 'read')
     if redis.call('hdel', KEYS[1], writer) == 0 then
-        -- In the test server miniredis, the lock can expire while a script runs. HSET has then
-        -- created a hash with only the mode.
+        -- The writer's field is gone, so the lock has expired during this script, which can happen
+        -- on the test server miniredis. Delete the hash that the HSET above has created again.
         redis.call('del', KEYS[1])
     end
 end

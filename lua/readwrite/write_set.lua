@@ -2,10 +2,10 @@
 -- locks again, or extends its lease.
 --
 -- KEYS[1]  lock    the lock's hash
--- KEYS[2]  marker  a key whose TTL is the lease of the owner's read holds, if the owner also reads
+-- KEYS[2]  marker  a key that expires when the owner's read lease expires; absent if the owner has no read hold
 -- KEYS[3]  latch   tombstone: if it exists, this request must do nothing
--- ARGV[1]  lease   the lock's new TTL in milliseconds; the marker's TTL is used if it is longer
--- ARGV[2]  writer  the owner's write field, which has the suffix :write
+-- ARGV[1]  lease   the lock's new TTL in milliseconds; raised to the owner's remaining read lease if that is longer
+-- ARGV[2]  writer  the hash field that counts the owner's write holds: "<owner>:write"
 -- ARGV[3]  count   the writer's new hold count
 -- reply    1       the hold count and the lease were set
 -- reply    0       the owner no longer holds the write lock, or the tombstone exists; nothing was changed

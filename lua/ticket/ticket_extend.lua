@@ -1,14 +1,16 @@
--- Extends the lease of a lock that a ticket holds.
+-- Extends the lease of a lock that a ticket holds. A ticket is a text that stands for a hold while
+-- the hold passes from one process to another.
 --
 -- KEYS[1]  lock   the lock's hash
--- KEYS[2]  notes  hash of the holders' notes
+-- KEYS[2]  notes  the hash that stores each holder's note (the text of WithNote)
 -- ARGV[1]  owner  the ticket's field in the lock's hash
--- ARGV[2]  lease  the lock's minimum TTL in milliseconds
+-- ARGV[2]  lease  the lock's new TTL in milliseconds; a longer TTL is kept
 -- reply    1      the lock's TTL is now at least the lease
 -- reply    0      the ticket does not hold the lock; nothing was changed
 --
--- The ticket's text contains only the original expiry time. So the script stores the new expiry
--- time in the notes hash, in the field "<owner>:ends", where ticket_return reads it.
+-- If a process takes the lock from the ticket and has to give it back, ticket_return must restore
+-- the extended lease. The ticket's text contains only the original expiry time. So this script
+-- stores the new expiry time in the notes hash, in the field "<owner>:ends".
 --
 -- The script never shortens the TTL, so a repeated or delayed request is harmless.
 --
