@@ -34,8 +34,8 @@ type CounterKeys struct {
 
 	// The following fields apply only to an expirable semaphore.
 
-	Total int           // acquiring or adding creates a missing counter with this total; 0: off
-	Idle  time.Duration // the keys expire this long after the last lease or change; 0: off
+	Total int           // total permits of a counter that an acquire or add must create; 0: off
+	Idle  time.Duration // both keys expire after this long without a held permit or a change; 0: off
 }
 
 func (k CounterKeys) permits() string { return cmp.Or(k.Permits, k.Counter) }
@@ -72,11 +72,11 @@ func (k CounterKeys) with(r Receipt, more ...string) []string {
 // Count is the state of a semaphore or a countdown latch, as a script reports it in Grant.Count.
 // Grant.Acquired reports whether the script took effect.
 type Count struct {
-	Value     int64 // number of free permits, or the latch's count, after the script
+	Value     int64 // number of free permits, or the countdown latch's count, after the script
 	Permits   int64 // number of held expirable permits; 0 if the script does not report it
 	Freed     int64 // number of permits that PermitsRelease released
 	Receivers int   // clients of this server that received the message; -1: publishing failed
-	Missing   bool  // the counter does not exist, or a receipt or tombstone blocked the request
+	Missing   bool  // the counter does not exist, or the request was ignored as late or repeated
 	Overflow  bool  // the new value would overflow Java's type, so nothing was changed
 }
 
@@ -85,7 +85,7 @@ type Count struct {
 // its key affects fairness, but not safety.
 type Reservation struct {
 	ID    string        // identifies the waiter
-	Age   time.Duration // time waited so far; older reservations win. Negative: ignore them
+	Age   time.Duration // time waited so far; the oldest waiter wins. Negative: ignore reservations
 	For   time.Duration // TTL of the reservation to make after a refusal; 0: make none
 	Pause bool          // keep the reservation, but let other waiters take the permits
 }
@@ -100,10 +100,10 @@ func (r Reservation) args() []string {
 
 func (k CounterKeys) reservation() string { return note(k.Counter, "reserved") }
 
-// CounterSettle builds the call that resolves a request whose reply was lost. If the request took
-// effect, Grant.Acquired is true, and Count.Value is the result stored in the receipt. Otherwise
-// Grant.Acquired is false, and the request can no longer run. If this call fails, the request stays
-// in doubt.
+// CounterSettle builds the call that finds out whether the request with the idempotency key r took
+// effect, after its reply was lost. If so, Grant.Acquired is true, and Count.Value is the result
+// that the request stored. Otherwise Grant.Acquired is false, and the request can no longer run. If
+// this call fails, the request's outcome is still unknown.
 func CounterSettle(k CounterKeys, r Receipt) Call[Grant] {
 	return Call[Grant]{counterSettle, []string{k.Counter, k.permits(), note(k.Counter, r.Name)}, []string{r.number()}, readCount}
 }
@@ -115,31 +115,32 @@ func CounterRead(k CounterKeys, now time.Time) Call[Grant] {
 	return Call[Grant]{counterRead, []string{k.Counter, k.permits()}, []string{epochMillis(now)}, readCount}
 }
 
-// CounterExpire builds the call that sets a semaphore's TTL, or removes the TTL if ttl is 0. The
-// TTL is raised to cover the longest finite lease. Grant.Acquired is true on success, and false if
-// there is no counter, or no TTL to remove. The call fails if a key holds other data.
+// CounterExpire builds the call that sets a semaphore's TTL, or removes the TTL if ttl is 0. If a
+// held permit expires later than ttl, its remaining lease becomes the TTL. Grant.Acquired here
+// means that the TTL was changed; it is false if there is no counter, or no TTL to remove. The call
+// fails if a key holds other data.
 func CounterExpire(k CounterKeys, r Receipt, ttl time.Duration) Call[Grant] {
 	keys := []string{k.Counter, k.permits(), note(k.Counter, r.Name)}
 	return Call[Grant]{counterExpire, keys, []string{r.number(), millisOrZero(ttl)}, readCount}
 }
 
 // CounterDelete builds the call that deletes a semaphore or a countdown latch. Unless publish is
-// empty, the call publishes 0, which wakes a latch's waiters. Grant.Acquired is true on success,
-// and false if there was nothing to delete. The call fails if a key holds other data.
+// empty, the call publishes 0, which wakes a countdown latch's waiters. Grant.Acquired here means
+// "deleted"; it is false if there was nothing to delete. The call fails if a key holds other data.
 func CounterDelete(k CounterKeys, r Receipt, publish string) Call[Grant] {
 	return Call[Grant]{counterDelete, k.with(r, k.permits()), []string{r.number(), publish}, readCount}
 }
 
 // CountdownSet builds the call that creates a countdown latch with the given count. Grant.Acquired
-// is true on success, and false if the latch already exists. The call fails if the key holds other
-// data.
+// here means "created"; it is false if the countdown latch already exists. The call fails if the
+// key holds other data.
 func CountdownSet(k CounterKeys, r Receipt, count int64, publish string) Call[Grant] {
 	return Call[Grant]{countdownSet, k.with(r), []string{r.number(), strconv.FormatInt(count, 10), publish}, readCount}
 }
 
 // CountdownLower builds the call that decrements a countdown latch, and wakes the waiters at 0.
-// Grant.Acquired is true even if the latch was already open, and false only if the receipt blocks
-// the request. The call fails if the key holds other data.
+// Grant.Acquired here means that the request ran, even if the count was already 0. It is false only
+// for a late or repeated request; see [Receipt]. The call fails if the key holds other data.
 func CountdownLower(k CounterKeys, r Receipt, publish string) Call[Grant] {
 	return Call[Grant]{countdownLower, k.with(r), []string{r.number(), publish}, readCount}
 }
@@ -164,16 +165,16 @@ func takePermits(k CounterKeys, r Receipt, wanted string, w Reservation) Call[Gr
 	return Call[Grant]{semaphoreAcquire, keys, append([]string{r.number(), wanted}, w.args()...), readCount}
 }
 
-// SemaphoreUndo builds the call that undoes the [SemaphoreAcquire] or [SemaphoreDrain] request with
-// receipt r. The call releases any permits that the request took, and keeps the request from
-// running later. The call is idempotent, and sets Grant.Acquired even if there was nothing to undo.
-// It fails if a key holds other data.
+// SemaphoreUndo builds the idempotent call that undoes the [SemaphoreAcquire] or [SemaphoreDrain]
+// request with the idempotency key r. The call releases any permits that the request took, and
+// keeps the request from running later. Grant.Acquired here only means that the call ran, even if
+// there was nothing to undo. The call fails if a key holds other data.
 func SemaphoreUndo(k CounterKeys, r Receipt, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreUndo, k.with(r), []string{r.number(), publish}, readCount}
 }
 
-// SemaphoreRelease builds the call that adds free permits, and wakes the waiters. On success,
-// Grant.Acquired is true, and Count.Value is the number of free permits. Nothing changes if the
+// SemaphoreRelease builds the call that adds free permits, and wakes the waiters. Grant.Acquired
+// here means "added", and Count.Value is then the number of free permits. Nothing changes if the
 // counter would overflow (Count.Overflow), or if existing is true and there is no counter
 // (Count.Missing). The call fails if a key holds other data.
 func SemaphoreRelease(k CounterKeys, r Receipt, permits int, existing bool, publish string) Call[Grant] {
@@ -185,7 +186,7 @@ func SemaphoreRelease(k CounterKeys, r Receipt, permits int, existing bool, publ
 }
 
 // SemaphoreAdd builds the call that adds free permits, and removes the counter's TTL. permits may
-// be negative. Grant.Acquired is true on success, and false if the counter would overflow
+// be negative. Grant.Acquired here means "added"; it is false if the counter would overflow
 // (Count.Overflow). The call fails if a key holds other data.
 func SemaphoreAdd(k CounterKeys, r Receipt, permits int, publish string) Call[Grant] {
 	return addPermits(k, r, permits, "add", publish)
@@ -197,16 +198,16 @@ func addPermits(k CounterKeys, r Receipt, permits int, way, publish string) Call
 }
 
 // SemaphoreSet builds the call that sets a semaphore's total number of permits. ttl applies only to
-// a new counter, and 0 means no TTL. On success, Grant.Acquired is true. Unless always is true, an
-// existing counter stays unchanged, and Grant.Acquired is false. The call fails if a key holds
-// other data.
+// a new counter, and 0 means no TTL. An existing counter is changed only if always is true.
+// Grant.Acquired here reports whether the total was set. The call fails if a key holds other data.
 func SemaphoreSet(k CounterKeys, r Receipt, total int, always bool, ttl time.Duration, publish string) Call[Grant] {
 	args := []string{r.number(), strconv.Itoa(total), flag(always), millisOrZero(ttl), publish, k.idle()}
 	return Call[Grant]{semaphoreSet, k.with(r, k.permits()), args, readCount}
 }
 
-// SemaphoreWithdraw builds the call that cancels a waiter's reservation. Grant.Acquired is true on
-// success, and false if the waiter had no reservation. The call fails if a key has the wrong type.
+// SemaphoreWithdraw builds the call that cancels a waiter's [Reservation]. Grant.Acquired here
+// means "cancelled"; it is false if the waiter had no reservation. The call fails if a key has the
+// wrong type.
 func SemaphoreWithdraw(k CounterKeys, id, publish string) Call[Grant] {
 	return Call[Grant]{semaphoreWithdraw, []string{k.Counter, k.Channel, k.reservation()}, []string{id, publish}, readCount}
 }

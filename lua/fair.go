@@ -39,23 +39,24 @@ func (k FairKeys) list(more ...string) []string {
 	return append([]string{k.Lock, k.Queue, k.Timeouts}, more...)
 }
 
-// note returns the name of an auxiliary key of a lock, such as a receipt or a reservation. Such
-// keys have a TTL, and only Redlatch uses them. They share the prefix of tombstones, because ACL
-// rules already allow that prefix, and tools do not mistake such keys for locks.
+// note returns the name of an auxiliary key of a lock, such as an idempotency key; about is the
+// name's suffix. Such keys have a TTL, and only Redlatch uses them. They have the same prefix as
+// tombstones, because users' ACL rules already allow that prefix, and tools do not mistake keys
+// with that prefix for locks.
 func note(lock, about string) string {
 	name := config.AppendPrefixed(make([]byte, 0, 128), config.UnlockLatchPrefix, lock)
 	return string(append(append(name, ':'), about...))
 }
 
-// noted returns the keys for a script that uses the head record, which is always the fifth key. The
-// record tracks how long a free lock has waited for the head of its queue.
+// noted returns the keys for a script that includes fair/fragments/note.lua. That fragment uses the
+// fifth key to record how long the first waiter has left the free lock untaken.
 func (k FairKeys) noted(fourth string, more ...string) []string {
 	keys := append(make([]string, 0, 5+len(more)), k.Lock, k.Queue, k.Timeouts, fourth, note(k.Lock, "head"))
 	return append(keys, more...)
 }
 
-// deferred returns the key that stores a postponed reduction of the waiters' queue deadlines; see
-// fair/fragments/advance.lua.
+// deferred returns the key that stores the milliseconds still to be subtracted from every waiter's
+// deadline. Long queues batch that subtraction; see fair/fragments/advance.lua.
 func (k FairKeys) deferred() string { return note(k.Lock, "deferred") }
 
 // Waiter is an owner in a fair queue. Wait is the wait time that the owner passed to [FairAcquire].
@@ -76,16 +77,16 @@ type Leaving struct {
 //
 // On a grant, Grant.Acquired is true, and Grant.Next is the next waiter, if any. On a refusal,
 // Grant.TTL is the time after which to retry if no message arrives. If a refusal sets Grant.Next,
-// the caller should check that waiter with [FairLook]. The call fails if a key holds other data or,
-// with strict, another kind of lock.
+// that waiter is first in the queue and may have crashed, so the caller should check it with
+// [FairLook]. The call fails if a key holds other data or, with strict, another kind of lock.
 func FairAcquire(k FairKeys, latch, owner string, lease, wait time.Duration, enqueue, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, millis(wait), flag(enqueue), flag(strict)}
 	return Call[Grant]{fairAcquire, k.noted(latch, k.deferred()), args, readFairGrant}
 }
 
-// FairLook builds the call that wakes the head of a free lock's queue again, and checks whether the
-// head is dead. A head is dead if it is not subscribed, the lock has been free for longer than
-// wait, and the head has not reacted to a final wake-up.
+// FairLook builds the call that checks whether head, the first waiter of a free lock, is dead. The
+// call sends the release message to head again. The waiter is dead if it is not subscribed, the
+// lock has been free for longer than wait, and the lock stays free for a further 250 ms.
 //
 // The result is 0 if the head is dead, and negative if there is no sign of that. A positive result
 // is the time after which to check again. The call fails if a key has the wrong type.
@@ -198,8 +199,8 @@ func FairTakeOrLeave(k FairKeys, latch string, lease time.Duration, taker Waiter
 // nil *wakeUp wakes no waiter.
 //
 // The client publishes the message because some managed clusters reject a script that builds a
-// channel's name. If the client crashes before publishing, the effect is the same as a crash before
-// the release: the waiters retry when the TTL from their last refusal runs out.
+// channel's name. If the client crashes before publishing, the waiters are only delayed, as after
+// any crash of a holder: each waiter retries at the time that its last refusal gave.
 type wakeUp struct {
 	channels []string
 	commands string

@@ -53,7 +53,7 @@ func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Tim
 // PermitsRelease builds the idempotent call that releases each given permit that is still held. If
 // block is positive, a tombstone blocks [PermitsAcquire] for the same ids for that long.
 //
-// On success, Grant.Acquired is true, and Count.Freed counts the released permits. Grant.Acquired
+// Grant.Acquired here means "released", and Count.Freed counts the released permits. Grant.Acquired
 // is false if no given permit was held, or there is no counter. The call fails if a key holds other
 // data.
 func PermitsRelease(k CounterKeys, ids string, block time.Duration, publish string) Call[Grant] {
@@ -61,18 +61,19 @@ func PermitsRelease(k CounterKeys, ids string, block time.Duration, publish stri
 	return Call[Grant]{permitsRelease, keys, []string{ids, millisOrZero(block), publish, k.idle()}, readCount}
 }
 
-// PermitsBlock builds the call that writes the tombstone for ids, but leaves their permits held. It
-// runs [PermitsRelease] with an all-zero id, which no permit has, so Grant.Acquired is false even
-// on success. The call fails if a key holds other data.
+// PermitsBlock builds the call that keeps a delayed [PermitsAcquire] for ids from running. The call
+// writes a tombstone with the TTL block, and releases no permit: it runs [PermitsRelease] with an
+// all-zero id, which no permit has. So Grant.Acquired is false even on success. The call fails if a
+// key holds other data.
 func PermitsBlock(k CounterKeys, ids string, block time.Duration) Call[Grant] {
 	call := PermitsRelease(k, ids, block, "")
 	call.Args[0] = string(make([]byte, PermitIDLength))
 	return call
 }
 
-// PermitsReleaseAll builds the call that releases all given permits, or none. Grant.Acquired is
-// true on success, and false if any permit is missing or expired, or there is no counter. The call
-// fails if a key holds other data.
+// PermitsReleaseAll builds the call that releases all given permits, or none. Grant.Acquired here
+// means "released"; it is false if any permit is missing or expired, or there is no counter. The
+// call fails if a key holds other data.
 func PermitsReleaseAll(k CounterKeys, r Receipt, ids string, now time.Time, publish string) Call[Grant] {
 	args := []string{r.number(), ids, epochMillis(now), publish, k.idle()}
 	return Call[Grant]{permitsReleaseIDs, k.with(r, k.Permits), args, readCount}
@@ -83,13 +84,14 @@ func PermitsReleaseAll(k CounterKeys, r Receipt, ids string, now time.Time, publ
 type Move struct {
 	From, To string
 	Lease    time.Duration // the new lease; negative: the permits never expire
-	Undo     bool          // undo and block the earlier request with the same receipt; idempotent
+	Undo     bool          // undo the request with the same Receipt, or keep it from running; idempotent
 	AtLeast  bool          // keep the current lease if it expires later than the new lease
 }
 
-// PermitsMove builds the call that applies m to all of its permits, or to none. Grant.Acquired is
-// true on success, and false if any permit is missing or expired, or there is no counter. With
-// m.Undo, Grant.Acquired is true in these cases too. The call fails if a key holds other data.
+// PermitsMove builds the call that applies m to all of its permits, or to none. Grant.Acquired here
+// means "applied"; it is false if any permit is missing or expired, or there is no counter. With
+// m.Undo, Grant.Acquired is true even if there was nothing to undo. The call fails if a key holds
+// other data.
 func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string) Call[Grant] {
 	lease := "-1"
 	if m.Lease >= 0 {

@@ -5,12 +5,12 @@
 -- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
 -- ARGV[1]  number   sequence number of this request
 -- ARGV[2]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- reply    1 0 -1 receivers  decremented, or the latch was already open; receivers is -1 if publishing failed
--- reply    0        the receipt blocks this request, which has already run or been resolved
+-- reply    1        the array {1, 0, -1, receivers}: decremented, or the count was already 0; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the array {0}: KEYS[3] shows that this request is late or repeated; nothing was changed
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- The receipt is written even if the latch is already open. Otherwise a repeated request could
--- decrement the latch after a new count was set.
+-- The script records the request in KEYS[3] even if the count is already 0. Otherwise a duplicate
+-- of this request could arrive after a new count was set, and decrement the new count.
 --
 -- Java: As in Redisson's countDown, the last decrement deletes the key and publishes 0, which wakes
 -- all waiters.

@@ -4,26 +4,28 @@
 -- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
 -- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]  latch     tombstone: if it exists, this request must neither take the lock nor join the queue
--- KEYS[5]  note      head record: stores since when the free lock has waited for the head of the queue
--- KEYS[6]  deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- KEYS[5]  note      records since when the first waiter has left the free lock untaken; used to detect a crashed waiter
+-- KEYS[6]  deferred  milliseconds still to be subtracted from every waiter's deadline; long queues batch that work, see fair/fragments/advance.lua
 -- ARGV[1]  lease     milliseconds until the lock expires
 -- ARGV[2]  owner     the owner's field in the hash
--- ARGV[3]  wait      wait time in milliseconds; a new waiter's deadline is this long after the last waiter's
+-- ARGV[3]  wait      wait time in ms: an owner that joins the queue gets the previous waiter's deadline (or the lock's expiry) plus this time as its deadline
 -- ARGV[4]  enqueue   1: join the fair queue after a refusal; 0: do not join
 -- ARGV[5]  strict    1: fail if the hash is another kind of lock; 0: wait for that lock, as Redisson does
--- reply    list      grant, with hold count 1; the list contains the next waiter, or is empty
--- reply    integer   refusal: ms until the next attempt; -1: unknown; -2: the lock just expired (miniredis only)
--- reply    string    refusal: this head of the queue has not taken the free lock; check it with fair_look
+-- reply    list      the array {new head of the queue}, or {} if no waiter remains: granted, with hold count 1
+-- reply    integer   refusal: retry after this many ms; -1: no retry time is known; -2: the lock just expired (only on the test server miniredis)
+-- reply    string    refusal: the lock is free, but the first waiter has not taken it; the string is that waiter's owner field, which the caller passes to fair_look
 -- reply    error     WRONGTYPE: a key holds another kind of lock, or other data; the lock is unchanged
 --
--- Each waiter has a queue deadline, called "death" in the code. A head whose deadline has passed is
--- dropped from the queue, so the waiters behind the head are told to retry by that deadline.
+-- A crashed waiter must not block the queue forever. So each waiter has a deadline, called "death"
+-- in the code, and a head whose deadline has passed is dropped. A refusal tells the waiters behind
+-- the head to retry no later than the head's deadline.
 --
--- While the lock is free, the retry time is at most one second, because the head will probably take
--- the lock soon, and that grant changes all deadlines.
+-- An owner that is refused a free lock is told to retry within one second. The head will probably
+-- take the lock soon, and that grant changes all deadlines, so a longer retry time would be out of
+-- date.
 --
 -- Java: Redisson uses the same hash, queue and deadlines, so Java and Go waiters share one order.
--- Redisson does not read the other three keys.
+-- Redisson does not read KEYS[4], KEYS[5] or KEYS[6].
 
 --- @include fragments/expire.lua
 -- Fast path: the lock is free, the queue is empty, and no tombstone exists.
@@ -39,9 +41,9 @@ end
 local lease, owner, wait = ARGV[1], ARGV[2], tonumber(ARGV[3])
 local enqueue, strict = ARGV[4] == '1', ARGV[5] == '1'
 
--- repair gives each waiter exactly one queue entry and one deadline. A crash, an eviction or an old
--- Redisson can leave the two keys inconsistent. repair removes duplicate entries and orphaned
--- deadlines, and sets each missing deadline to the argument death.
+-- repair gives each waiter exactly one entry in the queue KEYS[2] and one deadline in KEYS[3]. A
+-- crash, an eviction or an old Redisson can leave these keys inconsistent. repair removes duplicate
+-- entries, and deadlines without an entry. A waiter without a deadline gets the deadline "death".
 --
 -- If a member does not look like "<client id>:<thread id>", the keys hold an application's data.
 -- repair then changes nothing, and returns false.
@@ -71,10 +73,10 @@ local function repair(death)
     return true
 end
 
--- sameLength reports whether the queue and the set of deadlines have the same length. The
--- documented ACL rule allows neither LLEN nor ZCARD, and reading both keys whole would be slow for
--- a long queue. So a binary search finds the queue's tail, and only the tails' lengths are
--- compared.
+-- sameLength reports whether the queue and the set of deadlines have the same length. The ACL rule
+-- in Redlatch's manual allows neither LLEN nor ZCARD, and reading a long queue whole would be slow.
+-- So a binary search finds a small range of indexes that contains the queue's end. The lengths are
+-- equal if both keys have the same number of entries in that range.
 local function sameLength(head)
     if not head then
         return #redis.call('zrange', KEYS[3], '0', '0') == 0
@@ -108,9 +110,9 @@ if fields > 0 then
 end
 local ttl = fields > 0 and redis.call('pttl', KEYS[1]) or 0
 
--- Repair the queue if the entries and the deadlines do not match. A live waiter retries at the
--- latest when the lock's TTL runs out. So a missing deadline is set at most 5 seconds after that
--- time, instead of a full wait time after it.
+-- Repair the queue if the entries and the deadlines do not match. A waiter without a deadline may
+-- have crashed, so it gets an early deadline: at most 5 seconds after the lock expires. That is
+-- enough for a live waiter, which retries no later than the lock's expiry.
 local head, death = liveHead(now)
 if head and not death or not sameLength(head) then
     if not repair(now + math.max(ttl, 0) + math.min(wait, 5000)) then
@@ -119,12 +121,14 @@ if head and not death or not sameLength(head) then
     head, death = liveHead(now)
 end
 
--- note is the head record. foreign is set if the record's key holds other data, which must stay.
+-- "note" is the record in KEYS[5] of how long the head has left the free lock untaken. "foreign" is
+-- set if that key contains unrelated data, which this script must not overwrite.
 local note, foreign
 if head then
     note, foreign = readNote()
 elseif readDeferred() then
-    -- The queue is empty, so the postponed reduction of deadlines belongs to an earlier queue.
+    -- KEYS[6] stores an amount to subtract from the waiters' deadlines, but those waiters have all
+    -- left. Delete the key, so that the amount is not applied to future waiters.
     redis.call('del', KEYS[6])
 end
 
@@ -156,7 +160,8 @@ end
 if enqueue and not blocked and not redis.call('zscore', KEYS[3], owner) then
     local last = redis.call('lindex', KEYS[2], '-1')
     local before = last and tonumber(redis.call('zscore', KEYS[3], last)) or now + ttl
-    -- The last waiter's deadline may already have passed.
+    -- The last waiter's deadline may already have passed. Count from now in that case, so that the
+    -- new waiter gets its full wait time.
     before = math.max(before, now)
     redis.call('rpush', KEYS[2], owner)
     local timed = redis.pcall('zadd', KEYS[3], string.format('%.0f', before + wait), owner)
@@ -168,16 +173,16 @@ if enqueue and not blocked and not redis.call('zscore', KEYS[3], owner) then
     head = head or owner
 end
 
--- A holder can keep the lock beyond the head's deadline. An attempt by the head proves that the
--- head is alive. So if less than half of its wait time remains, extend all deadlines until the head
--- has its full wait time again.
+-- Keep a live head from being dropped while the lock is held for a long time. This attempt proves
+-- that the head is alive. So if less than half of its wait time remains, move all deadlines later,
+-- by the amount that gives the head its full wait time again.
 if enqueue and head == owner and death and death - now < wait / 2 then
     moveDeaths(now + wait - death)
 end
 
--- Track in the head record how long a free lock has waited for the head, which may have crashed. A
--- head whose deadline is within one second needs no record, because the head is dropped soon
--- anyway.
+-- To detect a crashed head early, record in KEYS[5] since when the head has left the free lock
+-- untaken. Delete the record if the lock is held. Write no record if the head's deadline is within
+-- one second, because the head will be dropped soon anyway.
 local behind = head and head ~= owner
 if fields > 0 and note then
     redis.call('del', KEYS[5])
@@ -185,8 +190,9 @@ elseif fields == 0 and behind and death - now > 1000 and not foreign then
     if not note or note.head ~= head or note.death ~= death then
         writeNote({since = now, looked = now, called = 0, death = death, head = head}, now)
     elseif math.abs(now - note.looked) >= 900 then
-        -- Ask this caller to check the head with fair_look. Across all clients, only about one
-        -- caller per second is asked.
+        -- The head still has not taken the lock. Return the head, so that the caller checks it with
+        -- fair_look. Updating note.looked limits these checks to about one per second across all
+        -- clients.
         --- @include fair/fragments/catch_up.lua
         note.looked, note.death = now, death - catchUp(note.since)
         writeNote(note, now)

@@ -3,7 +3,7 @@
 --
 -- KEYS[1]  lock   hash of the lock
 -- KEYS[2]  queue  fair queue: list of the waiting owners; the first is the head
--- reply    0 queue  0, followed by all waiters; only 0 if the lock is free
+-- reply    0      the array {0, waiters to wake...}, which lists the whole queue; just {0} if the lock is free
 --
 -- Java: Redisson sees no change in the keys. Its waiters are listed too, and retry when woken.
 

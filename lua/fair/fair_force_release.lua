@@ -5,9 +5,9 @@
 -- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- ARGV[1]  latest    deadline of this request, in ms since the epoch by the server's clock
 -- ARGV[2]  strict    1: fail if the hash is another kind of lock; 0: release that lock, as Redisson does
--- reply    0 next    the lock was already free; next is empty
--- reply    1 next    released; next is the waiter to wake, or empty if the queue is empty
--- reply    time next  the request missed its deadline and did nothing; time is the server's; next is empty
+-- reply    0         the array {0, ""}: the lock was already free
+-- reply    1         the array {1, next}: released; next is the waiter to wake, or an empty string if the queue is empty
+-- reply    time      the array {the server's time in ms, ""}: the request arrived after its deadline, and changed nothing
 -- reply    error     WRONGTYPE: the key holds another kind of lock, or other data; nothing was changed
 --
 -- The script publishes nothing. The caller wakes the next waiter.

@@ -4,13 +4,13 @@
 -- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
 -- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]  latch     tombstone: if it exists, this request must do nothing
--- KEYS[5]  deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- KEYS[5]  deferred  milliseconds still to be subtracted from every waiter's deadline; long queues batch that work, see fair/fragments/advance.lua
 -- ARGV[1]  from      field of the releasing owner, which must hold the lock
 -- ARGV[2]  to        field of the new owner, which must be the head of the queue
 -- ARGV[3]  lease     milliseconds until the lock expires
 -- ARGV[4]  wait      the new owner's wait time in milliseconds, as passed to fair_acquire
 -- ARGV[5]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
--- reply    list      grant: the new owner has hold count 1; the list contains the next waiter, or is empty
+-- reply    list      the array {new head of the queue}, or {} if no waiter remains: granted to the new owner, with hold count 1
 -- reply    0         refusal: "from" does not hold the lock, "to" is not the head, or the tombstone exists
 --
 -- The lock is never free during a hand-off, so the script publishes nothing.

@@ -1,5 +1,5 @@
--- Keeps a fair lock for the rest of its minimum hold. A placeholder replaces the releasing owner
--- until the lock expires.
+-- Keeps a fair lock until its minimum hold time has passed. The owner unlocks before that time, so
+-- the script gives the lock to a placeholder owner, which holds the lock until it expires.
 --
 -- KEYS[1]  lock      hash of the lock
 -- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
@@ -9,8 +9,8 @@
 -- ARGV[2]  to        field of the placeholder owner, which no client uses for a hold
 -- ARGV[3]  lease     milliseconds until the lock expires
 -- ARGV[4]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
--- reply    -1 queue  not held by "from"; the waiters to wake follow, unless the tombstone exists
--- reply    0 queue   the placeholder now holds the lock; the waiters to wake follow
+-- reply    -1        the array {-1, waiters to wake...}: "from" does not hold the lock; just {-1} if the tombstone exists
+-- reply    0         the array {0, waiters to wake...}: the placeholder owner now holds the lock
 --
 -- The lock may now expire earlier than the waiters expect, and an expiry publishes no message. So
 -- the caller wakes the waiters, which then learn the new TTL. Waking only the head is not enough,

@@ -4,14 +4,14 @@
 -- KEYS[2]    queue     fair queue: list of the waiting owners; the first is the head
 -- KEYS[3]    timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]    latch     tombstone: if it exists, this request must do nothing
--- KEYS[5]    note      head record: stores since when the free lock has waited for the head of the queue
--- KEYS[6]    deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- KEYS[5]    note      records since when the first waiter has left the free lock untaken; used to detect a crashed waiter
+-- KEYS[6]    deferred  milliseconds still to be subtracted from every waiter's deadline; long queues batch that work, see fair/fragments/advance.lua
 -- ARGV[1..]  leaving   pairs of a leaving waiter's owner field and its wait time in milliseconds
--- reply      n next    n waiters were removed; next is the waiter to wake, or empty
+-- reply      n         the array {n, next}: n waiters were removed; next is the waiter to wake, or an empty string
 --
--- When a waiter leaves, the deadlines behind that waiter are reduced; see
--- fair/fragments/remove.lua. If the head leaves while the lock is free, the release message went to
--- a waiter that no longer wants the lock. So the caller must wake the new head.
+-- The waiters behind a leaving waiter will get the lock sooner, so their deadlines move earlier;
+-- see fair/fragments/remove.lua. If the head leaves while the lock is free, the release message
+-- went to a waiter that no longer wants the lock. So the caller must wake the new head.
 --
 -- Java: Redisson's waiters move up in the queue, and get earlier deadlines, as when a Java waiter
 -- gives up.

@@ -1,20 +1,21 @@
--- Checks whether the head of a free fair lock's queue is dead. The script wakes the head again, and
--- counts the receivers of that message.
+-- Checks whether the first waiter of a free fair lock is dead. The script sends the release message
+-- to that waiter again, and counts the receivers of the message.
 --
 -- KEYS[1]  lock      hash of the lock
 -- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
 -- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]  channel   the head's own channel
--- KEYS[5]  note      head record: stores since when the free lock has waited for the head of the queue
+-- KEYS[5]  note      records since when the first waiter has left the free lock untaken; used to detect a crashed waiter
 -- ARGV[1]  owner     owner field of the head to check
 -- ARGV[2]  publish   commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[3]  wait      milliseconds for which a free lock waits for a head that is not subscribed
--- reply    -1        the head is subscribed or still has time, or the lock no longer waits for this head
--- reply    n         the head was sent its final wake-up; check again in n milliseconds
--- reply    0         the head is dead: it did not take the lock after its final wake-up
+-- ARGV[3]  wait      milliseconds for which the lock must have been free before an unsubscribed head can count as dead
+-- reply    -1        not dead: the head is subscribed, "wait" has not passed, or the lock or the head has changed
+-- reply    n         undecided: the head seems dead, but has n more milliseconds to take the lock; check again then
+-- reply    0         dead: the head is not subscribed, and took the lock neither within "wait" nor in a further 250 ms
 --
--- The count of receivers omits a waiter that subscribes at a replica, although that waiter gets the
--- message. So a head counts as dead only if the lock is still free 250 ms after a final wake-up.
+-- A count of 0 receivers does not prove a crash: a waiter that subscribes at a replica gets the
+-- message, but is not counted. So after "wait" has passed, the head gets a grace period of 250 ms
+-- in which to react to the message.
 --
 -- Java: A Redisson waiter at the head receives the usual release message 0, and tries to take the
 -- lock.
@@ -22,7 +23,7 @@
 --- @include fair/fragments/note.lua
 --- @include fragments/now.lua
 local owner, commands, wait = ARGV[1], ARGV[2], tonumber(ARGV[3])
--- The head has this many milliseconds to take the lock after its final wake-up.
+-- The grace period: a head that seems dead has this many more milliseconds to take the lock.
 local moment = 250
 
 if redis.call('hlen', KEYS[1]) > 0 or redis.call('lindex', KEYS[2], '0') ~= owner then
@@ -36,7 +37,8 @@ end
 local heard = commands ~= 'PUBLISH' and redis.pcall('spublish', KEYS[4], '0') ~= 0
 heard = commands ~= 'SPUBLISH' and redis.pcall('publish', KEYS[4], '0') ~= 0 or heard
 
--- called is the time of the final wake-up, or 0 while the head is subscribed or still has time.
+-- "called" is the time when the head's grace period began, or 0 if it has not begun. The period
+-- begins when no client receives the message and the lock has been free for longer than "wait".
 local called = 0
 if not heard and now - note.since > wait then
     called = note.called > 0 and math.min(note.called, now) or now

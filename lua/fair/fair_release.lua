@@ -8,12 +8,12 @@
 -- ARGV[2]  count     the owner's hold count after this release
 -- ARGV[3]  lease     the lock's new TTL in milliseconds, if holds remain
 -- ARGV[4]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
--- reply    -1 next   not held, or the tombstone exists; next is the waiter to wake if the lock is free
--- reply    0 next    the owner still holds the lock, with the given hold count; next is empty
--- reply    1 next    released; next is the waiter to wake, or empty if the queue is empty
+-- reply    -1        the array {-1, next}: the owner does not hold the lock, or the tombstone exists; next is the waiter to wake if the lock is free, or an empty string
+-- reply    0         the array {0, ""}: the owner still holds the lock, with the given hold count
+-- reply    1         the array {1, next}: released; next is the waiter to wake, or an empty string if the queue is empty
 --
--- This script is for servers that reject fair_release_wake. It publishes nothing, so the caller
--- must wake the next waiter.
+-- Some managed clusters reject fair_release_wake, because that script builds a channel's name. The
+-- client uses this script there. It publishes nothing, so the caller must wake the next waiter.
 --
 -- Java: The keys change as in Redisson's unlock. The release message follows in a separate command.
 

@@ -4,20 +4,21 @@
 -- KEYS[2]  queue     fair queue: list of the waiting owners; the first is the head
 -- KEYS[3]  timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]  latch     tombstone: if it exists, this request must do nothing
--- KEYS[5]  note      head record: stores since when the free lock has waited for the head of the queue
+-- KEYS[5]  note      records since when the first waiter has left the free lock untaken; used to detect a crashed waiter
 -- ARGV[1]  owner     the owner's field in the hash
 -- ARGV[2]  count     the owner's hold count after this release
 -- ARGV[3]  lease     the lock's new TTL in milliseconds, if holds remain
 -- ARGV[4]  strict    1: reply "not held" if the hash is a read/write lock; 0: skip this check
 -- ARGV[5]  publish   commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
 -- ARGV[6]  channel   prefix of the waiters' channels; each waiter subscribes to "<prefix>:<owner>"
--- reply    nil       not held, or the tombstone exists; if the lock is free, the next waiter was woken
+-- reply    nil       the owner does not hold the lock, or the tombstone exists; if the lock is free, the head was still woken
 -- reply    0         the owner still holds the lock, with the given hold count
 -- reply    1         the lock was released
 -- reply    string    released, but publishing failed; the string is the server's error
 --
--- If the head of the queue is not subscribed, the head may have crashed. The script then publishes
--- the message 2 to the waiters behind the head, which makes Redlatch's waiters check the head.
+-- If the head of the queue is not subscribed to its channel, the head may have crashed. The script
+-- then publishes the message "2" to the waiters behind the head. That message asks Redlatch's
+-- waiters to check whether the head is still alive.
 --
 -- Some managed clusters reject a script that builds a channel's name. The client uses fair_release
 -- there.
@@ -41,8 +42,9 @@ end
 local now = nowOrZero()
 local done, waiter = fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
 local refusal, listeners = nil, 0
--- publish sends a message to one waiter, adds the receivers to listeners, and stores the first
--- error in refusal. A failed command counts as one receiver, so that the waiter does not seem dead.
+-- publish sends a message to one waiter. It adds the number of receivers to "listeners", and stores
+-- the first error in "refusal". A failed command counts as one receiver, because 0 receivers would
+-- suggest that the waiter has crashed.
 local function publish(next, message)
     for command in ARGV[5]:gmatch('%u+') do
         local reply = redis.pcall(command, ARGV[6] .. ':' .. next, message)
@@ -54,15 +56,18 @@ if waiter ~= '' then
     publish(waiter, '0')
 end
 if done == 1 and waiter ~= '' and listeners == 0 then
-    -- The head is not subscribed. Write the head record now, so that the head's time to take the
-    -- lock counts from this release, and not from another waiter's next attempt.
+    -- No client received the message, so the head may have crashed. Such a head has a limited time
+    -- to take the lock. Record the current time in KEYS[5], so that the limit counts from this
+    -- release, and not from another waiter's next attempt.
     --- @include fair/fragments/note.lua
     local death = tonumber(redis.call('zscore', KEYS[3], waiter))
     if death and now > 0 and not select(2, readNote()) then
         writeNote({since = now, looked = now, called = 0, death = death, head = waiter}, now)
     end
 end
--- If the head is not subscribed, notify the next 100 waiters, but stop after three receivers.
+-- If the head did not receive the message, ask the waiters behind it to check whether the head has
+-- crashed (message "2"). Try at most 100 waiters, and stop when three clients have received the
+-- message.
 for _, next in ipairs(waiter ~= '' and listeners == 0 and redis.call('lrange', KEYS[2], '1', '100') or {}) do
     publish(next, '2')
     if listeners >= 3 then

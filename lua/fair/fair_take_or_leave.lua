@@ -5,12 +5,12 @@
 -- KEYS[2]    queue     fair queue: list of the waiting owners; the first is the head
 -- KEYS[3]    timeouts  sorted set of queue deadlines: when each waiter counts as dead, in ms since the epoch
 -- KEYS[4]    latch     tombstone: if it exists, this request must do nothing
--- KEYS[5]    note      head record: stores since when the free lock has waited for the head of the queue
--- KEYS[6]    deferred  stores a postponed reduction of all queue deadlines; see fair/fragments/advance.lua
+-- KEYS[5]    note      records since when the first waiter has left the free lock untaken; used to detect a crashed waiter
+-- KEYS[6]    deferred  milliseconds still to be subtracted from every waiter's deadline; long queues batch that work, see fair/fragments/advance.lua
 -- ARGV[1]    lease     milliseconds until the lock expires
 -- ARGV[2..]  leaving   pairs of a leaving waiter's owner field and its wait time in milliseconds
--- reply      list      grant to the first given waiter, with hold count 1; lists the next waiter, if any
--- reply      string    refusal: the waiter that the caller must wake, or empty
+-- reply      list      the array {new head of the queue}, or {} if no waiter remains: granted to the owner in ARGV[2], with hold count 1
+-- reply      string    refusal: the string is the owner field of the waiter that the caller must wake, or is empty
 --
 -- Java: Redisson sees waiters leave the queue, and possibly an ordinary grant. No Java waiter is
 -- overtaken.

@@ -1,13 +1,14 @@
 -- keepKeys keeps the counter KEYS[1] and the sorted set KEYS[4] from expiring before a lease does.
 -- Otherwise a client could recreate the semaphore, and grant a held permit again. "ends" is the
--- lease's expiry time, or 0, and "at" is the current time. The result is the keys' TTL as text, or
--- nil if they have no TTL. Needs fragments/exact.lua.
+-- expiry time of the lease that the caller is about to set, or 0 if there is none. "at" is the
+-- current time. The result is the keys' TTL as text, or nil if they have no TTL. Needs
+-- fragments/exact.lua.
 --
--- If idle is positive, the keys expire idle milliseconds after the longest lease of any holder.
--- While a permit with an unlimited lease is held, such keys have no TTL.
+-- If idle is positive, both keys expire idle milliseconds after all leases have expired. So the
+-- keys then have no TTL while a permit that never expires is held.
 local function keepKeys(ends, at, idle)
-    -- A lease is unlimited if its score is Redisson's value "never", or is negative after an
-    -- overflow.
+    -- Redisson gives the score "never" to a permit that never expires. A negative score is an
+    -- expiry time that overflowed in Java, and such a permit never expires either.
     local never, ttl = 922337203685477, redis.call('pttl', KEYS[1])
     if idle > 0 then
         local first = tonumber(redis.call('zrange', KEYS[4], '0', '0', 'withscores')[2]) or 0

@@ -1,16 +1,19 @@
--- This fragment reads the receipt KEYS[3], an idempotency key with the value "<number> <result>".
--- It defines receipt (that value), receiptNumber (the stored sequence number) and number (this
--- request's sequence number, ARGV[1]). A request is blocked if receiptNumber >= number. A receipt
--- without a result means that its request took no effect, or was undone.
+-- This fragment keeps a request from running late or twice. It reads the receipt KEYS[3], an
+-- idempotency key in which the last request stored "<sequence number> <result>". An empty result
+-- means that the request took no effect, or was undone.
+--
+-- The fragment defines receipt (the key's value), receiptNumber (the stored sequence number) and
+-- number (this request's sequence number, ARGV[1]). If receiptNumber >= number, this request is
+-- late or repeated.
 local receipt = redis.call('get', KEYS[3]) or ''
 local receiptNumber, number = tonumber(receipt:match('^%d+') or 0), tonumber(ARGV[1])
 
--- writeReceipt stores this request's number and result, unless the receipt has a higher number. The
--- TTL of 300000 ms is lua.ReceiptLife.
+-- writeReceipt stores this request's sequence number and result in KEYS[3], unless a newer request
+-- has written the key. The TTL of 300000 ms equals the Go constant ReceiptLife.
 --
--- A change and its receipt must be written together, but Redis does not roll back a script when the
--- ACL denies a command. So before the first of the two writes, a script tests the second command
--- with a harmless call, such as writeReceipt('') or INCRBY 0.
+-- A script must write both its change and the receipt, or neither. But Redis does not roll back the
+-- first write if the ACL denies the second. So a script first tests its permission for the second
+-- write with a harmless call, such as writeReceipt('') or INCRBY 0.
 local function writeReceipt(result)
     if receiptNumber <= number then
         -- A server that is out of memory accepts SET only after another write, such as this

@@ -2,13 +2,14 @@
 -- the number of clients that received the message, or -1 if publishing failed. Needs
 -- fragments/publish.lua.
 local function wakeTakers(commands, permits)
-    -- The message n wakes n blocked threads in each JVM, and must fit a Java int. The first threads
-    -- may all want more permits than are free, so n is at least 32. A larger minimum would be
-    -- costly, because Redisson before 3.15.6 makes n attempts.
+    -- The message is a number n, which must fit a Java int, and wakes up to n blocked threads in
+    -- each JVM. A woken thread may want more permits than are free, so n is at least 32, to reach
+    -- other threads too. A larger minimum would be costly: Redisson before 3.15.6 does not limit n
+    -- to its number of waiters, so even a single waiter can retry n times.
     local refusal, receivers = publish(commands, string.format('%.0f', math.min(math.max(permits, 32), 2 ^ 31 - 1)))
     -- A message wakes only one of Redisson's asynchronous waiters, so send one message per permit.
-    -- Stop at 16, because each message costs 2 KB per cluster node and one script call per JVM.
-    -- semaphore_remind wakes the remaining waiters later.
+    -- Send at most 16, because each message causes 2 KB of traffic per cluster node, and one
+    -- attempt per JVM. The script semaphore_remind wakes the remaining waiters later.
     for _ = 2, refusal and 0 or math.min(permits, 16) do
         publish(commands, '1')
     end

@@ -2,15 +2,15 @@
 --
 -- KEYS[1]    lock     hash shared by all groups with this lock name
 -- KEYS[2]    latch    tombstone: if it exists, this request must do nothing
--- KEYS[3]    note     cached check: if this key exists, the large hash was recently verified to be a lock
+-- KEYS[3]    note     cache: while this key exists, the script skips the slow check that a large hash is really a lock
 -- ARGV[1]    lease    milliseconds until the locks on the values expire
 -- ARGV[2]    owner    the owner's id, with a suffix that identifies the group
 -- ARGV[3]    prefix   the owner's id without the group's suffix; finds the owner's holds of other groups
--- ARGV[4..]  value    the hash field of each value in the group
+-- ARGV[4..]  value    the values that are locked together as the group, each given as its field in the hash
 -- reply      nil      grant, with hold count 1
--- reply      integer  refusal: ms until all wanted values are free; the hash's TTL if the tombstone exists
+-- reply      integer  refusal: ms until the leases on all wanted values have expired; if the tombstone exists, the hash's TTL instead
 -- reply      error    WRONGTYPE: the key holds another kind of lock, or other data; nothing was changed
--- reply      error    REENTRY and the index (from 1) of a value that this owner holds in another group
+-- reply      error    "REENTRY n": this owner already holds the n-th given value (from 1) as part of another group
 --
 -- Each locked value has three fields in the hash:
 --   <value>                      the owner
@@ -39,8 +39,9 @@ if fields > 0 then
     if fields == 1 or redis.call('hexists', KEYS[1], 'mode') == 1 then
         return refuse(kind(fields))
     end
-    -- Verifying a large hash on every attempt would be too slow. So for more than 16 fields,
-    -- KEYS[3] caches the result for one second, plus one millisecond for each field.
+    -- Check that the hash is a lock, and not an application's data. The check is too slow to repeat
+    -- on every attempt if the hash has more than 16 fields. So KEYS[3] then caches a passed check
+    -- for one second, plus one millisecond for each field.
     if fields <= 16 or redis.call('exists', KEYS[3]) == 0 then
         if not isLock(fields) then
             return refuse(noLock)
@@ -50,8 +51,8 @@ if fields > 0 then
         end
     end
 end
--- Find other owners of the wanted values. last is their latest expiry time, and stale lists the
--- prefixes of their fields, which a grant deletes.
+-- Find other owners of the wanted values. "last" is the time when the last of their leases expires.
+-- "stale" collects "<value>:<owner>" for each, so that a grant can delete their fields.
 local last = 0
 local stale = {}
 for i = 4, #ARGV do
@@ -66,7 +67,8 @@ for i = 4, #ARGV do
         stale[#stale + 1] = value .. ':' .. holder
     end
 end
--- Use -2 (no key) for an empty hash, because Kvrocks still reports the old TTL of such a hash.
+-- "left" is the hash's TTL, or -2 if the hash does not exist. PTTL is skipped for a hash without
+-- fields, because Kvrocks (a Redis-compatible server) would still report the old TTL.
 local left = fields > 0 and redis.call('pttl', KEYS[1]) or -2
 if redis.call('exists', KEYS[2]) == 1 then
     return left
@@ -89,14 +91,15 @@ end
 for i = 4, #ARGV do
     local holding = ARGV[i] .. ':' .. owner
     redis.call('hset', KEYS[1], ARGV[i], owner, holding .. ':expire_time', ends, holding .. ':lock_count', '1')
-    -- A new hash (left is -2) gets its TTL directly after its first value is written.
+    -- If this script created the hash (left is -2), set the TTL right after the first value (i is
+    -- 4), so that a later error cannot leave a hash that never expires.
     local refusal = i == 4 and left == -2 and expire(ARGV[1])
     if refusal then
         return refusal
     end
 end
--- Delete the previous owners' fields last. If the script fails earlier, each value's owner still
--- has an expiry time.
+-- Delete the previous owners' fields only after the new owner is written. In the opposite order, an
+-- error between the steps would leave a value with an owner but no expiry time.
 for _, holding in ipairs(stale) do
     redis.call('hdel', KEYS[1], holding .. ':expire_time', holding .. ':lock_count')
 end

@@ -4,16 +4,17 @@
 -- KEYS[2]    channel  channel that the waiters subscribe to
 -- ARGV[1]    latest   deadline of this request, in ms since the epoch by the server's clock
 -- ARGV[2]    publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[3..]  value    the hash field of each value in the group
+-- ARGV[3..]  value    the values that are locked together as the group, each given as its field in the hash
 -- reply      0        all values were already free
 -- reply      1        at least one value was released
--- reply      time     the server's time, if the request missed its deadline; nothing was changed
+-- reply      time     the server's time in ms: the request arrived after its deadline, and changed nothing
 -- reply      string   released, but publishing failed; the string is the server's error
 -- reply      error    WRONGTYPE: the key holds another kind of lock, or other data; nothing was changed
 --
--- All values share one channel, so the script must wake all waiters; see grouped_release.
+-- The script wakes all waiters, because waiters for different values share one channel.
 --
--- Java: Redisson finds the values free. Its waiters receive the messages 1 and 0, and retry.
+-- Java: Redisson finds the values free. The message 1 wakes all of its sleeping waiters, and the
+-- message 0 then reaches a waiter that was about to sleep.
 
 --- @include fragments/of_lock.lua
 --- @include fragments/kind.lua

@@ -5,7 +5,7 @@
 -- ARGV[1]    from   the releasing owner, which must hold all values
 -- ARGV[2]    to     the new owner
 -- ARGV[3]    lease  milliseconds until the locks on the values expire
--- ARGV[4..]  value  the hash field of each value in the group
+-- ARGV[4..]  value  the values that are locked together as the group, each given as its field in the hash
 -- reply      1      grant: the new owner holds the group with hold count 1
 -- reply      0      refusal: "from" no longer holds all values, or the tombstone exists; nothing was changed
 --

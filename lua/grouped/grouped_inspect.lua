@@ -1,12 +1,12 @@
 -- Reads atomically which owners hold a group's values.
 --
 -- KEYS[1]    lock   hash shared by all groups with this lock name
--- ARGV[1..]  value  the hash field of each value in the group
--- reply      list   {key type or lock kind, longest remaining lease in ms, {owner, hold count, ...}, {}, "0"}
+-- ARGV[1..]  value  the values that are locked together as the group, each given as its field in the hash
+-- reply      list   the array {key type or lock kind, longest remaining lease in ms, {owner, hold count, ...}, {}, "0"}
 --
--- The reply has the same format as the reply of inspect. An owner's hold count is its lowest count
--- among the values, or 0 if the owner holds only some of the values. If all values are free, the
--- type is "none".
+-- The last two elements are constant, and only give the reply the same format as the script
+-- inspect. An owner's hold count is its lowest count among the values, or 0 if the owner holds only
+-- some of the values. If all values are free, the first element is "none".
 --
 -- Java: Redisson sees no change. Its owners are listed like any others.
 

@@ -6,7 +6,7 @@
 -- ARGV[2]    owner  the owner's id, with a suffix that identifies the group
 -- ARGV[3]    count  the owner's hold count after this request
 -- ARGV[4]    add    1: a re-entry, which never shortens the lease; 0: set the lease even if it is shorter
--- ARGV[5..]  value  the hash field of each value in the group
+-- ARGV[5..]  value  the values that are locked together as the group, each given as its field in the hash
 -- reply      1      grant: the owner has the given hold count
 -- reply      0      refusal: the owner no longer holds all values, or the tombstone exists; nothing changed
 --

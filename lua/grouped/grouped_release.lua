@@ -7,13 +7,13 @@
 -- ARGV[2]    count    the owner's hold count after this release
 -- ARGV[3]    lease    minimum remaining lease in milliseconds, if holds remain
 -- ARGV[4]    publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[5..]  value    the hash field of each value in the group
--- reply      nil      the tombstone exists, or a value is lost (count 0 then still releases the other values)
+-- ARGV[5..]  value    the values that are locked together as the group, each given as its field in the hash
+-- reply      nil      the tombstone exists, or the owner has lost a value; after such a loss, a count of 0 still releases the owner's other values
 -- reply      0        the owner still holds the lock, with the given hold count
--- reply      n        released; n - 1 clients of this server received the message
+-- reply      n        released; n is 1 plus the number of clients on this server that received the release message
 -- reply      string   released, but publishing failed; the string is the server's error
 --
--- All values share one channel, so the script must wake all waiters.
+-- The script wakes all waiters, because waiters for different values share one channel.
 --
 -- Java: The usual release message 0 wakes only one waiter in a JVM, and that waiter may want
 -- another value. So the script first publishes 1, which wakes all sleeping waiters, and then 0,

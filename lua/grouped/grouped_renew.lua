@@ -4,7 +4,7 @@
 -- KEYS[1..]  lock   one hash for each grouped lock to renew
 -- ARGV[1]    lease  minimum remaining lease after the renewal, in milliseconds
 -- ARGV[2..]  part   first one owner for each key, then the hash field of each value in the group
--- reply      list   the number of renewed groups, then the index (from 1) of each lost group
+-- reply      list   the array {number of renewed groups, index of each lost group...}; the first key has index 1
 --
 -- A longer lease stays unchanged, so that a delayed renewal cannot shorten a newer lease.
 --

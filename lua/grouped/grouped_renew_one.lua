@@ -3,11 +3,11 @@
 -- KEYS[1]    lock   hash shared by all groups with this lock name
 -- ARGV[1]    lease  minimum remaining lease after the renewal, in milliseconds
 -- ARGV[2]    owner  the owner's id, with a suffix that identifies the group
--- ARGV[3..]  value  the hash field of each value in the group
--- reply      list   {1}: renewed; {0, 1}: lost, because the owner no longer holds all values
+-- ARGV[3..]  value  the values that are locked together as the group, each given as its field in the hash
+-- reply      list   the array {1}: renewed; the array {0, 1}: lost, because the owner no longer holds all values
 --
--- This is grouped_renew for a single hash. Some proxies reject grouped_renew, because they require
--- a literal number in each access to a key.
+-- This is grouped_renew for a single hash. Some proxies reject grouped_renew because it loops over
+-- its keys: they accept only keys with a literal index, such as KEYS[1].
 --
 -- Java: Redisson sees later expiry times and a longer TTL, as after its own renewal.
 

@@ -4,28 +4,28 @@
 -- KEYS[2]  channel  channel that the waiters subscribe to
 -- KEYS[3]  latch    tombstone: if it exists, this request must do nothing
 -- KEYS[4]  permits  sorted set of the ids of held permits, scored by expiry time
--- KEYS[5]  note     reservation: sets permits aside for a waiter that needs several
+-- KEYS[5]  note     reservation: sets permits aside for the oldest waiter that needs several permits at once
 -- ARGV[1]  ids      concatenated permit ids, 16 bytes each
 -- ARGV[2]  lease    milliseconds until the permits expire
 -- ARGV[3]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[4]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
 -- ARGV[5]  id       the waiter's id, which identifies its reservation
--- ARGV[6]  age      milliseconds that the waiter has waited; negative: ignore any reservation
+-- ARGV[6]  age      ms that this waiter has waited; it must respect only an older waiter's reservation; negative: respect none
 -- ARGV[7]  reserve  TTL in milliseconds of the reservation to make after a refusal; 0: make none
--- ARGV[8]  pause    1: keep the reservation, but set no permits aside; 0: reserve the wanted permits
+-- ARGV[8]  pause    1: reserve 0 permits, which keeps this waiter's priority but lets others take permits; 0: reserve all wanted permits
 -- ARGV[9]  total    total permits with which to create a missing counter; 0: do not create the counter
--- ARGV[10] idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
--- reply    1 free   grant; free is the number of permits left
--- reply    0 free ttl 0 out  refusal; ttl: ms until a lease or reservation expires, or -1; out: held permits
--- reply    -1       the counter does not exist, or the tombstone exists
+-- ARGV[10] idle     idle timeout: the counter and the sorted set expire after this many ms without a held permit or a change; 0: no timeout
+-- reply    1        the array {1, permits still free}: granted
+-- reply    0        the array {0, free permits, ttl, 0, held permits}: refused; ttl is the ms until the next lease or reservation expires, or -1 if none will
+-- reply    -1       the array {-1}: the counter does not exist, or the tombstone exists
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
 -- A repeated request is harmless: ids that are already in the sorted set take no further permits,
 -- and their leases never get shorter.
 --
 -- Each attempt also frees up to 2000 expired permits, because Redisson's scripts fail if about 8000
--- accumulate. A negative score is an expiry time that overflowed in Java. Neither Redisson nor this
--- script frees such a permit.
+-- expired permits accumulate. A permit with a negative score (an expiry time that overflowed in
+-- Java) never counts as expired, here or in Redisson.
 --
 -- Java: Redisson's RPermitExpirableSemaphore uses the same counter and sorted set, with the JVM's
 -- clock. To allow for clock differences, a lease starts at the later of the server's and the
@@ -55,7 +55,8 @@ if not free then
         redis.call('set', KEYS[1], exact(free), 'px', ARGV[10])
     else
         redis.call('set', KEYS[1], exact(free))
-        -- The new counter has no TTL. If the sorted set expired alone, its permits would be lost.
+        -- The new counter has no TTL, so remove the sorted set's TTL too. If only the set expired,
+        -- its held permits would never return to the counter.
         redis.pcall('persist', KEYS[4])
     end
 end
@@ -89,13 +90,14 @@ if not granted then
         keepKeys(0, earlier, idle)
     end
     local out = redis.call('zcard', KEYS[4])
-    -- Reserve only if no older waiter has the reservation, and the semaphore's total is large
-    -- enough.
+    -- Reserve permits for this waiter, so that smaller requests cannot starve it. Do so only if no
+    -- older waiter has the reservation, and the request fits the semaphore's total (free + out).
     if not older and ARGV[7] ~= '0' and #ids <= free + out then
         redis.pcall('set', KEYS[5], newReservation(now, id, age, ARGV[8] == '1' and 0 or #ids), 'px', ARGV[7])
     end
-    -- Find the time until the next permit expires, skipping negative scores. The reply treats 1e12
-    -- ms (about 30 years) or more as "never".
+    -- Tell the waiter when to retry: when the next permit expires. Skip permits with negative
+    -- scores, which never expire. A time of 1e12 ms (about 30 years) or more is returned as -1,
+    -- "never".
     local first = exact(redis.call('zcount', KEYS[4], '-inf', '-1'))
     local ttl = (tonumber(redis.call('zrange', KEYS[4], first, first, 'withscores')[2]) or math.huge) - earlier
     if reserved > 0 then
@@ -104,7 +106,8 @@ if not granted then
     return {0, free, ttl < 1e12 and math.max(ttl, 0) or -1, 0, out}
 end
 
--- Adding 0 fails before the grant if the ACL denies INCRBY, or if the server is out of memory.
+-- Test INCRBY by adding 0. If the ACL denies the command, or the server rejects it for lack of
+-- memory, the script fails here, and not between the writes below.
 redis.call('incrby', KEYS[1], '0')
 local life, score = keepKeys(ends, earlier, idle), exact(ends)
 for _, permit in ipairs(ids) do

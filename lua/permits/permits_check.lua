@@ -1,15 +1,16 @@
 -- Reads the remaining lease of several holds of one expirable semaphore.
 --
--- KEYS[1]  counter  number of free permits; same as KEYS[2] while the cluster migrates the slot
+-- KEYS[1]  counter  number of free permits; during a slot migration, when the keys can be on different nodes, the caller passes KEYS[2] here
 -- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
 -- ARGV[1]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[2..] ids     one argument for each hold: its concatenated permit ids, 16 bytes each
--- reply    list     for each hold, the milliseconds until its first permit expires; 0: the hold is lost
+-- reply    list     an array with one number for each hold: the ms until its first permit expires, or 0 if the hold is lost
 --
 -- If the counter does not exist, all holds are lost, as in permits_renew.
 --
--- Java: Redisson sees no change. A JVM expires permits by its own clock, which may match the
--- server's or the caller's clock. So this script uses the later of these two times.
+-- Java: Redisson sees no change. A JVM frees expired permits by its own clock, which may match the
+-- server's or the caller's clock. To avoid reporting too long a lease, this script counts from the
+-- later of these two times.
 
 --- @include permits/fragments/permit_ids.lua
 --- @include fragments/now.lua

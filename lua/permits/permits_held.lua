@@ -5,7 +5,7 @@
 -- KEYS[3]  notes    hash of the holders' notes; see wrappers/noted/permits.lua
 -- ARGV[1]  most     maximum number of permits to list
 -- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
--- reply    list     three elements for each permit: id, remaining lease in ms (-1: unlimited), holder's note
+-- reply    list     a flat array with three elements for each permit: id, remaining lease in ms (-1: unlimited), holder's note
 -- reply    error    WRONGTYPE: a key holds other data
 --
 -- Java: Redisson sees no change. Its permits are listed too, with empty notes.
@@ -28,8 +28,8 @@ local function list(first, count)
             reply[#reply + 1] = some[i]
             -- A permit never expires if its score is negative, or is Redisson's 922337203685477.
             reply[#reply + 1] = ends >= 0 and ends < 922337203685477 and ends - at or -1
-            -- A note is stored under the first 12 bytes of the permit id. The stored value has 4
-            -- more id bytes before the note's text.
+            -- Look up the holder's note. Its hash field is the first 12 bytes of the id, which all
+            -- permits of a hold share. sub(5) skips 4 bytes of an id that precede the note's text.
             reply[#reply + 1] = (noted and redis.call('hget', KEYS[3], some[i]:sub(1, 12)) or ''):sub(5)
         end
     end

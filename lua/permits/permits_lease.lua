@@ -4,12 +4,12 @@
 -- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
 -- ARGV[1]  id       the permit's id, 16 bytes
 -- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
--- reply    1 0 ttl  ttl is the remaining lease in milliseconds, or -1 if the permit never expires
--- reply    0        the permit is not held, or has expired
+-- reply    1        the array {1, 0, ttl}: the permit is held; ttl is its remaining lease in ms, or -1 if it never expires
+-- reply    0        the array {0}: the permit is not held, or has expired
 -- reply    error    WRONGTYPE: a key holds other data
 --
--- Java: Redisson sees no change. Its score 922337203685477 means "never expires", and so does a
--- negative score, which results from an overflow.
+-- Java: Redisson sees no change. Redisson gives the score 922337203685477 to a permit that never
+-- expires. A negative score is an expiry time that overflowed in Java, and has the same meaning.
 
 --- @include fragments/counter.lua
 --- @include fragments/now.lua

@@ -10,14 +10,14 @@
 -- ARGV[4]  lease    milliseconds until the permits expire; -1: never
 -- ARGV[5]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[6]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[7]  undo     0: set the lease; 1: undo and block the request with this number; 2: keep a longer lease
--- ARGV[8]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
--- reply    1        the permits were changed; an undo also replies 1 if there was nothing to undo
--- reply    0        a permit is missing or expired, the counter is missing, or the receipt blocks the request
+-- ARGV[7]  undo     0: set the lease; 1: undo the earlier request with the same sequence number, and keep it from running later; 2: like 0, but never shorten the lease
+-- ARGV[8]  idle     idle timeout: the counter and the sorted set expire after this many ms without a held permit or a change; 0: no timeout
+-- reply    1        the array {1}: the permits were changed; an undo also gets this reply if there was nothing to undo
+-- reply    0        the array {0}: a permit is missing or expired, the counter is missing, or KEYS[3] shows that this request is late or repeated
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- The receipt stores the permits' previous expiry time, so that an undo can restore at least that
--- time.
+-- The script saves the permits' previous expiry time in KEYS[3]. If the request is undone later,
+-- the permits then expire no earlier than they would have without the request.
 --
 -- Java: A Redisson waiter sleeps until the expiry time that its last attempt returned. So the
 -- script wakes the waiters if a lease gets shorter.
@@ -52,8 +52,8 @@ writeReceipt('')
 -- Test the permission: if the ACL denies ZREM, the script fails before ZADD adds the new ids.
 redis.call('zrem', KEYS[4], '')
 keepKeys(ends, math.min(now, clock), tonumber(ARGV[8]))
--- Add each new id before removing the old id, because Redis deletes an empty set along with its
--- TTL.
+-- Add each new id before removing the old id, so that the sorted set is never empty. Redis would
+-- delete an empty set, and ZADD would recreate the set without its TTL.
 for i, id in ipairs(to) do
     redis.call('zadd', KEYS[4], exact(ends), id)
     if id ~= from[i] then
@@ -63,7 +63,8 @@ end
 if not undo then
     writeReceipt(exact(math.min(before, 922337203685477)))
 end
--- Compute the keys' TTL again, because the replaced lease may have been the longest lease.
+-- With an idle timeout, the TTL of the counter and the sorted set depends on the longest lease.
+-- Compute the TTL again, because the script may just have shortened that lease.
 keepIdle(ARGV[8])
 if ends < before then
     wakeTakers(ARGV[6], 1)

@@ -1,4 +1,4 @@
--- Releases a hold's remaining permits, and wakes the waiters.
+-- Releases each given permit that is still held, and wakes the waiters.
 --
 -- KEYS[1]  counter  number of free permits
 -- KEYS[2]  channel  channel that the waiters subscribe to
@@ -7,15 +7,15 @@
 -- ARGV[1]  ids      concatenated permit ids, 16 bytes each
 -- ARGV[2]  block    the tombstone's TTL in milliseconds; 0: write no tombstone
 -- ARGV[3]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[4]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
--- reply    1 free -1 receivers out freed  counts of free, held and released permits; receivers -1: publishing failed
--- reply    0        none of the permits was held, or the counter does not exist
+-- ARGV[4]  idle     idle timeout: the counter and the sorted set expire after this many ms without a held permit or a change; 0: no timeout
+-- reply    1        the array {1, free permits, -1, receivers, permits still held, permits released}: released; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the array {0}: none of the permits was held, or the counter does not exist
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
 -- Ids are never reused, so a repeated or delayed request cannot release another hold's permits.
 --
--- A missing counter is not recreated. Its value would be wrong, and its existence would make
--- trySetPermits refuse to set the right value.
+-- The script does not recreate a missing counter, because it does not know the semaphore's total. A
+-- wrong value would stay, because TrySetPermits sets the total only if no counter exists.
 --
 -- Java: Redisson sees an ordinary release: the ids leave the sorted set, the counter rises, and
 -- waiters are woken.

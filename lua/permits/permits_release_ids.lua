@@ -8,9 +8,9 @@
 -- ARGV[2]  ids      concatenated permit ids, 16 bytes each, without duplicates
 -- ARGV[3]  clock    the caller's time, in milliseconds since the epoch
 -- ARGV[4]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[5]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
--- reply    1 free -1 receivers  released; free is the new counter; receivers is -1 if publishing failed
--- reply    0        a permit is missing or expired, the counter is missing, or the receipt blocks the request
+-- ARGV[5]  idle     idle timeout: the counter and the sorted set expire after this many ms without a held permit or a change; 0: no timeout
+-- reply    1        the array {1, free permits, -1, receivers}: released; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the array {0}: a permit is missing or expired, the counter is missing, or KEYS[3] shows that this request is late or repeated
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
 -- Java: Redisson sees an ordinary release. The ids may belong to permits that Java acquired.

@@ -4,10 +4,10 @@
 -- KEYS[2]  permits  sorted set of the ids of held permits, scored by expiry time
 -- ARGV[1]  lease    minimum remaining lease after the renewal, in ms; 0: only check that the permits are held
 -- ARGV[2]  clock    the caller's time, in milliseconds since the epoch
--- ARGV[3]  idle     keys that have a TTL live at least this many milliseconds longer than the new lease
+-- ARGV[3]  idle     if KEYS[1] or KEYS[2] has a TTL, raise that TTL to at least the new lease plus this many milliseconds
 -- ARGV[4]  lag      milliseconds by which the server's clock may be behind the caller's; -1: no limit
 -- ARGV[5..] ids     one argument for each hold: its concatenated permit ids, 16 bytes each
--- reply    list     the number of renewed holds, then the index (from 1) of each lost hold
+-- reply    list     the array {number of renewed holds, index of each lost hold...}; the first hold has index 1
 -- reply    error    the server's clock is behind by more than lag; nothing was changed
 --
 -- A hold is lost if any of its permits is missing or expired, because an expired permit already
@@ -15,8 +15,9 @@
 -- counter may not count their permits.
 --
 -- While a cluster migrates the slot, the two keys can be on different nodes. The caller then runs
--- the script once for each key, and passes that key in both positions. The run for the counter gets
--- a single hold without ids.
+-- the script once for each key, and passes that key as both KEYS[1] and KEYS[2]. In the run for the
+-- counter, ARGV[5] is empty, so the script only checks that the counter exists, and extends its
+-- TTL.
 --
 -- Java: Redisson sees later expiry times in the sorted set. Nothing is published.
 

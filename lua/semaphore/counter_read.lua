@@ -1,10 +1,10 @@
 -- Reads the state of a semaphore or a countdown latch.
 --
 -- KEYS[1]  counter  a semaphore's number of free permits, or a countdown latch's count
--- KEYS[2]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- KEYS[2]  permits  sorted set of an expirable semaphore's held permits; for other kinds, the caller passes KEYS[1] again
 -- ARGV[1]  clock    the caller's time, in milliseconds since the epoch
--- reply    1 value ttl 0 out  the counter's value, its TTL in ms, and the number of held permits
--- reply    -1 0 -2 0 out  the counter does not exist; out is the number of held permits
+-- reply    1        the array {1, the counter's value, its TTL in ms, 0, number of held permits}: the counter exists
+-- reply    -1       the array {-1, 0, -2, 0, number of held permits}: the counter does not exist
 -- reply    error    WRONGTYPE: a key holds other data
 --
 -- Java: Redisson sees no change. Expired permits are reported as free, but stay in the sorted set.
@@ -25,6 +25,6 @@ end
 if not value then
     return {-1, 0, -2, 0, out}
 end
--- Return the stored text if no permit has expired. Lua numbers are exact only below 2^53, and a
--- countdown latch's count can be larger.
+-- A countdown latch's count can exceed 2^53, where Lua numbers lose precision. So return the
+-- counter as its stored string, unless expired permits must be added to the value.
 return {1, over == 0 and redis.call('get', KEYS[1]) or value + over, redis.call('pttl', KEYS[1]), 0, out}

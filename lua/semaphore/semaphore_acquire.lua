@@ -1,17 +1,17 @@
 -- Grants a number of a semaphore's permits, or all free permits.
 --
 -- KEYS[1]  counter  number of free permits
--- KEYS[2]  note     reservation: sets permits aside for a waiter that needs several
+-- KEYS[2]  note     reservation: sets permits aside for the oldest waiter that needs several permits at once
 -- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
 -- ARGV[1]  number   sequence number of this request
--- ARGV[2]  wanted   number of permits; "all" sets the counter to 0, even if negative, and removes its TTL
+-- ARGV[2]  wanted   number of permits to take, or "all": set the counter to 0 (even a negative counter), and remove its TTL
 -- ARGV[3]  id       the waiter's id, which identifies its reservation
--- ARGV[4]  age      milliseconds that the waiter has waited; negative: ignore any reservation
+-- ARGV[4]  age      ms that this waiter has waited; it must respect only an older waiter's reservation; negative: respect none
 -- ARGV[5]  reserve  TTL in milliseconds of the reservation to make after a refusal; 0: make none
--- ARGV[6]  pause    1: keep the reservation, but set no permits aside; 0: reserve the wanted permits
--- reply    1 free   grant; free is the number of permits left, or with "all", the number taken
--- reply    0 free ttl  refusal; ttl is the ms until an older waiter's reservation expires, or -1
--- reply    -1       the counter does not exist, or the receipt blocks this request
+-- ARGV[6]  pause    1: reserve 0 permits, which keeps this waiter's priority but lets others take permits; 0: reserve all wanted permits
+-- reply    1        the array {1, n}: granted; n is the number of permits still free, or with "all", the number taken
+-- reply    0        the array {0, free permits, ttl}: refused; ttl is the ms until an older waiter's reservation expires, or -1 if no permits are reserved for such a waiter
+-- reply    -1       the array {-1}: the counter does not exist, or KEYS[3] shows that this request is late or repeated
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
 -- Java: Redisson's RSemaphore uses the same counter. Redisson ignores reservations, so Java can
@@ -35,7 +35,8 @@ local wanted, id, age = tonumber(ARGV[2]), ARGV[3], tonumber(ARGV[4])
 local older, own = readReservation(redis.call('get', KEYS[2]), now, id, age)
 local reserved = older or 0
 if free - reserved >= wanted then
-    -- Adding 0 as the first write makes a server that is out of memory fail before the grant.
+    -- Test INCRBY by adding 0. If the ACL denies the command, or the server rejects it for lack of
+    -- memory, the script fails here, and not between the writes below.
     redis.call('incrby', KEYS[1], '0')
     writeReceipt(ARGV[2])
     redis.call('incrby', KEYS[1], '-' .. ARGV[2])

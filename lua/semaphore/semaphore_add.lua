@@ -3,17 +3,17 @@
 -- KEYS[1]  counter  number of free permits
 -- KEYS[2]  channel  channel that the waiters subscribe to
 -- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
--- KEYS[4]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- KEYS[4]  permits  sorted set of an expirable semaphore's held permits; for other kinds, the caller passes KEYS[1] again
 -- ARGV[1]  number   sequence number of this request
 -- ARGV[2]  permits  number of permits to add; can be negative
--- ARGV[3]  way      "release": just add; "existing": add only if the counter exists; "add": also remove its TTL
+-- ARGV[3]  way      "release": add the permits; "existing": add them only if the counter exists; "add": add them and remove the counter's TTL
 -- ARGV[4]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
 -- ARGV[5]  limit    maximum of free plus held permits; ignored if the semaphore already exceeds it
--- ARGV[6]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
--- ARGV[7]  total    if the counter is missing, start from this total of free plus held permits; 0: no total
--- reply    1 free -1 receivers  added; free is the new counter; receivers is -1 if publishing failed
--- reply    -1       the counter is missing and way is "existing", or the receipt blocks this request
--- reply    -2       the result would overflow a Java int; nothing was changed
+-- ARGV[6]  idle     idle timeout: the counter and the sorted set expire after this many ms without a held permit or a change; 0: no timeout
+-- ARGV[7]  total    if the counter is missing, first create it with this total minus the held permits; 0: a missing counter starts at 0
+-- reply    1        the array {1, free permits, -1, receivers}: added; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    -1       the array {-1}: the counter is missing and way is "existing", or KEYS[3] shows that this request is late or repeated
+-- reply    -2       the array {-2}: the result would overflow a Java int; nothing was changed
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
 -- Java: The counter changes as in Redisson's release or addPermits, and Redisson's waiters are
@@ -46,7 +46,8 @@ else
     redis.call('incrby', KEYS[1], ARGV[2])
 end
 if not before and out > 0 then
-    -- The new counter has no TTL. If the sorted set expired alone, its permits would be lost.
+    -- The new counter has no TTL, so remove the sorted set's TTL too. If only the set expired, its
+    -- held permits would never return to the counter.
     redis.pcall('persist', KEYS[4])
 end
 writeReceipt(exact(free))

@@ -3,8 +3,8 @@
 -- KEYS[1]  counter  number of free permits
 -- KEYS[2]  channel  channel that the waiters subscribe to
 -- ARGV[1]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- reply    1 free -1 receivers  free permits remain; receivers counts notified clients, -1 if publishing failed
--- reply    0        no permit is free, so nothing was published
+-- reply    1        the array {1, free permits, -1, receivers}: permits are free; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the array {0}: no permit is free, so nothing was published
 --
 -- Java: A release may wake too few of Redisson's waiters; see fragments/wake_takers.lua. This
 -- script wakes further waiters, and changes no key.

@@ -3,19 +3,20 @@
 -- KEYS[1]  counter  number of free permits
 -- KEYS[2]  channel  channel that the waiters subscribe to
 -- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
--- KEYS[4]  permits  sorted set of held permits; same as KEYS[1] unless the semaphore is expirable
+-- KEYS[4]  permits  sorted set of an expirable semaphore's held permits; for other kinds, the caller passes KEYS[1] again
 -- ARGV[1]  number   sequence number of this request
 -- ARGV[2]  total    total number of permits, including the held permits in the sorted set
 -- ARGV[3]  always   1: also change an existing counter; 0: only create a missing counter
 -- ARGV[4]  ttl      milliseconds until a new counter expires; 0: never
 -- ARGV[5]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- ARGV[6]  idle     the keys expire this many milliseconds after the last lease; 0: no idle expiry
--- reply    1 free -1 receivers  set; free is the new counter; receivers is -1 if publishing failed
--- reply    0        the counter exists and "always" is 0, or the receipt blocks this request
+-- ARGV[6]  idle     idle timeout: the counter and the sorted set expire after this many ms without a held permit or a change; 0: no timeout
+-- reply    1        the array {1, free permits, -1, receivers}: the total was set; receivers counts the notified clients, or is -1 if publishing failed
+-- reply    0        the array {0}: the counter exists and "always" is 0, or KEYS[3] shows that this request is late or repeated
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- Permits can still be held after the counter was evicted. A new counter excludes these permits,
--- because their release would otherwise raise the semaphore above its total.
+-- Redis may have evicted the counter while permits are still held. So a new counter starts at the
+-- total minus the held permits. Otherwise releasing those permits would raise the counter above the
+-- total.
 --
 -- Java: Redisson sees an ordinary counter. Its waiters are woken if permits became free.
 
@@ -33,14 +34,16 @@ if wrong or before and ARGV[3] == '0' or receiptNumber >= number then
 end
 local free = tonumber(ARGV[2]) - out
 if before then
-    -- Adding 0 fails before any change if the ACL denies INCRBY, or if the server is out of memory.
+    -- Test INCRBY by adding 0. If the ACL denies the command, or the server rejects it for lack of
+    -- memory, the script fails here, and not between the writes below.
     redis.call('incrby', KEYS[1], '0')
     writeReceipt('')
     redis.call('incrby', KEYS[1], exact(free - before))
 elseif ARGV[4] == '0' then
     redis.call('set', KEYS[1], exact(free))
     if out > 0 then
-        -- The new counter has no TTL. If the sorted set expired alone, its permits would be lost.
+        -- The new counter has no TTL, so remove the sorted set's TTL too. If only the set expired,
+        -- its held permits would never return to the counter.
         redis.pcall('persist', KEYS[4])
     end
 else

@@ -6,11 +6,12 @@
 -- KEYS[3]  receipt  idempotency key: stores the last request's sequence number and result
 -- ARGV[1]  number   sequence number of the request to undo
 -- ARGV[2]  publish  commands that send the message: PUBLISH, SPUBLISH, or both separated by a space
--- reply    1        the request holds no permits now, and cannot take any later
+-- reply    1        the array {1}: the undone request holds no permits now, and cannot take any later
 -- reply    error    WRONGTYPE: a key holds other data; nothing was changed
 --
--- One script both reads the receipt and releases the permits. With two scripts, a failover between
--- them could release permits at a new master that never saw the acquisition.
+-- The check whether the request took permits, and their release, must be in one script. With two
+-- scripts, a failover between them could release permits at a new master that never saw the
+-- acquisition.
 --
 -- Java: Redisson sees an ordinary release, or no change if the request took no permits.
 
@@ -22,11 +23,12 @@ local free, wrong = readCounter()
 if wrong then
     return wrong
 end
--- The receipt's result is the number of permits that the request took. The script clears the result
+-- semaphore_acquire stored in KEYS[3] how many permits it took. This script clears that number
 -- below, so that a repeated undo releases nothing.
 local taken = free and receiptNumber == number and receipt:match(' (.+)$')
 if taken then
-    -- Rewrite the receipt unchanged: if the ACL denies SET, the script fails before the release.
+    -- Test the permission by writing the same value to KEYS[3] again: if the ACL denies SET, the
+    -- script fails before it releases the permits.
     writeReceipt(taken)
     free = redis.call('incrby', KEYS[1], taken)
 end

@@ -9,31 +9,36 @@ local function countOurs(waiters)
     return #waiters
 end
 
--- advance reduces all queue deadlines after the head got the lock. at is the current time, waited
--- is the head's wait time, and died is the head's deadline. Needs fair/fragments/move_deaths.lua.
+-- advance moves all queue deadlines earlier after the head got the lock, because each deadline
+-- includes the wait times of the waiters ahead. "at" is the current time. "waited" and "died" are
+-- the wait time and the deadline of the former head. Needs fair/fragments/move_deaths.lua.
 --
--- The reduction is the unused part of the head's wait time. Redisson subtracts the whole wait time,
--- which can at once expire a waiter that joined late with a short wait time.
+-- advance subtracts only the unused part of the former head's wait time. Redisson subtracts the
+-- whole wait time, which can move the deadline of a recent waiter with a short wait time into the
+-- past.
 --
--- A reduction costs one command for each waiter. So if the next n waiters are Redlatch's, and n is
--- at least 32, the reductions of n / 16 grants are summed in KEYS[deferred] and applied together.
--- This is safe, because a deadline that is too late drops no waiter. Redisson does not know that
--- key, but the sum is applied long before a Java waiter reaches the head.
+-- The subtraction costs one command for each waiter, so it is batched for a long queue. If the next
+-- n waiters all use Redlatch, and n is at least 32, the amounts of n / 16 grants are summed
+-- in KEYS[deferred], and then subtracted together. Until then the deadlines are too late, which is
+-- safe, because no waiter is dropped early. Redisson does not know that key, but the sum is
+-- subtracted long before a Java waiter reaches the head.
 local function advance(at, waited, died)
     local deferred, taken = readDeferred()
     local late = math.min(waited + (deferred and deferred.late or 0), died - at)
     local grants = deferred and deferred.grants or 0
-    -- first is the earliest deadline. It is read only if this grant may postpone its reduction.
+    -- If this grant may postpone the subtraction (grants > 0), "first" is the earliest deadline in
+    -- the queue. Otherwise "first" is false, and the block below updates the deadlines now.
     local first = grants > 0 and tonumber(redis.call('zrange', KEYS[3], '0', '0', 'withscores')[2])
     if not first then
-        -- Delete the sum before applying it, so that a failed script never causes a double
-        -- reduction.
+        -- Delete the stored sum before subtracting it from the deadlines. If the script fails in
+        -- between, no later script can subtract the same sum again.
         if deferred then
             redis.call('del', KEYS[deferred])
         end
         local waiters = moveDeaths(-late)
-        -- Decide how many grants share the next reduction. Postpone nothing if the queue is short,
-        -- or if the key for the sum holds other data.
+        -- Choose the size of the next batch: the number of grants until the deadlines are updated
+        -- again. Start no batch if the queue is short, or if KEYS[deferred] contains unrelated
+        -- data.
         grants = #waiters >= 32 and (deferred or not taken) and math.floor(countOurs(waiters) / 16) or 0
         if grants < 2 then
             return

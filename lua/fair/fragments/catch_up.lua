@@ -1,9 +1,11 @@
--- catchUp applies the postponed reduction of the queue deadlines, and returns the applied amount in
--- milliseconds. Needs fair/fragments/move_deaths.lua.
+-- catchUp brings the queue deadlines up to date. It subtracts the milliseconds that earlier grants
+-- have summed in KEYS[deferred] (see advance.lua), and returns the subtracted amount. Needs
+-- fair/fragments/move_deaths.lua.
 --
--- The reduction is limited, so that the head keeps its full wait time after the time "from". The
--- head needs this limit because its attempts did not extend a deadline that still seemed far away.
--- The limit also keeps a reduction left over from an earlier queue from expiring a waiter at once.
+-- To avoid dropping a live head, catchUp never moves the head's deadline before the time "from"
+-- plus the head's wait time. The full sum could be too much in two cases. The head may not have
+-- extended its deadline, because the stored deadline still looked far away. Or the sum may be left
+-- over from waiters that have all gone.
 local function catchUp(from)
     local deferred = readDeferred()
     if not deferred then

@@ -15,7 +15,8 @@ local function fairLower(now, owner, count, lease, strict)
         setHold(owner, count, lease)
         return 0, ''
     end
-    -- A read/write lock gets here only without strict. Its whole hash is deleted, as in Redisson.
+    -- Delete the whole hash if the owner's field is its only field. As Redisson does, also delete
+    -- the hash if it is a read/write lock, which is possible here only if strict is false.
     if redis.call('hlen', KEYS[1]) == 1 or found[2] == 'read' or found[2] == 'write' then
         redis.call('del', KEYS[1])
     else

@@ -8,12 +8,13 @@ local function moveDeaths(by)
     return all
 end
 
--- readDeferred reads the postponed reduction of the queue deadlines from KEYS[deferred]; see
--- fair/fragments/advance.lua. It returns nil, or a table with these fields:
+-- readDeferred reads KEYS[deferred], which lets a long queue update its deadlines once for several
+-- grants; see fair/fragments/advance.lua. It returns nil, or a table with these fields:
 --   late    milliseconds that must still be subtracted from every deadline
---   grants  number of further grants that may postpone their reduction
+--   grants  number of further grants that may add to "late" instead of updating the deadlines
 --   wait    the head's wait time in milliseconds
--- The second result is set if the key exists, even with other data that must not be overwritten.
+-- The second result tells whether the key exists. If the key exists but the first result is nil,
+-- the key contains unrelated data, which the caller must not overwrite.
 local function readDeferred()
     local text = redis.pcall('get', KEYS[deferred])
     if type(text) ~= 'string' then

@@ -1,9 +1,10 @@
--- readNote reads the head record KEYS[5], which tracks how long a free lock has waited for the head
--- of its queue. The record is unrelated to a holder's note. It is stored in Redis because each
--- caller that sees the delay may stop waiting soon. Times are in milliseconds since the epoch:
+-- readNote reads the record in KEYS[5] that helps to detect a crashed head of the queue. The record
+-- says how long the head has left the free lock untaken, and is unrelated to a holder's note. It is
+-- stored in Redis because a single client may not wait long enough to measure that time. The result
+-- has these fields, with times in milliseconds since the epoch:
 --   since   when the lock was first seen free
 --   looked  when a caller was last asked to check the head with fair_look
---   called  when the head was sent its final wake-up, or 0
+--   called  when fair_look gave the head its last 250 ms to take the lock, or 0
 --   death   the head's queue deadline, which distinguishes this wait from the owner's later waits
 --   head    the head's owner field
 local function readNote()
@@ -21,8 +22,8 @@ local function readNote()
     return nil, text
 end
 
--- writeNote stores the head record; at is the current time. The record expires at the head's
--- deadline, because the head can then be dropped without any check.
+-- writeNote stores the record that readNote reads; "at" is the current time. The record expires at
+-- the head's deadline, because the head is then dropped from the queue anyway.
 local function writeNote(note, at)
     local text = string.format('%.0f %.0f %.0f %.0f ', note.since, note.looked, note.called, note.death)
     redis.call('set', KEYS[5], text .. note.head, 'px', string.format('%.0f', math.max(note.death - at, 1)))

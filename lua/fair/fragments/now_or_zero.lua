@@ -1,6 +1,6 @@
--- nowOrZero returns the server's time in milliseconds, or 0 if the ACL denies every way to read the
--- clock. A free fair lock is granted without the clock, so the release must also work without the
--- clock. At time 0, no waiter's deadline has passed.
+-- nowOrZero returns the server's time in milliseconds, or 0 if the ACL forbids reading the clock. A
+-- client with such an ACL can still acquire a free fair lock, so it must also be able to release
+-- the lock. With the time 0, no deadline seems to have passed, so no waiter is dropped.
 local function nowOrZero()
     local known, time = pcall(function()
         --- @include fragments/now.lua

@@ -3,18 +3,19 @@
 -- of removed waiters) and head (the waiter to wake, or false). Needs note.lua, move_deaths.lua and
 -- catch_up.lua from fair/fragments.
 local note = queue[1] and waits[queue[1]] and readNote()
--- noted is true if the head is leaving, and the head record describes this head.
+-- "noted" is true if the head is leaving, and KEYS[5] records how long this same head has left the
+-- free lock untaken.
 local noted = note and note.head == queue[1] and note.death == tonumber(redis.call('zscore', KEYS[3], queue[1]))
 
 -- Test the permission: if the ACL denies ZREM, the script fails before the queue changes.
 redis.call('zrem', KEYS[3], '')
--- Apply any postponed reduction of the deadlines now, because the waiters whose grants would apply
--- the reduction may be leaving.
+-- Bring the deadlines up to date first. Earlier grants may have left that update to a later grant
+-- (see advance.lua), which may never happen now that waiters are leaving.
 catchUp(now)
 local left, sooner, gone, headLeft = 0, 0, {}, false
--- Each leaving waiter reduces the deadlines behind it by its wait time, but at most by the gap
--- between its deadline and the previous waiter's deadline ("before"). "sooner" sums these
--- reductions.
+-- Remove the leaving waiters, and move the deadlines behind them earlier by "sooner" milliseconds.
+-- Each leaving waiter adds its wait time to "sooner", but no more than the gap between its own
+-- deadline and the previous waiter's deadline ("before").
 local before = now
 for i, waiter in ipairs(queue) do
     local death = tonumber(redis.call('zscore', KEYS[3], waiter))
@@ -38,8 +39,8 @@ end
 local head = headLeft and redis.call('exists', KEYS[1]) == 0 and redis.call('lindex', KEYS[2], '0')
 local death = noted and head and tonumber(redis.call('zscore', KEYS[3], head))
 if death and death > now then
-    -- The new head inherits the time since which the lock has been free. Otherwise each crashed
-    -- waiter in a row would add its own delay.
+    -- Keep the time when the lock became free (note.since) for the new head. If that time were
+    -- reset, each of several crashed waiters would block the free lock for a full timeout.
     writeNote({since = note.since, looked = now, called = 0, death = death, head = head}, now)
 elseif note then
     redis.call('del', KEYS[5])

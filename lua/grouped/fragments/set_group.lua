@@ -9,8 +9,8 @@ local function setGroup(lease, set)
         redis.call('pexpire', KEYS[1], lease)
     end
     set()
-    -- A very short lease can expire at once, and set then recreates the hash without a TTL. Delete
-    -- such a hash; see fragments/set_hold.lua.
+    -- With a very short lease, PEXPIRE can delete the hash at once, and set() then recreates the
+    -- hash without a TTL. Delete such a hash, because it would never expire.
     if left ~= -1 and redis.call('pttl', KEYS[1]) < 0 then
         redis.call('del', KEYS[1])
     end

@@ -1,6 +1,6 @@
 -- permitIDs splits a string into permit ids of 16 bytes each. Redisson before 3.17 uses ids of 32
--- hex digits. The caller passes such an id alone, after one marker byte, so the string has 33
--- bytes.
+-- hex digits, which would look like two ids. So the caller passes such an id alone, with "=" in
+-- front, and the length 33 identifies that case.
 local function permitIDs(text)
     if #text == 33 then
         return {text:sub(2)}
