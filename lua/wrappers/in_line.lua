@@ -19,6 +19,9 @@
 --      the lock is free, but attempt is not called. The script notifies the first client, and a
 --      later run removes the first client's entry if that client has not tried by then.
 --
+-- The script skips the list if it can't read the list or the clock, or if the waiter has no entry
+-- and its own client holds the lock. A refusal is then returned unchanged too.
+--
 -- A client's "turn" lasts from a grant to its release in Redis. Permits are ordered like locks,
 -- and the comments say "lock" for both. Lua needs each function before its use, so the main
 -- function, attemptInOrder, stands near the end.

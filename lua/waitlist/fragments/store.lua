@@ -42,7 +42,7 @@ local function entryAt(list, place)
         list[place] = {
             text = text, -- the member as Redis has it; nil in an entry that is not stored yet
             number = tonumber(number) or 0, -- the arrival time in microseconds, which is the score
-            id = id or '?', -- the client's id, a colon, and the kind of lock
+            id = id or '?', -- "client:kind", or at a semaphore "client:kind:permits"
             want = want or 'w', -- "w" for the whole lock, "r" to read, or a number of permits
             roundTrip = tonumber(roundTrip) or 0, -- ms that the client needs to react to a message
             seenAt = tonumber(seenAt) or 0, -- when the client last ran this script
