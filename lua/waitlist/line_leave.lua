@@ -53,6 +53,7 @@ if wanted > 0 then
     ttl = math.max(redis.call('pttl', KEYS[1]), 1)
 end
 writeList(list, ttl)
--- The sender "-" tells the receivers that the three numbers say nothing about the lock.
+-- A message normally begins with a waiter's id and three numbers about the lock. This script does
+-- not read the lock, so it sends the placeholders "- 0 0 0".
 publishToList(ARGV[2], '- 0 0 0 ' .. table.concat(notifications, ' '))
 return 0

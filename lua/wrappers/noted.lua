@@ -5,10 +5,11 @@
 -- ARGV[2]  text    the note; empty for none
 -- ARGV[3]  gone    the previous holder, whose note is deleted; can be empty
 -- ARGV[4]  ticket  the ticket whose note the holder inherits if text is empty; can be empty
--- reply    list    with a ticket: the wrapped script's reply, and the holder's note
+-- reply    list    only if the argument ticket is set: the array {the wrapped script's reply, the holder's note}
 --
--- A holder's note is the text of the option WithNote. The wrapped script gets the other arguments,
--- numbered from 1. Without a ticket, its reply is passed on unchanged.
+-- A holder's note is the text of the option WithNote. A ticket stands in as the holder while a hold
+-- passes from one process to another. The wrapped script gets the other arguments, numbered from 1.
+-- Without a ticket, its reply is passed on unchanged.
 --
 -- Java: Redisson does not read the notes, and sees only what the wrapped script does.
 

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -24,7 +25,7 @@ func judgeEach(t *testing.T, count uint64, judge func(t *testing.T, seed uint64)
 	t.Cleanup(func() { t.Logf("verdicts on %d situations: %v", count, verdicts) })
 	first := seed.Of(t)
 	for n := first; n < first+count; n++ {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
+		t.Run(strconv.FormatUint(n, 10), func(t *testing.T) {
 			t.Parallel()
 			verdict := judge(t, n)
 			if t.Failed() {

@@ -122,7 +122,8 @@ local function markBlockersFrom(list, waiter, lock, place)
     end
 end
 
--- Returns how many units are kept free for count unlisted clients during their turn.
+-- Returns how many units are kept free for count unlisted clients during their turn: the whole
+-- lock, or a permit for each client. Where permits are held side by side, each client gets two.
 local function unitsForUnlisted(waiter, lock, count)
     if waiter.wantsLock then
         return wholeLock
@@ -220,8 +221,8 @@ local function updateWhileBusy(list, waiter, lock)
     if first == waiter.entry and oneReleaseSuffices and isTakenAgain then
         recordLostRace(list, waiter)
     elseif waiter.releasedAt > 0 and waiter.entry.text and not waiter.wasFirst then
-        -- The waiter tries out of order because no earlier client reacted to a release. Those
-        -- clients may be dead, which no free lock reveals if unlisted clients take each release.
+        -- No earlier client has reacted to the last release, so those clients may be dead. Check
+        -- them now: if Java takes the lock after each release, no attempt ever finds the lock free.
         removeSilent(list, waiter, lock.free)
         local ahead = firstListed(list)
         if ahead ~= waiter.entry then

@@ -42,7 +42,7 @@ local function notifyServable(list, waiter, lock)
         local units = unitsOf(entry.want)
         local timeToTake = grace / 2 + entry.roundTrip
         if entry.id == unlistedId then
-            timeToTake = 1.5 * grace
+            timeToTake = 1.5 * grace -- their grace period, and a margin
             if waiter.wantsLock then
                 units = wholeLock
             else
@@ -151,7 +151,9 @@ local function record(list, waiter, lock, granted)
     end
     local hasAudience = isNews and otherEntries > 0
     if hasAudience or list.notifications[1] then
-        -- A waiter whose number is below the first entry's number learns that its entry was lost.
+        -- The message "B 0 30000 17 +C ?D" says: B has tried, 0 units are spare, check again in
+        -- 30000 ms, the first entry has the number 17, C is first, and D is second. A waiter
+        -- whose own number is below 17 learns that its entry was lost.
         local firstNumber = 0
         local first = firstListed(list)
         if first then

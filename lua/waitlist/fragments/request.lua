@@ -17,6 +17,8 @@ local function unitsOf(want)
 end
 
 -- Parses the argument terms, which Go makes of lua.LineTerms, and reads the server's clock.
+-- An example is "0r CLIENT:plain w 0 12 1 50 10000 2 PUBLISH": a digit for the fast path, a letter
+-- for each flag that is set, and then the values that are named below.
 -- Returns the waiter, or nil if the server does not let scripts call TIME.
 local function readWaiter()
     local time = redis.pcall('time')
@@ -47,7 +49,7 @@ local function readWaiter()
         isLastTry = flags:find('l'), -- the call has no time for another attempt
         afterOwnTurn = flags:find('t'), -- this client has just released the lock
         releaseWasHeard = flags:find('c'), -- another client received this client's release message
-        mustYield = flags:find('b'), -- this busy client must pause for clients that can't be counted
+        mustYield = flags:find('b'), -- this client keeps retaking the lock, so pollers must get a chance
         atPlainSemaphore = flags:find('s'), -- the permits have no total, no lease and no holder
         checksForWriter = flags:find('w'), -- this reader must check whether an unlisted writer waits
     }

@@ -79,6 +79,8 @@ local function mustCountUnlisted(list, waiter, lock)
     elseif waiter.units > lock.free or waiter.releaseWasHeard or waiter.mustYield then
         return true
     end
+    -- The lock is free. A client that has just released it looks only if a wait list exists,
+    -- which shows recent contention.
     return waiter.afterOwnTurn and list.storedHeader ~= nil
 end
 
@@ -165,11 +167,11 @@ local function markIdle(list, waiter, count)
     local header = list.header
     header.idleCount = header.idleCount + count
     header.hasUncounted = 0
-    -- idleUntil keeps the list's key alive, which prevents the fast path. A client that is alone
-    -- at the lock would pay that price for nothing.
+    -- Redis keeps the list until idleUntil, and attempts cost more while a list exists. So the
+    -- field is set only if another client uses the lock too.
     local isAlone = count == 0 and #list <= 2 and placeOf(list, waiter.id)
     if not isAlone then
-        header.idleUntil = waiter.now + 15 * grace
+        header.idleUntil = waiter.now + 15 * grace -- so idle clients waste one grace period in sixteen
     end
 end
 
@@ -238,8 +240,8 @@ local function removeUnlisted(list, waiter, place)
     list.header.hasEntry = 0
     list.header.turnEnds = 0
     if waiter.atPlainSemaphore then
-        -- A client can't pass such permits from call to call, so its turn would be one grant. To
-        -- balance the unlisted clients' turn, the listed clients now share a turn of equal length.
+        -- Reserve the next turnLength ms for the listed clients. Otherwise the unlisted clients
+        -- would get a new turn after each single grant, because such permits have no hand-offs.
         list.header.countAt = waiter.now + waiter.turnLength
     end
 end
