@@ -67,7 +67,7 @@ func ReleaseAll(keys []string, owner, publish string, strict bool) Call[[]Releas
 	var withLines []string
 	for lock := range slices.Chunk(keys, 3) {
 		withLines = append(withLines, lock...)
-		withLines = append(withLines, lock[0]) // the lock's own key here means "no wait list"
+		withLines = append(withLines, lock[0]) // the fourth key is the wait list; repeating the lock's key means "none"
 	}
 	return ReleaseAllWithLines(withLines, owner, publish, strict)
 }

@@ -1,20 +1,22 @@
 package lua
 
-// This file makes the catalog of the Lua files. Each file KIND/NAME.lua is a script, except in the
-// folders fragments and wrappers. The assembly knows these markers, each on a line of its own:
+// This file builds the script catalog from the Lua files. Each file KIND/NAME.lua is a script,
+// except in two folders: "fragments" has code that scripts include, and "wrappers" has code that
+// runs around a script. A Lua file can contain these markers, each on a line of its own:
 //
-//	--- @include FILE          stands for that fragment, and an empty line
-//	--- @script                in a wrapper, stands for the wrapped script
-//	--- @script without LABEL  does the same, but omits the line that follows the script's label
-//	--- @label LABEL           names the next line
-//	--- @part                  in a wrapper, stands for the file that depends on the kind of lock
+//	--- @include FILE          inserts the fragment FILE, followed by an empty line
+//	--- @script                in a wrapper: inserts the wrapped script
+//	--- @script without LABEL  inserts the wrapped script without its line named LABEL
+//	--- @label LABEL           gives the next line the name LABEL
+//	--- @part                  in a wrapper: inserts the wrapper's code for this kind of lock
 //
-// KEYS[name] becomes the number of the header's last key with that name, because some managed
-// services accept only literal numbers. Comments are not sent, so their words change no digest.
+// A named key such as KEYS[line] is replaced by its index, such as KEYS[3], because some managed
+// services accept only literal indexes. The index comes from the script's header; if several keys
+// have the name, the last key is used. Comments are not sent, so editing them changes no digest.
 //
-// The files are embedded, so a wrong or missing marker is a fault of the build. The assembly then
-// panics, in every test. Each program runs the assembly at its start, where regular expressions
-// would take a tenth of a second.
+// A wrong or missing marker causes a panic. The files are embedded, so every test finds such a
+// mistake. This code avoids regular expressions, because they would add a tenth of a second to the
+// start of each program.
 
 import (
 	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1; nothing is protected by it.
@@ -27,16 +29,18 @@ import (
 	"strings"
 )
 
-// A variant adds the script NAME_WRAPPER for each of its scripts. The files are
-// wrappers/WRAPPER.lua and wrappers/WRAPPER/PART.lua. A wrapper's keys follow those of its script,
-// and its arguments come first. $script in its header stands for the script's name.
+// A variant applies a wrapper to a list of scripts. For each script NAME, the catalog gets a
+// further script NAME_WRAPPER, built from wrappers/WRAPPER.lua and wrappers/WRAPPER/PART.lua. The
+// wrapper's keys come after the wrapped script's keys, but its arguments come first. "$script" in
+// the wrapper's header is replaced by NAME.
 type variant struct {
 	wrapper, part string
 	scripts       []string
 }
 
-// Waiters run the variants in_line. Each script that begins or releases a hold, or sets its lease,
-// has a variant noted, so that holds without a note pay nothing for notes.
+// variants lists the scripts of each wrapper. "in_line" adds the wait list to an acquisition.
+// "noted" updates the holder's note (see WithNote) when a script begins or releases a hold, or sets
+// its lease. The noted scripts are separate, so that holds without a note run no code for notes.
 var variants = []variant{
 	{"in_line", "hash", []string{"acquire", "fenced_acquire", "read_acquire", "write_acquire"}},
 	{"in_line", "group", []string{"grouped_acquire"}},
@@ -57,8 +61,8 @@ type recipe struct {
 	Script
 
 	file    string
-	part    string  // empty unless the file is a wrapper
-	wrapped *recipe // nil unless the file is a wrapper
+	part    string  // the file that replaces the marker @part; empty unless file is a wrapper
+	wrapped *recipe // the script that replaces the marker @script; nil unless file is a wrapper
 }
 
 func find(recipes []*recipe, name string) *recipe {
@@ -99,11 +103,12 @@ func assemble(files fs.FS, variants []variant) []*recipe {
 	return all
 }
 
-// assembler produces either the text that is sent, or the annotated text.
+// assembler builds a script's text from its files. If annotated is true, the text keeps its
+// comments, for reading. Otherwise it is the text that is sent to the server.
 type assembler struct {
 	files     fs.FS
 	annotated bool
-	fragments map[string]string // expanded fragments by file, because many scripts share them
+	fragments map[string]string // caches each fragment's expanded text by file name, because many scripts share it
 }
 
 func newAssembler(files fs.FS, annotated bool) *assembler {
@@ -184,7 +189,7 @@ func (a *assembler) expand(r *recipe, file, text string) string {
 	return strings.TrimLeft(out.String(), "\n")
 }
 
-// resolve returns the text that a marker stands for.
+// resolve returns the text that replaces a marker line, such as "--- @include FILE".
 func (a *assembler) resolve(r *recipe, file string, marker []string) string {
 	wraps := r != nil && r.wrapped != nil
 	switch {
@@ -240,7 +245,8 @@ func writeIndented(out *strings.Builder, lines, indent string) {
 	}
 }
 
-// readHeader reads the comment at the top of a file. The typed calls are tested against it.
+// readHeader parses the comment at the top of a Lua file into the script's purpose, keys, arguments
+// and replies. Tests check that the Go functions that build the calls match this header.
 func readHeader(name, file string) Script {
 	s := Script{Name: name}
 	inPurpose := true
@@ -258,8 +264,8 @@ func readHeader(name, file string) Script {
 	return s
 }
 
-// addParam reads a header's line such as " KEYS[1] lock the hash", which can also begin with
-// ARGV[n], ARGV[n..] or reply. It returns false for a line of any other form.
+// addParam adds a key, an argument or a reply to s from one line of a script's header, such as "
+// KEYS[1] lock the hash". It returns false unless the line begins with "KEYS[", "ARGV[" or "reply".
 func (s *Script) addParam(comment string) bool {
 	place, rest, _ := strings.Cut(strings.TrimPrefix(comment, " "), " ")
 	name, meaning, _ := strings.Cut(strings.TrimSpace(rest), " ")

@@ -11,18 +11,19 @@ var files embed.FS
 
 var catalog = assemble(files, variants)
 
-// Script is one entry of the catalog: the text that runs on the server, and the script's header.
+// Script is one entry of the catalog: the text that runs on the server, and the documentation from
+// the script's header (the comment at the top of its file).
 type Script struct {
-	Name    string  // such as "acquire": the file's name without .lua, and a suffix for each wrapper
+	Name    string  // the file's name without .lua, such as "acquire"; variants add "_in_line", "_noted" or both
 	SHA1    string  // the digest of Source, by which EVALSHA names the script
 	Purpose string  // first paragraph of the header
 	Keys    []Param // KEYS in order
 	Args    []Param // ARGV in order
 	Replies []Param // every reply that the caller must expect
-	Source  string  // the text that is sent: with its fragments, without comments
+	Source  string  // the complete Lua code that is sent to the server, without comments
 }
 
-// Param is a line of a script's header.
+// Param describes one key, argument or possible reply of a script.
 type Param struct {
 	Name     string // name of the key or argument; for a reply its type or value
 	Meaning  string
@@ -40,8 +41,9 @@ func Catalog() []Script {
 	return list
 }
 
-// Annotated returns the named script for reading: the code of its Source, with all comments, and
-// with the file of each part. It returns false if the [Catalog] has no script of that name.
+// Annotated returns the named script for reading: the code of its Source with all comments, and
+// with lines that show which file each part comes from. It returns false if the [Catalog] has no
+// script of that name.
 func Annotated(name string) (text string, found bool) {
 	s := find(catalog, name)
 	if s == nil {
@@ -51,8 +53,8 @@ func Annotated(name string) (text string, found bool) {
 	return title + newAssembler(files, true).script(s, ""), true
 }
 
-// named returns a script for the typed calls. A missing script is a fault of the build, so named
-// panics when the package is initialised.
+// named returns the catalog's script with the given name, and panics if there is none. It is called
+// while the package is initialised, so every test finds a wrong name.
 func named(name string) *Script {
 	s := find(catalog, name)
 	if s == nil {

@@ -9,7 +9,8 @@
 //
 // [Catalog] lists the name, digest and source of every script; nothing else is ever sent by EVAL or
 // SCRIPT LOAD. The file digests.txt has the names and digests for an allowlist. [Annotated] returns
-// a whole script with its comments, and so does the tool. This is the script of a plain Lock:
+// a whole script with its comments. The command-line tool prints the same text, here for the script
+// that acquires a plain lock:
 //
 //	redlatch scripts --annotated acquire_in_line
 //
@@ -31,9 +32,9 @@
 // that needs it. Scripts pass numbers to commands as strings, because a server formats a number
 // slowly, and differently from version to version.
 //
-// Commands and keys are written as literals, because some proxies in front of a cluster refuse all
-// other scripts. The scripts for many locks and fair_release_wake can't be written that way, so
-// behind such a proxy other scripts do their work.
+// Scripts use constant command names and key indexes, such as KEYS[1], because some cluster proxies
+// reject any other script. The exceptions are fair_release_wake and the scripts that handle many
+// locks at once. Behind such a proxy, the client uses other scripts in their place.
 //
 // # What is guaranteed
 //
@@ -41,30 +42,31 @@
 // same call. So a restart, a failover or SCRIPT FLUSH costs one round trip and no lock. NOSCRIPT
 // proves that nothing ran; after any other failure, this package does not send the script again.
 //
-// Keys and messages are those of the [protocol] that Redisson reads and writes too. Two
-// differences from Redisson matter most. A script sets the hold count instead of incrementing it,
-// so a request that runs twice counts once. And each request that sets a count has its own
-// tombstone, a key that the parameters call "latch". The client writes the tombstone only after a
-// lost reply, to keep the request from taking effect later. Redisson's latch guards only releases,
-// and each release writes a latch.
+// Keys and messages follow the [protocol] that Redisson uses too. The scripts differ from
+// Redisson's in two main ways. First, a script sets the hold count instead of incrementing it, so a
+// request that runs twice counts once. Second, each request that sets a count has its own
+// tombstone: if this key exists, the request does nothing. The client writes the tombstone only
+// after a lost reply, to keep the request from taking effect later. The parameters call the key
+// "latch", after a similar key that Redisson writes in every release, and uses only for releases.
 //
-// A script that stops half-way leaves no lock without a TTL, and the same request can do the rest.
-// Whichever command the ACL refuses, a lock is as before or as after the script, never in between.
-// Releases and renewals also work on a server without free memory.
+// A script that fails half-way never leaves a lock without a TTL, and repeating the request
+// completes the change. If the ACL rejects any command, the lock is either unchanged or completely
+// changed. Releases and renewals also work on a server without free memory.
 //
-// The fields of a hash show the kind of lock. A read/write lock has the field "mode". Plain, fair
-// and fenced locks have one field, and can't be told apart. A grouped lock has several fields and
-// no mode. A script refuses to take or free a lock of another kind; see [OtherKind]. An owner does
-// not count as the holder of such a lock even if its field is there, because a reader has the same
-// field as a plain owner. A successful call needs no extra command for this check.
+// A script refuses to take or free a lock of another kind with the same name; see [OtherKind]. The
+// fields of the hash show the kind. A read/write lock has the field "mode". Plain, fair and fenced
+// locks have one field, and can't be told apart. A grouped lock has several fields and no mode.
+// Finding the owner's field is not enough to prove a hold, because an owner has the same field in a
+// read lock as in a plain lock. A successful call needs no extra command for this check.
 //
 // A hash is a lock only if all its fields have the form of a lock's fields. Any other hash is an
 // application's data: no script deletes it, writes to it or gives it a TTL, even if the check for
-// another kind is off. Tombstones and readers' markers need no such check, because their names
-// contain the client's random id.
+// another kind is off. Tombstones and the keys that track readers' leases need no such check,
+// because their names contain the client's random id.
 //
-// Semaphores and countdown latches are counters, without an owner whose count a script could set.
-// A [Receipt], or the ids of the permits, make each of their requests count once.
+// Semaphores and countdown latches are shared counters, so a script must add or subtract instead of
+// setting an owner's count. To apply a repeated request only once, the scripts recognise it by an
+// idempotency key (a [Receipt]) or by the ids of its permits.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 package lua

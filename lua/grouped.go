@@ -90,9 +90,10 @@ func GroupedInspect(lock, mark string, values []string) Call[State] {
 	}}
 }
 
-// holdersOf removes the group suffix from each owner in counts. An owner whose suffix differs from
-// mark holds another group, and gets the hold count 0. Redisson's owners have no suffix, and keep
-// their counts.
+// holdersOf returns the hold counts of one group (a set of values), keyed by "client:thread". The
+// keys of counts can have a further suffix that identifies the owner's group, and mark is the
+// wanted group's suffix. An owner with another suffix gets the count 0. Redisson's owners have no
+// suffix, and keep their counts.
 func holdersOf(counts map[string]string, mark string) map[string]string {
 	holders := make(map[string]string, len(counts))
 	for field, count := range counts {

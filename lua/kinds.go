@@ -135,7 +135,7 @@ func ReadRelease(k RWKeys, d Remaining) Call[Release] {
 // hold's lease.
 func ReadLeave(k RWKeys, owner, publish string) Call[Release] {
 	call := ReadRelease(k, Remaining{Owner: owner, Publish: publish})
-	call.Args[2] = "0" // the lease 0 lets the script decide that no ReadTrim is needed
+	call.Args[2] = "0" // Args[2] is the lease; the special value 0 lets the script decide that no ReadTrim is needed
 	return call
 }
 
@@ -152,7 +152,7 @@ const MaxTrimMarkers = 8
 func ReadTrim(k RWKeys, hash, markers []string, publish string) Call[Release] {
 	keys := append([]string{k.Lock, k.Channel}, markers...)
 	for len(keys) < 2+MaxTrimMarkers {
-		keys = append(keys, k.Latch) // fill the unused positions with a key that does not exist
+		keys = append(keys, k.Latch) // the script needs a fixed number of keys, so pad with a key that does not exist
 	}
 	return Call[Release]{readTrim, keys, append([]string{publish}, hash...), readRelease}
 }
@@ -309,7 +309,9 @@ func readFencedGrant(m rueidis.RedisMessage) (Grant, error) {
 	switch ttl, token := pair[0], pair[1]; {
 	case token == -1:
 		return Grant{TTL: duration(ttl)}, nil
-	case ttl == -1 && token >= 0: // the token is 0 if an extension of the lease finds no valid counter
+	// Accept the token 0 too. When FencedReenter only extends a lease, its script issues no new token,
+	// but reads the latest token from Redis. It replies 0 if that key is missing or invalid.
+	case ttl == -1 && token >= 0:
 		return Grant{Acquired: true, Token: token}, nil
 	default:
 		return Grant{}, fmt.Errorf("fenced lock: the server replied %d and %d, which is neither a token nor a TTL", ttl, token)

@@ -20,8 +20,8 @@ var (
 	})
 )
 
-// callsInLine maps each named script to a call of its variant for the wait list. The decoders are
-// made once, so that an attempt allocates no closure.
+// callsInLine maps each script named in decoders to a Call of the script NAME_in_line, which also
+// respects the wait list. The Calls are built once, so that an attempt allocates no closure.
 func callsInLine(decoders map[string]func(rueidis.RedisMessage) (Grant, error)) map[*Script]Call[Grant] {
 	calls := make(map[*Script]Call[Grant])
 	for name, decode := range decoders {
@@ -44,8 +44,9 @@ func appendLineKey(b []byte, key, variant string) []byte {
 	return append(append(b, variant...), tagMark(key)...)
 }
 
-// tagMark returns a suffix for the keys that accompany a lock. Without the suffix, the different
-// locks "a" and "{a}" would share these keys, because both names become "{a}" there.
+// tagMark returns a suffix for a lock's auxiliary keys, such as its wait list. These keys contain
+// the lock's name as a hash tag, which is "{a}" both for the lock "a" and for the lock "{a}". The
+// suffix keeps the two locks from sharing these keys.
 func tagMark(key string) string {
 	if strings.Contains(key, "{") {
 		return ":tagged"
@@ -63,32 +64,32 @@ const (
 	WantToRead LineWant = 1 << 32
 )
 
-// LineTerms describe a waiter's attempt to the wait list. Times are rounded up to milliseconds.
-// Unlisted clients are clients that wait without using the list, as Java does. A client's turn
-// lasts from a grant to the release in Redis.
+// LineTerms are the parameters that the wait list needs for a waiter's attempt. Durations are
+// rounded up to milliseconds. "Unlisted clients" wait for the lock without using the list, as Java
+// does.
 type LineTerms struct {
 	Key     string // the key of the lock or the semaphore
-	Variant string // the group of a grouped lock, as in LineKey; otherwise empty
+	Variant string // identifies the set of values of a grouped lock; otherwise empty
 	Channel string // the channel on which releases are published
 	Publish string // PUBLISH, SPUBLISH, or both with a space between; empty if the waiter polls
 	Client  string // the client's id, without spaces
 	Kind    string // the kind of lock, without spaces; a client has one entry for each Kind and Want
 	Want    LineWant
 	Number  int64         // LinePlace.Number from the waiter's previous attempt, or 0
-	Age     time.Duration // for how long the call has waited
+	Age     time.Duration // how long the application has been waiting
 	Trip    time.Duration // how long the client needs to react to a notification
-	Turn    time.Duration // how long a turn each unlisted client gets
-	Life    time.Duration // the waiter tries again within this time, so the list must last as long
+	Turn    time.Duration // how long the lock is left to each unlisted client when these clients are next
+	Life    time.Duration // the waiter tries again within this time, so the list must not expire earlier
 	Ago     time.Duration // if Released is set: how long ago the release message arrived
 
-	Guest     bool // the waiter respects the list's order, but gets no entry
-	Last      bool // the call has no time for another attempt, so it goes ahead of unlisted clients
+	Guest     bool // the waiter lets earlier waiters go first, but is not stored in the list
+	Last      bool // this is the last attempt before the wait times out, so it may overtake unlisted clients
 	Released  bool // the waiter has received a release message since its last attempt
 	AfterTurn bool // the waiter's client has just released the lock
-	Counts    bool // another client received that release, so the script counts unlisted clients
-	Blind     bool // the client keeps retaking the lock, and must leave it free briefly for possible pollers
-	Bare      bool // the semaphore has no total, so earlier waiters may never get enough permits
-	Looks     bool // this reader must check whether an unlisted writer waits
+	Counts    bool // another client received this client's release message, so the script must count unlisted clients
+	Blind     bool // the client has kept the lock busy for long, and must leave it free briefly in case another client polls
+	Bare      bool // the semaphore has no fixed total of permits, so earlier waiters may never get enough
+	Looks     bool // this reader must check for a waiting writer that is not in the list
 }
 
 // ID returns the id of the waiter's entry, by which the wait list's messages address the waiter.
@@ -102,8 +103,9 @@ func (t *LineTerms) appendID(b []byte) []byte {
 	return b
 }
 
-// appendText appends the script's argument terms, which waitlist/fragments/request.lua parses. The
-// first digit is 1 if the script must look for unlisted clients even at a free lock.
+// appendText appends t to b in the text form that waitlist/fragments/request.lua parses. The text
+// begins with 1 if the script must check for waiters outside the list, such as Java, even when the
+// lock is free.
 func (t *LineTerms) appendText(b []byte) []byte {
 	b = append(b, flag(t.Counts || t.Blind)...)
 	for _, f := range [...]struct {
@@ -138,31 +140,34 @@ type LineRole uint8
 
 // The roles of waiters. A waiter that is in no wait list has the zero value, AsksFirst.
 const (
-	AsksFirst  LineRole = iota // the waiter tries at once
-	AsksSecond                 // the waiter tries if no message reports the first waiter's attempt
-	AsksLater                  // the waiter tries if the second waiter stays silent too
+	AsksFirst  LineRole = iota // the waiter is first, and tries the lock at once after a release
+	AsksSecond                 // the waiter is second, and tries only if no message reports an attempt about 15 ms after a release
+	AsksLater                  // the waiter is third or later, and tries only if no message reports an attempt about 30 ms after a release
 )
 
 // LinePlace is a waiter's place in the wait list after an attempt without a grant.
 type LinePlace struct {
-	Number int64 // LineTerms.Number for the next attempt; 0 if the waiter has not entered the list
+	Number int64 // the entry's score, to pass as LineTerms.Number in the next attempt; 0 if the waiter has not entered the list
 	Role   LineRole
 	// HeldBack is 0 if the lock is busy. Otherwise the lock is free but kept for an earlier waiter,
 	// and the caller should try again after this time. The rest of the Grant is then empty.
 	HeldBack time.Duration
 }
 
-// InLine returns an acquisition that respects the wait list. On success, the result is that of
-// call. Otherwise the waiter enters the list, and Grant.Place has its place. The list only delays
-// attempts, and never decides who holds a lock. InLine returns call unchanged if t.Want is 0, or if
-// the kind of lock has no wait list, as a fair lock has none.
+// InLine returns a variant of the acquisition call that lets earlier waiters in the wait list go
+// first. On a grant, the result is that of call. Otherwise the waiter enters the list, and
+// Grant.Place describes its position. The list only delays attempts, and never decides who holds a
+// lock.
+//
+// InLine returns call unchanged if t.Want is 0, or if the kind of lock (such as a fair lock) has no
+// wait list.
 func InLine(b *Buffer, call Call[Grant], t *LineTerms) Call[Grant] {
 	lined, waits := inLine[call.Script]
 	if !waits || t.Want == 0 {
 		return call
 	}
 	key := appendLineKey(make([]byte, 0, 256), t.Key, t.Variant)
-	text, keys := string(t.appendText(key)), len(call.Keys)+2 // key and terms share one allocation
+	text, keys := string(t.appendText(key)), len(call.Keys)+2 // the list's key and the encoded t share one allocation
 	words := append(b.reserve(keys+1+len(call.Args)), call.Keys...)
 	words = append(append(words, text[:len(key)], t.Channel, text[len(key):]), call.Args...)
 	lined.Keys, lined.Args = words[:keys:keys], words[keys:]
@@ -200,9 +205,9 @@ func roleOf(mark string) LineRole {
 	}
 }
 
-// LineLeave returns a call that removes a waiter's entry from the wait list. The result is 0, also
-// if there was no entry. The call needs only the fields of t up to Want; with t.Number, the script
-// need not search the whole list.
+// LineLeave returns a call that removes a waiter's entry from the wait list. The result is 0, even
+// if there was no entry. The call uses t's Key, Variant, Publish, Client, Kind and Want. t.Number
+// is optional, and saves the script a search of the whole list.
 func LineLeave(t *LineTerms) Call[int] {
 	args := []string{t.ID(), t.Publish, strconv.FormatInt(max(t.Number, 0), 10)}
 	return Call[int]{lineLeave, []string{LineKey(t.Key, t.Variant)}, args, readInt}
@@ -210,14 +215,14 @@ func LineLeave(t *LineTerms) Call[int] {
 
 // LineNews is what a message on a wait list's channel tells one waiter.
 type LineNews struct {
-	Called bool // the waiter must try now
+	Called bool // the message tells this waiter to try the lock now
 	Role   LineRole
-	First  int64 // the number of the first entry; 0 if it is not known
+	First  int64 // the score (see LinePlace.Number) of the list's first entry; 0 if it is not known
 	// State is true if the message reports another waiter's attempt. Only then are Spare and TTL
 	// valid.
 	State bool
-	Spare LineWant      // the units that stay free once the notified waiters have taken theirs
-	TTL   time.Duration // after this time more units may be free without a message; -1 ms for never
+	Spare LineWant      // the permits or lock units that remain after the waiters at the front take their share
+	TTL   time.Duration // when to check the lock again if no message arrives, for example because a lease expires; -1 ms: never
 }
 
 // ReadLineNews parses a message for the waiter whose [LineTerms.ID] is id. ok is false if the

@@ -54,9 +54,10 @@ local function obstacle(lock, latch, line, channel)
         return -1
     elseif waits then
         local first = redis.pcall('zrange', line, '0', '1') -- the wait list's header and first entry
-        -- The wait list's first member is a header: "notes" and several numbers. The fifth number
-        -- (unseen) is 1 if clients outside the wait list, such as Java, seem to want the lock
-        -- although counting subscribers does not show them.
+        -- The wait list's first member is a header: "notes" and several numbers. unseen is the
+        -- fifth number, the field hasUncounted in waitlist/fragments/store.lua. It is 1 if clients
+        -- outside the wait list, such as Java, seem to want the lock although counting subscribers
+        -- does not show them.
         local unseen = (first[1] or ''):match('^notes %d+ %d+ %d+ %d+ (%d)')
         if unseen == '1' then
             return -1 -- only an acquisition through the wait list gives those clients a turn

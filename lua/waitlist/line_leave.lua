@@ -2,8 +2,8 @@
 --
 -- KEYS[1]  line     the wait list, a sorted set; also the name of the list's channel
 -- ARGV[1]  id       id of the waiter's entry
--- ARGV[2]  publish  PUBLISH, SPUBLISH, or both with a space between; empty to notify nobody
--- ARGV[3]  number   number of the waiter's entry; with 0 the whole list is searched
+-- ARGV[2]  publish  how to notify the waiters: PUBLISH, SPUBLISH, or both separated by a space; empty: send no message
+-- ARGV[3]  number   the score of the waiter's entry in the sorted set; 0: unknown, so search the whole list
 -- reply    0        always, also if the list had no such entry
 --
 -- Java: Redisson uses neither the wait list nor its channel, and sees nothing of this script.
@@ -25,11 +25,12 @@ if not vacated then
 end
 removeEntry(list, vacated)
 
--- The leaving client is notified too, because another of its calls may have begun to wait with the
--- same entry meanwhile. That call then enters the list again.
+-- Notify the leaving client too ("!id" means "try the lock now"). A client's waiters share one
+-- entry, and a new waiter may have begun to rely on the removed entry. That waiter's attempt adds
+-- the entry again.
 local notifications = {'!' .. id}
--- The front of the list is one waiter, or a run of readers. Only waiters that have moved up to the
--- front need a notification.
+-- Notify the waiters that the removal has moved to the front of the list. The front is the first
+-- waiter, or all consecutive readers at the start, because readers can share the lock.
 local wanted = 0
 for place = 1, #list do
     local entry = entryAt(list, place)

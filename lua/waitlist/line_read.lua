@@ -1,7 +1,7 @@
 -- Reads the wait list of a lock or a semaphore.
 --
 -- KEYS[1]  line     the wait list, a sorted set
--- reply    list     an array: the server's time in milliseconds, then the list's header and its entries in order
+-- reply    list     the array {server's time in ms, header, entry, ...}: after the time come the sorted set's members in order; waitlist/fragments/store.lua has their format
 --
 -- A key of another type counts as an empty list.
 --

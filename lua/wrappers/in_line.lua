@@ -2,13 +2,13 @@
 --
 -- KEYS[line]  line     the wait list, a sorted set; also the name of the list's channel
 -- KEYS[channel]  channel  the lock's channel, where releases are published
--- ARGV[1]  terms    describes the waiter and its request; readWaiter has the format
--- reply    list     not granted: the array {"line", number of the waiter's entry, role, ms that the waiter is held back, the wrapped script's refusal if that script ran}
+-- ARGV[1]  terms    the waiter's id, flags and timings, separated by spaces; see readWaiter in waitlist/fragments/request.lua
+-- reply    list     the array {"line", score, role, delay, refusal}: not granted. score belongs to the waiter's entry; role is "+" (first), "?" (second) or "" (later); delay is the ms to wait if the free lock is kept for an earlier waiter, else 0; refusal is the wrapped script's reply, if that script ran
 --
--- The wrapped script becomes the function attempt. It gets the other arguments, numbered from 1,
--- and its grants and errors are returned unchanged. Only attempt decides who holds the lock. The
--- wait list ("line" in names and in the manual) can only delay an attempt, so that clients get the
--- lock in the order of their arrival. A contended acquisition has these steps:
+-- The wrapped script becomes the function `attempt`. It gets the arguments after terms, numbered
+-- from 1, and its grants and errors are returned unchanged. Only `attempt` decides who holds the
+-- lock. The wait list ("line" in names and in the manual) can only delay an attempt, so that
+-- clients get the lock in the order of their arrival. A contended acquisition has these steps:
 --
 --   1. A client's attempt is refused. The client gets an entry at the end of the list, and the
 --      reply tells the client its role: "+" is first, "?" is second, and "" is later.
@@ -20,12 +20,13 @@
 --      is not called. The script notifies the first client, and a later run removes the first
 --      client's entry if that client has not tried by then.
 --
--- The script skips the list if it can't read the list or the clock, or if the waiter has no entry
--- and its own client holds the lock. A refusal is then returned unchanged too.
+-- The script ignores the list in two cases: it can't read the list or the clock, or the waiter has
+-- no entry and its own client holds the lock. The reply is then always that of the wrapped script.
 --
--- A client's "turn" lasts from a grant to its release in Redis, and can span several holds. Permits
--- are ordered like locks, and the comments say "lock" for both. Lua needs each function before its
--- use, so the main function, attemptInOrder, stands near the end.
+-- A client's "turn" lasts from a grant to the release in Redis; in between, the client can pass the
+-- lock among its own waiters. The same code serves semaphores, so "lock" in the comments also means
+-- permits. Start reading at the main function, attemptInOrder. It is near the end, because Lua must
+-- define each function before its use.
 --
 -- Java: Redisson ignores the list, and sees the lock as the wrapped script leaves it. Java's
 -- waiters are called "unlisted clients". Their turn is a period in which the listed clients leave

@@ -1,15 +1,17 @@
 -- Runs $script, and updates the holder's note in the same step.
 --
--- KEYS[notes]  notes   hash of the holders' notes
--- ARGV[1]  holder  whose note this is: an owner's field, or the first id of a hold's permits
+-- KEYS[notes]  notes   the hash that stores each holder's note (the text of WithNote)
+-- ARGV[1]  holder  the holder whose note is updated: its field in the lock's hash, or for a semaphore the id of its first permit
 -- ARGV[2]  text    the note; empty for none
--- ARGV[3]  gone    the previous holder, whose note is deleted; can be empty
--- ARGV[4]  ticket  the ticket whose note the holder inherits if text is empty; can be empty
+-- ARGV[3]  gone    the previous holder, whose note is deleted if it no longer holds the lock; empty for none
+-- ARGV[4]  ticket  the ticket (a hold being passed between processes) that the holder takes over, or empty; if text is empty, the holder gets the ticket's note
 -- reply    list    only if the argument ticket is set: the array {the wrapped script's reply, the holder's note}
 --
--- A holder's note is the text of the option WithNote. A ticket stands in as the holder while a hold
--- passes from one process to another. The wrapped script gets the other arguments, numbered from 1.
--- Without a ticket, its reply is passed on unchanged.
+-- A holder's note is the text of the option WithNote. While a hold passes from one process to
+-- another, Redis stores a placeholder, the ticket, as the holder.
+--
+-- The wrapped script gets the arguments after these four, numbered from 1. If the argument ticket
+-- is empty, the wrapped script's reply is returned unchanged.
 --
 -- Java: Redisson does not read the notes, and sees only what the wrapped script does.
 

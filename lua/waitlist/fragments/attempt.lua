@@ -1,34 +1,41 @@
--- One attempt under the rules of the wait list: enter the list, decide, try, and record the result.
+-- This fragment defines the wait list's main function, attemptInOrder. It expects two functions:
+-- attempt runs the wrapped script (the script that acquires the lock), and isGrant reports whether
+-- that script's reply is a grant.
 
--- Returns for how many ms the waiter is held back, or nil if the wrapped script may run.
+-- Returns how many ms the waiter must wait because earlier waiters go first. Returns nil if the
+-- waiter may try to acquire the lock now.
 local function decide(list, waiter, lock)
     if waiter.units > lock.free then
         updateWhileBusy(list, waiter, lock)
-        return nil -- the wrapped script refuses a busy lock itself, and replies with the lock's TTL
+        return nil -- let the attempt run: it will be refused, and its reply has the lock's TTL
     elseif lock.alreadyGranted then
         return nil
     elseif waiter.atPlainSemaphore and waiter.isLastTry then
-        return nil -- a call must not fail for earlier requests that may never get enough permits
+        -- The caller's wait is about to time out, so let it take the free permits. Earlier waiters
+        -- may want more permits than this semaphore will ever have.
+        return nil
     end
     removeSilent(list, waiter, lock.free)
     return holdBackTime(list, waiter, lock)
 end
 
--- Reports whether another call of the waiter's client holds the lock. A holder's field is
--- "client:thread". A ticket belongs to no running call; its negative thread id does not match.
+-- Reports whether the lock's holder belongs to the same client as the waiter. lock.holder has the
+-- form "client:thread". The pattern rejects a negative thread id on purpose: such an id marks a
+-- ticket (a hold that is being passed between processes), which the client no longer owns.
 local function isHeldByOwnClient(waiter, lock)
     return lock.holder and lock.holder:match('^([^:]*):%d') == waiter.id:match('^[^:]*')
 end
 
--- Calls attempt unless the wait list holds the waiter back, and returns the script's reply.
--- readState(waiter) returns a table that describes the lock:
+-- Tries to acquire the lock by calling attempt, unless earlier waiters must go first. Returns the
+-- reply for the client. The argument readState is a function that returns these facts about the
+-- lock:
 --
---   free               the number of free units
---   ttl                in how many ms a lease expires and frees more units, or -1
---   holder             the field of the only holder, if that is known
+--   free               the free permits, or the free units of a lock (see wholeLock in store.lua)
+--   ttl                ms until a lease expires and frees more units; -1 if no lease will expire
+--   holder             the only holder, as "client:thread"; nil if that is not known
 --   hasSeveralHolders  true if other clients can hold permits at the same time as the waiter
---   sharesChannel      true if releases and subscribers may concern other values of a grouped lock
---   alreadyGranted     set if an earlier request of this call took the permits, but lost its reply
+--   sharesChannel      true for a grouped lock, where all sets of values use one release channel
+--   alreadyGranted     set if this request is a retry, and the first try already took the permits
 local function attemptInOrder(readState)
     local waiter = readWaiter()
     if not waiter then
@@ -57,23 +64,25 @@ local function attemptInOrder(readState)
             return reply
         elseif isGrant(reply) then
             if list.storedHeader or #list > 1 then
-                -- The waiter has the lock now, so an error in the list must not replace the reply.
+                -- Ignore errors while updating the list: the waiter holds the lock now, and must
+                -- receive the grant.
                 pcall(function()
                     record(list, waiter, readState(waiter), true)
                 end)
             end
             return reply
         elseif not waiter.wantsLock and waiter.units <= lock.free then
-            -- The permits looked free but were refused: an older version of Redlatch has reserved
-            -- them, or they have not expired by the client's clock. They count as taken here, or
-            -- the waiters would notify each other in a tight loop.
+            -- The permits looked free, but the attempt was refused: an older version of Redlatch
+            -- has reserved them, or they have not expired by the client's clock. Treat the permits
+            -- as taken. Otherwise the waiters would keep telling each other to try again.
             lock = {free = 0, ttl = reply[3] or -1}
         end
     end
 
     local succeeded, role = pcall(record, list, waiter, lock, false)
     if not succeeded or not role then
-        -- A list that can't be written would keep dead clients' entries, so its order is ignored.
+        -- The list could not be written, so dead clients' entries can't be removed. Ignore the
+        -- list's order and treat this waiter as first ("+"), or it could wait for a dead client.
         if heldBackFor then
             return attempt()
         end

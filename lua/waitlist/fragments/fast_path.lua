@@ -1,6 +1,7 @@
--- Fast path: if no wait list exists, a grant concerns no other waiter, and the script returns
--- before Lua has to create the list's functions. After a refusal the waiter must enter the list.
--- attempt is then replaced by its reply, so that the wrapped script does not run twice.
+-- Fast path: if no wait list exists, try the lock at once. A grant returns here, which saves the
+-- time that Lua needs to create the list's functions. After a refusal, the code that follows adds
+-- the waiter to the list, and calls attempt again. So attempt is replaced by a function that only
+-- returns the saved refusal.
 if allowsFastPath and redis.call('exists', KEYS[line]) == 0 then
     local reply = attempt()
     if isGrant(reply) then

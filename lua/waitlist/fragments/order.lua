@@ -1,7 +1,8 @@
--- The order of the wait list: which earlier entries hold a waiter back, and for how long. The time
--- since an event is taken with math.abs, so that a clock that goes back can't cause a long wait.
+-- This fragment decides whether a waiter must let earlier waiters go first, and for how long.
+-- Elapsed times use math.abs, so that a server clock that jumps back can't cause a long wait.
 
--- Inserts an entry behind all entries whose number is not higher.
+-- Inserts an entry so that the list stays sorted by number (the entry's score). Among equal
+-- numbers, the new entry goes last.
 local function insertEntry(list, entry)
     local place = #list + 1
     while place > 1 and entryAt(list, place - 1).number > entry.number do
@@ -10,7 +11,8 @@ local function insertEntry(list, entry)
     table.insert(list, place, entry)
 end
 
--- Returns the first entry that does not belong to the unlisted clients, or nil.
+-- Returns the list's first entry, or nil. Skips the entry that represents the unlisted clients
+-- (clients that wait without using the list, such as Java).
 local function firstListed(list)
     local first = entryAt(list, 1)
     if first and first.id == unlistedId then
@@ -19,7 +21,8 @@ local function firstListed(list)
     return first
 end
 
--- Makes the next message tell an entry's client to try at once, unless it was told so already.
+-- Queues a notification that tells an entry's client to try the lock at once, unless the client was
+-- already notified. The function record publishes the queued notifications.
 local function notify(list, entry, now)
     if entry.notifiedAt == 0 and entry.id ~= unlistedId then
         list.notifications[#list.notifications + 1] = '!' .. entry.id
@@ -27,21 +30,23 @@ local function notify(list, entry, now)
     end
 end
 
--- Returns how many ms a notified client has left to try before its entry is removed.
+-- Returns how many ms a notified client has left to try the lock. After that time, the client
+-- counts as dead, and its entry can be removed.
 local function timeToAnswer(entry, now, free)
-    -- The first half of the grace period has passed between the release and the notification.
+    -- Allow only half of the grace period, because later waiters already wait for the other half
+    -- after a release, before they notify this client.
     local allowed = grace / 2
     if free > 0 and unitsOf(entry.want) > free then
-        -- This client waits for several holders to release. Without its entry, new holders would
-        -- take the units that are free by now, so the client gets more time.
+        -- Give more time to a client that needs more than is free, such as a writer that waits for
+        -- readers. If its entry were removed, new holders would get in and prolong its wait.
         allowed = stall
     end
     return allowed + entry.roundTrip - math.abs(now - entry.notifiedAt)
 end
 
--- Removes the entries ahead of the waiter whose clients were notified and have not tried in time.
--- Clients often die together. So after a removal all further entries ahead are notified at once,
--- and their time limits run side by side.
+-- Removes dead clients' entries ahead of the waiter. A client counts as dead if it was notified and
+-- has not tried the lock in time. Clients often die together. So after a removal, all further
+-- clients ahead of the waiter are notified at once, and their timeouts run in parallel.
 local function removeSilent(list, waiter, free)
     local place = 1
     local hasRemoved = false
@@ -55,24 +60,26 @@ local function removeSilent(list, waiter, free)
             if hasRemoved then
                 notify(list, entry, waiter.now)
             elseif isListed and waiter.units == wholeLock then
-                return -- this entry holds the waiter back, so later entries need no check
+                return -- the waiter must wait for this client anyway, so stop checking
             end
             place = place + 1
         end
     end
 end
 
--- A blocker is an entry that needs more units than are free, such as a writer behind readers. It
--- holds back smaller requests so that it does not starve. But a present holder may be waiting for
--- such a request, which would be a deadlock. So a blocker blocks in rounds that double, such as
--- 2 s, 4 s and 8 s, and after each round the waiters that have arrived by then may pass.
--- Returns how many ms the waiter must still wait for the blocker, or 0 if the waiter may pass.
+-- Returns how many ms the waiter must still wait for a blocker, or 0 if the waiter may overtake it.
+--
+-- A blocker is an earlier entry that needs more units than are free, such as a writer while readers
+-- hold the lock. Smaller requests wait behind the blocker, so that the blocker does not starve. But
+-- a current holder may itself be waiting for such a request, which would be a deadlock. So the
+-- blocking is split into rounds that double in length, such as 2 s, 4 s and 8 s. After each round,
+-- the waiters that have arrived by then may overtake the blocker.
 local function restOfRound(waiter, blocker)
     local firstBegan = math.min(blocker.blocksSince, waiter.now)
     local length = patience
     if not waiter.wantsLock then
-        -- The blocker's wait so far shows how long permits are held. The first round lasts as
-        -- long, up to 30 s.
+        -- Give the current holders enough time to release their permits. As an estimate, use how
+        -- long the blocker had waited before it began to block, up to 30 s.
         local waited = firstBegan - blocker.number / 1000
         length = math.max(patience, math.min(waited, 30000))
     end
@@ -85,14 +92,16 @@ local function restOfRound(waiter, blocker)
     if began > firstBegan and arrived <= began then
         return 0
     elseif waiter.atPlainSemaphore then
-        -- There may never be enough permits for the blocker, so only the start of a round blocks.
+        -- This semaphore has no fixed total, so it may never have enough permits for the blocker.
+        -- Therefore the waiter is delayed only during the first 2 s (patience) of a round.
         return math.max(math.min(began, arrived) + patience - waiter.now, 0)
     end
     return began + length - waiter.now
 end
 
--- Returns in how many ms a waiter behind a blocker should try again, or nil if the waiter may pass.
--- The waiter comes back early enough to notice that the blocker's client has died.
+-- Returns in how many ms the waiter should try again, or nil if it may overtake blocker (an earlier
+-- entry that needs more units than are free). To detect a dead blocker, the function notifies a
+-- blocker that has been silent, and keeps the delay short enough to check for an answer.
 local function waitForBlocker(list, waiter, lock, blocker)
     local rest = restOfRound(waiter, blocker)
     if rest == 0 then
@@ -107,8 +116,9 @@ local function waitForBlocker(list, waiter, lock, blocker)
     return math.min(rest, blocker.seenAt + stall - waiter.now)
 end
 
--- Starts the rounds of all blockers from a place up to the waiter's entry. Their rounds then run
--- side by side, and do not add up.
+-- Calls markBlocking for each entry that needs more units than are free, from index place up to the
+-- waiter's entry. Each such entry may delay the waiter for a limited time (see restOfRound).
+-- Starting these times together keeps the delays from adding up.
 local function markBlockersFrom(list, waiter, lock, place)
     if waiter.units == wholeLock then
         return -- the whole lock is free, so no entry needs more than is free
@@ -122,8 +132,9 @@ local function markBlockersFrom(list, waiter, lock, place)
     end
 end
 
--- Returns how many units are kept free for count unlisted clients during their turn: the whole
--- lock, or a permit for each client. Where permits are held side by side, each client gets two.
+-- Returns how many units to keep free for the unlisted clients (such as Java) during their turn.
+-- count is the number of these clients. They get the whole lock, or one permit each. If several
+-- clients can hold expirable permits at the same time, they get two permits each.
 local function unitsForUnlisted(waiter, lock, count)
     if waiter.wantsLock then
         return wholeLock
@@ -133,11 +144,13 @@ local function unitsForUnlisted(waiter, lock, count)
     return math.max(count, 1)
 end
 
--- Enough units are free for the waiter, but the entries ahead of it take their units first. Returns
--- for how many ms the waiter is held back, or nil if enough units remain for the waiter.
+-- Returns how many ms the waiter must wait for the entries ahead of it, or nil if it may try the
+-- lock now. The function subtracts the units that those entries want from the free units, and
+-- checks whether enough remain. Call it only if lock.free is at least waiter.units.
 local function holdBackTime(list, waiter, lock)
     local free = lock.free
-    -- A waiter that may pass the first blocker also passes later blockers and unlisted clients.
+    -- passes becomes true once the waiter may overtake an entry that needs more units than are
+    -- free. The waiter then also overtakes all further such entries, and the unlisted clients.
     local passes = false
     local place = 1
     while list[place] ~= waiter.entry do
@@ -164,8 +177,9 @@ local function holdBackTime(list, waiter, lock)
                 passes = not wait
             end
         elseif not waiter.isLastTry or entry.roundTrip <= grace then
-            -- The earlier client goes first. The exception is a call's last attempt, which must
-            -- not fail at a free lock because a slow client, such as a poller, is ahead.
+            -- Let this earlier client go first. The condition above skips a slow client (such as
+            -- one that polls) on the waiter's last attempt, so that the waiter does not time out
+            -- while the lock is free.
             notify(list, entry, waiter.now)
             free = free - units
             if free < waiter.units then
@@ -181,9 +195,9 @@ local function holdBackTime(list, waiter, lock)
     return nil
 end
 
--- The waiter is first, but an unlisted client was quicker to take the released lock. If that goes
--- on for a grace period, the waiter moves behind the clients with a shorter round trip. These
--- clients could win such a race, and would otherwise starve behind the waiter.
+-- Records that an unlisted client (such as Java) took the released lock before the list's first
+-- waiter could. If this waiter keeps losing for over a grace period, it moves behind the clients
+-- with a shorter round trip. Those clients could win the race, and would otherwise starve.
 local function recordLostRace(list, waiter)
     local header = list.header
     if header.losingSince == 0 then
@@ -204,15 +218,16 @@ local function recordLostRace(list, waiter)
     end
 end
 
--- Updates the list when too few units are free for the waiter. Redis has no timers, so only
--- attempts can notice dead clients, lost races and the end of the unlisted clients' turn.
+-- Updates the list when the lock is busy. The function checks whether an earlier client has died,
+-- whether unlisted clients (such as Java) took the lock out of turn, and whether their turn is
+-- over. Redis has no timers, so these checks must run as part of a waiter's attempt.
 local function updateWhileBusy(list, waiter, lock)
     local header = list.header
     local first = entryAt(list, 1)
     if waiter.atPlainSemaphore and header.turnEnds == 0 and waiter.releasedAt + 1 >= header.turnBegan then
         if countUnlisted(list, waiter) > 0 then
-            -- Unlisted clients took the released permits out of turn. For the length of a turn,
-            -- all listed clients now race for each release too.
+            -- Unlisted clients (such as Java) took the released permits out of turn. To compete
+            -- with them, all waiters in the list try after each release, for turnLength ms.
             header.openUntil = waiter.now + waiter.turnLength
         end
     end
@@ -221,8 +236,9 @@ local function updateWhileBusy(list, waiter, lock)
     if first == waiter.entry and oneReleaseSuffices and isTakenAgain then
         recordLostRace(list, waiter)
     elseif waiter.releasedAt > 0 and waiter.entry.text and not waiter.wasFirst then
-        -- No earlier client has reacted to the last release, so those clients may be dead. Check
-        -- them now: if Java takes the lock after each release, no attempt ever finds the lock free.
+        -- The clients ahead of the waiter have not reacted to the last release, and may be dead.
+        -- Check them although the lock is busy: if Java takes the lock after each release, a check
+        -- that needs a free lock would never run.
         removeSilent(list, waiter, lock.free)
         local ahead = firstListed(list)
         if ahead ~= waiter.entry then

@@ -1,5 +1,6 @@
 -- Returns the number of receivers from the replies of SPUBLISH and PUBLISH, or nil if the server
--- refused either command. A client can subscribe in both ways, so the replies are not added up.
+-- rejected either command. The result is the larger reply and not the sum, because one client can
+-- receive both messages.
 local function receivers(sharded, plain)
     if type(sharded) == 'number' and type(plain) == 'number' then
         return math.max(sharded, plain)

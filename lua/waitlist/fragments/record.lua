@@ -1,8 +1,12 @@
--- After the attempt: the wait list is stored, and the other waiters learn what has changed.
+-- This fragment defines record, which runs after the waiter's attempt. record writes the wait list
+-- to Redis, and tells the other waiters what has changed.
 
--- Decides who tries after the next release. The first client, or a run of readers, gets the role
--- "+" and tries at once. The next client gets "?", and tries if the first client stays silent.
--- Returns the roles as words of a message, and the waiter's own role, which can be empty.
+-- Decides which clients try the lock after the next release. The first client gets the role "+",
+-- and tries at once; consecutive readers at the front all get "+". The next client gets "?", and
+-- tries only if no message reports the first client's attempt.
+--
+-- Returns the roles as text, such as "+id1 ?id2", and this waiter's role ("" if it is further
+-- back).
 local function assignRoles(list, waiter)
     local words = {}
     local ownRole = ''
@@ -31,9 +35,10 @@ local function assignRoles(list, waiter)
     return table.concat(words, ' '), ownRole
 end
 
--- Notifies clients from the front of the list for as long as the free units suffice for them.
--- Returns the units that are left over, and in how many ms the other waiters should check again:
--- when the first client's time to take its units is over, or else when the holder's lease expires.
+-- Notifies the clients at the front of the list for which enough units are free now. Returns the
+-- units that are left over, and in how many ms the other waiters should check again. That delay is
+-- the time that the first client has to take its units, or lock.ttl if too few units are free for
+-- that client.
 local function notifyServable(list, waiter, lock)
     local free = lock.free
     local checkIn = lock.ttl
@@ -42,7 +47,7 @@ local function notifyServable(list, waiter, lock)
         local units = unitsOf(entry.want)
         local timeToTake = grace / 2 + entry.roundTrip
         if entry.id == unlistedId then
-            timeToTake = 1.5 * grace -- their grace period, and a margin
+            timeToTake = 1.5 * grace -- the unlisted clients' grace period, plus a margin
             if waiter.wantsLock then
                 units = wholeLock
             else
@@ -63,8 +68,8 @@ local function notifyServable(list, waiter, lock)
     return free, checkIn
 end
 
--- Reports whether the other waiters need a message about this attempt. After a release they expect
--- to hear from the first waiter, and would otherwise try themselves.
+-- Reports whether the other waiters need a message about this attempt. After a release, they expect
+-- a message about the first waiter's attempt. Without that message, they would try the lock too.
 local function concernsOtherWaiters(list, waiter, granted)
     local own = waiter.entry
     if list.orderChanged then
@@ -74,29 +79,33 @@ local function concernsOtherWaiters(list, waiter, granted)
     elseif not own.text then
         return false -- no other waiter knows of a reader whose entry is not stored yet
     end
-    -- All readers of a client share one entry. Only the first of them to react to a notification
-    -- or a release reports a refusal, because every reader has to process every message.
+    -- Publish few refusals of readers, because every waiting reader must process every message. All
+    -- readers of a client share one entry. So publish only that client's first refusal after a
+    -- notification or a release. A grant is always published.
     return granted or own.notifiedAt > 0 or waiter.releasedAt + waiter.roundTrip > own.seenAt
 end
 
 local function recordGrant(list, waiter)
     local own = waiter.entry
     if waiter.want == 'r' and own.text then
-        -- The client's other readers lose their shared entry, so they must try now.
+        -- All readers of a client share one entry, which this grant removes. Tell the client, so
+        -- that its other readers try the lock now.
         list.notifications[#list.notifications + 1] = '!' .. waiter.id
     end
-    if list.header.turnEnds == 0 then -- during the unlisted clients' turn, no other turn begins
+    if list.header.turnEnds == 0 then -- 0: no turn of the unlisted clients is in progress
         beginTurn(list.header, waiter.now)
     end
     if waiter.polls and own.notifiedAt > 0 then
-        -- The lock was kept unused for this poller. No poller may enter for four times as long, so
-        -- pollers waste at most a fifth of the lock's time.
+        -- The lock has been unused since notifiedAt, waiting for this client's next poll. Keep
+        -- polling clients out of the list for four times that duration, so that they waste at most
+        -- a fifth of the lock's time.
         list.header.pollersAt = waiter.now + 4 * math.min(waiter.now - own.notifiedAt, patience)
     end
 end
 
--- Returns for how many ms the list must stay in Redis at least: until the waiter's next attempt,
--- and for as long as the header has something to remember. 0 means that the list can be deleted.
+-- Returns the minimum TTL of the list's key in ms, or 0 if the list can be deleted. The key must
+-- exist until the waiter's next attempt, and while later attempts need a field of the list's
+-- header.
 local function neededTTL(list, waiter, keepsEntry)
     local header = list.header
     local ttl = 0
@@ -114,8 +123,9 @@ local function neededTTL(list, waiter, keepsEntry)
     return math.max(ttl, neededUntil - waiter.now)
 end
 
--- Stores the result of the attempt, and publishes a message if other waiters need it. Returns the
--- waiter's role. If the list can't be written, returns nil or raises the server's error.
+-- Writes the list to Redis after an attempt, and publishes a message if other waiters need it.
+-- Returns the waiter's role: "+" (first), "?" (second) or "" (later). If the list can't be written,
+-- the function returns nil or raises the server's error.
 local function record(list, waiter, lock, granted)
     local own = waiter.entry
     local isNews = concernsOtherWaiters(list, waiter, granted)
@@ -133,7 +143,8 @@ local function record(list, waiter, lock, granted)
             end
         end
     end
-    -- The unlisted clients need their entry only while another client waits.
+    -- The entry of the unlisted clients (such as Java) exists only to delay the waiters behind it.
+    -- So remove that entry if no waiter remains.
     if #list == 1 and entryAt(list, 1).id == unlistedId and not waiter.isGuest then
         removeUnlisted(list, waiter, 1)
     end
@@ -151,9 +162,9 @@ local function record(list, waiter, lock, granted)
     end
     local hasAudience = isNews and otherEntries > 0
     if hasAudience or list.notifications[1] then
-        -- The message "B 0 30000 17 +C ?D" says: B has tried, 0 units are spare, check again in
-        -- 30000 ms, the first entry has the number 17, C is first, and D is second. A waiter
-        -- whose own number is below 17 learns that its entry was lost.
+        -- For example, the message "B 0 30000 17 +C ?D" says: waiter B has tried the lock, 0 units
+        -- are spare, check again in 30000 ms, the first entry has the score 17, C is first, and D
+        -- is second. A waiter whose own score is below 17 learns that its entry was lost.
         local firstNumber = 0
         local first = firstListed(list)
         if first then

@@ -1,14 +1,17 @@
--- The wait list's time limits, in milliseconds, and the waiter that sends this request.
+-- This fragment defines readWaiter, which parses the client's request in the variable terms.
 
--- The grace period: for this long, a free lock is kept for the client whose turn it is.
+-- The grace period, in ms: a free lock is kept for the next client in the list for this long.
 local grace = 30
--- A waiter that needs more units than are free is notified after this much silence, to check that
--- it is alive. The waiter then has the same time to answer.
+-- This timeout, in ms, detects a dead waiter that blocks others, such as a writer that blocks new
+-- readers. The waiter is notified after this long without an attempt, and has as long again to
+-- answer.
 local stall = 500
--- A waiter that needs more units than are free first holds back later waiters for this long.
+-- A large request, such as a writer's, blocks smaller requests for this many ms before they may
+-- overtake it. restOfRound in order.lua extends this time in some cases.
 local patience = 2000
 
--- Returns the number of units that an entry's field want stands for.
+-- Converts an entry's field `want` ("r" to read, "w" for the whole lock, or a number of permits) to
+-- units, the common measure for locks and permits; see wholeLock in store.lua.
 local function unitsOf(want)
     if want == 'r' then
         return oneReader
@@ -16,10 +19,11 @@ local function unitsOf(want)
     return tonumber(want) or wholeLock
 end
 
--- Parses the argument terms, which Go makes of lua.LineTerms, and reads the server's clock.
--- An example is "0r CLIENT:plain w 0 12 1 50 10000 2 PUBLISH": a digit for the fast path, a letter
--- for each flag that is set, and then the values that are named below.
--- Returns the waiter, or nil if the server does not let scripts call TIME.
+-- Returns a table that describes the waiter, or nil if the server does not let scripts call TIME.
+--
+-- The data comes from the argument terms, which is the text form of Go's lua.LineTerms, such as "0r
+-- CLIENT:plain w 0 12 1 50 10000 2 PUBLISH". The first word is a digit (see allowsFastPath) and a
+-- letter for each flag that is set. The call of match below names the other words.
 local function readWaiter()
     local time = redis.pcall('time')
     if type(time) ~= 'table' or not time[2] then
@@ -36,22 +40,24 @@ local function readWaiter()
         want = want,
         units = units,
         wantsLock = units >= oneReader, -- false if the waiter wants permits
-        number = tonumber(number), -- the number of the waiter's entry, from an earlier reply; or 0
-        age = tonumber(age), -- for how many ms the call has waited
+        number = tonumber(number), -- the score of the waiter's entry, from an earlier reply; or 0
+        age = tonumber(age), -- for how many ms the application has been waiting
         roundTrip = tonumber(roundTrip), -- ms that the client needs to react to a message
-        turnLength = tonumber(turnLength), -- ms that each unlisted client gets as its turn
+        turnLength = tonumber(turnLength), -- ms for which the lock is left to each unlisted (Java) client
         retryWithin = tonumber(retryWithin), -- the waiter tries again within this many ms
         commands = commands, -- how to publish: PUBLISH, SPUBLISH, both, or empty
-        polls = commands == '', -- the waiter of a spin lock receives no messages
-        releasedAt = 0, -- when the lock was released, if the waiter has heard so since its last try
+        polls = commands == '', -- true for a spin lock's waiter, which receives no messages
+        releasedAt = 0, -- time of the release that the waiter has heard of since its last attempt; or 0
 
-        isGuest = flags:find('g'), -- the waiter respects the order, but gets no stored entry
-        isLastTry = flags:find('l'), -- the call has no time for another attempt
+        isGuest = flags:find('g'), -- the waiter lets earlier waiters go first, but is not stored in the list
+        isLastTry = flags:find('l'), -- the wait will time out before another attempt is possible
         afterOwnTurn = flags:find('t'), -- this client has just released the lock
         releaseWasHeard = flags:find('c'), -- another client received this client's release message
-        mustYield = flags:find('b'), -- this client keeps retaking the lock, so pollers must get a chance
-        atPlainSemaphore = flags:find('s'), -- the permits have no total, no lease and no holder
-        checksForWriter = flags:find('w'), -- this reader must check whether an unlisted writer waits
+        -- This client has kept the lock busy for long. It must leave the lock free briefly, in case
+        -- another client is polling for the lock.
+        mustYield = flags:find('b'),
+        atPlainSemaphore = flags:find('s'), -- Redisson's RSemaphore: only a counter, without a total or leases
+        checksForWriter = flags:find('w'), -- this reader must check for a waiting writer that is not in the list
     }
     local heardRelease = flags:find('r')
     if heardRelease then

@@ -1,26 +1,31 @@
--- Reads and writes the wait list, the sorted set KEYS[line]. Its first member is the header, and
--- each further member is the entry of a waiting client. Unless a comment says otherwise, a time is
--- in milliseconds of the server's clock, and 0 means that the time is not set.
+-- This fragment reads and writes the wait list, the sorted set KEYS[line]. The first member is the
+-- header, which stores the list's state. Each further member is the entry of a waiting client.
+-- Unless a comment says otherwise, a time is in milliseconds of the server's clock, and 0 means
+-- that the time is not set.
 
 -- The header is stored as the word "notes" and these numbers, in this order. Most fields concern
--- the unlisted clients, which wait for the lock without using the list, as Java does.
+-- the unlisted clients, which wait for the lock without using the list, as Java does. Their "turn"
+-- is a period in which the clients in the list leave the lock to them. A "plain semaphore" is a
+-- semaphore whose permits do not expire.
 local headerFields = {
     'idleCount', -- how many unlisted clients did not take the lock when it was left free for them
-    'idleUntil', -- until this time, the idle clients get no further turn
+    'idleUntil', -- until this time, the clients in idleCount get no further turn
     'countAt', -- at a plain semaphore, unlisted clients get no entry before this time
     'pollersAt', -- waiters that poll get no entry before this time
-    'hasUncounted', -- 1 if unlisted clients that can't be counted took the lock in their last turn
-    'turnBegan', -- when the latest turn began, of a listed client or of the unlisted clients
+    -- 1 if the lock was taken in the unlisted clients' last turn, although none of them was counted
+    -- as a subscriber. Such clients poll, or subscribe at another server.
+    'hasUncounted',
+    'turnBegan', -- when a client in the list last got the lock, or the unlisted clients' turn began
     'turnEnds', -- when the current turn of the unlisted clients is over
     'tookLock', -- 1 if an unlisted client has taken the lock in its current turn
     'hasEntry', -- 1 if the unlisted clients have an entry in the list
     'losingSince', -- since when other clients have taken the lock ahead of the list's first waiter
-    'lead', -- for how many ms unlisted clients have held the lock outside their turns
+    'lead', -- ms that unlisted clients held the lock out of turn; subtracted from their next turns
     'openUntil', -- at a plain semaphore, all waiters try after each release until this time
 }
 
 local unlistedId = 'others' -- the id of the one entry that all unlisted clients share
-local frontLength = 64 -- a script reads this many entries from the front, which bounds its cost
+local frontLength = 64 -- to limit its run time, a script reads only this many entries from the front
 local allEntries = -1
 
 -- Locks and semaphores share this code, so both count in units. A permit is one unit. An exclusive
@@ -33,27 +38,28 @@ local function digits(number)
     return string.format('%.0f', number)
 end
 
--- Returns the entry at a place of the list. An entry is parsed only when it is first needed.
+-- Returns the entry at index place, or nil. An entry's text is parsed only when it is first needed.
 local function entryAt(list, place)
     local text = list[place]
     if type(text) == 'string' then
         local number, id, want, roundTrip, seenAt, notifiedAt, blocksSince =
             text:match('^(%d+) (%S+) (%w+) (%d+) (%d+) (%d+) (%d+)')
         list[place] = {
-            text = text, -- the member as Redis has it; nil in an entry that is not stored yet
+            text = text, -- the member's text in the sorted set; nil if the entry is not stored yet
             number = tonumber(number) or 0, -- the arrival time in microseconds, which is the score
             id = id or '?', -- "client:kind", or at a semaphore "client:kind:permits"
             want = want or 'w', -- "w" for the whole lock, "r" to read, or a number of permits
             roundTrip = tonumber(roundTrip) or 0, -- ms that the client needs to react to a message
             seenAt = tonumber(seenAt) or 0, -- when the client last ran this script
-            notifiedAt = tonumber(notifiedAt) or 0, -- when the client was told to try; 0 once it has
-            blocksSince = tonumber(blocksSince) or 0, -- since when the entry delays smaller requests
+            notifiedAt = tonumber(notifiedAt) or 0, -- when the client was told to try the lock; its attempt resets this to 0
+            blocksSince = tonumber(blocksSince) or 0, -- when the entry began to delay waiters that want fewer units
         }
     end
     return list[place]
 end
 
--- Returns the place of the entry with an id, or nil. The search parses no entry.
+-- Returns the index of the entry with the given id, or nil. To save time, the search does not parse
+-- the entries.
 local function placeOf(list, id)
     local word = ' ' .. id .. ' '
     for place, entry in ipairs(list) do
@@ -74,9 +80,11 @@ local function removeEntry(list, place)
     table.remove(list, place)
 end
 
--- Returns the list as an array of entries: the first count entries, the entry with ownNumber, and
--- the last entry. Entries between these matter only once they have moved up. Returns nil if the
--- key can't be read or holds other data, which the caller must then leave alone.
+-- Reads the wait list from Redis, and returns an array of entries. Of a long list, the array has
+-- only the first `count` entries, the waiter's own entry (whose score is ownNumber), and the last
+-- entry. The other entries matter only when they get near the front.
+--
+-- Returns nil if the key can't be read or holds other data. The caller must then not write the key.
 local function readList(count, ownNumber)
     local list = redis.pcall('zrange', KEYS[line], '0', digits(count))
     if list.err then
@@ -108,8 +116,8 @@ local function readList(count, ownNumber)
         end
         return list
     end
-    -- Older versions of Redlatch write a shorter header, without hasEntry. Only the whole list
-    -- then shows whether the unlisted clients have an entry.
+    -- Older versions of Redlatch write a shorter header, without hasEntry. In that case, read the
+    -- whole list to find out whether the unlisted clients have an entry.
     if values[#headerFields] == '' then
         return readList(allEntries)
     end

@@ -1,7 +1,10 @@
--- Unlisted clients, such as Java's, wait for the lock without using the wait list. They share one
--- entry. When that entry is first, the listed clients leave the lock free for them. The entry's
--- field want is the number of these clients, or 0 if they can't be counted because they poll or
--- subscribe at another server. Its field notifiedAt says since when the lock is free for them.
+-- This fragment gives unlisted clients their share of the lock. Unlisted clients, such as Java's,
+-- wait for the lock without using the wait list. So the script adds one entry that represents them
+-- all. When that entry is first, they get a "turn": the clients in the list leave the lock to them.
+--
+-- Two fields have a special meaning in that entry. `want` is the number of unlisted clients, or 0
+-- if they can't be counted because they poll or subscribe at another server. notifiedAt is the time
+-- since which the lock has been left free for them.
 
 -- Returns the state of the unlisted clients. The states follow in this order, and each of the last
 -- three states can lead back to the first:
@@ -22,8 +25,9 @@ local function unlistedState(header)
     return 'using'
 end
 
--- Returns how many clients of this server subscribe to the lock's channel. The count is the reply
--- to a message that wakes no blocked thread of Redisson: "2" for a lock, and "0" for permits.
+-- Returns how many clients of this server subscribe to the lock's channel. To count them, the
+-- function publishes a message, and reads the number of receivers. The message ("2" for a lock, "0"
+-- for permits) is chosen so that it wakes no blocked thread of Redisson.
 local function countSubscribers(waiter)
     if waiter.polls then
         return 0
@@ -43,8 +47,9 @@ local function countSubscribers(waiter)
     return receivers(sharded, plain) or 0
 end
 
--- Returns the number of unlisted clients that are not known to be idle. An unlisted client
--- subscribes to the lock's channel, but not to the list's channel. Redis is asked once in a run.
+-- Returns the number of unlisted clients: clients that subscribe to the lock's channel, but not to
+-- the list's channel. Idle clients, which recently did not take the lock in their turn, are
+-- subtracted. The subscribers are counted only once in each run of the script.
 local function countUnlisted(list, waiter)
     local header = list.header
     if not list.unlistedCount then
@@ -63,15 +68,19 @@ local function countUnlisted(list, waiter)
     return list.unlistedCount - header.idleCount
 end
 
--- Reports whether a waiter that enters the list must look for unlisted clients first.
+-- Reports whether the script must check for unlisted clients (such as Java) before it adds the
+-- waiter to the list.
 local function mustCountUnlisted(list, waiter, lock)
     local header = list.header
     if lock.sharesChannel and waiter.now < header.idleUntil then
-        -- Clients that wait for other values of a grouped lock subscribe and leave all the time.
-        -- So a new subscriber is no reason for a new turn.
+        -- A grouped lock locks sets of values, and all sets share one channel. So a subscriber may
+        -- want different values than this waiter, and such subscribers come and go all the time.
+        -- The unlisted clients did not use their last turn, so offer them no new turn before
+        -- idleUntil, even if there are new subscribers.
         return false
     elseif waiter.want == 'r' and not waiter.releaseWasHeard then
-        -- While only readers hold the lock, any client that waits must be a writer.
+        -- A new reader needs to let only writers go first. So count while readers hold the lock,
+        -- because any client that waits at that time must be a writer.
         local readersHold = lock.free ~= 0 and lock.free ~= wholeLock
         return readersHold and waiter.checksForWriter
     elseif waiter.atPlainSemaphore and waiter.now < math.max(header.countAt, header.openUntil) then
@@ -79,13 +88,14 @@ local function mustCountUnlisted(list, waiter, lock)
     elseif waiter.units > lock.free or waiter.releaseWasHeard or waiter.mustYield then
         return true
     end
-    -- The lock is free. A client that has just released it looks only if a wait list exists,
-    -- which shows recent contention.
+    -- The lock is free. Count only if this client has just released the lock and a wait list
+    -- exists, which shows that other clients wanted the lock recently.
     return waiter.afterOwnTurn and list.storedHeader ~= nil
 end
 
--- Returns how many unlisted clients go ahead of a waiter that enters the list. Returns 0 to give a
--- turn to clients that can't be counted, and nil if the unlisted clients need no entry.
+-- Returns how many unlisted clients (such as Java) go ahead of a new waiter, or nil if no entry
+-- must be added for them. 0 means that none were counted, but that an entry is still needed:
+-- clients that poll, or subscribe at another server, may be waiting.
 local function unlistedAhead(list, waiter, lock)
     local header = list.header
     if unlistedState(header) ~= 'absent' or not mustCountUnlisted(list, waiter, lock) then
@@ -104,8 +114,9 @@ local function unlistedAhead(list, waiter, lock)
     return nil
 end
 
--- Records that a turn begins. If unlisted clients have been taking the lock ahead of the first
--- waiter, that time is added to their lead, which shortens their next turns.
+-- Records that a turn begins: a client in the list got the lock, or the lock is now left to the
+-- unlisted clients. If unlisted clients have been taking the lock out of turn, that time is added
+-- to header.lead, which offerTurn subtracts from their next turns.
 local function beginTurn(header, now)
     if header.losingSince > 0 then
         header.lead = header.lead + math.max(now - header.losingSince, 0)
@@ -114,21 +125,22 @@ local function beginTurn(header, now)
     header.losingSince = 0
 end
 
--- Begins the turn of count unlisted clients, which moves them from queued to offered. Returns false
--- if they get no turn, because they have left or because their lead is over half of the turn.
+-- Begins the unlisted clients' turn, the period in which the lock is left to them. count is the
+-- number of these clients. Returns false if the turn must be skipped: they no longer wait, or they
+-- have already held the lock out of turn (header.lead) for over half of the turn's length.
 local function offerTurn(list, waiter, lock, count)
     local header = list.header
     beginTurn(header, waiter.now)
     local turns = math.max(count, 1)
     local lead = header.lead
     if lock.hasSeveralHolders then
-        -- Listed clients hold other permits at the same time. So the unlisted clients keep their
-        -- entry until each listed client has had a turn too.
+        -- Lengthen the unlisted clients' turn by one turnLength for each other entry. They do not
+        -- have the semaphore to themselves: clients in the list hold other permits meanwhile.
         turns = turns + #list - 1
         lead = 0
     end
     local length = turns * math.min(waiter.turnLength, patience)
-    lead = math.min(lead, 3 * length) -- a long lead costs the unlisted clients three turns at most
+    lead = math.min(lead, 3 * length) -- holding the lock out of turn costs at most three turns
     header.turnEnds = waiter.now + length - lead
     header.tookLock = 0
     header.lead = math.max(lead - length, 0)
@@ -138,15 +150,17 @@ local function offerTurn(list, waiter, lock, count)
     return count == 0 or countUnlisted(list, waiter) > 0
 end
 
--- Records since when an entry that needs more units than are free delays smaller requests.
+-- Records when an entry began to block smaller requests, as a waiting writer blocks new readers.
+-- Only the first call sets the time.
 local function markBlocking(entry, now)
     if entry.blocksSince == 0 then
         entry.blocksSince = now
     end
 end
 
--- Readers hold the lock, so an unlisted client that waits is a writer. Returns for how many ms a
--- new reader must wait for that writer, or nil if the writer has left or has used up its time.
+-- Returns how many ms a new reader must wait for an unlisted writer (such as Java's). Returns nil
+-- if the writer has left, or has already blocked readers for 2 s (patience). The function is called
+-- while readers hold the lock, so a waiting unlisted client is taken for a writer.
 local function waitForUnlistedWriter(list, waiter, entry)
     markBlocking(entry, waiter.now)
     local waited = math.abs(waiter.now - entry.blocksSince)
@@ -156,28 +170,30 @@ local function waitForUnlistedWriter(list, waiter, entry)
     elseif waited < patience then
         return math.min(math.max(grace, waited / 2), patience - waited)
     end
-    -- The subscriber may never want the lock, so readers ignore it for the next five seconds.
+    -- The supposed writer may be a subscriber that never takes the lock. It has blocked readers for
+    -- long enough, so ignore it for the next five seconds.
     list.header.idleCount = list.unlistedCount
     list.header.idleUntil = waiter.now + 5000
     return nil
 end
 
--- Records that count unlisted clients did not take the lock in their turn.
+-- Records that unlisted clients did not take the lock while it was left free for them. count is the
+-- number of these clients.
 local function markIdle(list, waiter, count)
     local header = list.header
     header.idleCount = header.idleCount + count
     header.hasUncounted = 0
-    -- Redis keeps the list until idleUntil, and attempts cost more while a list exists. So the
-    -- field is set only if another client uses the lock too.
+    -- Give the idle clients no turn until idleUntil. Skip this if the waiter is the lock's only
+    -- known user: idleUntil keeps the list in Redis, and attempts are slower while a list exists.
     local isAlone = count == 0 and #list <= 2 and placeOf(list, waiter.id)
     if not isAlone then
-        header.idleUntil = waiter.now + 15 * grace -- so idle clients waste one grace period in sixteen
+        header.idleUntil = waiter.now + 15 * grace -- so unused turns waste at most 1/16 of the time
     end
 end
 
--- Updates the state of the unlisted clients' entry. free is the number of units that earlier
--- entries leave over. Returns in how many ms the waiter should check again, or nil if the caller
--- must remove the entry.
+-- Begins, continues or finishes the turn of the unlisted clients (see unlistedState). entry is
+-- their entry, and free is the number of units that earlier entries leave over. Returns in how many
+-- ms the waiter should check again, or nil if the caller must remove the entry.
 local function advanceUnlisted(list, waiter, lock, entry, free)
     local header = list.header
     local now = waiter.now
@@ -213,7 +229,7 @@ local function advanceUnlisted(list, waiter, lock, entry, free)
             entry.notifiedAt = now
         end
         left = grace - math.abs(now - entry.notifiedAt)
-        if count == 0 then -- uncounted clients may not exist, so they get half a grace period
+        if count == 0 then -- no subscriber was counted, so maybe no client waits: allow only half the time
             left = left - grace / 2
         end
     end
@@ -229,7 +245,8 @@ local function advanceUnlisted(list, waiter, lock, entry, free)
     if left <= 0 then
         return nil
     elseif isFree then
-        -- The waiter checks twice in a grace period, or it could miss a short hold entirely.
+        -- Check twice in each grace period. Otherwise an unlisted client could take and release the
+        -- lock between two checks, and would wrongly count as idle.
         return math.min(left, grace / 2)
     end
     return left
@@ -240,8 +257,9 @@ local function removeUnlisted(list, waiter, place)
     list.header.hasEntry = 0
     list.header.turnEnds = 0
     if waiter.atPlainSemaphore then
-        -- Reserve the next turnLength ms for the listed clients. Otherwise the unlisted clients
-        -- would get a new turn after each single grant, because such permits have no hand-offs.
+        -- Reserve the next turnLength ms for the clients in the list. At this kind of semaphore, a
+        -- client can't pass permits directly to its next waiter, so its turn is a single grant.
+        -- Without this pause, the unlisted clients would get a whole turn after each such grant.
         list.header.countAt = waiter.now + waiter.turnLength
     end
 end

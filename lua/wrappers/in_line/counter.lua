@@ -1,4 +1,5 @@
--- The wait list for a semaphore whose permits do not expire.
+-- This part of wrappers/in_line.lua applies the wait list to a semaphore whose permits do not
+-- expire.
 
 local function attempt()
     --- @script

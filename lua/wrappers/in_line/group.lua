@@ -1,4 +1,5 @@
--- The wait list for a group of values, which is free while none of the values is held.
+-- This part of wrappers/in_line.lua applies the wait list to a grouped lock. A waiter wants a set
+-- of values (a group), and the group is free while none of its values is held.
 
 local function attempt()
     --- @script

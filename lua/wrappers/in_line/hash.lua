@@ -1,17 +1,20 @@
--- The wait list for plain, fenced, read and write locks, which are free while their hash is absent.
+-- This part of wrappers/in_line.lua applies the wait list to plain, fenced, read and write locks.
+-- Such a lock is free while its hash does not exist.
 
--- vacant is true if the caller has just seen that neither the lock nor the tombstone exists.
+-- Runs the wrapped script, which acquires the lock. vacant is true if the caller has just seen that
+-- neither the lock nor the request's tombstone exists, so the script need not check again.
 local function attempt(vacant)
     --- @script without vacancy
 end
 
--- Fast path: one command shows that there is no lock, no tombstone and no wait list. The script
--- then returns before Lua has to create the list's functions.
+-- Fast path: if there is no lock, no tombstone and no wait list, take the lock at once. Returning
+-- here saves the time that Lua needs to create the list's functions.
 if allowsFastPath and redis.call('exists', KEYS[lock], KEYS[latch], KEYS[line]) == 0 then
     return attempt(true)
 end
 
--- A grant is nil. For a fenced lock, a grant is an array whose second element is the token.
+-- Reports whether the wrapped script granted the lock. The reply for a grant is nil, or for a
+-- fenced lock the array {-1, token}.
 local function isGrant(reply)
     if type(reply) == 'table' then
         return reply[2] ~= nil and reply[2] ~= -1
@@ -19,8 +22,9 @@ local function isGrant(reply)
     return not reply
 end
 
--- A reader can join other readers, so it has a second fast path. The pattern matches terms that
--- want "r" and lack the flag "w", which would ask for a check for an unlisted writer.
+-- A reader can share the lock with other readers, so it gets a fast path even if the lock exists.
+-- The pattern matches a request that allows a fast path ("0"), does not ask to check for a waiting
+-- Java writer (no flag "w"), and wants to read ("r").
 local isReaderWithoutCheck = terms:find('^0[^w ]* %S+ r ')
 if isReaderWithoutCheck then
     --- @include waitlist/fragments/fast_path.lua

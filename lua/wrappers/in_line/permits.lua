@@ -1,4 +1,5 @@
--- The wait list for a semaphore whose permits expire. Expired permits count as free.
+-- This part of wrappers/in_line.lua applies the wait list to a semaphore whose permits expire.
+-- Expired permits count as free.
 
 local function attempt()
     --- @script
@@ -19,8 +20,8 @@ end
 --- @include waitlist/fragments/attempt.lua
 -- Returns the state of the semaphore, with the fields that attemptInOrder describes.
 local function readSemaphore(waiter)
-    -- A permit's score is its expiry time. A negative score has overflowed, and Java never frees
-    -- such a permit. So the next permit to expire is the first one after the negative scores.
+    -- Find the next permit to expire. A permit's score is its expiry time. Skip negative scores:
+    -- they come from a lease so long that the time overflowed, and Java never frees such a permit.
     local overflowed = redis.pcall('zcount', KEYS[permits], '-inf', '-1')
     if type(overflowed) ~= 'number' then
         return {free = 0, ttl = -1}

@@ -1,8 +1,9 @@
 -- update stores or deletes a hold's note after the wrapped script has changed the permits. The
 -- variables holder, text and ticket come from wrappers/noted.lua.
 --
--- All permit ids of one hold share their first 12 bytes, which are the note's field in the notes
--- hash. The field's value is the last 4 bytes of the hold's first id, followed by the note's text.
+-- A hold can have several permits, whose 16-byte ids share their first 12 bytes. These 12 bytes are
+-- the hold's field in the notes hash. The field's value is the last 4 bytes of the first permit's
+-- id, followed by the note's text.
 local function update()
     local out = redis.call('zcard', KEYS[permits])
     if out == 0 then
@@ -11,8 +12,9 @@ local function update()
     end
     local ends = tonumber(redis.call('zscore', KEYS[permits], holder))
     if not ends then
-        -- The hold's first permit is gone, so delete the note. The exception is a request that only
-        -- sets a new lease (ticket equals holder), because the hold may still have other permits.
+        -- The hold's first permit is no longer held, so delete the note. But keep the note if the
+        -- request only sets a new lease, because the hold may still have other permits. The client
+        -- marks such a request by passing the same id as `ticket` and as `holder`.
         if ticket ~= holder then
             redis.call('hdel', KEYS[notes], holder:sub(1, 12))
         end
@@ -26,14 +28,16 @@ local function update()
     end
     --- @include fragments/now.lua
     local life = string.format('%.0f', math.max(ends - now, redis.call('pttl', KEYS[notes]), 1))
-    -- PEXPIRE also runs before HSET. If the ACL forbids PEXPIRE, the function then fails before it
-    -- creates a hash without a TTL.
+    -- Run PEXPIRE before HSET too, to test the permission. If the ACL forbids PEXPIRE, the function
+    -- fails here, before HSET can create a hash without a TTL.
     redis.call('pexpire', KEYS[notes], life)
     redis.call('hset', KEYS[notes], holder:sub(1, 12), holder:sub(13) .. text)
     redis.call('pexpire', KEYS[notes], life)
-    -- Crashed holders leave their notes in the hash, which does not expire while other holders
-    -- renew it. Delete those notes when there are many more notes than held permits. Keep the note
-    -- of this request's ticket, because the permits can go back to that ticket.
+    -- Delete the notes of crashed holders once there are many more notes than held permits. Those
+    -- notes never expire while other holders renew the hash.
+    --
+    -- Keep the note of `ticket`, a hold that is being passed between processes. This request takes
+    -- over that hold, and a failed takeover returns the permits to the ticket.
     if redis.call('hlen', KEYS[notes]) > 2 * out + 8 then
         local all = redis.call('hgetall', KEYS[notes])
         for i = 1, #all, 2 do
@@ -45,8 +49,8 @@ local function update()
     end
 end
 
--- keepNotes updates the notes, and ignores errors. The wrapped script may already have changed the
--- permits, but after an ACL error the client would assume that nothing has changed.
+-- keepNotes updates the notes, and ignores errors. If it returned an ACL error, the client would
+-- assume that nothing has changed, although the wrapped script may have changed the permits.
 local function keepNotes()
     pcall(update)
 end
