@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"net"
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -21,10 +22,11 @@ func (r *Resource) IsDown(err error) bool {
 	return master == nil || (master.Current() == nil && !master.HeardWithin(r.Session.Timeouts.Command))
 }
 
-// isDelay reports whether err only says that a reply has not come in time.
+// isDelay reports whether err only says that a reply has not come in time. With net.ErrClosed, the
+// client itself has given up the connection.
 func isDelay(err error) bool {
 	return fault.RequestTimedOut(err) || errors.Is(err, fault.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
-		errors.Is(err, errServerSlow) || errors.Is(err, fault.ErrLate)
+		errors.Is(err, errServerSlow) || errors.Is(err, fault.ErrLate) || errors.Is(err, net.ErrClosed)
 }
 
 // Overloaded reports whether calls have lately waited long for the credits of key's master.

@@ -13,7 +13,8 @@ import (
 // caller works under it. So such a refusal is no evidence of another owner.
 
 // errOrphan is the error of a call that gave up waiting for the release of an orphaned grant.
-var errOrphan = fault.OfRequest(errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"))
+var errOrphan = fault.OfRequest(fault.Marked(
+	errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"), fault.ErrNoAnswer))
 
 // orphans holds the orphaned grants of one client. They are numbered in order, so that a call need
 // not wait for grants that were orphaned after it began.
