@@ -28,6 +28,7 @@ groups:
             lease, or run more workers. A queue that delivers a message twice also causes this.
 
       # Calls fail, or most calls wait long in the client, or grants take half a second on average.
+      # The last part is for rare calls, and for one slow process among many.
       # A server that is far behind also falls silent at times, so some "outage" is no objection.
       - alert: RedlatchServerSlow
         expr: >-
@@ -39,6 +40,13 @@ groups:
               and sum by (job) (rate(redlatch_wait_seconds_sum[2m])) > sum by (job) (rate(redlatch_calls_total[2m]))
             or sum by (job) (rate(redlatch_round_trip_seconds_sum{request="acquire"}[2m]))
               > 0.5 * sum by (job) (rate(redlatch_round_trip_seconds_count{request="acquire"}[2m]))
+            or sum by (job) (
+              sum by (job, instance) (rate(redlatch_calls_total{cause="slow server"}[5m]))
+                > 0.5 * sum by (job, instance) (rate(redlatch_calls_total[5m]))
+              unless sum by (job, instance) (rate(redlatch_calls_total{cause="slow server"}[2m]))
+                < 0.5 * sum by (job, instance) (rate(redlatch_calls_total[2m]))
+              unless on (job) redlatch_connected == 0
+            )
           ) unless on (job) rate(redlatch_calls_total{cause="outage"}[2m]) > 0
         for: 3m
         labels: {severity: critical}
@@ -47,6 +55,7 @@ groups:
           description: >-
             Redis answers, but not in time. "redlatch doctor" shows whether the server is busy or the route is slow.
             Add masters or take fewer locks, and check LoadShedding: see docs/operations.md#overload.
+            If doctor finds nothing, check whether the service itself lacks processor time.
 
       # A renewal that fails during a failover, and then succeeds, does no harm.
       - alert: RedlatchRenewalsFail
@@ -70,7 +79,8 @@ groups:
           description: The log has a line "an outage goes on" with the server and the cause.
 
       # The calls that fail during a failover leave the first part before the alert fires. The second
-      # part is for rare calls, and the third for a release of Redlatch without redlatch_calls_total.
+      # part is for rare calls, the third for short outages that recur, and the last for a release of
+      # Redlatch without redlatch_calls_total.
       - alert: RedlatchUnavailable
         expr: >-
           (
@@ -78,6 +88,9 @@ groups:
             or sum by (job, instance) (increase(redlatch_calls_total{cause="outage"}[5m]) > 0
                 or redlatch_calls_total{cause="outage"} unless redlatch_calls_total offset 5m)
               unless sum by (job, instance) (increase(redlatch_calls_total{result=~"ok|taken"}[2m])) > 0
+            or sum by (job, instance) (rate(redlatch_calls_total{cause="outage"}[5m]))
+                > 0.05 * sum by (job, instance) (rate(redlatch_calls_total[5m]))
+              and sum by (job, instance) (rate(redlatch_calls_total{cause="outage"}[5m] offset 6m)) > 0
             or sum by (job, instance) (increase(redlatch_acquisitions_total{result="unavailable"}[5m])) > 0
               unless on (job, instance) redlatch_calls_total
           )

@@ -104,3 +104,38 @@ tests:
       - {series: 'redlatch_acquisitions_total{job="shop", instance="a", kind="plain", result="ok"}', values: 0+30x20}
     promql_expr_test:
       - {expr: 'count(ALERTS)', eval_time: 20m}
+
+  - interval: 1m
+    name: the healthy processes of a job do not hide a process with a slow route
+    input_series:
+      - {series: 'redlatch_calls_total{job="shop", instance="a", result="unavailable", cause="slow server"}', values: 0+60x10}
+      - {series: 'redlatch_acquisitions_total{job="shop", instance="a", result="unavailable"}', values: 0+60x10}
+      - {series: 'redlatch_calls_total{job="shop", instance="b", result="ok"}', values: 0+1800x20}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="RedlatchServerSlow"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 20m}
+
+  - interval: 1m
+    name: a server that keeps crashing raises an alert, and a series of short failovers does not
+    input_series:
+      - {series: 'redlatch_calls_total{job="crashes", instance="a", cause="outage"}', values: 0 40x3 80x3 120x3 160x3}
+      - {series: 'redlatch_acquisitions_total{job="crashes", instance="a", result="unavailable"}', values: 0 40x3 80x3 120x3 160x3}
+      - {series: 'redlatch_calls_total{job="crashes", instance="a", result="ok"}', values: 0+50x16}
+      - {series: 'redlatch_calls_total{job="failovers", instance="a", cause="outage"}', values: 0 5x3 10x3 15x3 20x3}
+      - {series: 'redlatch_calls_total{job="failovers", instance="a", result="ok"}', values: 0+59x16}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (count_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="RedlatchUnavailable", job="crashes"}', value: 1}]
+
+  - interval: 1m
+    name: a slow server is named also by a service that calls once in four minutes
+    input_series:
+      - {series: 'redlatch_calls_total{job="shop", instance="a", kind="plain", cause="slow server"}', values: 0 1x3 2x3 3x3 4x3}
+      - {series: 'redlatch_waits_total{job="shop", instance="a", kind="plain"}', values: 0 1x3 2x3 3x3 4x3}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="RedlatchServerSlow"}', value: 1}]
