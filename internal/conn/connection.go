@@ -323,11 +323,13 @@ func (w *wire) silence() time.Duration {
 	return time.Since(w.born) - time.Duration(asked)
 }
 
-// distrust makes the silence, if there is one, at least so long: a request without an answer may
-// have waited here before its bytes left.
-func (w *wire) distrust(silence time.Duration) {
+// distrust dates the start of a silence back by up to d: a request without an answer may have
+// waited here before its bytes left. The silence never reaches back beyond the last reply. A
+// connection that delivers late replies works, and a new connection would only add to the backlog.
+func (w *wire) distrust(d time.Duration) {
 	if asked := w.asked.Load(); asked != 0 {
-		w.asked.CompareAndSwap(asked, asked-int64(silence))
+		sinceReply := time.Since(time.Unix(0, w.alive.Load()))
+		w.asked.CompareAndSwap(asked, asked-int64(min(d, max(sinceReply-w.silence(), 0))))
 	}
 }
 

@@ -204,3 +204,20 @@ func TestWorkFinishesBehindALimitThatTheServerDoesNotReport(t *testing.T) {
 		}
 	}
 }
+
+// Behind a low limit, replies come late and with gaps. A new connection would get fresh credits,
+// and add their requests to the backlog of the old connection.
+func TestConnectionWithLateRepliesIsNotReplaced(t *testing.T) {
+	t.Parallel()
+	for _, deadline := range []time.Duration{sec, 2 * sec} {
+		virtual(t, deadline.String(), func(t *testing.T) {
+			const limit = 30 // sections a second
+			s := single(t)
+			s.relay.HideLimit()
+			s.open(1).relay.LimitScripts(2 * limit)
+			all := s.offer(load{deadline: deadline, work: 10 * ms, phases: []phase{{2 * limit, 25 * sec}}})
+			assert.EqualValues(t, 2, s.connections.Load(), "for shared requests, and for lone requests")
+			assert.GreaterOrEqual(t, all.finishedRate(15*sec, 25*sec), 0.9*limit)
+		})
+	}
+}
