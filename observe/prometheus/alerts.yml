@@ -116,8 +116,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }} wants a lock more often than the lock can serve"
           description: >-
-            The log has a line "a lock is wanted more often than it can serve" with its name. Shorten the work
-            under the lock, or split its name: see docs/which-lock.md#a-lock-that-is-wanted-too-often.
+            The log has a line "a lock is wanted more often than it can serve" with its name, once an hour.
+            Shorten the work under the lock, or split its name: see docs/which-lock.md#a-lock-that-is-wanted-too-often.
 
       # It counts the long waits: a quantile hides one stuck lock among many good calls.
       - alert: RedlatchLongWaits
