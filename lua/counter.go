@@ -34,7 +34,7 @@ type CounterKeys struct {
 
 	// The following fields apply only to an expirable semaphore.
 
-	Total int           // total permits of a counter that an acquire or add must create; 0: off
+	Total int           // unless 0, an acquire or add creates a missing counter with this total
 	Idle  time.Duration // both keys expire after this long without a held permit or a change; 0: off
 }
 

@@ -9,9 +9,10 @@
 -- reply    0        the array {0, n}: the request took no effect, and never will; n counts how many of KEYS[1] and KEYS[2] exist
 --
 -- The caller may send WAIT next, to learn that the replicas have the original request. WAIT covers
--- only the writes up to the connection's own last write, so the script writes KEYS[3] even if the
--- value stays the same. The counter is the first key, because some proxies route a script by its
--- first key.
+-- only the writes up to the connection's own last write, and the original request may have used
+-- another connection. So the script writes KEYS[3] even if the value stays the same.
+--
+-- The counter is the first key, because some proxies route a script by its first key.
 --
 -- Java: Redisson sees no change, because it does not read the idempotency key.
 

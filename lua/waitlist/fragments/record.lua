@@ -35,10 +35,9 @@ local function assignRoles(list, waiter)
     return table.concat(words, ' '), ownRole
 end
 
--- Notifies the clients at the front of the list for which enough units are free now. Returns the
--- units that are left over, and in how many ms the other waiters should check again. That delay is
--- the time that the first client has to take its units, or lock.ttl if too few units are free for
--- that client.
+-- Notifies waiting clients in order, and stops at the first client that needs more units than
+-- remain. Returns the remaining units, and in how many ms the other waiters should check again: the
+-- time allowed for the first client to acquire, or lock.ttl if that client can't acquire yet.
 local function notifyServable(list, waiter, lock)
     local free = lock.free
     local checkIn = lock.ttl

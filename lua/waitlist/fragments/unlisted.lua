@@ -6,12 +6,12 @@
 -- if they can't be counted because they poll or subscribe at another server. notifiedAt is the time
 -- since which the lock has been left free for them.
 
--- Returns the state of the unlisted clients. The states follow in this order, and each of the last
--- three states can lead back to the first:
+-- Returns the state of the unlisted clients. The state advances in the order below, and goes back
+-- to absent whenever their entry is removed.
 --
 --   absent   They have no entry. A waiter that enters the list counts them, and adds the entry.
 --   queued   Their entry waits until it is first and the lock is released.
---   offered  Their turn has begun. If the lock stays free for a grace period, they count as idle.
+--   offered  Their turn has begun. If the lock stays free for a grace period, they lose the entry.
 --   using    They have taken the lock. The entry stays until their turn is over, or until the lock
 --            stays free for a grace period.
 local function unlistedState(header)
@@ -79,8 +79,8 @@ local function mustCountUnlisted(list, waiter, lock)
         -- idleUntil, even if there are new subscribers.
         return false
     elseif waiter.want == 'r' and not waiter.releaseWasHeard then
-        -- A new reader needs to let only writers go first. So count while readers hold the lock,
-        -- because any client that waits at that time must be a writer.
+        -- A new reader yields only to writers. While readers hold the lock, any waiting client is a
+        -- writer. So the unlisted clients are counted only then, if the request asks for the check.
         local readersHold = lock.free ~= 0 and lock.free ~= wholeLock
         return readersHold and waiter.checksForWriter
     elseif waiter.atPlainSemaphore and waiter.now < math.max(header.countAt, header.openUntil) then
