@@ -30,13 +30,7 @@ type doctorFlags struct {
 	target
 }
 
-func newDoctor(std stdio) *cobra.Command {
-	var f doctorFlags
-	cmd := &cobra.Command{
-		Use:        "doctor",
-		SuggestFor: []string{"check", "ping"},
-		Short:      "Find what makes locks unsafe or slow here, and say what to do",
-		Long: `doctor looks at the settings and the state of all masters, at the way to them,
+const doctorHelp = `doctor looks at the settings and the state of all masters, at the way to them,
 at the sentinels, and at all locks and semaphores. It also tries a plain, a fair,
 a write and a fenced lock with names of its own: one client holds the lock,
 another one waits and must be woken. So it shows whether this user may do what
@@ -48,6 +42,7 @@ over 100 ms longer than opening a TCP connection, unless the server runs no
 scripts, this machine is too busy, or the delay is steady, as through a tunnel.
 
 The exit code is 0 if all is well, 1 after a warning, and 2 after an error.
+It is 69 if doctor can't connect.
 
 With --lock NAME, doctor does something else: it finds out whether the Java
 services mean the same lock by NAME as you do with these flags. It looks and
@@ -69,7 +64,15 @@ meanwhile, the most similar names first.
 - At an expirable semaphore, it tells the two languages apart by the ids of the
   permits, and mistakes one of Java's in 64 for Go's.
 - At any other semaphore or a latch, it recognises Java only if Java waits or
-  releases while no Go client is connected.`,
+  releases while no Go client is connected.`
+
+func newDoctor(std stdio) *cobra.Command {
+	var f doctorFlags
+	cmd := &cobra.Command{
+		Use:        "doctor",
+		SuggestFor: []string{"check", "ping"},
+		Short:      "Find what makes locks unsafe or slow here, and say what to do",
+		Long:       doctorHelp,
 		Example: "  redlatch doctor\n  redlatch doctor --name app:doctor    # for a user that may only use app:*\n" +
 			"  redlatch doctor --config application.yml --strict --lock order:1 --for 2m\n" +
 			"  redlatch doctor --json | jq 'select(.level != \"ok\")'",
