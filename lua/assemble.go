@@ -176,7 +176,7 @@ func (a *assembler) expand(r *recipe, file, text string) string {
 	for line := range strings.Lines(text) {
 		code := strings.TrimLeft(line, " \t")
 		if marker, isMarker := strings.CutPrefix(code, "--- @"); isMarker {
-			writeIndented(&out, a.resolve(r, file, strings.Fields(marker)), line[:len(line)-len(code)])
+			writeIndented(&out, a.resolve(r, file, strings.TrimSpace(marker)), line[:len(line)-len(code)])
 		} else if a.annotated {
 			out.WriteString(line)
 		} else {
@@ -190,21 +190,23 @@ func (a *assembler) expand(r *recipe, file, text string) string {
 }
 
 // resolve returns the text that replaces a marker line, such as "--- @include FILE".
-func (a *assembler) resolve(r *recipe, file string, marker []string) string {
+func (a *assembler) resolve(r *recipe, file, marker string) string {
 	wraps := r != nil && r.wrapped != nil
+	verb, argument, _ := strings.Cut(marker, " ")
+	label, omits := strings.CutPrefix(marker, "script without ")
 	switch {
-	case len(marker) == 2 && marker[0] == "include":
-		return a.fragment(marker[1])
-	case len(marker) == 2 && marker[0] == "label":
+	case verb == "include":
+		return a.fragment(argument)
+	case verb == "label":
 		return ""
-	case wraps && len(marker) == 1 && marker[0] == "part":
+	case wraps && marker == "part":
 		return a.expand(r, r.part, a.read(r.part))
-	case wraps && len(marker) == 1 && marker[0] == "script":
+	case wraps && marker == "script":
 		return a.script(r.wrapped, "")
-	case wraps && len(marker) == 3 && marker[0] == "script" && marker[1] == "without":
-		return a.script(r.wrapped, marker[2])
+	case wraps && omits:
+		return a.script(r.wrapped, label)
 	default:
-		panic(fmt.Sprintf("lua: %s can't have the marker @%s", file, strings.Join(marker, " ")))
+		panic(fmt.Sprintf("lua: %s can't have the marker @%s", file, marker))
 	}
 }
 

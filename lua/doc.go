@@ -20,7 +20,7 @@
 //	readwrite, grouped    the scripts of each kind of lock
 //	multi                 several plain locks in one script
 //	semaphore, permits    semaphores, and their permits that expire
-//	countdown             countdown latches
+//	countdown             the countdown latch
 //	ticket                holds that pass from one process to another
 //	common                scripts that serve several kinds
 //	waitlist              the order of the waiting clients, called "line" in names

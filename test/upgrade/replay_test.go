@@ -96,8 +96,8 @@ func pick[T any](h *history, values ...T) T { return values[h.IntN(len(values))]
 
 func (h *history) oneIn(n int) bool { return h.IntN(n) == 0 }
 
-func (h *history) millis(values ...time.Duration) time.Duration {
-	return pick(h, values...) * time.Millisecond
+func (h *history) millis(values ...int) time.Duration {
+	return time.Duration(pick(h, values...)) * time.Millisecond
 }
 
 func (h *history) play() {
