@@ -165,9 +165,12 @@ check-lua:
 test-tools:
 	@$(call tested,tools,tools,$(NORACE) ./...)
 
+# The table of alerts runs dozens of services, which takes minutes with the race detector.
+ALERT_TABLE := TestEachCauseFiresItsOwnAlertAndHealthyUseFiresNone
 test-modules:
 	@scripts/setup.sh go cc redis java maven prometheus postgres mariadb
-	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},$(TESTFLAGS) ./...); done
+	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},$(TESTFLAGS) -skip $(ALERT_TABLE) ./...); done
+	@$(call tested,observe/prometheus,alerts,$(NORACE) -run $(ALERT_TABLE) .)
 
 linter:
 	@scripts/lint.sh install
