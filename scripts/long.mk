@@ -173,9 +173,9 @@ upgrade: ## test a program built on each release beside one built on the working
 	@scripts/setup.sh go redis
 	@go test -count=1 -timeout 30m -tags extras,upgrade -run ReleaseAndWorkingTree $(ARGS) ./test/upgrade -record="$${VERSION:-}"
 
-replay: ## compare the wait list's scripts with those of AGAINST=commit (HEAD) in random histories
+replay: ## compare the wait list's scripts with those of AGAINST=commit in random histories
 	@scripts/setup.sh go redis
-	@go test -count=1 -v -timeout 30m -tags extras,upgrade -run WaitListBehaves ./test/upgrade -against=$(or $(AGAINST),HEAD) $(ARGS)
+	@go test -count=1 -v -timeout 30m -tags extras,upgrade -run WaitListBehaves ./test/upgrade -against=$(or $(AGAINST),$(error name the commit to compare with: make replay AGAINST=commit)) $(ARGS)
 
 release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
 	@scripts/release.sh "$${VERSION:-}"
