@@ -222,8 +222,8 @@ func (e Event) Result() string {
 	return "error"
 }
 
-// results are in the order in which they count: a loss, or a cancelled call, can
-// also say what the server's fault was.
+// The first match in results wins, because the error of a lost hold or a cancelled call can also
+// wrap the server's error.
 var results = []struct {
 	err  error
 	word string

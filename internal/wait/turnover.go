@@ -10,10 +10,10 @@ import (
 // The evidence is for events and the log. It costs no request, and changes no call's result.
 
 const (
-	// lossWeight is how many waiters a lock must serve to make up for a waiter that it has failed.
+	// lossWeight is how many grants outweigh one call that has timed out.
 	lossWeight = 20
-	// The log names a lock that has failed calls behind hotOwners owners, over at least hotFor. The
-	// calls that fail behind one long hold, or in one burst, do not reach that.
+	// The log names a lock once calls have timed out behind hotOwners successive owners, over at
+	// least hotFor. One long hold or one burst does not reach these limits.
 	hotOwners = 3
 	hotFor    = 5 * time.Second
 	// expiryNoise allows for the rounding of a TTL, and for the drift between two clocks.

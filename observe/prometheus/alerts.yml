@@ -1,8 +1,8 @@
 # Alerts for services that use Redlatch. Load the file with rule_files in prometheus.yml, and change
 # the limits to what is usual in your service. Scrape at least once a minute.
 #
-# One cause has many symptoms. So some rules stay silent while an alert that explains them is pending
-# or firing; they read ALERTS, and must come after that alert.
+# One cause has many symptoms. So some rules stay silent while an alert that explains them is
+# pending or firing; they read ALERTS, and must come after that alert.
 groups:
   - name: redlatch
     rules:
@@ -78,9 +78,9 @@ groups:
           summary: "{{ $labels.instance }} can't reach a Redis master"
           description: The log has a line "an outage goes on" with the server and the cause.
 
-      # The calls that fail during a failover leave the first part before the alert fires. The second
-      # part is for rare calls, the third for short outages that recur, and the last for a release of
-      # Redlatch without redlatch_calls_total.
+      # The calls that fail during a failover leave the first part before the alert fires. The
+      # second part is for rare calls, the third for short outages that recur, and the last for a
+      # release of Redlatch without redlatch_calls_total.
       - alert: RedlatchUnavailable
         expr: >-
           (
@@ -150,8 +150,8 @@ groups:
           description: A lock is probably stuck. "redlatch top" shows which, and "redlatch inspect" who holds it.
 
       # A wait is in the histogram only after its end. Leave out jobs that wait on purpose, such as
-      # those with a leader. The parentheses leave out waiters that finished calls explain: requests in
-      # flight, and calls that take turns within the process, which need no message.
+      # those with a leader. The parentheses leave out waiters that finished calls explain: requests
+      # in flight, and calls that take turns within the process, which need no message.
       - alert: RedlatchStuckWaiters
         expr: >-
           sum by (job, instance) (redlatch_waiters) > 0
