@@ -54,12 +54,13 @@ func (q *queue) add(now clock.Instant, r Request) *Ticket {
 	return t
 }
 
-// next removes and returns the ticket to serve. The queue must not be empty.
+// next removes and returns the ticket to serve, or nil if all calls are late and serveLate is
+// false. The queue must not be empty.
 //
 // Continuing calls come first, but leave every eighth credit to the timely calls. Late calls get
 // only credits that no other call wants, the newest first, because that call has the most time
 // left.
-func (q *queue) next(now clock.Instant) *Ticket {
+func (q *queue) next(now clock.Instant, serveLate bool) *Ticket {
 	for q.timely.Len() > 0 {
 		oldest := q.timely.Front().Value.(*Ticket)
 		if !q.isLate(now, oldest) {
@@ -67,6 +68,9 @@ func (q *queue) next(now clock.Instant) *Ticket {
 		}
 		oldest.remove()
 		oldest.appendTo(&q.late)
+	}
+	if !serveLate && q.late.Len() == q.len() {
+		return nil
 	}
 	q.served++
 	var chosen *list.Element

@@ -37,6 +37,7 @@ type sizer struct {
 	untilAnswer int           // the size until the server has first answered; 0: no such bound
 	answerable  int           // the size beyond which replies would come too late anyway
 	slowAt      clock.Instant // when a reply last took slowBy too long, or missed the target
+	crowded     bool          // the last reply had over half of the delay that the target allows
 	lateAlone   bool          // replies have been late ever since that to a request that was alone in flight
 }
 
@@ -72,6 +73,12 @@ func (s *sizer) size(now clock.Instant) int {
 	}
 }
 
+// hasTimeForLateCalls reports whether late calls may use the free credits. After a peak, one
+// client's late calls would otherwise keep the server full, and make other clients' new calls late.
+func (s *sizer) hasTimeForLateCalls(now clock.Instant) bool {
+	return !s.crowded || s.load.cause(now) == NotBusy
+}
+
 // beginAsking follows the slow reply r. In a peak, the server's answer can wait behind all that is
 // sent meanwhile, so the window hardly grows until then. That needs a delay that is still short, as
 // that of a new queue is. On a slow route, calls can't spare the time for the answer.
@@ -96,6 +103,7 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	} else {
 		s.untilAnswer = 0
 	}
+	s.crowded = r.trip > (shortest+target)/2
 	budget := s.budgetFor(r)
 	s.load.countReply(now, r, budget, callsWait && r.trip <= 2*target)
 	s.updateFitting(r, target)
@@ -134,7 +142,8 @@ func (s *sizer) updateFitting(r sample, target time.Duration) {
 	} else {
 		// Cut below what fits, so that the server's queue drains now and then. A client that starts in
 		// a peak would take a steady queue for distance, and each such client would lengthen the queue.
-		s.fitting = max(fitting*3/4, 1)
+		// The added credit counts most in a narrow window, so the clients' shares even out.
+		s.fitting = fitting*3/4 + 1
 	}
 }
 

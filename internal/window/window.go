@@ -40,7 +40,7 @@ type Credit struct {
 // Valid reports whether c is a credit.
 func (c Credit) Valid() bool { return c.window != nil }
 
-// Take returns a credit if one is free and no other call waits, and otherwise the zero value.
+// Take returns a credit if the waiting calls leave a credit free, and otherwise the zero value.
 // callTime is all the time that the call has, from its start.
 func (w *Window) Take(now clock.Instant, callTime time.Duration) Credit {
 	w.mu.Lock()
@@ -199,7 +199,11 @@ func (w *Window) issueLocked(now clock.Instant, callTime time.Duration) Credit {
 
 func (w *Window) serveLocked(now clock.Instant) {
 	for w.queue.len() > 0 && w.hasRoomLocked(now) {
-		t := w.queue.next(now)
+		// With nothing in flight, no reply would show that the server has time again.
+		t := w.queue.next(now, w.inFlight == 0 || w.sizer.hasTimeForLateCalls(now))
+		if t == nil {
+			return
+		}
 		t.credit = w.issueLocked(now, t.request.CallTime)
 		close(t.Ready)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/clock"
 )
@@ -60,6 +61,49 @@ func TestLongerRouteBecomesTheShortest(t *testing.T) {
 		r.come(time.Second, ms, 1)
 		r.come(2*time.Minute, 200*ms, 20)
 		assert.Equal(t, 200*ms, r.base)
+	}
+}
+
+// Otherwise a client that has a small share of the server would keep it.
+func TestCutTakesLessFromANarrowWindow(t *testing.T) {
+	t.Parallel()
+	kept := func(size int) float64 {
+		r := replies{sizer: New(true).sizer}
+		r.come(time.Second, ms, 1)
+		r.come(10*ms, 170*ms, size)
+		return float64(r.size(r.now)) / float64(size)
+	}
+	for size := 2; size <= 5; size++ {
+		assert.Greater(t, kept(size), kept(40), "%d credits", size)
+	}
+}
+
+func TestLateCallWaitsUntilABusyServerHasTime(t *testing.T) {
+	t.Parallel()
+	at := func(d time.Duration) clock.Instant { return clock.Instant(time.Hour + d) }
+	for name, relieve := range map[string]func(w *Window, open []Credit){
+		"PromptReply": func(w *Window, _ []Credit) { w.Take(at(200*ms), time.Second).Replied(at(201*ms), 0) },
+		"ReportEnds":  func(w *Window, _ []Credit) { w.Report(at(reportLasts+100*ms), 0) },
+		"NothingInFlight": func(_ *Window, open []Credit) {
+			for _, credit := range open {
+				credit.Return(at(200 * ms))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := New(false)
+			w.Take(at(0), time.Second).Replied(at(ms), 0)
+			w.Report(at(ms), 1)
+			first, second := w.Take(at(ms), time.Second), w.Take(at(ms), time.Second)
+			first.Replied(at(100*ms), 0) // within the target of 144 ms, but beyond its half
+			late := w.Enqueue(at(100*ms), Request{Deadline: NoDeadline, WaitEnds: at(90 * ms)})
+			timely := w.Take(at(100*ms), time.Second)
+			require.True(t, timely.Valid())
+			assert.Equal(t, 1, w.Waiting())
+
+			relieve(w, []Credit{second, timely})
+			assert.True(t, w.Leave(at(3*time.Second), late).Valid())
+		})
 	}
 }
 

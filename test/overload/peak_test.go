@@ -3,6 +3,7 @@ package overload_test
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/seed"
 	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -39,7 +41,7 @@ func newPeak(times float64) peak {
 func (p peak) judge(s *site) requests {
 	t := s.t
 	s.relay.LimitScripts(int(2 * p.limit))
-	p.phases = []phase{{0.7 * p.limit, before}, {p.times * p.limit, p.length}, {0.7 * p.limit, 3 * sec}}
+	p.phases = []phase{{0.7 * p.limit, before}, {p.times * p.limit, p.length}, {0.7 * p.limit, 3*sec + p.work}}
 	all := s.offer(p.load)
 	end := before + p.length
 	share := all.finishedRate(before+p.length/2, end) / p.limit
@@ -171,14 +173,17 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 	})
 }
 
+// The recovery depends on the clients' shares at the peak's end, so a single seed can be lucky.
 func TestLongWorkFinishesInAPeak(t *testing.T) {
 	t.Parallel()
-	withEachEvidence(t, "plain", func(t *testing.T, prepare func(*site) *site) {
-		p := newPeak(2)
-		p.deadline, p.work, p.varies = 5*sec, 2*sec, true
-		p.length, p.least = 14*sec, 0.85
-		p.judge(prepare(single(t)).open(3))
-	})
+	for n := seed.Of(t); n < seed.Of(t)+3; n++ {
+		withEachEvidence(t, strconv.FormatUint(n, 10), func(t *testing.T, prepare func(*site) *site) {
+			p := newPeak(2)
+			p.deadline, p.work, p.varies = 5*sec, 2*sec, true
+			p.length, p.least, p.seed = 14*sec, 0.85, n
+			p.judge(prepare(single(t)).open(3))
+		})
+	}
 }
 
 func TestWorkFinishesBehindALimitThatTheServerDoesNotReport(t *testing.T) {
