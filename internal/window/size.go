@@ -80,11 +80,11 @@ func (s *sizer) hasTimeForLateCalls(now clock.Instant) bool {
 }
 
 // beginAsking follows the slow reply r. In a peak, the server's answer can wait behind all that is
-// sent meanwhile, so the window hardly grows until then. That needs a delay that is still short, as
-// that of a new queue is. On a slow route, calls can't spare the time for the answer.
+// sent meanwhile, so the window hardly grows until then. The answer takes a few round trips. Calls
+// can spare that time if the delay is short, or a small part of the budget.
 func (s *sizer) beginAsking(r sample, inFlight int) {
 	s.load.asking = true
-	if r.trip <= 4*slowBy {
+	if r.trip <= max(4*slowBy, s.budget()/5) {
 		s.untilAnswer = inFlight + spare
 		s.fitting = min(s.fitting, float64(s.untilAnswer))
 	}

@@ -64,6 +64,36 @@ func TestLongerRouteBecomesTheShortest(t *testing.T) {
 	}
 }
 
+// A server that reads requests in batches can give its first slow reply of a peak quite late.
+func TestCallsWaitForTheFirstReportIfTheyHaveTheTime(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		callTime, trip time.Duration
+		wait           bool
+	}{
+		{200 * ms, 50 * ms, true}, {200 * ms, 110 * ms, false},
+		{time.Second, 110 * ms, true}, {time.Second, 300 * ms, false},
+	} {
+		w, now := New(false), clock.Instant(time.Hour)
+		take := func(calls int) (credits int) {
+			for range calls {
+				if w.Take(now, c.callTime).Valid() {
+					credits++
+				}
+			}
+			return credits
+		}
+		w.Take(now, c.callTime).Replied(now, 0)
+		first := w.Take(now, c.callTime)
+		take(40)
+		now = now.Add(c.trip)
+		require.True(t, first.Replied(now, 0))
+		assert.Equal(t, c.wait, take(200) < 20, "%+v", c)
+		w.Report(now, 0)
+		assert.Equal(t, 200, take(200), "%+v, after the report of an idle server", c)
+	}
+}
+
 // Otherwise a client that has a small share of the server would keep it.
 func TestCutTakesLessFromANarrowWindow(t *testing.T) {
 	t.Parallel()
