@@ -40,6 +40,7 @@ type queue struct {
 	continuing, timely, late list.List
 
 	served uint64
+	lateAt clock.Instant // when a call last became late
 }
 
 func (q *queue) len() int { return q.continuing.Len() + q.timely.Len() + q.late.Len() }
@@ -68,6 +69,7 @@ func (q *queue) next(now clock.Instant, serveLate bool) *Ticket {
 		}
 		oldest.remove()
 		oldest.appendTo(&q.late)
+		q.lateAt = now
 	}
 	if !serveLate && q.late.Len() == q.len() {
 		return nil
@@ -90,10 +92,11 @@ func (q *queue) next(now clock.Instant, serveLate bool) *Ticket {
 // isLate reports whether a call has waited for a sixth of its time; its work needs the rest. The
 // first late call must have waited for a third. In a real overload that soon happens. But the queue
 // of a burst or of a pool of workers stops growing, and passing its calls would only starve them.
-// Of a wait limit, only the grant needs a part.
+// Calls that were late before t came belong to an earlier peak, and do not count. Of a wait limit,
+// only the grant needs a part.
 func (q *queue) isLate(now clock.Instant, t *Ticket) bool {
 	patience := t.request.Deadline.Sub(t.queuedAt) / 6
-	if q.late.Len() == 0 {
+	if q.late.Len() == 0 || q.lateAt < t.queuedAt {
 		patience *= 2
 	}
 	return now.Sub(t.queuedAt) > min(patience, t.request.WaitEnds.Sub(t.queuedAt)/3*2)

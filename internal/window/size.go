@@ -37,7 +37,6 @@ type sizer struct {
 	untilAnswer int           // the size until the server has first answered; 0: no such bound
 	answerable  int           // the size beyond which replies would come too late anyway
 	slowAt      clock.Instant // when a reply last took slowBy too long, or missed the target
-	crowded     bool          // the last reply had over half of the delay that the target allows
 	lateAlone   bool          // replies have been late ever since that to a request that was alone in flight
 }
 
@@ -73,12 +72,6 @@ func (s *sizer) size(now clock.Instant) int {
 	}
 }
 
-// hasTimeForLateCalls reports whether late calls may use the free credits. After a peak, one
-// client's late calls would otherwise keep the server full, and make other clients' new calls late.
-func (s *sizer) hasTimeForLateCalls(now clock.Instant) bool {
-	return !s.crowded || s.load.cause(now) == NotBusy
-}
-
 // beginAsking follows the slow reply r. In a peak, the server's answer can wait behind all that is
 // sent meanwhile, so the window hardly grows until then. The answer takes a few round trips. Calls
 // can spare that time if the delay is short, or a small part of the budget.
@@ -103,7 +96,6 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	} else {
 		s.untilAnswer = 0
 	}
-	s.crowded = r.trip > (shortest+target)/2
 	budget := s.budgetFor(r)
 	s.load.countReply(now, r, budget, callsWait && r.trip <= 2*target)
 	s.updateFitting(r, target)

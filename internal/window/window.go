@@ -189,6 +189,13 @@ func (w *Window) hasRoomLocked(now clock.Instant) bool {
 	return w.inFlight < w.sizer.size(now)
 }
 
+// servesLateLocked reports whether late calls may use the free credits. A busy master must first
+// reply promptly. Otherwise one client's late calls would keep the server full after a peak, and
+// make other clients' new calls late. With nothing in flight, no such reply can come.
+func (w *Window) servesLateLocked(now clock.Instant) bool {
+	return w.sizer.load.cause(now) == NotBusy || w.sizer.slowAt < w.repliedAt || w.inFlight == 0
+}
+
 func (w *Window) issueLocked(now clock.Instant, callTime time.Duration) Credit {
 	if w.inFlight == 0 {
 		w.idleUntil = now
@@ -199,8 +206,7 @@ func (w *Window) issueLocked(now clock.Instant, callTime time.Duration) Credit {
 
 func (w *Window) serveLocked(now clock.Instant) {
 	for w.queue.len() > 0 && w.hasRoomLocked(now) {
-		// With nothing in flight, no reply would show that the server has time again.
-		t := w.queue.next(now, w.inFlight == 0 || w.sizer.hasTimeForLateCalls(now))
+		t := w.queue.next(now, w.servesLateLocked(now))
 		if t == nil {
 			return
 		}

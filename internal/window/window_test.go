@@ -125,7 +125,7 @@ func TestLateCallWaitsUntilABusyServerHasTime(t *testing.T) {
 			w.Take(at(0), time.Second).Replied(at(ms), 0)
 			w.Report(at(ms), 1)
 			first, second := w.Take(at(ms), time.Second), w.Take(at(ms), time.Second)
-			first.Replied(at(100*ms), 0) // within the target of 144 ms, but beyond its half
+			first.Replied(at(100*ms), 0) // slow, but within the target
 			late := w.Enqueue(at(100*ms), Request{Deadline: NoDeadline, WaitEnds: at(90 * ms)})
 			timely := w.Take(at(100*ms), time.Second)
 			require.True(t, timely.Valid())
@@ -135,6 +135,19 @@ func TestLateCallWaitsUntilABusyServerHasTime(t *testing.T) {
 			assert.True(t, w.Leave(at(3*time.Second), late).Valid())
 		})
 	}
+}
+
+func TestLateCallOfAnEarlierPeakMakesNoNewCallLate(t *testing.T) {
+	t.Parallel()
+	var q queue
+	add := func(at time.Duration) *Ticket {
+		return q.add(clock.Instant(at), Request{Deadline: clock.Instant(at + 600*ms), WaitEnds: NoDeadline})
+	}
+	add(0)
+	add(100 * ms)
+	assert.Nil(t, q.next(clock.Instant(250*ms), false), "the second call is late after a sixth")
+	afterwards := add(300 * ms)
+	assert.Same(t, afterwards, q.next(clock.Instant(450*ms), false))
 }
 
 func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
