@@ -92,8 +92,9 @@ func TestSingleCallersKeepTheirRateBesideBusyMultiLocks(t *testing.T) {
 				runs := length
 				if load == "Drawn" { // the single caller gets few sections, and chance must not decide
 					runs *= 5
-				} else if who == "Java" && load == "OneClient" { // two equal short runs differ too much
-					runs *= 2
+				}
+				if who == "Java" && (load == "OneClient" || load == "Drawn") { // two equal short runs differ too much
+					runs *= 3
 				}
 				before := fleet(t, runs, append([]service{single}, multi(inTurn)...)...)
 				after := fleet(t, runs, append([]service{single}, multi(atOnce)...)...)
@@ -114,7 +115,10 @@ func TestUncountedJavaKeepsItsRateBesideBusyMultiLocks(t *testing.T) {
 	} {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
-			const long = 25 * time.Second // the client forgets Java twice, and a second's wait weighs little
+			long := 25 * time.Second // the client forgets Java twice, and a second's wait weighs little
+			if single.java.spins {
+				long *= 3 // by chance, a poller can lose each race for five seconds
+			}
 			before := fleet(t, long, single, service{callers: 4, lock: way(inTurn).withAccount})
 			after := fleet(t, long, single, service{callers: 4, lock: way(atOnce).withAccount})
 			require.GreaterOrEqual(t, float64(after[0].sections), 0.8*float64(before[0].sections))
