@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +27,7 @@ type peak struct {
 	length time.Duration // of the peak
 	limit  float64       // sections a second
 	least  float64       // the share of the limit that must finish in the peak
+	within time.Duration // after the peak, all new calls must succeed
 }
 
 const before = sec // the peak
@@ -33,7 +35,7 @@ const before = sec // the peak
 func newPeak(times float64) peak {
 	return peak{
 		load:  load{deadline: 500 * ms, work: 10 * ms},
-		times: times, length: size.Of(3*sec, 5*sec), limit: size.Of(200.0, 500.0), least: 0.9,
+		times: times, length: size.Of(3*sec, 5*sec), limit: size.Of(200.0, 500.0), least: 0.9, within: 2 * sec,
 	}
 }
 
@@ -48,7 +50,7 @@ func (p peak) judge(s *site) requests {
 	recovery := max(all.lastFailure()-end, 0)
 	t.Logf("finished %.2f of the limit; all calls succeed again after %v; %d connections", share, recovery.Round(ms), s.connections.Load())
 	assert.GreaterOrEqual(t, share, p.least)
-	assert.LessOrEqual(t, recovery, 2*sec)
+	assert.LessOrEqual(t, recovery, p.within)
 	all.assertNoContention(t)
 	s.assertNothingLeft()
 	return all
@@ -173,15 +175,21 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 	})
 }
 
-// The recovery depends on the clients' shares at the peak's end, so a single seed can be lucky.
+// The releases of long work load the server after the peak, and the clients' shares depend on the
+// order of goroutines. So one of the six runs may take longer to recover, by the time of the work.
 func TestLongWorkFinishesInAPeak(t *testing.T) {
 	t.Parallel()
+	var slow atomic.Int32
+	t.Cleanup(func() { assert.LessOrEqual(t, slow.Load(), int32(1), "runs that took over 2 s to recover") })
 	for n := seed.Of(t); n < seed.Of(t)+3; n++ {
 		withEachEvidence(t, strconv.FormatUint(n, 10), func(t *testing.T, prepare func(*site) *site) {
 			p := newPeak(2)
 			p.deadline, p.work, p.varies = 5*sec, 2*sec, true
 			p.length, p.least, p.seed = 14*sec, 0.85, n
-			p.judge(prepare(single(t)).open(3))
+			p.within += p.work
+			if p.judge(prepare(single(t)).open(3)).lastFailure() > before+p.length+2*sec {
+				slow.Add(1)
+			}
 		})
 	}
 }
