@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/redlatch/redlatch v0.0.0-20261231185940-798e0bbe8001
+	github.com/redlatch/redlatch v0.0.0-20261231221412-cc552e49ff61
 	github.com/stretchr/testify v1.12.1
 )
 
