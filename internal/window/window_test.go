@@ -121,6 +121,7 @@ func TestLateCallWaitsUntilABusyServerHasTime(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			w := New(false)
 			w.Take(at(0), time.Second).Replied(at(ms), 0)
 			w.Report(at(ms), 1)
