@@ -89,11 +89,11 @@ func (q *queue) next(now clock.Instant, serveLate bool) *Ticket {
 	return t
 }
 
-// isLate reports whether a call has waited for a sixth of its time; its work needs the rest. The
-// first late call must have waited for a third. In a real overload that soon happens. But the queue
-// of a burst or of a pool of workers stops growing, and passing its calls would only starve them.
-// Calls that were late before t came belong to an earlier peak, and do not count. Of a wait limit,
-// only the grant needs a part.
+// isLate reports whether newer calls may pass t. A call may wait for a third of the time to its
+// deadline: the queue of a burst or of a pool of workers stops growing, and passing its calls would
+// only starve them. If late calls wait, and a call has become late since t arrived, the overload is
+// lasting. Then t may wait for only a sixth, because its work needs the rest. A wait limit does not
+// cover the work, so t may use two thirds of that limit.
 func (q *queue) isLate(now clock.Instant, t *Ticket) bool {
 	patience := t.request.Deadline.Sub(t.queuedAt) / 6
 	if q.late.Len() == 0 || q.lateAt < t.queuedAt {

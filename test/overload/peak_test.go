@@ -27,7 +27,7 @@ type peak struct {
 	length time.Duration // of the peak
 	limit  float64       // sections a second
 	least  float64       // the share of the limit that must finish in the peak
-	within time.Duration // after the peak, all new calls must succeed
+	within time.Duration // how long after the peak a new call may still fail
 }
 
 const before = sec // the peak
