@@ -108,22 +108,26 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 // Scopes see the values of both contexts, those of ctx first.
 //
 // The row must also meet the conditions of db: those of Where, Not, Or and Scopes, and the primary
-// key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. Joins has no
-// effect, as in GORM's updates. The statements go where dbresolver and gorm.io/sharding send
-// updates. No other update callback runs, so a plugin's conditions, such as a tenant filter, do not
-// apply: add them with Where.
+// key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. Group, Having and
+// a join that only links two tables have no effect, as in GORM's updates. The statements go where
+// dbresolver and gorm.io/sharding send updates. No other update callback runs, so a plugin's
+// conditions, such as a tenant filter, do not apply: add them with Where.
 //
-// Some handles, such as that of Connection, keep the parts of a finished query. If that query was
-// on another table, Update ignores those parts, including the conditions and scopes that the query
-// has used. GORM does not record which conditions those are, so Update may read that table's
-// columns with a further query. A later Where can still be ignored if it names one of those
-// columns, or if the query had a join. So add conditions to such a handle with Scopes, or after
-// Session(&gorm.Session{NewDB: true}).
+// Some handles, such as those of Connection and Where, keep the parts of a finished query. After a
+// query on another model, Update ignores Select, Offset, and the conditions that GORM adds for that
+// model's soft deletion and primary key, as in First(&user, 7) or Save(&user). Update refuses any
+// other condition that the handle has by then, because the condition may be meant for either table.
+// Start a new session, and give it all conditions:
+//
+//	own := conn.Session(&gorm.Session{NewDB: true}).Where("tenant = ?", tenant)
 //
 // Update writes nothing and returns errors.ErrUnsupported if db has a part that it can't apply:
 //
 //   - a Table or Model other than the gate's table. If only db names a schema, a further query
 //     checks that this is the default schema; a Name with the schema saves that query;
+//   - a condition after a query on another model, as above. This includes the keys in a slice of
+//     models, and a key in a model that has no column id;
+//   - Joins with more than an association's name or "JOIN t ON t.a = u.b";
 //   - a Select or Omit that leaves out a column of set;
 //   - an unsent Raw, Offset, Limit(0), or one of the clauses From, Returning, Set and Update.
 func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, set sqlgate.Values) error {

@@ -1,11 +1,9 @@
 package gormgate
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,43 +12,24 @@ import (
 	"gorm.io/gorm/schema"
 )
 
-// dropLeftovers removes what a finished query has left in a handle, such as that of Connection.
-// The conditions of a query on the gate's table stay, as they do for GORM's update.
-func (g *Gate) dropLeftovers(ctx context.Context, db *gorm.DB) error {
+// newSession ends the errors that a finished query can cause.
+const newSession = "pass db.Session(&gorm.Session{NewDB: true}).Where(…) with all conditions of the update"
+
+// dropLeftovers removes what GORM has added for a finished query to a handle, such as that of
+// Connection. The caller's conditions always stay, so Update applies or refuses them.
+func (g *Gate) dropLeftovers(db *gorm.DB) *gorm.DB {
 	s := db.Statement
 	finished := s.Dest != nil || hasClause(s, "SELECT") && hasClause(s, "FROM") // Row sets no Dest
-	if !finished || s.Table == "" && s.TableExpr == nil {
-		return nil
+	if !finished {
+		return db
 	}
-	own, err := g.isOwnTable(ctx, s, tableOf(s))
-	if err != nil {
-		return err
+	// A name from Table is no leftover: it may choose a tenant's table, or hide a subquery.
+	fromModel := s.TableExpr == nil || s.Schema != nil && s.TableExpr.SQL == s.Quote(s.Schema.Table)
+	if fromModel && s.Table != "" && s.Table != g.table.name {
+		db = leaveOtherTable(db)
 	}
-	if own {
-		dropGeneratedClauses(s)
-		return nil
-	}
-	unused, err := g.unusedConditions(ctx, s)
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{"WHERE", "FROM", "LIMIT", "UPDATE", "SET", "RETURNING"} {
-		delete(s.Clauses, name)
-	}
-	s.AddClause(clause.Where{Exprs: withoutQualifier(unused, s.Table)})
-	if !g.hasLaterModel(s) {
-		s.Model = nil
-	}
-	s.Table, s.TableExpr, s.Schema = "", nil, nil
-	s.Selects, s.Omits = nil, nil
-	forgetRoute(db)
-	return nil
-}
-
-// dropGeneratedClauses removes the clauses that checkClauses would blame on the caller.
-func dropGeneratedClauses(s *gorm.Statement) {
-	if from, _ := s.Clauses["FROM"].Expression.(clause.From); len(from.Tables) == 0 {
-		delete(s.Clauses, "FROM") // from Joins
+	if from, _ := s.Clauses["FROM"].Expression.(clause.From); len(from.Tables) == 0 && len(from.Joins) <= len(s.Joins) {
+		delete(s.Clauses, "FROM") // checkJoins still sees these joins
 	}
 	if hasClause(s, "INSERT") {
 		delete(s.Clauses, "RETURNING")
@@ -58,120 +37,103 @@ func dropGeneratedClauses(s *gorm.Statement) {
 	if hasClause(s, "UPDATE") {
 		delete(s.Clauses, "SET")
 	}
+	return db
 }
 
-// hasLaterModel tells whether a model of the gate's table has replaced that of the finished query.
-func (g *Gate) hasLaterModel(s *gorm.Statement) bool {
-	model := &gorm.Statement{DB: s.DB}
-	return s.Model != nil && model.Parse(s.Model) == nil && model.Table == g.table.name &&
-		(s.Schema == nil || s.Schema.ModelType != model.Schema.ModelType)
+// leaveOtherTable removes the model of a finished query, and the shape of the query's result.
+func leaveOtherTable(db *gorm.DB) *gorm.DB {
+	s := db.Statement
+	if hasCallersCondition(s) {
+		db = db.Scopes(refuseConditions(s.Table))
+	} else {
+		delete(s.Clauses, "WHERE")
+	}
+	if !hasLimitZero(s) {
+		delete(s.Clauses, "LIMIT")
+	}
+	delete(s.Clauses, "RETURNING")
+	if model := (&gorm.Statement{DB: db}); model.Parse(s.Model) != nil || model.Table == s.Table {
+		s.Model = nil
+	}
+	s.Selects = nil
+	s.Omits = omittedColumns(s)
+	s.Table, s.TableExpr, s.Schema = "", nil, nil
+	forgetRoute(db)
+	return db
 }
 
-// unusedConditions returns the conditions that the finished query can't have used. GORM does not
-// record where a query's conditions end, but there are two signs: GORM adds the primary key and
-// soft deletion last, and a query's conditions name columns of its tables.
-func (g *Gate) unusedConditions(ctx context.Context, s *gorm.Statement) ([]clause.Expression, error) {
-	where, _ := s.Clauses["WHERE"].Expression.(clause.Where)
-	doubtful := where.Exprs
-	var later []clause.Expression
-	for i, condition := range where.Exprs {
-		if s.Schema != nil && isAddedLast(s.Schema, columnOf(condition)) {
-			doubtful, later = where.Exprs[:i], where.Exprs[i+1:]
+// refuseConditions is a scope, because an earlier scope may end the doubt by naming a table.
+func refuseConditions(queried string) func(*gorm.DB) *gorm.DB {
+	return func(db *gorm.DB) *gorm.DB {
+		db = db.Clauses() // a scope may have returned a shared session
+		if db.Statement.TableExpr == nil {
+			_ = db.AddError(fmt.Errorf("%w: the *gorm.DB has queried %s, so its conditions may be meant for either table; %s",
+				errors.ErrUnsupported, queried, newSession))
 		}
+		return db
 	}
-	from, _ := s.Clauses["FROM"].Expression.(clause.From)
-	joined := from.Joins != nil || len(from.Tables) > 0 // a finished join may leave an empty list
-	switch {
-	case !hasClause(s, "FROM") && !hasClause(s, "UPDATE"): // Raw and Create use no conditions
-		return slices.Concat(doubtful, later), nil
-	case len(doubtful) == 0, joined: // a join may have any column
-		return later, nil
-	}
-	columns, err := readColumns(ctx, s)
-	if err != nil {
-		return nil, fmt.Errorf("read the columns of %s, which the *gorm.DB has queried: %w", tableOf(s).text, err)
-	}
-	unused := slices.DeleteFunc(slices.Clone(doubtful), func(c clause.Expression) bool { return g.namesAny(s, c, columns) })
-	return append(unused, later...), nil
 }
 
-// readColumns asks the database, because a query may have no model, or a model with fewer columns.
-func readColumns(ctx context.Context, s *gorm.Statement) ([]string, error) {
-	query, args := render(s, gorm.Expr("SELECT * FROM ? WHERE 1 = 0", clause.Table{Name: clause.CurrentTable}))
-	rows, err := s.ConnPool.QueryContext(ctx, query, args...)
-	if err != nil {
-		return nil, err
+// omittedColumns adds the columns of the fields in Omit, which GORM finds only with a model.
+func omittedColumns(s *gorm.Statement) []string {
+	columns := slices.Clone(s.Omits)
+	for _, name := range s.Omits {
+		columns = append(columns, s.NamingStrategy.ColumnName("", name[strings.LastIndex(name, ".")+1:]))
 	}
-	defer rows.Close()
-	columns, err := rows.Columns()
-	return columns, errors.Join(err, rows.Err())
+	return columns
 }
 
-// columnForm matches a word with its table, if it has a table.
-var columnForm = regexp.MustCompile(`(?:(\w+)` + quote + `\.` + quote + `)?([\pL\w$]+)`)
-
-// namesAny tells whether the condition has one of the columns, other than after the gate's table.
-func (g *Gate) namesAny(s *gorm.Statement, condition clause.Expression, columns []string) bool {
-	text, _ := render(s, condition)
-	for _, match := range columnForm.FindAllStringSubmatch(text, -1) {
-		table, word := match[1], match[2]
-		ofGate := table == g.table.name && table != s.Table // another schema may have the same name
-		if !ofGate && slices.ContainsFunc(columns, func(column string) bool { return strings.EqualFold(column, word) }) {
-			return true
-		}
+// hasCallersCondition tells whether the statement has more than the conditions that GORM adds for
+// a primary key and soft deletion. Each of those is discounted only once, because a caller's
+// condition can have the same form.
+func hasCallersCondition(s *gorm.Statement) bool {
+	where, isList := s.Clauses["WHERE"].Expression.(clause.Where)
+	if !isList {
+		return s.Clauses["WHERE"].Expression != nil
 	}
-	return false
+	rest := slices.Clone(where.Exprs)
+	keyArgument := len(rest) > 0 && isKeyArgument(rest[0]) && (hasClause(s, "FROM") || hasClause(s, "UPDATE"))
+	if keyArgument {
+		rest = rest[1:]
+	}
+	if i := slices.IndexFunc(rest, isSoftDeletion); i >= 0 && hasClause(s, "soft_delete_enabled") {
+		rest = slices.Delete(rest, i, i+1)
+	}
+	return len(rest) > 0 && !isKeyOfModel(s, rest, hasClause(s, "SELECT") && !keyArgument)
 }
 
-func isAddedLast(model *schema.Schema, column string) bool {
-	field := model.FieldsByDBName[column]
-	if field == nil {
-		return column == clause.PrimaryKey
-	}
-	_, softDeletion := reflect.New(field.IndirectFieldType).Interface().(schema.QueryClausesInterface)
-	return field.PrimaryKey || softDeletion
+// isKeyArgument matches the condition of First(&model, 7).
+func isKeyArgument(condition clause.Expression) bool {
+	in, _ := condition.(clause.IN)
+	return in.Column == clause.PrimaryColumn
 }
 
-// columnOf returns the column that a condition compares with values, or "".
-func columnOf(condition clause.Expression) string {
-	var column any
-	switch c := condition.(type) {
-	case clause.Eq:
-		column = c.Column
-	case clause.IN:
-		column = c.Column
-	}
-	if c, ok := column.(clause.Column); ok {
-		return c.Name
-	}
-	name, _ := column.(string)
-	return name
+func isSoftDeletion(condition clause.Expression) bool {
+	eq, _ := condition.(clause.Eq)
+	column, _ := eq.Column.(clause.Column)
+	return column.Table == clause.CurrentTable
 }
 
-// withoutQualifier copies conditions without the finished query's table, which GORM puts before
-// the columns of later maps and structs.
-func withoutQualifier(conditions []clause.Expression, table string) []clause.Expression {
-	bare := func(column any) any {
-		if c, ok := column.(clause.Column); ok && c.Table == table {
-			c.Table = ""
-			return c
-		}
-		return column
+// isKeyOfModel tells whether the conditions are exactly those that a read, an update or a deletion
+// makes of the whole key in its model. A key without the column id does not count: a query fills
+// its model, so a caller's condition on a key such as tenant_id would look the same.
+func isKeyOfModel(s *gorm.Statement, conditions []clause.Expression, mayBeRead bool) bool {
+	if s.Schema == nil || !slices.Contains(s.Schema.PrimaryFieldDBNames, "id") ||
+		!s.ReflectValue.IsValid() || s.ReflectValue.Type() != s.Schema.ModelType {
+		return false
 	}
-	result := slices.Clone(conditions)
-	for i, condition := range conditions {
-		switch c := condition.(type) {
-		case clause.Eq:
-			result[i] = clause.Eq{Column: bare(c.Column), Value: c.Value}
-		case clause.IN:
-			result[i] = clause.IN{Column: bare(c.Column), Values: c.Values}
-		case clause.AndConditions:
-			result[i] = clause.AndConditions{Exprs: withoutQualifier(c.Exprs, table)}
-		case clause.OrConditions:
-			result[i] = clause.OrConditions{Exprs: withoutQualifier(c.Exprs, table)}
-		case clause.NotConditions:
-			result[i] = clause.NotConditions{Exprs: withoutQualifier(c.Exprs, table)}
-		}
+	var read, update []clause.Expression
+	var key []any
+	for _, field := range s.Schema.PrimaryFields {
+		value, _ := field.ValueOf(s.Context, s.ReflectValue)
+		key = append(key, value)
+		read = append(read, clause.Eq{Column: clause.Column{Table: s.Table, Name: field.DBName}, Value: value})
+		update = append(update, clause.Eq{Column: field.DBName, Value: value})
 	}
-	return result
+	column, values := schema.ToQueryValues(s.Table, s.Schema.PrimaryFieldDBNames, [][]any{key})
+	deletion := []clause.Expression{clause.IN{Column: column, Values: values}}
+	if hasClause(s, "UPDATE") || hasClause(s, "DELETE") { // a soft deletion is an UPDATE
+		return reflect.DeepEqual(conditions, update) || reflect.DeepEqual(conditions, deletion)
+	}
+	return mayBeRead && reflect.DeepEqual(conditions, read)
 }

@@ -36,15 +36,9 @@ func parseTable(text string) tableName {
 
 // tableOf returns the table that GORM would write into the statement.
 func tableOf(s *gorm.Statement) tableName {
-	text, _ := render(s, gorm.Expr("?", clause.Table{Name: clause.CurrentTable}))
-	return parseTable(text)
-}
-
-// render returns the SQL of a part of the statement, and does not change the statement.
-func render(s *gorm.Statement, part clause.Expression) (text string, args []any) {
 	scratch := &gorm.Statement{DB: s.DB, Context: s.Context, Table: s.Table, TableExpr: s.TableExpr, Schema: s.Schema}
-	part.Build(scratch)
-	return scratch.SQL.String(), scratch.Vars
+	scratch.WriteQuoted(clause.Table{Name: clause.CurrentTable})
+	return parseTable(scratch.SQL.String())
 }
 
 // isOwnTable tells whether the statement names the gate's table.
@@ -86,8 +80,8 @@ func (g *Gate) driverFor(ctx context.Context, s *gorm.Statement) (sqlgate.Driver
 		return nil, err
 	}
 	if !own {
-		return nil, fmt.Errorf("%w: the *gorm.DB names the table %s, but the gate is for %s",
-			errors.ErrUnsupported, table.text, s.Quote(g.table.text))
+		return nil, fmt.Errorf("%w: the *gorm.DB names the table %s, but the gate is for %s; to write there, %s",
+			errors.ErrUnsupported, table.text, s.Quote(g.table.text), newSession)
 	}
 	conn := connection{s.ConnPool}
 	// gorm.io/sharding routes no name that has a schema.

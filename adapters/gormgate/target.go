@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"gorm.io/gorm"
@@ -62,10 +63,7 @@ func newBuilder() (builder, error) {
 func (g *Gate) targetOf(ctx context.Context, db *gorm.DB, set sqlgate.Values) (target, error) {
 	// Without the call of Clauses, Session would bring back the conditions that NewDB has dropped.
 	db = db.Clauses().Session(&gorm.Session{Context: ctx, Logger: logger.Discard}).Clauses()
-	if err := g.dropLeftovers(ctx, db); err != nil {
-		return target{}, err
-	}
-	db = g.build(db)
+	db = g.build(g.dropLeftovers(db))
 	if db.Error == nil {
 		route(db)
 	}
@@ -74,7 +72,7 @@ func (g *Gate) targetOf(ctx context.Context, db *gorm.DB, set sqlgate.Values) (t
 	}
 	driver, err := g.driverFor(ctx, db.Statement)
 	t := target{db.Statement, driver}
-	return t, errors.Join(err, t.checkColumns(set), t.checkClauses())
+	return t, errors.Join(err, t.checkColumns(set), t.checkJoins(), t.checkClauses())
 }
 
 // build runs the chain. A handle that names no table gets the gate's table.
@@ -114,7 +112,8 @@ func completeStatement(db *gorm.DB) {
 }
 
 func unsupported(what string) error {
-	return fmt.Errorf("%w: Update can't apply %s; call Admit, and then write with GORM", errors.ErrUnsupported, what)
+	return fmt.Errorf("%w: Update can't apply %s; call Admit and then write with GORM, or %s",
+		errors.ErrUnsupported, what, newSession)
 }
 
 // checkColumns refuses a column that GORM would not write.
@@ -126,8 +125,29 @@ func (t target) checkColumns(set sqlgate.Values) error {
 		if !listed { // GORM resolves these forms only with a model
 			selected = !onlySelected || selection["*"] || selection[prefix+"*"] || selection[prefix+column]
 		}
-		if !selected {
+		if !selected || slices.Contains(t.statement.Omits, "*") {
 			return unsupported(fmt.Sprintf("a Select or Omit that leaves out the column %q", column))
+		}
+	}
+	return nil
+}
+
+const (
+	identifier = quote + `[\pL_][\pL\w]*` + quote
+	dotted     = identifier + `(?:\.` + identifier + `)*`
+)
+
+// plainJoin matches the name of an association, or a join that only links two columns.
+var plainJoin = regexp.MustCompile(`(?i)^\s*(?:[\pL\w.]+|(?:(?:LEFT|OUTER|INNER)\s+)*JOIN\s+` + dotted +
+	`(?:\s+AS)?(?:\s+` + identifier + `)?\s+ON\s+` + dotted + `\s*=\s*` + identifier + `\.` + dotted + `)\s*$`)
+
+// checkJoins refuses a join that has a condition of its own. GORM's update would ignore that
+// condition, although the handle's queries obey it.
+func (t target) checkJoins() error {
+	for _, join := range t.statement.Joins {
+		if join.On != nil || !plainJoin.MatchString(join.Name) {
+			return fmt.Errorf("%w: Update can't apply the condition in Joins(%q); make it a subquery, and %s",
+				errors.ErrUnsupported, join.Name, newSession)
 		}
 	}
 	return nil
@@ -142,7 +162,7 @@ func (t target) checkClauses() error {
 	switch {
 	case len(from.Joins) > 0, len(from.Tables) > 0:
 		return unsupported("clause.From")
-	case limit.Offset > 0, limit.Limit != nil && *limit.Limit == 0:
+	case limit.Offset > 0, hasLimitZero(s):
 		return unsupported("Offset or Limit(0)")
 	case update != clause.Update{}:
 		return unsupported("clause.Update")
@@ -152,6 +172,11 @@ func (t target) checkClauses() error {
 		return unsupported("clause.Set")
 	}
 	return nil
+}
+
+func hasLimitZero(s *gorm.Statement) bool {
+	limit, _ := s.Clauses["LIMIT"].Expression.(clause.Limit)
+	return limit.Limit != nil && *limit.Limit == 0
 }
 
 func hasClause(s *gorm.Statement, name string) bool {

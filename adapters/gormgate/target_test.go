@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"gorm.io/gorm"
+	"gorm.io/gorm/callbacks"
 	"gorm.io/gorm/clause"
 	"gorm.io/gorm/utils/tests"
 
@@ -106,6 +107,10 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 		"`orders_2`":       db.Scopes(func(db *gorm.DB) *gorm.DB { return db.Table("orders_2") }),
 		"Select":           db.Select("total"),
 		"Omit":             db.Model(&order{}).Omit("State"),
+		"tenant = ?":       db.Joins("JOIN items ON order_id = orders.id AND tenant = ?", 2),
+		"i.tenant = 2":     db.Joins("JOIN items i ON i.tenant = 2"),
+		"i.paid = true":    db.Joins("JOIN items i ON i.paid = true"),
+		`Joins("Items")`:   db.Joins("Items", db.Where("tenant = 2")),
 		"Raw":              db.Raw("SELECT 1"),
 		"Offset":           db.Offset(1),
 		"Limit(0)":         db.Limit(0),
@@ -120,6 +125,27 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	}
 	require.Empty(t, sent.statements)
 	require.NoError(t, ship(t, db))
+}
+
+func TestUpdateTellsAnotherModelsKeyFromACondition(t *testing.T) {
+	db, sent := openRecorder(t)
+	callbacks.RegisterDefaultCallbacks(db, &callbacks.Config{})
+	require.NoError(t, db.Callback().Query().Replace("gorm:query", callbacks.BuildQuerySQL))
+	db.SkipDefaultTransaction = true
+	third := func() *item { return &item{Model: gorm.Model{ID: 3}} }
+	for name, query := range map[string]func(*gorm.DB) *gorm.DB{
+		"argument": func(db *gorm.DB) *gorm.DB { return db.First(&item{}, 3) },
+		"read":     func(db *gorm.DB) *gorm.DB { return db.First(third()) },
+		"update":   func(db *gorm.DB) *gorm.DB { return db.Model(third()).Update("order_id", 7) },
+		"deletion": func(db *gorm.DB) *gorm.DB { return db.Delete(third()) },
+	} {
+		require.NoError(t, ship(t, query(db)), name)
+		require.Equal(t, shipment, sent.statements[len(sent.statements)-1], name)
+		for _, condition := range []any{"tenant = 2", &order{State: "paid"}, map[string]any{"id": uint(3)}} {
+			require.ErrorIs(t, ship(t, query(db.Where(condition))), errors.ErrUnsupported, name)
+			require.ErrorIs(t, ship(t, query(db).Where(condition)), errors.ErrUnsupported, name)
+		}
+	}
 }
 
 func TestUpdateWithASchemaTakesOnlyThatSchema(t *testing.T) {
