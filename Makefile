@@ -166,7 +166,7 @@ test-tools:
 	@$(call tested,tools,tools,$(NORACE) ./...)
 
 # The table of alerts runs dozens of services, which takes minutes with the race detector.
-ALERT_TABLE := TestEachCauseFiresItsOwnAlertAndHealthyUseFiresNone
+ALERT_TABLE := TestEachCauseFiresItsAlertAndHealthyUseFiresNone
 test-modules:
 	@scripts/setup.sh go cc redis java maven prometheus postgres mariadb
 	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},$(TESTFLAGS) -skip $(ALERT_TABLE) ./...); done

@@ -134,7 +134,6 @@ tests:
     name: a slow server is named also by a service that calls once in four minutes
     input_series:
       - {series: 'redlatch_calls_total{job="shop", instance="a", kind="plain", cause="slow server"}', values: 0 1x3 2x3 3x3 4x3}
-      - {series: 'redlatch_waits_total{job="shop", instance="a", kind="plain"}', values: 0 1x3 2x3 3x3 4x3}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 16m

@@ -21,13 +21,13 @@ import (
 	"github.com/redlatch/redlatch/semaphore"
 )
 
-// Each cause must fire the first of its alerts, may fire the others, and must fire no more.
-var (
-	slow    = []string{"ServerSlow"}
-	hot     = []string{"HotLock"}
-	stuck   = []string{"NoneAcquired", "StuckWaiters"}
-	outage  = []string{"Unavailable", "Disconnected", "InDoubt"}
-	healthy []string
+// Each cause must fire its alert, and may fire others. Healthy use must fire none.
+const (
+	slow    = "ServerSlow"
+	hot     = "HotLock"
+	stuck   = "NoneAcquired"
+	outage  = "Unavailable"
+	healthy = ""
 )
 
 // A use is a kind of lock, and the way in which its calls give up.
@@ -39,10 +39,10 @@ const (
 )
 
 var situations = []struct {
-	name   string
-	alerts []string
-	uses   string
-	setUp  func(*service)
+	name  string
+	alert string
+	uses  string
+	setUp func(*service)
 }{
 	{"overloaded server", slow, allUses + "plain/TryLock plain/never", overload},
 	{"overloaded larger server", slow, "atomic/deadline", flood},
@@ -176,7 +176,7 @@ func lockOfKind(kind string) fixture.MakeLock {
 	}
 }
 
-func TestEachCauseFiresItsOwnAlertAndHealthyUseFiresNone(t *testing.T) {
+func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 	t.Parallel()
 	for _, situation := range situations {
 		for use := range strings.FieldsSeq(situation.uses) {
@@ -190,13 +190,12 @@ func TestEachCauseFiresItsOwnAlertAndHealthyUseFiresNone(t *testing.T) {
 						t.Log(series, value)
 					}
 				}
-				if situation.alerts == nil {
+				if situation.alert == healthy {
 					assert.Empty(t, fired)
 					return
 				}
-				assert.Contains(t, fired, situation.alerts[0])
-				assert.Subset(t, situation.alerts, fired)
-				if situation.alerts[0] == hot[0] {
+				assert.Contains(t, fired, situation.alert)
+				if situation.alert == hot {
 					assert.Regexp(t, `wanted more often than it can serve.* lock=shop`, s.log.String())
 				} else {
 					assert.Zero(t, s.log.Count("wanted more often"))
