@@ -44,7 +44,7 @@ tests:
     input_series:
       - series: 'redlatch_renewals_total{job="shop", instance="a", result="unavailable"}'
         values: 0+3x30
-      - series: 'redlatch_acquisitions_total{job="shop", instance="a", kind="plain", result="unavailable"}'
+      - series: 'redlatch_calls_total{job="cart", instance="b", kind="plain", result="unavailable", cause="outage"}'
         values: 0+3x30
       - series: 'redlatch_in_doubt{job="shop", instance="a"}'
         values: 1x30
@@ -57,7 +57,7 @@ tests:
       - series: 'redlatch_wait_seconds_bucket{job="shop", kind="plain", le="+Inf"}'
         values: 0+60x30
     promql_expr_test:
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="RedlatchRenewalsFail"}', value: 1}
