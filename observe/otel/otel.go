@@ -31,6 +31,9 @@
 //	redlatch.channels             {channel}
 //	redlatch.in_doubt             {owner}
 //	redlatch.connected            {client}   0 while it has an unreachable master, else 1
+//
+// A series of calls or durations begins with its first event, which PromQL's increase misses. To
+// alert on the first lost lock, follow RedlatchLockLost in observe/prometheus/alerts.yml.
 package otel
 
 import (
@@ -105,10 +108,24 @@ func New(o Options) (*Observer, error) {
 	v.request = duration("redlatch.request.duration", "Duration of the requests to Redis.")
 	events, fault := v.meter.Int64Counter("redlatch.event.count", metric.WithUnit("{event}"), metric.WithDescription("Other events."))
 	v.events = events
+	if fault == nil {
+		v.startEventsAtZero()
+	}
 	faults = errors.Join(faults, fault)
 	v.calls, fault = v.meter.Int64Counter("redlatch.lock.calls", metric.WithUnit("{call}"),
 		metric.WithDescription("Calls of Lock and TryLock; a multi-lock counts once."))
 	return v, errors.Join(faults, fault)
+}
+
+// startEventsAtZero exports the event counts before their first event, which a rate would miss.
+func (v *Observer) startEventsAtZero() {
+	for _, kind := range []redlatch.EventKind{
+		redlatch.EventWaiting, redlatch.EventWoken, redlatch.EventHandedOff, redlatch.EventHeldLong,
+		redlatch.EventSubscriptionLost, redlatch.EventSubscriptionBack, redlatch.EventLayoutChanged,
+		redlatch.EventHeldBack, redlatch.EventShed, redlatch.EventCutOff,
+	} {
+		v.events.Add(context.Background(), 0, metric.WithAttributes(attribute.String("redlatch.event", kind.String())))
+	}
 }
 
 // Watch measures what a client has. It does not keep a closed client in memory. It fails only if

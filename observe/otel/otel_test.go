@@ -103,6 +103,21 @@ func TestEachCallCountsOnceWithItsOwnResult(t *testing.T) {
 	})
 }
 
+func TestEventCountsStartAtZero(t *testing.T) {
+	t.Parallel()
+	reader := metric.NewManualReader()
+	_, err := otel.New(otel.Options{Metrics: metric.NewMeterProvider(metric.WithReader(reader))})
+	require.NoError(t, err)
+	var all metricdata.ResourceMetrics
+	require.NoError(t, reader.Collect(t.Context(), &all))
+	require.Len(t, all.ScopeMetrics, 1)
+	counts := make(map[string]int64)
+	for _, point := range all.ScopeMetrics[0].Metrics[0].Data.(metricdata.Sum[int64]).DataPoints {
+		counts[value(point.Attributes.ToSlice(), "redlatch.event")] = point.Value
+	}
+	require.Subset(t, counts, map[string]int64{"held long": 0, "subscription lost": 0})
+}
+
 func TestNamesThatAreNoUTF8AreNotGivenToExporters(t *testing.T) {
 	t.Parallel()
 	exporter, reader := tracetest.NewInMemoryExporter(), metric.NewManualReader()
@@ -198,7 +213,7 @@ func TestMetricsHaveTheDurationsAndWhatAClientHas(t *testing.T) {
 	want := map[string]uint64{
 		"redlatch.lock.wait.duration orders ": 2, "redlatch.lock.wait.duration orders taken": 1, "redlatch.lock.hold.duration orders ": 1,
 		"redlatch.request.duration acquire ": 2, "redlatch.request.duration release ": 1,
-		"redlatch.lock.calls": 3, "redlatch.lock.holds": 1, "redlatch.lock.waiters": 0, "redlatch.channels": 0, "redlatch.in_doubt": 0, "redlatch.connected": 1,
+		"redlatch.lock.calls": 3, "redlatch.lock.holds": 1, "redlatch.lock.waiters": 0, "redlatch.channels": 0, "redlatch.in_doubt": 0, "redlatch.event.count": 0, "redlatch.connected": 1,
 	}
 	fixture.Until(t, func() bool { return collected()["redlatch.lock.calls"] == 3 }, "the last event")
 	require.Equal(t, want, collected())
