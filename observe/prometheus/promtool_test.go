@@ -33,26 +33,59 @@ func TestPromtoolAcceptsTheMetricsAndTheAlerts(t *testing.T) {
 	promtool(t, "", "test", "rules", "alerts_test.yml")
 }
 
-// Prometheus must understand each query of the dashboard.
-func TestPromtoolAcceptsTheQueriesOfTheDashboard(t *testing.T) {
-	t.Parallel()
+// dashboardQueries returns the queries of all panels, with values in place of Grafana's variables.
+func dashboardQueries(t *testing.T) (queries []string) {
+	t.Helper()
 	text, err := os.ReadFile("dashboard.json")
 	require.NoError(t, err)
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
 	require.NoError(t, json.Unmarshal(text, &dashboard))
-	var rules strings.Builder
-	rules.WriteString("groups: [{name: queries, rules: [")
 	variables := strings.NewReplacer("$job", ".*", "$__rate_interval", "1m", "$__range", "1h")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			fmt.Fprintf(&rules, "{record: query, labels: {query: %q}, expr: %q},", target.Expr, variables.Replace(target.Expr))
+			queries = append(queries, variables.Replace(target.Expr))
 		}
 	}
+	require.Greater(t, len(queries), 10)
+	return queries
+}
+
+func tempFile(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "promtool.yml")
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+	return file
+}
+
+func TestPromtoolAcceptsTheQueriesOfTheDashboard(t *testing.T) {
+	t.Parallel()
+	var rules strings.Builder
+	rules.WriteString("groups: [{name: queries, rules: [")
+	for _, query := range dashboardQueries(t) {
+		fmt.Fprintf(&rules, "{record: query, labels: {query: %q}, expr: %q},", query, query)
+	}
 	rules.WriteString("]}]\n")
-	require.Greater(t, strings.Count(rules.String(), "record:"), 10)
-	file := filepath.Join(t.TempDir(), "queries.yml")
-	require.NoError(t, os.WriteFile(file, []byte(rules.String()), 0o600))
-	promtool(t, "", "check", "rules", file)
+	promtool(t, "", "check", "rules", tempFile(t, rules.String()))
+}
+
+func TestTheDashboardsTotalsCountTheFirstEventOfAProcess(t *testing.T) {
+	t.Parallel()
+	queries := dashboardQueries(t)
+	var test strings.Builder
+	test.WriteString("tests:")
+	for panel, series := range []string{
+		`redlatch_holds_ended_total{result="lost"`,
+		`redlatch_renewals_total{result="unavailable"`,
+		`redlatch_events_total{event="subscription lost"`,
+	} {
+		fmt.Fprintf(&test, `
+- interval: 1m
+  input_series:
+  - {series: '%[1]s,instance="new"}', values: _x30 1x40}
+  - {series: '%[1]s,instance="old"}', values: 5x30 7x40}
+  promql_expr_test: [{expr: 'round(%[2]s)', eval_time: 70m, exp_samples: [{labels: '{}', value: 3}]}]`, series, queries[panel])
+	}
+	promtool(t, "", "test", "rules", tempFile(t, test.String()))
 }
