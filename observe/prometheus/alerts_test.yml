@@ -12,7 +12,7 @@ tests:
       - eval_time: 4m
         alertname: RedlatchLockLost
         exp_alerts:
-          - exp_labels: {severity: critical, job: shop, instance: a, kind: plain}
+          - exp_labels: {severity: critical, job: shop, instance: a, kind: plain, result: lost}
             exp_annotations:
               summary: a has lost a plain lock while it was at work
               description: >-
@@ -138,3 +138,66 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 16m
         exp_samples: [{labels: '{alertname="RedlatchServerSlow"}', value: 1}]
+
+  - interval: 1m
+    name: a counter's first event raises an alert, and an old event after failed scrapes does not
+    input_series:
+      - {series: 'redlatch_holds_ended_total{job="exits", result="lost"}', values: _x20 1 stale}
+      - {series: 'redlatch_holds_ended_total{job="restarts", result="lost"}', values: 0x12 stale _x6 1x20}
+      - {series: 'redlatch_holds_ended_total{job="again", result="lost"}', values: 1x19 2x20}
+      - {series: 'redlatch_events_total{job="starts", event="held long"}', values: _x20 1x20}
+      - {series: 'redlatch_calls_total{job="starts", cause="outage"}', values: _x20 1x20}
+      - {series: 'redlatch_holds_ended_total{job="gap", result="lost"}', values: 1x12 stale _x6 1x20}
+      - {series: 'redlatch_acquisitions_total{job="gap", result="spent"}', values: 1x12 stale _x6 1x20}
+      - {series: 'redlatch_events_total{job="gap", event="held long"}', values: 1x12 stale _x6 1x20}
+      - {series: 'redlatch_calls_total{job="gap", cause="outage"}', values: 1x12 stale _x6 1x20}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 23m
+        exp_samples:
+          - {labels: '{alertname="RedlatchLockLost", job="exits"}', value: 1}
+          - {labels: '{alertname="RedlatchLockLost", job="restarts"}', value: 1}
+          - {labels: '{alertname="RedlatchLockLost", job="again"}', value: 1}
+          - {labels: '{alertname="RedlatchHeldLong", job="starts"}', value: 1}
+          - {labels: '{alertname="RedlatchUnavailable", job="starts"}', value: 1}
+      - {expr: 'count(ALERTS)', eval_time: 35m}
+
+  - interval: 1m
+    name: a slow staging system does not hide an outage of the same job in production
+    input_series:
+      - {series: 'redlatch_round_trip_seconds_sum{namespace="staging", job="shop", request="acquire"}', values: 0+60x6}
+      - {series: 'redlatch_round_trip_seconds_count{namespace="staging", job="shop", request="acquire"}', values: 0+60x6}
+      - {series: 'redlatch_calls_total{namespace="staging", job="shop", cause="slow server"}', values: 0+60x6}
+      - {series: 'redlatch_calls_total{namespace="production", job="shop", cause="outage"}', values: 0+60x6}
+      - {series: 'redlatch_renewals_total{namespace="production", job="shop", result="unavailable"}', values: 0+6x6}
+      - {series: 'redlatch_connected{namespace="production", job="shop"}', values: 0x6}
+    promql_expr_test:
+      - expr: 'count by (alertname, namespace) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="RedlatchServerSlow", namespace="staging"}', value: 2}
+          - {labels: '{alertname="RedlatchUnavailable", namespace="production"}', value: 1}
+          - {labels: '{alertname="RedlatchRenewalsFail", namespace="production"}', value: 1}
+          - {labels: '{alertname="RedlatchDisconnected", namespace="production"}', value: 1}
+
+  - interval: 1m
+    name: pods that each rarely call a stuck lock raise one alert together
+    input_series:
+      - {series: 'redlatch_calls_total{job="shop", instance="a", pod="a", cause="held lock"}', values: 0 1x7 2x7}
+      - {series: 'redlatch_calls_total{job="shop", instance="b", pod="b", cause="held lock"}', values: 0x4 1x7 2x3}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="RedlatchNoneAcquired"}', value: 1}]
+
+  - interval: 1m
+    name: many requests in flight do not hide a call that waits for ever
+    input_series:
+      - {series: 'redlatch_waiters{job="shop", instance="a"}', values: 6x12}
+      - {series: 'redlatch_channels{job="shop", instance="a"}', values: 2x12}
+      - {series: 'redlatch_waits_total{job="shop", instance="a", kind="plain"}', values: 1x12}
+      - {series: 'redlatch_wait_seconds_sum{job="shop", instance="a", kind="plain"}', values: 0+300x12}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="RedlatchStuckWaiters"}', value: 1}]

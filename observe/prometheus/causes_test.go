@@ -178,26 +178,31 @@ func lockOfKind(kind string) fixture.MakeLock {
 
 func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 	t.Parallel()
+	alerts := newMonitor(t)
 	for _, situation := range situations {
 		for use := range strings.FieldsSeq(situation.uses) {
-			t.Run(situation.name+"/"+use, func(t *testing.T) {
+			name := situation.name + "/" + use
+			check := func(fired []string) {
+				t.Log(name, fired)
+				if situation.alert == healthy {
+					assert.Empty(t, fired, name)
+				} else {
+					assert.Contains(t, fired, situation.alert, name)
+				}
+			}
+			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				s, scrapes := runService(t, use, situation.setUp)
-				fired := scrapes.continued().alerts(t)
-				t.Logf("%d of %d calls have failed; alerts: %v", s.failed.Load(), s.calls.Load(), fired)
+				alerts.add(scrapes.continued(), check)
+				t.Logf("%d of %d calls have failed", s.failed.Load(), s.calls.Load())
 				for series, value := range scrapes[len(scrapes)-1] {
 					if strings.HasPrefix(series, "redlatch_calls_total") {
 						t.Log(series, value)
 					}
 				}
-				if situation.alert == healthy {
-					assert.Empty(t, fired)
-					return
-				}
-				assert.Contains(t, fired, situation.alert)
 				if situation.alert == hot {
 					assert.Regexp(t, `wanted more often than it can serve.* lock=shop`, s.log.String())
-				} else {
+				} else if situation.alert != healthy {
 					assert.Zero(t, s.log.Count("wanted more often"))
 				}
 			})

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,8 +56,42 @@ func (r recording) continued() recording {
 	return r
 }
 
-// alerts returns the alerts of alerts.yml that fire at any time, without "Redlatch" in their names.
-func (r recording) alerts(t *testing.T) (names []string) {
+// monitor collects the recordings of a test's subtests, and applies alerts.yml to all of them at
+// the test's end. Each recording is a namespace with the same job and instance, so a rule that
+// mixes namespaces fails. One run of promtool also costs far less than a run for each subtest.
+type monitor struct {
+	mu         sync.Mutex // guards namespaces
+	namespaces []namespace
+}
+
+type namespace struct {
+	scrapes recording
+	// check gets the alerts that have fired at any time, without "Redlatch" in their names.
+	check func(fired []string)
+}
+
+func newMonitor(t *testing.T) *monitor {
+	t.Helper()
+	m := new(monitor)
+	file := filepath.Join(t.TempDir(), "test.yml")
+	t.Cleanup(func() {
+		fired := m.evaluate(t, file)
+		for i, n := range m.namespaces {
+			n.check(fired[strconv.Itoa(i)])
+		}
+		require.Empty(t, fired[""], "alerts without a namespace")
+	})
+	return m
+}
+
+func (m *monitor) add(scrapes recording, check func(fired []string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.namespaces = append(m.namespaces, namespace{scrapes, check})
+}
+
+// evaluate writes a test for promtool to file, and returns the alerts of each namespace.
+func (m *monitor) evaluate(t *testing.T, file string) map[string][]string {
 	t.Helper()
 	rules, err := filepath.Abs("alerts.yml")
 	require.NoError(t, err)
@@ -64,33 +99,39 @@ func (r recording) alerts(t *testing.T) (names []string) {
 	require.NoError(t, err)
 	var test strings.Builder
 	fmt.Fprintf(&test, "rule_files: [%q]\nevaluation_interval: 1m\ntests:\n- interval: %v\n  input_series:\n", rules, scrapeEvery)
-	for series := range r[len(r)-1] {
-		name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
-		if !strings.Contains(string(ruleText), name) {
-			continue // promtool takes its time for each series
-		}
-		values := make([]string, len(r))
-		for i, scrape := range r {
-			values[i] = "_"
-			if value, exists := scrape[series]; exists {
-				values[i] = strconv.FormatFloat(value, 'f', -1, 64)
+	for i, n := range m.namespaces {
+		for series := range n.scrapes[len(n.scrapes)-1] {
+			name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
+			if strings.Contains(string(ruleText), name) { // promtool takes its time for each series
+				fmt.Fprintf(&test, `  - {series: '%s{namespace="%d",job="shop",instance="a",%s}', values: %q}`+"\n",
+					name, i, labels, n.scrapes.values(series))
 			}
 		}
-		fmt.Fprintf(&test, "  - {series: '%s{job=\"shop\",instance=\"a\",%s}', values: %q}\n", name, labels, strings.Join(values, " "))
 	}
 	// promtool prints only the samples that it does not expect, so expect none.
-	const fired = `count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1h]))`
-	fmt.Fprintf(&test, "  promql_expr_test: [{expr: %q, eval_time: %v}]\n", fired, time.Duration(len(r)-1)*scrapeEvery)
-	file := filepath.Join(t.TempDir(), "test.yml")
+	const query = `count by (alertname, namespace) (count_over_time(ALERTS{alertstate="firing"}[1h]))`
+	fmt.Fprintf(&test, "  promql_expr_test: [{expr: %q, eval_time: %v}]\n", query, time.Duration(allScrapes-1)*scrapeEvery)
 	require.NoError(t, os.WriteFile(file, []byte(test.String()), 0o600))
-	cmd := exec.CommandContext(t.Context(), "promtool", "test", "rules", file)
-	cmd.Env = append(os.Environ(), "GOGC=off") // for a process of half a second
-	out, err := cmd.CombinedOutput()
-	for _, match := range regexp.MustCompile(`\{alertname="Redlatch(\w+)"\} \d`).FindAllSubmatch(out, -1) {
-		names = append(names, string(match[1]))
+	out, err := exec.Command("promtool", "test", "rules", file).CombinedOutput()
+	fired := make(map[string][]string)
+	sample := regexp.MustCompile(`\{alertname="Redlatch(\w+)"(?:, namespace="(\d+)")?\} \d`)
+	for _, match := range sample.FindAllStringSubmatch(string(out), -1) {
+		fired[match[2]] = append(fired[match[2]], match[1])
 	}
-	if names == nil {
+	if len(fired) == 0 {
 		require.NoError(t, err, "%s", out)
 	}
-	return names
+	return fired
+}
+
+// values returns the samples of a series in promtool's notation.
+func (r recording) values(series string) string {
+	values := make([]string, len(r))
+	for i, scrape := range r {
+		values[i] = "_"
+		if value, exists := scrape[series]; exists {
+			values[i] = strconv.FormatFloat(value, 'f', -1, 64)
+		}
+	}
+	return strings.Join(values, " ")
 }
