@@ -115,8 +115,8 @@
 // After a loss the members that are left stay held, and renewed, until Unlock, which then returns
 // ErrLost.
 //
-// A multi-lock has no events of its own: an observer sees those of the members. Shutting a client
-// down waits for its members of the hold; closing it loses them.
+// An observer sees one EventMultiLock for each Lock or TryLock, and the events of the members.
+// Shutting a client down waits for its members of the hold; closing it loses them.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 // [design notes]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/multi-locks.md
