@@ -191,7 +191,8 @@ func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opt
 }
 
 func (h *Handle) acquireError(op string, request *acquire.Params, err error) error {
-	return &Error{Op: op, Name: h.Name(), Err: err, Wait: h.lock().WithDefaults(*request).LimitOf(err)}
+	params := h.lock().WithDefaults(*request)
+	return &Error{Op: op, Name: h.Name(), Err: params.NameLimit(err), Wait: params.LimitOf(err)}
 }
 
 // resolve fills in the parameters of a call. It is apart from acquire, whose frame each waiter

@@ -18,7 +18,8 @@ var (
 	errLeaseExpired = fmt.Errorf("%w: a lease was over before enough members were held; "+
 		"use a longer one, or find out which server is slow", redlatch.ErrUnavailable)
 	// errNoReply means that the wait limit expired because a server did not reply in time.
-	errNoReply = fmt.Errorf("%w: no answer until the wait was over", redlatch.ErrUnavailable)
+	errNoReply = fault.Marked(fmt.Errorf("%w: no answer until the wait was over", redlatch.ErrUnavailable),
+		fault.ErrWaitExpired)
 	// errWaitOver means that waiting for other owners left too little time to take all members.
 	errWaitOver = fmt.Errorf("%w: the wait was over before all members were held", redlatch.ErrNotAcquired)
 	// errEnough is the cause with which retries are cancelled once the remaining members can't

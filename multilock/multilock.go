@@ -155,6 +155,9 @@ func (l *Lock) acquire(ctx context.Context, op string, defaultWait time.Duration
 	h, err := a.run()
 	a.report(time.Since(began), err)
 	if err != nil {
+		if a.waitExpired() { // and not only the part of the limit that a member got
+			err = params.NameLimit(err)
+		}
 		return nil, &redlatch.Error{Op: op, Name: l.name, Err: err, Wait: params.LimitOf(err)}
 	}
 	return ref.NewHold[redlatch.Hold](h), nil

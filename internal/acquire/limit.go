@@ -2,6 +2,7 @@ package acquire
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
@@ -15,4 +16,14 @@ func (p Params) LimitOf(err error) time.Duration {
 		return 0
 	}
 	return max(p.Wait, 0)
+}
+
+// NameLimit adds the wait limit to the text of err, if that limit has expired before the server
+// granted or refused the lock. Otherwise the text would blame the server for a limit that is too
+// short. LimitOf can't report this case, because programs take its result for a busy lock.
+func (p Params) NameLimit(err error) error {
+	if p.Member || p.Wait <= 0 || p.LimitOf(err) > 0 || !errors.Is(err, fault.ErrWaitExpired) {
+		return err
+	}
+	return fmt.Errorf("%w (wait limit %v)", err, p.Wait)
 }

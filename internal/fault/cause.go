@@ -15,6 +15,7 @@ import (
 var conditions = []error{
 	ErrNotAcquired, ErrNotHeld, ErrLost, ErrClosed, ErrUnavailable, ErrRefused, ErrNotReplicated, ErrReentry,
 	ErrWrongType, ErrBadName, ErrPending, ErrNotStarted, ErrUnreleased, ErrBadTicket, ErrTicketSpent, ErrExceedsTotal,
+	ErrWaitExpired,
 }
 
 // EndOf returns the end of a caller's context as an error that is both its Err and its cause. The

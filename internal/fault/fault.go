@@ -207,6 +207,10 @@ func ConnectionBroke(err error) bool {
 	return Retryable(err) && conn.Broke(err)
 }
 
+// ErrWaitExpired marks the error of a call whose wait limit has expired before the server granted
+// or refused the lock. The server may be healthy, and the limit shorter than a round trip.
+var ErrWaitExpired = errors.New("the wait limit has expired")
+
 // EndedBecauseOf adds to the end of a call the outage that kept it from the lock. If the server did
 // not answer until the wait limit, the error is not ErrNotAcquired: the lock may have been free.
 func EndedBecauseOf(end, outage error) error {
@@ -214,7 +218,7 @@ func EndedBecauseOf(end, outage error) error {
 	case end == nil || outage == nil:
 		return end
 	case errors.Is(end, ErrNotAcquired):
-		return fmt.Errorf("the wait is over and the server has not recovered: %w", Describe(outage))
+		return Marked(fmt.Errorf("the wait is over: %w", Describe(outage)), ErrWaitExpired)
 	default:
 		return fmt.Errorf("%w (before that: %w)", end, Describe(outage))
 	}
