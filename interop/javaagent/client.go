@@ -90,9 +90,12 @@ func Lease(d time.Duration) Arg { return func(r *request) { r.LeaseMs = millisec
 // threadID is the thread id that an …Async operation acts for.
 func threadID(id int64) Arg { return func(r *request) { r.ThreadID = id } }
 
-// milliseconds rounds up, so that a positive duration never becomes 0.
+// milliseconds rounds up, so that a positive duration never becomes 0. Java's -1 stays -1.
 func milliseconds(d time.Duration) *int64 {
-	ms := int64((d + time.Millisecond - 1) / time.Millisecond)
+	ms := d.Milliseconds()
+	if d%time.Millisecond > 0 {
+		ms++
+	}
 	return &ms
 }
 

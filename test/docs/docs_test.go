@@ -35,6 +35,28 @@ func TestHTTPServicePageShowsTheExample(t *testing.T) {
 	require.Equal(t, "package main\n"+program, blocks[0].code)
 }
 
+// testedPorts is the code of package ports, without its imports and comments.
+func testedPorts(t *testing.T) string {
+	t.Helper()
+	_, code, found := strings.Cut(readDocument(t, "internal/testkit/ports/ports.go").text, "\n)\n\n")
+	require.True(t, found)
+	return regexp.MustCompile(`(?m)^//.*\n`).ReplaceAllString(code, "")
+}
+
+// portPages show package ports, and no other Go code.
+var portPages = []string{"docs/migration-java.md", "docs/zh-CN/migration-java.md"}
+
+func TestMigrationFromJavaShowsTheTestedPorts(t *testing.T) {
+	t.Parallel()
+	for _, path := range portPages {
+		var shown []string
+		for _, b := range readDocument(t, path).blocks("go") {
+			shown = append(shown, b.code)
+		}
+		require.Equal(t, testedPorts(t), strings.Join(shown, "\n"), path)
+	}
+}
+
 // declared are the tests of this module, and the promises of internal/testkit/locktest, which are
 // subtests.
 func declared(t *testing.T) (tests, promises map[string]bool) {

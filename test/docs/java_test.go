@@ -15,8 +15,8 @@ import (
 	"github.com/redlatch/redlatch/interop/javaagent"
 )
 
-// migrations are the documents that name the counterparts of Redisson's methods.
-var migrations = []string{"docs/migration-java.md", "docs/zh-CN/migration-java.md"}
+// references are the documents that name the counterparts of Redisson's methods.
+var references = []string{"docs/java-reference.md", "docs/zh-CN/java-reference.md"}
 
 // java runs a program of the JDK with the real Redisson on its class path.
 func java(t *testing.T, program string, args ...string) string {
@@ -89,7 +89,7 @@ func TestEachMethodOfRedissonsLocksHasARow(t *testing.T) {
 		"RFencedLock":               methods(t, "org.redisson.api.RFencedLock", "org.redisson.api.RFencedLockAsync"),
 	}
 	combined := methods(t, "org.redisson.RedissonMultiLock", "org.redisson.RedissonRedLock")
-	for _, path := range migrations {
+	for _, path := range references {
 		d := readDocument(t, path)
 		for lock, methods := range locks {
 			rows := counterparts(d.section(t, lock))
@@ -107,7 +107,7 @@ func TestEachMethodOfRedissonsLocksHasARow(t *testing.T) {
 func TestEachLockAndSettingOfRedissonIsNamed(t *testing.T) {
 	t.Parallel()
 	client, settings := methods(t, "org.redisson.api.RedissonClient"), methods(t, "org.redisson.config.Config")
-	for _, path := range migrations {
+	for _, path := range references {
 		d := readDocument(t, path)
 		locks, rows := counterparts(d.text), counterparts(d.section(t, "Config"))
 		for _, m := range client {

@@ -27,6 +27,7 @@ nav:
       - unit-tests.md
   - Migrate:
       - migration-java.md
+      - java-reference.md
       - same-lock.md
       - codecs.md
       - compatibility.md

@@ -13,4 +13,5 @@ nav:
   - 首页: index.md
   - getting-started.md
   - migration-java.md
+  - java-reference.md
   - troubleshooting.md
