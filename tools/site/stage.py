@@ -8,6 +8,7 @@ The documents are written for GitHub. This changes what is different on a site:
   site. A link to a file that does not exist is an error.
 - Lists are indented by four spaces, and a "|" in the code of a table has no backslash, as the
   generator's Markdown wants it.
+- The search leaves out the pages for contributors, which would rank above the users' answers.
 """
 
 import posixpath
@@ -21,6 +22,7 @@ GITHUB = "https://github.com/redlatch/redlatch/blob/main/"
 HOMES = {"docs/zh-CN": "README.zh-CN.md", "docs": "README.md"}  # of each site, by its folder
 LINK = re.compile(r"\]\((?!\w+:|#)([^)#\s]+)(#[^)\s]*)?\)")
 CODE = re.compile(r"`[^`]+`")
+UNSEARCHED = "---\nsearch: {exclude: true}\n---\n\n"
 
 broken = []
 
@@ -36,6 +38,8 @@ def main():
         shutil.copytree(ROOT / folder, out, ignore=shutil.ignore_patterns("*.md", "zh-CN"))
         for page, source in pages.items():
             text = (ROOT / source).read_text(encoding="utf-8")
+            if page.startswith("contributing/"):
+                text = UNSEARCHED + text
             (out / page).write_text(convert(text, source, folder), encoding="utf-8")
         settings = (ROOT / f"tools/site/{name}.yml").read_text(encoding="utf-8")
         (target / name / "mkdocs.yml").write_text(complete(settings, pages), encoding="utf-8")
