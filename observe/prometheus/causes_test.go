@@ -183,7 +183,6 @@ func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 		for use := range strings.FieldsSeq(situation.uses) {
 			name := situation.name + "/" + use
 			check := func(fired []string) {
-				t.Log(name, fired)
 				if situation.alert == healthy {
 					assert.Empty(t, fired, name)
 				} else {
