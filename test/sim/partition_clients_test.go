@@ -170,6 +170,9 @@ func (v *service) run(cfg config.Config, seed uint64) {
 	if v.s.mode == config.ModeSingle {
 		all.Go(func() { v.waitAfterAMove(client) })
 	}
+	if v.s.spread {
+		all.Go(func() { v.s.lockOnOtherShards(v.life, client, probeEvery/2) })
+	}
 	every := probeEvery
 	if v.s.quiet {
 		every *= 11
@@ -197,7 +200,7 @@ func (v *service) waitAfterAMove(client *redlatch.Client) {
 func (v *service) newName() (name string) {
 	v.s.locked(func() {
 		v.locks++
-		name = fmt.Sprintf("{b}%v:%d", v, v.locks)
+		name = fmt.Sprintf("%s%v:%d", v.s.tagOf(0), v, v.locks)
 	})
 	return name
 }

@@ -17,7 +17,6 @@ type bus struct {
 	peers    map[*node]*peer
 	minority time.Time // until when it serves nothing
 	elects   time.Time // when it asks for votes; zero: its master has not failed
-	voted    time.Time
 }
 
 // peer is what a node knows of another one, or of itself. Its own address stays the first one.
@@ -28,6 +27,7 @@ type peer struct {
 	ping       since     // one is open
 	pong, data time.Time // the last answer, and the last message of any kind
 	failed     since
+	voted      time.Time           // for a replica of this master
 	accused    map[*node]time.Time // by masters
 }
 
@@ -172,8 +172,8 @@ func (s *site) standForElection(n *node) {
 		for _, voter := range b.owners {
 			v := voter.bus
 			if s.gossips(n, voter) && voter.follows == nil && v.owners[n.shard] == n.follows &&
-				!v.peers[n.follows].failed.IsZero() && now.Sub(v.voted) > 2*s.downAfter {
-				v.voted = now
+				!v.peers[n.follows].failed.IsZero() && now.Sub(v.peers[n.follows].voted) > 2*s.downAfter {
+				v.peers[n.follows].voted = now
 				votes++
 			}
 		}

@@ -46,6 +46,7 @@ type shape struct {
 	clients  int  // all but the first open at a random time
 	oneSeed  bool // the configuration has the first voter only
 	quiet    bool // clients seldom take a lock, so they see less of what happens
+	spread   bool // clients also lock on the other shards, where nothing is judged
 	synced   config.SyncedSlaves
 	watchdog time.Duration
 }
@@ -83,7 +84,8 @@ func drawShape(w *world) shape {
 		s.quorum, s.oneSeed = oneOf(w, s.voters/2+1, min(2, s.voters)), w.rnd.IntN(4) == 0
 		s.oddity = oneOf(w, "", "", "", "", farReplica, unannounced, noState)
 	case n < 8:
-		s.mode, s.voters, s.oneSeed = config.ModeCluster, oneOf(w, 1, 2, 3, 3, 3), w.rnd.IntN(4) == 0
+		s.mode, s.voters, s.oneSeed = config.ModeCluster, oneOf(w, 1, 2, 3, 3, wide), w.rnd.IntN(4) == 0
+		s.spread = s.voters == wide
 		s.oddity = oneOf(w, "", "", backup)
 	default:
 		s.mode = oneOf(w, config.ModeReplicated, config.ModeReplicated, config.ModeMasterSlave)
@@ -98,7 +100,7 @@ func drawShape(w *world) shape {
 	return s
 }
 
-// site is one schedule with partitions. All locks are in the first shard.
+// site is one schedule with partitions. All judged locks are in the first shard.
 type site struct {
 	*world
 	shape
