@@ -27,7 +27,7 @@ var (
 // Grant.Singly if a busy lock has such waiters.
 // See §10 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func AcquireAll(keys []string, owner string, lease time.Duration, waits bool, publish string) Call[Grant] {
-	return Call[Grant]{acquireAll, keys, []string{millis(lease), owner, flag(waits), publish}, func(m rueidis.RedisMessage) (Grant, error) {
+	return Call[Grant]{acquireAll(), keys, []string{millis(lease), owner, flag(waits), publish}, func(m rueidis.RedisMessage) (Grant, error) {
 		if m.IsNil() {
 			return Grant{Acquired: true}, nil
 		}
@@ -80,7 +80,7 @@ func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call
 	if publish == "PUBLISH" && strict { // the script's defaults need not be sent
 		args = args[:1]
 	}
-	return Call[[]Released]{releaseAll, keys, args, func(m rueidis.RedisMessage) ([]Released, error) {
+	return Call[[]Released]{releaseAll(), keys, args, func(m rueidis.RedisMessage) ([]Released, error) {
 		replies, err := m.ToArray()
 		if err != nil {
 			return nil, err
@@ -107,5 +107,5 @@ func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call
 // separate command. If a key is missing, a proxy spreads the keys over several servers, and
 // [AcquireAll] is not safe behind that proxy.
 func MarkKeys(keys []string, ttl time.Duration) Call[struct{}] {
-	return Call[struct{}]{markKeys, keys, []string{millis(ttl)}, func(rueidis.RedisMessage) (struct{}, error) { return struct{}{}, nil }}
+	return Call[struct{}]{markKeys(), keys, []string{millis(ttl)}, func(rueidis.RedisMessage) (struct{}, error) { return struct{}{}, nil }}
 }

@@ -14,9 +14,8 @@ package lua
 // services accept only literal indexes. The index comes from the script's header; if several keys
 // have the name, the last key is used. Comments are not sent, so editing them changes no digest.
 //
-// A wrong or missing marker causes a panic. The files are embedded, so every test finds such a
-// mistake. This code avoids regular expressions, because they would add a tenth of a second to the
-// start of each program.
+// A wrong or missing marker causes a panic. The files are embedded, so the tests of the catalog
+// find such a mistake. This code avoids regular expressions, which would delay a first lock.
 
 import (
 	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1; nothing is protected by it.
@@ -27,6 +26,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // A variant applies a wrapper to a list of scripts. For each script NAME, the catalog gets a
@@ -56,9 +56,12 @@ var variants = []variant{
 	{"noted", "permits", []string{"permits_acquire", "permits_acquire_in_line", "permits_release", "permits_move"}},
 }
 
-// recipe is a script together with the files that it is made of.
+// recipe names the files that a script is made of.
 type recipe struct {
-	Script
+	name string
+	// script assembles the script at its first call. A program uses few of the scripts, and
+	// assembling them all would cost megabytes before main.
+	script func() *Script
 
 	file    string
 	part    string  // the file that replaces the marker @part; empty unless file is a wrapper
@@ -67,22 +70,22 @@ type recipe struct {
 
 func find(recipes []*recipe, name string) *recipe {
 	for _, r := range recipes {
-		if r.Name == name {
+		if r.name == name {
 			return r
 		}
 	}
 	return nil
 }
 
-// assemble returns all scripts and their variants, sorted by name.
-func assemble(files fs.FS, variants []variant) []*recipe {
-	a := newAssembler(files, false)
+// listRecipes returns the recipes of all scripts and their variants, sorted by name.
+func listRecipes(files fs.FS, variants []variant) []*recipe {
+	a := &assembler{files: files}
 	var all []*recipe
 	paths, _ := fs.Glob(files, "*/*.lua") // only a malformed pattern fails
 	for _, file := range paths {
 		if folder := path.Dir(file); folder != "fragments" && folder != "wrappers" {
 			name := strings.TrimSuffix(path.Base(file), ".lua")
-			all = append(all, &recipe{Script: readHeader(name, a.read(file)), file: file})
+			all = append(all, &recipe{name: name, file: file})
 		}
 	}
 	for _, v := range variants {
@@ -91,15 +94,13 @@ func assemble(files fs.FS, variants []variant) []*recipe {
 			if wrapped == nil {
 				panic(fmt.Sprintf("lua: the wrapper %s finds no script %s", v.wrapper, name))
 			}
-			all = append(all, a.wrap(wrapped, v))
+			all = append(all, v.wrap(wrapped))
 		}
 	}
 	for _, r := range all {
-		r.Source = a.script(r, "")
-		sum := sha1.Sum([]byte(r.Source)) //nolint:gosec // see the import
-		r.SHA1 = hex.EncodeToString(sum[:])
+		r.script = sync.OnceValue(func() *Script { return a.assemble(r) })
 	}
-	slices.SortFunc(all, func(a, b *recipe) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b *recipe) int { return strings.Compare(a.name, b.name) })
 	return all
 }
 
@@ -108,11 +109,6 @@ func assemble(files fs.FS, variants []variant) []*recipe {
 type assembler struct {
 	files     fs.FS
 	annotated bool
-	fragments map[string]string // caches each fragment's expanded text by file name, because many scripts share it
-}
-
-func newAssembler(files fs.FS, annotated bool) *assembler {
-	return &assembler{files: files, annotated: annotated, fragments: make(map[string]string)}
 }
 
 func (a *assembler) read(file string) string {
@@ -123,17 +119,33 @@ func (a *assembler) read(file string) string {
 	return string(text)
 }
 
-func (a *assembler) wrap(wrapped *recipe, v variant) *recipe {
-	r := &recipe{
+func (v variant) wrap(wrapped *recipe) *recipe {
+	return &recipe{
+		name:    wrapped.name + "_" + v.wrapper,
 		file:    path.Join("wrappers", v.wrapper+".lua"),
 		part:    path.Join("wrappers", v.wrapper, v.part+".lua"),
 		wrapped: wrapped,
 	}
-	r.Script = readHeader(wrapped.Name+"_"+v.wrapper, a.mainFile(r))
-	r.Keys = slices.Concat(wrapped.Keys, r.Keys)
-	r.Args = slices.Concat(r.Args, wrapped.Args)
-	r.Replies = slices.Concat(wrapped.Replies, r.Replies)
-	return r
+}
+
+func (a *assembler) assemble(r *recipe) *Script {
+	s := a.header(r)
+	s.Source = a.script(r, "")
+	sum := sha1.Sum([]byte(s.Source)) //nolint:gosec // see the import
+	s.SHA1 = hex.EncodeToString(sum[:])
+	return &s
+}
+
+// header returns a script without its source and digest.
+func (a *assembler) header(r *recipe) Script {
+	s := readHeader(r.name, a.mainFile(r))
+	if r.wrapped != nil {
+		wrapped := a.header(r.wrapped)
+		s.Keys = slices.Concat(wrapped.Keys, s.Keys)
+		s.Args = slices.Concat(s.Args, wrapped.Args)
+		s.Replies = slices.Concat(wrapped.Replies, s.Replies)
+	}
+	return s
 }
 
 func (a *assembler) mainFile(r *recipe) string {
@@ -147,14 +159,11 @@ func (a *assembler) mainFile(r *recipe) string {
 			panic(fmt.Sprintf("lua: %s and %s need the marker %q once", r.file, r.part, marker))
 		}
 	}
-	return strings.ReplaceAll(text, "$script", r.wrapped.Name)
+	return strings.ReplaceAll(text, "$script", r.wrapped.name)
 }
 
 // script returns the whole text of a script. omitted is the label of a line to omit, or empty.
 func (a *assembler) script(r *recipe, omitted string) string {
-	if r.Source != "" && !a.annotated && omitted == "" {
-		return r.Source
-	}
 	text := a.mainFile(r)
 	if omitted != "" {
 		before, after, found := strings.Cut(text, "--- @label "+omitted+"\n")
@@ -164,7 +173,7 @@ func (a *assembler) script(r *recipe, omitted string) string {
 		text = before + "-- Omitted here: " + after
 	}
 	text = a.expand(r, r.file, text)
-	for i, key := range slices.Backward(r.Keys) {
+	for i, key := range slices.Backward(a.header(r).Keys) {
 		text = strings.ReplaceAll(text, "KEYS["+key.Name+"]", "KEYS["+strconv.Itoa(i+1)+"]")
 	}
 	return text
@@ -196,7 +205,7 @@ func (a *assembler) resolve(r *recipe, file, marker string) string {
 	label, omits := strings.CutPrefix(marker, "script without ")
 	switch {
 	case verb == "include":
-		return a.fragment(argument)
+		return a.expand(nil, argument, strings.TrimSpace(a.read(argument))+"\n") + "\n"
 	case verb == "label":
 		return ""
 	case wraps && marker == "part":
@@ -208,15 +217,6 @@ func (a *assembler) resolve(r *recipe, file, marker string) string {
 	default:
 		panic(fmt.Sprintf("lua: %s can't have the marker @%s", file, marker))
 	}
-}
-
-func (a *assembler) fragment(file string) string {
-	text, known := a.fragments[file]
-	if !known {
-		text = a.expand(nil, file, strings.TrimSpace(a.read(file))+"\n") + "\n"
-		a.fragments[file] = text
-	}
-	return text
 }
 
 // withoutComment returns a line without its comment, or nothing if the line is only a comment.

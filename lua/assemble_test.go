@@ -24,6 +24,13 @@ func copyOfFiles(t *testing.T) fstest.MapFS {
 	return all
 }
 
+func assemble(files fs.FS, variants []variant) (all []*Script) {
+	for _, r := range listRecipes(files, variants) {
+		all = append(all, r.script())
+	}
+	return all
+}
+
 func TestWrongOrMissingMarkerFailsTheAssembly(t *testing.T) {
 	require.Len(t, assemble(copyOfFiles(t), variants), len(catalog))
 	for _, c := range []struct{ file, from, to, message string }{

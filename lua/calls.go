@@ -90,7 +90,7 @@ const OtherKind = reply.OtherKindWords
 // See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func Acquire(b *Buffer, lock, latch, owner string, lease time.Duration, strict bool) Call[Grant] {
 	words := b.store(lock, latch, millis(lease), owner, flag(strict))
-	return Call[Grant]{acquire, words[:2:2], words[2:], readGrant}
+	return Call[Grant]{acquire(), words[:2:2], words[2:], readGrant}
 }
 
 // Reenter returns a call that sets the hold count and the lease of a plain lock, for a re-entry or
@@ -99,7 +99,7 @@ func Acquire(b *Buffer, lock, latch, owner string, lease time.Duration, strict b
 // See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func Reenter(lock, latch, owner string, lease time.Duration, count int, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(strict)}
-	return Call[Grant]{reenter, []string{lock, latch}, args, readEntry}
+	return Call[Grant]{reenter(), []string{lock, latch}, args, readEntry}
 }
 
 // Remaining contains the arguments of a release: the owner, and the holds that the owner keeps.
@@ -121,7 +121,7 @@ func ReleaseTo(b *Buffer, lock, channel, latch string, d Remaining) Call[Release
 	if d.Count == 0 && d.Publish == "PUBLISH" && d.Strict { // the script's defaults need not be sent
 		words = words[:4:4]
 	}
-	return Call[Release]{release, words[:3:3], words[3:], readRelease}
+	return Call[Release]{release(), words[:3:3], words[3:], readRelease}
 }
 
 // args returns the arguments that the release scripts share. The slice has spare capacity, because
@@ -137,7 +137,7 @@ func (d Remaining) args() []string {
 // The result is the owner's hold count, or 0 if the owner does not hold the lock. If the call
 // fails, the outcome of the request is still unknown.
 func Settle(lock, latch, owner string, block time.Duration) Call[int] {
-	return Call[int]{settle, []string{lock, latch}, []string{owner, millis(block)}, readInt}
+	return Call[int]{settle(), []string{lock, latch}, []string{owner, millis(block)}, readInt}
 }
 
 // ForceRelease returns a call that releases a plain lock regardless of its owner. Release.Freed is
@@ -149,7 +149,7 @@ func Settle(lock, latch, owner string, block time.Duration) Call[int] {
 // See §3 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ForceRelease(lock, channel string, latest int64, publish string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), publish, flag(strict)}
-	return Call[Release]{forceRelease, []string{lock, channel}, args, readForced}
+	return Call[Release]{forceRelease(), []string{lock, channel}, args, readForced}
 }
 
 // Fields is a compact list of owners' fields. All fields of a client begin with the client's id,
@@ -165,7 +165,7 @@ type Fields struct {
 // See §4 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func Renew(locks []string, owners Fields, lease time.Duration, strict bool) Call[[]bool] {
 	args := []string{millis(lease), flag(strict), owners.Prefix, owners.Rests}
-	return Call[[]bool]{oneOrMany(len(locks), renewOne, renew), locks, args, readRenewed(len(locks))}
+	return Call[[]bool]{oneOrMany(len(locks), renewOne(), renew()), locks, args, readRenewed(len(locks))}
 }
 
 // oneOrMany chooses between the script for a single lock and the script for many locks. The
@@ -182,7 +182,7 @@ func oneOrMany(locks int, one, many *Script) *Script {
 // Grant.Acquired is true on success. It is false, and nothing changes, if the owner "from" no
 // longer holds the lock.
 func HandOff(lock, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
-	return Call[Grant]{handOff, []string{lock, latch}, []string{from, to, millis(lease), flag(strict)}, readEntry}
+	return Call[Grant]{handOff(), []string{lock, latch}, []string{from, to, millis(lease), flag(strict)}, readEntry}
 }
 
 // Keep returns a call that releases all holds of d.Owner, but keeps the lock busy for d.Lease. The
@@ -190,7 +190,7 @@ func HandOff(lock, latch, from, to string, lease time.Duration, strict bool) Cal
 // Release.Held is true on success, and false if d.Owner did not hold the lock.
 func Keep(lock, channel, latch, to string, d Remaining) Call[Release] {
 	args := []string{d.Owner, to, millis(d.Lease), d.Publish, flag(d.Strict)}
-	return Call[Release]{keep, []string{lock, channel, latch}, args, readRelease}
+	return Call[Release]{keep(), []string{lock, channel, latch}, args, readRelease}
 }
 
 // Wake returns a call that publishes a message on a channel of a free lock. The result is the
@@ -200,7 +200,7 @@ func Keep(lock, channel, latch, to string, d Remaining) Call[Release] {
 // with a message that Redisson ignores. Pass false for a waiter that is not first in the fair
 // queue: a woken Redisson waiter would retry without a pause until the first waiter takes the lock.
 func Wake(lock, channel, publish string, turn bool) Call[int] {
-	return Call[int]{wake, []string{lock, channel}, []string{publish, flag(turn)}, readInt}
+	return Call[int]{wake(), []string{lock, channel}, []string{publish, flag(turn)}, readInt}
 }
 
 // Inspect returns a call that reads the type, TTL and fields of a lock. beside is the key of the
@@ -210,7 +210,7 @@ func Inspect(lock, beside string) Call[State] {
 	if beside == "" {
 		beside = lock
 	}
-	return Call[State]{inspect, []string{lock, beside, lock}, nil, readState}
+	return Call[State]{inspect(), []string{lock, beside, lock}, nil, readState}
 }
 
 func millis(d time.Duration) string {

@@ -4,12 +4,13 @@ import (
 	"embed"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 //go:embed */*.lua */*/*.lua
 var files embed.FS
 
-var catalog = assemble(files, variants)
+var catalog = listRecipes(files, variants)
 
 // Script is one entry of the catalog: the text that runs on the server, and the documentation from
 // the script's header (the comment at the top of its file).
@@ -34,8 +35,9 @@ type Param struct {
 // No other script is ever sent. The result is a copy, which the caller may change.
 func Catalog() []Script {
 	list := make([]Script, len(catalog))
-	for i, s := range catalog {
-		list[i] = s.Script
+	for i, r := range catalog {
+		s := r.script()
+		list[i] = *s
 		list[i].Keys, list[i].Args, list[i].Replies = slices.Clone(s.Keys), slices.Clone(s.Args), slices.Clone(s.Replies)
 	}
 	return list
@@ -49,16 +51,41 @@ func Annotated(name string) (text string, found bool) {
 	if s == nil {
 		return "", false
 	}
-	title := fmt.Sprintf("-- %s, sent without comments as %s\n", s.Name, s.SHA1)
-	return title + newAssembler(files, true).script(s, ""), true
+	title := fmt.Sprintf("-- %s, sent without comments as %s\n", s.name, s.script().SHA1)
+	a := assembler{files: files, annotated: true}
+	return title + a.script(s, ""), true
 }
 
-// named returns the catalog's script with the given name, and panics if there is none. It is called
-// while the package is initialised, so every test finds a wrong name.
-func named(name string) *Script {
-	s := find(catalog, name)
-	if s == nil {
+// named returns the function that gives the script of a name, and panics if there is no such
+// script. It is called while the package is initialised, so every test finds a wrong name.
+func named(name string) func() *Script {
+	r := find(catalog, name)
+	if r == nil {
 		panic("lua: no script " + name + " in the catalog")
 	}
-	return &s.Script
+	return r.script
+}
+
+// wrappings has the variants that one wrapper makes, by the name of the wrapped script.
+type wrappings map[string]*recipe
+
+func wrappingsOf(wrapper string) wrappings {
+	all := make(wrappings)
+	for _, r := range catalog {
+		if wrapped, found := strings.CutSuffix(r.name, "_"+wrapper); found {
+			all[wrapped] = r
+		}
+	}
+	return all
+}
+
+// of returns the variant of s. It returns nil if s has no variant, or is the caller's own script.
+func (w wrappings) of(s *Script) *Script {
+	if s == nil {
+		return nil
+	}
+	if r := w[s.Name]; r != nil && r.wrapped.script() == s {
+		return r.script()
+	}
+	return nil
 }

@@ -105,14 +105,14 @@ func (k CounterKeys) reservation() string { return note(k.Counter, "reserved") }
 // that the request stored. Otherwise Grant.Acquired is false, and the request can no longer run. If
 // this call fails, the request's outcome is still unknown.
 func CounterSettle(k CounterKeys, r Receipt) Call[Grant] {
-	return Call[Grant]{counterSettle, []string{k.Counter, k.permits(), note(k.Counter, r.Name)}, []string{r.number()}, readCount}
+	return Call[Grant]{counterSettle(), []string{k.Counter, k.permits(), note(k.Counter, r.Name)}, []string{r.number()}, readCount}
 }
 
 // CounterRead builds the call that reads a counter into Grant.Count, and its TTL into Grant.TTL.
 // now is the caller's time. Count.Missing is true if the counter does not exist. The call fails if
 // a key holds other data.
 func CounterRead(k CounterKeys, now time.Time) Call[Grant] {
-	return Call[Grant]{counterRead, []string{k.Counter, k.permits()}, []string{epochMillis(now)}, readCount}
+	return Call[Grant]{counterRead(), []string{k.Counter, k.permits()}, []string{epochMillis(now)}, readCount}
 }
 
 // CounterExpire builds the call that sets a semaphore's TTL, or removes the TTL if ttl is 0. If a
@@ -121,28 +121,28 @@ func CounterRead(k CounterKeys, now time.Time) Call[Grant] {
 // fails if a key holds other data.
 func CounterExpire(k CounterKeys, r Receipt, ttl time.Duration) Call[Grant] {
 	keys := []string{k.Counter, k.permits(), note(k.Counter, r.Name)}
-	return Call[Grant]{counterExpire, keys, []string{r.number(), millisOrZero(ttl)}, readCount}
+	return Call[Grant]{counterExpire(), keys, []string{r.number(), millisOrZero(ttl)}, readCount}
 }
 
 // CounterDelete builds the call that deletes a semaphore or a countdown latch. Unless publish is
 // empty, the call publishes 0, which wakes a countdown latch's waiters. Grant.Acquired here means
 // "deleted"; it is false if there was nothing to delete. The call fails if a key holds other data.
 func CounterDelete(k CounterKeys, r Receipt, publish string) Call[Grant] {
-	return Call[Grant]{counterDelete, k.with(r, k.permits()), []string{r.number(), publish}, readCount}
+	return Call[Grant]{counterDelete(), k.with(r, k.permits()), []string{r.number(), publish}, readCount}
 }
 
 // CountdownSet builds the call that creates a countdown latch with the given count. Grant.Acquired
 // here means "created"; it is false if the countdown latch already exists. The call fails if the
 // key holds other data.
 func CountdownSet(k CounterKeys, r Receipt, count int64, publish string) Call[Grant] {
-	return Call[Grant]{countdownSet, k.with(r), []string{r.number(), strconv.FormatInt(count, 10), publish}, readCount}
+	return Call[Grant]{countdownSet(), k.with(r), []string{r.number(), strconv.FormatInt(count, 10), publish}, readCount}
 }
 
 // CountdownLower builds the call that decrements a countdown latch, and wakes the waiters at 0.
 // Grant.Acquired here means that the request ran, even if the count was already 0. It is false only
 // for a late or repeated request; see [Receipt]. The call fails if the key holds other data.
 func CountdownLower(k CounterKeys, r Receipt, publish string) Call[Grant] {
-	return Call[Grant]{countdownLower, k.with(r), []string{r.number(), publish}, readCount}
+	return Call[Grant]{countdownLower(), k.with(r), []string{r.number(), publish}, readCount}
 }
 
 // SemaphoreAcquire builds the call that acquires the given number of permits, which must be at
@@ -162,7 +162,7 @@ func SemaphoreDrain(k CounterKeys, r Receipt) Call[Grant] {
 
 func takePermits(k CounterKeys, r Receipt, wanted string, w Reservation) Call[Grant] {
 	keys := []string{k.Counter, k.reservation(), note(k.Counter, r.Name)}
-	return Call[Grant]{semaphoreAcquire, keys, append([]string{r.number(), wanted}, w.args()...), readCount}
+	return Call[Grant]{semaphoreAcquire(), keys, append([]string{r.number(), wanted}, w.args()...), readCount}
 }
 
 // SemaphoreUndo builds the idempotent call that undoes the [SemaphoreAcquire] or [SemaphoreDrain]
@@ -170,7 +170,7 @@ func takePermits(k CounterKeys, r Receipt, wanted string, w Reservation) Call[Gr
 // keeps the request from running later. Grant.Acquired here only means that the call ran, even if
 // there was nothing to undo. The call fails if a key holds other data.
 func SemaphoreUndo(k CounterKeys, r Receipt, publish string) Call[Grant] {
-	return Call[Grant]{semaphoreUndo, k.with(r), []string{r.number(), publish}, readCount}
+	return Call[Grant]{semaphoreUndo(), k.with(r), []string{r.number(), publish}, readCount}
 }
 
 // SemaphoreRelease builds the call that adds free permits, and wakes the waiters. Grant.Acquired
@@ -194,7 +194,7 @@ func SemaphoreAdd(k CounterKeys, r Receipt, permits int, publish string) Call[Gr
 
 func addPermits(k CounterKeys, r Receipt, permits int, way, publish string) Call[Grant] {
 	args := []string{r.number(), strconv.Itoa(permits), way, publish, k.limit(), k.idle(), strconv.Itoa(k.Total)}
-	return Call[Grant]{semaphoreAdd, k.with(r, k.permits()), args, readCount}
+	return Call[Grant]{semaphoreAdd(), k.with(r, k.permits()), args, readCount}
 }
 
 // SemaphoreSet builds the call that sets a semaphore's total number of permits. ttl applies only to
@@ -202,21 +202,21 @@ func addPermits(k CounterKeys, r Receipt, permits int, way, publish string) Call
 // Grant.Acquired here reports whether the total was set. The call fails if a key holds other data.
 func SemaphoreSet(k CounterKeys, r Receipt, total int, always bool, ttl time.Duration, publish string) Call[Grant] {
 	args := []string{r.number(), strconv.Itoa(total), flag(always), millisOrZero(ttl), publish, k.idle()}
-	return Call[Grant]{semaphoreSet, k.with(r, k.permits()), args, readCount}
+	return Call[Grant]{semaphoreSet(), k.with(r, k.permits()), args, readCount}
 }
 
 // SemaphoreWithdraw builds the call that cancels a waiter's [Reservation]. Grant.Acquired here
 // means "cancelled"; it is false if the waiter had no reservation. The call fails if a key has the
 // wrong type.
 func SemaphoreWithdraw(k CounterKeys, id, publish string) Call[Grant] {
-	return Call[Grant]{semaphoreWithdraw, []string{k.Counter, k.Channel, k.reservation()}, []string{id, publish}, readCount}
+	return Call[Grant]{semaphoreWithdraw(), []string{k.Counter, k.Channel, k.reservation()}, []string{id, publish}, readCount}
 }
 
 // SemaphoreRemind builds the call that wakes the waiters again if permits are free. Grant.Acquired
 // reports whether any permits are free, and Count.Value is their number. The call fails if the key
 // has the wrong type.
 func SemaphoreRemind(k CounterKeys, publish string) Call[Grant] {
-	return Call[Grant]{semaphoreRemind, []string{k.Counter, k.Channel}, []string{publish}, readCount}
+	return Call[Grant]{semaphoreRemind(), []string{k.Counter, k.Channel}, []string{publish}, readCount}
 }
 
 func epochMillis(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }

@@ -81,7 +81,7 @@ type Leaving struct {
 // [FairLook]. The call fails if a key holds other data or, with strict, another kind of lock.
 func FairAcquire(k FairKeys, latch, owner string, lease, wait time.Duration, enqueue, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, millis(wait), flag(enqueue), flag(strict)}
-	return Call[Grant]{fairAcquire, k.noted(latch, k.deferred()), args, readFairGrant}
+	return Call[Grant]{fairAcquire(), k.noted(latch, k.deferred()), args, readFairGrant}
 }
 
 // FairLook builds the call that checks whether head, the first waiter of a free lock, is dead. The
@@ -92,7 +92,7 @@ func FairAcquire(k FairKeys, latch, owner string, lease, wait time.Duration, enq
 // is the time after which to check again. The call fails if a key has the wrong type.
 func FairLook(k FairKeys, head, publish string, wait time.Duration) Call[time.Duration] {
 	keys, args := k.noted(k.Channel+":"+head), []string{head, publish, millis(wait)}
-	return Call[time.Duration]{fairLook, keys, args, func(m rueidis.RedisMessage) (time.Duration, error) {
+	return Call[time.Duration]{fairLook(), keys, args, func(m rueidis.RedisMessage) (time.Duration, error) {
 		ms, err := m.ToInt64()
 		return duration(ms), err
 	}}
@@ -106,7 +106,7 @@ func FairLook(k FairKeys, head, publish string, wait time.Duration) Call[time.Du
 // The call fails if a key has the wrong type.
 func FairHandOff(k FairKeys, latch, from, to string, lease, wait time.Duration, strict bool) Call[Grant] {
 	args := []string{from, to, millis(lease), millis(wait), flag(strict)}
-	return Call[Grant]{fairHandOff, k.list(latch, k.deferred()), args, readFairGrant}
+	return Call[Grant]{fairHandOff(), k.list(latch, k.deferred()), args, readFairGrant}
 }
 
 // readFairGrant decodes the reply to an attempt on a fair lock. An array is a grant, and may name
@@ -135,9 +135,9 @@ func readFairGrant(m rueidis.RedisMessage) (Grant, error) {
 func FairRelease(k FairKeys, latch string, d Remaining) Call[Release] {
 	args := []string{d.Owner, strconv.Itoa(d.Count), millis(d.Lease), flag(d.Strict)}
 	if !d.Literal {
-		return Call[Release]{fairReleaseWake, k.noted(latch), append(args, d.Publish, k.Channel), readRelease}
+		return Call[Release]{fairReleaseWake(), k.noted(latch), append(args, d.Publish, k.Channel), readRelease}
 	}
-	return Call[Release]{fairRelease, k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
+	return Call[Release]{fairRelease(), k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
 		done, wake, err := readTurn(m, k.Channel, d.Publish)
 		return Release{Held: done >= 0, Freed: done == 1, wake: wake}, err
 	}}
@@ -148,7 +148,7 @@ func FairRelease(k FairKeys, latch string, d Remaining) Call[Release] {
 // false if d.Owner did not hold the lock. The call fails if a key has the wrong type.
 func FairKeep(k FairKeys, latch, to string, d Remaining) Call[Release] {
 	args := []string{d.Owner, to, millis(d.Lease), flag(d.Strict)}
-	return Call[Release]{fairKeep, k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
+	return Call[Release]{fairKeep(), k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
 		done, wake, err := readTurn(m, k.Channel, d.Publish)
 		return Release{Held: done >= 0, wake: wake}, err
 	}}
@@ -160,7 +160,7 @@ func FairKeep(k FairKeys, latch, to string, d Remaining) Call[Release] {
 // call fails if the key holds other data or, with strict, another kind of lock.
 func FairForceRelease(k FairKeys, latest int64, publish string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), flag(strict)}
-	return Call[Release]{fairForceRelease, k.list(), args, func(m rueidis.RedisMessage) (Release, error) {
+	return Call[Release]{fairForceRelease(), k.list(), args, func(m rueidis.RedisMessage) (Release, error) {
 		done, wake, err := readTurn(m, k.Channel, publish)
 		r := forced(int64(done))
 		r.wake = wake
@@ -177,7 +177,7 @@ func FairLeave(k FairKeys, latch, publish string, leaving ...Waiter) Call[Leavin
 	for _, w := range leaving {
 		args = append(args, w.Owner, millis(w.Wait))
 	}
-	return Call[Leaving]{fairLeave, k.noted(latch, k.deferred()), args, func(m rueidis.RedisMessage) (Leaving, error) {
+	return Call[Leaving]{fairLeave(), k.noted(latch, k.deferred()), args, func(m rueidis.RedisMessage) (Leaving, error) {
 		left, wake, err := readTurn(m, k.Channel, publish)
 		return Leaving{Left: left, wake: wake}, err
 	}}
@@ -192,7 +192,7 @@ func FairTakeOrLeave(k FairKeys, latch string, lease time.Duration, taker Waiter
 	for _, w := range others {
 		args = append(args, w.Owner, millis(w.Wait))
 	}
-	return Call[Grant]{fairTakeOrLeave, k.noted(latch, k.deferred()), args, readFairGrant}
+	return Call[Grant]{fairTakeOrLeave(), k.noted(latch, k.deferred()), args, readFairGrant}
 }
 
 // wakeUp lists the channels of the fair-lock waiters that the client must wake after a script. A

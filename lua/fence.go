@@ -52,7 +52,7 @@ func LetThrough() FenceWrite { return FenceWrite{command: "NONE"} }
 // keep is 0, the key never expires.
 func FenceSet(data, newest string, token int64, keep time.Duration, w FenceWrite) Call[int64] {
 	args := append([]string{strconv.FormatInt(token, 10), millisOrZero(keep), w.command, millisOrZero(w.expire)}, w.parts...)
-	return Call[int64]{fenceSet, []string{data, newest}, args, readNewest}
+	return Call[int64]{fenceSet(), []string{data, newest}, args, readNewest}
 }
 
 func millisOrZero(d time.Duration) string {

@@ -30,7 +30,7 @@ var (
 // [grouped lock]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/grouped-locks.md
 func GroupedAcquire(lock, latch, owner, prefix string, lease time.Duration, values []string) Call[Grant] {
 	args := append([]string{millis(lease), owner, prefix}, values...)
-	return Call[Grant]{groupedAcquire, []string{lock, latch, note(lock, "kind")}, args, readGrant}
+	return Call[Grant]{groupedAcquire(), []string{lock, latch, note(lock, "kind")}, args, readGrant}
 }
 
 // GroupedReenter builds the call that sets the hold count and the lease of a held group. If entry
@@ -38,7 +38,7 @@ func GroupedAcquire(lock, latch, owner, prefix string, lease time.Duration, valu
 // owner no longer holds all values. The call fails if the key is not a hash.
 func GroupedReenter(lock, latch, owner string, lease time.Duration, count int, entry bool, values []string) Call[Grant] {
 	args := append([]string{millis(lease), owner, strconv.Itoa(count), flag(entry)}, values...)
-	return Call[Grant]{groupedReenter, []string{lock, latch}, args, readEntry}
+	return Call[Grant]{groupedReenter(), []string{lock, latch}, args, readEntry}
 }
 
 // GroupedRelease builds the call that lowers a group's hold count to d.Count. At 0, the call
@@ -46,7 +46,7 @@ func GroupedReenter(lock, latch, owner string, lease time.Duration, count int, e
 // Release.Held and Release.Freed are false, but a count of 0 still releases the owner's other
 // values. The call fails if the key is not a hash.
 func GroupedRelease(lock, channel, latch string, d Remaining, values []string) Call[Release] {
-	return Call[Release]{groupedRelease, []string{lock, channel, latch}, append(d.args(), values...), readRelease}
+	return Call[Release]{groupedRelease(), []string{lock, channel, latch}, append(d.args(), values...), readRelease}
 }
 
 // GroupedForceRelease builds the call that releases the values regardless of their owners.
@@ -55,7 +55,7 @@ func GroupedRelease(lock, channel, latch string, d Remaining, values []string) C
 // grouped lock.
 func GroupedForceRelease(lock, channel string, latest int64, publish string, values []string) Call[Release] {
 	args := append([]string{strconv.FormatInt(latest, 10), publish}, values...)
-	return Call[Release]{groupedForceRelease, []string{lock, channel}, args, readForced}
+	return Call[Release]{groupedForceRelease(), []string{lock, channel}, args, readForced}
 }
 
 // GroupedHandOff builds the call that hands a group to another owner of the same client.
@@ -63,7 +63,7 @@ func GroupedForceRelease(lock, channel string, latest int64, publish string, val
 // call fails if the key is not a hash.
 func GroupedHandOff(lock, latch, from, to string, lease time.Duration, values []string) Call[Grant] {
 	args := append([]string{from, to, millis(lease)}, values...)
-	return Call[Grant]{groupedHandOff, []string{lock, latch}, args, readEntry}
+	return Call[Grant]{groupedHandOff(), []string{lock, latch}, args, readEntry}
 }
 
 // GroupedRenew builds the call that renews the same values in several locks, where owners[i] holds
@@ -72,7 +72,7 @@ func GroupedHandOff(lock, latch, from, to string, lease time.Duration, values []
 func GroupedRenew(locks, owners []string, lease time.Duration, values []string) Call[[]bool] {
 	args := make([]string, 0, 1+len(owners)+len(values))
 	args = append(append(append(args, millis(lease)), owners...), values...)
-	return Call[[]bool]{oneOrMany(len(locks), groupedRenewOne, groupedRenew), locks, args, readRenewed(len(locks))}
+	return Call[[]bool]{oneOrMany(len(locks), groupedRenewOne(), groupedRenew()), locks, args, readRenewed(len(locks))}
 }
 
 // GroupedInspect builds the call that reads which owners hold a group's values. mark is the suffix
@@ -83,7 +83,7 @@ func GroupedRenew(locks, owners []string, lease time.Duration, values []string) 
 // "none" if all values are free. A key with other data causes no error: State.Type then describes
 // the key.
 func GroupedInspect(lock, mark string, values []string) Call[State] {
-	return Call[State]{groupedInspect, []string{lock}, values, func(m rueidis.RedisMessage) (State, error) {
+	return Call[State]{groupedInspect(), []string{lock}, values, func(m rueidis.RedisMessage) (State, error) {
 		s, err := readState(m)
 		s.Fields = holdersOf(s.Fields, mark)
 		return s, err

@@ -36,7 +36,7 @@ var (
 // would overflow.
 // See §7 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func FencedAcquire(lock, token, latch, owner string, lease time.Duration, strict bool) Call[Grant] {
-	return Call[Grant]{fencedAcquire, []string{lock, token, latch}, []string{millis(lease), owner, flag(strict)}, readFencedGrant}
+	return Call[Grant]{fencedAcquire(), []string{lock, token, latch}, []string{millis(lease), owner, flag(strict)}, readFencedGrant}
 }
 
 // FencedReenter returns a call that sets the hold count and the lease of a fenced lock. On success,
@@ -47,7 +47,7 @@ func FencedAcquire(lock, token, latch, owner string, lease time.Duration, strict
 // See §7 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func FencedReenter(lock, token, latch, owner string, lease time.Duration, count int, entry, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(entry), flag(strict)}
-	return Call[Grant]{fencedReenter, []string{lock, token, latch}, args, readFencedGrant}
+	return Call[Grant]{fencedReenter(), []string{lock, token, latch}, args, readFencedGrant}
 }
 
 // FencedHandOff returns a call that passes a fenced lock directly between two owners of one client.
@@ -56,7 +56,7 @@ func FencedReenter(lock, token, latch, owner string, lease time.Duration, count 
 // would overflow.
 func FencedHandOff(lock, token, latch, from, to string, lease time.Duration, strict bool) Call[Grant] {
 	args := []string{from, to, millis(lease), flag(strict)}
-	return Call[Grant]{fencedHandOff, []string{lock, token, latch}, args, readFencedGrant}
+	return Call[Grant]{fencedHandOff(), []string{lock, token, latch}, args, readFencedGrant}
 }
 
 // Forgetting is the result of [FencedForget]: the token counter was deleted, or why it was not.
@@ -74,7 +74,7 @@ const (
 // the counter equals last. The result is [Forgotten] on success, and otherwise the reason for the
 // refusal. The call fails with WRONGTYPE if the lock's key contains other data.
 func FencedForget(lock, token string, last int64) Call[Forgetting] {
-	return Call[Forgetting]{fencedForget, []string{lock, token}, []string{strconv.FormatInt(last, 10)}, readForgetting}
+	return Call[Forgetting]{fencedForget(), []string{lock, token}, []string{strconv.FormatInt(last, 10)}, readForgetting}
 }
 
 func readForgetting(m rueidis.RedisMessage) (Forgetting, error) {
@@ -105,7 +105,7 @@ func (k RWKeys) swept() string { return note(k.Lock, "swept") }
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReadAcquire(k RWKeys, owner, writer string, lease time.Duration, strict, writes bool) Call[Grant] {
 	args := []string{millis(lease), owner, writer, flag(strict), flag(writes)}
-	return Call[Grant]{readAcquire, []string{k.Lock, k.Marker, k.Latch, note(k.Lock, "kind")}, args, readGrant}
+	return Call[Grant]{readAcquire(), []string{k.Lock, k.Marker, k.Latch, note(k.Lock, "kind")}, args, readGrant}
 }
 
 // ReadSet returns a call that sets the count of an owner's read holds, and their longest lease.
@@ -114,7 +114,7 @@ func ReadAcquire(k RWKeys, owner, writer string, lease time.Duration, strict, wr
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReadSet(k RWKeys, owner string, lease time.Duration, count int, strict bool) Call[Grant] {
 	args := []string{millis(lease), owner, strconv.Itoa(count), flag(strict)}
-	return Call[Grant]{readSet, []string{k.Lock, k.Marker, k.Latch}, args, readEntry}
+	return Call[Grant]{readSet(), []string{k.Lock, k.Marker, k.Latch}, args, readEntry}
 }
 
 // ReadRelease returns a call that lowers the count of an owner's read holds to d.Count.
@@ -126,7 +126,7 @@ func ReadSet(k RWKeys, owner string, lease time.Duration, count int, strict bool
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func ReadRelease(k RWKeys, d Remaining) Call[Release] {
 	keys := []string{k.Lock, k.Channel, k.Marker, k.Latch, k.swept(), note(k.Lock, "kind")}
-	return Call[Release]{readSideRelease, keys, d.args(), readReadRelease}
+	return Call[Release]{readSideRelease(), keys, d.args(), readReadRelease}
 }
 
 // ReadLeave is like [ReadRelease] with the count 0, but often saves the [ReadTrim] request: it
@@ -154,7 +154,7 @@ func ReadTrim(k RWKeys, hash, markers []string, publish string) Call[Release] {
 	for len(keys) < 2+MaxTrimMarkers {
 		keys = append(keys, k.Latch) // the script needs a fixed number of keys, so pad with a key that does not exist
 	}
-	return Call[Release]{readTrim, keys, append([]string{publish}, hash...), readRelease}
+	return Call[Release]{readTrim(), keys, append([]string{publish}, hash...), readRelease}
 }
 
 // ReadHold identifies a read hold that [ReadSweep] checks for expiry.
@@ -178,7 +178,7 @@ func ReadSweep(k RWKeys, holds []ReadHold, publish string) Call[[]int64] {
 	for len(keys) < 2+MaxTrimMarkers {
 		keys = append(keys, k.Lock)
 	}
-	return Call[[]int64]{readSweep, keys, args, func(m rueidis.RedisMessage) ([]int64, error) {
+	return Call[[]int64]{readSweep(), keys, args, func(m rueidis.RedisMessage) ([]int64, error) {
 		ttls, err := m.AsIntSlice()
 		if err == nil && len(ttls) != len(holds) {
 			return nil, fmt.Errorf("read lock: the server replied %d TTLs for %d markers", len(ttls), len(holds))
@@ -203,7 +203,7 @@ func RWRenew(list []RWRenewal, lease time.Duration, strict bool) Call[[]bool] {
 	for _, r := range list {
 		keys, args = append(keys, r.Lock, r.Marker), append(args, r.Reader, r.Writer)
 	}
-	return Call[[]bool]{oneOrMany(len(list), rwRenewOne, rwRenew), keys, args, readRenewed(len(list))}
+	return Call[[]bool]{oneOrMany(len(list), rwRenewOne(), rwRenew()), keys, args, readRenewed(len(list))}
 }
 
 // ReadMark returns a call that renews only the key that tracks a reader's lease (its marker), and
@@ -211,7 +211,7 @@ func RWRenew(list []RWRenewal, lease time.Duration, strict bool) Call[[]bool] {
 // be on different nodes. The result has one element: true on success, and false if the marker does
 // not exist.
 func ReadMark(marker string, lease time.Duration) Call[[]bool] {
-	return Call[[]bool]{readMark, []string{marker}, []string{millis(lease)}, readRenewed(1)}
+	return Call[[]bool]{readMark(), []string{marker}, []string{millis(lease)}, readRenewed(1)}
 }
 
 // WriteAcquire returns a call that acquires a write lock for an owner without write holds.
@@ -224,7 +224,7 @@ func ReadMark(marker string, lease time.Duration) Call[[]bool] {
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteAcquire(k RWKeys, writer string, lease time.Duration, strict bool) Call[Grant] {
 	args := []string{millis(lease), writer, flag(strict)}
-	return Call[Grant]{writeAcquire, []string{k.Lock, k.Latch, k.swept()}, args, readWriteGrant}
+	return Call[Grant]{writeAcquire(), []string{k.Lock, k.Latch, k.swept()}, args, readWriteGrant}
 }
 
 // readWriteGrant decodes the reply of write_acquire. An array reply is a refusal that contains the
@@ -246,7 +246,7 @@ func readWriteGrant(m rueidis.RedisMessage) (Grant, error) {
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteSet(k RWKeys, writer string, lease time.Duration, count int) Call[Grant] {
 	args := []string{millis(lease), writer, strconv.Itoa(count)}
-	return Call[Grant]{writeSet, []string{k.Lock, k.Marker, k.Latch}, args, readEntry}
+	return Call[Grant]{writeSet(), []string{k.Lock, k.Marker, k.Latch}, args, readEntry}
 }
 
 // WriteRelease returns a call that lowers the count of an owner's write holds to d.Count. At 0, the
@@ -254,7 +254,7 @@ func WriteSet(k RWKeys, writer string, lease time.Duration, count int) Call[Gran
 // holds. Release.Held is false if the owner had no write hold.
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func WriteRelease(k RWKeys, d Remaining) Call[Release] {
-	return Call[Release]{writeRelease, []string{k.Lock, k.Channel, k.Marker, k.Latch}, d.args(), readRelease}
+	return Call[Release]{writeRelease(), []string{k.Lock, k.Channel, k.Marker, k.Latch}, d.args(), readRelease}
 }
 
 // RWForceRelease returns a call that releases a read/write lock regardless of its owners, if the
@@ -264,7 +264,7 @@ func WriteRelease(k RWKeys, d Remaining) Call[Release] {
 // See §6 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md.
 func RWForceRelease(lock, channel string, latest int64, publish, mode, message string, strict bool) Call[Release] {
 	args := []string{strconv.FormatInt(latest, 10), publish, mode, message, flag(strict)}
-	return Call[Release]{rwForceRelease, []string{lock, channel}, args, readForced}
+	return Call[Release]{rwForceRelease(), []string{lock, channel}, args, readForced}
 }
 
 func flag(b bool) string {

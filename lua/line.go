@@ -13,23 +13,24 @@ import (
 var (
 	lineLeave = named("line_leave")
 	lineRead  = named("line_read")
-	inLine    = callsInLine(map[string]func(rueidis.RedisMessage) (Grant, error){
+	inLine    = wrappingsOf("in_line")
+
+	lineDecoders = decodersInLine(map[string]grantDecoder{
 		"acquire": readGrant, "fenced_acquire": readFencedGrant, "grouped_acquire": readGrant,
 		"read_acquire": readGrant, "write_acquire": readWriteGrant,
 		"semaphore_acquire": readCount, "permits_acquire": readCount,
 	})
 )
 
-// callsInLine maps each script named in decoders to a Call of the script NAME_in_line, which also
-// respects the wait list. The Calls are built once, so that an attempt allocates no closure.
-func callsInLine(decoders map[string]func(rueidis.RedisMessage) (Grant, error)) map[*Script]Call[Grant] {
-	calls := make(map[*Script]Call[Grant])
+type grantDecoder = func(rueidis.RedisMessage) (Grant, error)
+
+// decodersInLine turns the decoder of each named script into that of the script NAME_in_line, which
+// also respects the wait list. They are built once, so that an attempt allocates no closure.
+func decodersInLine(decoders map[string]grantDecoder) map[string]grantDecoder {
 	for name, decode := range decoders {
-		calls[named(name)] = Call[Grant]{Script: named(name + "_in_line"), decode: func(m rueidis.RedisMessage) (Grant, error) {
-			return readInLine(m, decode)
-		}}
+		decoders[name] = func(m rueidis.RedisMessage) (Grant, error) { return readInLine(m, decode) }
 	}
-	return calls
+	return decoders
 }
 
 // LineKey returns the key of the wait list ("line") of a lock or a semaphore, which is also the
@@ -162,16 +163,15 @@ type LinePlace struct {
 // InLine returns call unchanged if t.Want is 0, or if the kind of lock (such as a fair lock) has no
 // wait list.
 func InLine(b *Buffer, call Call[Grant], t *LineTerms) Call[Grant] {
-	lined, waits := inLine[call.Script]
-	if !waits || t.Want == 0 {
+	script := inLine.of(call.Script)
+	if script == nil || t.Want == 0 {
 		return call
 	}
 	key := appendLineKey(make([]byte, 0, 256), t.Key, t.Variant)
 	text, keys := string(t.appendText(key)), len(call.Keys)+2 // the list's key and the encoded t share one allocation
 	words := append(b.reserve(keys+1+len(call.Args)), call.Keys...)
 	words = append(append(words, text[:len(key)], t.Channel, text[len(key):]), call.Args...)
-	lined.Keys, lined.Args = words[:keys:keys], words[keys:]
-	return lined
+	return Call[Grant]{script, words[:keys:keys], words[keys:], lineDecoders[call.Script.Name]}
 }
 
 func readInLine(m rueidis.RedisMessage, decode func(rueidis.RedisMessage) (Grant, error)) (g Grant, err error) {
@@ -210,7 +210,7 @@ func roleOf(mark string) LineRole {
 // is optional, and saves the script a search of the whole list.
 func LineLeave(t *LineTerms) Call[int] {
 	args := []string{t.ID(), t.Publish, strconv.FormatInt(max(t.Number, 0), 10)}
-	return Call[int]{lineLeave, []string{LineKey(t.Key, t.Variant)}, args, readInt}
+	return Call[int]{lineLeave(), []string{LineKey(t.Key, t.Variant)}, args, readInt}
 }
 
 // LineNews is what a message on a wait list's channel tells one waiter.
@@ -264,7 +264,7 @@ type LineEntry struct {
 // LineRead returns a call that reads the entries of a wait list in their order. key is a result of
 // [LineKey]. The result is empty if the key is missing or holds other data.
 func LineRead(key string) Call[[]LineEntry] {
-	return Call[[]LineEntry]{lineRead, []string{key}, nil, func(m rueidis.RedisMessage) ([]LineEntry, error) {
+	return Call[[]LineEntry]{lineRead(), []string{key}, nil, func(m rueidis.RedisMessage) ([]LineEntry, error) {
 		texts, err := m.AsStrSlice()
 		if err != nil || len(texts) < 2 || !strings.HasPrefix(texts[1], "notes ") {
 			return nil, err

@@ -3,7 +3,6 @@ package lua
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -12,15 +11,7 @@ import (
 var (
 	notesRenew = named("notes_renew")
 	// notedAs maps a script to its variant that also updates the holder's note.
-	notedAs = func() map[*Script]*Script {
-		all := make(map[*Script]*Script)
-		for _, s := range catalog {
-			if wrapped, isNoted := strings.CutSuffix(s.Name, "_noted"); isNoted {
-				all[named(wrapped)] = &s.Script
-			}
-		}
-		return all
-	}()
+	notedAs = wrappingsOf("noted")
 )
 
 // NotesKey returns the key of the hash that stores the holders' notes of a lock or a semaphore.
@@ -47,7 +38,7 @@ type Note struct {
 // Noted returns call unchanged if its script does not support notes, such as a renewal or a script
 // of a grouped lock.
 func Noted[T any](call Call[T], n Note) Call[T] {
-	script, decode := notedAs[call.Script], call.decode
+	script, decode := notedAs.of(call.Script), call.decode
 	if script == nil {
 		return call
 	}
@@ -80,13 +71,13 @@ func RenewNotes(key string, lease time.Duration, apart bool) Call[[]bool] {
 	if apart {
 		key = notes
 	}
-	return Call[[]bool]{notesRenew, []string{key, notes}, []string{millis(lease)}, readRenewed(1)}
+	return Call[[]bool]{notesRenew(), []string{key, notes}, []string{millis(lease)}, readRenewed(1)}
 }
 
 // InspectNotes returns a variant of an [Inspect] call that also reads State.Notes. It returns any
 // other call unchanged.
 func InspectNotes(call Call[State]) Call[State] {
-	if call.Script == inspect {
+	if call.Script == inspect() {
 		call.Keys = []string{call.Keys[0], call.Keys[1], NotesKey(call.Keys[0])}
 	}
 	return call
@@ -96,7 +87,7 @@ func InspectNotes(call Call[State]) Call[State] {
 // given fields. So the cost does not grow with the number of readers or waiters. InspectFields
 // returns any other call unchanged.
 func InspectFields(call Call[State], fields ...string) Call[State] {
-	if call.Script == inspect {
+	if call.Script == inspect() {
 		call.Keys, call.Args = []string{call.Keys[0], call.Keys[0], call.Keys[0]}, fields
 	}
 	return call

@@ -47,7 +47,7 @@ func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Tim
 	keys := []string{k.Counter, k.Channel, k.latch(ids), k.Permits, k.reservation()}
 	args := append(append(make([]string, 0, 10), ids, millis(lease), epochMillis(now), publish), w.args()...)
 	args = append(args, strconv.Itoa(k.Total), k.idle())
-	return Call[Grant]{permitsAcquire, keys, args, readCount}
+	return Call[Grant]{permitsAcquire(), keys, args, readCount}
 }
 
 // PermitsRelease builds the idempotent call that releases each given permit that is still held. If
@@ -58,7 +58,7 @@ func PermitsAcquire(k CounterKeys, ids string, lease time.Duration, now time.Tim
 // data.
 func PermitsRelease(k CounterKeys, ids string, block time.Duration, publish string) Call[Grant] {
 	keys := []string{k.Counter, k.Channel, k.latch(ids), k.Permits}
-	return Call[Grant]{permitsRelease, keys, []string{ids, millisOrZero(block), publish, k.idle()}, readCount}
+	return Call[Grant]{permitsRelease(), keys, []string{ids, millisOrZero(block), publish, k.idle()}, readCount}
 }
 
 // PermitsBlock builds the call that keeps a delayed [PermitsAcquire] for ids from running. The call
@@ -76,7 +76,7 @@ func PermitsBlock(k CounterKeys, ids string, block time.Duration) Call[Grant] {
 // call fails if a key holds other data.
 func PermitsReleaseAll(k CounterKeys, r Receipt, ids string, now time.Time, publish string) Call[Grant] {
 	args := []string{r.number(), ids, epochMillis(now), publish, k.idle()}
-	return Call[Grant]{permitsReleaseIDs, k.with(r, k.Permits), args, readCount}
+	return Call[Grant]{permitsReleaseIDs(), k.with(r, k.Permits), args, readCount}
 }
 
 // Move describes a change of held permits for [PermitsMove]. The permits with the ids From get a
@@ -102,14 +102,14 @@ func PermitsMove(k CounterKeys, r Receipt, m Move, now time.Time, publish string
 		way = "2"
 	}
 	args := []string{r.number(), m.From, m.To, lease, epochMillis(now), publish, way, k.idle()}
-	return Call[Grant]{permitsMove, k.with(r, k.Permits), args, readCount}
+	return Call[Grant]{permitsMove(), k.with(r, k.Permits), args, readCount}
 }
 
 // PermitsLease builds the call that reads a permit's remaining lease into Grant.TTL, where -1 ms
 // means that the permit never expires. Grant.Acquired is false if the permit is missing or expired.
 // The call fails if a key holds other data.
 func PermitsLease(k CounterKeys, id string, now time.Time) Call[Grant] {
-	return Call[Grant]{permitsLease, []string{k.Counter, k.Permits}, []string{id, epochMillis(now)}, readCount}
+	return Call[Grant]{permitsLease(), []string{k.Counter, k.Permits}, []string{id, epochMillis(now)}, readCount}
 }
 
 // PermitsCheck builds the call that reads the remaining lease of several holds. Each element of
@@ -130,7 +130,7 @@ func PermitsCheck(k CounterKeys, holds []string, now time.Time) Call[[]time.Dura
 		}
 		return leases, nil
 	}
-	return Call[[]time.Duration]{permitsCheck, []string{k.Counter, k.Permits}, append([]string{epochMillis(now)}, holds...), read}
+	return Call[[]time.Duration]{permitsCheck(), []string{k.Counter, k.Permits}, append([]string{epochMillis(now)}, holds...), read}
 }
 
 // PermitsRenew builds the call that renews several holds. Each element of holds contains one hold's
@@ -148,7 +148,7 @@ func PermitsRenewWithin(k CounterKeys, holds []string, lease time.Duration, now 
 		most = strconv.FormatInt(lag.Milliseconds(), 10)
 	}
 	args := append([]string{millisOrZero(lease), epochMillis(now), k.idle(), most}, holds...)
-	return Call[[]bool]{permitsRenew, []string{k.Counter, k.Permits}, args, readRenewed(len(holds))}
+	return Call[[]bool]{permitsRenew(), []string{k.Counter, k.Permits}, args, readRenewed(len(holds))}
 }
 
 // Permit describes a held permit, as [PermitsHeld] lists it.
@@ -163,7 +163,7 @@ type Permit struct {
 // data.
 func PermitsHeld(k CounterKeys, most int, now time.Time) Call[[]Permit] {
 	keys := []string{k.Counter, k.Permits, NotesKey(k.Counter)}
-	return Call[[]Permit]{permitsHeld, keys, []string{strconv.Itoa(most), epochMillis(now)}, readPermits}
+	return Call[[]Permit]{permitsHeld(), keys, []string{strconv.Itoa(most), epochMillis(now)}, readPermits}
 }
 
 func readPermits(m rueidis.RedisMessage) ([]Permit, error) {

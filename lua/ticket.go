@@ -27,7 +27,7 @@ func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict
 		counter = lock
 	}
 	args := []string{from, to, millis(lease), flag(strict)}
-	return Call[Grant]{transfer, []string{lock, counter, latch}, args, func(m rueidis.RedisMessage) (Grant, error) {
+	return Call[Grant]{transfer(), []string{lock, counter, latch}, args, func(m rueidis.RedisMessage) (Grant, error) {
 		n, err := readNumbers(m)
 		return Grant{Acquired: n[0] == 1, Token: n[1], Shortened: n[2] == 1}, err
 	}}
@@ -37,7 +37,7 @@ func Transfer(lock, counter, latch, from, to string, lease time.Duration, strict
 // the hash field to which [Transfer] has moved the lock. Grant.Acquired is true on success, and
 // false if the ticket does not hold the lock. The call is safe to repeat.
 func TicketExtend(lock, ticket string, lease time.Duration) Call[Grant] {
-	return Call[Grant]{ticketExtend, []string{lock, NotesKey(lock)}, []string{ticket, millis(lease)}, readEntry}
+	return Call[Grant]{ticketExtend(), []string{lock, NotesKey(lock)}, []string{ticket, millis(lease)}, readEntry}
 }
 
 // TicketReturn returns a call that gives a lock back to its ticket, which undoes a [Transfer]. The
@@ -47,18 +47,18 @@ func TicketExtend(lock, ticket string, lease time.Duration) Call[Grant] {
 // On success, Grant.Acquired is true, and the caller must [Alert] the waiters. Grant.Acquired is
 // false if the owner "from" does not hold the lock.
 func TicketReturn(lock, from, ticket string, lease time.Duration) Call[Grant] {
-	return Call[Grant]{ticketReturn, []string{lock, NotesKey(lock)}, []string{from, ticket, millis(lease)}, readEntry}
+	return Call[Grant]{ticketReturn(), []string{lock, NotesKey(lock)}, []string{from, ticket, millis(lease)}, readEntry}
 }
 
 // Alert returns a call that wakes all waiters of a held lock, so that they try again and learn its
 // new TTL. The result carries no information, and a failure to publish is not reported.
 func Alert(lock, channel, publish string) Call[Release] {
-	return Call[Release]{alert, []string{lock, channel}, []string{publish}, readRelease}
+	return Call[Release]{alert(), []string{lock, channel}, []string{publish}, readRelease}
 }
 
 // FairAlert is like [Alert], but wakes each waiter in a fair lock's queue.
 func FairAlert(k FairKeys, publish string) Call[Release] {
-	return Call[Release]{fairAlert, []string{k.Lock, k.Queue}, nil, func(m rueidis.RedisMessage) (Release, error) {
+	return Call[Release]{fairAlert(), []string{k.Lock, k.Queue}, nil, func(m rueidis.RedisMessage) (Release, error) {
 		_, wake, err := readTurn(m, k.Channel, publish)
 		return Release{Held: true, wake: wake}, err
 	}}
