@@ -14,9 +14,14 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// bufferSize is that of each direction of a connection. Requests and replies are short; the default
-// of rueidis is half a megabyte.
-const bufferSize = 64 << 10
+const (
+	// bufferSize is the size of each direction's buffer. Requests and replies are short, and a client
+	// of a large cluster has hundreds of connections. The default of rueidis is half a megabyte.
+	bufferSize = 8 << 10
+	// smallRingScale gives rueidis room for 2^4 requests in place of 2^10, which saves 0.4 MB. That
+	// is enough for one request or pipeline at a time, beside pings and a renewed log-in.
+	smallRingScale = 4
+)
 
 // maxSilence is for how long a server that was asked something may be silent, before another
 // connection is made beside the first. It is shorter than the timeouts of requests and renewals, so
@@ -73,6 +78,9 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		Dialer:           net.Dialer{Timeout: cfg.ConnectTimeout, KeepAlive: pingInterval(cfg)},
 		ConnWriteTimeout: cfg.Timeout,
 		DialCtxFn:        d.dial,
+	}
+	if to.Alone {
+		o.RingScaleEachConn, o.BlockingPoolSize = smallRingScale, 1
 	}
 	if to.Sentinel {
 		o.Username, o.Password, o.SelectDB = cfg.SentinelUsername, cfg.SentinelPassword, 0
