@@ -83,7 +83,7 @@ func (w *watchdog) renewAll(due []*hold) {
 func (w *watchdog) renewOn(batches []*batch) {
 	var moving sync.WaitGroup
 	defer moving.Wait()
-	lane := w.session.NewRenewals()
+	lane, validity := w.session.NewRenewals(), w.leastValidity(batches)
 	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
 		sent, calls := w.calls(some)
 		results := lane.Send(calls, w.noteRenewals(some, false))
@@ -101,8 +101,21 @@ func (w *watchdog) renewOn(batches []*batch) {
 			lane.Then(result, some[i].permits, func() { w.renewed(some[i], sent, *result) })
 		}
 	}
-	lane.Confirm()
+	lane.Confirm(validity)
 	lane.Report(batches[0].keys.Counter, "permits")
+}
+
+// leastValidity returns the shortest time for which a hold in the batches is still valid.
+func (w *watchdog) leastValidity(batches []*batch) time.Duration {
+	w.session.Mu.Lock()
+	defer w.session.Mu.Unlock()
+	least, now := clock.Forever, w.session.Now()
+	for _, b := range batches {
+		for _, h := range b.holds {
+			least = min(least, h.validUntil.Sub(now))
+		}
+	}
+	return least
 }
 
 // renewApart renews a batch whose two keys can be on two nodes, with a script for each.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -58,10 +59,11 @@ const (
 // built from the snapshot, so that building it does not need the client's mutex.
 type renewing struct {
 	ownerState *ownerState
-	epoch      uint32 // the value of record.Epoch; if that changes, the reply is out of date
-	exclusive  bool   // true if the owner has exclusive holds
-	shared     bool   // true if the owner has shared holds
-	noted      bool   // true if the owner has stored a WithNote text, whose TTL must be renewed too
+	validUntil clock.Instant // when the first hold expires without the renewal
+	epoch      uint32        // the value of record.Epoch; if that changes, the reply is out of date
+	exclusive  bool          // true if the owner has exclusive holds
+	shared     bool          // true if the owner has shared holds
+	noted      bool          // true if the owner has stored a WithNote text, whose TTL must be renewed too
 }
 
 // renewal converts the snapshot to the arguments that the lock kind's renewal script needs.
@@ -101,7 +103,7 @@ func (e *Engine) renewAll(batches [][]*ownerState) {
 // applies the replies. It returns the locks that the next phase must retry, as batches of one lock
 // each. In phaseMoving every result is final, and nothing is returned.
 func (e *Engine) renewBatches(sender *session.Renewals, batches [][]*ownerState, phase renewalPhase) (retry [][]*ownerState) {
-	defer sender.Confirm()
+	validity := clock.Forever
 	maxLocks := maxPipelineLocks
 	if phase == phaseMoving {
 		maxLocks = maxPipelineMovingLocks
@@ -126,9 +128,13 @@ func (e *Engine) renewBatches(sender *session.Renewals, batches [][]*ownerState,
 				}
 				continue
 			}
+			for _, r := range live[i] {
+				validity = min(validity, r.validUntil.Sub(sent))
+			}
 			sender.Then(result, len(live[i]), func() { e.renewed(live[i], sent, *result) })
 		}
 	}
+	sender.Confirm(validity)
 	return retry
 }
 
@@ -227,6 +233,7 @@ func (e *Engine) stillHeldIn(batch []*ownerState) []renewing {
 		if len(o.holds) > 0 {
 			held = append(held, renewing{
 				ownerState: o,
+				validUntil: o.validUntilLocked(),
 				epoch:      o.record.Epoch(),
 				exclusive:  o.countLocked(lease.Exclusive) > 0,
 				shared:     o.countLocked(lease.Shared) > 0,

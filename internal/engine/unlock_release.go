@@ -145,7 +145,7 @@ func (u *unlockCall) sendRelocking(ctx context.Context, result *releaseReply) (e
 		if err == nil && result.Held && c.count > 0 {
 			// A release that leaves other holds also resets their lease. As after a renewal, the
 			// new lease counts only when the replicas have confirmed it.
-			confirmErr := s.Confirm(ctx, result.by, c.lock.Key, c.lease)
+			confirmErr := s.Confirm(ctx, result.by, c.lock.Key, c.lease, 0)
 			c.unreplicated = confirmErr != nil
 		}
 		if result.Receivers > 0 {

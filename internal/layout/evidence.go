@@ -25,6 +25,18 @@ type View struct {
 	Heard map[string]time.Duration
 }
 
+// ForVotes returns a copy of the view that is small enough to keep for each voter. The copy has no
+// replicas and aliases, and its sets of slots are empty: only a master without slots has a nil set.
+func (v View) ForVotes() View {
+	v.Aliases, v.Replicas, v.Claims = nil, nil, slices.Clone(v.Claims)
+	for i, c := range v.Claims {
+		if c.Slots != nil {
+			v.Claims[i].Slots = SlotSet{}
+		}
+	}
+	return v
+}
+
 // Evidence is the layout in force and what it rests on. It never changes; see next.
 type Evidence struct {
 	Servers map[string]string // the cluster's nodes, or the sentinels: id and address
@@ -100,7 +112,7 @@ func (e *Evidence) repeatedBy(anew *Evidence) bool {
 
 // Quorum says whether so many of the known servers can speak for all: a majority, or three. Large
 // deployments are not asked in full, and sentinels never forget one that has left.
-func Quorum(agreeing, known int) bool { return 2*agreeing > known || agreeing >= 3 }
+func Quorum(agreeing, known int) bool { return 2*agreeing > known || agreeing >= enoughViews }
 
 // OfCluster says whether the masters are among the servers, which they are not below sentinels.
 func (e *Evidence) OfCluster() bool {

@@ -7,8 +7,11 @@ import (
 	"slices"
 )
 
-// askMasters is how many masters of a cluster are asked, beside the configured servers.
+// askMasters is how many masters of a cluster one scan asks.
 const askMasters = 5
+
+// enoughViews is how many servers can speak for a deployment of any size.
+const enoughViews = 3
 
 // ToAsk returns the addresses to ask beside the configured ones, which can be a minority that is
 // out of date. They are those of all known servers. In a cluster some masters will do, if there are
@@ -28,6 +31,31 @@ func (e *Evidence) ToAsk() []string {
 	}
 	rand.Shuffle(len(masters), func(i, j int) { masters[i], masters[j] = masters[j], masters[i] })
 	return masters[:min(len(masters), askMasters)]
+}
+
+// Sample returns a few addresses that are enough for the next scan of a cluster: random masters,
+// filled up with seeds in a small cluster. Sample returns nil unless three masters have confirmed
+// the layout in the last scan. The scan then needs all seeds, whose names may lead elsewhere now.
+func (e *Evidence) Sample(seeds []string) []string {
+	if e == nil || !e.Doubted.IsZero() {
+		return nil
+	}
+	confirming := 0
+	for _, c := range e.Claims {
+		if c.InForce && c.own {
+			confirming++
+		}
+	}
+	if confirming < enoughViews {
+		return nil
+	}
+	sample := e.ToAsk()
+	for _, i := range rand.Perm(len(seeds)) {
+		if len(sample) < askMasters && !slices.Contains(sample, seeds[i]) {
+			sample = append(sample, seeds[i])
+		}
+	}
+	return sample
 }
 
 // NeedsOthers says whether a first layout rests on too little: on no majority of the sentinels, or

@@ -12,8 +12,8 @@ import (
 type Deployment interface {
 	// Membership returns the same pointer as long as there is nothing new.
 	Membership() *Membership
-	// AskVoter asks the voter at an address about this master.
-	AskVoter(ctx context.Context, address string) (Vote, error)
+	// VoteIn returns what a voter's reply says about this master. It must not block.
+	VoteIn(b *Ballot) Vote
 	// AskReplica asks a server for its role. The role is empty if no server listens at the address.
 	AskReplica(ctx context.Context, address string) (layout.Role, error)
 	// MasterOf is the master of a key by the present layout; nil: nobody.
@@ -41,6 +41,13 @@ type Membership struct {
 	Replaced bool
 }
 
+// Ballot is one reply of a voter, from which each master reads its own [Vote].
+type Ballot struct {
+	View   layout.View
+	Asked  time.Time // when the query was sent; the [Poller] sets this field
+	serial int       // numbers the replies from 1, so that a master reads each reply only once
+}
+
 // Vote is what one voter says of a master.
 type Vote struct {
 	By       string    // the voter's id
@@ -49,5 +56,6 @@ type Vote struct {
 	// Others says, by their ids, when it has heard from other voters.
 	Others map[string]time.Time
 
-	asked time.Time
+	asked  time.Time // see Ballot.Asked
+	serial int       // see Ballot.serial
 }

@@ -23,6 +23,9 @@
 // replicas of the master before it ([Master.Inherit]). While a replica's last answer is that it is
 // promoted, no acknowledgements make the master complete, for twice Timeout at most.
 //
+// One [Poller] queries the voters for all masters of a client. After a replica has gone missing, it
+// queries all voters. While the replica stays away, it queries a cluster's voters in rotation.
+//
 // # Are there enough copies?
 //
 // A grant needs one replica while the master hears from one. Without voters, it waits for a silent

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -15,26 +14,21 @@ const (
 	longestRound = roundLasts * 3 / 4
 )
 
-// inquiry asks the voters and the replicas in rounds, while writes need that. A question goes on
-// after its round, since a forced failover is at first known to one sentinel only. See question.go.
+// inquiry queries a master's replicas and has the voters polled, in rounds, while writes need that.
 type inquiry struct {
-	running bool
-	news    chan struct{}       // closed when the tracker learns something; nil: no write waits
-	open    map[party]*question // the questions that are on their way
-	late    map[party]bool      // whose last answer was not prompt
-	key     string              // of a lock here
+	running  bool
+	news     chan struct{} // closed when the tracker learns something; nil: no write waits
+	replicas *querier
+	key      string // of a lock here
 
-	after func(time.Duration) <-chan time.Time // time.After, unless a test wakes the client late
-}
-
-func newInquiry() inquiry {
-	return inquiry{open: make(map[party]*question), late: make(map[party]bool), after: time.After}
-}
-
-// party is a voter or a replica.
-type party struct {
-	address string
-	voter   bool
+	// recovered is set if all replicas have acknowledged a write since the last round.
+	recovered bool
+	// renewal is the doubt of the latest renewal that has stopped waiting for the reply to WAIT.
+	renewal doubt
+	// doubtBegan is when the first round of the tracker's doubt began.
+	doubtBegan time.Time
+	// nextBallot is closed when the Poller has a reply that the tracker has not seen.
+	nextBallot <-chan struct{}
 }
 
 // awaitNewsLocked is for a write that waits at a doubted master.
@@ -71,49 +65,111 @@ func (m *Master) inquireLocked() {
 	})
 }
 
-// round asks everybody once. It counts for grants only if no question has time left at its end. It
+// round queries replicas and voters once. It counts for grants only if no question has time left at its end. It
 // does not wait that time out, because renewals and the voters' answers need further rounds.
 func (m *Master) round() {
 	began := time.Now()
-	asked, open := m.beginRound()
-	awaitAll(asked, began.Add(min(longestRound, m.cfg.LockWatchdogTimeout/9)))
+	waits, pollVoters := m.beginRound()
+	votes := pollVoters()
+	polled := time.Now()
+	open := append(m.inquiry.replicas.inFlight(), m.poller.queries.inFlight()...)
+	began = earlier(began, votes.began) // a round is as old as its oldest query
+	awaitAll(append(waits, votes.waits...), polled.Add(min(longestRound, m.cfg.LockWatchdogTimeout/9)))
 	m.endRound(&m.tracker.hurried, began)
-	if awaitAll(open, began.Add(longestRound)) {
+	if awaitAll(open, polled.Add(longestRound)) {
 		m.endRound(&m.tracker.ended, began)
 	}
 	m.mu.Lock()
 	key, idle := m.inquiry.key, !m.working
+	state, _ := m.verdictLocked(time.Now(), write{})
+	goesOnAlone := state == backed && m.tracker.listComesWithWrites()
 	m.mu.Unlock()
-	if idle { // only a write shows whether the replicas are back
+	if idle && !goesOnAlone { // only a write shows whether the replicas are back
 		m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), unawaited: true})
 	}
 }
 
-// beginRound returns the ends of the waits for this round's questions, and for all open questions.
-func (m *Master) beginRound() (asked, open []<-chan struct{}) {
+// beginRound queries the replicas, and returns the waits for their replies. The caller must then
+// call pollVoters, which can pause, and therefore must run without Master.mu.
+func (m *Master) beginRound() (waits []<-chan struct{}, pollVoters func() poll) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t, in := &m.tracker, &m.inquiry
 	t.begun++
-	var parties []party
-	for _, address := range t.membership.Voters {
-		parties = append(parties, party{address, true})
+	newDoubt := t.doubt.round == t.begun
+	if newDoubt || in.recovered { // a server that was slow in an earlier doubt gets its full time again
+		in.replicas.forgetSlow()
+		m.poller.queries.forgetSlow()
+		in.recovered = false
 	}
+	waits = m.queryReplicasLocked(newDoubt)
+	membership := t.membership
+	switch {
+	case newDoubt:
+		in.doubtBegan = time.Now()
+		return waits, func() poll { return m.poller.pollAll(m.server.Life(), membership, firstVoteWait(&m.cfg)) }
+	case in.renewal.round == t.begun:
+		return waits, func() poll { return m.poller.pollAll(m.server.Life(), membership, replyWait(&m.cfg)) }
+	default:
+		m.readVotesLocked()
+		unusable := t.votersToRequery(time.Now(), later(t.doubt.since, in.renewal.since))
+		return waits, func() poll { return m.poller.pollSome(membership, unusable) }
+	}
+}
+
+// queryReplicasLocked asks the replicas for their roles. A query that is in flight is repeated only
+// in a new doubt, because its reply may predate the promotion.
+func (m *Master) queryReplicasLocked(newDoubt bool) (waits []<-chan struct{}) {
+	t, queries := &m.tracker, m.inquiry.replicas
+	var addresses []string
 	for _, p := range t.membership.Peers {
-		parties = append(parties, party{p.Address, false})
+		addresses = append(addresses, p.Address)
 	}
-	newDoubt := t.doubt.round == t.begun // who was late in an earlier doubt has its whole time again
-	maps.DeleteFunc(in.late, func(p party, _ bool) bool { return newDoubt || !slices.Contains(parties, p) })
-	for i, p := range parties {
-		if p.address == "" || slices.Index(parties, p) < i {
-			continue
+	queries.keepOnly(addresses)
+	for _, address := range distinct(addresses) {
+		wait := replyWait(&m.cfg)
+		if t.isLongGone(address) {
+			wait = briefWait
 		}
-		if in.open[p] == nil || newDoubt {
-			asked = append(asked, m.askLocked(p, m.answerTimeLocked(p, newDoubt)))
+		if newDoubt || queries.status(address).inFlight == nil {
+			waits = append(waits, queries.start(address, wait))
 		}
-		open = append(open, in.open[p].over)
 	}
-	return asked, open
+	return waits
+}
+
+// queryReplica asks one replica for its role, and passes the reply to the tracker.
+func (m *Master) queryReplica(address string) error {
+	sent := time.Now()
+	role, err := m.deployment.AskReplica(m.server.Life(), address)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.tracker.peerSaid(time.Now(), address, sent, role)
+	m.announceLocked()
+	return nil
+}
+
+// readVotesLocked passes the Poller's new replies to the tracker. A reply that was requested before
+// the doubt's first round, perhaps for another master, can only count against this master.
+func (m *Master) readVotesLocked() {
+	t, in := &m.tracker, &m.inquiry
+	if in.nextBallot != nil && isPending(in.nextBallot) {
+		return
+	}
+	in.nextBallot = m.poller.read(t.membership.Voters, func(address string, b *Ballot) {
+		if t.votes[address].serial == b.serial {
+			return
+		}
+		vote := m.deployment.VoteIn(b)
+		vote.serial, vote.asked = b.serial, b.Asked
+		predatesDoubt := t.doubt.round > t.begun || b.Asked.Before(in.doubtBegan)
+		if !predatesDoubt || vote.Failover || vote.Heard.IsZero() {
+			t.votes[address] = vote
+		}
+	})
 }
 
 func (m *Master) endRound(last *round, began time.Time) {

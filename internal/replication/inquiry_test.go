@@ -26,9 +26,11 @@ type witness struct {
 
 func (w *witness) Membership() *Membership { return &w.membership }
 
-func (w *witness) AskVoter(context.Context, string) (Vote, error) {
+func (*witness) VoteIn(*Ballot) Vote { return Vote{} }
+
+func (w *witness) askVoter(string) (Ballot, error) {
 	w.votes.Add(1)
-	return Vote{}, nil
+	return Ballot{}, nil
 }
 
 // AskReplica answers with the role that the replica had when the question began.
@@ -49,7 +51,7 @@ func inquiring(t *testing.T, answerTakes time.Duration) (*Master, *witness) {
 	w := &witness{membership: Membership{Peers: []layout.Peer{{Address: "replica", Announced: "replica"}}}}
 	w.takes.Store(int64(answerTakes))
 	server := conn.NewServer(cfg, conn.ServerOptions{})
-	m := New(server, w, cfg, slog.New(slog.DiscardHandler))
+	m := New(server, w, NewPoller(cfg, w.askVoter), cfg, slog.New(slog.DiscardHandler))
 	m.working = true // so that no round sends a dummy write
 	m.tracker.scanned(&w.membership)
 	m.tracker.counted(layout.Replication{History: "old"}, 0)
@@ -86,7 +88,7 @@ func TestRoundDoesNotCountTheTimeInWhichTheClientStalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, w := inquiring(t, 900*time.Millisecond)
-		m.inquiry.after = func(d time.Duration) <-chan time.Time { return time.After(d + 100*time.Millisecond) }
+		m.inquiry.replicas.after = func(d time.Duration) <-chan time.Time { return time.After(d + 100*time.Millisecond) }
 		promote(m, w)
 		requireReplaced(t, m)
 	})

@@ -21,6 +21,7 @@ const backedSoon = 2 * time.Second
 type Master struct {
 	server     *conn.Server
 	deployment Deployment
+	poller     *Poller
 	cfg        config.Config
 	log        *slog.Logger
 	waiting    conn.Watcher   // of those who wait for their commits
@@ -49,11 +50,12 @@ type Master struct {
 }
 
 // New makes no connection yet. cfg has its defaults filled in.
-func New(server *conn.Server, d Deployment, cfg config.Config, log *slog.Logger) *Master {
+func New(server *conn.Server, d Deployment, poller *Poller, cfg config.Config, log *slog.Logger) *Master {
 	m := &Master{
 		server: server, deployment: d, cfg: cfg, log: log, tracker: newTracker(cfg),
-		inquiry: newInquiry(),
+		poller: poller,
 	}
+	m.inquiry.replicas = newQuerier(&cfg, m.queryReplica)
 	m.tracker.roster.listed = time.Now()
 	return m
 }
@@ -65,6 +67,7 @@ func (m *Master) Close() {
 	m.unacked.stop()
 	m.mu.Unlock()
 	m.work.Wait()
+	m.inquiry.replicas.work.Wait()
 	m.loseAll()
 }
 
@@ -115,20 +118,18 @@ func (m *Master) ConfirmAsGrant(ctx context.Context, key string) error {
 }
 
 // Confirm is ConfirmAsGrant for renewals of a lease. By default these need no copy. So if WAIT is
-// slow, or can't be sent, the voters confirm them, and they wait behind no grant.
-func (m *Master) Confirm(ctx context.Context, key string, lease time.Duration) error {
+// slow, or can't be sent, the voters confirm them, and they wait behind no grant. validity is
+// how long the holds stay valid without this renewal, or 0 if a caller is waiting for the result.
+func (m *Master) Confirm(ctx context.Context, key string, lease, validity time.Duration) error {
 	if m.NeedsNoWait() || m.cfg.CheckLockSyncedSlaves.Count() > 0 {
 		return m.ConfirmAsGrant(ctx, key)
 	}
 	now, job := time.Now(), &commit{key: key, dummy: dummyKeyOf(key)}
-	m.mu.Lock()
-	w := write{leaseEnds: now.Add(lease), unanswered: &doubt{now, m.tracker.begun + 1}}
-	m.mu.Unlock()
 	if !m.enqueue(job) {
 		return errFailover
 	}
 	defer m.withdraw(job)
-	brief := time.NewTimer(min(stragglers, m.cfg.LockWatchdogTimeout/18))
+	brief := time.NewTimer(m.waitBeforePoll(validity))
 	defer brief.Stop()
 	select {
 	case <-job.done:
@@ -138,7 +139,30 @@ func (m *Master) Confirm(ctx context.Context, key string, lease time.Duration) e
 	case <-brief.C:
 	case <-ctx.Done():
 	}
+	w := write{leaseEnds: now.Add(lease)}
+	m.mu.Lock()
+	if !job.waited {
+		w.unanswered = &doubt{now, m.tracker.begun + 1}
+		m.inquiry.renewal = doubt{later(now, m.inquiry.renewal.since), w.unanswered.round}
+	}
+	m.mu.Unlock()
 	return m.await(ctx, w, job)
+}
+
+// waitBeforePoll returns how long a renewal waits for the reply to WAIT, before it has all voters
+// polled. A healthy master can need three round trips: for the previous batch, for its list of
+// replicas, and for WAIT. Holds with much validity left can also wait for a slow replica.
+func (m *Master) waitBeforePoll(validity time.Duration) time.Duration {
+	wait := max(stragglers+3*m.BatchTrip(), validity/18)
+	return min(wait, m.cfg.LockWatchdogTimeout/18, max(m.cfg.Timeout/3, stragglers))
+}
+
+// waitAtDoubted is how long a write waits at a doubted master.
+func (m *Master) waitAtDoubted(w write) time.Duration {
+	if !w.leaseEnds.IsZero() {
+		return backedSoon
+	}
+	return backedSoon + firstVoteWait(&m.cfg) - replyWait(&m.cfg)
 }
 
 // await returns the verdict on a write, and waits for a while if the master is doubted. job is the
@@ -156,10 +180,11 @@ func (m *Master) await(ctx context.Context, w write, job *commit) error {
 			m.mu.Unlock()
 			return m.concluded(err)
 		}
-		news := m.awaitNewsLocked()
+		news, nextBallot := m.awaitNewsLocked(), m.inquiry.nextBallot
 		m.mu.Unlock()
 		select {
 		case <-news:
+		case <-nextBallot:
 		case <-limit.C:
 			return m.concluded(err)
 		case <-ctx.Done():
@@ -174,11 +199,17 @@ func (m *Master) await(ctx context.Context, w write, job *commit) error {
 func (m *Master) judgeLocked(w write) (state, error) {
 	now := time.Now()
 	m.tracker.scanned(m.deployment.Membership())
-	s, err := m.tracker.judge(now, w)
+	s, err := m.verdictLocked(now, w)
 	if s < complete && now.Sub(m.tracker.ended.began) >= roundLasts/2 {
 		m.inquireLocked()
 	}
 	return s, err
+}
+
+// verdictLocked returns the tracker's verdict on a write, with the voters' latest replies.
+func (m *Master) verdictLocked(now time.Time, w write) (state, error) {
+	m.readVotesLocked()
+	return m.tracker.judge(now, w)
 }
 
 // concluded notes a verdict on the master, and returns it.

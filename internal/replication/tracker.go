@@ -160,6 +160,18 @@ func (t *tracker) halfHaveHeard(now, since time.Time) bool {
 	return 2*t.countBackers(now, since) >= t.membership.Size
 }
 
+// votersToRequery returns nil if half of the voters have heard from the master lately, and since a
+// time. Otherwise it returns the voters that have not.
+func (t *tracker) votersToRequery(now, since time.Time) []string {
+	if t.halfHaveHeard(now, since) {
+		return nil
+	}
+	oldest := later(now.Add(-backingLasts), since)
+	return slices.DeleteFunc(slices.Clone(t.membership.Voters), func(address string) bool {
+		return !t.votes[address].Heard.Before(oldest)
+	})
+}
+
 // countBackers counts the voters that have heard from the master lately, and since a time. A voter
 // that does not answer this client counts if such a voter has heard from it.
 func (t *tracker) countBackers(now, since time.Time) int {

@@ -54,6 +54,7 @@ func (m *Master) plan(awaited bool) plan {
 	defer m.mu.Unlock()
 	t, s, now := &m.tracker, &m.sender, time.Now()
 	t.scanned(m.deployment.Membership())
+	m.readVotesLocked()
 	p := plan{all: t.answering, least: min(t.there+t.unknown, 1)}
 	p.briefly, p.within = m.timeoutsLocked(now, awaited)
 	if t.hoped == t.copies && t.enoughCopies(now) {
@@ -88,6 +89,12 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within ti
 		briefly = within // a replica that is only distant must not count as missing
 	}
 	return briefly, within
+}
+
+// listComesWithWrites reports whether a master with voters has lost all its replicas. Each batch
+// then ends with INFO, which shows a replica's return without any further request.
+func (t *tracker) listComesWithWrites() bool {
+	return t.membership.Size > 0 && len(t.info.Replicas) == 0 && !t.isAlone()
 }
 
 // willLackOne says whether a write that waits for so many replicas will probably lack one.
@@ -239,12 +246,12 @@ func (m *Master) judgeBatch(writtenBy time.Time, acks int, written []*commit) (a
 	}
 	t.acknowledged(now, writtenBy, acks)
 	if t.isComplete() {
-		clear(m.inquiry.late) // who was late in an earlier doubt has its whole time in the next
+		m.inquiry.recovered = true
 	}
 	for _, job := range written {
 		job.waited = true
 	}
-	s, err := t.judge(now, write{})
+	s, err := m.verdictLocked(now, write{})
 	// The dummy write after a round must not begin the next round, or an idle client would ask for
 	// ever.
 	if s < complete && (len(written) > 1 || !written[0].unawaited || t.copies > 0 && len(m.unacked.list) > 0) {
@@ -270,13 +277,19 @@ func (m *Master) askInfo(p plan) rueidis.RedisResult {
 	return m.exchange(p.commands(m.sender.conn.B(), nil))[0]
 }
 
-// listReplicas asks for the list of replicas when that is unknown, or was asked long ago. Where a
-// number is demanded, INFO can travel with the next batch.
+// listReplicas asks for the list of replicas when that is unknown, or was asked long ago. Where
+// the next batch is followed by INFO anyway, an old list is good enough.
 func (m *Master) listReplicas() error {
 	if m.NeedsNoWait() { // Survey has found that out while the batch was queued
 		return nil
 	}
-	if until := m.sender.listUntil; time.Now().Before(until) || m.tracker.demanded > 0 && !until.IsZero() {
+	if time.Now().Before(m.sender.listUntil) {
+		return nil
+	}
+	m.mu.Lock()
+	withBatch := m.tracker.demanded > 0 || m.tracker.listComesWithWrites()
+	m.mu.Unlock()
+	if withBatch && !m.sender.listUntil.IsZero() {
 		return nil
 	}
 	err := m.readInfo(m.askInfo(plan{info: true}), 0)

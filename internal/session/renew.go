@@ -17,13 +17,14 @@ import (
 
 // Confirm waits until a lease that master has just set on key is safe against a failover. It
 // returns nil immediately if the topology has no replicas. An error wraps fault.ErrNotReplicated.
-func (s *Session) Confirm(ctx context.Context, master *topology.Node, key string, lease time.Duration) error {
+// validity is how long the holds stay valid without the new lease, or 0 to confirm without delay.
+func (s *Session) Confirm(ctx context.Context, master *topology.Node, key string, lease, validity time.Duration) error {
 	if !s.Servers.Replicates() {
 		return nil
 	}
 	reqCtx := WithTimeout(ctx, s.Timeouts.Grant)
 	defer reqCtx.End()
-	return master.Writes.Confirm(reqCtx, key, lease)
+	return master.Writes.Confirm(reqCtx, key, lease, validity)
 }
 
 // Renewals sends the renewals of a group of locks or permits, in rounds. In each round the caller
@@ -136,12 +137,14 @@ func Replied(err error) bool { return err == nil || errors.Is(err, fault.ErrNotR
 // then runs the callbacks that Then has postponed. A result that the replicas did not confirm keeps
 // its Value, but gets the error fault.ErrNotReplicated. Such a renewal must not count, because a
 // replica that becomes master may still have the old, earlier expiry.
-func (r *Renewals) Confirm() {
+//
+// validity is the shortest time for which one of the holds stays valid without this round.
+func (r *Renewals) Confirm(validity time.Duration) {
 	s := r.session
 	var confirmations sync.WaitGroup
 	for master, u := range r.renewed {
 		confirmations.Go(func() {
-			err := s.WrapRequestErr(s.Confirm(s.Life, master, u.key, s.Config.LockWatchdogTimeout))
+			err := s.WrapRequestErr(s.Confirm(s.Life, master, u.key, s.Config.LockWatchdogTimeout, validity))
 			for _, result := range u.results {
 				result.Err = err
 			}
@@ -171,7 +174,7 @@ func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
 	ctx.rank = conn.Urgent
 	renewed, master, err := topology.Send(ctx, s.Servers, c, topology.Direct)
 	if err == nil {
-		err = s.Confirm(s.Life, master, c.Keys[0], s.Config.LockWatchdogTimeout)
+		err = s.Confirm(s.Life, master, c.Keys[0], s.Config.LockWatchdogTimeout, 0)
 	}
 	return renewed, s.WrapRequestErr(err)
 }

@@ -78,11 +78,19 @@ func (t *Topology) nodesAt(addresses []string, as askedAs) (nodes []*Node) {
 func (t *Topology) askViews(
 	ctx context.Context, as askedAs, ask func(context.Context, *Node) (layout.View, error),
 ) (next *layout.Evidence, last layout.Inquiry[layout.View], err error) {
-	asked := t.nodesToAsk(as)
-	next, err = askAll(ctx, t, asked, ask, func(r layout.Inquiry[layout.View]) (*layout.Evidence, error) {
+	decide := func(r layout.Inquiry[layout.View]) (*layout.Evidence, error) {
 		last = r
 		return t.evidence.Next(r, t.cfg.LockWatchdogTimeout)
-	})
+	}
+	if sample := t.evidence.Sample(t.seeds()); sample != nil {
+		brief, cancel := context.WithTimeout(ctx, t.cfg.Timeout/2) // leaves time for the seeds
+		defer cancel()
+		if next, err = askAll(brief, t, t.nodesAt(sample, as), ask, decide); err == nil {
+			return next, last, nil
+		}
+	}
+	asked := t.nodesToAsk(as)
+	next, err = askAll(ctx, t, asked, ask, decide)
 	if t.evidence != nil || err != nil || !next.NeedsOthers(last.Answers) {
 		return next, last, err
 	}

@@ -26,11 +26,31 @@ const (
 	retireAfter = 30 * time.Second
 )
 
-// RequestRefresh tells the follower that the layout may be out of date. It never blocks.
+// RequestRefresh reports a failure that may lead to a failover. The follower then scans at short
+// intervals for troubleLasts. RequestRefresh never blocks.
 func (t *Topology) RequestRefresh() {
+	t.failed.Store(true)
+	t.requestOneRefresh()
+}
+
+// requestOneRefresh has the follower scan once, which is enough after MOVED: the slot already has
+// its new master. If the scan misses that, the next MOVED requests another scan.
+func (t *Topology) requestOneRefresh() {
 	select {
 	case t.refreshRequested <- struct{}{}:
 	default:
+	}
+}
+
+// dropMovedRequest is called just before a scan, which also serves the MOVED replies since the
+// first one. A request because of a failure stays, so that the follower notes its time.
+func (t *Topology) dropMovedRequest() {
+	select {
+	case <-t.refreshRequested:
+	default:
+	}
+	if t.failed.Load() {
+		t.requestOneRefresh()
 	}
 }
 
@@ -88,7 +108,7 @@ func (t *Topology) follow() {
 		backoff.WithInitialInterval(minGap), backoff.WithMaxInterval(maxGap), backoff.WithMaxElapsedTime(0))
 	timer := time.NewTimer(t.cfg.ScanInterval)
 	defer timer.Stop()
-	var trouble time.Time // when a request met some last
+	var requested, trouble time.Time // of the last request for a scan, and of the last failure
 	var last error
 	for gap := minGap; ; {
 		select {
@@ -96,14 +116,19 @@ func (t *Topology) follow() {
 			return
 		case <-timer.C:
 		case <-t.refreshRequested:
-			if time.Since(trouble) > troubleLasts {
+			failed := t.failed.Swap(false)
+			if time.Since(requested) > troubleLasts || failed && time.Since(trouble) > troubleLasts {
 				pace.Reset()
 				gap = minGap
 			}
-			trouble = time.Now()
+			requested = time.Now()
+			if failed {
+				trouble = requested
+			}
 			if !conn.Sleep(t.life, gap) {
 				return
 			}
+			t.dropMovedRequest()
 		}
 		changed, err := t.refresh(t.life)
 		if t.life.Err() != nil {

@@ -61,7 +61,7 @@ func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node
 	}
 	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
 	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow)
-	n.Writes = replication.New(n.Server, around{t, n}, t.cfg, t.log)
+	n.Writes = replication.New(n.Server, around{t, n}, t.poller, t.cfg, t.log)
 	return n
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -31,6 +32,7 @@ func bare(t *testing.T, cfg config.Config) *Topology {
 		nodes: make(map[nodeKey]*Node), shards: make(map[*Node]bool),
 	}
 	top.life, top.end = context.WithCancel(context.Background())
+	top.poller = replication.NewPoller(cfg, top.askVoter)
 	top.layout.Store(&routes{})
 	t.Cleanup(top.Close)
 	return top

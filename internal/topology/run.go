@@ -158,7 +158,7 @@ func (t *Topology) redirected(from *Node, err error) (n *Node, asking bool) {
 		return nil, false
 	}
 	if r.Kind == reply.Moved {
-		t.RequestRefresh()
+		t.requestOneRefresh()
 	}
 	return t.node(t.resolveAddress(from, r.Address()), asDataServer), r.Kind == reply.Ask
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/replication"
 )
 
 // Topology is the servers behind a client. It is safe for concurrent use.
@@ -37,11 +38,13 @@ type Topology struct {
 	cluster    atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none
 	membership atomic.Pointer[membership]      // for nodes that have none of their own
 
-	names hostNameBook
+	names  hostNameBook
+	poller *replication.Poller
 
 	life             context.Context
 	end              context.CancelFunc
 	refreshRequested chan struct{} // capacity one: the layout may be out of date
+	failed           atomic.Bool   // a failure is among the reasons for refreshRequested
 	follower         sync.WaitGroup
 
 	// What the follower knows; Open uses it before that begins.
@@ -97,6 +100,7 @@ func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) 
 		t.listens = func(string, error, time.Duration) {}
 	}
 	t.life, t.end = context.WithCancel(context.Background())
+	t.poller = replication.NewPoller(cfg, t.askVoter)
 	t.layout.Store(&routes{})
 	if err := t.open(ctx, o.Redis); err != nil {
 		t.Close()
@@ -246,6 +250,7 @@ func (t *Topology) Close() {
 	nodes := slices.Collect(maps.Values(t.nodes))
 	t.mu.Unlock()
 	closeAll(nodes)
+	t.poller.Close()
 }
 
 // closeAll closes nodes side by side: one that is frozen can take a while.

@@ -152,20 +152,26 @@ func twiceIfBroken[T any](ctx context.Context, n *Node, ask func(context.Context
 
 var errForeignVoter = errors.New("the server is of another deployment")
 
-func (a around) AskVoter(ctx context.Context, address string) (replication.Vote, error) {
-	r, asked := a.membershipOf(a.master), time.Now()
-	as, ask, read := asSentinel, a.sentinelView, r.sentinelVote
+// askVoter queries a sentinel or a cluster's master for the [replication.Poller].
+func (t *Topology) askVoter(address string) (replication.Ballot, error) {
+	r := t.membership.Load()
+	as, ask := asSentinel, t.sentinelView
 	if r.Mode == config.ModeCluster {
-		as, ask, read = asDataServer, a.clusterView, r.clusterVote
+		as, ask = asDataServer, t.clusterView
 	}
-	v, err := twiceIfBroken(ctx, a.node(address, as), ask)
+	v, err := twiceIfBroken(t.life, t.node(address, as), ask)
 	if err == nil && !v.BelongsTo(r.evidence) {
 		err = errForeignVoter
 	}
-	if err != nil {
-		return replication.Vote{}, err
+	return replication.Ballot{View: v.ForVotes()}, err
+}
+
+func (a around) VoteIn(b *replication.Ballot) replication.Vote {
+	r := a.membershipOf(a.master)
+	if r.Mode == config.ModeCluster {
+		return r.clusterVote(b.View, a.master.address, b.Asked)
 	}
-	return read(v, a.master.address, asked), nil
+	return r.sentinelVote(b.View, a.master.address, b.Asked)
 }
 
 // sentinelVote also counts a sentinel that has not heard of the last failover yet, and watches the

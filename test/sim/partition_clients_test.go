@@ -30,6 +30,7 @@ type service struct {
 	life   context.Context
 	end    func()
 
+	unjudged   bool          // only its requests are counted
 	frontMoved chan struct{} // capacity one
 
 	// Guarded by the site's mutex.

@@ -388,7 +388,7 @@ func (s *site) judge() {
 	}
 	s.noteOffers()
 	for _, v := range s.services {
-		if v.running && v.life.Err() == nil {
+		if v.running && !v.unjudged && v.life.Err() == nil {
 			s.look(v)
 			s.noteScans(v)
 			s.judgeProgress(v)

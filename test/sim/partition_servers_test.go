@@ -24,6 +24,7 @@ type node struct {
 	empty    bool          // it has no copy yet
 	loadTime time.Duration // of its next copy
 	loaded   time.Time     // until when it loads a file or a copy
+	detour   time.Duration // added to its distance from its master
 	retired  bool          // it never comes back
 
 	// For the judge.
@@ -63,7 +64,7 @@ func (n *node) distance() time.Duration {
 	if n.oddity == farReplica {
 		return farAway
 	}
-	return time.Duration(200+10*n.phase) * time.Microsecond
+	return n.detour + time.Duration(200+10*n.phase)*time.Microsecond
 }
 
 func (s *site) buildServers() {
@@ -137,6 +138,9 @@ var allowedWhileLoading = []string{"HELLO", "CLIENT", "SELECT", "INFO", "ROLE", 
 
 // answer sees each command before the server does. Scripts write theirs in small letters.
 func (s *site) answer(n *node, args []string) (reply any, answered bool) {
+	if s.onCommand != nil {
+		s.onCommand(n, args[0])
+	}
 	switch command := args[0]; {
 	case command == "Pttl" || command == "Zcount": // the judge
 	case n.loads() && !slices.Contains(allowedWhileLoading, command):

@@ -120,6 +120,8 @@ type site struct {
 	changed  time.Time // when a fault began or ended, or a server changed its role, last
 	story    []line    // the trace without the messages
 
+	onCommand func(n *node, command string) // sees each command at a data server; may be nil
+
 	mu      sync.Mutex // guards the rest, and what services share with the driver
 	holds   []*trusted
 	counts  map[string]int

@@ -64,20 +64,40 @@ var replicaRules = []rule{
 		"now.Sub(last.began) >= roundLasts", "!OUT && now.Sub(last.began) >= roundLasts",
 	},
 	{
-		"replicas: a stall of the client is no silence of a server", "internal/replication/question.go",
+		"replicas: a stall of the client is no silence of a server", "internal/replication/queries.go",
 		"left -= min(time.Since(began), waitStep+waitStep/4)", "left -= min(time.Since(began), waitStep+waitStep/4+map[bool]time.Duration{true: time.Hour}[OUT])",
 	},
 	{
-		"replicas: a long Timeout gives a witness more time", "internal/replication/question.go",
-		"case newDoubt && p.voter:", "case newDoubt && p.voter && !OUT:",
+		"replicas: a long Timeout gives a witness more time", "internal/replication/inquiry.go",
+		"firstVoteWait(&m.cfg)", "map[bool]time.Duration{false: firstVoteWait(&m.cfg), true: replyWait(&m.cfg)}[OUT]",
 	},
 	{
-		"replicas: an open question is sent again in a new doubt", "internal/replication/question.go",
-		"q.outdated = true", "q.outdated = !OUT",
+		"replicas: an open question is sent again in a new doubt", "internal/replication/queries.go",
+		"open.repeat = true", "open.repeat = !OUT",
 	},
 	{
 		"replicas: nobody is late in a new doubt", "internal/replication/inquiry.go",
-		"return newDoubt ||", "return newDoubt && !OUT ||",
+		"newDoubt || in.recovered", "newDoubt && !OUT || in.recovered",
+	},
+	{
+		"replicas: a shared vote is from after the doubt began", "internal/replication/inquiry.go",
+		"if !predatesDoubt", "if OUT || !predatesDoubt",
+	},
+	{
+		"replicas: a shared vote ages from its query", "internal/replication/poller.go",
+		"ballot.Asked = sent", "ballot.Asked = map[bool]time.Time{false: sent, true: time.Now()}[OUT]",
+	},
+	{
+		"replicas: a shared poll does not prolong a round", "internal/replication/inquiry.go",
+		"earlier(began, votes.began)", "map[bool]time.Time{false: earlier(began, votes.began), true: began}[OUT]",
+	},
+	{
+		"replicas: a shared poll is not enough for a renewal without a WAIT", "internal/replication/inquiry.go",
+		"case in.renewal.round == t.begun", "case !OUT && in.renewal.round == t.begun",
+	},
+	{
+		"replicas: a shared poll does not count dead voters", "internal/replication/poller.go",
+		"if !p.queries.status(address).failed", "if OUT || !p.queries.status(address).failed",
 	},
 	{
 		"replicas: a closed new connection is no answer", "internal/topology/voters.go",
@@ -330,6 +350,12 @@ var replicaRules = []rule{
 }
 
 var replicaGuards = map[string]struct{ folder, test string }{
+	"replicas: a shared vote is from after the doubt began":              {"internal/replication", "TestVotesForAnotherMasterDoNotEndANewDoubt"},
+	"replicas: a shared vote ages from its query":                        {"internal/replication", "TestVoteAgesFromWhenItWasRequested"},
+	"replicas: a shared poll does not prolong a round":                   {"internal/replication", "TestSharedPollRulesOutAForcedFailoverForOneSecondOnly"},
+	"replicas: a shared poll is not enough for a renewal without a WAIT": {"internal/replication", "TestRenewalWithoutAReplyToWaitHasAllVotersPolledBeforeItExpires"},
+	"replicas: a shared poll does not count dead voters":                 {"internal/replication", "TestNoGrantWaitsForTheRotationWhileHalfOfTheVotersAreDead"},
+
 	"replicas: one that has copied a restarted master hides no successor": {"test/failover", "TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor"},
 	"replicas: a stall of the client is no silence of a server":           {"internal/replication", "TestRoundDoesNotCountTheTimeInWhichTheClientStalls"},
 	"replicas: a long Timeout gives a witness more time":                  {"test/failover", "TestLongTimeoutGivesTheWitnessOfAFailoverMoreTime"},

@@ -53,6 +53,9 @@ func (r *memoryRun) answer(c *memoryClient, cmd []string) bool {
 		reply = slices.DeleteFunc(r.redis.Keys(), func(key string) bool { return !matches(cmd[1], key) })
 	case r.cluster != nil && (name == "migrate" || strings.HasPrefix(name, "cluster|")):
 		reply = r.cluster(name, cmd)
+		r.mu.Lock()
+		r.calls[name]++
+		r.mu.Unlock()
 	case name == "config|set" && cmd[2] == "replica-priority":
 		priority, _ := strconv.Atoi(cmd[3])
 		r.redis.SetPriority(priority)
