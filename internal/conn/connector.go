@@ -82,7 +82,7 @@ func (c *connector) dialAfterLeader() (*Conn, error) {
 		return c.dial(c.server.lookups.attach(c.server.life), c.alone)
 	}
 	if !c.leader.isOpen() {
-		if _, err := c.leader.conn(urgent{c.server.life}); err != nil {
+		if _, err := c.leader.conn(AsUrgent(c.server.life)); err != nil {
 			return nil, errors.Unwrap(err) // the caller makes it a NotSentError again
 		}
 	}
@@ -154,7 +154,7 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 	default:
 		c.startLocked()
 	}
-	if _, probe := ctx.(probing); !probe {
+	if ctx.Value(probeKey{}) == nil {
 		c.attempt.wanted = true
 	}
 	return c.attempt, nil, nil

@@ -132,7 +132,7 @@ func TestConnectionMadeDuringAPauseIsReplacedWhenItEnds(t *testing.T) {
 		require.Error(t, err)
 		s.refuses.Store(false)
 		time.Sleep(2 * time.Millisecond)
-		first, err := s.conn(urgent{t.Context()})
+		first, err := s.conn(AsUrgent(t.Context()))
 		require.NoError(t, err)
 		first.Close()
 		second, err := s.conn(t.Context())
@@ -209,7 +209,7 @@ func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
 	require.Eventually(t, func() bool { return conn.open.Load() == requests }, 20*time.Second, time.Millisecond)
 	release := make(chan error, 1)
 	go func() {
-		_, err := runAt(urgent{t.Context()}, n, lua.Inspect("order:1002", ""))
+		_, err := runAt(AsUrgent(t.Context()), n, lua.Inspect("order:1002", ""))
 		release <- err
 	}()
 	require.Eventually(t, func() bool { return len(conn.forUrgent) == 1 }, 20*time.Second, time.Millisecond)

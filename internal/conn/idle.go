@@ -57,7 +57,7 @@ func (c *Conn) guardIfIdle() *time.Timer {
 		return nil
 	}
 	return time.AfterFunc(c.connector.maxSilence, func() {
-		ctx := urgent{c.connector.server.life}
+		ctx := AsUrgent(c.connector.server.life)
 		if c.overtaken(ctx) && !c.heard() {
 			c.suspectOthers()
 			_ = c.wire.Close()

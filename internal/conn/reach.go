@@ -47,18 +47,17 @@ func (c *connector) announce(conn *Conn) {
 	}
 }
 
-// probing is the context of Reach.
-type probing struct{ context.Context }
-
-func (probing) Rank() Rank { return Urgent }
+// probeKey marks the context of Reach.
+type probeKey struct{}
 
 // Reach connects if need be, and returns nil if the server answers, also with a refusal of PING.
 // Its failure makes no request pause: that would fail although the server is back.
 func (s *Server) Reach(ctx context.Context) (err error) {
+	ctx = context.WithValue(AsUrgent(ctx), probeKey{}, true)
 	for range 2 { // a connection that breaks says nothing about the server
 		var c *Conn
-		if c, err = s.Conn(probing{ctx}); err == nil {
-			err = c.Do(probing{ctx}, c.B().Ping().Build()).NonRedisError()
+		if c, err = s.Conn(ctx); err == nil {
+			err = c.Do(ctx, c.B().Ping().Build()).NonRedisError()
 		}
 		if !Broke(err) {
 			break

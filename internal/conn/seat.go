@@ -42,24 +42,19 @@ const (
 	Brief       // a release whose caller waits only briefly for the reply, see Server.AcquireLone
 )
 
-// Ranked is implemented by contexts of requests that have a Rank.
-type Ranked interface{ Rank() Rank }
+// RankKey is the key of a context's Rank. As a context value, the Rank survives any wrapper.
+type RankKey struct{}
 
 // RankOf returns the rank of a request's context.
 func RankOf(ctx context.Context) Rank {
-	if r, ok := ctx.(Ranked); ok {
-		return r.Rank()
-	}
-	return Usual
+	rank, _ := ctx.Value(RankKey{}).(Rank)
+	return rank
 }
 
-// urgent is a context of the rank Urgent.
-type urgent struct{ context.Context }
-
-func (urgent) Rank() Rank { return Urgent }
-
 // AsUrgent gives the requests of a context the rank Urgent.
-func AsUrgent(ctx context.Context) context.Context { return urgent{ctx} }
+func AsUrgent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, RankKey{}, Urgent)
+}
 
 var errCrowded = errors.New("too many requests wait for this server's answer")
 

@@ -171,9 +171,6 @@ var cancelledContext = func() *innerContext {
 	return &innerContext{ctx, cancel}
 }()
 
-// Rank implements conn.Ranked: it returns the priority of the requests on a busy connection.
-func (c *RequestContext) Rank() conn.Rank { return c.rank }
-
 // Deadline implements context.Context. It is cheap, because it does not create the inner context.
 func (c *RequestContext) Deadline() (time.Time, bool) { return c.deadline.asTime(), c.deadline != 0 }
 
@@ -183,5 +180,26 @@ func (c *RequestContext) Done() <-chan struct{} { return c.context().Done() }
 // Err implements context.Context. It creates the inner standard context if there is none yet.
 func (c *RequestContext) Err() error { return c.context().Err() }
 
-// Value implements context.Context. It creates the inner standard context if there is none yet.
-func (c *RequestContext) Value(key any) any { return c.context().Value(key) }
+// Value implements context.Context. It creates the inner standard context if there is none yet,
+// except for the priority and the credit, which most requests read.
+func (c *RequestContext) Value(key any) any {
+	switch key.(type) {
+	case conn.RankKey:
+		return c.rank
+	case creditKey:
+		return c.parent.Value(key)
+	default:
+		return c.context().Value(key)
+	}
+}
+
+// creditKey is the context key of a call's *Credit, which may be nil.
+type creditKey struct{}
+
+// Value implements context.Context, and adds the call's credit.
+func (c *CallContext) Value(key any) any {
+	if _, wanted := key.(creditKey); wanted {
+		return c.credit
+	}
+	return c.RequestContext.Value(key)
+}

@@ -96,3 +96,18 @@ func BenchmarkRequestContext(b *testing.B) {
 		})
 	}
 }
+
+func TestPriorityAndCreditSurviveWrappers(t *testing.T) {
+	credit := &Credit{}
+	call := &CallContext{RequestContext: RequestContext{parent: t.Context(), rank: conn.Brief}, credit: credit}
+	defer call.End()
+	limited, cancel := context.WithTimeout(call, time.Hour)
+	defer cancel()
+	request := WithTimeout(context.WithoutCancel(limited), time.Hour)
+	defer request.End()
+	require.Equal(t, conn.Brief, conn.RankOf(request))
+	require.Same(t, credit, request.Value(creditKey{}))
+	require.Nil(t, request.inner.Load(), "reading them stays cheap")
+	require.Equal(t, conn.Urgent, conn.RankOf(context.WithoutCancel(conn.AsUrgent(t.Context()))))
+	require.Equal(t, conn.Usual, conn.RankOf(t.Context()))
+}

@@ -67,11 +67,11 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 		send = topology.NewGrant
 	}
 	sendOnce := func(reqCtx context.Context, to topology.Route, c lua.Call[lua.Grant]) (lua.Grant, error) {
-		call, isCall := ctx.(*CallContext)
-		if !isCall || call.credit == nil {
+		credit, _ := ctx.Value(creditKey{}).(*Credit)
+		if credit == nil {
 			return send(reqCtx, to, c)
 		}
-		if call.credit.refused && s.Config.LoadShedding == config.ShedNever {
+		if credit.refused && s.Config.LoadShedding == config.ShedNever {
 			if err := to.Node().BeginRetry(reqCtx); err != nil {
 				return lua.Grant{}, err
 			}
@@ -79,7 +79,7 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 		}
 		granted, err := send(reqCtx, to, c)
 		// Send may now wait for a moving slot, which is no load on the master.
-		s.ReturnCredit(call.credit, err)
+		s.ReturnCredit(credit, err)
 		return granted, err
 	}
 	granted, _, err := topology.Send(reqCtx, s.Servers, c, sendOnce)

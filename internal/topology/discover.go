@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -189,13 +190,14 @@ func (t *Topology) command(ctx context.Context, n *Node, words ...string) (rueid
 }
 
 // Ask sends commands in one pipeline, within the command timeout. The error is that of the
-// connecting; each result has its own.
+// connecting; each result has its own. The commands do not queue behind acquisitions: a burst of
+// those must not make a master or a voter look silent.
 func (t *Topology) Ask(ctx context.Context, n *Node, commands ...[]string) ([]rueidis.RedisResult, error) {
 	link, err := t.connAt(ctx, n)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(conn.AsUrgent(ctx), t.cfg.Timeout)
 	defer cancel()
 	var pipeline []rueidis.Completed
 	for _, words := range commands {

@@ -28,7 +28,7 @@ func gather[T any](
 	over, end := context.WithCancel(ctx)
 	defer end()
 	askNode := func(i int) {
-		v, err := ask(context.WithoutCancel(ctx), nodes[i])
+		v, err := ask(context.Background(), nodes[i]) // nobody may read the context of Open after its return
 		answers <- answer{i, v, err}
 	}
 	for i := range nodes {

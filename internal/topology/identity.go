@@ -174,6 +174,10 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 		e.Test = n.testWrite(ctx, c, current)
 		e.BothListed = met.Host != known.Host && slices.Contains(n.hosts(ctx), known.Host)
 	}
+	// A timeout at a server that is still replying shows only a long queue, so decide nothing yet.
+	if ctx.Err() != nil && (err != nil || e.Test == layout.KnownRefuses) && n.HeardWithin(n.topology.cfg.Timeout/4) {
+		return layout.Stay
+	}
 	return e.Judge()
 }
 

@@ -26,7 +26,7 @@ var overloadRules = []rule{
 	},
 	{
 		"overload: a credit returns at the first reply", "internal/session/send.go",
-		"!isCall || call.credit == nil", "OUT || !isCall || call.credit == nil",
+		"if credit == nil", "if OUT || credit == nil",
 	},
 	{
 		"overload: new fair waiters keep their order", "internal/wait/arrival.go",
