@@ -191,7 +191,12 @@ func (w *Waiter[C]) recordListReply(o Outcome) {
 		return
 	}
 	qs.recordRoundTripLocked(now.Sub(o.Sent))
-	p.update(func() { p.Refused(now, qs.roundTrip, o.ttlLeft(now), o.Place) })
+	p.update(func() {
+		p.Refused(now, qs.roundTrip, o.ttlLeft(now), o.Place)
+		if w.params.List.Variant != "" {
+			p.GroupRefused(now, o.ttlLeft(now))
+		}
+	})
 	w.setHeldBackLocked(o.Place.HeldBack > 0)
 }
 

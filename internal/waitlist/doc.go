@@ -44,4 +44,14 @@
 //     poll, each release then goes through Redis instead of a hand-off, as in Java.
 //  8. The client's first reader, and then one reader in each [Grace], checks for a waiting writer
 //     that does not use the list, such as a Java process.
+//
+// # Overlapping groups
+//
+// Each group of a grouped lock has its own list. So a busy client knows the waiter for an
+// overlapping group only as a subscriber, and pauses for [Grace] at most. An attempt that a distant
+// waiter sends after the release message arrives when that pause is over.
+//
+//  9. A distant waiter that is first in its list, and whose values keep going to other owners, also
+//     tries between releases, until an attempt arrives within a pause. It stops when the values no
+//     longer change hands.
 package waitlist

@@ -46,6 +46,8 @@ type Place struct {
 	silenceAt  clock.Instant
 	releasedAt clock.Instant // when the latest release message arrived
 	released   bool          // a release message has arrived since the latest attempt was sent
+
+	overtaking overtaking // only for a grouped lock
 }
 
 // NewPlace returns the place of a waiter that has made no attempt yet.
@@ -70,7 +72,10 @@ func (p *Place) Attempt(now clock.Instant, params *lua.LineTerms) {
 }
 
 // Granted records that an attempt has succeeded. The next attempt enters the list as a new arrival.
-func (p *Place) Granted() { p.number = 0 }
+func (p *Place) Granted() {
+	p.number = 0
+	p.overtaking = overtaking{}
+}
 
 // Refused records a refusal, and plans the next attempt. ttl is the holder's remaining lease, or
 // -1 ms if it never expires. Messages can overtake the reply, so the messages received since

@@ -271,7 +271,7 @@ func TestWaitersForOneValueDelayNoCallForAnother(t *testing.T) {
 //
 // So the longest wait spans a pause, a turn, the pause that seems unused, the idle time, and the
 // turn that is running then. The waiter also needs a round trip each to be refused, to subscribe
-// and to acquire. With a round trip above the grace period it can miss every pause: no bound holds.
+// and to acquire. With a round trip above the grace period, it meets a pause only by chance.
 func TestGroupsWithAValueInCommonTakeTurns(t *testing.T) {
 	t.Parallel()
 	const (
