@@ -19,7 +19,7 @@ import (
 // Acquisitions must not delay the check. Releases have the same priority, and do delay it.
 func TestBurstDoesNotMoveAClientToASecondMaster(t *testing.T) {
 	t.Parallel()
-	const burst = 6000
+	const burst = 10000
 	for _, of := range []string{"Acquisitions", "Releases"} {
 		virtual(t, of, func(t *testing.T) {
 			own, second := redistest.Start(t), redistest.Start(t)
@@ -27,23 +27,24 @@ func TestBurstDoesNotMoveAClientToASecondMaster(t *testing.T) {
 			relay := redistest.NewRelay(t, own)
 			fixture.LoadScripts(t, &own.Endpoint)
 			checked := time.Now().Add(time.Minute)
+			var log fixture.LogBuffer
 			client := fixture.Client(t, config.Config{
 				Servers: config.Primary(relay.URL()), LoadShedding: config.ShedNever, CheckLockSyncedSlaves: config.SyncedSlavesOff,
-			}, nil)
+			}, nil, log.Option())
 			hold := fixture.Take(t, rlock.New(fixture.Open(t, own.URL()), "order"))
 			calls := make([]func(), burst)
 			for i := range calls {
 				lock := rlock.New(client, fmt.Sprint(i))
-				calls[i] = func() { _, _ = lock.Lock(t.Context(), redlatch.WithLease(5*sec)) }
+				calls[i] = func() { _, _ = lock.Lock(t.Context(), redlatch.WithLease(time.Minute)) }
 				if of == "Releases" {
 					held := fixture.Take(t, lock, redlatch.WithLease(time.Hour))
 					calls[i] = func() { _ = held.Unlock(t.Context()) }
 				}
 			}
-			relay.RoundTrip(400 * ms)
+			relay.RoundTrip(200 * ms)
 			time.Sleep(time.Until(checked) - ms)
 			relay.LeadTo(second.Addr(), second.Addr(), own.Addr())
-			time.Sleep(600 * ms) // the check is still connecting
+			time.Sleep(300 * ms) // the check is still connecting
 			var all sync.WaitGroup
 			for _, call := range calls {
 				all.Go(call)
@@ -52,6 +53,7 @@ func TestBurstDoesNotMoveAClientToASecondMaster(t *testing.T) {
 			relay.RoundTrip(ms)
 			time.Sleep(10 * sec)
 			fixture.IsHeld(t, rlock.New(client, "order"))
+			require.Zero(t, log.Count("the address leads to another server"))
 			require.NoError(t, hold.Unlock(t.Context()))
 		})
 	}
