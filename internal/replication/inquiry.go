@@ -65,8 +65,9 @@ func (m *Master) inquireLocked() {
 	})
 }
 
-// round queries replicas and voters once. It counts for grants only if no question has time left at its end. It
-// does not wait that time out, because renewals and the voters' answers need further rounds.
+// round queries the replicas and the voters once. The round counts for grants only if the wait for
+// each reply is over by its end. It ends after longestRound in any case, because renewals need
+// further rounds, and votes expire.
 func (m *Master) round() {
 	began := time.Now()
 	waits, pollVoters := m.beginRound()
