@@ -27,7 +27,7 @@ const (
 // bench is one run of the libraries.
 type bench struct {
 	plan  plan
-	name  string // "frozen", "failover", or a latency such as "2ms"
+	name  string // "frozen", "failover", "zone", or a latency such as "2ms"
 	sheet *figures.Sheet
 	jvm   *jvm.Lazy
 	redis string // the release of the servers, once it is known
@@ -38,6 +38,9 @@ type bench struct {
 func (b *bench) run(ctx context.Context) error {
 	if b.name == "failover" {
 		return b.failovers(ctx)
+	}
+	if b.name == "zone" {
+		return b.zones(ctx)
 	}
 	measure, locks := b.latency, b.plan.holds
 	if b.name == "frozen" {
@@ -144,7 +147,7 @@ func (b *bench) watchHealthy(ctx context.Context, redlatch *redlatchLibrary, hea
 func (b *bench) latency(ctx context.Context, name string, l library, s *servers) error {
 	roundTrip, err := time.ParseDuration(b.name)
 	if err != nil {
-		return fmt.Errorf("a run is frozen, failover, or a time such as 2ms: %w", err)
+		return fmt.Errorf("a run is frozen, failover, zone, or a time such as 2ms: %w", err)
 	}
 	for _, n := range s.nodes {
 		n.Relay().Delay(0, roundTrip)

@@ -9,6 +9,9 @@
 //   - failover: locks that are held and waited for when their master is killed, on a cluster and
 //     below quick and slow sentinels. How many releases fail, what becomes of their locks, and how
 //     soon after the new master the waiters have them.
+//   - zone: free locks on 30 masters, before and after a third of all nodes is killed. How many
+//     topology queries and connections a client costs, and how many calls fail. It is written to
+//     the page only if it is the only run.
 //   - 2ms, or another time: many locks without a lease, with round trips that take so much longer.
 //     How many are lost, how long it takes to renew all once, and how much memory one takes.
 //

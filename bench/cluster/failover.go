@@ -176,12 +176,21 @@ type owners struct {
 	close            func(ctx context.Context) error
 }
 
-func (b *bench) owners(ctx context.Context, library string, f *failover) (*owners, error) {
-	open := map[string]func(context.Context, string, *failover) (func(name string) owner, func(context.Context) error, error){
-		"redlatch": b.redlatchOwners, "redisson": b.redissonOwners,
-	}[library]
+// openFunc opens a client, and returns how to make an owner of it, and how to close it.
+type openFunc func(ctx context.Context, as string, f *failover) (func(name string) owner, func(context.Context) error, error)
+
+func (b *bench) opener(library string) (openFunc, error) {
+	open := map[string]openFunc{"redlatch": b.redlatchOwners, "redisson": b.redissonOwners}[library]
 	if open == nil {
 		return nil, errUnknown(library)
+	}
+	return open, nil
+}
+
+func (b *bench) owners(ctx context.Context, library string, f *failover) (*owners, error) {
+	open, err := b.opener(library)
+	if err != nil {
+		return nil, err
 	}
 	holder, closeHolders, err := open(ctx, f.name+" holders", f)
 	if err != nil {
@@ -198,7 +207,6 @@ func (b *bench) owners(ctx context.Context, library string, f *failover) (*owner
 	return o, nil
 }
 
-// redlatchOwners opens a client, and returns how to make an owner of it, and how to close it.
 func (b *bench) redlatchOwners(ctx context.Context, _ string, f *failover) (func(string) owner, func(context.Context) error, error) {
 	client, err := redlatch.Open(ctx, config.Config{Servers: f.servers, LockWatchdogTimeout: b.plan.watchdog})
 	if err != nil {

@@ -62,7 +62,7 @@ func parse(args []string) (plan, error) {
 	flags.IntVar(&p.holds, "holds", latencyHolds, "how many locks are held; the run with a frozen node takes 3000 at most")
 	flags.IntVar(&seconds, "seconds", int(latencyTime.Seconds()), "how long they are watched; the run with a frozen node takes 40 at most")
 	flags.DurationVar(&p.watchdog, "watchdog", defaultWatchdog, "lockWatchdogTimeout")
-	flags.StringVar(&runs, "runs", "frozen,failover,2ms", "what to run: frozen, failover, or a round trip's additional time")
+	flags.StringVar(&runs, "runs", "frozen,failover,2ms", "what to run: frozen, failover, zone, or a round trip's additional time")
 	flags.StringVar(&libraries, "libraries", "redlatch,redisson", "which libraries to measure")
 	flags.StringVar(&p.write, "write", "", "write the raw results and their section of the page into the `folder`")
 	flags.StringVar(&p.render, "render", "", "measure nothing: write the section of the page from the raw results in the `folder`")
@@ -102,7 +102,7 @@ func run(ctx context.Context, p plan) error {
 			r.Setting += fmt.Sprintf(", Java %s, Redisson %s", agent.Java(), agent.Redisson())
 		}
 		if p.write != "" {
-			errs = append(errs, page.Save(filepath.Join(p.write, dataFile), r))
+			errs = append(errs, page.Save(filepath.Join(p.write, r.file()), r))
 		}
 	}
 	fmt.Println("#", r.Setting)

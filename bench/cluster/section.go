@@ -2,7 +2,9 @@ package main
 
 import (
 	_ "embed"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,6 +21,9 @@ var sectionTemplate string
 // dataFile has the raw results, below the folder of the page.
 const dataFile = "benchmarks/cluster.json"
 
+// zoneFile has those of the run "zone".
+const zoneFile = "benchmarks/zone.json"
+
 // results are what a run has measured, and how.
 type results struct {
 	Setting         string
@@ -27,12 +32,24 @@ type results struct {
 	Watchdog        time.Duration
 	Errors          []string `json:",omitempty"`
 	Figures         []figures.Figure
+
+	zone *results // from zoneFile; nil if that run is not recorded
+}
+
+func (r results) file() string {
+	if slices.Equal(r.Runs, []string{"zone"}) {
+		return zoneFile
+	}
+	return dataFile
 }
 
 // render writes this program's section of the page in a folder, from the raw results there.
 func render(folder string) error {
 	var r results
 	if err := page.Load(filepath.Join(folder, dataFile), &r); err != nil {
+		return err
+	}
+	if err := page.Load(filepath.Join(folder, zoneFile), &r.zone); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	text, err := r.section()
@@ -46,6 +63,9 @@ func (r results) section() (string, error) {
 	data := map[string]any{
 		"Table": r.table(), "Failovers": r.failoverTable(), "FailoverLocks": failoverLocks,
 		"Setting": r.Setting, "Seconds": r.Seconds, "Frozen": r.Frozen,
+	}
+	if r.zone != nil {
+		data["Zone"], data["ZoneSetting"] = r.zone.zoneTable(), r.zone.Setting
 	}
 	if r.Watchdog != defaultWatchdog {
 		data["Watchdog"] = r.Watchdog
@@ -89,7 +109,7 @@ func (r results) table() string {
 			})
 			fmt.Fprintf(&b, "| | its holders notified | %s | no such notice |\n",
 				r.share("frozen: holders notified", "frozen: holds on the frozen node", "redlatch"))
-		case "failover": // has its own table
+		case "failover", "zone": // have their own tables
 		default:
 			row(run+" more per round trip", "locks lost", func(l string) string { return r.share(run+": lost", run+": holds", l) })
 			row("", "longest time to renew all", func(l string) string {
@@ -131,4 +151,18 @@ func (r results) last(count, took, library string) string {
 		return "only " + n + " within a minute"
 	}
 	return r.value(took, library)
+}
+
+func (r results) zoneTable() string {
+	var b strings.Builder
+	b.WriteString("| zone | library | topology queries a second | their server time | connections | failed calls |\n")
+	b.WriteString(strings.Repeat("| --- ", 6) + "|\n")
+	for _, phase := range []string{"healthy", "lost"} {
+		for _, name := range []string{"Redlatch", "Redisson"} {
+			of, l := "zone, "+phase+": ", strings.ToLower(name)
+			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", phase, name, r.value(of+"queries", l),
+				r.value(of+"time of the queries", l), r.value(of+"connections", l), r.share(of+"failed", of+"calls", l))
+		}
+	}
+	return b.String()
 }
