@@ -1,6 +1,7 @@
 package overload_test
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ import (
 type peak struct {
 	load
 	times  float64       // the peak, as a multiple of the limit
-	length time.Duration // of the peak
+	length time.Duration // of the peak; 0: see shortestPeak
 	limit  float64       // sections a second
 	least  float64       // the share of the limit that must finish in the peak
 	within time.Duration // how long after the peak a new call may still fail
@@ -35,13 +36,23 @@ const before = sec // the peak
 func newPeak(times float64) peak {
 	return peak{
 		load:  load{deadline: 500 * ms, work: 10 * ms},
-		times: times, length: size.Of(3*sec, 5*sec), limit: size.Of(200.0, 500.0), least: 0.9, within: 2 * sec,
+		times: times, limit: size.Of(200.0, 500.0), least: 0.9, within: 2 * sec,
 	}
+}
+
+// shortestPeak is the length of a peak in whose second half the clients must have adapted. By
+// default they wait for late replies first.
+func (s *site) shortestPeak() time.Duration {
+	if s.shedding == config.ShedWhenSlow {
+		return size.Of(3*sec, 5*sec)
+	}
+	return 6 * sec
 }
 
 // judge runs the peak. A section costs two scripts.
 func (p peak) judge(s *site) requests {
 	t := s.t
+	p.length = cmp.Or(p.length, s.shortestPeak())
 	s.relay.LimitScripts(int(2 * p.limit))
 	p.phases = []phase{{0.7 * p.limit, before}, {p.times * p.limit, p.length}, {0.7 * p.limit, 3*sec + p.work}}
 	all := s.offer(p.load)
@@ -101,7 +112,7 @@ func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 				p := newPeak(times)
 				p.lock = all[kind]
 				if times == 10 { // the requests of the first moment keep the server busy for two seconds
-					p.length = max(p.length, 4500*ms)
+					p.length = size.Of(4500*ms, 5*sec)
 				}
 				p.judge(prepare(single(t)).open(3))
 			})
@@ -118,7 +129,11 @@ func TestEachKindOfLimitFinishesWorkInAPeak(t *testing.T) {
 			withEachEvidence(t, name+"/"+kind, func(t *testing.T, prepare func(*site) *site) {
 				p := newPeak(2)
 				p.deadline, p.options, p.lock = 0, options, kinds()[kind]
-				all := p.judge(prepare(single(t)).open(3))
+				s := prepare(single(t)).open(3)
+				if s.shedding == config.ShedAuto {
+					p.length = 12 * sec // without a deadline, replies count as late only after 0.75 s
+				}
+				all := p.judge(s)
 				if options == nil {
 					assert.Zero(t, all.failed())
 				}
@@ -154,8 +169,12 @@ func TestServerThatSlowsDownFinishesWork(t *testing.T) {
 	withEachEvidence(t, "plain", func(t *testing.T, prepare func(*site) *site) {
 		s := prepare(single(t)).open(3)
 		fixture.After(t, 2*sec, func() { s.relay.LimitScripts(400) })
-		all := s.offer(load{phases: []phase{{250, 8 * sec}}, deadline: 500 * ms, work: 10 * ms})
-		assert.GreaterOrEqual(t, all.finishedRate(4*sec, 8*sec), 0.9*200)
+		from := 6 * sec
+		if s.shedding == config.ShedWhenSlow {
+			from = 4 * sec
+		}
+		all := s.offer(load{phases: []phase{{250, from + 4*sec}}, deadline: 500 * ms, work: 10 * ms})
+		assert.GreaterOrEqual(t, all.finishedRate(from, from+4*sec), 0.9*200)
 		s.assertNothingLeft()
 	})
 }

@@ -26,7 +26,7 @@ func TestOverloadIsToldFromAnOutage(t *testing.T) {
 		s := single(t).open(1)
 		for peaks := 1; peaks <= 3; peaks++ {
 			all := newPeak(2).judge(s)
-			last := all[slices.IndexFunc(all, func(r *request) bool { return r.err != nil && r.arrived > 3*sec })]
+			last := all[slices.IndexFunc(all, func(r *request) bool { return r.err != nil && r.arrived > 5*sec })]
 			require.ErrorIs(t, last.err, redlatch.ErrUnavailable)
 			require.ErrorIs(t, last.err, context.DeadlineExceeded)
 			require.ErrorContains(t, last.err, "nothing was sent to "+s.relay.Addr()+": "+slowServer)
@@ -34,7 +34,7 @@ func TestOverloadIsToldFromAnOutage(t *testing.T) {
 			require.Equal(t, peaks, s.log.Count("a server is overloaded"))
 			require.Equal(t, peaks, s.log.Count("an overload is over"))
 		}
-		assert.Regexp(t, `delayed_calls=\d{3} failed_calls=\d{3}`, s.log.String())
+		assert.Regexp(t, `delayed_calls=\d{3,4} failed_calls=\d{3,4}`, s.log.String())
 		assert.Zero(t, s.log.Count("outage"))
 		assert.LessOrEqual(t, s.connections.Load(), int64(2), "the shared and the synchronous connection")
 	})
@@ -144,9 +144,7 @@ func TestCallsWithoutALimitGetAShareInAPeak(t *testing.T) {
 			patient = s.offer(load{phases: []phase{{5, 4 * sec}}, name: func(i int) string { return fmt.Sprint("job:", i) }})
 			return nil
 		})
-		p := newPeak(10)
-		p.length = 3 * sec
-		p.judge(s)
+		newPeak(10).judge(s)
 		require.NoError(t, job.Ends())
 		for _, r := range patient {
 			require.NoError(t, r.err)
@@ -309,9 +307,9 @@ func TestShutdownEndsTheWaitForACredit(t *testing.T) {
 		virtual(t, kind, func(t *testing.T) {
 			s := single(t).open(1)
 			s.relay.LimitScripts(400)
-			fixture.After(t, 1100*ms, func() { assert.NoError(t, s.clients[0].Shutdown(t.Context())) })
-			all := s.offer(load{phases: []phase{{1000, sec}}, lock: kinds()[kind]})
-			assert.Greater(t, all.count(func(r *request) bool { return errors.Is(r.err, redlatch.ErrClosed) && r.ended <= 1101*ms }), 500)
+			fixture.After(t, 6100*ms, func() { assert.NoError(t, s.clients[0].Shutdown(t.Context())) })
+			all := s.offer(load{phases: []phase{{400, 6 * sec}}, lock: kinds()[kind]})
+			assert.Greater(t, all.count(func(r *request) bool { return errors.Is(r.err, redlatch.ErrClosed) && r.ended <= 6101*ms }), 500)
 			s.assertNothingLeft()
 		})
 	}
