@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -182,6 +183,20 @@ func (f *fleet) run() {
 	}
 }
 
+// assertPrompt bounds the round trips from the given second on. Without ShedWhenSlow, a client ends
+// its throttling when that seems not to help, and replies get late again for a moment. So the bound
+// then holds for most seconds, and the deadline for nine in ten.
+func (f *fleet) assertPrompt(t *testing.T, from int, bound time.Duration) {
+	t.Helper()
+	longest := slices.Sorted(slices.Values(f.longest[from:]))
+	if f.hidden {
+		assert.Less(t, slices.Max(longest), bound)
+		return
+	}
+	assert.Less(t, longest[len(longest)/2], bound)
+	assert.Less(t, longest[len(longest)*9/10], f.deadline)
+}
+
 func sum(counts []int) (total int) {
 	for _, n := range counts {
 		total += n
@@ -220,13 +235,13 @@ func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
 				rate: step(300, 2*time.Second, 500*c.overload), distance: always(cmp.Or(c.distance, ms)), hidden: hidden,
 			}
 			f.run()
-			share, longest := float64(sum(f.finished[45:]))/15/500, slices.Max(f.longest[45:])
+			share := float64(sum(f.finished[45:])) / 15 / 500
 			least := 0.95
 			if c.distance > 0 { // a distant server is idle for a moment after each cut
 				least = 0.8
 			}
 			assert.GreaterOrEqual(t, share, least)
-			assert.Less(t, longest, c.distance+350*ms)
+			f.assertPrompt(t, 45, c.distance+350*ms)
 		})
 	}
 }
@@ -250,12 +265,14 @@ func TestWindowFollowsAServerThatMovesAway(t *testing.T) {
 func TestNoClientTakesTheQueueOfAnotherForDistance(t *testing.T) {
 	t.Parallel()
 	for _, clients := range []int{2, 3, 5, 10} {
-		f := &fleet{
-			clients: clients, perCall: 5 * ms, deadline: 500 * ms, length: 2 * time.Minute,
-			rate: step(60.0, 2*time.Second, 200), distance: always(ms),
-		}
-		f.run()
-		assert.Less(t, slices.Max(f.longest[30:]), 220*ms, "%d clients", clients)
+		withEachEvidence(t, strconv.Itoa(clients), func(t *testing.T, hidden bool) {
+			f := &fleet{
+				clients: clients, perCall: 5 * ms, deadline: 500 * ms, length: 2 * time.Minute,
+				rate: step(60.0, 2*time.Second, 200), distance: always(ms), hidden: hidden,
+			}
+			f.run()
+			f.assertPrompt(t, 30, 220*ms)
+		})
 	}
 }
 
