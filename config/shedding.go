@@ -14,9 +14,9 @@ import (
 type LoadShedding int
 
 const (
-	// ShedAuto is the default. The client holds calls back while a master reports that scripts take
-	// over a third of its time, or once replies keep coming too late for their calls. It sheds
-	// the waiters of a lock that can't finish their work before their deadline.
+	// ShedAuto is the default. The client throttles new calls once replies keep taking longer than
+	// their calls may, or half as long at a master that spends over a third of its time in scripts.
+	// It sheds the waiters of a lock that can't finish their work before their deadline.
 	ShedAuto LoadShedding = iota
 	// ShedWhenSlow is like ShedAuto, but the client takes every slow reply for overload. It is for a
 	// proxy or a plan that limits requests, which Redis does not report. With this value, a slow

@@ -10,8 +10,9 @@
 //
 // Each request needs a [Credit]. The request keeps the credit until its reply has arrived or its
 // connection has ended, also if the caller has left. size.go decides how many credits there are.
-// Fewer requests shorten a queue at the server, but not a slow route or a pause of the client. So
-// the window narrows only for a busy master, and load.go has the evidence for that.
+// Fewer requests shorten a queue of acquisitions, but not a slow route, a pause of the client or
+// another program's queue. So the window gets narrow only at a congested master, and load.go has
+// the evidence for that.
 //
 // # Order
 //

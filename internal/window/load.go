@@ -25,7 +25,7 @@ const (
 	Declared       // the operator has set config.ShedWhenSlow
 )
 
-// load holds the evidence that fewer requests would make a master's replies faster.
+// load holds the evidence that a master is busy, and that fewer requests make its replies faster.
 type load struct {
 	declared bool
 
@@ -51,6 +51,10 @@ func (l *load) cause(now clock.Instant) Cause {
 	}
 }
 
+// congested reports whether the window should keep the master's queue short. A report is not enough
+// for that: the scripts may be another program's, whose queue this client can't shorten.
+func (l *load) congested(now clock.Instant) bool { return l.declared || now < l.lateUntil }
+
 func (l *load) report(now clock.Instant, share float64) {
 	if share > BusyShare {
 		l.reportedUntil = now.Add(reportLasts)
@@ -58,13 +62,18 @@ func (l *load) report(now clock.Instant, share float64) {
 	}
 }
 
-// countReply looks for a bottleneck that the server does not report. That is a guess, so it lasts
-// only while it helps. A queue gets short when calls are held back, and carries as much as before.
-// A slow route stays slow, and carries less. shortened says that calls wait, and r was quick.
+// countReply takes late replies for congestion, and does so sooner at a master that reports itself
+// busy. That is a guess, so it lasts only while it helps. A queue of acquisitions gets short when
+// calls are held back, and carries as much as before. A slow route or another program's queue stays
+// slow, and carries less. shortened says that calls wait, and r was quick.
 func (l *load) countReply(now clock.Instant, r sample, budget time.Duration, shortened bool) {
 	rate := float64(r.inFlight) / r.trip.Seconds()
+	lateAfter := budget
+	if now < l.reportedUntil {
+		lateAfter = budget / 2
+	}
 	switch {
-	case r.trip <= budget:
+	case r.trip <= lateAfter:
 		l.lateSince = 0
 		if shortened && now < l.lateUntil && rate >= l.lateRate/2 {
 			l.lateUntil = now.Add(3 * budget)

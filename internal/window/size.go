@@ -98,7 +98,7 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	}
 	budget := s.budgetFor(r)
 	s.load.countReply(now, r, budget, callsWait && r.trip <= 2*target)
-	s.updateFitting(r, target)
+	s.updateFitting(r, s.fittingTarget(now, target, budget))
 	s.updateAnswerable(r, target, budget, callsWait)
 }
 
@@ -124,6 +124,23 @@ func (s *sizer) updateAnswerable(r sample, target, budget time.Duration, callsWa
 		s.answerable = max(size, s.answerable)
 	default:
 		s.answerable = max(size, wide)
+	}
+}
+
+// fittingTarget returns the round trip that the window aims at while the master is busy. narrow is
+// the target that keeps the master's queue short.
+func (s *sizer) fittingTarget(now clock.Instant, narrow, budget time.Duration) time.Duration {
+	// The loose target lets replies get late enough to show congestion. Without it, a steep peak would
+	// queue seconds of work at the server until then.
+	loose := budget * 2 / 3
+	switch {
+	case !s.load.congested(now):
+		return loose
+	case s.load.cause(now) == Reported:
+		// A client that starts in a peak takes the queue for distance, so narrow can exceed the budget.
+		return min(narrow, loose)
+	default:
+		return narrow
 	}
 }
 

@@ -189,11 +189,11 @@ func (w *Window) hasRoomLocked(now clock.Instant) bool {
 	return w.inFlight < w.sizer.size(now)
 }
 
-// servesLateLocked reports whether late calls may use the free credits. A busy master must first
-// reply promptly. Otherwise one client's late calls would keep the server full after a peak, and
-// make other clients' new calls late. With nothing in flight, no such reply can come.
+// servesLateLocked reports whether late calls may use the free credits. A congested master must
+// first reply promptly. Otherwise one client's late calls would keep the server full after a peak,
+// and make other clients' new calls late. With nothing in flight, no such reply can come.
 func (w *Window) servesLateLocked(now clock.Instant) bool {
-	return w.sizer.load.cause(now) == NotBusy || w.sizer.slowAt < w.repliedAt || w.inFlight == 0
+	return !w.sizer.load.congested(now) || w.sizer.slowAt < w.repliedAt || w.inFlight == 0
 }
 
 func (w *Window) issueLocked(now clock.Instant, callTime time.Duration) Credit {

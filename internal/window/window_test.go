@@ -49,9 +49,30 @@ func TestReportEnds(t *testing.T) {
 	assert.Equal(t, NotBusy, r.come(time.Second, 300*ms, 30))
 	r.load.report(r.now, 0.4)
 	assert.Equal(t, Reported, r.come(1900*ms, 300*ms, 30))
-	assert.Less(t, r.size(r.now), 15)
 	assert.Equal(t, NotBusy, r.come(200*ms, 300*ms, 30))
 	assert.Equal(t, wide, r.size(r.now))
+}
+
+func TestReportNarrowsTheWindowOnlyWithLateReplies(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		share                  float64
+		shortest, trip, length time.Duration
+		least, most            int // credits, with 100 requests in flight
+	}{
+		"WithinHalfTheBudget": {1, ms, 490 * ms, time.Second, wide, wide},
+		"BeyondHalfTheBudget": {1, ms, 510 * ms, time.Second, 15, 30},
+		"IdleServer":          {0, ms, 900 * ms, time.Second, wide, wide},
+		"FirstLateReplies":    {1, ms, 700 * ms, 100 * ms, 60, 99},
+		"ClientStartsInAPeak": {1, 900 * ms, 900 * ms, time.Second, 15, 99},
+	} {
+		r := replies{sizer: New(false).sizer}
+		r.come(time.Second, c.shortest, 1)
+		r.load.report(r.now, c.share)
+		r.come(c.length, c.trip, 100)
+		assert.GreaterOrEqual(t, r.size(r.now), c.least, name)
+		assert.LessOrEqual(t, r.size(r.now), c.most, name)
+	}
 }
 
 func TestLongerRouteBecomesTheShortest(t *testing.T) {
@@ -108,12 +129,12 @@ func TestCutTakesLessFromANarrowWindow(t *testing.T) {
 	}
 }
 
-func TestLateCallWaitsUntilABusyServerHasTime(t *testing.T) {
+func TestLateCallWaitsUntilACongestedServerHasTime(t *testing.T) {
 	t.Parallel()
 	at := func(d time.Duration) clock.Instant { return clock.Instant(time.Hour + d) }
 	for name, relieve := range map[string]func(w *Window, open []Credit){
-		"PromptReply": func(w *Window, _ []Credit) { w.Take(at(200*ms), time.Second).Replied(at(201*ms), 0) },
-		"ReportEnds":  func(w *Window, _ []Credit) { w.Report(at(reportLasts+100*ms), 0) },
+		"PromptReply":    func(w *Window, _ []Credit) { w.Take(at(200*ms), time.Second).Replied(at(201*ms), 0) },
+		"CongestionEnds": func(w *Window, _ []Credit) { w.Report(at(time.Second), 1) },
 		"NothingInFlight": func(_ *Window, open []Credit) {
 			for _, credit := range open {
 				credit.Return(at(200 * ms))
@@ -124,7 +145,7 @@ func TestLateCallWaitsUntilABusyServerHasTime(t *testing.T) {
 			t.Parallel()
 			w := New(false)
 			w.Take(at(0), time.Second).Replied(at(ms), 0)
-			w.Report(at(ms), 1)
+			w.sizer.load.lateUntil = at(time.Second)
 			first, second := w.Take(at(ms), time.Second), w.Take(at(ms), time.Second)
 			first.Replied(at(100*ms), 0) // slow, but within the target
 			late := w.Enqueue(at(100*ms), Request{Deadline: NoDeadline, WaitEnds: at(90 * ms)})
@@ -158,7 +179,7 @@ func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
 	now := func() clock.Instant { return clock.Instant(ticks.Add(int64(ms))) }
 	round := func(i int) {
 		var credits []Credit
-		for range 40 { // so many ticks make each reply slow
+		for range 120 { // so many ticks make each reply late
 			credit := w.Take(now(), minBudget)
 			if !credit.Valid() {
 				waits.Add(1)
@@ -169,7 +190,7 @@ func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
 			}
 		}
 		w.Report(now(), 1)
-		if i%50 == 0 {
+		if i%20 == 0 {
 			w.Forget(now())
 		}
 		for _, credit := range credits {
@@ -180,7 +201,7 @@ func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
 	var callers sync.WaitGroup
 	for range 8 {
 		callers.Go(func() {
-			for i := range 200 {
+			for i := range 70 {
 				round(i)
 			}
 		})

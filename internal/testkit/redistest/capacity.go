@@ -14,7 +14,7 @@ type capacity struct {
 	perScript time.Duration // 0: no limit
 	busyUntil time.Time
 	hidden    bool
-	scripts   int           // that have run under a limit
+	scripts   int           // that have taken time
 	reported  time.Duration // the time of these scripts, as INFO commandstats tells it
 }
 
@@ -42,6 +42,18 @@ func (r *Relay) Occupy(d time.Duration) {
 	r.capacity.mu.Lock()
 	defer r.capacity.mu.Unlock()
 	r.capacity.queueLocked(d)
+}
+
+// OccupyWithScript queues another program's script that takes the server so long, and returns when
+// the script has run. INFO commandstats reports all of that time.
+func (r *Relay) OccupyWithScript(d time.Duration) {
+	c := &r.capacity
+	c.mu.Lock()
+	c.scripts++
+	c.reported += d
+	done := c.queueLocked(d)
+	c.mu.Unlock()
+	time.Sleep(time.Until(done))
 }
 
 func (c *capacity) queueLocked(d time.Duration) (done time.Time) {
