@@ -53,6 +53,9 @@ func between(random *rand.Rand, least, most time.Duration) time.Duration {
 
 var lastingDelays = []string{"slow route", "uneven route", "late reader", "slow neighbour"}
 
+// otherScripts is a lasting delay too, but one that makes the server report itself busy.
+const otherScripts = "neighbour's scripts"
+
 func drawSituation(seed uint64) situation {
 	random := rand.New(rand.NewPCG(seed, 23))
 	s := situation{
@@ -78,6 +81,9 @@ func drawSituation(seed uint64) situation {
 	for _, i := range random.Perm(len(names))[:1+random.IntN(2)] {
 		s.troubles = append(s.troubles, trouble{names[i], between(random, sec, 3*sec), between(random, 30*ms, min(patience, 3*sec)*3/5)})
 	}
+	if random.IntN(5) == 0 {
+		s.troubles[0].name = otherScripts
+	}
 	return s
 }
 
@@ -88,17 +94,23 @@ func (s situation) has(names ...string) bool {
 // leftToTheSetting names the reason if the manual asks for ShedNever in this situation. unprotected
 // are the requests of the run with ShedNever.
 func (s situation) leftToTheSetting(unprotected requests) string {
-	if !s.has(lastingDelays...) {
+	const maxBudget = 1500 * ms
+	budget := maxBudget
+	if s.limitedBy == "deadline" {
+		budget = min(s.limit, maxBudget)
+	}
+	grantsTakeOver := func(d time.Duration) bool {
+		return unprotected.count(func(r *request) bool { return r.granted-r.arrived > d }) > len(unprotected)/100
+	}
+	busy := s.server == "busy" || s.has(otherScripts)
+	switch {
+	case busy && grantsTakeOver(budget/2):
+		return "a busy server's grants take over half of the budget"
+	case !busy && s.has(lastingDelays...) && grantsTakeOver(min(cmp.Or(s.limit, time.Hour)*2/3, maxBudget)):
+		return "grants take over two thirds of the deadline, or over 1.5 s"
+	default:
 		return ""
 	}
-	if s.server == "busy" || s.has("stall", "failover") {
-		return "a lasting delay with a busy server, a stall or a failover"
-	}
-	longest := min(cmp.Or(s.limit, time.Hour)*2/3, 1500*ms)
-	if slow := unprotected.count(func(r *request) bool { return r.granted-r.arrived > longest }); slow > len(unprotected)/100 {
-		return "grants take over two thirds of the deadline, or over 1.5 s"
-	}
-	return ""
 }
 
 // scene is a site with the operator's procedure for its topology: a failover, or a slot's move.
@@ -178,6 +190,8 @@ func (c *scene) suffer(tr trouble, random *rand.Rand) {
 		case "slow neighbour":
 			c.relay.Occupy(length)
 			time.Sleep(length + length/10)
+		case otherScripts:
+			c.runOtherScripts(tr.delay, time.Until(end))
 		case "stall":
 			c.server.Stop(c.t)
 			time.Sleep(tr.delay)
