@@ -1,6 +1,7 @@
 package overload_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -14,12 +15,29 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/seed"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // The judges in this file check that a protection harms no service that would do well without it.
 // Each draws situations from seeds, and runs the same arrivals with the default and with ShedNever.
 
-var situations = flag.Uint64("situations", 40, "how many situations to draw; contended locks take longer, and get a fifth")
+var situations = flag.Uint64("situations", size.Of[uint64](0, 40),
+	"how many situations to draw, or 0 for the chosen seeds; contended locks take longer, and get a fifth")
+
+// Most drawn situations pass even with a faulty protection, so the usual run has chosen seeds, by
+// kind of lock. If the drawing changes, choose seeds again that fail with the named fault.
+var (
+	// These seeds fail if each slow reply narrows the window.
+	chosenSituations = map[string][]uint64{
+		"plain": {99, 387}, "fair": {44, 475}, "fenced": {49}, "read": {64}, "write": {76, 328},
+		"grouped": {6, 470}, "multi": {53}, "permit": {80},
+	}
+	// These seeds fail if shedding begins after two lost calls, and takes the longest hold for the
+	// usual hold. Readers are never shed.
+	chosenContentions = map[string][]uint64{
+		"plain": {81}, "fair": {82}, "fenced": {40}, "write": {40}, "grouped": {40}, "multi": {40}, "permit": {46},
+	}
+)
 
 type verdict string
 
@@ -33,22 +51,37 @@ const (
 )
 
 // judgeFunc returns its verdict on the situation of a seed. loss is the share of the calls that
-// only the default has failed, or 0 if the verdict is unharmed or failsAnyway.
-type judgeFunc func(t *testing.T, seed uint64) (v verdict, loss float64)
+// only the default has failed, or 0 if the verdict is unharmed or failsAnyway. A kind that is not
+// empty replaces the drawn kind of lock.
+type judgeFunc func(t *testing.T, seed uint64, kind string) (v verdict, loss float64)
 
-// judgeEach runs a judge on count consecutive seeds.
-func judgeEach(t *testing.T, count uint64, judge judgeFunc) {
-	var seeds []uint64
-	for n := range count {
-		seeds = append(seeds, seed.Of(t)+n)
+// judgeChosen accepts no excuse, and no slight harm.
+func judgeChosen(t *testing.T, chosen map[string][]uint64, judge judgeFunc) {
+	for kind, seeds := range chosen {
+		for _, n := range seeds {
+			t.Run(fmt.Sprint(kind, "/", n), func(t *testing.T) {
+				t.Parallel()
+				v, _ := judge(t, n, kind)
+				assert.Equal(t, unharmed, v)
+			})
+		}
+	}
+}
+
+// judgeEach runs a judge on count consecutive seeds, or on the chosen seeds if count is 0.
+func judgeEach(t *testing.T, count uint64, chosen map[string][]uint64, judge judgeFunc) {
+	if count == 0 {
+		judgeChosen(t, chosen, judge)
+		return
 	}
 	var mu sync.Mutex
 	losses := make(map[verdict][]float64)
 	t.Cleanup(func() { sumUp(t, losses) })
-	for _, n := range seeds {
+	first := seed.Of(t)
+	for n := first; n < first+count; n++ {
 		t.Run(strconv.FormatUint(n, 10), func(t *testing.T) {
 			t.Parallel()
-			v, loss := judge(t, n)
+			v, loss := judge(t, n, "")
 			if t.Failed() {
 				t.Logf("make harm SEED=%d SITUATIONS=1 repeats this situation", n)
 			}
@@ -80,8 +113,9 @@ func (all requests) failedShare() float64 { return float64(all.failed()) / float
 
 func TestHoldingBackDoesNoHarm(t *testing.T) {
 	t.Parallel()
-	judgeEach(t, *situations, func(t *testing.T, seed uint64) (verdict, float64) {
+	judgeEach(t, *situations, chosenSituations, func(t *testing.T, seed uint64, kind string) (verdict, float64) {
 		s := drawSituation(seed)
+		s.kind = cmp.Or(kind, s.kind)
 		var with, without requests
 		fixture.Virtual(t, func(t *testing.T) { with = s.run(t, config.ShedAuto) })
 		if with.failedShare() <= 0.01 { // no other result could make this a harm
@@ -107,8 +141,9 @@ func TestHoldingBackDoesNoHarm(t *testing.T) {
 
 func TestSheddingWaitersDoesNoHarm(t *testing.T) {
 	t.Parallel()
-	judgeEach(t, max(*situations/5, 1), func(t *testing.T, seed uint64) (verdict, float64) {
+	judgeEach(t, (*situations+4)/5, chosenContentions, func(t *testing.T, seed uint64, kind string) (verdict, float64) {
 		c := drawContention(seed)
+		c.kind = cmp.Or(kind, c.kind)
 		var with, without []requests
 		fixture.Virtual(t, func(t *testing.T) { without = c.run(t, config.ShedNever) })
 		// In a smaller class, chance decides a tenth of the calls.
