@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -64,7 +65,7 @@ func TestFairWaitersCatchUpAfterAStall(t *testing.T) {
 // Goroutines that the window lets go at the same moment would race for the connection.
 func TestFairWaitersKeepTheirOrderWhenTheWindowOpens(t *testing.T) {
 	t.Parallel()
-	for i := range 10 {
+	for i := range size.Of(3, 10) {
 		virtual(t, strconv.Itoa(i), func(t *testing.T) {
 			s := single(t).open(1)
 			holder := fixture.Take(t, kinds()["fair"](fixture.Open(t, s.server.URL()), "report"))

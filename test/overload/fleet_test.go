@@ -8,11 +8,12 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 func TestHoldsThatHangShedNoHealthyCall(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"plain", "fair", "permit"} {
+	for _, kind := range size.Of([]string{"plain"}, []string{"plain", "fair", "permit"}) {
 		virtual(t, kind, func(t *testing.T) {
 			c := contention{
 				seed: 1, kind: kind, clients: 1, distance: ms, length: 40 * sec,
@@ -56,7 +57,7 @@ func TestFlashSaleFinishesInAnyFleet(t *testing.T) {
 func TestFlashSaleFinishesLongWork(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"plain", "fair"} {
-		for _, work := range []time.Duration{300 * ms, 400 * ms} {
+		for _, work := range size.Of([]time.Duration{400 * ms}, []time.Duration{300 * ms, 400 * ms}) {
 			virtual(t, kind+"/"+work.String(), func(t *testing.T) {
 				l, _ := sale(kind)
 				limit := 1 / work.Seconds()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -61,7 +62,7 @@ func TestBurstAtAHealthyServerWaitsForNoCredit(t *testing.T) {
 	})
 	virtual(t, "AfterEachPeak", func(t *testing.T) {
 		s := single(t).open(1)
-		for range 3 {
+		for range size.Of(2, 3) {
 			newPeak(2).judge(s)
 			s.relay.LimitScripts(0)
 			assert.LessOrEqual(t, s.burst(900), 2*ms)

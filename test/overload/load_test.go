@@ -22,6 +22,7 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/seed"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/semaphore"
 )
@@ -32,6 +33,10 @@ const (
 	ms  = time.Millisecond
 	sec = time.Second
 )
+
+// everyCombination is true in make test-long. Otherwise a test of two parameters runs each of their
+// values, but not each pair.
+var everyCombination = size.Of(false, true)
 
 // site is a server behind a relay, with its clients.
 type site struct {

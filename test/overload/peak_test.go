@@ -108,6 +108,9 @@ func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 	all := kinds()
 	for _, kind := range slices.Sorted(maps.Keys(all)) {
 		for name, times := range map[string]float64{"Twice": 2, "TenTimes": 10} {
+			if times == 10 && kind != "plain" && !everyCombination {
+				continue
+			}
 			withEachEvidence(t, kind+"/"+name, func(t *testing.T, prepare func(*site) *site) {
 				p := newPeak(times)
 				p.lock = all[kind]
@@ -122,10 +125,14 @@ func TestEachKindFinishesWorkInAPeak(t *testing.T) {
 
 func TestEachKindOfLimitFinishesWorkInAPeak(t *testing.T) {
 	t.Parallel()
+	usualKind := map[string]string{"WithWait": "fair", "TryLock": "multi", "NoLimit": "plain"}
 	for name, options := range map[string][]redlatch.AcquireOption{
 		"WithWait": {redlatch.WithWait(sec)}, "TryLock": {redlatch.WithWait(0)}, "NoLimit": nil,
 	} {
 		for _, kind := range []string{"plain", "fair", "multi"} {
+			if kind != usualKind[name] && !everyCombination {
+				continue
+			}
 			withEachEvidence(t, name+"/"+kind, func(t *testing.T, prepare func(*site) *site) {
 				p := newPeak(2)
 				p.deadline, p.options, p.lock = 0, options, kinds()[kind]
@@ -195,12 +202,12 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 }
 
 // The releases of long work load the server after the peak, and the clients' shares depend on the
-// order of goroutines. So one of the six runs may take longer to recover, by the time of the work.
+// order of goroutines. So one of the runs may take longer to recover, by the time of the work.
 func TestLongWorkFinishesInAPeak(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Int32
 	t.Cleanup(func() { assert.LessOrEqual(t, slow.Load(), int32(1), "runs that took over 2 s to recover") })
-	for n := seed.Of(t); n < seed.Of(t)+3; n++ {
+	for n := seed.Of(t); n < seed.Of(t)+size.Of[uint64](1, 3); n++ {
 		withEachEvidence(t, strconv.FormatUint(n, 10), func(t *testing.T, prepare func(*site) *site) {
 			p := newPeak(2)
 			p.deadline, p.work, p.varies = 5*sec, 2*sec, true
@@ -217,6 +224,9 @@ func TestWorkFinishesBehindALimitThatTheServerDoesNotReport(t *testing.T) {
 	t.Parallel()
 	for _, deadline := range []time.Duration{500 * ms, 5 * sec} {
 		for _, topology := range []string{"single", "primary"} {
+			if topology == "primary" && deadline > sec && !everyCombination {
+				continue
+			}
 			virtual(t, topology+"/"+deadline.String(), func(t *testing.T) {
 				s := single(t)
 				if topology == "primary" {

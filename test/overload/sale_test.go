@@ -49,6 +49,9 @@ func TestFlashSaleFinishesItsOrders(t *testing.T) {
 	t.Parallel()
 	for kind, least := range map[string]float64{"plain": 0.85, "fenced": 0.85, "write": 0.85, "multi": 0.85, "permit": 0.85, "fair": 0.75} {
 		for _, clients := range []int{1, 3} {
+			if clients == 1 && kind != "plain" && !everyCombination {
+				continue
+			}
 			virtual(t, fmt.Sprint(kind, "/", clients), func(t *testing.T) {
 				s := single(t).open(clients)
 				l, limit := sale(kind)

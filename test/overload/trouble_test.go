@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -24,7 +25,7 @@ func TestOverloadIsToldFromAnOutage(t *testing.T) {
 	t.Parallel()
 	virtual(t, "Overload", func(t *testing.T) {
 		s := single(t).open(1)
-		for peaks := 1; peaks <= 3; peaks++ {
+		for peaks := 1; peaks <= size.Of(2, 3); peaks++ {
 			all := newPeak(2).judge(s)
 			last := all[slices.IndexFunc(all, func(r *request) bool { return r.err != nil && r.arrived > 5*sec })]
 			require.ErrorIs(t, last.err, redlatch.ErrUnavailable)
@@ -155,7 +156,7 @@ func TestCallsWithoutALimitGetAShareInAPeak(t *testing.T) {
 
 func TestWaitersOfOneLockKeepTheirOrderInAPeak(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"plain", "fenced"} {
+	for _, kind := range size.Of([]string{"plain"}, []string{"plain", "fenced"}) {
 		virtual(t, kind, func(t *testing.T) {
 			s := single(t).open(3)
 			s.relay.LimitScripts(1000)
