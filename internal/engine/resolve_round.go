@@ -76,6 +76,23 @@ func (r *resolver) failWithoutReply(w *worker, batch []*resolution, cause error)
 	return resolved, failed
 }
 
+// sendInSteps sends calls in pipelines that double in length, and stops at a pipeline that gets no
+// reply. A pipeline that times out fails as a whole. With one long pipeline, a slow server would
+// run the same scripts in each round, and never get free.
+func sendInSteps[T any](s *session.Session, calls []lua.Call[T]) []lua.Result[T] {
+	replied := func(r lua.Result[T]) bool { return r.Err == nil || reply.Of(r.Err).Is() }
+	results := make([]lua.Result[T], 0, len(calls))
+	for length := 32; len(results) < len(calls); length *= 2 {
+		rest := calls[len(results):]
+		step := session.All(s, rest[:min(length, len(rest))])
+		results = append(results, step...)
+		if !slices.ContainsFunc(step, replied) {
+			return append(results, slices.Repeat(step[:1], len(calls)-len(results))...)
+		}
+	}
+	return results
+}
+
 // writeTombstones writes a tombstone key for each request whose reply was lost. If the request
 // reaches the server later, it finds that key and does nothing. The same script reads the owner's
 // hold count. The result is an error only if scripts were sent and the server replied to none of
@@ -95,7 +112,7 @@ func (r *resolver) writeTombstones(batch []*resolution) error {
 		}
 	}
 	replied := false
-	results := session.All(r.engine.session, calls)
+	results := sendInSteps(r.engine.session, calls)
 	for i, result := range results {
 		replied = replied || result.Err == nil || reply.Of(result.Err).Is() // an error reply counts
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
@@ -129,7 +146,7 @@ func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
 		}
 		e.mu.Unlock()
 	}
-	results := session.All(e.session, calls)
+	results := sendInSteps(e.session, calls)
 	for i, result := range results {
 		c := &changes[i]
 		if fault.IsOtherThing(result.Err) { // the key is not this lock, so the owner holds nothing
