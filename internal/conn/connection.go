@@ -264,12 +264,13 @@ const enoughWork = 8
 
 // Write lets other goroutines run after it, if the server has enough work. They add their requests
 // to the next packet: otherwise most of the time would go into the sending of small ones. With less
-// work, the server would wait for the client, and then the client for the server.
+// work, the server would wait for the client, and then the client for the server. After a full
+// buffer the next packet is ready, and in a busy process each yield can take a tenth of a second.
 func (w *wire) Write(b []byte) (int, error) {
 	w.asked.CompareAndSwap(0, int64(time.Since(w.born)))
 	open := w.protocol.sent(b)
 	n, err := w.Conn.Write(b)
-	if !w.alone && open >= enoughWork {
+	if !w.alone && open >= enoughWork && len(b) < bufferSize {
 		runtime.Gosched()
 	}
 	return n, err

@@ -1,7 +1,6 @@
 package cost_test
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -76,7 +75,7 @@ func TestClientNeedsUnder600KBForEachMaster(t *testing.T) {
 	for range clients {
 		client := fixture.Client(t, config.Config{Servers: config.Cluster(c.Addresses()[0])}, nil)
 		for i := range 20 {
-			fixture.Release(t, fixture.Take(t, rlock.New(client, fmt.Sprint(i))))
+			fixture.Release(t, fixture.Take(t, rlock.New(client, strconv.Itoa(i))))
 		}
 	}
 	require.Less(t, (heap()-before)/clients/int64(len(c.Masters(t))), int64(600<<10))

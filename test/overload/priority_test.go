@@ -1,7 +1,7 @@
 package overload_test
 
 import (
-	"fmt"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -34,7 +34,7 @@ func TestBurstDoesNotMoveAClientToASecondMaster(t *testing.T) {
 			hold := fixture.Take(t, rlock.New(fixture.Open(t, own.URL()), "order"))
 			calls := make([]func(), burst)
 			for i := range calls {
-				lock := rlock.New(client, fmt.Sprint(i))
+				lock := rlock.New(client, strconv.Itoa(i))
 				calls[i] = func() { _, _ = lock.Lock(t.Context(), redlatch.WithLease(time.Minute)) }
 				if of == "Releases" {
 					held := fixture.Take(t, lock, redlatch.WithLease(time.Hour))
