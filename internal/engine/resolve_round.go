@@ -47,13 +47,13 @@ func newResolutionLocked(o *ownerState) *resolution {
 // many owner states it resolved or gave up on, and how many must be retried.
 func (r *resolver) round(w *worker) (resolved, failed int) {
 	batch := r.take(w, &w.added, &w.failed)
-	noReply := r.writeTombstones(batch)
+	noReply := r.writeTombstones(w, batch)
 	if noReply != nil {
 		return r.failWithoutReply(w, batch, noReply)
 	}
 	withoutTicket := r.returnToTickets(batch)
-	r.releaseExcess(lease.Exclusive, withoutTicket)
-	r.releaseExcess(lease.Shared, withoutTicket)
+	r.releaseExcess(w, lease.Exclusive, withoutTicket)
+	r.releaseExcess(w, lease.Shared, withoutTicket)
 	r.leaveQueues(batch)
 	r.guardResolved(w.master, batch)
 	failed = r.conclude(w, batch)
@@ -76,13 +76,22 @@ func (r *resolver) failWithoutReply(w *worker, batch []*resolution, cause error)
 	return resolved, failed
 }
 
+// firstStep returns the length of the first pipeline of sendInSteps. Each step costs a round trip,
+// and Close has only one timeout for all releases. So the steps are short only after a failure.
+func (w *worker) firstStep() int {
+	if w.lastRoundFailed {
+		return 32
+	}
+	return maxPipelineScripts
+}
+
 // sendInSteps sends calls in pipelines that double in length, and stops at a pipeline that gets no
 // reply. A pipeline that times out fails as a whole. With one long pipeline, a slow server would
 // run the same scripts in each round, and never get free.
-func sendInSteps[T any](s *session.Session, calls []lua.Call[T]) []lua.Result[T] {
+func sendInSteps[T any](s *session.Session, first int, calls []lua.Call[T]) []lua.Result[T] {
 	replied := func(r lua.Result[T]) bool { return r.Err == nil || reply.Of(r.Err).Is() }
 	results := make([]lua.Result[T], 0, len(calls))
-	for length := 32; len(results) < len(calls); length *= 2 {
+	for length := first; len(results) < len(calls); length *= 2 {
 		rest := calls[len(results):]
 		step := session.All(s, rest[:min(length, len(rest))])
 		results = append(results, step...)
@@ -97,7 +106,7 @@ func sendInSteps[T any](s *session.Session, calls []lua.Call[T]) []lua.Result[T]
 // reaches the server later, it finds that key and does nothing. The same script reads the owner's
 // hold count. The result is an error only if scripts were sent and the server replied to none of
 // them.
-func (r *resolver) writeTombstones(batch []*resolution) error {
+func (r *resolver) writeTombstones(w *worker, batch []*resolution) error {
 	var calls []lua.Call[int]
 	var owners []*resolution // owners[i] and modes[i] belong to calls[i]
 	var modes []lease.Mode
@@ -112,7 +121,7 @@ func (r *resolver) writeTombstones(batch []*resolution) error {
 		}
 	}
 	replied := false
-	results := sendInSteps(r.engine.session, calls)
+	results := sendInSteps(r.engine.session, w.firstStep(), calls)
 	for i, result := range results {
 		replied = replied || result.Err == nil || reply.Of(result.Err).Is() // an error reply counts
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
@@ -130,7 +139,7 @@ func (r *resolver) writeTombstones(batch []*resolution) error {
 // releaseExcess lowers each owner's hold count in Redis to the number of its live holds in this
 // client. Exclusive and shared holds take separate calls, because an owner's lease.Record can track
 // only one request in flight.
-func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
+func (r *resolver) releaseExcess(w *worker, mode lease.Mode, batch []*resolution) {
 	e := r.engine
 	var calls []lua.Call[lua.Release]
 	var owners []*resolution // owners[i] and changes[i] belong to calls[i]
@@ -146,7 +155,7 @@ func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
 		}
 		e.mu.Unlock()
 	}
-	results := sendInSteps(e.session, calls)
+	results := sendInSteps(e.session, w.firstStep(), calls)
 	for i, result := range results {
 		c := &changes[i]
 		if fault.IsOtherThing(result.Err) { // the key is not this lock, so the owner holds nothing

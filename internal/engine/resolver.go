@@ -33,6 +33,8 @@ type worker struct {
 	master *topology.Node
 	wake   chan struct{} // signals that an owner state was appended to added; has a buffer of one
 
+	lastRoundFailed bool // only the worker's goroutine uses this field
+
 	// The client's mutex guards the two queues.
 
 	added  []*ownerState // newly queued owner states; served first, as a call may be waiting for them
@@ -101,6 +103,7 @@ func (r *resolver) run(w *worker) {
 	defer timer.Due.Stop()
 	for r.engine.session.Life.Err() == nil {
 		resolved, failed := r.round(w)
+		w.lastRoundFailed = failed > 0
 		if r.retireIfIdle(w) {
 			return
 		}
