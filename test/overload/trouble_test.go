@@ -316,6 +316,27 @@ func TestShutdownEndsTheWaitForACredit(t *testing.T) {
 	}
 }
 
+// The client does not throttle yet, so the server has seconds of requests queued.
+func TestShutdownEarlyInASteepPeakLeavesNoLock(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"plain", "multi", "permit"} {
+		virtual(t, kind, func(t *testing.T) {
+			s := single(t).open(1)
+			s.relay.LimitScripts(400)
+			shutdown := fixture.Go(t, func() error {
+				time.Sleep(1100 * ms)
+				ctx, cancel := context.WithTimeout(t.Context(), 5*sec)
+				defer cancel()
+				return s.clients[0].Shutdown(ctx)
+			})
+			all := s.offer(load{phases: []phase{{1000, sec}}, lock: kinds()[kind]})
+			require.NoError(t, shutdown.Ends())
+			assert.Greater(t, all.count(func(r *request) bool { return errors.Is(r.err, redlatch.ErrClosed) }), 500)
+			s.assertNothingLeft()
+		})
+	}
+}
+
 func TestRunKeepsItsDeadline(t *testing.T) {
 	t.Parallel()
 	for kind, lock := range kinds() {
