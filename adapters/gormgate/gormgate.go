@@ -117,7 +117,9 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 // query on another model, Update ignores Select, Offset, and the conditions that GORM adds for that
 // model's soft deletion and primary key, as in First(&user, 7) or Save(&user). Update refuses any
 // other condition that the handle has by then, because the condition may be meant for either table.
-// Start a new session, and give it all conditions:
+// But your own condition on the key can look exactly like GORM's, and is then ignored too:
+// Where(7), Where(ids), or a map or struct with only the id of the queried row. So start a new
+// session, and give it all conditions:
 //
 //	own := conn.Session(&gorm.Session{NewDB: true}).Where("tenant = ?", tenant)
 //

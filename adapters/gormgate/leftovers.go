@@ -16,7 +16,7 @@ import (
 const newSession = "pass db.Session(&gorm.Session{NewDB: true}).Where(…) with all conditions of the update"
 
 // dropLeftovers removes what GORM has added for a finished query to a handle, such as that of
-// Connection. The caller's conditions always stay, so Update applies or refuses them.
+// Connection. The caller's conditions stay, unless they look exactly like GORM's own.
 func (g *Gate) dropLeftovers(db *gorm.DB) *gorm.DB {
 	s := db.Statement
 	finished := s.Dest != nil || hasClause(s, "SELECT") && hasClause(s, "FROM") // Row sets no Dest
