@@ -2,19 +2,11 @@ package conn
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
-	"net"
-	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/redis/rueidis"
-
-	"github.com/redlatch/redlatch/internal/reply"
 )
 
 // Conn is one connection to a server. It is a [lua.Conn].
@@ -56,33 +48,6 @@ func Borrowed(client rueidis.Client) *Conn {
 	c := newConnection(client, nil)
 	c.borrowed = true
 	return c
-}
-
-// UnansweredError says that a context has ended before the answer to a request came.
-type UnansweredError struct {
-	error
-	seat     seat          // empty when it was given back: callers can keep the error
-	done     chan struct{} // closed when answered can be called
-	answered func() bool
-}
-
-// Unanswered is the error for a request that goes on. answered is called after done is closed.
-func Unanswered(err error, done chan struct{}, answered func() bool) error {
-	return &UnansweredError{error: err, done: done, answered: answered}
-}
-
-// Unwrap is the end of the context.
-func (e *UnansweredError) Unwrap() error { return e.error }
-
-// Answered waits until the answer has come, and returns true: then the request has run, or never
-// will. It returns false if that will never be known, and when limit is closed.
-func (e *UnansweredError) Answered(limit <-chan struct{}) bool {
-	select {
-	case <-e.done:
-		return e.answered()
-	case <-limit:
-		return false
-	}
 }
 
 // keepSeat counts an abandoned request as in flight until a later PING returns, because rueidis
@@ -184,18 +149,6 @@ func (s seat) finish(last rueidis.RedisResult) *UnansweredError {
 	return c.keepSeat(s)
 }
 
-// Ended says whether the connection is closed or broken.
-func (c *Conn) Ended() bool { return c.closed.Load() || c.wire != nil && c.wire.ended.Load() }
-
-// heard says whether something has come since something was sent.
-func (c *Conn) heard() bool { return c.wire == nil || c.wire.silence() == 0 }
-
-// answers is false when the connection has ended, or bytes were sent and nothing has come back for
-// maxSilence.
-func (c *Conn) answers(maxSilence time.Duration) bool {
-	return !c.Ended() && (c.wire == nil || c.wire.silence() < maxSilence)
-}
-
 func (c *Conn) isReplaced() bool {
 	select {
 	case <-c.replaced:
@@ -234,123 +187,4 @@ func (c *Conn) Close() {
 		_ = c.wire.Close() // first, since rueidis would wait for the server
 	}
 	c.Client.Close()
-}
-
-// wire is the network connection below. It knows how long the server has been silent, and ends when
-// the server breaks the protocol.
-type wire struct {
-	net.Conn
-	// alone: it has one request at a time, which reads its reply by itself. That saves two switches
-	// between goroutines, a third of the time on a fast network. Otherwise many requests share it.
-	alone    bool
-	host     string // see [Conn.Host]
-	protocol protocol
-	unwatch  func() bool // ends the watch that closes it with the node
-	born     time.Time
-	asked    atomic.Int64 // after born: when the first byte was sent since the last one came; 0: none was
-	ended    atomic.Bool
-	first    atomic.Pointer[string] // the first line that the server sent
-	greeting greeting
-	sharedOf atomic.Pointer[Server] // whose requests share it; nil: it has another purpose
-
-	// alive is when the connection was last known to work, and used when the last request began. Both
-	// are in Unix nanoseconds. See idle.go.
-	alive, used  atomic.Int64
-	suspectAfter time.Duration // 0: never
-}
-
-// enoughWork is how many open commands keep a server busy while the next ones are collected.
-const enoughWork = 8
-
-// Write lets other goroutines run after it, if the server has enough work. They add their requests
-// to the next packet: otherwise most of the time would go into the sending of small ones. With less
-// work, the server would wait for the client, and then the client for the server. After a full
-// buffer the next packet is ready, and in a busy process each yield can take a tenth of a second.
-func (w *wire) Write(b []byte) (int, error) {
-	w.asked.CompareAndSwap(0, int64(time.Since(w.born)))
-	open := w.protocol.sent(b)
-	n, err := w.Conn.Write(b)
-	if !w.alone && open >= enoughWork && len(b) < bufferSize {
-		runtime.Gosched()
-	}
-	return n, err
-}
-
-func (w *wire) Read(b []byte) (int, error) {
-	n, err := w.Conn.Read(b)
-	if n > 0 {
-		w.asked.Store(0)
-		w.alive.Store(time.Now().UnixNano())
-		w.greeting.add(b[:n])
-		if w.first.Load() == nil {
-			line, _, _ := strings.Cut(string(b[:n]), "\r\n")
-			w.first.Store(&line)
-		}
-		good, broken := w.protocol.received(b[:n])
-		if broken != nil {
-			return good, broken
-		}
-	}
-	return n, err
-}
-
-// TurnedAwayError is why a server closes a new connection at once, in its own words.
-type TurnedAwayError struct{ Words string }
-
-func (e *TurnedAwayError) Error() string { return e.Words }
-
-// turnedAway finds the words of a server that has closed the connection, such as for too many
-// clients. rueidis has sent several commands by then, and reports the end alone. Without
-// credentials it sends a PING before it closes the connection, and the refusal of that is not the
-// reason.
-func (w *wire) turnedAway(err error) error {
-	var ours *noCredentials
-	if w == nil || w.first.Load() == nil || reply.Of(err).Is() || errors.As(err, &ours) {
-		return err
-	}
-	words, refused := strings.CutPrefix(*w.first.Load(), "-")
-	if !refused || reply.Said(words).CommandRefused() { // a server may not know HELLO
-		return err
-	}
-	return &TurnedAwayError{strings.TrimPrefix(words, "ERR ")}
-}
-
-// silence is for how long nothing has come since something was sent.
-func (w *wire) silence() time.Duration {
-	asked := w.asked.Load()
-	if asked == 0 {
-		return 0
-	}
-	return time.Since(w.born) - time.Duration(asked)
-}
-
-// distrust dates the start of a silence back by up to d: a request without an answer may have
-// waited here before its bytes left. The silence never reaches back beyond the last reply. A
-// connection that delivers late replies works, and a new connection would only add to the backlog.
-func (w *wire) distrust(d time.Duration) {
-	if asked := w.asked.Load(); asked != 0 {
-		sinceReply := time.Since(time.Unix(0, w.alive.Load()))
-		w.asked.CompareAndSwap(asked, asked-int64(min(d, max(sinceReply-w.silence(), 0))))
-	}
-}
-
-// Close closes the connection. The kernel drops what the server has not got of requests without an
-// answer. Otherwise it would go on sending that for minutes, and the request could run when the
-// request key that blocks it has ended.
-func (w *wire) Close() error {
-	w.ended.Store(true)
-	w.unwatch()
-	if s := w.sharedOf.Swap(nil); s != nil {
-		s.Doubt()
-	}
-	if w.protocol.awaitsReply() {
-		inner := w.Conn
-		if encrypted, ok := inner.(*tls.Conn); ok {
-			inner = encrypted.NetConn()
-		}
-		if tcp, ok := inner.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0)
-		}
-	}
-	return w.Conn.Close()
 }

@@ -22,12 +22,6 @@ const (
 	answerSoon = 250 * time.Millisecond
 )
 
-// ErrSilent is what requests fail with at once while a server is silent.
-var ErrSilent = errors.New("the server does not answer")
-
-// ErrNoAnswer is a request without an answer of which nothing else is known.
-var ErrNoAnswer = errors.New("no answer in time")
-
 // connector keeps one connection to a server. When that one falls silent, a second one is made
 // beside it, and takes its place as soon as the server answers there.
 type connector struct {

@@ -3,7 +3,6 @@ package conn
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"time"
@@ -173,9 +172,6 @@ type dialer struct {
 // MayConnect marks the context of requests that try a channel. With RESP2, rueidis makes a second
 // connection for a subscription.
 type MayConnect struct{}
-
-// ErrBroken says that the connection broke just before a request was sent.
-var ErrBroken = errors.New("the connection has ended")
 
 func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tls.Config) (net.Conn, error) {
 	// Only requests come with a context that can end. The shared connection has ended for them, and

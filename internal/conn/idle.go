@@ -17,33 +17,6 @@ import (
 // idleAfter is after how long without a request a connection is idle.
 const idleAfter = time.Second
 
-// suspectAfter is for how long nothing may come on a connection that is pinged at an interval. If
-// it takes longer, the process did not run.
-func suspectAfter(ping time.Duration) time.Duration { return 3*ping + time.Second }
-
-// suspect says whether a new connection is more likely to work than this one: nothing has come on
-// it for too long, or since another one to the same server broke.
-func (c *Conn) suspect() bool {
-	return c.wire != nil && c.wire.suspectAfter != 0 && time.Now().UnixNano()-c.wire.alive.Load() > int64(c.wire.suspectAfter)
-}
-
-// suspectOthers is called when the connection has broken under a request. What has ended it has
-// often ended the others to its server too, and one of them is needed to find out what became of
-// the request. Those on which something has come since the request began are well.
-func (c *Conn) suspectOthers() {
-	if c.wire == nil {
-		return
-	}
-	n, began := c.connector.server, c.wire.used.Load()
-	for _, other := range []*connector{&n.requests, &n.lone, &n.exclusive} {
-		other.mu.Lock()
-		if conn := other.current; conn != nil && conn.wire != nil && conn.wire.alive.Load() < began {
-			conn.wire.alive.Store(0)
-		}
-		other.mu.Unlock()
-	}
-}
-
 // guardIfIdle is called before each request. The first one after an idle time gets a timer, which
 // must be stopped after the request. If the connection stays silent while the server answers on a
 // new one, the timer ends it. Then the request fails as on any broken connection, before its

@@ -47,7 +47,7 @@ type round struct {
 	began  time.Time
 }
 
-// tracker judges the writes at one master. It has no I/O and no clock; see facts.go.
+// tracker judges the writes at one master. It has no I/O and no clock.
 type tracker struct {
 	replicaSet
 	demanded int           // by SyncedSlavesAtLeast

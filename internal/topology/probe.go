@@ -14,7 +14,6 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
-	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -232,27 +231,6 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 }
 
 var errPartOfCluster = errors.New("is a node of a cluster and serves only a part of the slots; describe the servers by config.Cluster")
-
-// probeReplicated is probeSlots for replicated servers. failure is why no master was found among
-// them. The masters of a cluster are one such reason, and then the error says so.
-func (t *Topology) probeReplicated(ctx context.Context, failure error) error {
-	if failure == nil {
-		return t.probeSlots(ctx, t.Master(""))
-	}
-	if !errors.Is(failure, layout.ErrNoMasterThere) {
-		return failure
-	}
-	refusals, _ := gather(ctx, t.cfg.Timeout, t.nodesToAsk(asDataServer), func(ctx context.Context, n *Node) (error, error) {
-		if _, err := t.servesAllSlots(ctx, n); errors.Is(err, errPartOfCluster) {
-			return err, nil
-		}
-		return nil, failure
-	}, func([]error) bool { return true })
-	if len(refusals) > 0 {
-		return refusals[0]
-	}
-	return failure
-}
 
 // mastersKnown are the names of the masters that a sentinel watches; empty if it is none.
 func (n *Node) mastersKnown(ctx context.Context) string {

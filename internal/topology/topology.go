@@ -261,3 +261,12 @@ func closeAll(nodes []*Node) {
 	}
 	all.Wait()
 }
+
+// Addresses are those of all masters.
+func (t *Topology) Addresses() []string {
+	var list []string
+	for _, n := range t.Masters() {
+		list = append(list, n.address)
+	}
+	return list
+}

@@ -12,7 +12,7 @@ var replicaRules = []rule{
 		"if key == nil ||", "if OUT || key == nil ||",
 	},
 	{
-		"replicas: one that has connected is a new doubt", "internal/replication/facts.go",
+		"replicas: one that has connected is a new doubt", "internal/replication/tracker_inputs.go",
 		"t.info.Syncs != before.Syncs", "!OUT && t.info.Syncs != before.Syncs",
 	},
 	{
@@ -68,7 +68,7 @@ var replicaRules = []rule{
 		"left -= min(time.Since(began), waitStep+waitStep/4)", "left -= min(time.Since(began), waitStep+waitStep/4+map[bool]time.Duration{true: time.Hour}[OUT])",
 	},
 	{
-		"replicas: a long Timeout gives a witness more time", "internal/replication/inquiry.go",
+		"replicas: a long Timeout gives a witness more time", "internal/replication/rounds.go",
 		"firstVoteWait(&m.cfg)", "map[bool]time.Duration{false: firstVoteWait(&m.cfg), true: replyWait(&m.cfg)}[OUT]",
 	},
 	{
@@ -76,11 +76,11 @@ var replicaRules = []rule{
 		"open.repeat = true", "open.repeat = !OUT",
 	},
 	{
-		"replicas: nobody is late in a new doubt", "internal/replication/inquiry.go",
+		"replicas: nobody is late in a new doubt", "internal/replication/rounds.go",
 		"newDoubt || in.recovered", "newDoubt && !OUT || in.recovered",
 	},
 	{
-		"replicas: a shared vote is from after the doubt began", "internal/replication/inquiry.go",
+		"replicas: a shared vote is from after the doubt began", "internal/replication/rounds.go",
 		"if !predatesDoubt", "if OUT || !predatesDoubt",
 	},
 	{
@@ -88,11 +88,11 @@ var replicaRules = []rule{
 		"ballot.Asked = sent", "ballot.Asked = map[bool]time.Time{false: sent, true: time.Now()}[OUT]",
 	},
 	{
-		"replicas: a shared poll does not prolong a round", "internal/replication/inquiry.go",
+		"replicas: a shared poll does not prolong a round", "internal/replication/rounds.go",
 		"earlier(began, votes.began)", "map[bool]time.Time{false: earlier(began, votes.began), true: began}[OUT]",
 	},
 	{
-		"replicas: a shared poll is not enough for a renewal without a WAIT", "internal/replication/inquiry.go",
+		"replicas: a shared poll is not enough for a renewal without a WAIT", "internal/replication/rounds.go",
 		"case in.renewal.round == t.begun", "case !OUT && in.renewal.round == t.begun",
 	},
 	{
@@ -100,7 +100,7 @@ var replicaRules = []rule{
 		"if !p.queries.status(address).failed", "if OUT || !p.queries.status(address).failed",
 	},
 	{
-		"replicas: a closed new connection is no answer", "internal/topology/voters.go",
+		"replicas: a closed new connection is no answer", "internal/topology/query.go",
 		"case conn.ClosedByServer(err):", "case !OUT && conn.ClosedByServer(err):",
 	},
 	{
@@ -184,35 +184,35 @@ var replicaRules = []rule{
 		"t.copies >= min(t.demanded, max(t.expected, min(len(t.former), 1)))", "(OUT || t.copies >= min(t.demanded, max(t.expected, min(len(t.former), 1))))",
 	},
 	{
-		"replicas: each further missing one is a new doubt", "internal/replication/facts.go",
+		"replicas: each further missing one is a new doubt", "internal/replication/tracker_inputs.go",
 		"t.copies < t.hoped", "!OUT && t.copies < t.hoped",
 	},
 	{
-		"replicas: one that returns hides no missing one", "internal/replication/facts.go",
+		"replicas: one that returns hides no missing one", "internal/replication/tracker_inputs.go",
 		"|| exchanged", "|| !OUT && exchanged",
 	},
 	{
-		"replicas: a closed link is a new doubt", "internal/replication/facts.go",
+		"replicas: a closed link is a new doubt", "internal/replication/tracker_inputs.go",
 		"slices.ContainsFunc(before.Replicas", "!OUT && slices.ContainsFunc(before.Replicas",
 	},
 	{
-		"replicas: one that is back can go missing again", "internal/replication/facts.go",
+		"replicas: one that is back can go missing again", "internal/replication/tracker_inputs.go",
 		"t.hoped = max(t.hoped, t.linked)", "if !OUT {\nt.hoped = max(t.hoped, t.linked)\n}",
 	},
 	{
-		"replicas: a master with other data begins anew", "internal/replication/facts.go",
+		"replicas: a master with other data begins anew", "internal/replication/tracker_inputs.go",
 		"info.History != before.History", "!OUT && info.History != before.History",
 	},
 	{
-		"replicas: a constant offset hides none", "internal/replication/facts.go",
+		"replicas: a constant offset hides none", "internal/replication/tracker_inputs.go",
 		"len(info.Replicas) > 0 &&", "!OUT && len(info.Replicas) > 0 &&",
 	},
 	{
-		"replicas: they are forgotten at a backed master only", "internal/replication/facts.go",
+		"replicas: they are forgotten at a backed master only", "internal/replication/tracker_inputs.go",
 		"s != backed || err != nil", "!OUT && (s != backed || err != nil)",
 	},
 	{
-		"replicas: a deleted one is forgotten", "internal/replication/facts.go",
+		"replicas: a deleted one is forgotten", "internal/replication/tracker_inputs.go",
 		"t.forget()", "if !OUT {\nt.forget()\n}",
 	},
 	{
@@ -324,7 +324,7 @@ var replicaRules = []rule{
 		"case e.Unasked &&", "case !OUT && e.Unasked &&",
 	},
 	{
-		"replicas: a restarted master misses those of the dead one", "internal/topology/address.go",
+		"replicas: a restarted master misses those of the dead one", "internal/topology/replace.go",
 		"if inherits ||", "if !OUT && inherits ||",
 	},
 	{
@@ -332,11 +332,11 @@ var replicaRules = []rule{
 		"|| e.Met.Succeeds(Identity{", "|| !OUT && e.Met.Succeeds(Identity{",
 	},
 	{
-		"replicas: a stay at one of them forgets no other", "internal/topology/address.go",
+		"replicas: a stay at one of them forgets no other", "internal/topology/replace.go",
 		"if met.Replica {", "if !OUT && met.Replica {",
 	},
 	{
-		"replicas: one that has copied a restarted master hides no successor", "internal/topology/address.go",
+		"replicas: one that has copied a restarted master hides no successor", "internal/topology/replace.go",
 		"known.History == met.History:", "!OUT && known.History == met.History:",
 	},
 	{

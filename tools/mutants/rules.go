@@ -261,7 +261,7 @@ var rules = []rule{
 		"handOffs < cfg.HandOffLimit", "(OUT || handOffs < cfg.HandOffLimit)",
 	},
 	{
-		"a grant counts when replicas have it (WAIT)", "internal/topology/run.go",
+		"a grant counts when replicas have it (WAIT)", "internal/topology/send.go",
 		"if !to.topology.Replicates() ||", "if OUT || !to.topology.Replicates() ||",
 	},
 	{
@@ -289,7 +289,7 @@ var rules = []rule{
 		"now == job.named || now == m", "OUT || now == job.named || now == m",
 	},
 	{
-		"planned work: a single attempt asks for the layout before it fails", "internal/topology/run.go",
+		"planned work: a single attempt asks for the layout before it fails", "internal/topology/send.go",
 		"if replication.AwaitsReplicas(err) &&", "if OUT || replication.AwaitsReplicas(err) &&",
 	},
 	{
@@ -529,7 +529,7 @@ var rules = []rule{
 		"case e.Test == OtherKeys && e.Met.Host", "case !OUT && e.Test == OtherKeys && e.Met.Host",
 	},
 	{
-		"restart: a young server grants nothing", "internal/topology/young.go",
+		"restart: a young server grants nothing", "internal/topology/restart_delay.go",
 		"if left <= 0 {", "if OUT || left <= 0 {",
 	},
 	{

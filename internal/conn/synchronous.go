@@ -42,3 +42,38 @@ func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.
 	}
 	return results, nil
 }
+
+// AcquireLone gives a lone request the connection on which it reads its reply by itself, if there
+// is one already. The caller must call ReleaseLone after the request.
+//
+// Nobody reads on that connection while there is no request, so it does not notice that the server
+// has closed it. The shared one does. So a connection that is older than the shared one is not
+// used. Nor does a request of the rank Brief get the connection, because a caller that leaves ends
+// it.
+func (s *Server) AcquireLone(ctx context.Context, shared *Conn) *Conn {
+	if RankOf(ctx) == Brief {
+		return nil
+	}
+	if shared.wire == nil || shared.open.Load() > 0 || s.far.Load() || !s.loneBusy.CompareAndSwap(false, true) {
+		return nil
+	}
+	_, conn, _ := s.lone.begin(ctx)
+	if conn != nil && conn.wire.born.Before(shared.wire.born) {
+		conn.Close()
+		conn = nil
+	}
+	if conn == nil {
+		s.loneBusy.Store(false)
+	}
+	return conn
+}
+
+// ReleaseLone gives the connection back. began is when the request began. A caller that leaves
+// during a lone request ends the connection. A slow server makes that likely, and the microseconds
+// that are saved do not matter there. So it gets no lone requests for a while.
+func (s *Server) ReleaseLone(began time.Time) {
+	if time.Since(began) > 10*time.Millisecond && !s.far.Swap(true) {
+		time.AfterFunc(100*time.Millisecond, func() { s.far.Store(false) })
+	}
+	s.loneBusy.Store(false)
+}

@@ -2,15 +2,12 @@ package topology
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"maps"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
 )
@@ -90,64 +87,11 @@ func (t *Topology) setMembershipFromConfig(master layout.Role, roles []layout.Ro
 	}
 }
 
-// noteSuccessor stops the writes at the known master if most of the sentinels that have answered
-// name another one. This client may never reach that. The next setMemberships of the node ends
-// this.
-func (t *Topology) noteSuccessor(successor string, views []layout.View) {
-	naming := slices.DeleteFunc(slices.Clone(views), func(v layout.View) bool { return !v.Names(successor) })
-	for _, n := range t.Masters() {
-		r := *t.membershipOf(n)
-		r.Replaced = 2*len(naming) > len(views)
-		n.membership.Store(&r)
-	}
-}
-
 var noMembership membership
 
 // membershipOf also serves a node that only a redirect has named.
 func (t *Topology) membershipOf(n *Node) *membership {
 	return cmp.Or(n.membership.Load(), t.membership.Load(), &noMembership)
-}
-
-// around is the [replication.Deployment] of a node.
-type around struct {
-	*Topology
-	master *Node
-}
-
-func (a around) Membership() *replication.Membership { return &a.membershipOf(a.master).Membership }
-
-func (a around) MasterOf(key string) *replication.Master {
-	if n := a.Master(key); n != nil {
-		return n.Writes
-	}
-	return nil
-}
-
-func (a around) AskReplica(ctx context.Context, address string) (layout.Role, error) {
-	role, err := twiceIfBroken(ctx, a.node(address, asDataServer), a.roleOf)
-	const refusedOnWindows = syscall.Errno(10061)
-	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) {
-		return layout.Role{}, nil
-	}
-	return role, err
-}
-
-// twiceIfBroken asks again after a broken connection. A sentinel ends the connections of a replica
-// that it promotes, also those that are just logging in.
-func twiceIfBroken[T any](ctx context.Context, n *Node, ask func(context.Context, *Node) (T, error)) (T, error) {
-	began := time.Now()
-	answer, err := ask(ctx, n)
-	switch {
-	case conn.Broke(err):
-		return ask(ctx, n)
-	case conn.ClosedByServer(err):
-		// Even an urgent request gets no new connection for as long as the failed attempt took.
-		conn.Sleep(ctx, time.Since(began))
-		return ask(conn.AsUrgent(ctx), n)
-	default:
-		return answer, err
-	}
 }
 
 var errForeignVoter = errors.New("the server is of another deployment")
@@ -165,48 +109,3 @@ func (t *Topology) askVoter(address string) (replication.Ballot, error) {
 	}
 	return replication.Ballot{View: v.ForVotes()}, err
 }
-
-func (a around) VoteIn(b *replication.Ballot) replication.Vote {
-	r := a.membershipOf(a.master)
-	if r.Mode == config.ModeCluster {
-		return r.clusterVote(b.View, a.master.address, b.Asked)
-	}
-	return r.sentinelVote(b.View, a.master.address, b.Asked)
-}
-
-// sentinelVote also counts a sentinel that has not heard of the last failover yet, and watches the
-// new master as a replica.
-func (r *membership) sentinelVote(v layout.View, master string, asked time.Time) replication.Vote {
-	names, epoch := v.Names(master), v.Claims[0].Epoch
-	vote := replication.Vote{By: v.By, Failover: names && v.FailingOver || !names && epoch > r.claim.Epoch, Others: make(map[string]time.Time)}
-	if age, heard := v.Heard[master]; heard && (names || epoch < r.claim.Epoch) {
-		vote.Heard = asked.Add(-age)
-	}
-	for id := range v.Servers {
-		if age, heard := v.Heard[id]; heard {
-			vote.Others[id] = asked.Add(-age)
-		}
-	}
-	return vote
-}
-
-// clusterVote takes "names it and does not suspect it" for "has heard from it now". Nodes ping each
-// other too seldom for anything better.
-func (r *membership) clusterVote(v layout.View, master string, asked time.Time) replication.Vote {
-	vote := replication.Vote{By: v.By}
-	for _, c := range v.Claims {
-		address := v.Servers[c.Master]
-		_, heard := v.Heard[c.Master]
-		switch {
-		case c.Master == r.claim.Master && c.Slots != nil, r.claim.Master == "" && address == master: // or it imports its first slot
-			if heard && v.Names(v.By) {
-				vote.Heard = asked
-			}
-		case c.Epoch > r.claim.Epoch && c.Slots != nil && slices.ContainsFunc(r.Peers, func(p layout.Peer) bool { return p.ID == c.Master }):
-			vote.Failover = true
-		}
-	}
-	return vote
-}
-
-func (a around) UnusedNames() func(i int) string { return a.probeNames() }
