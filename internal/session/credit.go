@@ -211,13 +211,13 @@ func windowTime(now clock.Instant, deadline time.Time) clock.Instant {
 // A call that waits for a credit sends nothing, so it needs this test to notice a frozen master.
 // Otherwise the master would look merely slow while its unanswered requests hold all the credits.
 func (s *Session) requireConnection(ctx context.Context, master *topology.Node, key string) error {
-	if master.Current() != nil {
+	if master.Server.Current() != nil {
 		return nil
 	}
 	s.Servers.RequestRefresh()
 	reqCtx := WithTimeout(ctx, s.Timeouts.Command)
 	defer reqCtx.End()
-	_, err := master.Conn(reqCtx)
+	_, err := master.Server.Conn(reqCtx)
 	if err == nil || s.Servers.Master(key) != master {
 		return nil
 	}
@@ -238,8 +238,8 @@ func (s *Session) NoCredit(key string) error {
 	case master == nil:
 		return fault.OfRequest(conn.ErrNoMaster)
 	case s.Now().Sub(master.Window.LastReply()) >= silentAfter:
-		return fault.OfRequest(master.NotSent(fault.ErrNoAnswer))
+		return fault.OfRequest(master.Server.NotSent(fault.ErrNoAnswer))
 	default:
-		return fault.OfRequest(master.NotSent(errServerSlow))
+		return fault.OfRequest(master.Server.NotSent(errServerSlow))
 	}
 }

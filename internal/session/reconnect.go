@@ -100,7 +100,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 	// rounds starts with a probe that is due immediately. Cancel that probe if the node has connected
 	// before. The exception is an address that is still recorded as unreachable, from an earlier node
 	// at the same address: a successful probe must clear that record.
-	if n.Connections() > 0 && !slices.Contains(s.Unreachable(), n.Address()) {
+	if n.Server.Connections() > 0 && !slices.Contains(s.Unreachable(), n.Address()) {
 		rounds.Due.Stop()
 	}
 	// checked is the number of connections that n had made when the holds were last verified. A
@@ -109,7 +109,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 	checked := int64(1)
 	for {
 		select {
-		case <-n.Doubts():
+		case <-n.Server.Doubts():
 		case <-rounds.Due.C:
 		case <-ctx.Done():
 		}
@@ -117,7 +117,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 			return
 		}
 		probeCtx, cancel := context.WithTimeout(ctx, s.Timeouts.Command)
-		err := n.Reach(probeCtx)
+		err := n.Server.Reach(probeCtx)
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -133,7 +133,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 			continue
 		}
 		rounds.Due.Stop()
-		connections := n.Connections()
+		connections := n.Server.Connections()
 		if cameBack || connections != checked {
 			checked = connections
 			n.Window.Forget(s.Now())

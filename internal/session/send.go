@@ -72,10 +72,10 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 			return send(reqCtx, to, c)
 		}
 		if credit.refused && s.Config.LoadShedding == config.ShedNever {
-			if err := to.Node().BeginRetry(reqCtx); err != nil {
+			if err := to.Node().Server.BeginRetry(reqCtx); err != nil {
 				return lua.Grant{}, err
 			}
-			defer to.Node().EndRetry()
+			defer to.Node().Server.EndRetry()
 		}
 		granted, err := send(reqCtx, to, c)
 		// Send may now wait for a moving slot, which is no load on the master.

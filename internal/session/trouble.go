@@ -19,7 +19,7 @@ func (r *Resource) IsDown(err error) bool {
 		return true
 	}
 	master := r.Session.Servers.Master(r.Key)
-	return master == nil || (master.Current() == nil && !master.HeardWithin(r.Session.Timeouts.Command))
+	return master == nil || (master.Server.Current() == nil && !master.Server.HeardWithin(r.Session.Timeouts.Command))
 }
 
 // isDelay reports whether err only says that a reply has not come in time. With net.ErrClosed, the

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/config"
@@ -34,43 +35,55 @@ func (n *Node) followsAddress() bool {
 	}
 }
 
-// doubtMaster says that the node may not be the master any more. It never blocks.
-func (n *Node) doubtMaster() {
+// recheckMaster says that the node may not be the master any more. It never blocks.
+func (n *Node) recheckMaster() {
 	n.topology.RequestRefresh()
 	if n.followsAddress() {
-		n.doubtAddress()
+		n.monitor.requestCheck()
 	}
 }
 
-// doubtAddress has the node's address checked soon. It never blocks.
-func (n *Node) doubtAddress() {
-	n.checking.Do(func() { n.spawn(n.checkOnDoubts) })
+// addressMonitor checks where a node's address leads, by opening new connections to it. Behind one
+// address, that is the only way to notice a failover. Each node has its own monitor.
+type addressMonitor struct {
+	node      *Node
+	requested chan struct{} // capacity one: the address may lead to another server
+	started   sync.Once     // starts run at the first request
+
+	mu        sync.Mutex    // guards nextCheck
+	nextCheck chan struct{} // closed when the next check to begin has ended; nil if nobody waits for it
+}
+
+// requestCheck has the node's address checked soon. It never blocks.
+func (m *addressMonitor) requestCheck() {
+	m.started.Do(func() { m.node.spawn(m.run) })
 	select {
-	case n.doubts <- struct{}{}:
+	case m.requested <- struct{}{}:
 	default:
 	}
 }
 
-// checkOnDoubts is the goroutine that checks the node's address. The pauses grow to maxGap while
+// run is the goroutine that checks the node's address. The pauses grow to maxGap while
 // doubts keep coming, and beyond that after the last doubt.
-func (n *Node) checkOnDoubts() {
+func (m *addressMonitor) run() {
+	n := m.node
 	var first, last time.Time // of the doubts
 	var again <-chan time.Time
 	for {
 		select {
-		case <-n.doubts:
+		case <-m.requested:
 			if time.Since(last) > troubleLasts {
 				first = time.Now()
 			}
 			last = time.Now()
 		case <-again:
-		case <-n.Life().Done():
+		case <-n.Server.Life().Done():
 			return
 		}
-		if !conn.Sleep(n.Life(), min(max(time.Since(first)/4, minGap), maxGap)) || n.isReplaced() {
+		if !conn.Sleep(n.Server.Life(), min(max(time.Since(first)/4, minGap), maxGap)) || n.isReplaced() {
 			return
 		}
-		met, err := n.checkAddress(checkPatience, forCheck)
+		met, err := m.check(checkPatience, forCheck)
 		settled := !n.isMaster() || err == nil && !met.Replica && !n.Writes.Roster().Incomplete
 		if again = nil; !settled && time.Since(last) < doubtLasts {
 			again = time.After(time.Since(last)/8 - maxGap)
@@ -80,28 +93,30 @@ func (n *Node) checkOnDoubts() {
 
 // checkRegularly is the goroutine that checks a configured address without a doubt. An address can
 // move while the old master stays well, and new clients would then lock elsewhere for good.
-func (t *Topology) checkRegularly(address string) {
+func (m *addressMonitor) checkRegularly() {
+	t, address := m.node.topology, m.node.address
 	for conn.Sleep(t.life, checkEvery) {
-		_, _ = t.node(address, asDataServer).checkAddress(checkPatience, forCheck) // the check acts on what it finds
+		_, _ = t.node(address, asDataServer).monitor.check(checkPatience, forCheck) // the check acts on what it finds
 	}
 }
 
-// checkAddress makes a new connection to each host of the node's address, and lets admit judge the
+// check makes a new connection to each host of the node's address, and lets admit judge the
 // server there. It succeeds if a host leads to the node's own process, or to a successor.
 // Connections that take longer than patience are still judged afterwards.
-func (n *Node) checkAddress(patience time.Duration, why purpose) (layout.Identity, error) {
-	n.mu.Lock()
-	if n.nextCheck != nil {
-		defer close(n.nextCheck)
-		n.nextCheck = nil
+func (m *addressMonitor) check(patience time.Duration, why purpose) (layout.Identity, error) {
+	n := m.node
+	m.mu.Lock()
+	if m.nextCheck != nil {
+		defer close(m.nextCheck)
+		m.nextCheck = nil
 	}
-	n.mu.Unlock()
-	ctx, cancel := context.WithTimeout(n.Life(), patience)
+	m.mu.Unlock()
+	ctx, cancel := context.WithTimeout(n.Server.Life(), patience)
 	defer cancel()
 	hosts := n.hosts(ctx)
 	results := make(chan dialled, len(hosts))
 	for _, host := range hosts {
-		n.spawn(func() { results <- n.checkHost(host, why) })
+		n.spawn(func() { results <- m.checkHost(host, why) })
 	}
 	best := dialled{err: conn.ErrSilent}
 	for range hosts {
@@ -122,12 +137,13 @@ func (n *Node) checkAddress(patience time.Duration, why purpose) (layout.Identit
 	return best.identity, best.err
 }
 
-// checkHost is checkAddress for one host. The connection in its result is closed. After a rival it
+// checkHost is check for one host. The connection in its result is closed. After a rival it
 // connects once more at once: clients that check in step could each get the same server of a round
 // robin every time.
-func (n *Node) checkHost(host string, why purpose) dialled {
+func (m *addressMonitor) checkHost(host string, why purpose) dialled {
+	n := m.node
 	for try := 1; ; try++ {
-		d := n.dialHost(n.Life(), host, true)
+		d := n.dialHost(n.Server.Life(), host, true)
 		if d.err != nil {
 			return d
 		}
@@ -140,18 +156,18 @@ func (n *Node) checkHost(host string, why purpose) dialled {
 }
 
 // awaitCheck has the node's address checked, and waits for that until ctx ends.
-func (n *Node) awaitCheck(ctx context.Context) {
-	n.mu.Lock()
-	if n.nextCheck == nil {
-		n.nextCheck = make(chan struct{})
+func (m *addressMonitor) awaitCheck(ctx context.Context) {
+	m.mu.Lock()
+	if m.nextCheck == nil {
+		m.nextCheck = make(chan struct{})
 	}
-	done := n.nextCheck
-	n.mu.Unlock()
-	n.doubtAddress()
+	done := m.nextCheck
+	m.mu.Unlock()
+	m.requestCheck()
 	select {
 	case <-done:
-	case <-n.replaced:
-	case <-n.Life().Done():
+	case <-m.node.replaced:
+	case <-m.node.Server.Life().Done():
 	case <-ctx.Done():
 	}
 }

@@ -108,7 +108,7 @@ func (n *Node) watchColocation(probe *colocationProbe) {
 		select {
 		case <-time.After(delay):
 		case <-probe.wanted:
-		case <-n.Life().Done():
+		case <-n.Server.Life().Done():
 			return
 		}
 	}
@@ -122,9 +122,9 @@ func (n *Node) probeColocation() error {
 		return conn.ErrNoMaster
 	}
 	timeout := n.topology.cfg.Timeout
-	ctx, cancel := context.WithTimeout(n.Life(), timeout)
+	ctx, cancel := context.WithTimeout(n.Server.Life(), timeout)
 	defer cancel()
-	link, err := n.Conn(ctx)
+	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return err
 	}

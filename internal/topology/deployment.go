@@ -5,28 +5,27 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// around is the [replication.Deployment] of a node.
-type around struct {
+// deployment is the [replication.Deployment] of a node.
+type deployment struct {
 	*Topology
 	master *Node
 }
 
-func (a around) Membership() *replication.Membership { return &a.membershipOf(a.master).Membership }
+func (d deployment) Membership() *replication.Membership { return &d.membershipOf(d.master).Membership }
 
-func (a around) MasterOf(key string) *replication.Master {
-	if n := a.Master(key); n != nil {
+func (d deployment) MasterOf(key string) *replication.Master {
+	if n := d.Master(key); n != nil {
 		return n.Writes
 	}
 	return nil
 }
 
-func (a around) AskReplica(ctx context.Context, address string) (layout.Role, error) {
-	role, err := twiceIfBroken(ctx, a.node(address, asDataServer), a.roleOf)
+func (d deployment) AskReplica(ctx context.Context, address string) (layout.Role, error) {
+	role, err := twiceIfBroken(ctx, d.node(address, asDataServer), d.roleOf)
 	const refusedOnWindows = syscall.Errno(10061)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) {
 		return layout.Role{}, nil
@@ -34,15 +33,12 @@ func (a around) AskReplica(ctx context.Context, address string) (layout.Role, er
 	return role, err
 }
 
-func (a around) VoteIn(b *replication.Ballot) replication.Vote {
-	r := a.membershipOf(a.master)
-	if r.Mode == config.ModeCluster {
-		return r.clusterVote(b.View, a.master.address, b.Asked)
-	}
-	return r.sentinelVote(b.View, a.master.address, b.Asked)
+func (d deployment) VoteIn(b *replication.Ballot) replication.Vote {
+	r := d.membershipOf(d.master)
+	return r.voting.vote(r, b.View, d.master.address, b.Asked)
 }
 
-func (a around) UnusedNames() func(i int) string { return a.probeNames() }
+func (d deployment) UnusedNames() func(i int) string { return d.probeNames() }
 
 // RequestRefresh is part of [replication.Deployment].
-func (a around) RequestRefresh() { a.master.doubtMaster() }
+func (d deployment) RequestRefresh() { d.master.recheckMaster() }

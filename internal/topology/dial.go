@@ -8,7 +8,6 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
@@ -100,7 +99,7 @@ func (n *Node) dedicateOnce(ctx context.Context) (rueidis.DedicatedClient, func(
 	if err != nil {
 		client.Close()
 		release()
-		return nil, nil, n.NotSent(err)
+		return nil, nil, n.Server.NotSent(err)
 	}
 	return client, release, nil
 }
@@ -109,10 +108,10 @@ func (n *Node) dedicateOnce(ctx context.Context) (rueidis.DedicatedClient, func(
 // node. It is for questions that concern the address, and no lock.
 func (t *Topology) connAt(ctx context.Context, n *Node) (*conn.Conn, error) {
 	n = n.latest()
-	link, err := n.Conn(ctx)
+	link, err := n.Server.Conn(ctx)
 	if errors.Is(err, replication.ErrRerouted) {
 		if now := t.node(n.address, n.as); now != n {
-			return now.Conn(ctx)
+			return now.Server.Conn(ctx)
 		}
 	}
 	return link, err
@@ -167,7 +166,10 @@ func (n *Node) dialHost(life context.Context, host string, alone bool) (d dialle
 		return d
 	}
 	t.guardAgainstEmptyReplica(d.link)
-	if d.err = t.checkCluster(life, d.link.Client, n.address); d.err == nil {
+	if t.cluster != nil {
+		d.err = t.cluster.rejectForeign(life, d.link.Client, n.address)
+	}
+	if d.err == nil {
 		d.identity, d.err = n.identify(life, d.link.Client)
 	}
 	if d.err != nil {
@@ -224,7 +226,7 @@ func (t *Topology) guardAgainstEmptyReplica(link *conn.Conn) {
 	switch {
 	case !link.MetReplica():
 		t.metMaster.Store(true)
-	case t.metMaster.Load() && t.cfg.Servers.Mode() != config.ModeCluster:
+	case t.metMaster.Load() && t.cluster == nil:
 		link.WithholdScripts(probeKey(t.mappedStem()))
 	}
 }

@@ -31,7 +31,7 @@ func (n *Node) Host() string { return n.Identity().Host }
 // connections, and refuses new ones.
 func (n *Node) HostFailed() {
 	if n.hostName() != "" {
-		n.doubtAddress()
+		n.monitor.requestCheck()
 	}
 }
 
@@ -71,10 +71,11 @@ func (w *nameWatch) moved(hosts []netip.Addr) bool {
 	return before && w.left
 }
 
-// monitorName is the goroutine that looks up the host name of a configured address, and checks the
+// watchName is the goroutine that looks up the host name of a configured address, and checks the
 // address when the name has moved. The old server may go on, but new clients and Redisson's go to
 // the new host, and a lock at the old server would not exclude them.
-func (t *Topology) monitorName(n *Node) {
+func (m *addressMonitor) watchName() {
+	t, n := m.node.topology, m.node
 	watch, warned := nameWatch{known: t.hostsOf(t.life, n.hostName())}, false
 	for pause := t.cfg.DNSMonitoringInterval; conn.Sleep(t.life, pause); {
 		pause = t.cfg.DNSMonitoringInterval
@@ -85,7 +86,7 @@ func (t *Topology) monitorName(n *Node) {
 		}
 		switch {
 		case watch.moved(hosts):
-			_, err := n.checkAddress(t.cfg.ConnectTimeout, forMovedName)
+			_, err := n.monitor.check(t.cfg.ConnectTimeout, forMovedName)
 			if err == nil {
 				watch = nameWatch{known: hosts}
 			} else if !warned && n.isMaster() && t.life.Err() == nil {

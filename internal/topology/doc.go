@@ -20,7 +20,7 @@
 //
 //  1. Each new connection learns whom it has reached (identify). A node uses only connections to
 //     its own process (admit).
-//  2. On any doubt, a new connection asks the address again (checkAddress). Doubts are a write that
+//  2. On any doubt, a new connection asks the address again (check). Doubts are a write that
 //     is refused for the server's state, a missing replica, a broken or silent connection, a name
 //     that resolves elsewhere, and no master among the nodes. Except with Single, the address is
 //     also asked once a minute without a doubt (checkRegularly).

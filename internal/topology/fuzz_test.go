@@ -63,9 +63,10 @@ func FuzzClusterNodes(f *testing.F) {
 	f.Cleanup(func() { conn.ReplaceDNS(nil) })
 	f.Fuzz(func(t *testing.T, one, two string) {
 		top := &Topology{cfg: config.Config{Servers: config.Cluster("h:1", "h:2")}, life: t.Context()}
+		top.cluster = &clusterDiscovery{topology: top}
 		var known *layout.Evidence
 		for i, text := range []string{one, two, one} {
-			v, err := top.readView(text, []string{"h:1", "h:2", "h:1"}[i])
+			v, err := top.cluster.readView(text, []string{"h:1", "h:2", "h:1"}[i])
 			if err != nil {
 				continue
 			}

@@ -62,7 +62,7 @@ func gather[T any](
 			timer.Reset(waitForRest)
 		case <-ctx.Done():
 			for i, n := range nodes {
-				if err := n.NotSent(ctx.Err()); !heard[i] && conn.SilentLookup(err) != nil {
+				if err := n.Server.NotSent(ctx.Err()); !heard[i] && conn.SilentLookup(err) != nil {
 					failures[i] = err
 				}
 			}

@@ -28,7 +28,8 @@ type hostNameBook struct {
 // reachableNames returns the names, as host:port, by which nodes are dialled: those that can be
 // looked up. With a mapper, which knows one of the two forms, these are all names with TLS, since
 // certificates are mostly made out to names, and none without.
-func (t *Topology) reachableNames(nodes []layout.ClusterNode) map[string]bool {
+func (c *clusterDiscovery) reachableNames(nodes []layout.ClusterNode) map[string]bool {
+	t := c.topology
 	names := make(map[string]bool)
 	var all sync.WaitGroup
 	for _, n := range nodes {
@@ -40,10 +41,10 @@ func (t *Topology) reachableNames(nodes []layout.ClusterNode) map[string]bool {
 			continue
 		}
 		host, _, _ := net.SplitHostPort(n.Name)
-		all.Go(func() { t.names.lookUp(t.life, host, t.cfg.Timeout) })
+		all.Go(func() { c.names.lookUp(t.life, host, t.cfg.Timeout) })
 	}
 	all.Wait()
-	b := &t.names
+	b := &c.names
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, n := range nodes {
@@ -59,6 +60,16 @@ func (t *Topology) reachableNames(nodes []layout.ClusterNode) map[string]bool {
 		}
 	}
 	return names
+}
+
+// of returns the host name of a node that is dialled by its IP address, if the node has a name.
+func (b *hostNameBook) of(address string) []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if name := b.nodeOf[address]; name != "" {
+		return []string{name}
+	}
+	return nil
 }
 
 // lookUp finds out whether a name can be used, unless that is known.
@@ -88,11 +99,9 @@ func (t *Topology) acceptNames(c *tls.Config, address string) *tls.Config {
 		return c
 	}
 	var names []string
-	t.names.mu.Lock()
-	if own := t.names.nodeOf[address]; own != "" {
-		names = append(names, own)
+	if t.cluster != nil {
+		names = t.cluster.names.of(address)
 	}
-	t.names.mu.Unlock()
 	for _, seed := range t.seeds() {
 		host, _, _ := net.SplitHostPort(seed)
 		if !conn.IsIP(host) && !slices.Contains(names, host) {

@@ -61,7 +61,7 @@ func (n *Node) asksIdentity() bool {
 // proxies close the connection at a command that they do not know, and Single works without INFO.
 func (n *Node) redialsAfter(err error) bool {
 	t := n.topology
-	if !conn.ClosedByServer(err) || t.discover != nil || t.Replicates() || t.cfg.RestartDelay > 0 || !n.Identity().Started.IsZero() {
+	if !conn.ClosedByServer(err) || t.discovery != nil || t.Replicates() || t.cfg.RestartDelay > 0 || !n.Identity().Started.IsZero() {
 		return false
 	}
 	t.closedAtINFO.Add(1)
@@ -107,7 +107,7 @@ func (n *Node) originOf(c rueidis.CommandClient, met layout.Identity) (layout.Or
 	if !otherMaster || !n.followsAddress() || met.Origin != layout.OriginUnknown {
 		return met.Origin, nil
 	}
-	ctx, cancel := context.WithTimeout(n.Life(), n.topology.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout)
 	defer cancel()
 	stats, err := infoText(c.Do(ctx, c.B().Info().Section("stats").Build()))
 	return layout.ReadOrigin(stats), err
@@ -135,7 +135,7 @@ func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	}
 	demoted := met.Replica && n.followsAddress() && n.isMaster() && n.topology.metMaster.Load()
 	if !why.isCheck() && (verdict != layout.Same || demoted) {
-		n.doubtAddress()
+		n.monitor.requestCheck()
 		n.topology.RequestRefresh() // another address may lead to the node's process
 	}
 	switch verdict {
@@ -153,7 +153,7 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	n.mu.Lock()
 	known := n.process
 	n.mu.Unlock()
-	current, balanced := n.Current(), n.followsAddress() && known != process{} && n.topology.MayFailOver()
+	current, balanced := n.Server.Current(), n.followsAddress() && known != process{} && n.topology.MayFailOver()
 	e := layout.Encounter{
 		Known: known.Identity, Met: met, Roster: n.Writes.Roster(), Connected: current != nil, Unasked: balanced,
 		Doubted: why.isCheck(), NameMoved: why == forMovedName, LastResort: why == asLastResort || known == process{},
@@ -164,7 +164,7 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	if verdict := e.Judge(); verdict == layout.Same || verdict == layout.Move && !known.Replica || current == nil {
 		return verdict
 	}
-	ctx, cancel := context.WithTimeout(n.Life(), n.topology.cfg.Timeout/2)
+	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout/2)
 	defer cancel()
 	fresh, err := n.identify(conn.AsUrgent(ctx), current) // its role and replication ids can have changed
 	if e.Connected, e.Unasked = err == nil, balanced && conn.Broke(err); e.Connected {
@@ -175,7 +175,7 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 		e.BothListed = met.Host != known.Host && slices.Contains(n.hosts(ctx), known.Host)
 	}
 	// A timeout at a server that is still replying shows only a long queue, so decide nothing yet.
-	if ctx.Err() != nil && (err != nil || e.Test == layout.KnownRefuses) && n.HeardWithin(n.topology.cfg.Timeout/4) {
+	if ctx.Err() != nil && (err != nil || e.Test == layout.KnownRefuses) && n.Server.HeardWithin(n.topology.cfg.Timeout/4) {
 		return layout.Stay
 	}
 	return e.Judge()
@@ -232,7 +232,7 @@ func (n *Node) noteRival() {
 	}
 	n.mu.Unlock()
 	if first {
-		n.doubtAddress()
+		n.monitor.requestCheck()
 	}
 }
 

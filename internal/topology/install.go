@@ -1,43 +1,12 @@
 package topology
 
 import (
-	"context"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/replication"
 )
-
-// refresh asks the servers once and puts the layout in force that follows from their answers.
-func (t *Topology) refresh(ctx context.Context) (changed bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)
-	defer cancel()
-	t.mu.Lock()
-	if t.nextRefresh != nil {
-		defer close(t.nextRefresh)
-		t.nextRefresh = nil
-	}
-	t.mu.Unlock()
-	d, err := t.discover(ctx)
-	if d.Masters == nil && d.Slots == nil {
-		return false, err
-	}
-	next := routes{slots: d.Slots}
-	for _, address := range d.Masters {
-		next.masters = append(next.masters, t.node(address, asDataServer))
-	}
-	next.sharded = t.sharded(ctx, next.masters)
-	t.routing.Lock()
-	changed = t.installLocked(next)
-	t.routing.Unlock()
-	t.retire(d.Masters)
-	if t.Clustered() {
-		t.probeOtherMode(ctx)
-	}
-	return changed, err
-}
 
 // installLocked puts a layout in force, with the present node of each master's address, and reports
 // whether that changes anything. It needs Topology.routing.
@@ -61,7 +30,7 @@ func (t *Topology) installLocked(next routes) (changed bool) {
 	for _, n := range before.masters {
 		n.Writes.Reroute()
 		if !slices.Contains(next.masters, n) {
-			n.Dismiss(replication.ErrRerouted)
+			n.Server.Dismiss(replication.ErrRerouted)
 		}
 	}
 	return true
@@ -70,10 +39,7 @@ func (t *Topology) installLocked(next routes) (changed bool) {
 // retire closes the connections of servers that nobody has named for a while. Those that the config
 // names stay: where all servers have gone and come again under other addresses, these are asked.
 func (t *Topology) retire(masters []string) {
-	named := slices.Concat(masters, t.seeds())
-	if t.evidence != nil {
-		named = slices.AppendSeq(named, maps.Values(t.evidence.Servers))
-	}
+	named := slices.Concat(masters, t.seeds(), t.discovery.knownServers())
 	for _, n := range t.Masters() {
 		for _, p := range t.membershipOf(n).Peers {
 			named = append(named, p.Address)

@@ -2,12 +2,11 @@ package topology
 
 import (
 	"cmp"
+	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
 )
@@ -17,60 +16,37 @@ type membership struct {
 	replication.Membership
 	claim    layout.Claim
 	evidence *layout.Evidence
+	voting   voting // nil if there are no voters
 }
 
-// setMemberships gives each master the membership that follows from the follower's last answers.
-func (t *Topology) setMemberships(e *layout.Evidence, views []layout.View) {
-	views = layout.Related(e, views)
-	common := membership{Membership: t.voters(e, views), evidence: e}
+// voting is implemented by the discoveries whose servers elect a new master. Its methods are safe
+// for concurrent use.
+type voting interface {
+	// queryVoter returns the view of the sentinel or master at an address.
+	queryVoter(ctx context.Context, address string) (layout.View, error)
+	// vote returns what a view, requested at the time asked, says about the master at an address.
+	vote(r *membership, v layout.View, master string, asked time.Time) replication.Vote
+}
+
+// storeMemberships gives each master a copy of common, with its own claim and replicas. Facts about
+// replicas that the views lack are taken from predecessor, or from the same master if that is nil.
+func (t *Topology) storeMemberships(common membership, views []layout.View, predecessor *Node) {
 	t.membership.Store(&common)
-	for _, c := range e.Claims {
-		address := e.AddressOf(c)
+	for _, c := range common.evidence.Claims {
+		address := common.evidence.AddressOf(c)
 		if !c.InForce || address == "" {
 			continue
 		}
-		n, r := t.node(address, asDataServer), common
-		before := n
-		if masters := t.Masters(); r.Mode == config.ModeSentinel && len(masters) > 0 {
-			before = masters[0] // a new master takes over the replicas
-		}
-		r.claim, r.Peers = c, layout.PeersOf(c.Master, views, t.membershipOf(before).Peers)
-		n.membership.Store(&r)
+		n, own := t.node(address, asDataServer), common
+		own.claim = c
+		own.Peers = layout.PeersOf(c.Master, views, t.membershipOf(cmp.Or(predecessor, n)).Peers)
+		n.membership.Store(&own)
 	}
 }
 
-// voters is a membership without peers.
-func (t *Topology) voters(e *layout.Evidence, views []layout.View) replication.Membership {
-	r := replication.Membership{Mode: t.cfg.Servers.Mode(), Silent: make(map[string]bool)}
-	if r.Mode == config.ModeCluster {
-		for _, c := range e.Claims {
-			if c.InForce {
-				r.Voters = append(r.Voters, e.AddressOf(c))
-			}
-		}
-		slices.Sort(r.Voters)
-		r.Size, r.Nodes = len(r.Voters), layout.NodesIn(views)
-		return r
-	}
-	seeds := slices.Compact(slices.Sorted(slices.Values(t.seeds())))
-	r.Voters = slices.Concat(seeds, slices.Sorted(maps.Values(e.Servers)))
-	t.sentinels = t.sentinels.Next(time.Now(), views, len(seeds))
-	r.Size, r.Forgettable = t.sentinels.Voters, t.sentinels.Forgettable
-	for _, address := range e.Servers {
-		r.Silent[address] = true
-	}
-	for id := range layout.LivingSentinels(views) { // it can have the address of a dead sentinel
-		delete(r.Silent, e.Servers[id])
-	}
-	for _, address := range seeds {
-		r.Silent[address] = !slices.ContainsFunc(views, func(v layout.View) bool { return v.At == address })
-	}
-	return r
-}
-
-// setMembershipFromConfig is setMemberships where the config names the servers: all but the master
-// are its peers.
-func (t *Topology) setMembershipFromConfig(master layout.Role, roles []layout.Role) {
+// configuredMembership returns the membership of a master without voters: all other configured
+// servers are its replicas.
+func (t *Topology) configuredMembership(master layout.Role, roles []layout.Role) *membership {
 	r := &membership{}
 	for _, address := range t.seeds() {
 		alias := slices.ContainsFunc(roles, func(s layout.Role) bool {
@@ -80,11 +56,7 @@ func (t *Topology) setMembershipFromConfig(master layout.Role, roles []layout.Ro
 			r.Peers = append(r.Peers, layout.Peer{Address: address, Announced: address})
 		}
 	}
-	if t.discover == nil { // its node is replaced when the name moves
-		t.membership.Store(r)
-	} else {
-		t.node(master.Address, asDataServer).membership.Store(r)
-	}
+	return r
 }
 
 var noMembership membership
@@ -99,11 +71,7 @@ var errForeignVoter = errors.New("the server is of another deployment")
 // askVoter queries a sentinel or a cluster's master for the [replication.Poller].
 func (t *Topology) askVoter(address string) (replication.Ballot, error) {
 	r := t.membership.Load()
-	as, ask := asSentinel, t.sentinelView
-	if r.Mode == config.ModeCluster {
-		as, ask = asDataServer, t.clusterView
-	}
-	v, err := twiceIfBroken(t.life, t.node(address, as), ask)
+	v, err := r.voting.queryVoter(t.life, address)
 	if err == nil && !v.BelongsTo(r.evidence) {
 		err = errForeignVoter
 	}

@@ -14,7 +14,7 @@ func TestPriorityIsRememberedAcrossAFailover(t *testing.T) {
 	top := bare(t, config.Config{Servers: config.Sentinel("m", "redis://127.0.0.1:4")})
 	scan := func(master string, p layout.Peer) layout.Peer {
 		servers, claims := map[string]string{"s": "127.0.0.1:4"}, []layout.Claim{{Master: master, InForce: true}}
-		top.setMemberships(&layout.Evidence{Servers: servers, Claims: claims},
+		top.discovery.(*sentinelDiscovery).setMemberships(&layout.Evidence{Servers: servers, Claims: claims},
 			[]layout.View{{By: "s", Servers: servers, Claims: claims, Replicas: map[string][]layout.Peer{master: {p}}}})
 		n := top.node(master, asDataServer)
 		top.layout.Store(single(n))

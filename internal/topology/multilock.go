@@ -40,7 +40,7 @@ func (t *Topology) AwaitMultiLockScript(ctx context.Context, keys []string, stop
 		}
 		select {
 		case <-probe.done:
-		case <-n.Life().Done():
+		case <-n.Server.Life().Done():
 			return false
 		case <-ctx.Done():
 			return false

@@ -17,7 +17,7 @@ import (
 // Node is one server process and the connections to it, which are made when they are needed first.
 // When its address leads to another process, a new Node takes its place.
 type Node struct {
-	*conn.Server
+	Server       *conn.Server
 	topology     *Topology
 	address      string
 	as           askedAs
@@ -28,11 +28,10 @@ type Node struct {
 	loadSupport  loadSupport
 	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
-	doubts       chan struct{}              // capacity one: the address may lead to another server
-	checking     sync.Once                  // starts the goroutine that reads doubts
-	warnedYoung  sync.Once                  // see checkAge
-	replaced     chan struct{}              // closed when another node has taken the address
-	work         sync.WaitGroup             // of its goroutines
+	monitor      *addressMonitor
+	warnedYoung  sync.Once      // see checkAge
+	replaced     chan struct{}  // closed when another node has taken the address
+	work         sync.WaitGroup // of its goroutines
 
 	// formerReplicas are the replicas of the last master, for a node that was made for a replica.
 	// formerHistory is the history that they had then.
@@ -41,11 +40,10 @@ type Node struct {
 
 	unseen time.Time // since when no server names it any more; zero: one does. Guarded by Topology.mu
 
-	mu        sync.Mutex           // guards the rest
-	hubs      map[bool]*pubsub.Hub // true for sharded channels; each is made when somebody waits
-	closed    bool
-	process   process
-	nextCheck chan struct{} // closed after the next check of the address; nil: nobody waits
+	mu      sync.Mutex           // guards the rest
+	hubs    map[bool]*pubsub.Hub // true for sharded channels; each is made when somebody waits
+	closed  bool
+	process process
 	// messagesLost has, for each of the hubs, when it has reported the loss of its connection.
 	messagesLost map[bool]time.Time
 }
@@ -54,22 +52,26 @@ type Node struct {
 func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node {
 	n := &Node{
 		topology: t, address: address, as: as, hubs: make(map[bool]*pubsub.Hub),
-		doubts: make(chan struct{}, 1), replaced: make(chan struct{}), messagesLost: make(map[bool]time.Time),
+		replaced: make(chan struct{}), messagesLost: make(map[bool]time.Time),
 	}
 	if dial == nil {
 		dial = n.connect
 	}
 	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
+	n.monitor = &addressMonitor{node: n, requested: make(chan struct{}, 1)}
 	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow)
-	n.Writes = replication.New(n.Server, around{t, n}, t.poller, t.cfg, t.log)
+	n.Writes = replication.New(n.Server, deployment{t, n}, t.poller, t.cfg, t.log)
 	return n
 }
+
+// Address returns the host and port, or the socket, at which the node is dialled.
+func (n *Node) Address() string { return n.address }
 
 // vanished looks for a master's successor before a request has failed. That would take all of its
 // time where nobody refuses a connection, as at the address of a deleted pod.
 func (n *Node) vanished() {
 	if n.isMaster() && n.topology.MayFailOver() {
-		n.doubtMaster()
+		n.recheckMaster()
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
-	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -27,16 +26,17 @@ func bare(t *testing.T, cfg config.Config) *Topology {
 	t.Helper()
 	cfg, err := redistest.Unhurried(cfg).WithDefaults()
 	require.NoError(t, err)
-	top := &Topology{
-		cfg: cfg, log: slog.New(slog.DiscardHandler), refreshRequested: make(chan struct{}, 1),
-		nodes: make(map[nodeKey]*Node), shards: make(map[*Node]bool),
-	}
-	top.life, top.end = context.WithCancel(context.Background())
-	top.poller = replication.NewPoller(cfg, top.askVoter)
-	top.layout.Store(&routes{})
+	top := newTopology(cfg, Options{Log: slog.New(slog.DiscardHandler)})
 	t.Cleanup(top.Close)
 	return top
 }
+
+// scanFunc is a discovery whose scans a function makes.
+type scanFunc func(context.Context) (layout.Draft, error)
+
+func (scanFunc) open(context.Context) error                       { return nil }
+func (scanFunc) knownServers() []string                           { return nil }
+func (f scanFunc) scan(ctx context.Context) (layout.Draft, error) { return f(ctx) }
 
 // adopt makes a node whose connections a function makes.
 func (t *Topology) adopt(address string, dial func(context.Context) (rueidis.Client, error)) *Node {

@@ -101,7 +101,7 @@ func (r *round[T]) sendTo(ctx context.Context, n *Node, of []int) {
 	var link *conn.Conn
 	err := conn.ErrNoMaster
 	if n != nil {
-		link, err = n.Conn(ctx)
+		link, err = n.Server.Conn(ctx)
 	}
 	for _, i := range of {
 		r.results[i].Err, r.by[i] = err, n

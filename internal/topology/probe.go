@@ -93,7 +93,7 @@ func (t *Topology) probe(ctx context.Context, n *Node) error {
 // take no further one later. Requests and waiters can do without the other connections.
 func (t *Topology) connectForGrants(ctx context.Context, n *Node) (err error) {
 	if t.Replicates() {
-		_, err = n.Exclusive(ctx)
+		_, err = n.Server.Exclusive(ctx)
 	}
 	return err
 }
@@ -123,7 +123,7 @@ func (t *Topology) probeScripts(ctx context.Context, n *Node, name string) error
 
 // renewNothing renews locks that nobody holds, as the watchdog does it for others.
 func (n *Node) renewNothing(ctx context.Context, locks ...string) error {
-	link, err := n.Conn(ctx)
+	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (n *Node) renewNothing(ctx context.Context, locks ...string) error {
 
 // write sets a key that nobody needs.
 func (n *Node) write(ctx context.Context, key string) error {
-	link, err := n.Conn(ctx)
+	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (n *Node) write(ctx context.Context, key string) error {
 // probeChannel warns when the user can't publish on a lock's channel, or not listen to it. That is
 // no error: locks that poll need no channels.
 func (t *Topology) probeChannel(ctx context.Context, n *Node, channel string) error {
-	link, err := n.Conn(ctx)
+	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return err
 	}
@@ -188,14 +188,14 @@ const spread = 24
 func (t *Topology) probeSlots(ctx context.Context, n *Node) (err error) {
 	if t.proxied, err = t.servesAllSlots(ctx, n); t.proxied {
 		t.log.Info("the server keeps its keys in the slots of a cluster; renewals are grouped by these", "server", n.address)
-		t.probeOtherMode(ctx)
+		t.pubSub.probeOtherMode(ctx)
 	}
 	return err
 }
 
 // servesAllSlots is false for a server without slots, and fails for one that has only some.
 func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
-	if _, err := n.Conn(ctx); err != nil {
+	if _, err := n.Server.Conn(ctx); err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
@@ -234,7 +234,7 @@ var errPartOfCluster = errors.New("is a node of a cluster and serves only a part
 
 // mastersKnown are the names of the masters that a sentinel watches; empty if it is none.
 func (n *Node) mastersKnown(ctx context.Context) string {
-	link, err := n.Conn(ctx)
+	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return ""
 	}

@@ -55,13 +55,12 @@ func TestDistantNewMasterIsHeardOnItsMessages(t *testing.T) {
 				serveShard(older, 0, false)
 				serveShard(newer, roundTrip, true)
 				top := bare(t, config.Config{Servers: config.Cluster("redis://" + older)})
-				top.changed = func(func(string) bool) {}
 				for _, master := range []string{older, newer} {
-					top.discover = func(context.Context) (layout.Draft, error) {
+					top.discovery = scanFunc(func(context.Context) (layout.Draft, error) {
 						return layout.Draft{Masters: []string{master}, Slots: slices.Repeat([]uint16{1}, config.Slots)}, nil
-					}
+					})
 					for range 5 {
-						_, err := top.refresh(t.Context())
+						_, err := top.refresher.refresh(t.Context())
 						require.NoError(t, err)
 						time.Sleep(5 * time.Second)
 					}

@@ -2,7 +2,8 @@ package topology
 
 import (
 	"context"
-	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
@@ -23,48 +24,59 @@ const (
 	retireAfter = 30 * time.Second
 )
 
+// refresher decides when the layout is scanned: every ScanInterval, and sooner on request.
+type refresher struct {
+	topology  *Topology
+	requested chan struct{} // capacity one: the layout may be out of date
+	failed    atomic.Bool   // a failure is among the reasons for the pending request
+
+	mu   sync.Mutex    // guards next
+	next chan struct{} // closed when the next scan to begin has ended; nil if nobody waits for it
+}
+
 // RequestRefresh reports a failure that may lead to a failover. The follower then scans at short
 // intervals for troubleLasts. RequestRefresh never blocks.
 func (t *Topology) RequestRefresh() {
-	t.failed.Store(true)
-	t.requestOneRefresh()
+	t.refresher.failed.Store(true)
+	t.refresher.requestOnce()
 }
 
-// requestOneRefresh has the follower scan once, which is enough after MOVED: the slot already has
+// requestOnce has the follower scan once, which is enough after MOVED: the slot already has
 // its new master. If the scan misses that, the next MOVED requests another scan.
-func (t *Topology) requestOneRefresh() {
+func (r *refresher) requestOnce() {
 	select {
-	case t.refreshRequested <- struct{}{}:
+	case r.requested <- struct{}{}:
 	default:
 	}
 }
 
 // dropMovedRequest is called just before a scan, which also serves the MOVED replies since the
 // first one. A request because of a failure stays, so that the follower notes its time.
-func (t *Topology) dropMovedRequest() {
+func (r *refresher) dropMovedRequest() {
 	select {
-	case <-t.refreshRequested:
+	case <-r.requested:
 	default:
 	}
-	if t.failed.Load() {
-		t.requestOneRefresh()
+	if r.failed.Load() {
+		r.requestOnce()
 	}
 }
 
-// awaitRefresh has the follower ask the servers, and waits until it has. It is false if ctx ends
+// await has the follower ask the servers, and waits until it has. It is false if ctx ends
 // before, or stop is closed. It waits until half a Timeout after troubled at most, so that a
 // release has time left after a hand-off.
-func (t *Topology) awaitRefresh(ctx context.Context, troubled time.Time, stop <-chan struct{}) bool {
+func (r *refresher) await(ctx context.Context, troubled time.Time, stop <-chan struct{}) bool {
+	t := r.topology
 	// A derived context would read ctx from its timer's goroutine, maybe after the call is over.
 	end := troubled.Add(t.cfg.Timeout / 2)
 	limit := time.NewTimer(time.Until(end))
 	defer limit.Stop()
-	t.mu.Lock()
-	if t.nextRefresh == nil {
-		t.nextRefresh = make(chan struct{})
+	r.mu.Lock()
+	if r.next == nil {
+		r.next = make(chan struct{})
 	}
-	done := t.nextRefresh
-	t.mu.Unlock()
+	done := r.next
+	r.mu.Unlock()
 	t.RequestRefresh()
 	select {
 	case <-done:
@@ -77,30 +89,11 @@ func (t *Topology) awaitRefresh(ctx context.Context, troubled time.Time, stop <-
 	return false
 }
 
-// IsFormerMaster says whether a node at which a request has failed is no longer the master of its
-// key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
-// a Timeout at most, and not after stop is closed.
-func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop <-chan struct{}) bool {
-	former := func() bool { now := t.Master(key); return now != nil && now != n }
-	if t.discover != nil && !former() {
-		t.awaitRefresh(ctx, time.Now(), stop)
-	}
-	return former()
-}
-
-// AwaitOtherMasters says whether the masters are others than before, now or after the follower has
-// asked once more. It waits for half a Timeout at most.
-func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
-	if t.discover != nil && slices.Equal(before, t.Masters()) {
-		t.awaitRefresh(ctx, time.Now(), nil)
-	}
-	return !slices.Equal(before, t.Masters())
-}
-
-// follow is the follower's goroutine. After a request met trouble it asks soon, and then again and
+// run is the follower's goroutine. After a request met trouble it asks soon, and then again and
 // again for a while. The intervals grow, so that an outage does not flood the healthy servers with
 // questions.
-func (t *Topology) follow() {
+func (r *refresher) run() {
+	t := r.topology
 	pace := backoff.NewExponentialBackOff(
 		backoff.WithInitialInterval(minGap), backoff.WithMaxInterval(maxGap), backoff.WithMaxElapsedTime(0))
 	timer := time.NewTimer(t.cfg.ScanInterval)
@@ -112,8 +105,8 @@ func (t *Topology) follow() {
 		case <-t.life.Done():
 			return
 		case <-timer.C:
-		case <-t.refreshRequested:
-			failed := t.failed.Swap(false)
+		case <-r.requested:
+			failed := r.failed.Swap(false)
 			if time.Since(requested) > troubleLasts || failed && time.Since(trouble) > troubleLasts {
 				pace.Reset()
 				gap = minGap
@@ -125,9 +118,9 @@ func (t *Topology) follow() {
 			if !conn.Sleep(t.life, gap) {
 				return
 			}
-			t.dropMovedRequest()
+			r.dropMovedRequest()
 		}
-		changed, err := t.refresh(t.life)
+		changed, err := r.refresh(t.life)
 		if t.life.Err() != nil {
 			return
 		}
@@ -148,4 +141,34 @@ func (t *Topology) follow() {
 		}
 		timer.Reset(next)
 	}
+}
+
+// refresh asks the servers once and puts the layout in force that follows from their answers.
+func (r *refresher) refresh(ctx context.Context) (changed bool, err error) {
+	t := r.topology
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)
+	defer cancel()
+	r.mu.Lock()
+	if r.next != nil {
+		defer close(r.next)
+		r.next = nil
+	}
+	r.mu.Unlock()
+	d, err := t.discovery.scan(ctx)
+	if d.Masters == nil && d.Slots == nil {
+		return false, err
+	}
+	next := routes{slots: d.Slots}
+	for _, address := range d.Masters {
+		next.masters = append(next.masters, t.node(address, asDataServer))
+	}
+	next.sharded = t.pubSub.sharded(ctx, next.masters)
+	t.routing.Lock()
+	changed = t.installLocked(next)
+	t.routing.Unlock()
+	t.retire(d.Masters)
+	if t.Clustered() {
+		t.pubSub.probeOtherMode(ctx)
+	}
+	return changed, err
 }

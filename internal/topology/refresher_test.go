@@ -25,12 +25,11 @@ func newFollowed(t *testing.T) *followed {
 	t.Helper()
 	f := &followed{Topology: bare(t, config.Config{Servers: config.Replicated("redis://a:1"), ScanInterval: time.Minute})}
 	f.master.Store("a:1")
-	f.changed = func(func(string) bool) {}
-	f.discover = func(context.Context) (layout.Draft, error) {
+	f.discovery = scanFunc(func(context.Context) (layout.Draft, error) {
 		f.asked.Add(1)
 		return layout.Draft{Masters: []string{f.master.Load().(string)}}, nil
-	}
-	f.follower.Go(f.follow)
+	})
+	f.work.Go(f.refresher.run)
 	return f
 }
 
@@ -97,7 +96,7 @@ func TestServerThatHasLeftIsClosedAfterAWhileUnlessItComesBack(t *testing.T) {
 			time.Sleep(d)
 			top.retire(masters)
 		}
-		top.evidence = &layout.Evidence{Servers: map[string]string{"an id": "replica:1"}}
+		top.cluster.evidence.Store(&layout.Evidence{Servers: map[string]string{"an id": "replica:1"}})
 		passes(0, "master:1", "gone:1")
 		passes(time.Hour, "master:1") // it was seen until now
 		passes(retireAfter, "master:1")
@@ -107,7 +106,7 @@ func TestServerThatHasLeftIsClosedAfterAWhileUnlessItComesBack(t *testing.T) {
 		passes(retireAfter, "master:1")
 		require.Same(t, gone, top.node("gone:1", asDataServer), "since it came back the time counts anew")
 		passes(time.Second, "master:1")
-		_, err := gone.Conn(t.Context())
+		_, err := gone.Server.Conn(t.Context())
 		require.ErrorIs(t, err, conn.ErrRetired)
 		require.Equal(t, kept, top.nodes)
 		require.NotSame(t, gone, top.node("gone:1", asDataServer), "who comes later is a new one")

@@ -36,7 +36,7 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 		t.installLocked(*t.layout.Load())
 	}
 	close(old.replaced)
-	t.follower.Go(func() {
+	t.work.Go(func() {
 		conn.Sleep(t.life, lastReplies)
 		old.close()
 	})

@@ -7,8 +7,17 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// askRoles asks the servers of a replicated mode which of them is the master.
-func (t *Topology) askRoles(ctx context.Context) (layout.Draft, error) {
+// replicatedDiscovery finds the master among the configured servers by asking each for its role.
+type replicatedDiscovery struct {
+	topology   *Topology
+	mastership *layout.Mastership // the result of all scans so far; nil before the first scan
+}
+
+func (*replicatedDiscovery) knownServers() []string { return nil }
+
+// scan asks the servers of a replicated mode which of them is the master.
+func (d *replicatedDiscovery) scan(ctx context.Context) (layout.Draft, error) {
+	t := d.topology
 	var nodes []*Node
 	for _, address := range t.seeds() {
 		nodes = append(nodes, t.node(address, asDataServer))
@@ -16,49 +25,51 @@ func (t *Topology) askRoles(ctx context.Context) (layout.Draft, error) {
 	var roles []layout.Role
 	next, err := askAll(ctx, t, nodes, t.roleOf, func(r layout.Inquiry[layout.Role]) (*layout.Mastership, error) {
 		roles = r.Answers
-		return t.mastership.Next(r, t.cfg.Timeout, t.cfg.LockWatchdogTimeout)
+		return d.mastership.Next(r, t.cfg.Timeout, t.cfg.LockWatchdogTimeout)
 	})
 	if next == nil {
 		return layout.Draft{}, err
 	}
 	if errors.Is(err, layout.ErrNoMasterThere) {
 		for _, n := range nodes {
-			n.doubtAddress()
+			n.monitor.requestCheck()
 		}
 	}
-	next.Master = t.bestAddressOf(next.Master, roles)
-	t.mastership = next
-	t.setMembershipFromConfig(next.Master, roles)
+	next.Master = d.bestAddressOf(next.Master, roles)
+	d.mastership = next
+	t.node(next.Master.Address, asDataServer).membership.Store(t.configuredMembership(next.Master, roles))
 	return layout.Draft{Masters: []string{next.Master.Address}}, err
 }
 
 // bestAddressOf returns the answer of the address by which to use a master of Replicated. An old
 // connection to the Service for reads can have found the master, which new connections reach only
 // through the Service for writes.
-func (t *Topology) bestAddressOf(master layout.Role, roles []layout.Role) layout.Role {
-	if len(roles) < 2 || !t.node(master.Address, asDataServer).hasLostAddress() {
+func (d *replicatedDiscovery) bestAddressOf(master layout.Role, roles []layout.Role) layout.Role {
+	if len(roles) < 2 || !d.topology.node(master.Address, asDataServer).hasLostAddress() {
 		return master
 	}
 	for _, r := range roles {
-		n := t.node(r.Address, asDataServer)
+		n := d.topology.node(r.Address, asDataServer)
 		if r.Master && r.History != "" && r.History == master.History && !n.hasLostAddress() {
 			return r
 		}
-		n.doubtAddress()
+		n.monitor.requestCheck()
 	}
 	return master
 }
 
-// probeReplicated is probeSlots for replicated servers. failure is why no master was found among
-// them. The masters of a cluster are one such reason, and then the error says so.
-func (t *Topology) probeReplicated(ctx context.Context, failure error) error {
+// open also checks whether the servers are nodes of a cluster. That is a common reason for finding
+// no single master, and the error then says so.
+func (d *replicatedDiscovery) open(ctx context.Context) error {
+	t := d.topology
+	_, failure := t.refresher.refresh(ctx)
 	if failure == nil {
 		return t.probeSlots(ctx, t.Master(""))
 	}
 	if !errors.Is(failure, layout.ErrNoMasterThere) {
 		return failure
 	}
-	refusals, _ := gather(ctx, t.cfg.Timeout, t.nodesToAsk(asDataServer), func(ctx context.Context, n *Node) (error, error) {
+	refusals, _ := gather(ctx, t.cfg.Timeout, t.nodesAt(t.seeds(), asDataServer), func(ctx context.Context, n *Node) (error, error) {
 		if _, err := t.servesAllSlots(ctx, n); errors.Is(err, errPartOfCluster) {
 			return err, nil
 		}

@@ -22,7 +22,7 @@ func NewGrant(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Gran
 }
 
 func (n *Node) checkAge(ctx context.Context) error {
-	if _, err := n.Conn(ctx); err != nil { // the age comes with the connection
+	if _, err := n.Server.Conn(ctx); err != nil { // the age comes with the connection
 		return err
 	}
 	until := n.grantsFrom()
@@ -34,7 +34,7 @@ func (n *Node) checkAge(ctx context.Context) error {
 		n.topology.log.Warn("the server has just started, and grants nothing until RestartDelay is over",
 			"server", n.address, "left", left.Round(time.Millisecond))
 	})
-	return n.NotSent(&conn.YoungError{Until: until})
+	return n.Server.NotSent(&conn.YoungError{Until: until})
 }
 
 func (n *Node) grantsFrom() time.Time { return n.Identity().Started.Add(n.topology.cfg.RestartDelay) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -49,7 +50,7 @@ func Send[T any](ctx context.Context, t *Topology, call lua.Call[T], send Sender
 			firstFailure = time.Now()
 		}
 		switch r := reply.Of(err); {
-		case r.Kind == reply.TryAgain || t.discover != nil && r.Address() != "":
+		case r.Kind == reply.TryAgain || t.discovery != nil && r.Address() != "":
 			if !sleepTillKeysMoved(ctx, try) {
 				return v, by, err
 			}
@@ -98,16 +99,16 @@ func Replicated(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Gr
 
 // Direct is the [Sender] that waits for no replica.
 func Direct[T any](ctx context.Context, to Route, call lua.Call[T]) (T, error) {
-	link, err := to.node.Conn(ctx)
+	link, err := to.node.Server.Conn(ctx)
 	if err == nil && to.outdated(call.Keys[0]) { // connecting can take seconds
-		err = to.node.NotSent(replication.ErrRerouted)
+		err = to.node.Server.NotSent(replication.ErrRerouted)
 	}
 	if err != nil {
 		var none T
 		return none, err
 	}
-	if lone := to.node.AcquireLone(ctx, link); lone != nil {
-		defer to.node.ReleaseLone(time.Now())
+	if lone := to.node.Server.AcquireLone(ctx, link); lone != nil {
+		defer to.node.Server.ReleaseLone(time.Now())
 		link = lone
 	}
 	if to.asking {
@@ -143,30 +144,32 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 	if demoted && named.followsAddress() {
 		brief, cancel := context.WithDeadline(ctx, troubled.Add(t.cfg.Timeout/2))
 		defer cancel()
-		named.awaitCheck(brief)
+		named.monitor.awaitCheck(brief)
 		if t.Master(key) != named {
 			return ctx.Err() == nil
 		}
 	}
-	return t.discover != nil && t.awaitRefresh(ctx, troubled, nil) && (t.Master(key) != named || replication.FailingOver(err))
+	return t.discovery != nil && t.refresher.await(ctx, troubled, nil) && (t.Master(key) != named || replication.FailingOver(err))
 }
 
 // redirected gives the node that an answer sends a request to, nil when it does not.
 func (t *Topology) redirected(from *Node, err error) (n *Node, asking bool) {
 	r := reply.Of(err)
-	if t.discover == nil || r.Address() == "" { // with one configured server there is no other; see probeSlots
+	if t.discovery == nil || r.Address() == "" { // with one configured server there is no other; see probeSlots
 		return nil, false
 	}
 	if r.Kind == reply.Moved {
-		t.requestOneRefresh()
+		t.refresher.requestOnce()
 	}
 	return t.node(t.resolveAddress(from, r.Address()), asDataServer), r.Kind == reply.Ask
 }
 
 // resolveAddress completes an address that a server gave: without a host it means its own.
 func (t *Topology) resolveAddress(from *Node, address string) string {
-	if known := t.cluster.Load(); known != nil && known.Aliases[address] != "" {
-		return known.Aliases[address]
+	if t.cluster != nil {
+		if dialled := t.cluster.dialledAs(address); dialled != "" {
+			return dialled
+		}
 	}
 	if host, port, err := net.SplitHostPort(address); err == nil && host == "" {
 		own, _, _ := net.SplitHostPort(from.address)
@@ -211,7 +214,7 @@ func (t *Topology) noticed(n *Node, err error) error {
 		return err
 	}
 	if r.RefusesWrites() && n.followsAddress() {
-		n.doubtAddress()
+		n.monitor.requestCheck()
 	}
 	if r.LayoutChanged() {
 		t.RequestRefresh()
@@ -223,4 +226,24 @@ func (t *Topology) noticed(n *Node, err error) error {
 		return fmt.Errorf("%s: %w", n.address, err)
 	}
 	return err
+}
+
+// IsFormerMaster says whether a node at which a request has failed is no longer the master of its
+// key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
+// a Timeout at most, and not after stop is closed.
+func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop <-chan struct{}) bool {
+	former := func() bool { now := t.Master(key); return now != nil && now != n }
+	if t.discovery != nil && !former() {
+		t.refresher.await(ctx, time.Now(), stop)
+	}
+	return former()
+}
+
+// AwaitOtherMasters says whether the masters are others than before, now or after the follower has
+// asked once more. It waits for half a Timeout at most.
+func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
+	if t.discovery != nil && slices.Equal(before, t.Masters()) {
+		t.refresher.await(ctx, time.Now(), nil)
+	}
+	return !slices.Equal(before, t.Masters())
 }

@@ -115,7 +115,7 @@ func (s *Subscription) Stale() bool {
 func (s *Subscription) SentElsewhere() bool {
 	for _, part := range s.parts {
 		if s.elsewhere(part.Err()) {
-			s.topology.requestOneRefresh()
+			s.topology.refresher.requestOnce()
 			return true
 		}
 	}

@@ -20,48 +20,34 @@ import (
 
 // Topology is the servers behind a client. It is safe for concurrent use.
 type Topology struct {
-	cfg            config.Config
-	reload         conn.Reload
-	log            *slog.Logger
-	changed        func(moved func(key string) bool)
-	listens        func(server string, lost error, after time.Duration)
-	discover       discoverer   // nil where the addresses are fixed
+	cfg     config.Config
+	reload  conn.Reload
+	log     *slog.Logger
+	changed func(moved func(key string) bool)
+	listens func(server string, lost error, after time.Duration)
+
+	discovery discovery         // nil if one configured address leads to the master
+	cluster   *clusterDiscovery // the same as discovery in a cluster, and otherwise nil
+	refresher *refresher
+	poller    *replication.Poller
+	pubSub    *pubSubSupport
+
 	proxied        bool         // one address, and slots behind it; set before the first request
 	literal        atomic.Bool  // see Literal
-	otherMode      atomic.Bool  // see probeOtherMode
 	metMaster      atomic.Bool  // see guardAgainstEmptyReplica
 	metReplication atomic.Bool  // see MayFailOver
 	closedAtINFO   atomic.Int32 // see redialsAfter
 
-	routing    sync.Mutex                      // orders the changes of layout; it is taken before mu
-	layout     atomic.Pointer[routes]          // the one in force
-	cluster    atomic.Pointer[layout.Evidence] // of a cluster, for requests and new connections; nil: there is none
-	membership atomic.Pointer[membership]      // for nodes that have none of their own
+	routing    sync.Mutex                 // orders the changes of layout; it is taken before mu
+	layout     atomic.Pointer[routes]     // the one in force
+	membership atomic.Pointer[membership] // for nodes that have none of their own
 
-	names  hostNameBook
-	poller *replication.Poller
+	life context.Context
+	end  context.CancelFunc
+	work sync.WaitGroup // the goroutines that Close waits for
 
-	life             context.Context
-	end              context.CancelFunc
-	refreshRequested chan struct{} // capacity one: the layout may be out of date
-	failed           atomic.Bool   // a failure is among the reasons for refreshRequested
-	follower         sync.WaitGroup
-
-	// What the follower knows; Open uses it before that begins.
-
-	evidence      *layout.Evidence   // of a cluster, or of sentinels; nil: nothing yet
-	mastership    *layout.Mastership // of replicated servers; nil: nothing yet
-	shards        map[*Node]bool     // the masters that said whether they know sharded messages
-	shardsAsked   time.Time          // when all of them were asked last
-	otherModeOf   soleMaster         // who has answered probeOtherMode last
-	otherModeOpen otherModeProbe     // whose answer no scan has taken yet
-
-	sentinels layout.SentinelCount
-
-	// mu guards the rest. It is never held over network I/O.
-	mu          sync.Mutex
-	nodes       map[nodeKey]*Node
-	nextRefresh chan struct{} // closed after the next refresh that begins; nil: nobody waits for it
+	mu    sync.Mutex // guards nodes
+	nodes map[nodeKey]*Node
 }
 
 // nodeKey names a node. A sentinel and a data server at one address are two nodes.
@@ -88,10 +74,20 @@ type Options struct {
 // Open connects and finds out where the masters are. When that fails, the error is what the servers
 // or the network said. ctx governs the opening only. cfg has its defaults filled in.
 func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) {
+	t := newTopology(cfg, o)
+	if err := t.open(ctx, o.Redis); err != nil {
+		t.Close()
+		return nil, err
+	}
+	t.followAddresses()
+	return t, nil
+}
+
+// newTopology returns a topology that has no nodes and runs no goroutines yet.
+func newTopology(cfg config.Config, o Options) *Topology {
 	t := &Topology{
 		cfg: cfg, reload: o.Reload, log: o.Log, changed: o.Changed, listens: o.Listening,
-		refreshRequested: make(chan struct{}, 1),
-		nodes:            make(map[nodeKey]*Node), shards: make(map[*Node]bool),
+		nodes: make(map[nodeKey]*Node),
 	}
 	if t.changed == nil {
 		t.changed = func(func(string) bool) {}
@@ -102,12 +98,22 @@ func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) 
 	t.life, t.end = context.WithCancel(context.Background())
 	t.poller = replication.NewPoller(cfg, t.askVoter)
 	t.layout.Store(&routes{})
-	if err := t.open(ctx, o.Redis); err != nil {
-		t.Close()
-		return nil, err
+	t.refresher = &refresher{topology: t, requested: make(chan struct{}, 1)}
+	t.pubSub = &pubSubSupport{topology: t, shards: make(map[*Node]bool)}
+	if o.Redis != nil {
+		return t
 	}
-	t.followAddresses()
-	return t, nil
+	switch cfg.Servers.Mode() {
+	case config.ModeCluster:
+		t.cluster = &clusterDiscovery{topology: t}
+		t.discovery = t.cluster
+	case config.ModeSentinel:
+		t.discovery = &sentinelDiscovery{topology: t}
+	case config.ModeReplicated:
+		t.discovery = &replicatedDiscovery{topology: t}
+	default:
+	}
+	return t
 }
 
 // followAddresses starts the goroutines that notice a move of the configured addresses.
@@ -120,14 +126,14 @@ func (t *Topology) followAddresses() {
 			continue
 		}
 		if n.hostName() != "" {
-			t.follower.Go(func() { t.monitorName(n) })
+			t.work.Go(n.monitor.watchName)
 		}
 		if t.cfg.Servers.Mode() != config.ModeSingle {
-			t.follower.Go(func() { t.checkRegularly(n.address) })
+			t.work.Go(n.monitor.checkRegularly)
 		}
 	}
 	if t.Replicates() {
-		t.follower.Go(t.surveyReplicas)
+		t.work.Go(t.surveyReplicas)
 	}
 }
 
@@ -135,41 +141,21 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 	if given != nil {
 		return t.borrow(ctx, given)
 	}
-	switch t.cfg.Servers.Mode() {
-	case config.ModeCluster:
-		t.discover = t.askCluster
-	case config.ModeSentinel:
-		t.discover = t.askSentinels
-	case config.ModeReplicated:
-		t.discover = t.askRoles
-	default:
+	if t.discovery == nil {
 		n := t.node(t.cfg.Servers.Addresses()[0].Addr, asDataServer)
 		t.layout.Store(single(n))
-		t.setMembershipFromConfig(layout.Role{Address: n.address}, nil)
+		t.membership.Store(t.configuredMembership(layout.Role{Address: n.address}, nil))
 		return t.probeSlots(ctx, n)
 	}
 	began := time.Now()
-	if err := t.findMasters(ctx); err != nil {
+	if err := t.discovery.open(ctx); err != nil {
 		return err
 	}
 	if time.Since(began) > t.cfg.ScanInterval { // a master that was slow to reach may have been replaced
-		_, _ = t.refresh(ctx) // there is a layout, and the follower reports what goes on failing
+		_, _ = t.refresher.refresh(ctx) // there is a layout, and the follower reports what goes on failing
 	}
-	t.follower.Go(t.follow)
+	t.work.Go(t.refresher.run)
 	return nil
-}
-
-// findMasters finds the first layout. In a coordinated failover the master steps down before the
-// sentinels name the next one, so they get the time to tell each other.
-func (t *Topology) findMasters(ctx context.Context) error {
-	_, err := t.refresh(ctx)
-	for end := time.Now().Add(heardWithin); errors.Is(err, errNamedReplica) && time.Now().Before(end) && conn.Sleep(ctx, 2*minGap); {
-		_, err = t.refresh(ctx)
-	}
-	if t.cfg.Servers.Mode() == config.ModeReplicated {
-		return t.probeReplicated(ctx, err)
-	}
-	return err
 }
 
 // borrow makes a topology of a connection that the caller brings along.
@@ -218,7 +204,7 @@ func (t *Topology) MayRouteByFirstKey() bool {
 // MayFailOver reports whether another master can take over. Behind a single address that is assumed
 // only after the client has seen replication there.
 func (t *Topology) MayFailOver() bool {
-	return t.discover != nil || t.metReplication.Load() || t.Master("").Writes.HadReplicas()
+	return t.discovery != nil || t.metReplication.Load() || t.Master("").Writes.HadReplicas()
 }
 
 // Replicates says whether there can be replicas that an acquisition should wait for
@@ -245,7 +231,7 @@ func (t *Topology) Close() {
 	t.routing.Lock() // succeed must not start a goroutine during Wait
 	t.end()
 	t.routing.Unlock()
-	t.follower.Wait()
+	t.work.Wait()
 	t.mu.Lock()
 	nodes := slices.Collect(maps.Values(t.nodes))
 	t.mu.Unlock()

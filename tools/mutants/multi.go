@@ -91,7 +91,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a replicated address can be a proxy", "internal/topology/topology.go",
-		"return t.cfg.Servers.Mode() != config.ModeSentinel &&", "return (!OUT || t.discover == nil) && t.cfg.Servers.Mode() != config.ModeSentinel &&",
+		"return t.cfg.Servers.Mode() != config.ModeSentinel &&", "return (!OUT || t.discovery == nil) && t.cfg.Servers.Mode() != config.ModeSentinel &&",
 	},
 }
 

@@ -29,7 +29,7 @@ func TestSentinelsAreBelievedWithoutAskingTheMasterThatIsKnown(t *testing.T) {
 	master := sentinel.Nodes()[0]
 	master.Freeze(t)
 	t.Cleanup(func() { master.Thaw(t) })
-	d, err := top.askSentinels(t.Context())
+	d, err := top.discovery.scan(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{master.Addr()}, d.Masters)
 }
@@ -55,9 +55,9 @@ func TestRedirectsByAddressLeadToTheNodesThatAreDialledByName(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			top := bare(t, config.Config{Servers: config.Cluster("rediss://redis.example:" + port), NATMapper: c.mapper})
-			top.discover, top.names.found = top.askCluster, map[string]bool{"redis.example": true}
+			top.cluster.names.found = map[string]bool{"redis.example": true}
 			n := top.adopt("redis.example:"+port, func(context.Context) (rueidis.Client, error) { return server.Client(t), nil })
-			d, err := top.askCluster(t.Context())
+			d, err := top.discovery.scan(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, []string{c.byName}, d.Masters)
 			require.Equal(t, c.byName, top.resolveAddress(n, server.Addr()))
@@ -78,7 +78,6 @@ func TestRequestFollowsARedirectToTheNodeThatIsDialledByAnotherName(t *testing.T
 	require.NoError(t, err)
 	mapped := func(address string) string { return "mapped." + address }
 	top := bare(t, config.Config{Servers: config.Cluster("rediss://mapped.a.example:" + port), NATMapper: mapped})
-	top.discover, top.changed = top.askCluster, func(func(string) bool) {}
 	client := server.ClientOption()
 	client.InitAddress, client.ForceSingleClient = []string{line.Addr()}, true
 	for _, name := range []string{"a.example", "b.example"} {
@@ -86,7 +85,7 @@ func TestRequestFollowsARedirectToTheNodeThatIsDialledByAnotherName(t *testing.T
 	}
 	for _, name := range []string{"a.example", "b.example", "a.example"} {
 		server.Do(t, "CONFIG", "SET", "cluster-announce-hostname", name)
-		_, err := top.refresh(t.Context())
+		_, err := top.refresher.refresh(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, mapped(name+":"+port), top.Master("lock").address)
 		for _, redirect := range []string{"MOVED 0 ", "ASK 0 "} {
@@ -100,7 +99,7 @@ func TestRequestFollowsARedirectToTheNodeThatIsDialledByAnotherName(t *testing.T
 	// Without a name it is what the mapper says of its address, as any other server.
 	server.Do(t, "CONFIG", "SET", "cluster-announce-hostname", "")
 	top.adopt(mapped(server.Addr()), func(context.Context) (rueidis.Client, error) { return rueidis.NewClient(client) })
-	_, err = top.refresh(t.Context())
+	_, err = top.refresher.refresh(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, mapped(server.Addr()), top.Master("lock").address)
 	require.Equal(t, mapped(server.Addr()), top.resolveAddress(top.Master("lock"), server.Addr()))
