@@ -144,7 +144,7 @@ func (s seat) finish(last rueidis.RedisResult) *UnansweredError {
 	}
 	c := s.conn
 	if c.wire != nil && s.age() >= c.connector.maxSilence {
-		c.wire.distrust(c.connector.maxSilence)
+		c.wire.health.noteTimeout()
 	}
 	return c.keepSeat(s)
 }

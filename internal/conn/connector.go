@@ -125,7 +125,7 @@ func (c *connector) currentOr(err error) (*Conn, error) {
 }
 
 func (c *connector) usableLocked() bool {
-	return !c.closed && c.current != nil && c.current.answers(c.maxSilence)
+	return !c.closed && c.current != nil && c.current.usable(c.maxSilence)
 }
 
 // begin returns the connection, if it answers, or why there is none now, or an attempt to wait for.

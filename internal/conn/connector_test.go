@@ -57,7 +57,7 @@ func newFakeServer(t *testing.T, latency time.Duration) *fakeServer {
 }
 
 // asked makes the connection one on which something was asked, now.
-func (c *Conn) asked() { c.wire.asked.Store(int64(time.Since(c.wire.born))) }
+func (c *Conn) asked() { c.wire.health.noteSent() }
 
 func TestSilentConnectionIsReplacedWhenTheServerAnswersOnAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -197,7 +197,7 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 	}
 	w := &wire{Conn: conn, alone: d.alone, host: d.hostOf(conn), born: time.Now(), unwatch: context.AfterFunc(d.life, func() { _ = conn.Close() })}
 	w.suspectAfter = suspectAfter(nd.KeepAlive)
-	w.used.Store(w.born.UnixNano())
+	w.lastRequest.Store(w.born.UnixNano())
 	if d.shared == nil {
 		d.shared = w
 	}

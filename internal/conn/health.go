@@ -1,62 +1,171 @@
 package conn
 
 import (
+	"sync"
 	"time"
 )
 
-// silence is for how long nothing has come since something was sent.
-func (w *wire) silence() time.Duration {
-	asked := w.asked.Load()
-	if asked == 0 {
+// healthState is what events have shown about a connection since its last reply. A reply returns
+// every state to healthy. A closed connection keeps its state, for Server.HeardWithin.
+//
+//	healthy ── sibling broke ──► suspect ──────────────────────────────── timed out ──► silent
+//	   └────── timed out ──────► overdue ── sibling broke ──► overdueSuspect ── timed out ──┘
+//
+// Time alone can also disqualify a connection; see health.untilSilent and Conn.suspect.
+type healthState uint32
+
+const (
+	healthy        healthState = iota
+	suspect                    // another connection to the server broke, so requests prefer a new one
+	overdue                    // a request timed out, so silence counts from the last reply
+	overdueSuspect             // both overdue and suspect
+	silent                     // a request timed out on a suspect connection, which is now unusable
+)
+
+// healthEvent is something that changes a healthState.
+type healthEvent uint8
+
+const (
+	replied      healthEvent = iota // bytes have arrived
+	siblingBroke                    // another connection to the same server broke during a request
+	timedOut                        // a caller gave up after waiting for at least maxSilence
+)
+
+func (s healthState) after(e healthEvent) healthState {
+	switch {
+	case e == replied:
+		return healthy
+	case e == timedOut && s.isSuspect():
+		return silent
+	case e == timedOut:
+		return overdue
+	case s == healthy:
+		return suspect
+	case s == overdue:
+		return overdueSuspect
+	default:
+		return s
+	}
+}
+
+func (s healthState) isSuspect() bool { return s == suspect || s == overdueSuspect || s == silent }
+
+// health tracks whether one network connection works. It is safe for concurrent use.
+type health struct {
+	mu    sync.Mutex  // guards the rest
+	state healthState // written only by applyLocked
+	// lastReply is when bytes last arrived. It is a wall clock time, because the monotonic clock
+	// stops while the machine is suspended. Setting the clock costs one new connection at most.
+	lastReply time.Time
+	// awaitingSince is when the first bytes after lastReply were sent, or zero if none were.
+	awaitingSince time.Time
+}
+
+func (h *health) applyLocked(e healthEvent) { h.state = h.state.after(e) }
+
+func (h *health) noteSent() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.awaitingSince.IsZero() {
+		h.awaitingSince = time.Now()
+	}
+}
+
+func (h *health) noteReply() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lastReply = time.Now().Round(0)
+	h.awaitingSince = time.Time{}
+	h.applyLocked(replied)
+}
+
+// noteTimeout records that a request has timed out, unless a reply has arrived since the last send.
+func (h *health) noteTimeout() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.awaitingSince.IsZero() {
+		h.applyLocked(timedOut)
+	}
+}
+
+// noteSiblingBroke records that another connection broke during a request that began at the given
+// time. A reply since that time proves that this connection still works.
+func (h *health) noteSiblingBroke(began time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.lastReply.Before(began) {
+		h.applyLocked(siblingBroke)
+	}
+}
+
+// awaitsReply reports whether time has passed since bytes were sent, and nothing has arrived since.
+func (h *health) awaitsReply() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !h.awaitingSince.IsZero() && time.Since(h.awaitingSince) > 0
+}
+
+// untilSilent returns how much longer the server may stay silent before the connection is unusable.
+//
+// Silence normally counts from the first unanswered send. But a request that has timed out may have
+// queued in the client before it was sent, so silence then counts from the last reply. A connection
+// that still delivers late replies stays in use, because a new one would only add to the backlog.
+func (h *health) untilSilent(maxSilence time.Duration) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch state := h.state; {
+	case h.awaitingSince.IsZero():
+		return maxSilence
+	case state == silent:
 		return 0
-	}
-	return time.Since(w.born) - time.Duration(asked)
-}
-
-// distrust dates the start of a silence back by up to d: a request without an answer may have
-// waited here before its bytes left. The silence never reaches back beyond the last reply. A
-// connection that delivers late replies works, and a new connection would only add to the backlog.
-func (w *wire) distrust(d time.Duration) {
-	if asked := w.asked.Load(); asked != 0 {
-		sinceReply := time.Since(time.Unix(0, w.alive.Load()))
-		w.asked.CompareAndSwap(asked, asked-int64(min(d, max(sinceReply-w.silence(), 0))))
+	case state == overdue, state == overdueSuspect:
+		return maxSilence - max(time.Since(h.awaitingSince), time.Since(h.lastReply))
+	default:
+		return maxSilence - time.Since(h.awaitingSince)
 	}
 }
 
-// Ended says whether the connection is closed or broken.
+// provenWithin reports whether a reply has arrived within d, and the connection has not become
+// suspect since.
+func (h *health) provenWithin(d time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !h.state.isSuspect() && time.Since(h.lastReply) < d
+}
+
+// Ended reports whether the connection is closed or broken.
 func (c *Conn) Ended() bool { return c.closed.Load() || c.wire != nil && c.wire.ended.Load() }
 
-// heard says whether something has come since something was sent.
-func (c *Conn) heard() bool { return c.wire == nil || c.wire.silence() == 0 }
+// awaitsReply reports whether the server has sent nothing since the last request.
+func (c *Conn) awaitsReply() bool { return c.wire != nil && c.wire.health.awaitsReply() }
 
-// answers is false when the connection has ended, or bytes were sent and nothing has come back for
-// maxSilence.
-func (c *Conn) answers(maxSilence time.Duration) bool {
-	return !c.Ended() && (c.wire == nil || c.wire.silence() < maxSilence)
+// usable reports whether the connection is open, and has not awaited a reply for maxSilence.
+func (c *Conn) usable(maxSilence time.Duration) bool {
+	return !c.Ended() && (c.wire == nil || c.wire.health.untilSilent(maxSilence) > 0)
 }
 
-// suspectAfter is for how long nothing may come on a connection that is pinged at an interval. If
-// it takes longer, the process did not run.
+// suspectAfter returns the longest normal gap between replies on a connection that is pinged at the
+// given interval. A longer gap means that this process was suspended.
 func suspectAfter(ping time.Duration) time.Duration { return 3*ping + time.Second }
 
-// suspect says whether a new connection is more likely to work than this one: nothing has come on
-// it for too long, or since another one to the same server broke.
+// suspect reports whether a new connection is more likely to work than c. That is so in a suspect
+// state, and after a long time without any reply.
 func (c *Conn) suspect() bool {
-	return c.wire != nil && c.wire.suspectAfter != 0 && time.Now().UnixNano()-c.wire.alive.Load() > int64(c.wire.suspectAfter)
+	return c.wire != nil && c.wire.suspectAfter != 0 && !c.wire.health.provenWithin(c.wire.suspectAfter)
 }
 
-// suspectOthers is called when the connection has broken under a request. What has ended it has
-// often ended the others to its server too, and one of them is needed to find out what became of
-// the request. Those on which something has come since the request began are well.
+// suspectOthers marks the server's connections as suspect, after c has broken during a request. The
+// same cause has often broken them too, and the client needs a working connection to find out
+// whether the request ran.
 func (c *Conn) suspectOthers() {
 	if c.wire == nil {
 		return
 	}
-	n, began := c.connector.server, c.wire.used.Load()
-	for _, other := range []*connector{&n.requests, &n.lone, &n.exclusive} {
+	s, began := c.connector.server, time.Unix(0, c.wire.lastRequest.Load())
+	for _, other := range []*connector{&s.requests, &s.lone, &s.exclusive} {
 		other.mu.Lock()
-		if conn := other.current; conn != nil && conn.wire != nil && conn.wire.alive.Load() < began {
-			conn.wire.alive.Store(0)
+		if conn := other.current; conn != nil && conn.wire != nil {
+			conn.wire.health.noteSiblingBroke(began)
 		}
 		other.mu.Unlock()
 	}

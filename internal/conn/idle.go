@@ -10,9 +10,6 @@ import (
 // A connection can die without a word while nobody uses it: a server or a proxy ends idle ones, a
 // NAT forgets them, or the process is frozen for a while. A request on it would fail beside a
 // healthy server. Nothing here sends a request again, or delays one on a connection that is well.
-//
-// These times are read from the wall clock, which goes on while the machine is suspended. A clock
-// that is set costs one new connection at most.
 
 // idleAfter is after how long without a request a connection is idle.
 const idleAfter = time.Second
@@ -26,12 +23,12 @@ func (c *Conn) guardIfIdle() *time.Timer {
 		return nil
 	}
 	now := time.Now().UnixNano()
-	if now-c.wire.used.Swap(now) < int64(idleAfter) {
+	if now-c.wire.lastRequest.Swap(now) < int64(idleAfter) {
 		return nil
 	}
 	return time.AfterFunc(c.connector.maxSilence, func() {
 		ctx := AsUrgent(c.connector.server.life)
-		if c.overtaken(ctx) && !c.heard() {
+		if c.overtaken(ctx) && c.awaitsReply() {
 			c.suspectOthers()
 			_ = c.wire.Close()
 		}
@@ -42,7 +39,7 @@ func (c *Conn) guardIfIdle() *time.Timer {
 // was silent for that long, and the server answers on a new one.
 func (c *Conn) overtaken(ctx context.Context) bool {
 	// The silence began when the request was sent, a moment after the timer: wait for the rest.
-	if c.heard() || !Sleep(ctx, c.connector.maxSilence-c.wire.silence()) {
+	if !c.awaitsReply() || !Sleep(ctx, c.wire.health.untilSilent(c.connector.maxSilence)) {
 		return false
 	}
 	next, err := c.connector.conn(ctx)

@@ -26,7 +26,7 @@ func (s *Server) Connections() int64 { return s.connections.Load() }
 // An overloaded server still sends replies when its connection already counts as silent.
 func (s *Server) HeardWithin(d time.Duration) bool {
 	heard := func(c *Conn) bool {
-		return c != nil && c.wire != nil && time.Since(time.Unix(0, c.wire.alive.Load())) < d
+		return c != nil && c.wire != nil && c.wire.health.provenWithin(d)
 	}
 	s.requests.mu.Lock()
 	defer s.requests.mu.Unlock()

@@ -23,15 +23,13 @@ type wire struct {
 	protocol protocol
 	unwatch  func() bool // ends the watch that closes it with the node
 	born     time.Time
-	asked    atomic.Int64 // after born: when the first byte was sent since the last one came; 0: none was
+	health   health
 	ended    atomic.Bool
 	first    atomic.Pointer[string] // the first line that the server sent
 	greeting greeting
 	sharedOf atomic.Pointer[Server] // whose requests share it; nil: it has another purpose
 
-	// alive is when the connection was last known to work, and used when the last request began. Both
-	// are in Unix nanoseconds. See idle.go.
-	alive, used  atomic.Int64
+	lastRequest  atomic.Int64  // when the last request began, in Unix nanoseconds
 	suspectAfter time.Duration // 0: never
 }
 
@@ -43,7 +41,7 @@ const enoughWork = 8
 // work, the server would wait for the client, and then the client for the server. After a full
 // buffer the next packet is ready, and in a busy process each yield can take a tenth of a second.
 func (w *wire) Write(b []byte) (int, error) {
-	w.asked.CompareAndSwap(0, int64(time.Since(w.born)))
+	w.health.noteSent()
 	open := w.protocol.sent(b)
 	n, err := w.Conn.Write(b)
 	if !w.alone && open >= enoughWork && len(b) < bufferSize {
@@ -55,8 +53,7 @@ func (w *wire) Write(b []byte) (int, error) {
 func (w *wire) Read(b []byte) (int, error) {
 	n, err := w.Conn.Read(b)
 	if n > 0 {
-		w.asked.Store(0)
-		w.alive.Store(time.Now().UnixNano())
+		w.health.noteReply()
 		w.greeting.add(b[:n])
 		if w.first.Load() == nil {
 			line, _, _ := strings.Cut(string(b[:n]), "\r\n")
