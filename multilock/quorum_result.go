@@ -58,7 +58,7 @@ func (r memberResult) isBrokenPermanently() bool {
 // isDown reports whether the member is broken. A server that has just restarted, and grants nothing
 // until config.Config.RestartDelay has passed, does not count: a waiting call should sit out that
 // delay instead of giving up.
-func (r memberResult) isDown() bool { return r.isBroken() && conn.Young(r.err) == nil }
+func (r memberResult) isDown() bool { return r.isBroken() && conn.AsRestartDelay(r.err) == nil }
 
 // isRefused reports whether the server rejects the request until its settings change, as with a
 // missing permission.

@@ -19,7 +19,7 @@ type attempt func(ctx context.Context, wait time.Duration) (*redlatch.Hold, erro
 
 // mustWait reports whether the server works, and has only turned an attempt away for now.
 func mustWait(err error) bool {
-	return errors.Is(err, redlatch.ErrNotAcquired) || conn.Young(err) != nil
+	return errors.Is(err, redlatch.ErrNotAcquired) || conn.AsRestartDelay(err) != nil
 }
 
 // isOutage says whether an attempt has failed because of a state of the servers that can pass.

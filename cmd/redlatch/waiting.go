@@ -60,7 +60,7 @@ func (r *taker) whyWaiting(ctx context.Context, cfg config.Config, client *redla
 	}
 	// The server has answered, so the name is valid and the client is connected.
 	key, _ := cfg.MapName(r.name)
-	if young := ref.SessionOf(client).Servers.Young(key); young != nil {
+	if young := ref.SessionOf(client).Servers.RestartDelayAt(key); young != nil {
 		return young.Error()
 	}
 	return who

@@ -18,7 +18,7 @@ type Conn struct {
 	connector *connector
 	unusedKey atomic.Pointer[string] // see WithholdScripts; nil: scripts are sent
 
-	forAny, forUrgent chan struct{} // each element is an open request, see Rank
+	forAny, forUrgent chan struct{} // each element is an open request, see Priority
 	open              atomic.Int64  // requests that have a seat, or wait for one
 	replaced          chan struct{} // closed when it takes no further requests; it ends when none is open
 	closed            atomic.Bool   // set under mu
@@ -100,7 +100,7 @@ func (c *Conn) Do(ctx context.Context, command rueidis.Completed) rueidis.RedisR
 	}
 	result, withheld := s.withholds(command)
 	if !withheld {
-		result = s.conn.Client.Do(s.RequestContext, command)
+		result = s.conn.Client.Do(s.WatchedContext, command)
 	}
 	if left := s.finish(result); left != nil {
 		return rueidis.NewErrorResult(left)
@@ -118,7 +118,7 @@ func (c *Conn) DoMulti(ctx context.Context, commands ...rueidis.Completed) []rue
 	if failure, withheld := s.withholds(commands...); withheld {
 		results = slices.Repeat([]rueidis.RedisResult{failure}, len(commands))
 	} else {
-		results = s.conn.Client.DoMulti(s.RequestContext, commands...)
+		results = s.conn.Client.DoMulti(s.WatchedContext, commands...)
 	}
 	if left := s.finish(results[len(results)-1]); left != nil {
 		for i := range results {

@@ -143,7 +143,7 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 	case ctx.Err() != nil:
 		return nil, nil, c.server.NotSent(EndOf(ctx))
 	case c.attempt != nil:
-	case c.failed != nil && (time.Now().Before(c.again) || RankOf(ctx) == Usual && time.Now().Before(c.later)):
+	case c.failed != nil && (time.Now().Before(c.again) || PriorityOf(ctx) == Normal && time.Now().Before(c.later)):
 		return nil, nil, c.failed
 	default:
 		c.startLocked()

@@ -170,8 +170,8 @@ func runAt[T any](ctx context.Context, s *Server, call lua.Call[T]) (v T, err er
 	if err != nil {
 		return v, err
 	}
-	if lone := s.AcquireLone(ctx, c); lone != nil {
-		defer s.ReleaseLone(time.Now())
+	if lone := s.AcquireSynchronous(ctx, c); lone != nil {
+		defer s.ReleaseSynchronous(time.Now())
 		c = lone
 	}
 	return lua.Run(ctx, c, call)

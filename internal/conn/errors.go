@@ -85,17 +85,17 @@ type TurnedAwayError struct{ Words string }
 
 func (e *TurnedAwayError) Error() string { return e.Words }
 
-// YoungError says that a server has run for less than Config.RestartDelay.
-type YoungError struct{ Until time.Time }
+// RestartDelayError says that a server has run for less than Config.RestartDelay.
+type RestartDelayError struct{ Until time.Time }
 
 // Error computes the time that is left, because a call can wait long before it returns the error.
-func (e *YoungError) Error() string {
+func (e *RestartDelayError) Error() string {
 	return fmt.Sprintf("the server has just started, and RestartDelay lets it grant nothing for another %v",
 		max(time.Until(e.Until), 0).Round(time.Millisecond))
 }
 
-// Young returns the [YoungError] that err wraps, or nil.
-func Young(err error) *YoungError {
-	young, _ := errors.AsType[*YoungError](err)
+// AsRestartDelay returns the [RestartDelayError] that err wraps, or nil.
+func AsRestartDelay(err error) *RestartDelayError {
+	young, _ := errors.AsType[*RestartDelayError](err)
 	return young
 }

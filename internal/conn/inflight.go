@@ -21,7 +21,7 @@ const (
 type seat struct {
 	conn *Conn
 	from chan struct{} // where the seat was taken, and is given back
-	*RequestContext
+	*WatchedContext
 	guard *time.Timer // see guardIfIdle; nil: none
 }
 
@@ -80,7 +80,7 @@ func (c *Conn) admit(ctx context.Context) (from chan struct{}, err error) {
 	default:
 	}
 	var kept chan struct{} // nil is never ready
-	if RankOf(ctx) != Usual {
+	if PriorityOf(ctx) != Normal {
 		kept = c.forUrgent
 	}
 	select {

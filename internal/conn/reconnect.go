@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Doubts gets a signal when the connection for requests has ended or was replaced, and after Doubt.
+// ProbeRequests gets a signal when the connection for requests has ended or was replaced, and after RequestProbe.
 // One goroutine may read it.
-func (s *Server) Doubts() <-chan struct{} { return s.doubts }
+func (s *Server) ProbeRequests() <-chan struct{} { return s.probeRequests }
 
-// Doubt asks the reader of Doubts to look at the server. One signal is enough for many reasons.
-func (s *Server) Doubt() {
+// RequestProbe asks the reader of ProbeRequests to look at the server. One signal is enough for many reasons.
+func (s *Server) RequestProbe() {
 	select {
-	case s.doubts <- struct{}{}:
+	case s.probeRequests <- struct{}{}:
 	default:
 	}
 }
@@ -43,7 +43,7 @@ func (c *connector) announce(conn *Conn) {
 		conn.wire.sharedOf.Store(s)
 	}
 	if s.connections.Add(1) > 1 || conn.Ended() {
-		s.Doubt()
+		s.RequestProbe()
 	}
 }
 

@@ -48,7 +48,7 @@ func (s seat) withholds(commands ...rueidis.Completed) (failure rueidis.RedisRes
 	if key == nil || !slices.ContainsFunc(commands, isScript) {
 		return failure, false
 	}
-	answers := c.Client.DoMulti(s.RequestContext, c.B().Info().Section("replication").Build(), c.B().Del().Key(*key).Build())
+	answers := c.Client.DoMulti(s.WatchedContext, c.B().Info().Section("replication").Build(), c.B().Del().Key(*key).Build())
 	info, _ := answers[0].ToString()
 	write := answers[1]
 	hasData := strings.Contains(info, "role:master") || strings.Contains(info, "master_link_status:up")

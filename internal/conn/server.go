@@ -20,9 +20,9 @@ type Server struct {
 	loneBusy  atomic.Bool // there is a lone request
 	far       atomic.Bool // the last one took so long that reading by itself gains nothing
 
-	connections atomic.Int64  // see Connections
-	doubts      chan struct{} // capacity one, see Doubts
-	retries     chan struct{} // each element is an open request, see BeginRetry
+	connections   atomic.Int64  // see Connections
+	probeRequests chan struct{} // capacity one, see ProbeRequests
+	retries       chan struct{} // each element is an open request, see BeginRetry
 
 	dismissal atomic.Pointer[dismissal] // the next one
 
@@ -46,7 +46,7 @@ type ServerOptions struct {
 // NewServer makes no connection yet. cfg has its defaults filled in.
 func NewServer(cfg config.Config, o ServerOptions) *Server {
 	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished}
-	s.doubts = make(chan struct{}, 1)
+	s.probeRequests = make(chan struct{}, 1)
 	s.retries = make(chan struct{}, retrySeats)
 	s.dismissal.Store(&dismissal{done: make(chan struct{})})
 	s.life, s.end = context.WithCancel(context.Background())

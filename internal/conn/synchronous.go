@@ -43,15 +43,15 @@ func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.
 	return results, nil
 }
 
-// AcquireLone gives a lone request the connection on which it reads its reply by itself, if there
-// is one already. The caller must call ReleaseLone after the request.
+// AcquireSynchronous gives a lone request the connection on which it reads its reply by itself, if there
+// is one already. The caller must call ReleaseSynchronous after the request.
 //
 // Nobody reads on that connection while there is no request, so it does not notice that the server
 // has closed it. The shared one does. So a connection that is older than the shared one is not
-// used. Nor does a request of the rank Brief get the connection, because a caller that leaves ends
+// used. Nor does a request of the priority Brief get the connection, because a caller that leaves ends
 // it.
-func (s *Server) AcquireLone(ctx context.Context, shared *Conn) *Conn {
-	if RankOf(ctx) == Brief {
+func (s *Server) AcquireSynchronous(ctx context.Context, shared *Conn) *Conn {
+	if PriorityOf(ctx) == Brief {
 		return nil
 	}
 	if shared.wire == nil || shared.open.Load() > 0 || s.far.Load() || !s.loneBusy.CompareAndSwap(false, true) {
@@ -68,10 +68,10 @@ func (s *Server) AcquireLone(ctx context.Context, shared *Conn) *Conn {
 	return conn
 }
 
-// ReleaseLone gives the connection back. began is when the request began. A caller that leaves
+// ReleaseSynchronous gives the connection back. began is when the request began. A caller that leaves
 // during a lone request ends the connection. A slow server makes that likely, and the microseconds
 // that are saved do not matter there. So it gets no lone requests for a while.
-func (s *Server) ReleaseLone(began time.Time) {
+func (s *Server) ReleaseSynchronous(began time.Time) {
 	if time.Since(began) > 10*time.Millisecond && !s.far.Swap(true) {
 		time.AfterFunc(100*time.Millisecond, func() { s.far.Store(false) })
 	}

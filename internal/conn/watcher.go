@@ -22,15 +22,15 @@ type Watcher struct {
 	onEnd func()
 
 	mu        sync.Mutex        // guards the rest
-	unwatched []*RequestContext // all that were never watched
-	idle      []*RequestContext // those of unwatched that have no request
+	unwatched []*WatchedContext // all that were never watched
+	idle      []*WatchedContext // those of unwatched that have no request
 	timer     *time.Timer
 	active    bool // the timer will call look
 }
 
-// RequestContext is the context that rueidis gets for a request. Its Done channel is closed at most
+// WatchedContext is the context that rueidis gets for a request. Its Done channel is closed at most
 // Unwatched after the end of the request's own context.
-type RequestContext struct {
+type WatchedContext struct {
 	watcher *Watcher
 	done    chan struct{}
 
@@ -44,14 +44,14 @@ type RequestContext struct {
 }
 
 // Begin is called when a request begins. The caller must call End after it.
-func (w *Watcher) Begin(ctx context.Context) *RequestContext {
+func (w *Watcher) Begin(ctx context.Context) *WatchedContext {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var r *RequestContext
+	var r *WatchedContext
 	if last := len(w.idle) - 1; last >= 0 {
 		r, w.idle = w.idle[last], w.idle[:last]
 	} else {
-		r = &RequestContext{watcher: w, done: make(chan struct{})}
+		r = &WatchedContext{watcher: w, done: make(chan struct{})}
 		w.unwatched = append(w.unwatched, r)
 	}
 	r.ctx, r.open = ctx, true
@@ -63,7 +63,7 @@ func (w *Watcher) Begin(ctx context.Context) *RequestContext {
 
 // End lets a later request have the context, unless it was watched. Then its Done channel may be
 // closed, and must stay so: a rueidis client of the user can still look at it.
-func (r *RequestContext) End() {
+func (r *WatchedContext) End() {
 	w := r.watcher
 	w.mu.Lock()
 	r.open = false
@@ -80,7 +80,7 @@ func (r *RequestContext) End() {
 
 // age is for how long the request has been open, or up to soon less: look notes the time, so that a
 // request need not read the clock.
-func (r *RequestContext) age() time.Duration {
+func (r *WatchedContext) age() time.Duration {
 	r.watcher.mu.Lock()
 	defer r.watcher.mu.Unlock()
 	if r.seen.IsZero() {
@@ -91,7 +91,7 @@ func (r *RequestContext) age() time.Duration {
 
 // expire is called when the request's own context has ended. The next request on the connection
 // must not notice, so it does nothing after End.
-func (r *RequestContext) expire() {
+func (r *WatchedContext) expire() {
 	w := r.watcher
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -106,7 +106,7 @@ func (r *RequestContext) expire() {
 
 // watch has a goroutine of its own, since the context can be the user's own code: if that blocks,
 // only this request suffers.
-func (r *RequestContext) watch() {
+func (r *WatchedContext) watch() {
 	unwatch := context.AfterFunc(r.ctx, r.expire)
 	r.watcher.mu.Lock()
 	r.unwatch = unwatch
@@ -122,7 +122,7 @@ func (r *RequestContext) watch() {
 // share one: without a deadline, rueidis reads in the background from the first request on. Its
 // option AlwaysPipelining does not suffice: a ping can begin to read before that, and take the
 // replies of others.
-func (r *RequestContext) Deadline() (time.Time, bool) {
+func (r *WatchedContext) Deadline() (time.Time, bool) {
 	if r.watcher.onEnd != nil {
 		return r.ctx.Deadline()
 	}
@@ -130,10 +130,10 @@ func (r *RequestContext) Deadline() (time.Time, bool) {
 }
 
 // Done is closed when the request is given up.
-func (r *RequestContext) Done() <-chan struct{} { return r.done }
+func (r *WatchedContext) Done() <-chan struct{} { return r.done }
 
 // Value has only what the dialer asks for.
-func (r *RequestContext) Value(key any) any {
+func (r *WatchedContext) Value(key any) any {
 	if key == (MayConnect{}) {
 		return r.ctx.Value(key)
 	}
@@ -141,7 +141,7 @@ func (r *RequestContext) Value(key any) any {
 }
 
 // Err is nil until Done is closed.
-func (r *RequestContext) Err() error {
+func (r *WatchedContext) Err() error {
 	select {
 	case <-r.done:
 		return r.ctx.Err()
@@ -161,12 +161,12 @@ func (w *Watcher) lookSoonLocked() {
 
 // look begins to watch the contexts of the requests that were open at the last look, too.
 func (w *Watcher) look() {
-	var old []*RequestContext
+	var old []*WatchedContext
 	now := time.Now()
 	w.mu.Lock()
 	w.active = false
 	more := false
-	w.unwatched = slices.DeleteFunc(w.unwatched, func(r *RequestContext) bool {
+	w.unwatched = slices.DeleteFunc(w.unwatched, func(r *WatchedContext) bool {
 		switch {
 		case !r.open:
 			return false

@@ -90,7 +90,7 @@ func (w *wire) Close() error {
 	w.ended.Store(true)
 	w.unwatch()
 	if s := w.sharedOf.Swap(nil); s != nil {
-		s.Doubt()
+		s.RequestProbe()
 	}
 	if w.protocol.awaitsReply() {
 		inner := w.Conn

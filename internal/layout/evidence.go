@@ -48,9 +48,9 @@ type Evidence struct {
 	Doubted time.Time // since when the answers alone have not given this layout; zero: they have
 }
 
-// Inquiry is what came of asking the servers once.
-type Inquiry[T any] struct {
-	Answers      []T
+// Scan is what came of asking the servers once.
+type Scan[T any] struct {
+	Replies      []T
 	Began, Ended time.Time
 	Configured   int  // how many servers the config names
 	Complete     bool // the others have failed, or had their time
@@ -66,9 +66,9 @@ var (
 // Next decides which layout follows the one in force; nil is none. The rules are in the package
 // comment. An error says why nobody confirms the layout that is returned, or why there can't be a
 // first one.
-func (e *Evidence) Next(r Inquiry[View], forget time.Duration) (*Evidence, error) {
+func (e *Evidence) Next(r Scan[View], forget time.Duration) (*Evidence, error) {
 	if e == nil {
-		first, votes, err := firstLayout(r.Answers)
+		first, votes, err := firstLayout(r.Replies)
 		if err == nil && !r.Complete && 2*votes <= r.Configured {
 			err = ErrUnconfirmed
 		}
@@ -81,8 +81,8 @@ func (e *Evidence) Next(r Inquiry[View], forget time.Duration) (*Evidence, error
 }
 
 // update is next when there is a layout. It compares that with anew, which the answers alone give.
-func (e *Evidence) update(r Inquiry[View], forget time.Duration) (*Evidence, error) {
-	next, ours := e.merge(r.Answers)
+func (e *Evidence) update(r Scan[View], forget time.Duration) (*Evidence, error) {
+	next, ours := e.merge(r.Replies)
 	anew := (&Evidence{Servers: e.Servers, foreign: next.foreign, homes: next.homes, Draft: next.Draft}).add(nil, ours)
 	if next.repeatedBy(anew) {
 		return next, nil
@@ -96,10 +96,10 @@ func (e *Evidence) update(r Inquiry[View], forget time.Duration) (*Evidence, err
 		return anew, nil
 	case next.confirmedBy(ours):
 		return next, nil
-	case len(anew.homes) > 0 || len(ours) == len(r.Answers):
+	case len(anew.homes) > 0 || len(ours) == len(r.Replies):
 		return next, ErrUnconfirmed
 	}
-	if first, votes, err := firstLayout(r.Answers); over && err == nil && 2*votes > r.Configured {
+	if first, votes, err := firstLayout(r.Replies); over && err == nil && 2*votes > r.Configured {
 		return first, nil
 	}
 	return next, errForeign

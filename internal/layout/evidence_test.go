@@ -75,18 +75,18 @@ func TestLayoutChangesOnEvidenceOnly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()
-			now, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: inForce, Configured: 3}, forget)
+			now, err := (*Evidence)(nil).Next(Scan[View]{Replies: inForce, Configured: 3}, forget)
 			require.NoError(t, err)
 			require.Equal(t, "old:1", now.Draft.serving(0))
 			if c.after > 0 {
-				now, err = now.Next(Inquiry[View]{Answers: c.answers, Began: began, Ended: began, Configured: 3}, forget)
+				now, err = now.Next(Scan[View]{Replies: c.answers, Began: began, Ended: began, Configured: 3}, forget)
 				require.Equal(t, "old:1", now.Draft.serving(0))
 				if c.err != nil {
 					require.ErrorIs(t, err, c.err)
 				}
 			}
 			for range 3 { // the same answers again are no further evidence
-				now, err = now.Next(Inquiry[View]{Answers: c.answers, Began: began.Add(c.after), Ended: began.Add(c.after), Configured: 3}, forget)
+				now, err = now.Next(Scan[View]{Replies: c.answers, Began: began.Add(c.after), Ended: began.Add(c.after), Configured: 3}, forget)
 				require.ErrorIs(t, err, c.err)
 				require.Equal(t, c.master, now.Draft.serving(0))
 			}
@@ -115,7 +115,7 @@ func TestFirstLayoutIsThatOfTheLargestGroup(t *testing.T) {
 		"Nobody":                       {nil, true, "", errNoMasters},
 	} {
 		t.Run(name, func(t *testing.T) {
-			first, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: c.answers, Configured: 3, Complete: c.complete}, forget)
+			first, err := (*Evidence)(nil).Next(Scan[View]{Replies: c.answers, Configured: 3, Complete: c.complete}, forget)
 			require.ErrorIs(t, err, c.err)
 			if err == nil {
 				require.Equal(t, c.master, first.Draft.serving(0))
@@ -127,27 +127,27 @@ func TestFirstLayoutIsThatOfTheLargestGroup(t *testing.T) {
 // A stranger at the address of a master that has died gets none of its slots, and no other ones.
 func TestStrangerAtAReusedAddressServesNothing(t *testing.T) {
 	all := []Claim{holds("s1", 1, 0, 4), holds("s2", 2, 5, 9)}
-	now, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: []View{three.view("s1", all...)}, Configured: 1}, forget)
+	now, err := (*Evidence)(nil).Next(Scan[View]{Replies: []View{three.view("s1", all...)}, Configured: 1}, forget)
 	require.NoError(t, err)
 	stranger := deployment{"x1"}.view("x1", holds("x1", 100, 0, config.Slots-1))
 	stranger.At = "s2:1"
 	for _, answers := range [][]View{{stranger, three.view("s1", all...)}, {three.view("s1", all...)}} {
-		now, err = now.Next(Inquiry[View]{Answers: answers, Configured: 1}, forget)
+		now, err = now.Next(Scan[View]{Replies: answers, Configured: 1}, forget)
 		require.NoError(t, err)
 		require.Equal(t, []string{"s1:1", "", ""}, []string{now.Draft.serving(4), now.Draft.serving(5), now.Draft.serving(10)})
 	}
-	now, err = now.Next(Inquiry[View]{Answers: []View{three.view("s2", all...)}, Configured: 1}, forget)
+	now, err = now.Next(Scan[View]{Replies: []View{three.view("s2", all...)}, Configured: 1}, forget)
 	require.NoError(t, err)
 	require.Equal(t, "s2:1", now.Draft.serving(5), "it is back")
 }
 
 // A server answers at another address and says so itself, before the others have noticed.
 func TestServerIsWhereItSaysThatItIs(t *testing.T) {
-	now, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: []View{three.view("s1", names("s2", 1))}, Configured: 1}, forget)
+	now, err := (*Evidence)(nil).Next(Scan[View]{Replies: []View{three.view("s1", names("s2", 1))}, Configured: 1}, forget)
 	require.NoError(t, err)
 	moved := three.view("s2", names("s2", 1))
 	moved.At, moved.Servers["s2"] = "elsewhere:1", "elsewhere:1"
-	now, err = now.Next(Inquiry[View]{Answers: []View{three.view("s1", names("s2", 1)), moved, three.view("s3", names("s2", 1))}}, forget)
+	now, err = now.Next(Scan[View]{Replies: []View{three.view("s1", names("s2", 1)), moved, three.view("s3", names("s2", 1))}}, forget)
 	require.NoError(t, err)
 	require.Equal(t, "elsewhere:1", now.Draft.serving(0))
 }
@@ -157,7 +157,7 @@ func TestMastersOwnWordDecidesWhatItHasInItsEpoch(t *testing.T) {
 	mistaken := three.view("s3", holds("s1", 9, 0, 5), holds("s2", 8, 6, 9))
 	own := three.view("s1", holds("s1", 9, 0, 4), holds("s2", 8, 5, 9))
 	for _, answers := range [][]View{{mistaken, own}, {own, mistaken}} {
-		now, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: answers, Configured: 3}, forget)
+		now, err := (*Evidence)(nil).Next(Scan[View]{Replies: answers, Configured: 3}, forget)
 		require.NoError(t, err)
 		require.Equal(t, []string{"s1:1", "s2:1"}, []string{now.Draft.serving(4), now.Draft.serving(5)})
 	}
@@ -185,7 +185,7 @@ func TestMinorityOfTheSentinelsNeverDecides(t *testing.T) {
 				}
 			}
 			clock = clock.Add(time.Duration(rapid.IntRange(0, 60).Draw(t, "seconds")) * time.Second)
-			now, _ = now.Next(Inquiry[View]{Answers: answers, Began: clock, Ended: clock, Configured: len(all)}, forget)
+			now, _ = now.Next(Scan[View]{Replies: answers, Began: clock, Ended: clock, Configured: len(all)}, forget)
 			if master := now.Draft.serving(0); master != "true:1" {
 				t.Fatalf("the master is %s, by the answers of %v", master, answering)
 			}
@@ -231,7 +231,7 @@ func (h *history) view(by string, version int) View {
 	return h.servers.view(by, slices.Collect(maps.Values(claims))...)
 }
 
-// Answers come in any order, late, from a minority or from strangers: no slot ever goes back to a
+// Replies come in any order, late, from a minority or from strangers: no slot ever goes back to a
 // master that had it before, and each one is where it belongs as soon as one server tells the
 // truth.
 func TestLayoutNeverGoesBackAndGetsToTheTruth(t *testing.T) {
@@ -242,7 +242,7 @@ func TestLayoutNeverGoesBackAndGetsToTheTruth(t *testing.T) {
 			owner:   [][]string{{"s1", "s1", "s2", "s3"}}, since: [][]int{make([]int, slots)},
 		}
 		server := rapid.SampledFrom(h.servers)
-		now, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: []View{h.view("s1", 0)}, Configured: 1}, forget)
+		now, err := (*Evidence)(nil).Next(Scan[View]{Replies: []View{h.view("s1", 0)}, Configured: 1}, forget)
 		require.NoError(t, err)
 		reached := make([]int, slots) // the version since which the master in force has the slot
 		for range rapid.IntRange(1, 20).Draw(t, "rounds") {
@@ -260,7 +260,7 @@ func TestLayoutNeverGoesBackAndGetsToTheTruth(t *testing.T) {
 				informed = informed || version == latest
 				answers = append(answers, h.view(by, version))
 			}
-			now, _ = now.Next(Inquiry[View]{Answers: answers, Configured: 1}, forget)
+			now, _ = now.Next(Scan[View]{Replies: answers, Configured: 1}, forget)
 			for slot := range slots {
 				master, since := now.Draft.serving(slot), -1
 				for _, c := range now.Claims {

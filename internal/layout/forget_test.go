@@ -12,7 +12,7 @@ import (
 func (e *Evidence) follow(address string, answers ...View) (*Evidence, time.Duration) {
 	began := time.Now()
 	for d := time.Duration(0); d <= 2*forget; d += time.Second {
-		e, _ = e.Next(Inquiry[View]{Answers: answers, Began: began.Add(d), Ended: began.Add(d), Configured: 3, Complete: true}, forget)
+		e, _ = e.Next(Scan[View]{Replies: answers, Began: began.Add(d), Ended: began.Add(d), Configured: 3, Complete: true}, forget)
 		if e.Draft.serving(0) == address {
 			return e, d
 		}
@@ -28,7 +28,7 @@ func TestMasterStaysKnownWhenAllReplicasAreReplaced(t *testing.T) {
 			claims, before, after = append(claims, holds(m, uint64(i), i, i)), append(before, m+"old"), append(after, m+"new")
 		}
 		now, _ := (*Evidence)(nil).follow("m1:1", before.view("m1", claims...))
-		now, err := now.Next(Inquiry[View]{Answers: []View{after.view("m1", claims...)}, Configured: 3}, forget)
+		now, err := now.Next(Scan[View]{Replies: []View{after.view("m1", claims...)}, Configured: 3}, forget)
 		require.NoError(t, err)
 		require.Equal(t, "m1:1", now.Draft.serving(0))
 	}
@@ -59,7 +59,7 @@ func TestReplicatedMasterThatANewClientWouldNotTakeIsLeft(t *testing.T) {
 	}{{0, "a"}, {forget - 1, "a"}, {forget, "b"}} {
 		var err error
 		at := began.Add(step.after)
-		now, err = now.Next(Inquiry[Role]{Answers: []Role{old, other}, Began: at, Ended: at, Configured: 2}, time.Second, forget)
+		now, err = now.Next(Scan[Role]{Replies: []Role{old, other}, Began: at, Ended: at, Configured: 2}, time.Second, forget)
 		require.NoError(t, err)
 		require.Equal(t, step.master, now.Master.Address)
 	}

@@ -100,8 +100,8 @@ const (
 	KnownRefuses           // the key was set, but the known connection could not write
 )
 
-// Roster is what a client knows of the replicas of a master.
-type Roster struct {
+// ReplicaList is what a client knows of the replicas of a master.
+type ReplicaList struct {
 	// Listed is the last time at which the master listed all its replicas, or else the time at which
 	// the client moved to the master. A process that started later was not promoted from these
 	// replicas, unless its [Origin] says so.
@@ -125,9 +125,9 @@ const (
 
 // Encounter has the facts about a new connection to the address of a known server.
 type Encounter struct {
-	Known, Met Identity
-	Roster     Roster // of the known server
-	Connected  bool   // the known server has just replied on an older connection
+	Known, Met  Identity
+	ReplicaList ReplicaList // of the known server
+	Connected   bool        // the known server has just replied on an older connection
 	// Unasked says that there is no older connection to ask on, and that the address may still lead to
 	// the known server too.
 	Unasked    bool
@@ -184,7 +184,7 @@ func (e Encounter) provenSame() bool {
 // continues reports whether the new server's data comes from the known server, or from the dead
 // master that the known server has replaced.
 func (e Encounter) continues() bool {
-	return e.Met.Succeeds(e.Known) || e.Met.Succeeds(Identity{History: e.Roster.Inherited})
+	return e.Met.Succeeds(e.Known) || e.Met.Succeeds(Identity{History: e.ReplicaList.Inherited})
 }
 
 // staleCopy reports whether the new server has got the known server's data from a file.
@@ -197,19 +197,19 @@ func (e Encounter) restarted() bool {
 	if e.Met.Origin == OriginReplica {
 		return false
 	}
-	return e.staleCopy() || (e.Met.TellsAge && e.Met.Started.After(e.Roster.Listed))
+	return e.staleCopy() || (e.Met.TellsAge && e.Met.Started.After(e.ReplicaList.Listed))
 }
 
 // awaited reports whether the known master may refuse writes only until the new server is its
 // replica again, as with min-replicas-to-write.
 func (e Encounter) awaited() bool {
-	return e.staleCopy() || (e.Roster.HadReplicas && e.restarted())
+	return e.staleCopy() || (e.ReplicaList.HadReplicas && e.restarted())
 }
 
 // promoted reports whether the new server was one of the known server's replicas. For servers that
 // do not tell which history they continue, a missing replica is the only sign.
 func (e Encounter) promoted() bool {
-	presumed := e.Met.Continues == "" && e.Roster.Incomplete && e.Test == OtherKeys && !e.BothListed
+	presumed := e.Met.Continues == "" && e.ReplicaList.Incomplete && e.Test == OtherKeys && !e.BothListed
 	return !e.restarted() && (e.continues() || presumed)
 }
 

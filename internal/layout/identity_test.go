@@ -49,7 +49,7 @@ func TestEncounter_Verdicts(t *testing.T) {
 
 func TestEncounter_RestartedProcessIsNoSuccessor(t *testing.T) {
 	now := time.Now()
-	old, roster := Identity{RunID: "1", History: "A"}, Roster{Listed: now, HadReplicas: true, Incomplete: true}
+	old, roster := Identity{RunID: "1", History: "A"}, ReplicaList{Listed: now, HadReplicas: true, Incomplete: true}
 	promoted := Identity{RunID: "2", History: "B", Continues: "A", TellsAge: true, Started: now}
 	restarted := promoted
 	restarted.Started = now.Add(time.Millisecond)
@@ -75,14 +75,14 @@ func TestEncounter_RestartedProcessIsNoSuccessor(t *testing.T) {
 		"no check has met the master":       {Encounter{Met: restarted, Unasked: true, Alone: goneAfter}, Inherit},
 		"the master is silent":              {Encounter{Met: restarted}, Inherit},
 	} {
-		c.Known, c.Roster = old, roster
+		c.Known, c.ReplicaList = old, roster
 		require.Equal(t, c.want, c.Judge(), name)
 	}
 	follower := Identity{RunID: "4", History: "A", Replica: true}
-	require.Equal(t, Inherit, Encounter{Known: follower, Met: restarted, Roster: roster, Connected: true}.Judge())
-	heir := Encounter{Known: Identity{RunID: "3", History: "C", Continues: "A"}, Met: promoted, Roster: roster, Connected: true, Test: OtherKeys}
+	require.Equal(t, Inherit, Encounter{Known: follower, Met: restarted, ReplicaList: roster, Connected: true}.Judge())
+	heir := Encounter{Known: Identity{RunID: "3", History: "C", Continues: "A"}, Met: promoted, ReplicaList: roster, Connected: true, Test: OtherKeys}
 	require.Equal(t, Rival, heir.Judge())
-	heir.Roster.Inherited = "A"
+	heir.ReplicaList.Inherited = "A"
 	require.Equal(t, Move, heir.Judge())
 }
 
@@ -93,7 +93,7 @@ func TestEncounter_OriginCountsMoreThanAge(t *testing.T) {
 	stale := Identity{RunID: "2", History: "B", Continues: "A", Origin: OriginMaster}
 	empty := Identity{RunID: "2", History: "B", Continues: "0", Origin: OriginMaster, Started: young}
 	independent := Identity{RunID: "2", History: "B", Continues: "0", Origin: OriginMaster}
-	replicated := Roster{HadReplicas: true}
+	replicated := ReplicaList{HadReplicas: true}
 	for name, c := range map[string]struct {
 		Encounter
 		want Verdict
@@ -104,13 +104,13 @@ func TestEncounter_OriginCountsMoreThanAge(t *testing.T) {
 		"old copy of a dead master":        {Encounter{Met: stale}, Inherit},
 		"old copy that is alone for long":  {Encounter{Met: stale, Connected: true, Test: OtherKeys, Alone: failbackAfter}, Move},
 		"refusal beside a copy":            {Encounter{Met: stale, Connected: true, Test: KnownRefuses}, Rival},
-		"refusal beside an empty replica":  {Encounter{Met: empty, Roster: replicated, Connected: true, Test: KnownRefuses}, Rival},
+		"refusal beside an empty replica":  {Encounter{Met: empty, ReplicaList: replicated, Connected: true, Test: KnownRefuses}, Rival},
 		"refusal without any replica":      {Encounter{Met: empty, Connected: true, Test: KnownRefuses}, Move},
-		"refusal beside an older server":   {Encounter{Met: independent, Roster: replicated, Connected: true, Test: KnownRefuses}, Move},
+		"refusal beside an older server":   {Encounter{Met: independent, ReplicaList: replicated, Connected: true, Test: KnownRefuses}, Move},
 	} {
 		c.Known = Identity{RunID: "1", History: "A"}
 		c.Met.TellsAge = true
-		c.Roster.Listed = now
+		c.ReplicaList.Listed = now
 		require.Equal(t, c.want, c.Judge(), name)
 	}
 }

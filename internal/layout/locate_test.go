@@ -33,7 +33,7 @@ func TestNodesOwnAddressDecidesOnlyWhereItWasReached(t *testing.T) {
 			var now *Evidence
 			for _, answers := range append([][]View{{uninformed}}, c.rounds...) {
 				var err error
-				now, err = now.Next(Inquiry[View]{Answers: answers, Configured: 1}, forget)
+				now, err = now.Next(Scan[View]{Replies: answers, Configured: 1}, forget)
 				require.NoError(t, err)
 			}
 			require.Equal(t, c.want, now.Draft.serving(0))
@@ -45,7 +45,7 @@ func TestRedirectByNameLeadsToWhereTheNodeIsNow(t *testing.T) {
 	other, own := three.view("s1", names("s2", 1)), three.view("s2", names("s2", 1))
 	other.Servers["s2"], own.At = "new:1", "new:1"
 	own.Aliases = map[string]string{"name:1": "s2:1"}
-	now, err := (*Evidence)(nil).Next(Inquiry[View]{Answers: []View{other, own}, Configured: 1}, forget)
+	now, err := (*Evidence)(nil).Next(Scan[View]{Replies: []View{other, own}, Configured: 1}, forget)
 	require.NoError(t, err)
 	require.Equal(t, "new:1", now.Aliases["name:1"])
 }

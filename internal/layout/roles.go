@@ -45,15 +45,15 @@ var ErrNoMasterThere = errors.New("none of the servers that answer can be taken 
 // Next decides which master follows the known one; nil is none. The rules are in the package
 // comment. An error says why the master that is returned is in doubt, or why there can't be a first
 // one.
-func (now *Mastership) Next(r Inquiry[Role], timeout, forget time.Duration) (*Mastership, error) {
+func (now *Mastership) Next(r Scan[Role], timeout, forget time.Duration) (*Mastership, error) {
 	if now == nil {
 		return firstMaster(r)
 	}
-	best, followers := mostFollowed(r.Answers)
+	best, followers := mostFollowed(r.Replies)
 	majority := 2*followers > r.Configured
 	var known Role // what the known master says now
-	if i := slices.IndexFunc(r.Answers, func(s Role) bool { return s.Address == now.Master.Address }); i >= 0 {
-		known = r.Answers[i]
+	if i := slices.IndexFunc(r.Replies, func(s Role) bool { return s.Address == now.Master.Address }); i >= 0 {
+		known = r.Replies[i]
 	}
 	switch {
 	case known.Master && (followers == 0 || best.History == known.History):
@@ -66,8 +66,8 @@ func (now *Mastership) Next(r Inquiry[Role], timeout, forget time.Duration) (*Ma
 
 // doubt is next when the answers speak neither for the known master, which now says known, nor by a
 // majority for another one.
-func (now *Mastership) doubt(known Role, r Inquiry[Role], timeout, forget time.Duration) (*Mastership, error) {
-	best, followers := mostFollowed(r.Answers)
+func (now *Mastership) doubt(known Role, r Scan[Role], timeout, forget time.Duration) (*Mastership, error) {
+	best, followers := mostFollowed(r.Replies)
 	next := &Mastership{now.Master, now.doubted}
 	if next.doubted.IsZero() {
 		next.doubted = r.Began
@@ -80,7 +80,7 @@ func (now *Mastership) doubt(known Role, r Inquiry[Role], timeout, forget time.D
 		return next, fmt.Errorf("the master %s does not answer", now.Master.Address)
 	}
 	if silence < forget {
-		best, followers = mostFollowed(slices.DeleteFunc(slices.Clone(r.Answers), func(s Role) bool {
+		best, followers = mostFollowed(slices.DeleteFunc(slices.Clone(r.Replies), func(s Role) bool {
 			return s.Master && !s.succeeds(now.Master) && s.History != known.History
 		}))
 	}
@@ -91,8 +91,8 @@ func (now *Mastership) doubt(known Role, r Inquiry[Role], timeout, forget time.D
 }
 
 // firstMaster believes a majority, or, when no more answers will come, the most servers.
-func firstMaster(r Inquiry[Role]) (*Mastership, error) {
-	best, followers := mostFollowed(r.Answers)
+func firstMaster(r Scan[Role]) (*Mastership, error) {
+	best, followers := mostFollowed(r.Replies)
 	if 2*followers > r.Configured || followers > 0 && r.Complete {
 		return &Mastership{Master: best}, nil
 	}

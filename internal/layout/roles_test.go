@@ -53,7 +53,7 @@ func TestMasterIsReplacedWhenItHasDeniedOrIsSilent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()
 			now := &Mastership{Master: a}
-			next, err := now.Next(Inquiry[Role]{Answers: c.answers, Began: began, Ended: began.Add(c.silence), Configured: 3}, timeout, forget)
+			next, err := now.Next(Scan[Role]{Replies: c.answers, Began: began, Ended: began.Add(c.silence), Configured: 3}, timeout, forget)
 			require.Equal(t, c.fails, err != nil, "%v", err)
 			require.Equal(t, c.master, next.Master.Address)
 			require.Equal(t, c.fails, !next.doubted.IsZero())
@@ -80,7 +80,7 @@ func TestFirstMasterIsTheOneThatMostServersFollow(t *testing.T) {
 		"NoMaster":                  {[]Role{b}, true, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			first, err := (*Mastership)(nil).Next(Inquiry[Role]{Answers: c.answers, Configured: 3, Complete: c.complete}, 0, 0)
+			first, err := (*Mastership)(nil).Next(Scan[Role]{Replies: c.answers, Configured: 3, Complete: c.complete}, 0, 0)
 			if c.master == "" {
 				require.ErrorIs(t, err, ErrNoMasterThere)
 				return
@@ -120,7 +120,7 @@ func TestMasterNeverGoesBackAndGetsToTheTrueOne(t *testing.T) {
 			}
 			began := clock
 			clock = clock.Add(time.Duration(rapid.IntRange(0, 2000).Draw(t, "took")) * time.Millisecond)
-			next, _ := now.Next(Inquiry[Role]{Answers: answers, Began: began, Ended: clock, Configured: servers}, time.Second, time.Hour)
+			next, _ := now.Next(Scan[Role]{Replies: answers, Began: began, Ended: clock, Configured: servers}, time.Second, time.Hour)
 			if next.Master.History < now.Master.History && 2*followers[next.Master.History] <= servers {
 				t.Fatalf("back from %v to %v by %v", now.Master, next.Master, answers)
 			}

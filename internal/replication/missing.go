@@ -16,7 +16,7 @@ const missedFor = 5 * time.Minute
 // each second, and the master rounds.
 func isSilent(r layout.Replica) bool { return r.Online && r.Lag > 2 }
 
-// roster says when the master had all its replicas. See [layout.Roster].
+// roster says when the master had all its replicas. See [layout.ReplicaList].
 type roster struct {
 	listed time.Time
 	size   int       // how many replicas were well then
@@ -161,12 +161,12 @@ func (t *tracker) waitsForMissing(now time.Time) bool {
 	return lately && replicas > len(t.membership.Peers)
 }
 
-// Roster says what is known of the replicas of a master without voters.
-func (m *Master) Roster() layout.Roster {
+// ReplicaList says what is known of the replicas of a master without voters.
+func (m *Master) ReplicaList() layout.ReplicaList {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.tracker.roster
-	return layout.Roster{
+	return layout.ReplicaList{
 		Listed: r.listed, HadReplicas: m.HadReplicas(),
 		Incomplete: r.inherits || len(m.tracker.missing) > 0, Inherited: r.inherited,
 	}

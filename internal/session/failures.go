@@ -30,7 +30,7 @@ const replicasDelay = 100 * time.Millisecond
 
 // retryDelay returns the back-off for a request that failed with err, and whether to retry at all.
 func (f *Failures) retryDelay(ctx context.Context, err error) (delay time.Duration, retry bool) {
-	switch restarted := conn.Young(err); {
+	switch restarted := conn.AsRestartDelay(err); {
 	case restarted != nil:
 		// The server has restarted recently. Wait until Config.RestartDelay has passed.
 		return time.Until(restarted.Until), true
@@ -106,7 +106,7 @@ func (f *Failures) Backoff(ctx context.Context, err error, wake, stop <-chan str
 		f.rerouted = f.session.LayoutChanged()
 	}
 	switch {
-	case conn.Young(err) != nil:
+	case conn.AsRestartDelay(err) != nil:
 		// The recently restarted server is reachable, so start counting failures from zero again.
 		f.count = 0
 		f.began = time.Time{}
@@ -136,7 +136,7 @@ func (s *Session) Retry(ctx context.Context, repeatable func(error) bool, try fu
 	failures := s.NewFailures()
 	for {
 		err = try(&callCtx)
-		if err == nil || !repeatable(err) || conn.Young(err) != nil {
+		if err == nil || !repeatable(err) || conn.AsRestartDelay(err) != nil {
 			break
 		}
 		if !failures.Backoff(ctx, err, nil, s.Life.Done()) {

@@ -97,7 +97,7 @@ func (a *Outages) RecordRenewals(key, what string, failed int, err error) {
 func (a *Outages) recordAttempt(key string, err error) {
 	// A server that grants nothing because it has just restarted (Config.RestartDelay) is reachable,
 	// so it counts as working. Package topology logs that delay.
-	if err == nil || conn.Young(err) != nil {
+	if err == nil || conn.AsRestartDelay(err) != nil {
 		a.recordSuccess(key)
 		return
 	}
@@ -109,7 +109,7 @@ func (a *Outages) recordAttempt(key string, err error) {
 	// the server is down.
 	if fault.ConnectionBroke(err) {
 		if n := a.session.Servers.Master(key); n != nil {
-			n.Server.Doubt()
+			n.Server.RequestProbe()
 		}
 		return
 	}
@@ -127,7 +127,7 @@ func (a *Outages) requestFailedLocked(key string, err error) *outage {
 	o.key = key
 	replied := reply.Of(err).Is() || errors.Is(err, fault.ErrNotReplicated)
 	if n != nil && !replied && o.state != outageUnreachable {
-		n.Server.Doubt()
+		n.Server.RequestProbe()
 	}
 	return o
 }
@@ -159,7 +159,7 @@ func (a *Outages) recordSuccess(key string) {
 		if o.state == outageUnreachable {
 			// Leave the change of state to watchMaster, and wake it. When watchMaster finds that an
 			// unreachable master is back, it also verifies the holds on that master.
-			n.Server.Doubt()
+			n.Server.RequestProbe()
 		} else {
 			o.enter(outageRecovering, a.session.Now())
 		}

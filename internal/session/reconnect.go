@@ -109,7 +109,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 	checked := int64(1)
 	for {
 		select {
-		case <-n.Server.Doubts():
+		case <-n.Server.ProbeRequests():
 		case <-rounds.Due.C:
 		case <-ctx.Done():
 		}

@@ -171,7 +171,7 @@ func (r *Renewals) Report(key, what string) {
 func (s *Session) RenewOne(c lua.Call[[]bool]) ([]bool, error) {
 	ctx := WithTimeout(s.Life, s.renewalTimeout())
 	defer ctx.End()
-	ctx.rank = conn.Urgent
+	ctx.priority = conn.Urgent
 	renewed, master, err := topology.Send(ctx, s.Servers, c, topology.Direct)
 	if err == nil {
 		err = s.Confirm(s.Life, master, c.Keys[0], s.Config.LockWatchdogTimeout, 0)

@@ -27,8 +27,8 @@ type RequestContext struct {
 	deadline timerInstant
 	// inner points to the standard context that does the work. It is nil until first use, or End.
 	inner atomic.Pointer[innerContext]
-	// rank is the priority of the requests when they wait for room on a busy connection.
-	rank conn.Rank
+	// priority applies when the requests wait for room on a busy connection.
+	priority conn.Priority
 	// creating is locked while inner is being derived from caller. A connection's goroutine may still
 	// be doing so when the call returns. End waits for this mutex, so that nothing reads caller after
 	// the call, when the user may reuse that context.
@@ -73,19 +73,19 @@ func (s *Session) NewCallContext(ctx context.Context) CallContext {
 }
 
 // NewReleaseContext is like NewCallContext, for a release that starts now. The context also expires
-// after one command timeout. Its requests get a higher priority (conn.Rank), so that they do not
-// queue behind acquisitions when a server is slow.
+// after one command timeout. Its requests get a higher priority (conn.Priority), so that they do
+// not queue behind acquisitions when a server is slow.
 func (s *Session) NewReleaseContext(ctx context.Context) CallContext {
 	deadline := timerAfter(s.Config.Timeout)
-	rank := conn.Urgent
+	priority := conn.Urgent
 	if ctx.Err() != nil {
-		rank = conn.Brief
+		priority = conn.Brief
 	}
-	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, deadline: deadline, rank: rank}}
+	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, deadline: deadline, priority: priority}}
 }
 
 // WithTimeout returns a lazy context for one request. The context inherits parent's priority
-// (conn.Rank), and is done after timeout or when parent is done. Call End after the request.
+// (conn.Priority), and is done after timeout or when parent is done. Call End after the request.
 func WithTimeout(parent context.Context, timeout time.Duration) *RequestContext {
 	deadline := timerAfter(timeout)
 	if parentDeadline, ok := parent.Deadline(); ok {
@@ -94,7 +94,7 @@ func WithTimeout(parent context.Context, timeout time.Duration) *RequestContext 
 	c := allocRequestContext(parent)
 	c.parent = parent
 	c.deadline = deadline
-	c.rank = conn.RankOf(parent)
+	c.priority = conn.PriorityOf(parent)
 	return c
 }
 
@@ -184,8 +184,8 @@ func (c *RequestContext) Err() error { return c.context().Err() }
 // except for the priority and the credit, which most requests read.
 func (c *RequestContext) Value(key any) any {
 	switch key.(type) {
-	case conn.RankKey:
-		return c.rank
+	case conn.PriorityKey:
+		return c.priority
 	case creditKey:
 		return c.parent.Value(key)
 	default:

@@ -35,9 +35,9 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 func TestReleaseDoesNotWaitBehindAcquisitions(t *testing.T) {
 	s := &Session{Life: t.Context()}
 	acquisition, release := s.NewCallContext(t.Context()), s.NewReleaseContext(t.Context())
-	for limit, rank := range map[*CallContext]conn.Rank{&acquisition: conn.Usual, &release: conn.Urgent} {
+	for limit, priority := range map[*CallContext]conn.Priority{&acquisition: conn.Normal, &release: conn.Urgent} {
 		request := WithTimeout(limit, time.Hour)
-		require.Equal(t, rank, conn.RankOf(request))
+		require.Equal(t, priority, conn.PriorityOf(request))
 		request.End()
 		limit.End()
 	}
@@ -99,15 +99,15 @@ func BenchmarkRequestContext(b *testing.B) {
 
 func TestPriorityAndCreditSurviveWrappers(t *testing.T) {
 	credit := &Credit{}
-	call := &CallContext{RequestContext: RequestContext{parent: t.Context(), rank: conn.Brief}, credit: credit}
+	call := &CallContext{RequestContext: RequestContext{parent: t.Context(), priority: conn.Brief}, credit: credit}
 	defer call.End()
 	limited, cancel := context.WithTimeout(call, time.Hour)
 	defer cancel()
 	request := WithTimeout(context.WithoutCancel(limited), time.Hour)
 	defer request.End()
-	require.Equal(t, conn.Brief, conn.RankOf(request))
+	require.Equal(t, conn.Brief, conn.PriorityOf(request))
 	require.Same(t, credit, request.Value(creditKey{}))
 	require.Nil(t, request.inner.Load(), "reading them stays cheap")
-	require.Equal(t, conn.Urgent, conn.RankOf(context.WithoutCancel(conn.AsUrgent(t.Context()))))
-	require.Equal(t, conn.Usual, conn.RankOf(t.Context()))
+	require.Equal(t, conn.Urgent, conn.PriorityOf(context.WithoutCancel(conn.AsUrgent(t.Context()))))
+	require.Equal(t, conn.Normal, conn.PriorityOf(t.Context()))
 }

@@ -84,7 +84,7 @@ func (m *addressMonitor) run() {
 			return
 		}
 		met, err := m.check(checkPatience, forCheck)
-		settled := !n.isMaster() || err == nil && !met.Replica && !n.Writes.Roster().Incomplete
+		settled := !n.isMaster() || err == nil && !met.Replica && !n.Writes.ReplicaList().Incomplete
 		if again = nil; !settled && time.Since(last) < doubtLasts {
 			again = time.After(time.Since(last)/8 - maxGap)
 		}

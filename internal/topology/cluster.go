@@ -39,7 +39,7 @@ func (c *clusterDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 		return layout.Draft{}, err
 	}
 	c.evidence.Store(next)
-	c.setMemberships(next, scan.replies.Answers)
+	c.setMemberships(next, scan.replies.Replies)
 	return next.Draft, err
 }
 
@@ -85,7 +85,7 @@ func (c *clusterDiscovery) dialledAs(redirect string) string {
 // view reads one node's view of the cluster.
 func (c *clusterDiscovery) view(ctx context.Context, n *Node) (layout.View, error) {
 	answer, err := c.topology.command(ctx, n, "CLUSTER", "NODES")
-	var stranger *strangerError
+	var stranger *foreignNodeError
 	switch {
 	case errors.As(err, &stranger):
 		return stranger.view, nil
@@ -160,11 +160,11 @@ func (*clusterDiscovery) vote(r *membership, v layout.View, master string, asked
 	return vote
 }
 
-// strangerError says that a server of another cluster answers at an address. It has what that
-// server says of the layout, since no connection to it is left that the follower could ask on.
-type strangerError struct{ view layout.View }
+// foreignNodeError says that a server of another cluster answers at an address. It has what that
+// server says of the layout, since no connection to it is left that the refresher could ask on.
+type foreignNodeError struct{ view layout.View }
 
-func (e *strangerError) Error() string {
+func (e *foreignNodeError) Error() string {
 	return fmt.Sprintf("a node of another cluster, %s, answers at %s", e.view.By, e.view.At)
 }
 
@@ -188,5 +188,5 @@ func (c *clusterDiscovery) rejectForeign(ctx context.Context, client rueidis.Cli
 	if err != nil || v.BelongsTo(known) {
 		return err
 	}
-	return &strangerError{v}
+	return &foreignNodeError{v}
 }

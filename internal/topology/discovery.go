@@ -27,15 +27,15 @@ const waitForRest = 250 * time.Millisecond
 // askAll asks nodes and returns what decide makes of their answers. It waits for all of them as
 // long as decide has an error, but not longer than Timeout.
 func askAll[T, D any](
-	ctx context.Context, t *Topology, nodes []*Node, ask func(context.Context, *Node) (T, error), decide func(layout.Inquiry[T]) (D, error),
+	ctx context.Context, t *Topology, nodes []*Node, ask func(context.Context, *Node) (T, error), decide func(layout.Scan[T]) (D, error),
 ) (D, error) {
-	r := layout.Inquiry[T]{Began: time.Now(), Configured: len(t.seeds())}
+	r := layout.Scan[T]{Began: time.Now(), Configured: len(t.seeds())}
 	answers, failure := gather(ctx, t.cfg.Timeout, nodes, ask, func(answers []T) bool {
-		r.Answers, r.Ended = answers, time.Now()
+		r.Replies, r.Ended = answers, time.Now()
 		_, err := decide(r)
 		return err == nil
 	})
-	r.Answers, r.Ended, r.Complete = answers, time.Now(), true
+	r.Replies, r.Ended, r.Complete = answers, time.Now(), true
 	decision, err := decide(r)
 	if err != nil && len(answers) == 0 && failure != nil {
 		err = failure
@@ -80,13 +80,13 @@ type viewScan struct {
 	query    func(context.Context, *Node) (layout.View, error)
 	known    *layout.Evidence // the result of the earlier scans; nil in the first scan
 
-	replies layout.Inquiry[layout.View] // set by ask and askKnown
+	replies layout.Scan[layout.View] // set by ask and askKnown
 }
 
 // ask queries the servers at some addresses, and merges their views into the known evidence.
 func (s *viewScan) ask(ctx context.Context, addresses []string) (*layout.Evidence, error) {
 	t := s.topology
-	return askAll(ctx, t, t.nodesAt(addresses, s.as), s.query, func(r layout.Inquiry[layout.View]) (*layout.Evidence, error) {
+	return askAll(ctx, t, t.nodesAt(addresses, s.as), s.query, func(r layout.Scan[layout.View]) (*layout.Evidence, error) {
 		s.replies = r
 		return s.known.Next(r, t.cfg.LockWatchdogTimeout)
 	})
@@ -97,7 +97,7 @@ func (s *viewScan) askKnown(ctx context.Context) (*layout.Evidence, error) {
 	t := s.topology
 	asked := append(t.seeds(), s.known.ToAsk()...)
 	next, err := s.ask(ctx, asked)
-	if s.known != nil || err != nil || !next.NeedsOthers(s.replies.Answers) {
+	if s.known != nil || err != nil || !next.NeedsOthers(s.replies.Replies) {
 		return next, err
 	}
 	// A new client has only just learnt of the other servers. It waits briefly for them, because a
@@ -106,7 +106,7 @@ func (s *viewScan) askKnown(ctx context.Context) (*layout.Evidence, error) {
 	defer cancel()
 	others := slices.DeleteFunc(next.ToAsk(), func(address string) bool { return slices.Contains(asked, address) })
 	more, _ := gather(ctx, waitForRest, t.nodesAt(others, s.as), s.query, func([]layout.View) bool { return false })
-	s.replies.Answers = append(s.replies.Answers, more...)
+	s.replies.Replies = append(s.replies.Replies, more...)
 	return next.Next(s.replies, t.cfg.LockWatchdogTimeout)
 }
 

@@ -6,10 +6,10 @@
 //
 // A layout says which node serves a slot: one master for all slots, or, on a cluster, one for each
 // of the 16384. It is a value that is replaced and never changed, so a request reads it without a
-// lock. Requests follow MOVED and ASK by themselves, and tell the follower that the layout is out
+// lock. Requests follow MOVED and ASK by themselves, and tell the refresher that the layout is out
 // of date.
 //
-// The follower is one goroutine that asks the servers where the masters are: every scan interval,
+// The refresher is one goroutine that asks the servers where the masters are: every scan interval,
 // and at short intervals for a while after a request met trouble. A request of which nothing ran
 // waits for its next answer, and goes on if that names another master. So does one that was queued.
 //

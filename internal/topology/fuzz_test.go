@@ -71,7 +71,7 @@ func FuzzClusterNodes(f *testing.F) {
 				continue
 			}
 			now := time.Now()
-			next, err := known.Next(layout.Inquiry[layout.View]{Answers: []layout.View{v}, Began: now, Ended: now, Configured: 2, Complete: true}, 0)
+			next, err := known.Next(layout.Scan[layout.View]{Replies: []layout.View{v}, Began: now, Ended: now, Configured: 2, Complete: true}, 0)
 			require.True(t, next != nil || err != nil)
 			if next == nil {
 				continue

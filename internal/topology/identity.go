@@ -155,7 +155,7 @@ func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	n.mu.Unlock()
 	current, balanced := n.Server.Current(), n.followsAddress() && known != process{} && n.topology.MayFailOver()
 	e := layout.Encounter{
-		Known: known.Identity, Met: met, Roster: n.Writes.Roster(), Connected: current != nil, Unasked: balanced,
+		Known: known.Identity, Met: met, ReplicaList: n.Writes.ReplicaList(), Connected: current != nil, Unasked: balanced,
 		Doubted: why.isCheck(), NameMoved: why == forMovedName, LastResort: why == asLastResort || known == process{},
 	}
 	if !known.rivalled.IsZero() {
@@ -207,7 +207,7 @@ func (n *Node) testWrite(ctx context.Context, c rueidis.CommandClient, known *co
 // connection need not be replaced, and takes the server of its first one. But a successor must not
 // take over a node that misses inherited replicas.
 func (n *Node) record(verdict layout.Verdict, met layout.Identity, why purpose) layout.Verdict {
-	adoptable := verdict == layout.Inherit || verdict == layout.Move && !n.Writes.Roster().Incomplete
+	adoptable := verdict == layout.Inherit || verdict == layout.Move && !n.Writes.ReplicaList().Incomplete
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p, used := &n.process, !why.isCheck()

@@ -26,7 +26,7 @@ type Node struct {
 	multiLocks   multiLockSupport
 	colocation   colocation
 	loadSupport  loadSupport
-	membership   atomic.Pointer[membership] // of the follower's last answers, if it is a master
+	membership   atomic.Pointer[membership] // of the refresher's last answers, if it is a master
 	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
 	monitor      *addressMonitor
 	warnedYoung  sync.Once      // see checkAge

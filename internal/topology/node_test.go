@@ -21,7 +21,7 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// bare is a topology without nodes and a follower, which ends with the test.
+// bare is a topology without nodes and a refresher, which ends with the test.
 func bare(t *testing.T, cfg config.Config) *Topology {
 	t.Helper()
 	cfg, err := redistest.Unhurried(cfg).WithDefaults()

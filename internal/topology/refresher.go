@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// minGap keeps the follower from asking in a loop, however many requests meet trouble.
+	// minGap keeps the refresher from asking in a loop, however many requests meet trouble.
 	minGap = 50 * time.Millisecond
 	// maxGap is how long the pauses become while there is trouble, give or take a half. A new
 	// master is found that much later.
 	maxGap = 400 * time.Millisecond
-	// troubleLasts is how long the follower keeps asking at short intervals after the last request
+	// troubleLasts is how long the refresher keeps asking at short intervals after the last request
 	// that met trouble: a failover takes its time, and waiters need the new master at once.
 	troubleLasts = 20 * time.Second
 	// retireAfter is how long a server that nobody names any more keeps its connections.
@@ -34,14 +34,14 @@ type refresher struct {
 	next chan struct{} // closed when the next scan to begin has ended; nil if nobody waits for it
 }
 
-// RequestRefresh reports a failure that may lead to a failover. The follower then scans at short
+// RequestRefresh reports a failure that may lead to a failover. The refresher then scans at short
 // intervals for troubleLasts. RequestRefresh never blocks.
 func (t *Topology) RequestRefresh() {
 	t.refresher.failed.Store(true)
 	t.refresher.requestOnce()
 }
 
-// requestOnce has the follower scan once, which is enough after MOVED: the slot already has
+// requestOnce has the refresher scan once, which is enough after MOVED: the slot already has
 // its new master. If the scan misses that, the next MOVED requests another scan.
 func (r *refresher) requestOnce() {
 	select {
@@ -51,7 +51,7 @@ func (r *refresher) requestOnce() {
 }
 
 // dropMovedRequest is called just before a scan, which also serves the MOVED replies since the
-// first one. A request because of a failure stays, so that the follower notes its time.
+// first one. A request because of a failure stays, so that the refresher notes its time.
 func (r *refresher) dropMovedRequest() {
 	select {
 	case <-r.requested:
@@ -62,7 +62,7 @@ func (r *refresher) dropMovedRequest() {
 	}
 }
 
-// await has the follower ask the servers, and waits until it has. It is false if ctx ends
+// await has the refresher ask the servers, and waits until it has. It is false if ctx ends
 // before, or stop is closed. It waits until half a Timeout after troubled at most, so that a
 // release has time left after a hand-off.
 func (r *refresher) await(ctx context.Context, troubled time.Time, stop <-chan struct{}) bool {
@@ -89,7 +89,7 @@ func (r *refresher) await(ctx context.Context, troubled time.Time, stop <-chan s
 	return false
 }
 
-// run is the follower's goroutine. After a request met trouble it asks soon, and then again and
+// run is the refresher's goroutine. After a request met trouble it asks soon, and then again and
 // again for a while. The intervals grow, so that an outage does not flood the healthy servers with
 // questions.
 func (r *refresher) run() {

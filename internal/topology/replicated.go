@@ -23,8 +23,8 @@ func (d *replicatedDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 		nodes = append(nodes, t.node(address, asDataServer))
 	}
 	var roles []layout.Role
-	next, err := askAll(ctx, t, nodes, t.roleOf, func(r layout.Inquiry[layout.Role]) (*layout.Mastership, error) {
-		roles = r.Answers
+	next, err := askAll(ctx, t, nodes, t.roleOf, func(r layout.Scan[layout.Role]) (*layout.Mastership, error) {
+		roles = r.Replies
 		return d.mastership.Next(r, t.cfg.Timeout, t.cfg.LockWatchdogTimeout)
 	})
 	if next == nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // NewGrant is [Replicated] for a call that may grant a new lock or permit. It sends nothing to a
-// server that has run for less than RestartDelay, and returns a [conn.YoungError] instead.
+// server that has run for less than RestartDelay, and returns a [conn.RestartDelayError] instead.
 //
 // A restart between the check and the request is safe, because a node connects only to its own
 // process.
@@ -34,15 +34,15 @@ func (n *Node) checkAge(ctx context.Context) error {
 		n.topology.log.Warn("the server has just started, and grants nothing until RestartDelay is over",
 			"server", n.address, "left", left.Round(time.Millisecond))
 	})
-	return n.Server.NotSent(&conn.YoungError{Until: until})
+	return n.Server.NotSent(&conn.RestartDelayError{Until: until})
 }
 
 func (n *Node) grantsFrom() time.Time { return n.Identity().Started.Add(n.topology.cfg.RestartDelay) }
 
-// Young returns nil, unless the master of a key is known to have run for less than RestartDelay.
-func (t *Topology) Young(key string) *conn.YoungError {
+// RestartDelayAt returns nil, unless the master of a key is known to have run for less than RestartDelay.
+func (t *Topology) RestartDelayAt(key string) *conn.RestartDelayError {
 	if n := t.Master(key); n != nil && time.Now().Before(n.grantsFrom()) {
-		return &conn.YoungError{Until: n.grantsFrom()}
+		return &conn.RestartDelayError{Until: n.grantsFrom()}
 	}
 	return nil
 }

@@ -107,8 +107,8 @@ func Direct[T any](ctx context.Context, to Route, call lua.Call[T]) (T, error) {
 		var none T
 		return none, err
 	}
-	if lone := to.node.Server.AcquireLone(ctx, link); lone != nil {
-		defer to.node.Server.ReleaseLone(time.Now())
+	if lone := to.node.Server.AcquireSynchronous(ctx, link); lone != nil {
+		defer to.node.Server.ReleaseSynchronous(time.Now())
 		link = lone
 	}
 	if to.asking {
@@ -125,14 +125,14 @@ func (r Route) outdated(key string) bool {
 }
 
 // awaitOtherMaster is for a request of which nothing ran, because of err. It says whether to send
-// it again: its key has another master than the one named, now or after the follower has asked
+// it again: its key has another master than the one named, now or after the refresher has asked
 // once more. So a single attempt does not fail for an old layout. During a failover it is worth
 // another try in any case. troubled is as in awaitRefresh.
 func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node, err error, troubled time.Time) bool {
 	if t.Master(key) != named {
 		return ctx.Err() == nil
 	}
-	if replication.AwaitsReplicas(err) && !replication.FailingOver(err) || conn.Young(err) != nil {
+	if replication.AwaitsReplicas(err) && !replication.FailingOver(err) || conn.AsRestartDelay(err) != nil {
 		return false
 	}
 	if limit, ok := ctx.Deadline(); ok {
@@ -202,7 +202,7 @@ func sleepTillKeysMoved(ctx context.Context, try int) bool {
 
 // noticed looks at a node's failure for what it says of the layout, and returns it.
 func (t *Topology) noticed(n *Node, err error) error {
-	if err == nil || errors.Is(err, replication.ErrNotReplicated) || conn.Young(err) != nil {
+	if err == nil || errors.Is(err, replication.ErrNotReplicated) || conn.AsRestartDelay(err) != nil {
 		return err
 	}
 	r := reply.Of(err)
@@ -239,7 +239,7 @@ func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop
 	return former()
 }
 
-// AwaitOtherMasters says whether the masters are others than before, now or after the follower has
+// AwaitOtherMasters says whether the masters are others than before, now or after the refresher has
 // asked once more. It waits for half a Timeout at most.
 func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
 	if t.discovery != nil && slices.Equal(before, t.Masters()) {

@@ -57,7 +57,7 @@ func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	if next == nil {
 		return layout.Draft{}, err
 	}
-	if errors.Is(err, layout.ErrUnconfirmed) && s.evidence != nil && len(last.Answers) > 0 {
+	if errors.Is(err, layout.ErrUnconfirmed) && s.evidence != nil && len(last.Replies) > 0 {
 		role, failure := t.roleOf(ctx, t.node(s.evidence.Draft.Masters[0], asDataServer))
 		if failure == nil && !role.Master {
 			next, err = s.evidence.Next(last, 0)
@@ -65,7 +65,7 @@ func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	}
 	master := next.Draft.Masters[0]
 	if n := t.node(master, asDataServer); !slices.Contains(t.Masters(), n) {
-		s.noteSuccessor(master, last.Answers)
+		s.noteSuccessor(master, last.Replies)
 		role, failure := s.roleOfSuccessor(ctx, n)
 		if failure != nil {
 			return layout.Draft{}, failure
@@ -75,7 +75,7 @@ func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 		}
 	}
 	s.evidence = next
-	s.setMemberships(next, last.Answers)
+	s.setMemberships(next, last.Replies)
 	return layout.Draft{Masters: []string{master}}, err
 }
 

@@ -60,7 +60,7 @@ type nodeKey struct {
 type Options struct {
 	Log   *slog.Logger
 	Redis rueidis.Client // nil: connect as the config says
-	// Changed is called by the follower when some slots have got another master; moved says of a
+	// Changed is called by the refresher when some slots have got another master; moved says of a
 	// key whether it is one of theirs. It may be nil.
 	Changed func(moved func(key string) bool)
 	// Listening is called when the connection for a server's messages is lost although somebody
@@ -152,7 +152,7 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 		return err
 	}
 	if time.Since(began) > t.cfg.ScanInterval { // a master that was slow to reach may have been replaced
-		_, _ = t.refresher.refresh(ctx) // there is a layout, and the follower reports what goes on failing
+		_, _ = t.refresher.refresh(ctx) // there is a layout, and the refresher reports what goes on failing
 	}
 	t.work.Go(t.refresher.run)
 	return nil
@@ -226,7 +226,7 @@ func (t *Topology) MasterOf(slot uint16) *Node { return t.layout.Load().master(s
 // Masters gives all nodes that serve something.
 func (t *Topology) Masters() []*Node { return t.layout.Load().masters }
 
-// Close ends all connections, and the follower. What is on its way fails.
+// Close ends all connections, and the refresher. What is on its way fails.
 func (t *Topology) Close() {
 	t.routing.Lock() // succeed must not start a goroutine during Wait
 	t.end()

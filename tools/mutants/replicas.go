@@ -309,7 +309,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a master that refuses writes awaits its copy", "internal/layout/identity.go",
-		"e.staleCopy() || (e.Roster", "!OUT && e.staleCopy() || (e.Roster",
+		"e.staleCopy() || (e.ReplicaList", "!OUT && e.staleCopy() || (e.ReplicaList",
 	},
 	{
 		"replicas: one that has restarted and joined is a successor", "internal/replication/missing.go",
