@@ -26,7 +26,7 @@ func (c *cell) result() string {
 // document is what the run says of compatibility, in Markdown.
 func (m *matrix) document() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Compatibility with Redisson versions\n\n"+
+	fmt.Fprintf(&b, "# Compatibility: supported Redisson versions\n\n"+
 		"<!-- make matrix writes this page; change tools/matrix instead. -->\n\n"+
 		"Go and a real Redisson share locks, semaphores, countdown latches and tickets. A check tries\n"+
 		"[one behaviour](../tools/matrix/known.go), such as exclusion or waking, from Go to Java or the reverse.\n"+
