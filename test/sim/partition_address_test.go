@@ -35,6 +35,7 @@ const frontEvery = 5
 func drawShapeWithFront(w *world) shape {
 	s := drawShape(w)
 	s.mode, s.voters, s.quorum = oneOf(w, config.ModeSingle, config.ModeMasterSlave, config.ModeReplicated), 0, 0
+	s.spread = false
 	if s.mode == config.ModeSingle {
 		s.synced = config.SyncedSlavesOff // Single waits for no replica
 	}
