@@ -45,12 +45,14 @@ type Poller struct {
 	// shortSince and shortUntil are the first and the latest time at which a master lacked votes, in
 	// the current shortage. The longer the shortage, the less often voters are queried again.
 	shortSince, shortUntil time.Time
+	// lastWithdrawal is when a voter last stopped backing a master; see noteWithdrawal.
+	lastWithdrawal time.Time
 }
 
 // poll is a group of queries that were started together. It is immutable.
 type poll struct {
 	began time.Time
-	waits []<-chan struct{} // see query.waitOver
+	waits []<-chan struct{} // see querier.start
 }
 
 // NewPoller returns a Poller that gets a voter's reply by calling ask. cfg has its defaults set.
@@ -102,7 +104,7 @@ func (p *Poller) pollAll(ctx context.Context, m *Membership, wait time.Duration)
 	before := p.lastFull
 	p.mu.Unlock()
 	if m.Mode == config.ModeCluster {
-		conn.Sleep(ctx, requeryPause(m, 0)-time.Since(before.began))
+		conn.Sleep(ctx, p.requeryPause(m, 0)-time.Since(before.began))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,17 +135,31 @@ func (p *Poller) pollSome(m *Membership, unusable []string) poll {
 			p.shortSince = time.Now()
 		}
 		p.shortUntil = time.Now()
-		p.startLocked(m, p.idle(unusable, requeryPause(m, time.Since(p.shortSince))), wait)
+		p.startLocked(m, p.idle(unusable, p.requeryPause(m, time.Since(p.shortSince))), wait)
 	}
 	return *p.last
 }
 
+// noteWithdrawal records that a cluster's voter has stopped backing a master. The other voters may
+// have done so too, and their older votes would hide that. So the Poller queries all voters now,
+// and in each poll until no voter has withdrawn its vote for backingLasts.
+func (p *Poller) noteWithdrawal(m *Membership) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.lastWithdrawal) >= backingLasts {
+		p.last = p.startLocked(m, p.idle(m.Voters, 0), replyWait(&p.cfg))
+	}
+	p.lastWithdrawal = time.Now()
+}
+
 // requeryPause returns the least time between two queries to a voter outside the rotation, when
 // votes have been short for some time. Replies of a small cluster are cheap, so the pause has a
-// ceiling in proportion to the voters: three voters may be queried in every round.
-func requeryPause(m *Membership, shortage time.Duration) time.Duration {
+// ceiling in proportion to the voters: three voters may be queried in every round. Short leases
+// can't spare the usual first pause.
+func (p *Poller) requeryPause(m *Membership, shortage time.Duration) time.Duration {
 	ceiling := min(time.Duration(m.Size)*roundPause/minPollSize, maxRequeryPause)
-	return min(max(shortage, minRequeryPause), ceiling)
+	first := min(minRequeryPause, p.cfg.LockWatchdogTimeout/18)
+	return min(max(shortage, first), ceiling)
 }
 
 // idle returns the voters that have no query in flight, and were last queried at least pause ago.
@@ -160,6 +176,9 @@ func (p *Poller) nextInRotationLocked(m *Membership) []string {
 	share := float64(min(time.Since(p.last.began), rotationTime)) / float64(rotationTime)
 	wanted := max(minPollSize, int(math.Ceil(share*float64(m.Size))))
 	voters := p.idle(m.Voters, 0)
+	if time.Since(p.lastWithdrawal) < backingLasts {
+		return voters
+	}
 	// Break ties at random, so that the clients of a fleet do not query the same voters together.
 	rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
 	slices.SortStableFunc(voters, func(a, b string) int { return p.queries.status(a).sent.Compare(p.queries.status(b).sent) })

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
@@ -26,6 +27,7 @@ type cluster struct {
 	membership Membership
 	reachable  atomic.Int64 // the voters with a lower number reply
 	takes      atomic.Int64 // nanoseconds for each reply
+	suspicious atomic.Bool  // the voters have stopped hearing from the masters
 	replies    atomic.Int64
 }
 
@@ -46,8 +48,14 @@ func onCluster(t *testing.T, test func(t *testing.T, c *cluster)) {
 }
 
 func (c *cluster) Membership() *Membership { return &c.membership }
-func (*cluster) VoteIn(b *Ballot) Vote     { return Vote{By: b.View.By, Heard: b.Asked} }
 func (*cluster) RequestRefresh()           {}
+
+func (*cluster) VoteIn(b *Ballot) Vote {
+	if b.View.Heard == nil {
+		return Vote{By: b.View.By}
+	}
+	return Vote{By: b.View.By, Heard: b.Asked}
+}
 
 func (c *cluster) ask(address string) (Ballot, error) {
 	if number, _ := strconv.ParseInt(address, 10, 64); number >= c.reachable.Load() {
@@ -55,7 +63,11 @@ func (c *cluster) ask(address string) (Ballot, error) {
 	}
 	time.Sleep(time.Duration(c.takes.Load()))
 	c.replies.Add(1)
-	return Ballot{View: layout.View{By: address}}, nil
+	view := layout.View{By: address}
+	if !c.suspicious.Load() {
+		view.Heard = map[string]time.Duration{"master": 0}
+	}
+	return Ballot{View: view}, nil
 }
 
 // master returns a master that has lost its replica long ago.
@@ -181,5 +193,54 @@ func TestRenewalWithoutAReplyToWaitHasAllVotersPolledBeforeItExpires(t *testing.
 			require.Equal(t, within, time.Since(began))
 			require.EqualValues(t, 30, c.replies.Load())
 		}
+	})
+}
+
+func TestOlderVotesDoNotHideThatVotersHaveWithdrawn(t *testing.T) {
+	t.Parallel()
+	onCluster(t, func(t *testing.T, c *cluster) {
+		c.takes.Store(int64(time.Millisecond))
+		m := c.master()
+		work := func(grants int) (last time.Duration) {
+			began := time.Now()
+			for i := 0; i < grants && grant(m) == nil; i++ {
+				last = time.Since(began)
+				time.Sleep(50 * time.Millisecond)
+			}
+			return last
+		}
+		for range 3 {
+			c.suspicious.Store(false)
+			work(100)
+			c.replies.Store(0)
+			require.Greater(t, work(100), 4*time.Second)
+			require.LessOrEqual(t, c.replies.Load(), int64(50), "the rotation has resumed")
+			c.suspicious.Store(true)
+			require.LessOrEqual(t, work(100), pollInterval)
+		}
+	})
+}
+
+// Each renewal needs a new poll, and the polls come faster than the replies.
+func TestRenewalsOfShortLeasesAtManyMastersDoNotDelayEachOther(t *testing.T) {
+	t.Parallel()
+	onCluster(t, func(t *testing.T, c *cluster) {
+		const lease = time.Second
+		c.poller.cfg.LockWatchdogTimeout = lease
+		c.takes.Store(int64(80 * time.Millisecond))
+		var all sync.WaitGroup
+		for range 12 {
+			all.Go(func() {
+				m := c.master()
+				for range 10 {
+					began := time.Now()
+					assert.NoError(t, m.Confirm(t.Context(), "key", lease, lease/2))
+					assert.Less(t, time.Since(began), lease/3)
+					time.Sleep(time.Until(began.Add(lease / 3)))
+				}
+			})
+			time.Sleep(lease / 36)
+		}
+		all.Wait()
 	})
 }

@@ -44,7 +44,8 @@ type querier struct {
 // queryStatus describes the queries to one server. The zero value means that none was sent.
 type queryStatus struct {
 	inFlight *query    // nil if no query awaits its reply
-	sent     time.Time // when the last query was started
+	next     *query    // the query to send after inFlight, or nil
+	sent     time.Time // when the last query was sent
 	slow     bool      // the last finished query took too long
 	failed   bool      // the last finished query returned an error
 }
@@ -54,7 +55,6 @@ type query struct {
 	wait     time.Duration   // how long rounds wait for the reply, counted from queryStatus.sent
 	done     chan struct{}   // closed when the reply is stored, or the query has failed
 	waitOver <-chan struct{} // closed together with done, or when wait has passed
-	repeat   bool            // the reply will be too old, so the query must be sent again
 }
 
 func newQuerier(cfg *config.Config, send func(address string) error) *querier {
@@ -86,21 +86,9 @@ func (q *querier) keepOnly(addresses []string) {
 	})
 }
 
-// inFlight returns the waitOver channel of each query that awaits its reply.
-func (q *querier) inFlight() (waits []<-chan struct{}) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for _, s := range q.servers {
-		if s.inFlight != nil {
-			waits = append(waits, s.inFlight.waitOver)
-		}
-	}
-	return waits
-}
-
-// start queries a server, and returns the query's waitOver channel. A slow server gets briefWait in
-// place of wait. If a query is in flight already, the new query is sent after its reply, and both
-// queries share one wait.
+// start queries a server, and returns a channel that is closed when the wait for the reply is over.
+// A slow server gets briefWait in place of wait. If a query is in flight already, the new query is
+// sent after its reply, and is awaited only if that reply comes in time.
 func (q *querier) start(address string, wait time.Duration) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -108,48 +96,61 @@ func (q *querier) start(address string, wait time.Duration) <-chan struct{} {
 	if s.slow {
 		wait = briefWait
 	}
-	open := s.inFlight
-	if open != nil {
-		open.repeat = true
-	} else {
-		open = &query{done: make(chan struct{})}
-		s.inFlight = open
-		s.sent = time.Now()
-		q.servers[address] = s
+	if s.inFlight == nil {
+		s.inFlight, s.sent = &query{done: make(chan struct{})}, time.Now()
 		q.work.Go(func() {
-			defer close(open.done)
-			for again := true; again; {
-				again = q.sendOnce(address)
+			for more := true; more; {
+				more = q.sendOnce(address)
 			}
 		})
+	} else if s.next == nil {
+		s.next = &query{done: make(chan struct{})}
 	}
-	if open.waitOver == nil || wait > open.wait {
-		over, left := make(chan struct{}), wait-time.Since(s.sent)
-		open.wait, open.waitOver = wait, over
-		q.work.Go(func() {
-			defer close(over)
-			q.waitWhileRunning(open.done, left)
-		})
+	q.servers[address] = s
+	if first := s.inFlight; wait > first.wait {
+		left := wait - time.Since(s.sent)
+		first.wait = wait
+		first.waitOver = q.spawn(func() { q.waitWhileRunning(first.done, left) })
 	}
-	return open.waitOver
+	firstOver := s.inFlight.waitOver
+	if s.next == nil {
+		return firstOver
+	}
+	return q.spawn(func() {
+		<-firstOver
+		if !isPending(s.inFlight.done) {
+			q.waitWhileRunning(s.next.done, wait)
+		}
+	})
 }
 
-// sendOnce sends a server's query, and reports whether the query must be repeated.
-func (q *querier) sendOnce(address string) (again bool) {
+// spawn runs work in a goroutine, and returns a channel that is closed when work has returned.
+func (q *querier) spawn(work func()) <-chan struct{} {
+	over := make(chan struct{})
+	q.work.Go(func() {
+		defer close(over)
+		work()
+	})
+	return over
+}
+
+// sendOnce sends a server's query, and reports whether a further query is due.
+func (q *querier) sendOnce(address string) (more bool) {
 	sent := time.Now()
 	err := q.send(address)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s := q.servers[address]
-	again, s.inFlight.repeat = s.inFlight.repeat, false
-	if !again {
-		s.inFlight = nil
+	close(s.inFlight.done)
+	s.inFlight, s.next = s.next, nil
+	if s.inFlight != nil {
+		s.sent = time.Now()
 	}
 	// After a timeout, further queries fail immediately with ErrSilent. Such a server is still slow.
 	s.slow = time.Since(sent) >= q.slowAfter || conn.IsTimeout(err) || errors.Is(err, conn.ErrSilent)
 	s.failed = err != nil
 	q.servers[address] = s
-	return again
+	return s.inFlight != nil
 }
 
 // waitWhileRunning waits until done is closed, or this process has run for the time left. A process

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
@@ -21,6 +22,8 @@ type inquiry struct {
 	replicas *querier
 	key      string // of a lock here
 
+	// open has the waits for the replies of this round and of earlier rounds. Only round uses it.
+	open []<-chan struct{}
 	// recovered is set if all replicas have acknowledged a write since the last round.
 	recovered bool
 	// renewal is the doubt of the latest renewal that has stopped waiting for the reply to WAIT.
@@ -73,11 +76,12 @@ func (m *Master) round() {
 	waits, pollVoters := m.beginRound()
 	votes := pollVoters()
 	polled := time.Now()
-	open := append(m.inquiry.replicas.inFlight(), m.poller.queries.inFlight()...)
+	waits = append(waits, votes.waits...)
+	m.inquiry.open = append(slices.DeleteFunc(m.inquiry.open, func(c <-chan struct{}) bool { return !isPending(c) }), waits...)
 	began = earlier(began, votes.began) // a round is as old as its oldest query
-	awaitAll(append(waits, votes.waits...), polled.Add(min(longestRound, m.cfg.LockWatchdogTimeout/9)))
+	awaitAll(waits, polled.Add(min(longestRound, m.cfg.LockWatchdogTimeout/9)))
 	m.endRound(&m.tracker.hurried, began)
-	if awaitAll(open, polled.Add(longestRound)) {
+	if awaitAll(m.inquiry.open, polled.Add(longestRound)) {
 		m.endRound(&m.tracker.ended, began)
 	}
 	m.mu.Lock()
@@ -160,17 +164,22 @@ func (m *Master) readVotesLocked() {
 	if in.nextBallot != nil && isPending(in.nextBallot) {
 		return
 	}
+	withdrawn := false
 	in.nextBallot = m.poller.read(t.membership.Voters, func(address string, b *Ballot) {
 		if t.votes[address].serial == b.serial {
 			return
 		}
 		vote := m.deployment.VoteIn(b)
 		vote.serial, vote.asked = b.serial, b.Asked
+		withdrawn = withdrawn || vote.Heard.IsZero() && !t.votes[address].Heard.IsZero()
 		predatesDoubt := t.doubt.round > t.begun || b.Asked.Before(in.doubtBegan)
 		if !predatesDoubt || vote.Failover || vote.Heard.IsZero() {
 			t.votes[address] = vote
 		}
 	})
+	if withdrawn && t.membership.Mode == config.ModeCluster && !m.closed {
+		m.poller.noteWithdrawal(t.membership)
+	}
 }
 
 func (m *Master) endRound(last *round, began time.Time) {

@@ -73,7 +73,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: an open question is sent again in a new doubt", "internal/replication/queries.go",
-		"open.repeat = true", "open.repeat = !OUT",
+		"else if s.next == nil", "else if !OUT && s.next == nil",
 	},
 	{
 		"replicas: nobody is late in a new doubt", "internal/replication/rounds.go",
@@ -82,6 +82,10 @@ var replicaRules = []rule{
 	{
 		"replicas: a shared vote is from after the doubt began", "internal/replication/rounds.go",
 		"if !predatesDoubt", "if OUT || !predatesDoubt",
+	},
+	{
+		"replicas: a shared vote is checked when a voter withdraws", "internal/replication/rounds.go",
+		"if withdrawn &&", "if !OUT && withdrawn &&",
 	},
 	{
 		"replicas: a shared vote ages from its query", "internal/replication/poller.go",
@@ -350,6 +354,7 @@ var replicaRules = []rule{
 }
 
 var replicaGuards = map[string]struct{ folder, test string }{
+	"replicas: a shared vote is checked when a voter withdraws":          {"internal/replication", "TestOlderVotesDoNotHideThatVotersHaveWithdrawn"},
 	"replicas: a shared vote is from after the doubt began":              {"internal/replication", "TestVotesForAnotherMasterDoNotEndANewDoubt"},
 	"replicas: a shared vote ages from its query":                        {"internal/replication", "TestVoteAgesFromWhenItWasRequested"},
 	"replicas: a shared poll does not prolong a round":                   {"internal/replication", "TestSharedPollRulesOutAForcedFailoverForOneSecondOnly"},
