@@ -53,7 +53,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup test test-all test-smoke build-race test-rest test-quick test-root \
 	test-fleets test-failover-race check check-gofmt check-tidy check-comments check-vet \
 	check-contract check-lua test-tools test-modules linter lint-go lint fmt cover demo tool-views \
-	test-views api docs example scripts help-all
+	test-views api docs example scripts help-all test-suites test-last-release check-source
 
 MAIN := demo test test-quick test-all lint fmt docs help-all
 
@@ -69,10 +69,10 @@ setup: ## check what test-all needs; install what is missing (as root on Debian)
 
 # Property tests get the same input each time; make random draws another. The compiler, the linker
 # and the tests collect their garbage less often, as long as they stay small.
-test test-all test-rest test-quick test-long: export RAPID_SEED ?= 1
-test test-all test-rest test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
-test test-all test-rest test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
-test test-rest example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
+test test-all test-rest test-suites test-quick test-long: export RAPID_SEED ?= 1
+test test-all test-rest test-suites test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
+test test-all test-rest test-suites test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
+test test-rest test-suites example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 
 test: $(if $(EVERYTHING),test-smoke,test-root) ## unit tests, and every lock on real servers and beside Java; PKGS=./rlock/... runs all tests of these packages
 
@@ -85,8 +85,15 @@ test-smoke:
 build-race:
 	@go list -race -export -deps ./... >/dev/null
 
-test-rest: check example build-race linter
-	@scripts/side-by-side.sh test-root test-fleets test-failover-race test-tools test-modules test-views
+test-rest: check example build-race linter test-suites
+
+test-suites:
+	@scripts/side-by-side.sh test-root test-fleets test-failover-race test-tools test-modules test-views \
+		test-last-release
+
+# make upgrade does the same for every release. Both need the history of git.
+test-last-release:
+	@$(call tested,.,last-release,$(NORACE) -tags extras$(comma)upgrade -run ReleaseAndWorkingTree ./test/upgrade -last)
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
 # are left out have little else, or have a target of their own.
@@ -123,7 +130,9 @@ test-failover-race:
 	@for test in $(RACED_FAILOVERS); do grep -qF "\"Test\":\"$$test\"" $(BUILD)/failover-race.json || \
 		{ echo "$$test has not run; update RACED_FAILOVERS in the Makefile" >&2; exit 1; }; done
 
-check: check-gofmt check-tidy check-comments check-vet check-lua ## the quick checks: gofmt, go mod tidy, width of comments, go vet, luacheck
+check: check-source check-vet ## the quick checks: gofmt, go mod tidy, width of comments, go vet, luacheck
+
+check-source: check-gofmt check-tidy check-comments check-lua
 
 check-gofmt:
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \

@@ -14,13 +14,13 @@ shift
 mkdir -p .build
 
 set -m # a process group, which can be stopped as a whole
-make --no-print-directory "$@" </dev/null >"$log" 2>&1 &
+scripts/stages.sh "$@" </dev/null >"$log" 2>&1 &
 others=$!
 set +m
 trap 'kill -- -$others 2>/dev/null || true' EXIT
 
 status=0 status_of_others=0
-make --no-print-directory "$first" || status=$?
+scripts/stages.sh "$first" || status=$?
 wait "$others" || status_of_others=$?
 trap - EXIT
 if [ "$status" -eq 0 ] || [ "$status_of_others" -ne 0 ]; then cat "$log"; fi

@@ -38,7 +38,12 @@ func TestReleaseAndWorkingTreeShareLocks(t *testing.T) {
 	if *newVersion != "" {
 		recordVersion(t, *newVersion, current)
 	}
-	for _, commit := range releases(t) {
+	commits := releases(t)
+	if *onlyLast {
+		commits = slices.DeleteFunc(commits, func(release string) bool { return strings.HasPrefix(release, "v") })
+		commits = commits[len(commits)-1:]
+	}
+	for _, commit := range commits {
 		if commit == *newVersion { // it is the working tree
 			continue
 		}

@@ -25,6 +25,8 @@ import (
 
 var newVersion = flag.String("record", "", "record the working tree as this `version`")
 
+var onlyLast = flag.Bool("last", false, "test only the last commit that CONTRIBUTING.md names")
+
 // recordVersion records the working tree. Until a version has its tag, its code can change, so an
 // earlier record of it is replaced.
 func recordVersion(t *testing.T, version, program string) {
