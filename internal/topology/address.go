@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// doubtLasts is for how long an address is checked after the last doubt, less and less often,
-	// unless a check settles the doubt. An address can move long after the promotion.
-	doubtLasts = 5 * time.Minute
-	// checkPatience is for how long a check that gets no answer delays the next check.
-	checkPatience = time.Second
-	// checkEvery is how often an address is checked without a doubt.
-	checkEvery = time.Minute
-	// lastReplies is for how long a replaced node keeps its connections, so that requests in flight
-	// get their replies.
-	lastReplies = time.Second
+	// recheckPeriod is how long checks of an address continue after the last check request, unless a
+	// check finds a healthy master. An address can switch to the new master long after a failover.
+	recheckPeriod = 5 * time.Minute
+	// checkTimeout is how long a check waits for a reply before the next check may begin.
+	checkTimeout = time.Second
+	// checkInterval is the time between the regular checks of an address, which need no request.
+	checkInterval = time.Minute
+	// closeDelay is how long a replaced node keeps its connections, so that requests in flight get
+	// their replies.
+	closeDelay = time.Second
 )
 
 // followsAddress reports whether the node's address is the client's only way to find a master.
@@ -35,7 +35,8 @@ func (n *Node) followsAddress() bool {
 	}
 }
 
-// recheckMaster says that the node may not be the master any more. It never blocks.
+// recheckMaster requests a scan, and an address check if the client relies on the node's address.
+// Call it when the node may no longer be the master. It never blocks.
 func (n *Node) recheckMaster() {
 	n.topology.RequestRefresh()
 	if n.followsAddress() {
@@ -43,18 +44,19 @@ func (n *Node) recheckMaster() {
 	}
 }
 
-// addressMonitor checks where a node's address leads, by opening new connections to it. Behind one
-// address, that is the only way to notice a failover. Each node has its own monitor.
+// addressMonitor checks which server a node's address leads to, by opening new connections. Without
+// sentinels or a cluster, the client has no other way to notice that a failover has moved the
+// address. Each node has its own monitor.
 type addressMonitor struct {
 	node      *Node
-	requested chan struct{} // capacity one: the address may lead to another server
-	started   sync.Once     // starts run at the first request
+	requested chan struct{} // holds at most one pending check request
+	started   sync.Once     // starts the run goroutine at the first check request
 
 	mu        sync.Mutex    // guards nextCheck
-	nextCheck chan struct{} // closed when the next check to begin has ended; nil if nobody waits for it
+	nextCheck chan struct{} // closed after the next check; nil if no caller is waiting
 }
 
-// requestCheck has the node's address checked soon. It never blocks.
+// requestCheck schedules a check of the node's address. It never blocks.
 func (m *addressMonitor) requestCheck() {
 	m.started.Do(func() { m.node.spawn(m.run) })
 	select {
@@ -63,16 +65,17 @@ func (m *addressMonitor) requestCheck() {
 	}
 }
 
-// run is the goroutine that checks the node's address. The pauses grow to maxGap while
-// doubts keep coming, and beyond that after the last doubt.
+// run checks the address after each check request. It repeats the check for up to recheckPeriod,
+// until it finds a master with all its replicas. The delay between checks grows to maxBackoff while
+// requests keep arriving, and grows further after the last request.
 func (m *addressMonitor) run() {
 	n := m.node
-	var first, last time.Time // of the doubts
+	var first, last time.Time // the first and the last of the recent check requests
 	var again <-chan time.Time
 	for {
 		select {
 		case <-m.requested:
-			if time.Since(last) > troubleLasts {
+			if time.Since(last) > fastScanPeriod {
 				first = time.Now()
 			}
 			last = time.Now()
@@ -80,30 +83,31 @@ func (m *addressMonitor) run() {
 		case <-n.Server.Life().Done():
 			return
 		}
-		if !conn.Sleep(n.Server.Life(), min(max(time.Since(first)/4, minGap), maxGap)) || n.isReplaced() {
+		if !conn.Sleep(n.Server.Life(), min(max(time.Since(first)/4, minBackoff), maxBackoff)) || n.isReplaced() {
 			return
 		}
-		met, err := m.check(checkPatience, forCheck)
-		settled := !n.isMaster() || err == nil && !met.Replica && !n.Writes.ReplicaList().Incomplete
-		if again = nil; !settled && time.Since(last) < doubtLasts {
-			again = time.After(time.Since(last)/8 - maxGap)
+		reached, err := m.check(checkTimeout, forCheck)
+		settled := !n.isMaster() || err == nil && !reached.Replica && !n.Writes.ReplicaList().Incomplete
+		if again = nil; !settled && time.Since(last) < recheckPeriod {
+			again = time.After(time.Since(last)/8 - maxBackoff)
 		}
 	}
 }
 
-// checkRegularly is the goroutine that checks a configured address without a doubt. An address can
-// move while the old master stays well, and new clients would then lock elsewhere for good.
+// checkRegularly checks a configured address every checkInterval, even if nothing has failed. An
+// address can move while the old master keeps working. Without these checks, this client and newer
+// clients would lock on different servers forever.
 func (m *addressMonitor) checkRegularly() {
 	t, address := m.node.topology, m.node.address
-	for conn.Sleep(t.life, checkEvery) {
-		_, _ = t.node(address, asDataServer).monitor.check(checkPatience, forCheck) // the check acts on what it finds
+	for conn.Sleep(t.life, checkInterval) {
+		_, _ = t.node(address, asDataServer).monitor.check(checkTimeout, forCheck) // check replaces the node if necessary
 	}
 }
 
-// check makes a new connection to each host of the node's address, and lets admit judge the
-// server there. It succeeds if a host leads to the node's own process, or to a successor.
-// Connections that take longer than patience are still judged afterwards.
-func (m *addressMonitor) check(patience time.Duration, why purpose) (layout.Identity, error) {
+// check opens a new connection to each host of the node's address, and passes each connection to
+// admit. If a host leads to the node's own process or to its successor, check returns that server's
+// identity. check waits at most for timeout, but slower connections still go to admit later.
+func (m *addressMonitor) check(timeout time.Duration, why purpose) (layout.Identity, error) {
 	n := m.node
 	m.mu.Lock()
 	if m.nextCheck != nil {
@@ -111,7 +115,7 @@ func (m *addressMonitor) check(patience time.Duration, why purpose) (layout.Iden
 		m.nextCheck = nil
 	}
 	m.mu.Unlock()
-	ctx, cancel := context.WithTimeout(n.Server.Life(), patience)
+	ctx, cancel := context.WithTimeout(n.Server.Life(), timeout)
 	defer cancel()
 	hosts := n.hosts(ctx)
 	results := make(chan dialled, len(hosts))
@@ -137,9 +141,9 @@ func (m *addressMonitor) check(patience time.Duration, why purpose) (layout.Iden
 	return best.identity, best.err
 }
 
-// checkHost is check for one host. The connection in its result is closed. After a rival it
-// connects once more at once: clients that check in step could each get the same server of a round
-// robin every time.
+// checkHost checks one host, and closes the connection before it returns. If it reaches a rival
+// master, it immediately tries once more. Otherwise, clients that check at the same rate could each
+// get the same server from a round-robin load balancer every time.
 func (m *addressMonitor) checkHost(host string, why purpose) dialled {
 	n := m.node
 	for try := 1; ; try++ {
@@ -155,7 +159,8 @@ func (m *addressMonitor) checkHost(host string, why purpose) dialled {
 	}
 }
 
-// awaitCheck has the node's address checked, and waits for that until ctx ends.
+// awaitCheck requests a check of the node's address. It waits until that check has finished, the
+// node is replaced or closed, or ctx ends.
 func (m *addressMonitor) awaitCheck(ctx context.Context) {
 	m.mu.Lock()
 	if m.nextCheck == nil {

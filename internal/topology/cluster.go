@@ -34,7 +34,7 @@ func (c *clusterDiscovery) knownServers() []string { return serversIn(c.evidence
 
 func (c *clusterDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	scan := &viewScan{topology: c.topology, as: asDataServer, query: c.view, known: c.evidence.Load()}
-	next, err := c.askFewFirst(ctx, scan)
+	next, err := c.querySampleFirst(ctx, scan)
 	if next == nil {
 		return layout.Draft{}, err
 	}
@@ -43,19 +43,21 @@ func (c *clusterDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	return next.Draft, err
 }
 
-// askFewFirst queries a few nodes, and the seeds only if these nodes do not confirm a layout.
-func (c *clusterDiscovery) askFewFirst(ctx context.Context, scan *viewScan) (*layout.Evidence, error) {
+// querySampleFirst queries a few nodes first, to keep scans cheap. It queries all seeds only if
+// these nodes do not confirm a layout.
+func (c *clusterDiscovery) querySampleFirst(ctx context.Context, scan *viewScan) (*layout.Evidence, error) {
 	if sample := scan.known.Sample(c.topology.seeds()); sample != nil {
-		brief, cancel := context.WithTimeout(ctx, c.topology.cfg.Timeout/2) // leaves time for the seeds
+		brief, cancel := context.WithTimeout(ctx, c.topology.cfg.Timeout/2) // leaves time to query the seeds
 		defer cancel()
-		if next, err := scan.ask(brief, sample); err == nil {
+		if next, err := scan.queryAt(brief, sample); err == nil {
 			return next, nil
 		}
 	}
-	return scan.askKnown(ctx)
+	return scan.queryKnown(ctx)
 }
 
-// setMemberships tells each master its replicas and its voters, which are all masters with slots.
+// setMemberships records the replicas and voters of each master. In a cluster, the voters are all
+// masters that serve slots.
 func (c *clusterDiscovery) setMemberships(e *layout.Evidence, views []layout.View) {
 	views = layout.Related(e, views)
 	voters := replication.Membership{Mode: config.ModeCluster, Nodes: layout.NodesIn(views)}
@@ -70,38 +72,38 @@ func (c *clusterDiscovery) setMemberships(e *layout.Evidence, views []layout.Vie
 }
 
 func (c *clusterDiscovery) queryVoter(ctx context.Context, address string) (layout.View, error) {
-	return twiceIfBroken(ctx, c.topology.node(address, asDataServer), c.view)
+	return retryIfBroken(ctx, c.topology.node(address, asDataServer), c.view)
 }
 
-// dialledAs returns the address to dial for a node that a redirect names, or "" if no scan has shown
-// that the two addresses differ.
-func (c *clusterDiscovery) dialledAs(redirect string) string {
+// dialAddress translates the address in a MOVED or ASK reply into the address to dial. It returns
+// "" if the scans have found no different address for that node.
+func (c *clusterDiscovery) dialAddress(redirect string) string {
 	if known := c.evidence.Load(); known != nil {
 		return known.Aliases[redirect]
 	}
 	return ""
 }
 
-// view reads one node's view of the cluster.
+// view queries one node for its view of the cluster.
 func (c *clusterDiscovery) view(ctx context.Context, n *Node) (layout.View, error) {
-	answer, err := c.topology.command(ctx, n, "CLUSTER", "NODES")
-	var stranger *foreignNodeError
+	message, err := c.topology.command(ctx, n, "CLUSTER", "NODES")
+	var foreign *foreignNodeError
 	switch {
-	case errors.As(err, &stranger):
-		return stranger.view, nil
+	case errors.As(err, &foreign):
+		return foreign.view, nil
 	case reply.Of(err).Kind == reply.NotACluster:
 		return layout.View{}, fmt.Errorf("%s is no node of a cluster; describe it by config.Single, or its sentinels by config.Sentinel", n.address)
 	case err != nil:
 		return layout.View{}, err
 	}
-	text, err := answer.ToString()
+	text, err := message.ToString()
 	if err != nil {
 		return layout.View{}, fmt.Errorf("%s: CLUSTER NODES: %w", n.address, err)
 	}
 	return c.readView(text, n.address)
 }
 
-// readView reads the reply to CLUSTER NODES that the server at an address gave.
+// readView parses a CLUSTER NODES reply. at is the address of the server that sent the reply.
 func (c *clusterDiscovery) readView(text, at string) (layout.View, error) {
 	nodes, err := layout.ReadClusterNodes(text, at)
 	if err != nil {
@@ -114,8 +116,8 @@ func (c *clusterDiscovery) readView(text, at string) (layout.View, error) {
 		if byName[node.Name] {
 			node.Address, node.Unnamed = node.Name, false
 		}
-		// A node without a name has the address at which it was asked, and a redirect is completed
-		// in the same way.
+		// A node that reports no host already has the address that the client dialled, so that address
+		// must not be mapped again. resolveAddress treats redirects in the same way.
 		if node.Address != "" && !node.Unnamed {
 			node.Address = c.topology.mapped(node.Address)
 		}
@@ -141,17 +143,19 @@ func (c *clusterDiscovery) readView(text, at string) (layout.View, error) {
 	return v, nil
 }
 
-// vote takes "names it and does not suspect it" for "has heard from it now". Nodes ping each
-// other too seldom for anything better.
-func (*clusterDiscovery) vote(r *membership, v layout.View, master string, asked time.Time) replication.Vote {
+// vote returns what a cluster node's view says about a master. If the view lists the master and
+// does not suspect it of failing, the voter counts as having heard from the master at queriedAt.
+// Cluster nodes ping each other too rarely to give a more exact time.
+func (*clusterDiscovery) vote(r *membership, v layout.View, master string, queriedAt time.Time) replication.Vote {
 	vote := replication.Vote{By: v.By}
 	for _, c := range v.Claims {
 		address := v.Servers[c.Master]
 		_, heard := v.Heard[c.Master]
 		switch {
-		case c.Master == r.claim.Master && c.Slots != nil, r.claim.Master == "" && address == master: // or it imports its first slot
+		// A master that is importing its first slot has no claim yet, so its address identifies it.
+		case c.Master == r.claim.Master && c.Slots != nil, r.claim.Master == "" && address == master:
 			if heard && v.Names(v.By) {
-				vote.Heard = asked
+				vote.Heard = queriedAt
 			}
 		case c.Epoch > r.claim.Epoch && c.Slots != nil && slices.ContainsFunc(r.Peers, func(p layout.Peer) bool { return p.ID == c.Master }):
 			vote.Failover = true
@@ -160,16 +164,17 @@ func (*clusterDiscovery) vote(r *membership, v layout.View, master string, asked
 	return vote
 }
 
-// foreignNodeError says that a server of another cluster answers at an address. It has what that
-// server says of the layout, since no connection to it is left that the refresher could ask on.
+// foreignNodeError reports that an address leads to a node of another cluster. The error carries
+// that node's view, because the connection is closed and the refresher cannot query the node.
 type foreignNodeError struct{ view layout.View }
 
 func (e *foreignNodeError) Error() string {
 	return fmt.Sprintf("a node of another cluster, %s, answers at %s", e.view.By, e.view.At)
 }
 
-// rejectForeign asks on a new connection to a cluster's node which cluster that belongs to. An
-// address can be given to another server, and that one would grant every lock.
+// rejectForeign returns a foreignNodeError if a new connection has reached a node of another
+// cluster. That can happen when an address is reused. The foreign node has none of this cluster's
+// locks, so it would grant every lock.
 func (c *clusterDiscovery) rejectForeign(ctx context.Context, client rueidis.Client, address string) error {
 	known := c.evidence.Load()
 	if known == nil {
@@ -179,7 +184,7 @@ func (c *clusterDiscovery) rejectForeign(ctx context.Context, client rueidis.Cli
 	defer cancel()
 	text, err := client.Do(ctx, client.B().ClusterNodes().Build()).ToString()
 	if reply.Of(err).CommandRefused() {
-		return nil // it can't be known
+		return nil // without CLUSTER NODES, a foreign node cannot be detected
 	}
 	if err != nil {
 		return err

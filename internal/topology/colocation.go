@@ -17,36 +17,38 @@ import (
 )
 
 const (
-	// colocationKeys is how many keys a probe writes. A proxy with two equal servers passes one probe
-	// in eight million.
+	// colocationKeys is how many keys a probe writes. If a proxy splits keys evenly between two
+	// servers, the chance that all keys land on the same server is one in eight million.
 	colocationKeys = 24
-	// colocationInterval is the time between two probes. A proxy can get more servers, and an ACL can
-	// change.
+	// colocationInterval is the time between two probes. The probe is repeated because a proxy can
+	// get more servers, and an ACL can change.
 	colocationInterval = 5 * time.Minute
-	// colocationRetry is the delay after a probe that has had no result.
+	// colocationRetry is the delay after a probe that failed for a temporary reason, such as a
+	// timeout.
 	colocationRetry = 10 * time.Second
 )
 
 var errSplitKeys = errors.New("a key that a script has written was not found, so the address seems to split keys among servers")
 
-// colocation is the evidence that all keys of a node are on one server.
+// colocation tracks whether all keys behind a node's address are stored on one server. A script for
+// several locks needs that guarantee, which a sharding proxy does not give.
 type colocation struct {
 	probing sync.Once // starts watchColocation
 	proven  atomic.Bool
 
 	mu   sync.Mutex       // guards the rest
-	last *colocationProbe // the latest probe that has ended; nil: none
-	next *colocationProbe // the probe that is running or planned; nil before the first call
+	last *colocationProbe // the last finished probe, or nil
+	next *colocationProbe // the running or scheduled probe; nil until probing starts
 }
 
 // colocationProbe is one run of probeColocation.
 type colocationProbe struct {
-	wanted chan struct{} // capacity one: a call waits, so the probe begins without its delay
+	wanted chan struct{} // capacity one; a waiting caller signals it to start the probe early
 	done   chan struct{} // closed when err is set
 	err    error
 }
 
-// advance plans another probe, and makes the planned probe the last.
+// advance records the current probe as finished, and returns a new probe to run next.
 func (c *colocation) advance() *colocationProbe {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,9 +57,9 @@ func (c *colocation) advance() *colocationProbe {
 	return c.next
 }
 
-// request returns the probe for which a call should wait, or nil. Calls repeat only a probe that
-// has found no working master, as during a failover. A probe that has hung or broken the connection
-// might do so for each call.
+// request starts the next probe early, and returns that probe for the caller to wait on. It returns
+// nil if a probe has already finished, because repeating a probe that hung or broke the connection
+// could harm every call. Only a probe that found no working master, as in a failover, is repeated.
 func (c *colocation) request() *colocationProbe {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,8 +75,8 @@ func (c *colocation) request() *colocationProbe {
 
 func foundNoMaster(err error) bool { return conn.NotSent(err) || reply.Of(err).LayoutChanged() }
 
-// keysAreColocated reports whether the last probe with a result has passed. The first call starts
-// the probes, so a client without multi-locks sends none.
+// keysAreColocated reports whether the probes have shown that all keys are on one server. The first
+// call starts the probes, so a client without multi-locks never sends a probe.
 func (n *Node) keysAreColocated() bool {
 	proven := n.colocation.proven.Load()
 	n.colocation.probing.Do(func() {
@@ -84,8 +86,9 @@ func (n *Node) keysAreColocated() bool {
 	return proven
 }
 
-// watchColocation probes until the node is closed. An outage leaves the last result in force:
-// otherwise an overloaded server would get a script for each member of each multi-lock.
+// watchColocation repeats the probe until the node is closed. After a temporary failure, the
+// previous result stays valid. Otherwise an overloaded server would get even more load: a separate
+// script for each member of each multi-lock.
 func (n *Node) watchColocation(probe *colocationProbe) {
 	for {
 		delay := colocationInterval
@@ -114,9 +117,9 @@ func (n *Node) watchColocation(probe *colocationProbe) {
 	}
 }
 
-// probeColocation writes keys with different hash tags by one script, and deletes each by a command
-// of its own. A proxy routes each DEL by its key, and misses the keys that the script has written
-// to another server.
+// probeColocation returns nil if all keys are on one server. It writes keys with different hash
+// tags in one script, and then deletes each key with a separate DEL. A sharding proxy routes each
+// DEL by its key, so some DELs miss the server on which the script ran.
 func (n *Node) probeColocation() error {
 	if !n.isMaster() {
 		return conn.ErrNoMaster
@@ -128,15 +131,17 @@ func (n *Node) probeColocation() error {
 	if err != nil {
 		return err
 	}
-	names := n.topology.probeNames() // the documented ACL rules allow these
+	names := n.topology.probeNames() // the documented ACL rules allow these names
 	keys := make([]string, colocationKeys)
 	deletes := make([]rueidis.Completed, len(keys))
 	for i := range keys {
-		// The random part keeps clients apart, and spreads the keys even under a weak hash function.
+		// The random suffix avoids collisions between clients, and spreads the keys even if the proxy
+		// has a weak hash function.
 		keys[i] = probeKey(names(i) + "-" + strconv.FormatUint(rand.Uint64(), 36))
 		deletes[i] = link.B().Del().Key(keys[i]).Build()
 	}
-	// The keys outlive the probe, so that a slow server does not look like a proxy.
+	// The keys expire only after the probe's timeout, so that a slow server does not look like a
+	// proxy.
 	if _, err := lua.Run(ctx, link, lua.MarkKeys(keys, 2*timeout)); err != nil {
 		return err
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// deployment is the [replication.Deployment] of a node.
+// deployment implements [replication.Deployment] for one master. It gives package replication
+// access to the other servers.
 type deployment struct {
 	*Topology
 	master *Node
@@ -25,7 +26,7 @@ func (d deployment) MasterOf(key string) *replication.Master {
 }
 
 func (d deployment) AskReplica(ctx context.Context, address string) (layout.Role, error) {
-	role, err := twiceIfBroken(ctx, d.node(address, asDataServer), d.roleOf)
+	role, err := retryIfBroken(ctx, d.node(address, asDataServer), d.roleOf)
 	const refusedOnWindows = syscall.Errno(10061)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) {
 		return layout.Role{}, nil
@@ -40,5 +41,5 @@ func (d deployment) VoteIn(b *replication.Ballot) replication.Vote {
 
 func (d deployment) UnusedNames() func(i int) string { return d.probeNames() }
 
-// RequestRefresh is part of [replication.Deployment].
+// RequestRefresh starts a search for a new master, because this master may have been replaced.
 func (d deployment) RequestRefresh() { d.master.recheckMaster() }

@@ -13,15 +13,16 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// A balancer can offer several servers in turn. So a connection that reaches the wrong server is
-// made again, up to dialTries times in all, after dialPause.
+// A load balancer can send each connection to a different server. So after reaching the wrong
+// server, a node waits for dialPause and dials again, up to dialTries times in total.
 const (
 	dialTries = 8
 	dialPause = 10 * time.Millisecond
 )
 
-// ownHostLag is how much later than another master the node's own process may answer.
-const ownHostLag = 100 * time.Millisecond
+// ownHostWait is how long dialName still waits for the node's own process after another master has
+// replied.
+const ownHostWait = 100 * time.Millisecond
 
 var (
 	errOtherServer = errors.New("the address leads to a replica or a former master")
@@ -29,21 +30,21 @@ var (
 )
 
 // connect is the node's [conn.DialFunc]. It returns only connections to the node's own process.
-func (n *Node) connect(life context.Context, alone bool) (*conn.Conn, error) {
+func (n *Node) connect(life context.Context, synchronous bool) (*conn.Conn, error) {
 	for try := 1; ; try++ {
 		d, why := dialled{}, forRequests
-		if alone {
-			d, why = n.dialHost(life, n.Host(), true), forSideWork
+		if synchronous {
+			d, why = n.dialHost(life, n.Host(), true), forAuxiliary
 		} else if d = n.dialName(life); try == dialTries {
 			why = asLastResort
 		}
 		switch {
-		case d.err != nil && alone:
+		case d.err != nil && synchronous:
 			n.HostFailed()
 			return nil, d.err
 		case d.err != nil:
 			if n.followsAddress() {
-				n.vanished()
+				n.onUnreachable()
 			}
 			return nil, d.err
 		case n.as == asSentinel:
@@ -60,8 +61,8 @@ func (n *Node) connect(life context.Context, alone bool) (*conn.Conn, error) {
 	}
 }
 
-// Dedicate opens a connection for messages to the node, or to the node that has replaced it. The
-// caller must close the client, and then call the function.
+// Dedicate opens a pub/sub connection to the node, or to the node that has replaced it. The caller
+// must close the returned client, and then call the returned function.
 func (n *Node) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 	if _, err := n.topology.connAt(ctx, n); err != nil {
 		return nil, nil, err
@@ -69,7 +70,7 @@ func (n *Node) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), e
 	return n.latest().dedicate(ctx)
 }
 
-// latest is the node itself, or else the node that has its address now.
+// latest returns n, or the current node at n's address if n has been replaced.
 func (n *Node) latest() *Node {
 	if n.isReplaced() {
 		return n.topology.node(n.address, n.as)
@@ -77,7 +78,8 @@ func (n *Node) latest() *Node {
 	return n
 }
 
-// dedicate is Dedicate for the node's own process only.
+// dedicate opens a pub/sub connection to the node's own process. Unlike Dedicate, it fails if the
+// node has been replaced.
 func (n *Node) dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 	for try := 1; ; try++ {
 		client, release, err := n.dedicateOnce(ctx)
@@ -89,12 +91,12 @@ func (n *Node) dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), e
 
 func (n *Node) dedicateOnce(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 	client, release, err := n.Server.Dedicate(ctx)
-	if err != nil || !n.asksIdentity() {
+	if err != nil || !n.needsIdentity() {
 		return client, release, err
 	}
-	met, err := n.identify(ctx, client)
-	if met.Host = n.Host(); err == nil {
-		err = n.admit(client, met, forSideWork)
+	reached, err := n.identify(ctx, client)
+	if reached.Host = n.Host(); err == nil {
+		err = n.admit(client, reached, forAuxiliary)
 	}
 	if err != nil {
 		client.Close()
@@ -104,8 +106,9 @@ func (n *Node) dedicateOnce(ctx context.Context) (rueidis.DedicatedClient, func(
 	return client, release, nil
 }
 
-// connAt returns the connection for requests to a node's address, also if connecting replaces the
-// node. It is for questions that concern the address, and no lock.
+// connAt returns the shared connection to the server that is now at n's address, even if that
+// server has replaced n. Use it for queries about the address. Lock requests must not use it,
+// because they must not switch servers unnoticed.
 func (t *Topology) connAt(ctx context.Context, n *Node) (*conn.Conn, error) {
 	n = n.latest()
 	link, err := n.Server.Conn(ctx)
@@ -117,7 +120,7 @@ func (t *Topology) connAt(ctx context.Context, n *Node) (*conn.Conn, error) {
 	return link, err
 }
 
-// dialled is a new connection with the identity of its server, or an error.
+// dialled is the result of a dial: a connection with the identity of its server, or an error.
 type dialled struct {
 	link     *conn.Conn
 	identity layout.Identity
@@ -130,13 +133,13 @@ func (d dialled) close() {
 	}
 }
 
-// fit says how well a connection suits a node. The higher one is taken.
+// fit rates how well a new connection suits a node. dialName prefers the highest value.
 type fit uint8
 
 const (
-	noMaster fit = iota // or the predecessor
+	noMaster fit = iota // a failed dial, a replica, or the master that this node replaced
 	otherMaster
-	ownMaster // or any master, if the node's process has no id
+	ownMaster // the node's own process, or any master if the node's run id is unknown
 )
 
 func (d dialled) fit(known layout.Identity) fit {
@@ -150,13 +153,14 @@ func (d dialled) fit(known layout.Identity) fit {
 	}
 }
 
-// dialHost connects to one host of the node's address, or with "" to any, and asks who is there.
-func (n *Node) dialHost(life context.Context, host string, alone bool) (d dialled) {
+// dialHost connects to one host of the node's address, and identifies the server there. If host is
+// empty, the dialer chooses the host.
+func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d dialled) {
 	t := n.topology
 	cfg := t.reload.Apply(t.cfg)
 	to := conn.Target{
 		Network: t.cfg.Servers.Addresses()[0].Network, Address: n.address, Host: host, Messages: n,
-		Sentinel: n.as == asSentinel, Alone: alone, TLS: cfg.TLS, Reload: t.reload,
+		Sentinel: n.as == asSentinel, Alone: synchronous, TLS: cfg.TLS, Reload: t.reload,
 	}
 	if to.Sentinel {
 		to.TLS = cfg.SentinelTLS
@@ -175,18 +179,18 @@ func (n *Node) dialHost(life context.Context, host string, alone bool) (d dialle
 	if d.err != nil {
 		d.link.Close()
 		if n.redialsAfter(d.err) {
-			return n.dialHost(life, host, alone)
+			return n.dialHost(life, host, synchronous)
 		}
 	}
-	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() { // INFO is hidden
+	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() { // INFO did not show the role
 		d.identity.Replica = true
 	}
 	return d
 }
 
-// dialName connects to where the node's address leads now. In Kubernetes, one name can stand for a
-// master and its replicas. So of several hosts it takes the node's own process if that is a master,
-// or else the first master. Without a master, it takes the first host that answers.
+// dialName connects to the best server that the node's address leads to now. In Kubernetes, one
+// host name can resolve to a master and its replicas. dialName prefers the node's own process if
+// that is a master, then the first other master, and then the first host that replies.
 func (n *Node) dialName(life context.Context) dialled {
 	if !n.followsAddress() {
 		return n.dialHost(life, "", false)
@@ -200,7 +204,7 @@ func (n *Node) dialName(life context.Context) dialled {
 	var enough <-chan time.Time
 	for waits := true; waits && left > 0 && best.fit(known) < ownMaster; {
 		if enough == nil && best.fit(known) == otherMaster {
-			enough = time.After(ownHostLag)
+			enough = time.After(ownHostWait)
 		}
 		select {
 		case other := <-results:
@@ -213,20 +217,23 @@ func (n *Node) dialName(life context.Context) dialled {
 			waits = false
 		}
 	}
-	for range left { // a slow host keeps nobody waiting
+	for range left { // close the remaining connections without waiting for slow hosts
 		go func() { (<-results).close() }()
 	}
 	return best
 }
 
-// guardAgainstEmptyReplica applies [conn.Conn.WithholdScripts] to a new connection. A cluster needs
-// no guard, because its replicas answer MOVED. A client that has met only replicas was opened to
-// read there, which must also work while their master is down.
+// guardAgainstEmptyReplica blocks scripts on a new connection to a replica, until the replica has
+// copied its master's data. An empty replica would report held locks as not held.
+//
+// A cluster needs no guard, because its replicas reply with MOVED. A client that has never reached
+// a master gets no guard either: it was opened to read from a replica, which must also work while
+// the master is down.
 func (t *Topology) guardAgainstEmptyReplica(link *conn.Conn) {
 	switch {
 	case !link.MetReplica():
-		t.metMaster.Store(true)
-	case t.metMaster.Load() && t.cluster == nil:
-		link.WithholdScripts(probeKey(t.mappedStem()))
+		t.sawMaster.Store(true)
+	case t.sawMaster.Load() && t.cluster == nil:
+		link.WithholdScripts(probeKey(t.mappedProbePrefix()))
 	}
 }

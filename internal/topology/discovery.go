@@ -10,40 +10,42 @@ import (
 )
 
 // discovery is one way to find the masters: [clusterDiscovery], [sentinelDiscovery] or
-// [replicatedDiscovery]. Open calls its methods first, and then only the refresher does.
+// [replicatedDiscovery]. Its methods never run concurrently: after Open, only the refresher calls
+// them.
 type discovery interface {
 	// open installs the first layout.
 	open(ctx context.Context) error
-	// scan queries the servers once, and returns the layout to use. An empty layout means that nothing
-	// changes. A layout together with an error is the best known, but no server confirms it.
+	// scan queries the servers once, and returns the layout to use. An empty layout means that the
+	// current layout stays. If scan returns both a layout and an error, that layout is the best
+	// available, but no server has confirmed it.
 	scan(ctx context.Context) (layout.Draft, error)
 	// knownServers returns the addresses that later scans may query, apart from the seeds.
 	knownServers() []string
 }
 
-// waitForRest is how long the others may still answer when the answers are sufficient.
-const waitForRest = 250 * time.Millisecond
+// gracePeriod is how long a scan still waits for slow servers once it has enough replies.
+const gracePeriod = 250 * time.Millisecond
 
-// askAll asks nodes and returns what decide makes of their answers. It waits for all of them as
-// long as decide has an error, but not longer than Timeout.
-func askAll[T, D any](
-	ctx context.Context, t *Topology, nodes []*Node, ask func(context.Context, *Node) (T, error), decide func(layout.Scan[T]) (D, error),
+// queryAll queries nodes concurrently, and returns the result of decide for their replies. While
+// decide returns an error, queryAll waits for more replies, up to the command timeout.
+func queryAll[T, D any](
+	ctx context.Context, t *Topology, nodes []*Node, query func(context.Context, *Node) (T, error), decide func(layout.Scan[T]) (D, error),
 ) (D, error) {
 	r := layout.Scan[T]{Began: time.Now(), Configured: len(t.seeds())}
-	answers, failure := gather(ctx, t.cfg.Timeout, nodes, ask, func(answers []T) bool {
-		r.Replies, r.Ended = answers, time.Now()
+	replies, failure := gather(ctx, t.cfg.Timeout, nodes, query, func(replies []T) bool {
+		r.Replies, r.Ended = replies, time.Now()
 		_, err := decide(r)
 		return err == nil
 	})
-	r.Replies, r.Ended, r.Complete = answers, time.Now(), true
+	r.Replies, r.Ended, r.Complete = replies, time.Now(), true
 	decision, err := decide(r)
-	if err != nil && len(answers) == 0 && failure != nil {
+	if err != nil && len(replies) == 0 && failure != nil {
 		err = failure
 	}
 	return decision, err
 }
 
-// seeds are the addresses in the config.
+// seeds returns the server addresses from the configuration.
 func (t *Topology) seeds() []string {
 	var seeds []string
 	for _, a := range t.cfg.Servers.Addresses() {
@@ -52,10 +54,10 @@ func (t *Topology) seeds() []string {
 	return seeds
 }
 
-// nodesAt has each node once.
+// nodesAt returns the nodes at the given addresses, without duplicates.
 func (t *Topology) nodesAt(addresses []string, as askedAs) (nodes []*Node) {
 	for _, address := range addresses {
-		if address == "" { // of a server that has moved, nobody knows where
+		if address == "" { // the server has moved, and its new address is unknown
 			continue
 		}
 		if n := t.node(address, as); !slices.Contains(nodes, n) {
@@ -65,7 +67,7 @@ func (t *Topology) nodesAt(addresses []string, as askedAs) (nodes []*Node) {
 	return nodes
 }
 
-// mapped turns an address that a server gave into the one to dial.
+// mapped applies the configured NATMapper to an address that a server has reported.
 func (t *Topology) mapped(address string) string {
 	if t.cfg.NATMapper == nil {
 		return address
@@ -80,32 +82,32 @@ type viewScan struct {
 	query    func(context.Context, *Node) (layout.View, error)
 	known    *layout.Evidence // the result of the earlier scans; nil in the first scan
 
-	replies layout.Scan[layout.View] // set by ask and askKnown
+	replies layout.Scan[layout.View] // set by queryAt and queryKnown
 }
 
-// ask queries the servers at some addresses, and merges their views into the known evidence.
-func (s *viewScan) ask(ctx context.Context, addresses []string) (*layout.Evidence, error) {
+// queryAt queries the servers at the given addresses, and returns s.known updated with their views.
+func (s *viewScan) queryAt(ctx context.Context, addresses []string) (*layout.Evidence, error) {
 	t := s.topology
-	return askAll(ctx, t, t.nodesAt(addresses, s.as), s.query, func(r layout.Scan[layout.View]) (*layout.Evidence, error) {
+	return queryAll(ctx, t, t.nodesAt(addresses, s.as), s.query, func(r layout.Scan[layout.View]) (*layout.Evidence, error) {
 		s.replies = r
 		return s.known.Next(r, t.cfg.LockWatchdogTimeout)
 	})
 }
 
-// askKnown is like ask, for the seeds and the servers that the evidence suggests.
-func (s *viewScan) askKnown(ctx context.Context) (*layout.Evidence, error) {
+// queryKnown is like queryAt, but queries the seeds and servers that earlier scans have found.
+func (s *viewScan) queryKnown(ctx context.Context) (*layout.Evidence, error) {
 	t := s.topology
-	asked := append(t.seeds(), s.known.ToAsk()...)
-	next, err := s.ask(ctx, asked)
+	queried := append(t.seeds(), s.known.ToAsk()...)
+	next, err := s.queryAt(ctx, queried)
 	if s.known != nil || err != nil || !next.NeedsOthers(s.replies.Replies) {
 		return next, err
 	}
-	// A new client has only just learnt of the other servers. It waits briefly for them, because a
-	// firewall may block them permanently.
-	ctx, cancel := context.WithTimeout(ctx, waitForRest)
+	// This is the first scan, and the seeds' replies are not enough. Query the other servers that
+	// these replies list, but wait only briefly, because a firewall may block those servers.
+	ctx, cancel := context.WithTimeout(ctx, gracePeriod)
 	defer cancel()
-	others := slices.DeleteFunc(next.ToAsk(), func(address string) bool { return slices.Contains(asked, address) })
-	more, _ := gather(ctx, waitForRest, t.nodesAt(others, s.as), s.query, func([]layout.View) bool { return false })
+	others := slices.DeleteFunc(next.ToAsk(), func(address string) bool { return slices.Contains(queried, address) })
+	more, _ := gather(ctx, gracePeriod, t.nodesAt(others, s.as), s.query, func([]layout.View) bool { return false })
 	s.replies.Replies = append(s.replies.Replies, more...)
 	return next.Next(s.replies, t.cfg.LockWatchdogTimeout)
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
-// lookTwice is after how long a name that leads elsewhere is looked up again, so that one odd
-// answer moves nobody.
-const lookTwice = time.Second
+// confirmLookupDelay is the delay before a second DNS lookup confirms that a host name has moved. A
+// single wrong DNS reply must not make the client switch servers.
+const confirmLookupDelay = time.Second
 
-// hostName is the host name in the node's address; empty for an IP address or a socket.
+// hostName returns the host name in the node's address, or "" for an IP address or a Unix socket.
 func (n *Node) hostName() string {
 	host, _, err := net.SplitHostPort(n.address)
 	if err != nil || n.topology.cfg.Servers.Addresses()[0].Network == "unix" || conn.IsIP(host) {
@@ -23,23 +23,26 @@ func (n *Node) hostName() string {
 	return host
 }
 
-// Host is the IP address at which the node's process was last reached. Further connections go
-// there, because the name may lead elsewhere by now.
+// Host returns the IP address at which the node's process was last reached. Additional connections
+// dial this IP address, because the host name may now resolve to another server.
 func (n *Node) Host() string { return n.Identity().Host }
 
-// HostFailed looks for another way to the node's process. A proxy that is being stopped keeps its
-// connections, and refuses new ones.
+// HostFailed is called when a dial to [Node.Host] has failed. It requests an address check, which
+// may find another host that leads to the same process. For example, a proxy that is shutting down
+// keeps its open connections but refuses new connections.
 func (n *Node) HostFailed() {
 	if n.hostName() != "" {
 		n.monitor.requestCheck()
 	}
 }
 
-// hosts returns the hosts of the node's name if it has several. Otherwise it returns only "", which
-// leaves the choice to the dialer. An IPv4 and an IPv6 address count as one host.
+// hosts returns the IP addresses of the node's host name, if there are several. Otherwise it
+// returns one empty string, which lets the dialer choose. One IPv4 and one IPv6 address together
+// count as a single host.
 func (n *Node) hosts(ctx context.Context) []string {
 	byFamily := make(map[bool][]string)
-	if name := n.hostName(); name != "" && n.topology.cfg.Dialer == nil { // beyond a tunnel, the name can mean other hosts
+	// A custom Dialer, such as a tunnel, may resolve the name differently.
+	if name := n.hostName(); name != "" && n.topology.cfg.Dialer == nil {
 		for _, a := range n.topology.hostsOf(ctx, name) {
 			byFamily[a.Is4()] = append(byFamily[a.Is4()], a.String())
 		}
@@ -52,15 +55,16 @@ func (n *Node) hosts(ctx context.Context) []string {
 	return []string{""}
 }
 
-// nameWatch tells from one answer to the next whether a name has left the server that it led to.
+// nameWatch compares successive DNS lookups, to detect that a host name has moved to other hosts.
 type nameWatch struct {
-	known []netip.Addr // the connected host, or else what the name led to at first; empty: not known yet
-	left  bool         // the last answer had none of them
+	known []netip.Addr // the connected host, or else the first lookup result; may be empty
+	left  bool         // the last lookup returned none of the known hosts
 }
 
-// moved takes an answer, and is true at the second one in a row that has none of the known hosts.
+// moved records the result of a lookup. It reports whether this lookup and the previous lookup both
+// returned none of the known hosts.
 func (w *nameWatch) moved(hosts []netip.Addr) bool {
-	if len(hosts) == 0 { // the service of names is down, say
+	if len(hosts) == 0 { // the lookup failed, for example because DNS is down
 		return false
 	}
 	if len(w.known) == 0 {
@@ -71,9 +75,9 @@ func (w *nameWatch) moved(hosts []netip.Addr) bool {
 	return before && w.left
 }
 
-// watchName is the goroutine that looks up the host name of a configured address, and checks the
-// address when the name has moved. The old server may go on, but new clients and Redisson's go to
-// the new host, and a lock at the old server would not exclude them.
+// watchName regularly resolves the host name of a configured address, and checks the address when
+// the name has moved. The old server may still work, but new clients and Redisson clients connect
+// to the new host. A lock on the old server would not exclude them.
 func (m *addressMonitor) watchName() {
 	t, n := m.node.topology, m.node
 	watch, warned := nameWatch{known: t.hostsOf(t.life, n.hostName())}, false
@@ -95,14 +99,14 @@ func (m *addressMonitor) watchName() {
 			}
 			warned = err != nil
 		case watch.left:
-			pause = min(pause, lookTwice)
+			pause = min(pause, confirmLookupDelay)
 		default:
 			warned = false
 		}
 	}
 }
 
-// hostsOf looks a name up; none when it can't be found.
+// hostsOf resolves a host name. It returns nil if the lookup fails.
 func (t *Topology) hostsOf(ctx context.Context, name string) []netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)
 	defer cancel()

@@ -1,44 +1,55 @@
-// Package topology knows where the masters are, and takes each request to the one that serves its
-// lock. Package conn has the connections, and package layout decides what follows from the answers
-// of the servers. Package replication decides whether a write counts.
+// Package topology finds the masters, and sends each request to the master that serves its lock.
+// Package conn owns the connections. Package layout interprets the servers' replies, without I/O.
+// Package replication decides whether a write is safe from a failover.
 //
-// # Layout
+// # Finding the masters
 //
-// A layout says which node serves a slot: one master for all slots, or, on a cluster, one for each
-// of the 16384. It is a value that is replaced and never changed, so a request reads it without a
-// lock. Requests follow MOVED and ASK by themselves, and tell the refresher that the layout is out
-// of date.
+// A layout (type routes) says which node serves each of a cluster's 16384 hash slots. Outside a
+// cluster, one master serves all keys. A layout is immutable and is replaced as a whole, so
+// requests read it without a mutex.
 //
-// The refresher is one goroutine that asks the servers where the masters are: every scan interval,
-// and at short intervals for a while after a request met trouble. A request of which nothing ran
-// waits for its next answer, and goes on if that names another master. So does one that was queued.
+// A scan queries the servers once for the current layout. The first scan begins with the seeds,
+// which are the configured addresses. The discovery interface has an implementation for each way
+// to scan: clusterDiscovery, sentinelDiscovery and replicatedDiscovery. The other modes have one
+// address for the master, and do not scan.
+//
+// The refresher is the goroutine that runs the scans and installs their layouts. It scans every
+// ScanInterval, once after a MOVED reply, and at short intervals for a while after a failure.
+//
+// [Send] follows MOVED and ASK without waiting for a scan. If a request could not be sent, or was
+// refused because the layout is out of date, Send waits for the next scan. It resends the request
+// if that scan finds another master. Requests that were queued for the old master are resent too.
 //
 // # One address
 //
-// A [Node] is one server process, and an address is only the way to ask who the master is. Single,
-// Primary, MasterSlave and each address of Replicated follow the same three rules:
+// A [Node] is one server process, but its address can lead to another process later. Each node has
+// an addressMonitor to detect that change. The modes Single, Primary and MasterSlave, and each
+// address of Replicated, follow three rules:
 //
-//  1. Each new connection learns whom it has reached (identify). A node uses only connections to
-//     its own process (admit).
-//  2. On any doubt, a new connection asks the address again (check). Doubts are a write that
-//     is refused for the server's state, a missing replica, a broken or silent connection, a name
-//     that resolves elsewhere, and no master among the nodes. Except with Single, the address is
-//     also asked once a minute without a doubt (checkRegularly).
-//  3. A promoted replica that answers there replaces the whole node (succeed). Any other master is
-//     a rival, and does so only if the node's process is gone, or the address leads only to the
-//     rival. [layout.Encounter.Judge] decides that without I/O.
+//  1. Each new connection identifies its server (Node.identify). A node uses only connections to
+//     its own process (Node.admit).
+//  2. After a check request, the monitor opens a new connection to find out where the address leads
+//     (addressMonitor.check). These events cause a check: a server refuses writes, a replica is
+//     missing, a connection is broken or silent, the host name resolves to other hosts, or no node
+//     is a master. Except with Single, the monitor also checks once a minute.
+//  3. If the address leads to a promoted replica, that server is the successor, and a new node
+//     replaces the old node (Topology.replaceNode). Any other master is called a rival. A rival
+//     replaces the node only if the node's process is gone, or if the address keeps leading only
+//     to the rival. [layout.Encounter.Judge] makes this decision.
 //
-// The servers of sentinels and of a cluster follow rule 1, and are known by their hosts.
+// With sentinels or a cluster, nodes follow rule 1, and the host identifies the server.
 //
-// # Messages
+// # Pub/sub
 //
-// On a cluster each master is asked whether it knows sharded messages, since the nodes can be of
-// different versions. Its answer decides how the messages of its slots are published and listened
-// to. A cluster of one shard also serves clients that take it for a single server. So there,
-// messages travel both ways if the server allows it, whatever the configured mode.
+// The nodes of a cluster can run different versions, so pubSubSupport tests each master for sharded
+// pub/sub. The result decides how the client publishes and subscribes in that master's slots.
+// Other clients may treat a cluster of one shard as a single server. In such a cluster, this client
+// therefore uses both plain and sharded pub/sub, if the server allows both and sharded pub/sub is
+// not switched off.
 //
-// # Trouble
+// # Failures
 //
-// Every request has its own bound, and none is sent a second time here unless the server said that
-// it ran nothing, as by MOVED, TRYAGAIN or NOSCRIPT. All else is for the engine to settle.
+// Every request has its own timeout. This package resends a lock's request only if the request
+// certainly did not run, as after MOVED, TRYAGAIN or NOSCRIPT. Package engine resolves the requests
+// whose outcome is unknown.
 package topology

@@ -9,68 +9,71 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
-// gather asks nodes side by side and returns the good answers: all of them, or those that came
-// until shortly after they were enough, or within a time. It waits longer only for the first one.
-// While it waits for a silent node, it asks those again that have failed, since they can be back
-// long before. The error is that of all nodes that failed.
+// gather queries nodes concurrently, and returns the successful replies. It returns when every node
+// has replied or failed, gracePeriod after enough returns true, or at the timeout. If no query has
+// succeeded by the timeout, gather keeps waiting. If all nodes fail or ctx ends, the returned error
+// joins the errors of the nodes.
 //
-// The questions go on when they are not waited for any more: to end one would end a connection that
-// others wait for too.
+// While gather waits for a silent node, it retries the nodes that have failed, because they may
+// recover much sooner.
+//
+// Queries in flight continue after gather returns. Cancelling a query would close a connection that
+// other requests also use.
 func gather[T any](
-	ctx context.Context, patience time.Duration, nodes []*Node, ask func(context.Context, *Node) (T, error), enough func([]T) bool,
+	ctx context.Context, timeout time.Duration, nodes []*Node, query func(context.Context, *Node) (T, error), enough func([]T) bool,
 ) ([]T, error) {
-	type answer struct {
+	type result struct {
 		node  int
 		value T
 		err   error
 	}
-	answers := make(chan answer, len(nodes)) // a node has one open question at most
-	over, end := context.WithCancel(ctx)
+	results := make(chan result, len(nodes)) // each node has at most one query in flight
+	retrying, end := context.WithCancel(ctx)
 	defer end()
-	askNode := func(i int) {
-		v, err := ask(context.Background(), nodes[i]) // nobody may read the context of Open after its return
-		answers <- answer{i, v, err}
+	queryNode := func(i int) {
+		v, err := query(context.Background(), nodes[i]) // ctx may belong to Open's caller, and must not be used after Open returns
+		results <- result{i, v, err}
 	}
 	for i := range nodes {
-		go askNode(i)
+		go queryNode(i)
 	}
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	var good []T
+	var replies []T
 	heard, failures := make([]bool, len(nodes)), make([]error, len(nodes))
 	for sufficient := false; slices.Contains(heard, false); {
 		select {
-		case a := <-answers:
-			heard[a.node], failures[a.node] = true, a.err
-			if a.err != nil {
+		case r := <-results:
+			heard[r.node], failures[r.node] = true, r.err
+			if r.err != nil {
 				go func() {
-					if conn.Sleep(over, maxGap) {
-						askNode(a.node)
+					if conn.Sleep(retrying, maxBackoff) {
+						queryNode(r.node)
 					}
 				}()
 				continue
 			}
-			good = append(good, a.value)
-			if !sufficient && enough(good) {
+			replies = append(replies, r.value)
+			if !sufficient && enough(replies) {
 				sufficient = true
-				timer.Reset(waitForRest)
+				timer.Reset(gracePeriod)
 			}
 		case <-timer.C:
-			if len(good) > 0 {
-				return good, nil
+			if len(replies) > 0 {
+				return replies, nil
 			}
-			timer.Reset(waitForRest)
+			timer.Reset(gracePeriod)
 		case <-ctx.Done():
 			for i, n := range nodes {
 				if err := n.Server.NotSent(ctx.Err()); !heard[i] && conn.SilentLookup(err) != nil {
 					failures[i] = err
 				}
 			}
-			return good, errors.Join(errors.Join(failures...), conn.EndOf(ctx))
+			return replies, errors.Join(errors.Join(failures...), conn.EndOf(ctx))
 		}
 	}
-	if len(good) > 0 {
-		return good, nil
+	if len(replies) > 0 {
+		return replies, nil
 	}
 	return nil, errors.Join(failures...)
 }

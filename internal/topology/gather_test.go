@@ -29,10 +29,10 @@ func TestAnswersAreWaitedForUntilTheyAreEnough(t *testing.T) {
 		after   time.Duration
 	}{
 		"AllAnswer":       {map[string]answer{"a": {}, "b": {after: time.Second}}, "", []string{"a", "b"}, time.Second},
-		"OneIsFrozen":     {map[string]answer{"a": {after: 1}, "b": {after: time.Hour}}, "a", []string{"a"}, 1 + waitForRest},
-		"TheLastDecides":  {map[string]answer{"a": {}, "b": {after: time.Second}, "c": {after: time.Hour}}, "b", []string{"a", "b"}, time.Second + waitForRest},
+		"OneIsFrozen":     {map[string]answer{"a": {after: 1}, "b": {after: time.Hour}}, "a", []string{"a"}, 1 + gracePeriod},
+		"TheLastDecides":  {map[string]answer{"a": {}, "b": {after: time.Second}, "c": {after: time.Hour}}, "b", []string{"a", "b"}, time.Second + gracePeriod},
 		"NoneDecides":     {map[string]answer{"a": {}, "b": {after: time.Hour}}, "", []string{"a"}, patience},
-		"TheFirstIsLate":  {map[string]answer{"a": {after: patience + 1}, "b": {after: time.Hour}}, "", []string{"a"}, patience + waitForRest},
+		"TheFirstIsLate":  {map[string]answer{"a": {after: patience + 1}, "b": {after: time.Hour}}, "", []string{"a"}, patience + gracePeriod},
 		"TheOthersFail":   {map[string]answer{"a": {err: errDown}, "b": {after: 1}}, "", []string{"b"}, 1},
 		"AllFail":         {map[string]answer{"a": {err: errDown}, "b": {err: errDown}}, "", nil, 0},
 		"TheContextEnds":  {map[string]answer{"a": {after: time.Hour}}, "", nil, 10 * time.Second},
@@ -83,6 +83,6 @@ func TestServerThatIsBackIsHeardBesideASilentOne(t *testing.T) {
 		}, func([]*Node) bool { return true })
 		require.NoError(t, err)
 		require.Same(t, back, got[0])
-		require.LessOrEqual(t, time.Since(began), time.Second+maxGap+waitForRest)
+		require.LessOrEqual(t, time.Since(began), time.Second+maxBackoff+gracePeriod)
 	})
 }

@@ -13,21 +13,24 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// lookUpAgain is how long a host name that can't be found is not looked up again.
-const lookUpAgain = time.Minute
+// lookupRetryDelay is the minimum time between two lookups of a host name that does not resolve.
+const lookupRetryDelay = time.Minute
 
-// hostNameBook knows which of the names that a cluster's nodes have can be used. Nodes in
-// containers often have names that only the others know.
+// hostNameBook records which host names of cluster nodes this client can resolve. Nodes in
+// containers often announce names that resolve only inside the container network.
 type hostNameBook struct {
-	mu     sync.Mutex
-	found  map[string]bool      // stays true, so that a node is not dialled by turns
-	asked  map[string]time.Time // when a name was looked up last
-	nodeOf map[string]string    // the host names of nodes that are dialled by their IP addresses
+	mu       sync.Mutex
+	found    map[string]bool      // names that have resolved; never reset, so addresses stay stable
+	lookedUp map[string]time.Time // when each name was last looked up
+	nameOf   map[string]string    // maps ip:port to the host name, for nodes dialled by IP address
 }
 
-// reachableNames returns the names, as host:port, by which nodes are dialled: those that can be
-// looked up. With a mapper, which knows one of the two forms, these are all names with TLS, since
-// certificates are mostly made out to names, and none without.
+// reachableNames returns the host:port names to dial in place of the nodes' IP addresses. Normally
+// these are the names that resolve.
+//
+// A NATMapper expects either names or IP addresses, so with a mapper the choice does not depend on
+// DNS. The client then uses all names with TLS, because most certificates are issued for names, and
+// no names without TLS.
 func (c *clusterDiscovery) reachableNames(nodes []layout.ClusterNode) map[string]bool {
 	t := c.topology
 	names := make(map[string]bool)
@@ -53,29 +56,30 @@ func (c *clusterDiscovery) reachableNames(nodes []layout.ClusterNode) map[string
 		case b.found[host]:
 			names[n.Name] = true
 		case host != "" && n.Redirect != "":
-			if b.nodeOf == nil {
-				b.nodeOf = make(map[string]string)
+			if b.nameOf == nil {
+				b.nameOf = make(map[string]string)
 			}
-			b.nodeOf[n.Redirect] = host
+			b.nameOf[n.Redirect] = host
 		}
 	}
 	return names
 }
 
-// of returns the host name of a node that is dialled by its IP address, if the node has a name.
-func (b *hostNameBook) of(address string) []string {
+// namesOf returns the host name of a node that is dialled by IP address, or nil if it has no name.
+func (b *hostNameBook) namesOf(address string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if name := b.nodeOf[address]; name != "" {
+	if name := b.nameOf[address]; name != "" {
 		return []string{name}
 	}
 	return nil
 }
 
-// lookUp finds out whether a name can be used, unless that is known.
+// lookUp resolves a host name and records whether that worked. It skips a name that has resolved
+// before, or that has failed within lookupRetryDelay.
 func (b *hostNameBook) lookUp(ctx context.Context, host string, timeout time.Duration) {
 	b.mu.Lock()
-	known := b.found[host] || time.Since(b.asked[host]) < lookUpAgain
+	known := b.found[host] || time.Since(b.lookedUp[host]) < lookupRetryDelay
 	b.mu.Unlock()
 	if known {
 		return
@@ -86,13 +90,14 @@ func (b *hostNameBook) lookUp(ctx context.Context, host string, timeout time.Dur
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.found == nil {
-		b.found, b.asked = make(map[string]bool), make(map[string]time.Time)
+		b.found, b.lookedUp = make(map[string]bool), make(map[string]time.Time)
 	}
-	b.found[host], b.asked[host] = err == nil && len(addresses) > 0, time.Now()
+	b.found[host], b.lookedUp[host] = err == nil && len(addresses) > 0, time.Now()
 }
 
-// acceptNames lets a server that is dialled by its IP address show a certificate for a name: its
-// own one, or that of a configured server. Certificates seldom have IP addresses.
+// acceptNames returns the TLS configuration for an address. If the host is an IP address, the
+// result also accepts a certificate for the node's host name or for a configured host name, because
+// certificates rarely list IP addresses.
 func (t *Topology) acceptNames(c *tls.Config, address string) *tls.Config {
 	ip, _, _ := net.SplitHostPort(address)
 	if !conn.IsIP(ip) || c == nil || c.ServerName != "" || c.InsecureSkipVerify {
@@ -100,7 +105,7 @@ func (t *Topology) acceptNames(c *tls.Config, address string) *tls.Config {
 	}
 	var names []string
 	if t.cluster != nil {
-		names = t.cluster.names.of(address)
+		names = t.cluster.names.namesOf(address)
 	}
 	for _, seed := range t.seeds() {
 		host, _, _ := net.SplitHostPort(seed)
@@ -113,7 +118,7 @@ func (t *Topology) acceptNames(c *tls.Config, address string) *tls.Config {
 	}
 	verifyAlso := c.VerifyConnection
 	c = c.Clone()
-	c.ServerName, c.InsecureSkipVerify = names[0], true // the check below takes the place of the usual one
+	c.ServerName, c.InsecureSkipVerify = names[0], true // VerifyConnection below replaces the standard verification
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := verify(state, c.RootCAs, append([]string{ip}, names...)); err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
@@ -126,7 +131,7 @@ func (t *Topology) acceptNames(c *tls.Config, address string) *tls.Config {
 	return c
 }
 
-// verify checks that a certificate is good for one of the names.
+// verify returns nil if the server's certificate is valid for at least one of the names.
 func verify(state tls.ConnectionState, roots *x509.CertPool, names []string) (err error) {
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, certificate := range state.PeerCertificates[1:] {

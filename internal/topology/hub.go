@@ -9,19 +9,21 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// newHub needs Node.mu. If the node before n has reported the loss of its connection for messages,
-// the hub reports its own first connection as the end of that loss.
+// newHub creates the hub for a node's plain or sharded subscriptions. The caller must hold Node.mu.
+//
+// n may have replaced a node that reported a lost pub/sub connection. The new hub then reports its
+// first connection as a reconnect, so that the reported outage ends.
 func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
-	inherited := n.messagesLost[sharded] // from now on only for the hub's goroutine
+	inherited := n.pubSubLostAt[sharded] // after this line, only the hub's goroutine uses inherited
 	changed := func(lost error, after time.Duration) {
 		inherited = time.Time{}
 		n.mu.Lock()
-		delete(n.messagesLost, sharded)
+		delete(n.pubSubLostAt, sharded)
 		if lost != nil {
-			n.messagesLost[sharded] = time.Now()
+			n.pubSubLostAt[sharded] = time.Now()
 		}
 		n.mu.Unlock()
-		t.listens(n.address, lost, after)
+		t.listening(n.address, lost, after)
 	}
 	connect := func(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 		client, release, err := n.dedicate(ctx)
@@ -36,14 +38,15 @@ func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
 	})
 }
 
-// awaitedMessages is the part of Node.messagesLost for which calls still wait.
-func (n *Node) awaitedMessages() map[bool]time.Time {
+// pubSubOutages returns the entries of n.pubSubLostAt for the hubs that are disconnected and still
+// have waiters.
+func (n *Node) pubSubOutages() map[bool]time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	awaited := make(map[bool]time.Time)
 	for sharded, hub := range n.hubs {
 		if stats := hub.Stats(); stats.Members > 0 && !stats.Connected {
-			awaited[sharded] = n.messagesLost[sharded]
+			awaited[sharded] = n.pubSubLostAt[sharded]
 		}
 	}
 	return awaited

@@ -14,20 +14,21 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// infoTries is how many of a client's first connections must end at INFO until it goes without.
+// infoTries is how often the server may close a new connection at INFO before the client stops
+// sending INFO on new connections.
 const infoTries = 3
 
-// process is what a node knows of its server. Node.mu guards it.
+// process describes the server process that a node stands for. Node.mu guards it.
 type process struct {
 	layout.Identity
-	// bound is set by the node's first connection. Before that, Identity is zero, or is that of the
-	// server for which the node was made.
+	// bound is true once the node has accepted a connection for use, and not only for a check. Until
+	// then, Identity is zero or describes the server that the node expects.
 	bound bool
-	// rivalled is since when checks have met a rival, and no new connection has reached the process;
-	// zero: that is not so.
-	rivalled time.Time
-	// missed says that the last new connection has reached another server.
-	missed bool
+	// rivalSince is when a check first reached a rival master instead of this process. It is reset to
+	// zero when a new connection reaches this process.
+	rivalSince time.Time
+	// reachedOther is true if the latest new connection reached another server.
+	reachedOther bool
 }
 
 // purpose says why a connection was made.
@@ -35,30 +36,32 @@ type purpose uint8
 
 const (
 	forRequests  purpose = iota
-	asLastResort         // for requests, after several tries that met only other servers
-	forSideWork          // for messages, WAIT or lone requests
-	forCheck             // only to see where the address leads
-	forMovedName         // as forCheck, after lookups have shown that the host name leads elsewhere
+	asLastResort         // for requests, after several dials reached only other servers
+	forAuxiliary         // for pub/sub, for WAIT, or as the synchronous connection
+	forCheck             // only to check which server the address leads to
+	forMovedName         // for a check after DNS has shown that the host name has moved
 )
 
 func (p purpose) isCheck() bool { return p == forCheck || p == forMovedName }
 
-// Identity is what the node's server has last said about itself on a new connection.
+// Identity returns what the node's server reported about itself on the latest new connection.
 func (n *Node) Identity() layout.Identity {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.process.Identity
 }
 
-// asksIdentity reports whether new connections ask for INFO. Sentinels and a cluster name their
-// servers, so there the host is enough, unless the server's age matters.
-func (n *Node) asksIdentity() bool {
+// needsIdentity reports whether new connections send INFO to identify the server. Sentinels and
+// cluster nodes report each server's address, so these modes need INFO only to read the uptime for
+// RestartDelay.
+func (n *Node) needsIdentity() bool {
 	t := n.topology
 	return n.followsAddress() && t.closedAtINFO.Load() < infoTries || n.as == asDataServer && t.cfg.RestartDelay > 0
 }
 
-// redialsAfter counts an error of identify, and reports whether to connect again at once. Some
-// proxies close the connection at a command that they do not know, and Single works without INFO.
+// redialsAfter reports whether to dial again immediately after identify has failed with err, and
+// counts these failures. Some proxies close the connection when they get an unknown command such as
+// INFO, and config.Single can work without INFO.
 func (n *Node) redialsAfter(err error) bool {
 	t := n.topology
 	if !conn.ClosedByServer(err) || t.discovery != nil || t.Replicates() || t.cfg.RestartDelay > 0 || !n.Identity().Started.IsZero() {
@@ -68,15 +71,15 @@ func (n *Node) redialsAfter(err error) bool {
 	return true
 }
 
-// identify asks the server of a connection who it is. A lasting refusal of INFO is no error, and
-// leaves a part of the identity empty.
+// identify reads the server's identity with INFO. If the server refuses INFO permanently, for
+// example because of an ACL, identify leaves the affected fields empty and returns no error.
 func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Identity, error) {
-	if !n.asksIdentity() {
+	if !n.needsIdentity() {
 		return layout.Identity{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 	defer cancel()
-	var sections [2]string // before Redis 7, INFO takes one section
+	var sections [2]string // before Redis 7, INFO accepts only one section per call
 	for i, result := range c.DoMulti(ctx, c.B().Info().Section("server").Build(), c.B().Info().Section("replication").Build()) {
 		text, err := infoText(result)
 		if err != nil {
@@ -87,7 +90,7 @@ func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Id
 	return layout.ReadIdentity(sections[0], sections[1], time.Now()), nil
 }
 
-// infoText returns the text of a reply to INFO. The text is empty after a lasting refusal.
+// infoText returns the text of an INFO reply, or "" if the server refuses INFO permanently.
 func infoText(result rueidis.RedisResult) (string, error) {
 	text, err := result.ToString()
 	if result.NonRedisError() != nil || reply.Of(err).Temporary() {
@@ -99,13 +102,14 @@ func infoText(result rueidis.RedisResult) (string, error) {
 	return text, nil
 }
 
-// originOf asks another master than the node's own whether it has been a replica. A request that
-// fails is an error, because a stale copy could pass for a successor by its age.
-func (n *Node) originOf(c rueidis.CommandClient, met layout.Identity) (layout.Origin, error) {
+// originOf returns whether the reached server has been a replica. It sends a query only if that
+// server is a master other than the node's own process. A failed query is an error: judged by
+// uptime alone, a server that was started from old data could look like a promoted replica.
+func (n *Node) originOf(c rueidis.CommandClient, reached layout.Identity) (layout.Origin, error) {
 	known := n.Identity()
-	otherMaster := !met.Replica && known.History != "" && met.History != "" && !known.SameProcess(met)
-	if !otherMaster || !n.followsAddress() || met.Origin != layout.OriginUnknown {
-		return met.Origin, nil
+	otherMaster := !reached.Replica && known.History != "" && reached.History != "" && !known.SameProcess(reached)
+	if !otherMaster || !n.followsAddress() || reached.Origin != layout.OriginUnknown {
+		return reached.Origin, nil
 	}
 	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout)
 	defer cancel()
@@ -113,27 +117,28 @@ func (n *Node) originOf(c rueidis.CommandClient, met layout.Identity) (layout.Or
 	return layout.ReadOrigin(stats), err
 }
 
-// admit returns nil if a new connection has reached the node's own process. If the connection has
-// reached a successor, admit replaces the node and returns [replication.ErrRerouted]. For any other
-// server it returns errOtherServer, or the error of the request to that server.
-func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) error {
+// admit decides whether the node may use a new connection. It returns nil if the connection has
+// reached the node's own process. If the connection has reached a successor, admit replaces the
+// node and returns [replication.ErrRerouted]. For any other server it returns errOtherServer or
+// errRival, or the error of a query to that server.
+func (n *Node) admit(c rueidis.CommandClient, reached layout.Identity, why purpose) error {
 	if n.isReplaced() {
 		return replication.ErrRerouted
 	}
-	if met.Replicated {
-		n.topology.metReplication.Store(true)
+	if reached.Replicated {
+		n.topology.sawReplication.Store(true)
 	}
-	origin, err := n.originOf(c, met)
+	origin, err := n.originOf(c, reached)
 	if err != nil {
 		return err
 	}
-	met.Origin = origin
-	verdict := n.record(n.judge(c, met, why), met, why)
+	reached.Origin = origin
+	verdict := n.record(n.judge(c, reached, why), reached, why)
 	if verdict == layout.Move || verdict == layout.Inherit {
-		n.topology.succeed(n, met, verdict == layout.Inherit)
+		n.topology.replaceNode(n, reached, verdict == layout.Inherit)
 		return replication.ErrRerouted
 	}
-	demoted := met.Replica && n.followsAddress() && n.isMaster() && n.topology.metMaster.Load()
+	demoted := reached.Replica && n.followsAddress() && n.isMaster() && n.topology.sawMaster.Load()
 	if !why.isCheck() && (verdict != layout.Same || demoted) {
 		n.monitor.requestCheck()
 		n.topology.RequestRefresh() // another address may lead to the node's process
@@ -148,46 +153,49 @@ func (n *Node) admit(c rueidis.CommandClient, met layout.Identity, why purpose) 
 	}
 }
 
-// judge collects the facts for [layout.Encounter.Judge]. Mostly the ids match, and nothing is sent.
-func (n *Node) judge(c rueidis.CommandClient, met layout.Identity, why purpose) layout.Verdict {
+// judge compares the reached server with the node's own process, and returns the verdict of
+// [layout.Encounter.Judge]. Usually the ids match, and judge sends nothing. Otherwise it may query
+// the node's process again, and run testWrite.
+func (n *Node) judge(c rueidis.CommandClient, reached layout.Identity, why purpose) layout.Verdict {
 	n.mu.Lock()
 	known := n.process
 	n.mu.Unlock()
 	current, balanced := n.Server.Current(), n.followsAddress() && known != process{} && n.topology.MayFailOver()
 	e := layout.Encounter{
-		Known: known.Identity, Met: met, ReplicaList: n.Writes.ReplicaList(), Connected: current != nil, Unasked: balanced,
+		Known: known.Identity, Met: reached, ReplicaList: n.Writes.ReplicaList(), Connected: current != nil, Unasked: balanced,
 		Doubted: why.isCheck(), NameMoved: why == forMovedName, LastResort: why == asLastResort || known == process{},
 	}
-	if !known.rivalled.IsZero() {
-		e.Alone = time.Since(known.rivalled)
+	if !known.rivalSince.IsZero() {
+		e.Alone = time.Since(known.rivalSince)
 	}
 	if verdict := e.Judge(); verdict == layout.Same || verdict == layout.Move && !known.Replica || current == nil {
 		return verdict
 	}
 	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout/2)
 	defer cancel()
-	fresh, err := n.identify(conn.AsUrgent(ctx), current) // its role and replication ids can have changed
+	fresh, err := n.identify(conn.AsUrgent(ctx), current) // the known server's role and replication ids may have changed
 	if e.Connected, e.Unasked = err == nil, balanced && conn.Broke(err); e.Connected {
 		e.Known, e.Known.Host = fresh, known.Host
 	}
 	if e.Judge() == layout.NeedsTest {
 		e.Test = n.testWrite(ctx, c, current)
-		e.BothListed = met.Host != known.Host && slices.Contains(n.hosts(ctx), known.Host)
+		e.BothListed = reached.Host != known.Host && slices.Contains(n.hosts(ctx), known.Host)
 	}
-	// A timeout at a server that is still replying shows only a long queue, so decide nothing yet.
+	// A server that times out but still sends replies is overloaded, not dead, so keep using it.
 	if ctx.Err() != nil && (err != nil || e.Test == layout.KnownRefuses) && n.Server.HeardWithin(n.topology.cfg.Timeout/4) {
 		return layout.Stay
 	}
 	return e.Judge()
 }
 
-// testWrite makes a [layout.WriteTest]. The key goes from the new connection to the known one,
-// against the direction in which a tool for migrations would copy it.
+// testWrite tests whether two connections lead to the same data. It sets a key on the new
+// connection c, and deletes the key on the known connection. The opposite direction could mislead,
+// because a migration tool may copy keys from the known server to the new server.
 func (n *Node) testWrite(ctx context.Context, c rueidis.CommandClient, known *conn.Conn) layout.WriteTest {
 	t := n.topology
-	name := t.mappedStem()
+	name := t.mappedProbePrefix()
 	if n.isMaster() {
-		name = t.nameAt(n)
+		name = t.probeNameAt(n)
 	}
 	key := probeKey(name) + ":" + uuid.NewString()
 	if c.Do(ctx, c.B().Set().Key(key).Value("").Px(t.cfg.Timeout).Build()).Error() != nil {
@@ -203,32 +211,34 @@ func (n *Node) testWrite(ctx context.Context, c rueidis.CommandClient, known *co
 	}
 }
 
-// record keeps what a verdict has shown, and returns the final verdict: a node that has never had a
-// connection need not be replaced, and takes the server of its first one. But a successor must not
-// take over a node that misses inherited replicas.
-func (n *Node) record(verdict layout.Verdict, met layout.Identity, why purpose) layout.Verdict {
+// record updates n.process after a verdict, and returns the final verdict.
+//
+// A node that has never used a connection need not be replaced: it adopts the first server that it
+// reaches, and the verdict becomes Same. But if the node is waiting for inherited replicas, a
+// successor still gets a new node, so that the successor does not wait for those replicas too.
+func (n *Node) record(verdict layout.Verdict, reached layout.Identity, why purpose) layout.Verdict {
 	adoptable := verdict == layout.Inherit || verdict == layout.Move && !n.Writes.ReplicaList().Incomplete
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p, used := &n.process, !why.isCheck()
 	if verdict == layout.Same || adoptable && used && !p.bound {
-		if p.SameProcess(met) && p.RunID != "" && p.Started.Before(met.Started) {
-			met.Started = p.Started
+		if p.SameProcess(reached) && p.RunID != "" && p.Started.Before(reached.Started) {
+			reached.Started = p.Started
 		}
-		*p = process{Identity: met, bound: p.bound || used}
+		*p = process{Identity: reached, bound: p.bound || used}
 		return layout.Same
 	}
-	p.missed = true
+	p.reachedOther = true
 	return verdict
 }
 
-// noteRival is for a check that has met a rival, and not the node's process. The first such check
-// is a doubt, so that many more follow before the client moves.
+// noteRival records that a check has reached a rival master instead of the node's process. The
+// first time, it also requests more checks, so that the client never switches after a single check.
 func (n *Node) noteRival() {
 	n.mu.Lock()
-	first := n.process.rivalled.IsZero()
+	first := n.process.rivalSince.IsZero()
 	if first {
-		n.process.rivalled = time.Now()
+		n.process.rivalSince = time.Now()
 	}
 	n.mu.Unlock()
 	if first {
@@ -236,9 +246,10 @@ func (n *Node) noteRival() {
 	}
 }
 
-// hasLostAddress reports whether the last new connection has reached another server.
+// hasLostAddress reports whether the latest new connection to the node's address reached another
+// server.
 func (n *Node) hasLostAddress() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.process.missed
+	return n.process.reachedOther
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// installLocked puts a layout in force, with the present node of each master's address, and reports
-// whether that changes anything. It needs Topology.routing.
+// installLocked makes next the current layout, and reports whether the layout has changed. It looks
+// up each master by address again, because the node may have been replaced since the scan. The
+// caller must hold Topology.routing.
 func (t *Topology) installLocked(next routes) (changed bool) {
 	next.masters = slices.Clone(next.masters)
 	for i, n := range next.masters {
@@ -20,11 +21,11 @@ func (t *Topology) installLocked(next routes) (changed bool) {
 		return false
 	}
 	t.layout.Store(&next)
-	if len(before.masters) > 0 || before.slots != nil { // else it is the first layout
+	if len(before.masters) > 0 || before.slots != nil { // the first layout is not reported as a change
 		t.log.Info("the masters have changed", "masters", t.Addresses())
 		t.changed(func(key string) bool {
 			slot := config.Slot(key)
-			return before.master(slot) != next.master(slot) || before.shards(slot) != next.shards(slot)
+			return before.master(slot) != next.master(slot) || before.isSharded(slot) != next.isSharded(slot)
 		})
 	}
 	for _, n := range before.masters {
@@ -36,24 +37,24 @@ func (t *Topology) installLocked(next routes) (changed bool) {
 	return true
 }
 
-// retire closes the connections of servers that nobody has named for a while. Those that the config
-// names stay: where all servers have gone and come again under other addresses, these are asked.
+// retire closes and removes the nodes that no scan has listed for retireAfter. It keeps the seeds,
+// because the client needs them if all servers come back at new addresses.
 func (t *Topology) retire(masters []string) {
-	named := slices.Concat(masters, t.seeds(), t.discovery.knownServers())
+	listed := slices.Concat(masters, t.seeds(), t.discovery.knownServers())
 	for _, n := range t.Masters() {
 		for _, p := range t.membershipOf(n).Peers {
-			named = append(named, p.Address)
+			listed = append(listed, p.Address)
 		}
 	}
 	var gone []*Node
 	t.mu.Lock()
 	for key, n := range t.nodes {
 		switch {
-		case slices.Contains(named, key.address):
-			n.unseen = time.Time{}
-		case n.unseen.IsZero():
-			n.unseen = time.Now()
-		case time.Since(n.unseen) > retireAfter:
+		case slices.Contains(listed, key.address):
+			n.unlistedSince = time.Time{}
+		case n.unlistedSince.IsZero():
+			n.unlistedSince = time.Now()
+		case time.Since(n.unlistedSince) > retireAfter:
 			delete(t.nodes, key)
 			gone = append(gone, n)
 		}

@@ -9,24 +9,25 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// loadRefusalLasts is for how long a server that does not tell its load is not asked again.
-const loadRefusalLasts = 5 * time.Minute
+// loadRetryDelay is how long ReadLoad stops sending a command that the server does not support.
+const loadRetryDelay = 5 * time.Minute
 
-// loadSupport is what a node has learnt from its questions about the server's load.
+// loadSupport records which of ReadLoad's commands a server supports.
 type loadSupport struct {
-	answered       bool      // so a connection that breaks later is no refusal
-	noInfo, noTime time.Time // until when the command is not sent
+	replied                      bool      // INFO has worked, so a closed connection does not mean "unsupported"
+	skipInfoUntil, skipTimeUntil time.Time // INFO and TIME are not sent before these times
 }
 
-// ReadLoad asks the server how much time its scripts have taken. known is false if the server does
-// not say, or does not reply within the command timeout. Only one goroutine at a time may call it.
+// ReadLoad returns the total time that the server has spent in scripts. known is false if the
+// server does not report that time, or does not reply within the command timeout. ReadLoad is not
+// safe for concurrent use.
 func (n *Node) ReadLoad(ctx context.Context) (r layout.ScriptReading, known bool) {
 	support := &n.loadSupport
-	if time.Now().Before(support.noInfo) {
+	if time.Now().Before(support.skipInfoUntil) {
 		return r, false
 	}
 	commands := [][]string{{"INFO", "commandstats"}, {"TIME"}}
-	if time.Now().Before(support.noTime) {
+	if time.Now().Before(support.skipTimeUntil) {
 		commands = commands[:1]
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
@@ -36,25 +37,25 @@ func (n *Node) ReadLoad(ctx context.Context) (r layout.ScriptReading, known bool
 		return r, false
 	}
 	if err := results[len(results)-1].NonRedisError(); err != nil {
-		if conn.ClosedByServer(err) && !support.answered {
-			support.noInfo = time.Now().Add(loadRefusalLasts)
+		if conn.ClosedByServer(err) && !support.replied {
+			support.skipInfoUntil = time.Now().Add(loadRetryDelay)
 		}
 		return r, false
 	}
 	text, err := results[0].ToString()
 	if r.Total, known = layout.Info(text).ScriptTime(); !known {
 		if !reply.Of(err).Temporary() {
-			support.noInfo = time.Now().Add(loadRefusalLasts)
+			support.skipInfoUntil = time.Now().Add(loadRetryDelay)
 		}
 		return r, false
 	}
-	support.answered = true
+	support.replied = true
 	r.At = time.Now()
 	if len(results) > 1 {
 		if clock, _ := results[1].AsIntSlice(); len(clock) == 2 {
 			r.At = time.Unix(clock[0], clock[1]*int64(time.Microsecond))
 		} else {
-			support.noTime = time.Now().Add(loadRefusalLasts)
+			support.skipTimeUntil = time.Now().Add(loadRetryDelay)
 		}
 	}
 	return r, true

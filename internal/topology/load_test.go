@@ -29,6 +29,6 @@ func TestRealServerTellsTheTimeOfItsScripts(t *testing.T) {
 		}
 		require.Zero(t, share("KEYS", "*"))
 		require.Positive(t, share("EVAL", "for i = 1, 1e6 do end return 0", "0"))
-		require.Zero(t, n.loadSupport.noTime)
+		require.Zero(t, n.loadSupport.skipTimeUntil)
 	}
 }

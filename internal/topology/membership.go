@@ -11,7 +11,8 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// membership is a master's membership, and what is needed to read a vote on it. It never changes.
+// membership lists a master's replicas and voters, with the scan results that are needed to
+// interpret the voters' replies. It is immutable.
 type membership struct {
 	replication.Membership
 	claim    layout.Claim
@@ -19,17 +20,19 @@ type membership struct {
 	voting   voting // nil if there are no voters
 }
 
-// voting is implemented by the discoveries whose servers elect a new master. Its methods are safe
-// for concurrent use.
+// voting queries the servers that elect a new master. [clusterDiscovery] and [sentinelDiscovery]
+// implement it. Its methods are safe for concurrent use.
 type voting interface {
 	// queryVoter returns the view of the sentinel or master at an address.
 	queryVoter(ctx context.Context, address string) (layout.View, error)
-	// vote returns what a view, requested at the time asked, says about the master at an address.
-	vote(r *membership, v layout.View, master string, asked time.Time) replication.Vote
+	// vote returns what a voter's view says about the master at an address. queriedAt is when the
+	// query for the view was sent.
+	vote(r *membership, v layout.View, master string, queriedAt time.Time) replication.Vote
 }
 
-// storeMemberships gives each master a copy of common, with its own claim and replicas. Facts about
-// replicas that the views lack are taken from predecessor, or from the same master if that is nil.
+// storeMemberships gives each master a copy of common, completed with the master's own slots and
+// replicas. Details about a replica that the views lack are copied from predecessor's membership,
+// or from the master's previous membership if predecessor is nil.
 func (t *Topology) storeMemberships(common membership, views []layout.View, predecessor *Node) {
 	t.membership.Store(&common)
 	for _, c := range common.evidence.Claims {
@@ -61,15 +64,17 @@ func (t *Topology) configuredMembership(master layout.Role, roles []layout.Role)
 
 var noMembership membership
 
-// membershipOf also serves a node that only a redirect has named.
+// membershipOf returns a node's membership, and never nil. A node that the client knows only from a
+// redirect gets the topology's default membership.
 func (t *Topology) membershipOf(n *Node) *membership {
 	return cmp.Or(n.membership.Load(), t.membership.Load(), &noMembership)
 }
 
 var errForeignVoter = errors.New("the server is of another deployment")
 
-// askVoter queries a sentinel or a cluster's master for the [replication.Poller].
-func (t *Topology) askVoter(address string) (replication.Ballot, error) {
+// fetchBallot queries a sentinel or a cluster master for its view, on behalf of the
+// [replication.Poller]. It returns errForeignVoter if the server belongs to another deployment.
+func (t *Topology) fetchBallot(address string) (replication.Ballot, error) {
 	r := t.membership.Load()
 	v, err := r.voting.queryVoter(t.life, address)
 	if err == nil && !v.BelongsTo(r.evidence) {

@@ -10,13 +10,14 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// refusalLasts is how long a server gets no script for several locks after it has refused such a
-// script. The time is short, because a proxy's passing error can look like a refusal.
-const refusalLasts = 10 * time.Second
+// multiLockRetryDelay is how long the client sends no multi-lock script to a server that has
+// refused such a script. The delay is short, because a proxy's temporary error can look like a
+// refusal.
+const multiLockRetryDelay = 10 * time.Second
 
 // multiLockSupport records whether a node can run the scripts that take or release several locks.
 type multiLockSupport struct {
-	refusedAt atomic.Pointer[time.Time] // nil: never
+	refusedAt atomic.Pointer[time.Time] // when the server last refused such a script, or nil
 }
 
 // AllowsMultiLockScript reports whether one script may take or release the locks with these keys.
@@ -26,8 +27,8 @@ func (t *Topology) AllowsMultiLockScript(keys []string) bool {
 	return allowed
 }
 
-// AwaitMultiLockScript is like AllowsMultiLockScript, but waits for the probe if only its result is
-// missing. It returns false when ctx is done or stop is closed before.
+// AwaitMultiLockScript is like AllowsMultiLockScript, but waits for the colocation probe if the
+// decision depends on that probe. It returns false if ctx ends or stop is closed first.
 func (t *Topology) AwaitMultiLockScript(ctx context.Context, keys []string, stop <-chan struct{}) bool {
 	for began := time.Now(); ; {
 		allowed, n := t.judgeMultiLockScript(keys)
@@ -47,22 +48,22 @@ func (t *Topology) AwaitMultiLockScript(ctx context.Context, keys []string, stop
 		case <-stop:
 			return false
 		}
-		// The probe can be the client's first request after a failover.
-		if !foundNoMaster(probe.err) || !t.awaitOtherMaster(ctx, keys[0], n, t.noticed(n, probe.err), began) {
+		// The probe may be the client's first request after a failover, so retry at the new master.
+		if !foundNoMaster(probe.err) || !t.awaitOtherMaster(ctx, keys[0], n, t.noteFailure(n, probe.err), began) {
 			break
 		}
 	}
 	return t.AllowsMultiLockScript(keys)
 }
 
-// judgeMultiLockScript also returns the master of the keys, if a probe that passes there would
-// allow the script.
+// judgeMultiLockScript reports whether one script may handle all these keys. If only a successful
+// colocation probe is missing, it also returns the master to probe.
 func (t *Topology) judgeMultiLockScript(keys []string) (allowed bool, unproven *Node) {
 	n := t.Master(keys[0])
 	if n == nil || t.Literal() {
 		return false, nil
 	}
-	if at := n.multiLocks.refusedAt.Load(); at != nil && time.Since(*at) < refusalLasts {
+	if at := n.multiLocks.refusedAt.Load(); at != nil && time.Since(*at) < multiLockRetryDelay {
 		return false, nil
 	}
 	if t.Clustered() {
@@ -71,9 +72,9 @@ func (t *Topology) judgeMultiLockScript(keys []string) (allowed bool, unproven *
 	if !t.MayRouteByFirstKey() {
 		return true, nil
 	}
-	// A proxy that splits keys would write all locks to the server of the first key, where their
-	// other users do not look. Most such proxies show no replication id. That also gives away a proxy
-	// that routes by prefixes, which the probe can't detect.
+	// A sharding proxy would write all locks to the server of the first key, where other clients do
+	// not look for them. Most such proxies report no replication id. So this test also catches
+	// proxies that route by key prefix, which the colocation probe cannot detect.
 	if n.Identity().History == "" {
 		return false, nil
 	}
@@ -88,16 +89,17 @@ func allSame[T comparable](keys []string, of func(key string) T) bool {
 	return !slices.ContainsFunc(keys[1:], func(key string) bool { return of(key) != first })
 }
 
-// NoteMultiLockError remembers if the master of a key has refused a script for several locks. A
-// forbidden key is not remembered, because the ACL may allow the names of other multi-locks.
+// NoteMultiLockError pauses multi-lock scripts at the master of a key, if err shows that the master
+// refuses them. It ignores an ACL error about a key, because the ACL may allow the keys of other
+// multi-locks.
 func (t *Topology) NoteMultiLockError(key string, err error) {
 	if n := t.Master(key); n != nil && RefusesScript(err) && !reply.Of(err).KeyForbidden() {
 		n.multiLocks.refusedAt.Store(new(time.Now()))
 	}
 }
 
-// RefusesScript reports whether the error of a script for several locks may concern only that
-// script, so that a script for each lock can still succeed.
+// RefusesScript reports whether err may mean that the server refuses only the multi-lock script. A
+// separate script for each lock may then still succeed.
 func RefusesScript(err error) bool {
 	r := reply.Of(err)
 	return r.KeysRefused() || r.Kind == reply.Forbidden

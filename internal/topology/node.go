@@ -14,50 +14,53 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// Node is one server process and the connections to it, which are made when they are needed first.
-// When its address leads to another process, a new Node takes its place.
+// Node is one server process and the connections to that process, which are opened on first use.
+// When the client switches to another process at the same address, a new Node replaces the old
+// Node.
 type Node struct {
-	Server       *conn.Server
-	topology     *Topology
-	address      string
-	as           askedAs
-	Writes       *replication.Master
-	Window       *window.Window // for new grants
-	multiLocks   multiLockSupport
-	colocation   colocation
-	loadSupport  loadSupport
-	membership   atomic.Pointer[membership] // of the refresher's last answers, if it is a master
-	knowsSharded atomic.Pointer[bool]       // its answer to probeSharded, until a scan takes that
-	monitor      *addressMonitor
-	warnedYoung  sync.Once      // see checkAge
-	replaced     chan struct{}  // closed when another node has taken the address
-	work         sync.WaitGroup // of its goroutines
+	Server        *conn.Server
+	topology      *Topology
+	address       string
+	as            askedAs
+	Writes        *replication.Master
+	Window        *window.Window // limits the acquisitions in flight
+	multiLocks    multiLockSupport
+	colocation    colocation
+	loadSupport   loadSupport
+	membership    atomic.Pointer[membership] // the node's replicas and voters; set only for masters
+	shardedReply  atomic.Pointer[bool]       // the result of probeSharded, until a scan reads it
+	monitor       *addressMonitor
+	warnedRestart sync.Once      // logs the warning about RestartDelay only once
+	replaced      chan struct{}  // closed when another node has replaced this node
+	work          sync.WaitGroup // the goroutines that close waits for
 
-	// formerReplicas are the replicas of the last master, for a node that was made for a replica.
-	// formerHistory is the history that they had then.
+	// These fields are set if the address has moved from a master to a replica. They keep the replica
+	// list of that master, and the replication id that its replicas had.
 	formerReplicas []layout.Replica
 	formerHistory  string
 
-	unseen time.Time // since when no server names it any more; zero: one does. Guarded by Topology.mu
+	unlistedSince time.Time // when scans stopped listing the node, or zero; guarded by Topology.mu
 
 	mu      sync.Mutex           // guards the rest
-	hubs    map[bool]*pubsub.Hub // true for sharded channels; each is made when somebody waits
+	hubs    map[bool]*pubsub.Hub // created on first use; the key is true for sharded channels
 	closed  bool
 	process process
-	// messagesLost has, for each of the hubs, when it has reported the loss of its connection.
-	messagesLost map[bool]time.Time
+	// pubSubLostAt is when each disconnected hub reported its lost connection. It has the keys of
+	// hubs.
+	pubSubLostAt map[bool]time.Time
 }
 
-// newNode makes no connection yet. dial is nil, except for a connection that the caller brings.
+// newNode returns a node that is not connected yet. dial is nil unless the user has supplied a
+// rueidis client.
 func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node {
 	n := &Node{
 		topology: t, address: address, as: as, hubs: make(map[bool]*pubsub.Hub),
-		replaced: make(chan struct{}), messagesLost: make(map[bool]time.Time),
+		replaced: make(chan struct{}), pubSubLostAt: make(map[bool]time.Time),
 	}
 	if dial == nil {
 		dial = n.connect
 	}
-	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.vanished})
+	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.onUnreachable})
 	n.monitor = &addressMonitor{node: n, requested: make(chan struct{}, 1)}
 	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow)
 	n.Writes = replication.New(n.Server, deployment{t, n}, t.poller, t.cfg, t.log)
@@ -67,9 +70,10 @@ func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node
 // Address returns the host and port, or the socket, at which the node is dialled.
 func (n *Node) Address() string { return n.address }
 
-// vanished looks for a master's successor before a request has failed. That would take all of its
-// time where nobody refuses a connection, as at the address of a deleted pod.
-func (n *Node) vanished() {
+// onUnreachable starts the search for a new master when the client cannot connect to this master.
+// Waiting for a request to fail could take a full timeout, because some addresses drop packets
+// silently, such as the address of a deleted pod.
+func (n *Node) onUnreachable() {
 	if n.isMaster() && n.topology.MayFailOver() {
 		n.recheckMaster()
 	}
@@ -87,8 +91,8 @@ func (n *Node) spawn(work func()) {
 	}
 }
 
-// hub gives the node's subscriptions, of plain or of sharded channels; nil when the node was given
-// up.
+// hub returns the hub for the node's plain or sharded subscriptions, and creates the hub on first
+// use. It returns nil if the node was closed before that.
 func (n *Node) hub(sharded bool) *pubsub.Hub {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -98,7 +102,7 @@ func (n *Node) hub(sharded bool) *pubsub.Hub {
 	return n.hubs[sharded]
 }
 
-// subscribed says whether the node sends this client the messages of a channel.
+// subscribed reports whether this client is subscribed to a channel on the node.
 func (n *Node) subscribed(channel string, sharded bool) bool {
 	n.mu.Lock()
 	hub := n.hubs[sharded]
@@ -106,12 +110,12 @@ func (n *Node) subscribed(channel string, sharded bool) bool {
 	return hub != nil && hub.Subscribed(channel)
 }
 
-// close ends the node's connections. An attempt to connect ends with it.
+// close closes the node's connections, cancels dials in progress, and waits for its goroutines.
 func (n *Node) close() {
 	n.mu.Lock()
-	n.closed = true // from now on hubs does not change
+	n.closed = true // n.hubs no longer changes, so the loop below needs no lock
 	n.mu.Unlock()
-	for _, hub := range n.hubs { // before the connections end, which they would report as lost
+	for _, hub := range n.hubs { // close the hubs first, or they would report lost connections
 		hub.Close()
 	}
 	n.Server.Close()
@@ -119,7 +123,7 @@ func (n *Node) close() {
 	n.work.Wait()
 }
 
-// askedAs is what a server is asked as, which decides who logs in.
+// askedAs says whether a node is a data server or a sentinel. The two use different credentials.
 type askedAs int
 
 const (

@@ -10,79 +10,82 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// RunAll takes the calls to their masters, in one pipeline for each of these, side by side. Results
-// stand in the order of the calls. What is sent elsewhere by MOVED follows in a further pipeline.
-// ASK and TRYAGAIN are left to the caller, see [Unsettled]: a slot on its way must not hold up the
-// others. A pipeline may take a seat that is kept for renewals, see [Urgent].
+// RunAll sends the calls to their masters concurrently, in one pipeline per master. It returns the
+// results in the order of the calls.
+//
+// Calls that get MOVED are sent again in another pipeline. ASK and TRYAGAIN are returned as errors,
+// which [Unsettled] recognises, so that a migrating slot does not delay the other calls. The
+// pipelines have urgent priority, so they may use the in-flight slots reserved for renewals.
 func RunAll[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) []lua.Result[T] {
 	results, _ := RunAllAndNodes(ctx, t, calls)
 	return results
 }
 
-// RunAllAndNodes also returns the node that was asked last for each call.
+// RunAllAndNodes is like [RunAll], but also returns the last node that each call was sent to.
 func RunAllAndNodes[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) ([]lua.Result[T], []*Node) {
 	ctx = conn.AsUrgent(ctx)
 	results, by := make([]lua.Result[T], len(calls)), make([]*Node, len(calls))
-	due := make(map[*Node][]int)
+	pending := make(map[*Node][]int)
 	for i, call := range calls {
 		n := t.Master(call.Keys[0])
-		due[n] = append(due[n], i)
+		pending[n] = append(pending[n], i)
 	}
-	for hop := 0; len(due) > 0; hop++ {
+	for hop := 0; len(pending) > 0; hop++ {
 		r := round[T]{topology: t, calls: calls, results: results, by: by, hop: hop, next: make(map[*Node][]int)}
 		var all sync.WaitGroup
-		for n, of := range due {
-			if len(due) == 1 {
-				r.send(ctx, n, of)
+		for n, indexes := range pending {
+			if len(pending) == 1 {
+				r.send(ctx, n, indexes)
 			} else {
-				all.Go(func() { r.send(ctx, n, of) })
+				all.Go(func() { r.send(ctx, n, indexes) })
 			}
 		}
 		all.Wait()
-		due = r.next
+		pending = r.next
 	}
 	return results, by
 }
 
-// elsewhereError is a failure on a server that another one had sent the request to.
+// elsewhereError wraps the error of a call that failed after a redirect.
 type elsewhereError struct{ error }
 
 func (e *elsewhereError) Unwrap() error { return e.error }
 
-// Elsewhere says that a failure is not that of the master which the layout names, and says nothing
-// of what else is asked there.
+// Elsewhere reports whether a call of [RunAll] failed after a redirect to another server. Such an
+// error says nothing about the original master, or about other calls to that master.
 func Elsewhere(err error) bool {
 	var away *elsewhereError
 	return errors.As(err, &away)
 }
 
-// round is one pipeline to each node that has something to do.
+// round sends one pipeline to each node that has pending calls. Redirected calls form the next
+// round.
 type round[T any] struct {
 	topology *Topology
 	calls    []lua.Call[T]
-	results  []lua.Result[T] // each element belongs to the one send that has its call, as in by
-	by       []*Node         // the node that was asked last
-	hop      int             // 0: the master that the layout names
+	results  []lua.Result[T] // one per call; written only by the goroutine that sends the call
+	by       []*Node         // the last node that each call was sent to; written like results
+	hop      int             // the number of earlier rounds
 
 	mu   sync.Mutex
-	next map[*Node][]int // guarded by mu: what was sent elsewhere
+	next map[*Node][]int // the indexes of the redirected calls, by target; guarded by mu
 }
 
-// send takes some of the calls to one node and looks where those go that it does not serve.
-func (r *round[T]) send(ctx context.Context, n *Node, of []int) {
-	r.sendTo(ctx, n, of)
+// send sends the calls with the given indexes to one node, and adds the redirected calls to r.next.
+func (r *round[T]) send(ctx context.Context, n *Node, indexes []int) {
+	r.sendTo(ctx, n, indexes)
 	moved := make(map[*Node][]int)
-	for _, i := range of {
+	for _, i := range indexes {
 		result := &r.results[i]
 		if result.Err == nil {
 			continue
 		}
-		target, asking := r.topology.redirected(n, result.Err)
+		target, asking := r.topology.redirectTarget(n, result.Err)
 		if now := r.topology.Master(r.calls[i].Keys[0]); now != n && errors.Is(result.Err, replication.ErrRerouted) {
 			target = now
 		}
 		if target == nil || asking || r.hop == maxHops {
-			result.Err = r.topology.noticed(n, result.Err)
+			result.Err = r.topology.noteFailure(n, result.Err)
 			if r.hop > 0 {
 				result.Err = &elsewhereError{result.Err}
 			}
@@ -92,28 +95,28 @@ func (r *round[T]) send(ctx context.Context, n *Node, of []int) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for target, of := range moved {
-		r.next[target] = append(r.next[target], of...)
+	for target, indexes := range moved {
+		r.next[target] = append(r.next[target], indexes...)
 	}
 }
 
-func (r *round[T]) sendTo(ctx context.Context, n *Node, of []int) {
+func (r *round[T]) sendTo(ctx context.Context, n *Node, indexes []int) {
 	var link *conn.Conn
 	err := conn.ErrNoMaster
 	if n != nil {
 		link, err = n.Server.Conn(ctx)
 	}
-	for _, i := range of {
+	for _, i := range indexes {
 		r.results[i].Err, r.by[i] = err, n
 	}
 	if err != nil {
 		return
 	}
-	batch := make([]lua.Call[T], len(of))
-	for j, i := range of {
+	batch := make([]lua.Call[T], len(indexes))
+	for j, i := range indexes {
 		batch[j] = r.calls[i]
 	}
 	for j, result := range lua.RunAll(ctx, link, batch) {
-		r.results[of[j]] = result
+		r.results[indexes[j]] = result
 	}
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Probe tries on every master what locks need, and returns what became of each.
+// Probe tests on every master that the scripts and channels of locks work. It returns one error or
+// nil per master, in no particular order.
 func Probe(ctx context.Context, t *Topology) []error {
 	masters := t.Masters()
 	results := make(chan error, len(masters))
@@ -32,8 +33,8 @@ func Probe(ctx context.Context, t *Topology) []error {
 	return failures
 }
 
-// Ping runs a script on every master and writes a key there that ends at once. It says which of
-// them refuse that: they may be replicas, or full.
+// Ping runs a script and writes a short-lived key on every master. The error names each master that
+// fails, for example because it has become a replica or is out of memory.
 func Ping(ctx context.Context, t *Topology) error {
 	masters := t.Masters()
 	if len(masters) == 0 {
@@ -48,10 +49,10 @@ func Ping(ctx context.Context, t *Topology) error {
 			if conn.Broke(err) && ctx.Err() == nil {
 				err = t.ping(ctx, n)
 			}
-			if now := t.node(n.address, n.as); err != nil && now != n { // connecting has met another process
+			if now := t.node(n.address, n.as); err != nil && now != n { // the node was replaced while connecting
 				n, err = now, t.ping(ctx, now)
 			}
-			if err = t.noticed(n, err); err != nil && !strings.Contains(err.Error(), n.address) {
+			if err = t.noteFailure(n, err); err != nil && !strings.Contains(err.Error(), n.address) {
 				err = fmt.Errorf("%s: %w", n.address, err)
 			}
 			failures[i] = err
@@ -62,9 +63,9 @@ func Ping(ctx context.Context, t *Topology) error {
 }
 
 func (t *Topology) ping(ctx context.Context, n *Node) error {
-	key := probeKey(t.nameAt(n))
+	key := probeKey(t.probeNameAt(n))
 	if err := n.renewNothing(ctx, key); err != nil {
-		return t.unlessForeign(n, err)
+		return t.ignoreIfUnused(n, err)
 	}
 	if err := n.write(ctx, key); err != nil {
 		return err
@@ -72,25 +73,26 @@ func (t *Topology) ping(ctx context.Context, n *Node) error {
 	return t.connectForGrants(ctx, n)
 }
 
-// probe tries a script and the channels of a lock that nobody uses.
+// probe tests scripts and channels on one master, with the name of an unused lock.
 func (t *Topology) probe(ctx context.Context, n *Node) error {
-	name := t.nameAt(n)
+	name := t.probeNameAt(n)
 	if err := t.probeScripts(ctx, n, name); err != nil {
-		return t.unlessForeign(n, fmt.Errorf("run a first script (locks need EVAL and EVALSHA): %w", err))
+		return t.ignoreIfUnused(n, fmt.Errorf("run a first script (locks need EVAL and EVALSHA): %w", err))
 	}
-	var connecting sync.WaitGroup // beside the rest, which has the same time limit
-	var unconnected error
-	connecting.Go(func() { unconnected = t.connectForGrants(ctx, n) })
+	var connecting sync.WaitGroup // connect during the channel test, because both share one deadline
+	var connectErr error
+	connecting.Go(func() { connectErr = t.connectForGrants(ctx, n) })
 	err := t.probeChannel(ctx, n, config.Prefixed(config.ChannelPrefix, name))
 	connecting.Wait()
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // connecting has ConnectTimeout, and goes on
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // not a failure: the dial continues until ConnectTimeout
 		return err
 	}
-	return cmp.Or(err, unconnected)
+	return cmp.Or(err, connectErr)
 }
 
-// connectForGrants makes the connection on which grants wait for replicas, because the server may
-// take no further one later. Requests and waiters can do without the other connections.
+// connectForGrants opens the connection on which grants wait for replicas. It is opened early,
+// because the server may reach its connection limit later. The other additional connections can
+// wait, because requests and waiters also work without them.
 func (t *Topology) connectForGrants(ctx context.Context, n *Node) (err error) {
 	if t.Replicates() {
 		_, err = n.Server.Exclusive(ctx)
@@ -98,17 +100,18 @@ func (t *Topology) connectForGrants(ctx context.Context, n *Node) (err error) {
 	return err
 }
 
-// unlessForeign drops the refusal of a key by a master that has none of the client's locks, because
-// their prefix has a hash tag.
-func (t *Topology) unlessForeign(n *Node, err error) error {
-	if stem := t.mappedStem(); reply.Of(err).KeyForbidden() && hasTag(stem) && t.Master(stem) != n {
+// ignoreIfUnused returns err, or nil if err is an ACL error about a key at a master that the client
+// never uses. If the name mapper's prefix has a hash tag, all locks are on one master, and the
+// other masters are unused.
+func (t *Topology) ignoreIfUnused(n *Node, err error) error {
+	if prefix := t.mappedProbePrefix(); reply.Of(err).KeyForbidden() && hasTag(prefix) && t.Master(prefix) != n {
 		return nil
 	}
 	return err
 }
 
-// probeScripts also finds out whether a script may have the keys of several locks. Where it may
-// not, each key must be a literal.
+// probeScripts tests that the master runs scripts. If the master accepts a script for one lock but
+// not for two locks, probeScripts sets t.literal.
 func (t *Topology) probeScripts(ctx context.Context, n *Node, name string) error {
 	err := n.renewNothing(ctx, probeKey(name), probeKey(name)+":2")
 	if !reply.Of(err).KeysRefused() {
@@ -121,7 +124,7 @@ func (t *Topology) probeScripts(ctx context.Context, n *Node, name string) error
 	return err
 }
 
-// renewNothing renews locks that nobody holds, as the watchdog does it for others.
+// renewNothing runs the watchdog's renewal script on unused locks, as a test that changes no data.
 func (n *Node) renewNothing(ctx context.Context, locks ...string) error {
 	link, err := n.Server.Conn(ctx)
 	if err != nil {
@@ -131,7 +134,7 @@ func (n *Node) renewNothing(ctx context.Context, locks ...string) error {
 	return err
 }
 
-// write sets a key that nobody needs.
+// write tests that the server accepts writes, by setting a key that expires after a millisecond.
 func (n *Node) write(ctx context.Context, key string) error {
 	link, err := n.Server.Conn(ctx)
 	if err != nil {
@@ -140,14 +143,14 @@ func (n *Node) write(ctx context.Context, key string) error {
 	return link.Do(ctx, link.B().Set().Key(key).Value("").Px(time.Millisecond).Build()).Error()
 }
 
-// probeChannel warns when the user can't publish on a lock's channel, or not listen to it. That is
-// no error: locks that poll need no channels.
+// probeChannel logs a warning if the Redis user cannot publish or subscribe to a lock's channel. It
+// returns no error in that case, because locks that poll need no channels.
 func (t *Topology) probeChannel(ctx context.Context, n *Node, channel string) error {
 	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return err
 	}
-	for _, sharded := range t.configuredMode(t.layout.Load(), channel).each() {
+	for _, sharded := range t.configuredMode(t.layout.Load(), channel).shardedFlags() {
 		switch command, err := tryChannel(ctx, link, channel, sharded); {
 		case reply.Of(err).Kind == reply.Forbidden:
 			t.log.Warn("the user's ACL refuses the messages of locks, so only spin locks work in full; for the others grant "+
@@ -159,7 +162,8 @@ func (t *Topology) probeChannel(ctx context.Context, n *Node, channel string) er
 	return nil
 }
 
-// tryChannel publishes on a channel and listens to it. It returns the first command that fails.
+// tryChannel publishes, subscribes and unsubscribes on a channel. It returns the name and the error
+// of the first command that fails.
 func tryChannel(ctx context.Context, link *conn.Conn, channel string, sharded bool) (failed string, err error) {
 	b := link.B()
 	commands := []rueidis.Completed{
@@ -179,12 +183,13 @@ func tryChannel(ctx context.Context, link *conn.Conn, channel string, sharded bo
 	return "", nil
 }
 
-// spread is how many slots are tried to tell a cluster's node from a proxy for the whole cluster.
-const spread = 24
+// slotProbeKeys is how many keys are tested to distinguish one node of a cluster from a proxy for
+// the whole cluster.
+const slotProbeKeys = 24
 
-// probeSlots finds out what is behind a single address. A proxy for a cluster serves all slots, but
-// each script must keep to one. A cluster's node serves some slots only. That is an error at once,
-// since a part of the locks would fail.
+// probeSlots detects whether a single address leads to a cluster. A proxy that serves all slots is
+// accepted, and each script must then stay within one slot. A cluster node that serves only some
+// slots is an error, because the locks in the other slots would fail.
 func (t *Topology) probeSlots(ctx context.Context, n *Node) (err error) {
 	if t.proxied, err = t.servesAllSlots(ctx, n); t.proxied {
 		t.log.Info("the server keeps its keys in the slots of a cluster; renewals are grouped by these", "server", n.address)
@@ -193,18 +198,19 @@ func (t *Topology) probeSlots(ctx context.Context, n *Node) (err error) {
 	return err
 }
 
-// servesAllSlots is false for a server without slots, and fails for one that has only some.
+// servesAllSlots reports whether the server has hash slots and serves all of them. It returns an
+// error for a server that serves only some slots, and for a sentinel.
 func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 	if _, err := n.Server.Conn(ctx); err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()
-	keys, names := make([]string, spread), t.probeNames()
+	keys, names := make([]string, slotProbeKeys), t.probeNames()
 	for i := range keys {
 		keys[i] = probeKey(names(i))
 	}
-	try := func(keys ...string) error { // one closed connection says nothing about slots
+	try := func(keys ...string) error { // retries once, because a closed connection says nothing about slots
 		if err := n.renewNothing(ctx, keys...); !conn.ClosedByServer(err) {
 			return err
 		}
@@ -212,19 +218,19 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 	}
 	err := try(keys...)
 	if reply.Of(err).CommandRefused() {
-		if known := n.mastersKnown(ctx); known != "" {
+		if known := n.monitoredMasters(ctx); known != "" {
 			return false, fmt.Errorf("%s is a sentinel; describe the servers by config.Sentinel. It knows these masters: %s", n.address, known)
 		}
 	}
 	if !reply.Of(err).KeysRefused() {
-		return false, nil // the first script fails in the same way, see Probe
+		return false, nil // no sign of slots; Probe gets any other error again, and reports it
 	}
 	for _, key := range keys {
 		switch err := try(key); {
 		case reply.Of(err).Kind == reply.Moved:
 			return false, fmt.Errorf("%s %w", n.address, errPartOfCluster)
 		case err != nil:
-			return false, nil // as above
+			return false, nil // Probe gets this error again, and reports it
 		}
 	}
 	return true, nil
@@ -232,27 +238,28 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 
 var errPartOfCluster = errors.New("is a node of a cluster and serves only a part of the slots; describe the servers by config.Cluster")
 
-// mastersKnown are the names of the masters that a sentinel watches; empty if it is none.
-func (n *Node) mastersKnown(ctx context.Context) string {
+// monitoredMasters returns the names of the masters that a sentinel monitors, or "" if the node is
+// not a sentinel.
+func (n *Node) monitoredMasters(ctx context.Context) string {
 	link, err := n.Server.Conn(ctx)
 	if err != nil {
 		return ""
 	}
 	role, err := link.Do(ctx, link.B().Role().Build()).ToArray()
-	if err != nil || len(role) != 2 { // other servers say more
+	if err != nil || len(role) != 2 { // only a sentinel's ROLE reply has two elements
 		return ""
 	}
 	names, _ := role[1].AsStrSlice()
 	return strings.Join(names, ", ")
 }
 
-// nameAt is the name of a lock that a master serves.
-func (t *Topology) nameAt(n *Node) string {
-	if stem := t.mappedStem(); hasTag(stem) && t.Master(stem) == n {
-		return stem
+// probeNameAt returns an unused lock name whose slot the master n serves.
+func (t *Topology) probeNameAt(n *Node) string {
+	if prefix := t.mappedProbePrefix(); hasTag(prefix) && t.Master(prefix) == n {
+		return prefix
 	}
 	names := t.probeNames()
-	for i := range config.Slots * 8 { // enough to find a master of a single slot
+	for i := range config.Slots * 8 { // enough tries even for a master that serves only one slot
 		if name := names(i); t.Master(name) == n {
 			return name
 		}
@@ -260,30 +267,32 @@ func (t *Topology) nameAt(n *Node) string {
 	return names(0)
 }
 
-// probeStem begins the names of the locks that nobody uses.
-const probeStem = "redlatch-probe-"
+// probePrefix is the prefix of the lock names that probes use.
+const probePrefix = "redlatch-probe-"
 
-// probeNames numbers names that nobody uses, in all slots.
+// probeNames returns a function that generates the i-th unused lock name. The names are spread over
+// all slots.
 func (t *Topology) probeNames() func(i int) string {
-	stem := t.mappedStem()
-	if hasTag(stem) {
-		stem = probeStem
+	prefix := t.mappedProbePrefix()
+	if hasTag(prefix) {
+		prefix = probePrefix
 	}
-	return func(i int) string { return stem + strconv.Itoa(i) }
+	return func(i int) string { return prefix + strconv.Itoa(i) }
 }
 
-// mappedStem is probeStem with the prefix of the name mapper, if that adds one: the user may have
-// rights for such names only.
-func (t *Topology) mappedStem() (stem string) {
-	stem = probeStem
-	defer func() { _ = recover() }() // a mapper need not expect other names than its program's
-	if mapped, err := t.cfg.MapName(stem); err == nil && strings.HasSuffix(mapped, stem) && config.SlotSafe(mapped) == nil {
+// mappedProbePrefix returns probePrefix, preceded by the name mapper's prefix if there is one. The
+// ACL may allow only names with the mapper's prefix.
+func (t *Topology) mappedProbePrefix() (prefix string) {
+	prefix = probePrefix
+	defer func() { _ = recover() }() // a mapper may panic on a name that its program never uses
+	if mapped, err := t.cfg.MapName(prefix); err == nil && strings.HasSuffix(mapped, prefix) && config.SlotSafe(mapped) == nil {
 		return mapped
 	}
-	return stem
+	return prefix
 }
 
 func hasTag(name string) bool { return strings.Contains(name, "{") }
 
-// probeKey is in the slot of a lock, and a key that a user of locks must be allowed to touch.
+// probeKey returns the key that probes use for a lock name. The key is in the lock's slot, and any
+// ACL that allows the lock must also allow this key.
 func probeKey(name string) string { return config.Prefixed(config.UnlockLatchPrefix, name) }

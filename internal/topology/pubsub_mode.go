@@ -1,7 +1,7 @@
 package topology
 
-// pubSubMode says how the messages of a lock travel. Who listens in one mode does not get what is
-// published in the other.
+// pubSubMode says whether a lock's messages use plain pub/sub, sharded pub/sub, or both. A
+// subscriber in one mode does not receive messages that are published in the other mode.
 type pubSubMode uint8
 
 const (
@@ -10,16 +10,16 @@ const (
 	bothModes
 )
 
-// each has one element for each mode, which is true for the sharded one.
-func (w pubSubMode) each() []bool {
+// shardedFlags returns one flag for each kind of pub/sub in use: false for plain, true for sharded.
+func (w pubSubMode) shardedFlags() []bool {
 	return [...][]bool{plainMode: {false}, shardedMode: {true}, bothModes: {true, false}}[w]
 }
 
-// configuredMode is the mode that a Redisson with the same configuration uses for a key or a
-// channel, or both if the config asks for that.
+// configuredMode returns the mode that Redisson would use for a key or channel with the same
+// configuration. With PlainAndSharded, it returns bothModes in place of shardedMode.
 func (t *Topology) configuredMode(l *routes, key string) pubSubMode {
 	switch {
-	case !l.shards(l.slot(key)):
+	case !l.isSharded(l.slot(key)):
 		return plainMode
 	case t.cfg.PlainAndSharded:
 		return bothModes
@@ -28,7 +28,7 @@ func (t *Topology) configuredMode(l *routes, key string) pubSubMode {
 	}
 }
 
-// modeOf is the mode that this client uses for a key or a channel.
+// modeOf returns the mode that this client uses for a key or channel.
 func (t *Topology) modeOf(l *routes, key string) pubSubMode {
 	if len(l.masters) == 1 && t.pubSub.otherMode.Load() {
 		return bothModes
@@ -36,10 +36,11 @@ func (t *Topology) modeOf(l *routes, key string) pubSubMode {
 	return t.configuredMode(l, key)
 }
 
-// Sharded says whether a Redisson with the same configuration sends a lock's messages by SPUBLISH.
+// Sharded reports whether Redisson, with the same configuration, would publish a lock's messages
+// with SPUBLISH.
 func (t *Topology) Sharded(key string) bool {
 	return t.configuredMode(t.layout.Load(), key) != plainMode
 }
 
-// BothWays says whether this client uses plain and sharded messages for a lock.
+// BothWays reports whether this client uses both plain and sharded pub/sub for a lock.
 func (t *Topology) BothWays(key string) bool { return t.modeOf(t.layout.Load(), key) == bothModes }

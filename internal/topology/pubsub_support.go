@@ -11,25 +11,25 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// shardedProbeInterval is how often a master is asked again whether it knows sharded messages: it
-// can be upgraded and keep its address.
+// shardedProbeInterval is how often each master is tested for sharded pub/sub. The test is repeated
+// because a server can be upgraded and keep its address.
 const shardedProbeInterval = time.Minute
 
-// pubSubSupport finds out which kinds of messages the masters support. Only Open and then the
-// refresher use it, except that requests read otherMode.
+// pubSubSupport detects which pub/sub modes the masters support. It needs no mutex: after Open,
+// only the refresher uses it, except that requests read the atomic otherMode.
 type pubSubSupport struct {
 	topology    *Topology
-	shards      map[*Node]bool // for each master that has replied, whether it has sharded messages
-	shardsAsked time.Time      // when all masters were last queried for shards
+	shards      map[*Node]bool // whether each master that has replied supports sharded pub/sub
+	lastQueried time.Time      // when probeSharded last queried all masters
 
-	otherMode     atomic.Bool    // a cluster of one shard allows both plain and sharded messages
-	otherModeOf   soleMaster     // the master for which otherMode was found out
-	otherModeOpen otherModeProbe // the probe whose result no scan has read yet
+	otherMode    atomic.Bool    // the cluster's only master allows both plain and sharded pub/sub
+	otherModeOf  soleMaster     // the master that otherMode describes
+	pendingProbe otherModeProbe // the probe whose result no scan has read yet
 }
 
-// sharded says for each master how its messages travel (wire-protocol.md §2). The servers of a
-// cluster can be of different versions, so each is asked. One that can't answer yet is taken to be
-// like the others, and is asked again.
+// sharded returns, for each master, whether to use sharded pub/sub (wire-protocol.md §2). Each
+// master is queried, because the nodes of a cluster can run different versions. A master that has
+// not replied yet is assumed to be like the other masters, and is queried again in the next scan.
 func (p *pubSubSupport) sharded(ctx context.Context, masters []*Node) []bool {
 	sharded := make([]bool, len(masters))
 	mode := p.topology.cfg.ShardedSubscriptionMode
@@ -40,46 +40,47 @@ func (p *pubSubSupport) sharded(ctx context.Context, masters []*Node) []bool {
 		p.probeSharded(ctx, masters)
 	}
 	others := true
-	for _, knows := range p.shards {
-		others = others && knows
+	for _, supported := range p.shards {
+		others = others && supported
 	}
 	for i, n := range masters {
-		knows, answered := p.shards[n]
-		sharded[i] = knows || !answered && others
+		supported, replied := p.shards[n]
+		sharded[i] = supported || !replied && others
 	}
 	return sharded
 }
 
-// probeSharded brings p.shards up to date.
+// probeSharded queries masters for their support of sharded pub/sub, and updates p.shards.
 func (p *pubSubSupport) probeSharded(ctx context.Context, masters []*Node) {
-	patience := waitForRest
+	timeout := gracePeriod
 	if len(p.shards) == 0 {
-		patience = p.topology.cfg.Timeout
+		timeout = p.topology.cfg.Timeout
 	}
 	due := masters
-	if time.Since(p.shardsAsked) < shardedProbeInterval {
-		due = slices.DeleteFunc(slices.Clone(masters), func(n *Node) bool { _, answered := p.shards[n]; return answered })
+	if time.Since(p.lastQueried) < shardedProbeInterval {
+		due = slices.DeleteFunc(slices.Clone(masters), func(n *Node) bool { _, replied := p.shards[n]; return replied })
 	} else {
-		p.shardsAsked = time.Now()
+		p.lastQueried = time.Now()
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, _ = gather(ctx, patience, due, func(ctx context.Context, n *Node) (bool, error) {
+	_, _ = gather(ctx, timeout, due, func(ctx context.Context, n *Node) (bool, error) {
 		_, err := p.topology.command(ctx, n, "PUBSUB", "SHARDNUMSUB")
 		if err != nil && !reply.Of(err).CommandRefused() {
 			return false, err
 		}
-		knows := err == nil
-		n.knowsSharded.Store(&knows) // the next scan takes an answer that is too late for this one
-		return knows, nil
+		supported := err == nil
+		n.shardedReply.Store(&supported) // if the reply is too late for this scan, the next scan reads it
+		return supported, nil
 	}, func([]bool) bool { return true })
 	for _, n := range masters {
-		if knows := n.knowsSharded.Swap(nil); knows != nil {
-			p.shards[n] = *knows
+		if supported := n.shardedReply.Swap(nil); supported != nil {
+			p.shards[n] = *supported
 		}
 	}
-	// A former master stands in until a present one has answered, so that no scan waits long for that.
-	if slices.ContainsFunc(masters, func(n *Node) bool { _, answered := p.shards[n]; return answered }) {
+	// Keep the results of former masters until a current master has replied. With an empty p.shards,
+	// the next scan could wait for a full command timeout.
+	if slices.ContainsFunc(masters, func(n *Node) bool { _, replied := p.shards[n]; return replied }) {
 		maps.DeleteFunc(p.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
 	}
 }
@@ -90,10 +91,10 @@ type soleMaster struct {
 	sharded bool
 }
 
-// probeOtherMode finds out whether messages can also travel in the mode that is not configured, if
-// one master serves all slots. Other clients can take such a cluster for a single server, or for a
-// cluster, and that decides their mode. Nobody has asked for the other mode, so a server or an ACL
-// that refuses it is no fault. Each master is asked until it has answered once.
+// probeOtherMode tests whether a cluster with one master also allows the pub/sub mode that is not
+// configured. Other clients may treat such a cluster as a single server or as a cluster, so they
+// may use either mode. A refusal is not an error, because the user did not request the other mode.
+// Each scan repeats the test until the master has given a definite reply.
 func (p *pubSubSupport) probeOtherMode(ctx context.Context) {
 	t := p.topology
 	l := t.layout.Load()
@@ -117,29 +118,31 @@ func (p *pubSubSupport) probeOtherMode(ctx context.Context) {
 	}
 }
 
-// otherModeProbe is a call of tryOtherMode that can outlast its scan.
+// otherModeProbe is a background call of tryOtherMode, which may finish after the scan that started
+// it.
 type otherModeProbe struct {
 	master soleMaster
-	answer <-chan error
+	result <-chan error
 }
 
-// awaitOtherMode waits only briefly for a later master. If that is silent, the scan must end, so
-// that the next one can find its successor. If it is only slow, a later scan takes its answer.
+// awaitOtherMode returns the result of tryOtherMode. After a change of master it waits only for
+// gracePeriod, so that a silent master cannot block the scans that would find its successor. If the
+// master is only slow, a later scan reads the result.
 func (p *pubSubSupport) awaitOtherMode(ctx context.Context, master soleMaster) error {
 	t := p.topology
 	if p.otherModeOf.node == nil || t.discovery == nil {
 		return p.tryOtherMode(ctx, master)
 	}
-	if p.otherModeOpen.master != master {
-		answer := make(chan error, 1)
-		t.work.Go(func() { answer <- p.tryOtherMode(t.life, master) })
-		p.otherModeOpen = otherModeProbe{master, answer}
+	if p.pendingProbe.master != master {
+		result := make(chan error, 1)
+		t.work.Go(func() { result <- p.tryOtherMode(t.life, master) })
+		p.pendingProbe = otherModeProbe{master, result}
 	}
 	select {
-	case err := <-p.otherModeOpen.answer:
-		p.otherModeOpen = otherModeProbe{}
+	case err := <-p.pendingProbe.result:
+		p.pendingProbe = otherModeProbe{}
 		return err
-	case <-time.After(waitForRest):
+	case <-time.After(gracePeriod):
 		return context.DeadlineExceeded
 	}
 }
@@ -148,7 +151,7 @@ func (p *pubSubSupport) tryOtherMode(ctx context.Context, master soleMaster) err
 	t := p.topology
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()
-	if t.proxied { // nobody can use a proxy as a cluster if it refuses this
+	if t.proxied { // no client can use a proxy as a cluster if the proxy lacks CLUSTER NODES
 		if _, err := t.command(ctx, master.node, "CLUSTER", "NODES"); err != nil && reply.Of(err).Kind != reply.Forbidden {
 			return err
 		}
@@ -157,6 +160,6 @@ func (p *pubSubSupport) tryOtherMode(ctx context.Context, master soleMaster) err
 	if err != nil {
 		return err
 	}
-	_, err = tryChannel(ctx, link, config.Prefixed(config.ChannelPrefix, t.nameAt(master.node)), !master.sharded)
+	_, err = tryChannel(ctx, link, config.Prefixed(config.ChannelPrefix, t.probeNameAt(master.node)), !master.sharded)
 	return err
 }

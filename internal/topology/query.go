@@ -12,9 +12,9 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// Ask sends commands in one pipeline, within the command timeout. The error is that of the
-// connecting; each result has its own. The commands do not queue behind acquisitions: a burst of
-// those must not make a master or a voter look silent.
+// Ask sends commands to a node in one pipeline, within the command timeout. It returns an error
+// only if it cannot connect; each result carries its own error. The commands have urgent priority,
+// so that a burst of acquisitions cannot make a master or a voter look unresponsive.
 func (t *Topology) Ask(ctx context.Context, n *Node, commands ...[]string) ([]rueidis.RedisResult, error) {
 	link, err := t.connAt(ctx, n)
 	if err != nil {
@@ -31,24 +31,24 @@ func (t *Topology) Ask(ctx context.Context, n *Node, commands ...[]string) ([]ru
 
 // command sends one command, within the command timeout.
 func (t *Topology) command(ctx context.Context, n *Node, words ...string) (rueidis.RedisMessage, error) {
-	answers, err := t.Ask(ctx, n, words)
+	results, err := t.Ask(ctx, n, words)
 	if err != nil {
 		return rueidis.RedisMessage{}, err
 	}
-	answer, err := answers[0].ToMessage()
+	result, err := results[0].ToMessage()
 	if err != nil && !rueidis.IsRedisNil(err) {
-		return answer, fmt.Errorf("%s: %s: %w", n.address, strings.Join(words, " "), err)
+		return result, fmt.Errorf("%s: %s: %w", n.address, strings.Join(words, " "), err)
 	}
-	return answer, nil
+	return result, nil
 }
 
-// roleOf asks a server for its role.
+// roleOf queries a server for its replication role.
 func (t *Topology) roleOf(ctx context.Context, n *Node) (layout.Role, error) {
-	answer, err := t.command(ctx, n, "INFO", "replication")
+	result, err := t.command(ctx, n, "INFO", "replication")
 	if err != nil {
 		return layout.Role{}, err
 	}
-	text, err := answer.ToString()
+	text, err := result.ToString()
 	if err != nil {
 		return layout.Role{}, fmt.Errorf("%s: INFO replication: %w", n.address, err)
 	}
@@ -57,25 +57,26 @@ func (t *Topology) roleOf(ctx context.Context, n *Node) (layout.Role, error) {
 	return r, nil
 }
 
-// twiceIfBroken asks again after a broken connection. A sentinel ends the connections of a replica
-// that it promotes, also those that are just logging in.
-func twiceIfBroken[T any](ctx context.Context, n *Node, ask func(context.Context, *Node) (T, error)) (T, error) {
+// retryIfBroken runs query, and retries once if the connection breaks. When a sentinel promotes a
+// replica, it closes the replica's client connections, including those that are still logging in.
+func retryIfBroken[T any](ctx context.Context, n *Node, query func(context.Context, *Node) (T, error)) (T, error) {
 	began := time.Now()
-	answer, err := ask(ctx, n)
+	result, err := query(ctx, n)
 	switch {
 	case conn.Broke(err):
-		return ask(ctx, n)
+		return query(ctx, n)
 	case conn.ClosedByServer(err):
-		// Even an urgent request gets no new connection for as long as the failed attempt took.
+		// After a failed dial, package conn refuses to dial again for as long as that dial took, even
+		// for an urgent request. Wait until that time is over.
 		conn.Sleep(ctx, time.Since(began))
-		return ask(conn.AsUrgent(ctx), n)
+		return query(conn.AsUrgent(ctx), n)
 	default:
-		return answer, err
+		return result, err
 	}
 }
 
-// Client returns the connection to the master of a key, for commands that are not in the catalog of
-// scripts. It does not follow redirects.
+// Client returns the connection to the master of a key, for commands other than the scripts of
+// package lua. The connection does not follow redirects.
 func (t *Topology) Client(ctx context.Context, key string) (rueidis.Client, error) {
 	n := t.Master(key)
 	if n == nil {

@@ -12,37 +12,38 @@ import (
 )
 
 const (
-	// minGap keeps the refresher from asking in a loop, however many requests meet trouble.
-	minGap = 50 * time.Millisecond
-	// maxGap is how long the pauses become while there is trouble, give or take a half. A new
-	// master is found that much later.
-	maxGap = 400 * time.Millisecond
-	// troubleLasts is how long the refresher keeps asking at short intervals after the last request
-	// that met trouble: a failover takes its time, and waiters need the new master at once.
-	troubleLasts = 20 * time.Second
-	// retireAfter is how long a server that nobody names any more keeps its connections.
+	// minBackoff is the initial delay before a requested scan or address check. It limits the rate of
+	// queries, however many requests fail.
+	minBackoff = 50 * time.Millisecond
+	// maxBackoff caps the delay between scans after a failure, before a jitter of 50%. So it also
+	// bounds how late the client notices a new master.
+	maxBackoff = 400 * time.Millisecond
+	// fastScanPeriod is how long the refresher keeps scanning at short intervals after the last
+	// failed request. A failover takes a while, and waiters need the new master as soon as it exists.
+	fastScanPeriod = 20 * time.Second
+	// retireAfter is how long a node keeps its connections after scans have stopped listing it.
 	retireAfter = 30 * time.Second
 )
 
-// refresher decides when the layout is scanned: every ScanInterval, and sooner on request.
+// refresher keeps the layout up to date. It scans every ScanInterval, and sooner on request.
 type refresher struct {
 	topology  *Topology
-	requested chan struct{} // capacity one: the layout may be out of date
-	failed    atomic.Bool   // a failure is among the reasons for the pending request
+	requested chan struct{} // holds at most one pending scan request
+	failed    atomic.Bool   // the pending scan request is due to a failure, not only to MOVED
 
 	mu   sync.Mutex    // guards next
-	next chan struct{} // closed when the next scan to begin has ended; nil if nobody waits for it
+	next chan struct{} // closed after the next scan; nil if no caller is waiting
 }
 
 // RequestRefresh reports a failure that may lead to a failover. The refresher then scans at short
-// intervals for troubleLasts. RequestRefresh never blocks.
+// intervals for fastScanPeriod. RequestRefresh never blocks.
 func (t *Topology) RequestRefresh() {
 	t.refresher.failed.Store(true)
 	t.refresher.requestOnce()
 }
 
-// requestOnce has the refresher scan once, which is enough after MOVED: the slot already has
-// its new master. If the scan misses that, the next MOVED requests another scan.
+// requestOnce requests a single scan. One scan is enough after MOVED, because the slot already has
+// its new master. If the scan misses the change, the next MOVED requests another scan.
 func (r *refresher) requestOnce() {
 	select {
 	case r.requested <- struct{}{}:
@@ -50,8 +51,9 @@ func (r *refresher) requestOnce() {
 	}
 }
 
-// dropMovedRequest is called just before a scan, which also serves the MOVED replies since the
-// first one. A request because of a failure stays, so that the refresher notes its time.
+// dropMovedRequest discards a pending scan request that only MOVED replies have caused, because the
+// scan that is about to start covers them. A request caused by a failure stays pending, so that run
+// records the time of that failure.
 func (r *refresher) dropMovedRequest() {
 	select {
 	case <-r.requested:
@@ -62,13 +64,14 @@ func (r *refresher) dropMovedRequest() {
 	}
 }
 
-// await has the refresher ask the servers, and waits until it has. It is false if ctx ends
-// before, or stop is closed. It waits until half a Timeout after troubled at most, so that a
-// release has time left after a hand-off.
-func (r *refresher) await(ctx context.Context, troubled time.Time, stop <-chan struct{}) bool {
+// await requests a scan, and reports whether the scan has finished in time. It returns false if ctx
+// ends or stop is closed first. It also gives up half a command timeout after failedAt, so that an
+// Unlock whose hand-off has failed still has time to release the lock.
+func (r *refresher) await(ctx context.Context, failedAt time.Time, stop <-chan struct{}) bool {
 	t := r.topology
-	// A derived context would read ctx from its timer's goroutine, maybe after the call is over.
-	end := troubled.Add(t.cfg.Timeout / 2)
+	// Use a timer, because a derived context could read ctx from another goroutine after the caller
+	// has returned.
+	end := failedAt.Add(t.cfg.Timeout / 2)
 	limit := time.NewTimer(time.Until(end))
 	defer limit.Stop()
 	r.mu.Lock()
@@ -89,33 +92,33 @@ func (r *refresher) await(ctx context.Context, troubled time.Time, stop <-chan s
 	return false
 }
 
-// run is the refresher's goroutine. After a request met trouble it asks soon, and then again and
-// again for a while. The intervals grow, so that an outage does not flood the healthy servers with
-// questions.
+// run scans until the topology is closed. After a failure it scans soon, and keeps scanning at
+// short intervals for fastScanPeriod. The intervals grow, so that an outage does not flood the
+// healthy servers with queries.
 func (r *refresher) run() {
 	t := r.topology
-	pace := backoff.NewExponentialBackOff(
-		backoff.WithInitialInterval(minGap), backoff.WithMaxInterval(maxGap), backoff.WithMaxElapsedTime(0))
+	delays := backoff.NewExponentialBackOff(
+		backoff.WithInitialInterval(minBackoff), backoff.WithMaxInterval(maxBackoff), backoff.WithMaxElapsedTime(0))
 	timer := time.NewTimer(t.cfg.ScanInterval)
 	defer timer.Stop()
-	var requested, trouble time.Time // of the last request for a scan, and of the last failure
-	var last error
-	for gap := minGap; ; {
+	var lastRequest, lastFailure time.Time
+	var lastErr error
+	for delay := minBackoff; ; {
 		select {
 		case <-t.life.Done():
 			return
 		case <-timer.C:
 		case <-r.requested:
 			failed := r.failed.Swap(false)
-			if time.Since(requested) > troubleLasts || failed && time.Since(trouble) > troubleLasts {
-				pace.Reset()
-				gap = minGap
+			if time.Since(lastRequest) > fastScanPeriod || failed && time.Since(lastFailure) > fastScanPeriod {
+				delays.Reset()
+				delay = minBackoff
 			}
-			requested = time.Now()
+			lastRequest = time.Now()
 			if failed {
-				trouble = requested
+				lastFailure = lastRequest
 			}
-			if !conn.Sleep(t.life, gap) {
+			if !conn.Sleep(t.life, delay) {
 				return
 			}
 			r.dropMovedRequest()
@@ -125,25 +128,25 @@ func (r *refresher) run() {
 			return
 		}
 		switch {
-		case err != nil && last == nil:
+		case err != nil && lastErr == nil:
 			t.log.Warn("cannot find out where the masters are; asked again and again", "error", err)
-		case err == nil && last != nil:
+		case err == nil && lastErr != nil:
 			t.log.Info("found out again where the masters are")
 		}
-		last = err
+		lastErr = err
 		if changed {
-			pace.Reset()
+			delays.Reset()
 		}
-		gap = pace.NextBackOff()
+		delay = delays.NextBackOff()
 		next := t.cfg.ScanInterval
-		if err != nil || time.Since(trouble) < troubleLasts {
-			next = min(next, gap)
+		if err != nil || time.Since(lastFailure) < fastScanPeriod {
+			next = min(next, delay)
 		}
 		timer.Reset(next)
 	}
 }
 
-// refresh asks the servers once and puts the layout in force that follows from their answers.
+// refresh runs one scan, installs the resulting layout, and reports whether the layout has changed.
 func (r *refresher) refresh(ctx context.Context) (changed bool, err error) {
 	t := r.topology
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)

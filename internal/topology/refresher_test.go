@@ -73,7 +73,7 @@ func TestWithoutTroubleTheScanIntervalIsThePace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFollowed(t)
 		f.meets(time.Second)
-		time.Sleep(troubleLasts + time.Minute)
+		time.Sleep(fastScanPeriod + time.Minute)
 		synctest.Wait()
 		f.asked.Store(0)
 		time.Sleep(10 * time.Minute)

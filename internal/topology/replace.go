@@ -8,10 +8,10 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// succeed gives the address of old to a new node, for the server that a connection has met there.
-// If old is a master, that is a failover like any other. If inherits is set, or the client returns
-// to its previous master, the new node expects the replicas that the old node knew.
-func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
+// replaceNode replaces old with a new node for the server that was reached at the same address. If
+// old is a master, the layout changes as in any other failover. The new node inherits old's replica
+// list if inherits is set, or if the client is returning to its previous master.
+func (t *Topology) replaceNode(old *Node, reached layout.Identity, inherits bool) {
 	t.routing.Lock()
 	defer t.routing.Unlock()
 	key := nodeKey{old.address, old.as}
@@ -21,23 +21,23 @@ func (t *Topology) succeed(old *Node, met layout.Identity, inherits bool) {
 		return
 	}
 	next := t.newNode(old.address, old.as, nil)
-	next.process.Identity, next.messagesLost = met, old.awaitedMessages()
+	next.process.Identity, next.pubSubLostAt = reached, old.pubSubOutages()
 	next.membership.Store(old.membership.Load())
-	if inherits || old.returnsTo(met) {
-		next.inherit(old, met)
+	if inherits || old.returnsTo(reached) {
+		next.inherit(old, reached)
 	}
-	if met.Replica {
+	if reached.Replica {
 		next.formerReplicas, next.formerHistory = old.lastReplicas()
 	}
 	t.nodes[key] = next
 	t.mu.Unlock()
 	if old.isMaster() {
-		t.log.Info("the address leads to another server; reconnecting", "server", old.address, "run_id", met.RunID)
+		t.log.Info("the address leads to another server; reconnecting", "server", old.address, "run_id", reached.RunID)
 		t.installLocked(*t.layout.Load())
 	}
 	close(old.replaced)
 	t.work.Go(func() {
-		conn.Sleep(t.life, lastReplies)
+		conn.Sleep(t.life, closeDelay)
 		old.close()
 	})
 }
@@ -51,12 +51,13 @@ func (n *Node) isReplaced() bool {
 	}
 }
 
-// inherit is for a new node. While a master is down, a name for all pods leads only to a replica.
-// So a client can come from there, and then misses the replicas of the master before.
-func (n *Node) inherit(old *Node, met layout.Identity) {
+// inherit gives the new node n the replica list of the previous master, because one of those
+// replicas may still be promoted. old can itself be a replica: while a master is down, a host name
+// for all pods leads only to replicas. n then gets the list that old has kept from that master.
+func (n *Node) inherit(old *Node, reached layout.Identity) {
 	switch known := old.Identity(); {
 	case !n.topology.Replicates(), !old.followsAddress():
-	case known.Replica && known.History == met.History: // old replicates met, which may have restarted
+	case known.Replica && known.History == reached.History: // old is a replica of the reached server, which may have restarted
 		n.Writes.InheritReplicas(old.formerReplicas, cmp.Or(old.formerHistory, known.History))
 	case known.Replica:
 		n.Writes.InheritReplicas(old.formerReplicas, known.History)
@@ -65,14 +66,15 @@ func (n *Node) inherit(old *Node, met layout.Identity) {
 	}
 }
 
-// returnsTo reports whether met is the master that the client had left for this node, a replica.
-// Another replica of that master can have been promoted meanwhile.
-func (n *Node) returnsTo(met layout.Identity) bool {
-	return !met.Replica && len(n.formerReplicas) > 0 && met.History != "" && met.History == n.formerHistory
+// returnsTo reports whether the reached server is the master that the client used before it
+// switched to the replica n. That master needs its old replica list, because another of its
+// replicas may have been promoted in the meantime.
+func (n *Node) returnsTo(reached layout.Identity) bool {
+	return !reached.Replica && len(n.formerReplicas) > 0 && reached.History != "" && reached.History == n.formerHistory
 }
 
-// lastReplicas returns the replicas of the last master that the node's address has led to, and
-// their history.
+// lastReplicas returns the replicas of the most recent master at the node's address, and their
+// replication id.
 func (n *Node) lastReplicas() (replicas []layout.Replica, history string) {
 	if n.Identity().Replica {
 		return n.formerReplicas, n.formerHistory
@@ -80,9 +82,9 @@ func (n *Node) lastReplicas() (replicas []layout.Replica, history string) {
 	return n.Writes.Promotable()
 }
 
-// surveyReplicas is the goroutine that keeps the master's list of replicas current where no voters
-// tell of them. Otherwise a replica could join and be promoted between two locks, and the old
-// master would look like a server that never had a replica.
+// surveyReplicas regularly reads the master's replica list, in the modes where no sentinel or
+// cluster node reports replicas. Otherwise a replica could join and be promoted between two
+// acquisitions, and the old master would look like a server that never had a replica.
 func (t *Topology) surveyReplicas() {
 	for pause := time.Duration(0); conn.Sleep(t.life, pause); {
 		t.Master("").Writes.Survey()

@@ -7,7 +7,7 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// replicatedDiscovery finds the master among the configured servers by asking each for its role.
+// replicatedDiscovery finds the master by querying each configured server for its role.
 type replicatedDiscovery struct {
 	topology   *Topology
 	mastership *layout.Mastership // the result of all scans so far; nil before the first scan
@@ -15,7 +15,7 @@ type replicatedDiscovery struct {
 
 func (*replicatedDiscovery) knownServers() []string { return nil }
 
-// scan asks the servers of a replicated mode which of them is the master.
+// scan queries all configured servers for their roles, and returns a layout with the master.
 func (d *replicatedDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	t := d.topology
 	var nodes []*Node
@@ -23,7 +23,7 @@ func (d *replicatedDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 		nodes = append(nodes, t.node(address, asDataServer))
 	}
 	var roles []layout.Role
-	next, err := askAll(ctx, t, nodes, t.roleOf, func(r layout.Scan[layout.Role]) (*layout.Mastership, error) {
+	next, err := queryAll(ctx, t, nodes, t.roleOf, func(r layout.Scan[layout.Role]) (*layout.Mastership, error) {
 		roles = r.Replies
 		return d.mastership.Next(r, t.cfg.Timeout, t.cfg.LockWatchdogTimeout)
 	})
@@ -41,9 +41,9 @@ func (d *replicatedDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	return layout.Draft{Masters: []string{next.Master.Address}}, err
 }
 
-// bestAddressOf returns the answer of the address by which to use a master of Replicated. An old
-// connection to the Service for reads can have found the master, which new connections reach only
-// through the Service for writes.
+// bestAddressOf returns the master's role under an address at which new connections still reach the
+// master. In Kubernetes, the scan may find the master on an old connection through the Service for
+// reads, while new connections reach the master only through the Service for writes.
 func (d *replicatedDiscovery) bestAddressOf(master layout.Role, roles []layout.Role) layout.Role {
 	if len(roles) < 2 || !d.topology.node(master.Address, asDataServer).hasLostAddress() {
 		return master
@@ -58,8 +58,8 @@ func (d *replicatedDiscovery) bestAddressOf(master layout.Role, roles []layout.R
 	return master
 }
 
-// open also checks whether the servers are nodes of a cluster. That is a common reason for finding
-// no single master, and the error then says so.
+// open installs the first layout. It also checks whether the servers are nodes of a cluster, and
+// says so in its error, because that mistake is a common reason for finding no single master.
 func (d *replicatedDiscovery) open(ctx context.Context) error {
 	t := d.topology
 	_, failure := t.refresher.refresh(ctx)

@@ -9,20 +9,21 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// NewGrant is [Replicated] for a call that may grant a new lock or permit. It sends nothing to a
-// server that has run for less than RestartDelay, and returns a [conn.RestartDelayError] instead.
+// NewGrant is the [Sender] for a call that may grant a new lock or permit. It works like
+// [Replicated], but sends nothing to a recently restarted server, which may have lost locks that
+// are still held. While the uptime is below RestartDelay, it returns a [conn.RestartDelayError].
 //
 // A restart between the check and the request is safe, because a node connects only to its own
 // process.
 func NewGrant(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Grant, error) {
-	if err := to.node.checkAge(ctx); err != nil {
+	if err := to.node.checkUptime(ctx); err != nil {
 		return lua.Grant{}, err
 	}
 	return Replicated(ctx, to, call)
 }
 
-func (n *Node) checkAge(ctx context.Context) error {
-	if _, err := n.Server.Conn(ctx); err != nil { // the age comes with the connection
+func (n *Node) checkUptime(ctx context.Context) error {
+	if _, err := n.Server.Conn(ctx); err != nil { // connecting reads the server's uptime
 		return err
 	}
 	until := n.grantsFrom()
@@ -30,7 +31,7 @@ func (n *Node) checkAge(ctx context.Context) error {
 	if left <= 0 {
 		return nil
 	}
-	n.warnedYoung.Do(func() {
+	n.warnedRestart.Do(func() {
 		n.topology.log.Warn("the server has just started, and grants nothing until RestartDelay is over",
 			"server", n.address, "left", left.Round(time.Millisecond))
 	})
@@ -39,7 +40,8 @@ func (n *Node) checkAge(ctx context.Context) error {
 
 func (n *Node) grantsFrom() time.Time { return n.Identity().Started.Add(n.topology.cfg.RestartDelay) }
 
-// RestartDelayAt returns nil, unless the master of a key is known to have run for less than RestartDelay.
+// RestartDelayAt returns an error if the master of a key is known to have started less than
+// RestartDelay ago. Otherwise it returns nil.
 func (t *Topology) RestartDelayAt(key string) *conn.RestartDelayError {
 	if n := t.Master(key); n != nil && time.Now().Before(n.grantsFrom()) {
 		return &conn.RestartDelayError{Until: n.grantsFrom()}
@@ -47,8 +49,9 @@ func (t *Topology) RestartDelayAt(key string) *conn.RestartDelayError {
 	return nil
 }
 
-// RequireAges fails if RestartDelay is set, and a connected master has not told its age. A server
-// that hides its age only later counts as started at each new connection.
+// RequireAges returns an error if RestartDelay is set and a connected master has not reported its
+// uptime and run id. If a server stops reporting them later, each new connection treats the server
+// as recently restarted.
 func (t *Topology) RequireAges() error {
 	if t.cfg.RestartDelay == 0 {
 		return nil

@@ -6,16 +6,16 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// routes says which node serves a slot. It never changes.
+// routes is a layout: it maps each slot to the node that serves the slot. It is immutable.
 type routes struct {
 	masters []*Node
-	sharded []bool // for each master whether its messages are; nil: none are
-	// slots has, for each slot, one more than the index of its master; 0 is nobody. Nil where one
-	// master serves all.
+	sharded []bool // whether each master uses sharded pub/sub; nil if no master does
+	// slots maps each slot to its master's index plus one, or to 0 if the slot has no master. It is
+	// nil outside a cluster, where one master serves all keys.
 	slots []uint16
 }
 
-// slot gives the slot of a key, where there are any.
+// slot returns the hash slot of a key, or 0 if the layout has no slots.
 func (l *routes) slot(key string) uint16 {
 	if l.slots == nil {
 		return 0
@@ -23,7 +23,7 @@ func (l *routes) slot(key string) uint16 {
 	return config.Slot(key)
 }
 
-// index gives the index of a slot's master; -1 is nobody.
+// index returns the position of a slot's master in l.masters, or -1 if the slot has no master.
 func (l *routes) index(slot uint16) int {
 	switch {
 	case l.slots != nil:
@@ -35,7 +35,7 @@ func (l *routes) index(slot uint16) int {
 	}
 }
 
-// master gives the node of a slot.
+// master returns the node that serves a slot, or nil.
 func (l *routes) master(slot uint16) *Node {
 	if i := l.index(slot); i >= 0 {
 		return l.masters[i]
@@ -43,16 +43,16 @@ func (l *routes) master(slot uint16) *Node {
 	return nil
 }
 
-// shards says whether the messages of a slot are sharded.
-func (l *routes) shards(slot uint16) bool {
+// isSharded reports whether a slot's master uses sharded pub/sub.
+func (l *routes) isSharded(slot uint16) bool {
 	i := l.index(slot)
 	return i >= 0 && l.sharded != nil && l.sharded[i]
 }
 
-// same says whether two layouts send every slot's requests and messages the same way.
+// same reports whether two layouts have the same masters, pub/sub modes and slot assignments.
 func (l *routes) same(other *routes) bool {
 	return slices.Equal(l.masters, other.masters) && slices.Equal(l.sharded, other.sharded) && slices.Equal(l.slots, other.slots)
 }
 
-// single is a layout of one master for all.
+// single returns a layout in which n serves all keys.
 func single(n *Node) *routes { return &routes{masters: []*Node{n}} }

@@ -19,26 +19,26 @@ import (
 // maxHops bounds how often one request follows MOVED or ASK.
 const maxHops = 5
 
-// Route is where one try of a request goes.
+// Route is the destination of one attempt to send a request.
 type Route struct {
 	topology *Topology
 	node     *Node
-	master   *Node // of the request's key when the try began; node differs after a redirect
+	master   *Node // the key's master when the attempt began; differs from node after a redirect
 	asking   bool  // the redirect was ASK, so the request needs ASKING before it
 }
 
-// Node returns the node that gets the try.
+// Node returns the node that the attempt is sent to.
 func (r Route) Node() *Node { return r.node }
 
 // Sender sends a call to the node of a route, once.
 type Sender[T any] func(context.Context, Route, lua.Call[T]) (T, error)
 
-// Send takes a call to the master of its keys, and returns the reply with the last node that got
-// the call. ctx bounds all tries.
+// Send sends a call to the master of its keys. It returns the reply, and the last node that the
+// call was sent to. ctx bounds all attempts.
 //
-// Send repeats a call only if the server ran nothing, because a slot is moving or the layout is out
-// of date. After an error the call may have taken effect, unless the error is a
-// [conn.NotSentError], [conn.ErrNoMaster], or a reply that rules an effect out.
+// Send repeats a call only if the server did not run it, because a slot is migrating or the layout
+// is out of date. After an error the call may have taken effect, unless the error is a
+// [conn.NotSentError], [conn.ErrNoMaster], or an error reply which shows that nothing ran.
 func Send[T any](ctx context.Context, t *Topology, call lua.Call[T], send Sender[T]) (v T, by *Node, err error) {
 	var firstFailure time.Time
 	for try, key := 0, call.Keys[0]; ; try++ {
@@ -51,7 +51,7 @@ func Send[T any](ctx context.Context, t *Topology, call lua.Call[T], send Sender
 		}
 		switch r := reply.Of(err); {
 		case r.Kind == reply.TryAgain || t.discovery != nil && r.Address() != "":
-			if !sleepTillKeysMoved(ctx, try) {
+			if !sleepForMigration(ctx, try) {
 				return v, by, err
 			}
 		case !conn.NotSent(err) && (!r.RanNothing() || !r.LayoutChanged()):
@@ -62,13 +62,13 @@ func Send[T any](ctx context.Context, t *Topology, call lua.Call[T], send Sender
 	}
 }
 
-// Run is [Send] with [Direct], for callers that need only the reply.
+// Run calls [Send] with the [Direct] sender, and returns only the reply.
 func Run[T any](ctx context.Context, t *Topology, call lua.Call[T]) (T, error) {
 	v, _, err := Send(ctx, t, call, Direct[T])
 	return v, err
 }
 
-// hop sends a call to a master, and then to the nodes that MOVED and ASK name.
+// hop sends a call to a master, and follows up to maxHops MOVED or ASK redirects.
 func hop[T any](ctx context.Context, t *Topology, master *Node, call lua.Call[T], send Sender[T]) (v T, by *Node, err error) {
 	if master == nil {
 		t.RequestRefresh()
@@ -79,9 +79,9 @@ func hop[T any](ctx context.Context, t *Topology, master *Node, call lua.Call[T]
 		if v, err = send(ctx, to, call); err == nil {
 			return v, to.node, nil
 		}
-		next, asking := t.redirected(to.node, err)
+		next, asking := t.redirectTarget(to.node, err)
 		if next == nil || hops == maxHops {
-			return v, to.node, t.noticed(to.node, err)
+			return v, to.node, t.noteFailure(to.node, err)
 		}
 		to.node, to.asking = next, asking
 	}
@@ -97,19 +97,19 @@ func Replicated(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Gr
 	return to.node.Writes.Commit(ctx, call, to.master.Writes, to.asking)
 }
 
-// Direct is the [Sender] that waits for no replica.
+// Direct is the [Sender] that does not wait for replicas.
 func Direct[T any](ctx context.Context, to Route, call lua.Call[T]) (T, error) {
 	link, err := to.node.Server.Conn(ctx)
-	if err == nil && to.outdated(call.Keys[0]) { // connecting can take seconds
+	if err == nil && to.outdated(call.Keys[0]) { // connecting can take seconds, so the master may have changed
 		err = to.node.Server.NotSent(replication.ErrRerouted)
 	}
 	if err != nil {
 		var none T
 		return none, err
 	}
-	if lone := to.node.Server.AcquireSynchronous(ctx, link); lone != nil {
+	if synchronous := to.node.Server.AcquireSynchronous(ctx, link); synchronous != nil {
 		defer to.node.Server.ReleaseSynchronous(time.Now())
-		link = lone
+		link = synchronous
 	}
 	if to.asking {
 		return lua.RunAsking(ctx, link, call)
@@ -117,19 +117,21 @@ func Direct[T any](ctx context.Context, to Route, call lua.Call[T]) (T, error) {
 	return lua.Run(ctx, link, call)
 }
 
-// outdated reports whether a key has got a new master since the try began, other than the route's
-// node.
+// outdated reports whether the key's master has changed since the attempt began, to a node other
+// than r.node.
 func (r Route) outdated(key string) bool {
 	now := r.topology.Master(key)
 	return now != r.master && now != r.node
 }
 
-// awaitOtherMaster is for a request of which nothing ran, because of err. It says whether to send
-// it again: its key has another master than the one named, now or after the refresher has asked
-// once more. So a single attempt does not fail for an old layout. During a failover it is worth
-// another try in any case. troubled is as in awaitRefresh.
-func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node, err error, troubled time.Time) bool {
-	if t.Master(key) != named {
+// awaitOtherMaster reports whether to resend a request that failed with err and did not run. It
+// returns true if the key's master now differs from oldMaster, or if err shows a failover in
+// progress.
+//
+// If necessary, it first waits for an address check or a scan, so that a call without retries does
+// not fail only because the layout is old. The wait ends half a command timeout after failedAt.
+func (t *Topology) awaitOtherMaster(ctx context.Context, key string, oldMaster *Node, err error, failedAt time.Time) bool {
+	if t.Master(key) != oldMaster {
 		return ctx.Err() == nil
 	}
 	if replication.AwaitsReplicas(err) && !replication.FailingOver(err) || conn.AsRestartDelay(err) != nil {
@@ -141,21 +143,22 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, named *Node
 		defer cancel()
 	}
 	demoted := reply.Of(err).Kind == reply.ReadOnly || errors.Is(err, replication.ErrRerouted) || replication.FailingOver(err)
-	if demoted && named.followsAddress() {
-		brief, cancel := context.WithDeadline(ctx, troubled.Add(t.cfg.Timeout/2))
+	if demoted && oldMaster.followsAddress() {
+		brief, cancel := context.WithDeadline(ctx, failedAt.Add(t.cfg.Timeout/2))
 		defer cancel()
-		named.monitor.awaitCheck(brief)
-		if t.Master(key) != named {
+		oldMaster.monitor.awaitCheck(brief)
+		if t.Master(key) != oldMaster {
 			return ctx.Err() == nil
 		}
 	}
-	return t.discovery != nil && t.refresher.await(ctx, troubled, nil) && (t.Master(key) != named || replication.FailingOver(err))
+	return t.discovery != nil && t.refresher.await(ctx, failedAt, nil) && (t.Master(key) != oldMaster || replication.FailingOver(err))
 }
 
-// redirected gives the node that an answer sends a request to, nil when it does not.
-func (t *Topology) redirected(from *Node, err error) (n *Node, asking bool) {
+// redirectTarget returns the node that a MOVED or ASK error points to, or nil for other errors.
+// After MOVED it also requests a scan.
+func (t *Topology) redirectTarget(from *Node, err error) (n *Node, asking bool) {
 	r := reply.Of(err)
-	if t.discovery == nil || r.Address() == "" { // with one configured server there is no other; see probeSlots
+	if t.discovery == nil || r.Address() == "" { // a single address must serve all slots, as probeSlots checks
 		return nil, false
 	}
 	if r.Kind == reply.Moved {
@@ -164,10 +167,11 @@ func (t *Topology) redirected(from *Node, err error) (n *Node, asking bool) {
 	return t.node(t.resolveAddress(from, r.Address()), asDataServer), r.Kind == reply.Ask
 }
 
-// resolveAddress completes an address that a server gave: without a host it means its own.
+// resolveAddress returns the address to dial for a redirect. An address without a host refers to
+// the host of the server that sent the redirect.
 func (t *Topology) resolveAddress(from *Node, address string) string {
 	if t.cluster != nil {
-		if dialled := t.cluster.dialledAs(address); dialled != "" {
+		if dialled := t.cluster.dialAddress(address); dialled != "" {
 			return dialled
 		}
 	}
@@ -178,21 +182,21 @@ func (t *Topology) resolveAddress(from *Node, address string) string {
 	return t.mapped(address)
 }
 
-// Unsettled says whether a request has failed because its slot is moving to another node. [Run]
-// would follow it.
+// Unsettled reports whether a request has failed because its slot is migrating to another node. The
+// caller can resend the request with [Run], which handles migrations.
 func Unsettled(err error) bool {
 	kind := reply.Of(err).Kind
 	return kind == reply.Ask || kind == reply.TryAgain
 }
 
-// timeForReply is what must be left of a request's time for it to be sent again. Else it could be
-// cut off, and nobody would know whether it ran, while the last answer says that it did not.
+// timeForReply is the minimum time before the deadline that a retry needs. A later retry could time
+// out, and its outcome would be unknown. Without the retry, the caller knows that nothing ran.
 const timeForReply = 50 * time.Millisecond
 
-// sleepTillKeysMoved is the pause while a slot's keys are on their way from one node to the other:
-// some of the request's keys are here, some there. That is over as soon as the slot's last key has
-// moved. It is false when ctx leaves no time to ask again.
-func sleepTillKeysMoved(ctx context.Context, try int) bool {
+// sleepForMigration waits before the retry of a request whose slot is migrating. The request's keys
+// can be split between two nodes until the slot's last key has moved. The result is false if ctx
+// leaves no time for a retry.
+func sleepForMigration(ctx context.Context, try int) bool {
 	pause := 20 * time.Millisecond << min(try, 4)
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < pause+timeForReply {
 		return false
@@ -200,8 +204,9 @@ func sleepTillKeysMoved(ctx context.Context, try int) bool {
 	return conn.Sleep(ctx, pause)
 }
 
-// noticed looks at a node's failure for what it says of the layout, and returns it.
-func (t *Topology) noticed(n *Node, err error) error {
+// noteFailure requests a scan or an address check if a node's error suggests that the master has
+// changed. It returns the error to give to the caller.
+func (t *Topology) noteFailure(n *Node, err error) error {
 	if err == nil || errors.Is(err, replication.ErrNotReplicated) || conn.AsRestartDelay(err) != nil {
 		return err
 	}
@@ -219,18 +224,19 @@ func (t *Topology) noticed(n *Node, err error) error {
 	if r.LayoutChanged() {
 		t.RequestRefresh()
 	}
-	if r.Kind == reply.CrossSlot || r.Kind == reply.ScriptText { // the service has changed since it was probed
+	if r.Kind == reply.CrossSlot || r.Kind == reply.ScriptText { // the server's rules for scripts have changed since Probe
 		t.literal.Store(true)
 	}
-	if r.Retryable() || r.Kind == reply.OutOfMemory { // it is about the server, and not about the lock
+	if r.Retryable() || r.Kind == reply.OutOfMemory { // name the server, because the error is not about the lock
 		return fmt.Errorf("%s: %w", n.address, err)
 	}
 	return err
 }
 
-// IsFormerMaster says whether a node at which a request has failed is no longer the master of its
-// key; nil stands for none. If the layout still names it, it waits for a new layout first: for half
-// a Timeout at most, and not after stop is closed.
+// IsFormerMaster reports whether a key now has a master other than n, the node at which a request
+// has failed. n is nil if the key had no master. If the layout shows no other master yet,
+// IsFormerMaster first waits for a scan, for at most half a command timeout or until stop is
+// closed.
 func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop <-chan struct{}) bool {
 	former := func() bool { now := t.Master(key); return now != nil && now != n }
 	if t.discovery != nil && !former() {
@@ -239,8 +245,8 @@ func (t *Topology) IsFormerMaster(ctx context.Context, key string, n *Node, stop
 	return former()
 }
 
-// AwaitOtherMasters says whether the masters are others than before, now or after the refresher has
-// asked once more. It waits for half a Timeout at most.
+// AwaitOtherMasters reports whether the current masters differ from the list before. If they do not
+// differ yet, it first waits for a scan, for at most half a command timeout.
 func (t *Topology) AwaitOtherMasters(ctx context.Context, before []*Node) bool {
 	if t.discovery != nil && slices.Equal(before, t.Masters()) {
 		t.refresher.await(ctx, time.Now(), nil)

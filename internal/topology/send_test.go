@@ -19,7 +19,7 @@ func TestRequestIsNotRepeatedWithoutTimeForItsReply(t *testing.T) {
 			20*time.Millisecond + timeForReply:     true,
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), left)
-			require.Equal(t, repeated, sleepTillKeysMoved(ctx, 0), left)
+			require.Equal(t, repeated, sleepForMigration(ctx, 0), left)
 			cancel()
 		}
 	})

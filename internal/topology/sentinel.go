@@ -20,9 +20,9 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// heardWithin is how lately a sentinel has heard from one that it is in touch with. They ping
-// each other every second, and say every two which master they name.
-const heardWithin = 3 * time.Second
+// maxHelloAge is the longest normal time between two hello messages from a sentinel. Sentinels ping
+// each other every second, and announce their master in a hello message every two seconds.
+const maxHelloAge = 3 * time.Second
 
 // sentinelDiscovery finds the master by querying all known sentinels.
 type sentinelDiscovery struct {
@@ -31,11 +31,12 @@ type sentinelDiscovery struct {
 	count    layout.SentinelCount
 }
 
-// open retries while the sentinels name a replica. In a coordinated failover, the master steps down
-// before all sentinels know its successor.
+// open installs the first layout. It retries briefly while the master that the sentinels report is
+// a replica. In a coordinated failover, the master steps down before all sentinels know its
+// successor.
 func (s *sentinelDiscovery) open(ctx context.Context) error {
 	_, err := s.topology.refresher.refresh(ctx)
-	for end := time.Now().Add(heardWithin); errors.Is(err, errNamedReplica) && time.Now().Before(end) && conn.Sleep(ctx, 2*minGap); {
+	for end := time.Now().Add(maxHelloAge); errors.Is(err, errNamedReplica) && time.Now().Before(end) && conn.Sleep(ctx, 2*minBackoff); {
 		_, err = s.topology.refresher.refresh(ctx)
 	}
 	return err
@@ -45,14 +46,16 @@ func (s *sentinelDiscovery) knownServers() []string { return serversIn(s.evidenc
 
 var errNamedReplica = errors.New("it says that it is a replica")
 
-// scan asks the sentinels for the master. A new one counts when that server itself says
-// that it is a master: after a failover it may not know yet. The known one may be frozen, so it is
-// asked only when no known sentinel names it. If it is a replica, it grants no locks that others
-// would have to wait for.
+// scan queries the sentinels for the master. It accepts a new master only when that server confirms
+// its role, because the server may still be a replica just after a failover.
+//
+// The current master may hang, so scan queries it only if no known sentinel confirms it. If that
+// server has become a replica, it grants no more locks. The client can then switch without waiting
+// for leases to expire.
 func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	t := s.topology
 	scan := &viewScan{topology: t, as: asSentinel, query: s.view, known: s.evidence}
-	next, err := scan.askKnown(ctx)
+	next, err := scan.queryKnown(ctx)
 	last := scan.replies
 	if next == nil {
 		return layout.Draft{}, err
@@ -79,8 +82,9 @@ func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	return layout.Draft{Masters: []string{master}}, err
 }
 
-// roleOfSuccessor waits only briefly for a connection, which is still made after that. Meanwhile
-// the sentinels can name yet another master.
+// roleOfSuccessor queries a newly reported master for its role. After the first scan it waits only
+// briefly for the connection, because the sentinels may choose yet another master in the meantime.
+// The dial continues in the background.
 func (s *sentinelDiscovery) roleOfSuccessor(ctx context.Context, n *Node) (layout.Role, error) {
 	if s.evidence != nil {
 		brief, cancel := context.WithTimeout(ctx, s.topology.cfg.Timeout/2)
@@ -92,9 +96,9 @@ func (s *sentinelDiscovery) roleOfSuccessor(ctx context.Context, n *Node) (layou
 	return s.topology.roleOf(ctx, n)
 }
 
-// noteSuccessor stops the writes at the known master if most of the sentinels that have answered
-// name another one. This client may never reach that. The next setMemberships of the node ends
-// this.
+// noteSuccessor marks the current master as replaced if most of the replying sentinels report the
+// successor. The mark stops writes to the old master, even if this client can never reach the
+// successor. setMemberships clears the mark if a later scan confirms the old master.
 func (s *sentinelDiscovery) noteSuccessor(successor string, views []layout.View) {
 	naming := slices.DeleteFunc(slices.Clone(views), func(v layout.View) bool { return !v.Names(successor) })
 	for _, n := range s.topology.Masters() {
@@ -104,7 +108,7 @@ func (s *sentinelDiscovery) noteSuccessor(successor string, views []layout.View)
 	}
 }
 
-// setMemberships tells the master its replicas and its voters, which are the sentinels.
+// setMemberships records the master's replicas and its voters, which are the sentinels.
 func (s *sentinelDiscovery) setMemberships(e *layout.Evidence, views []layout.View) {
 	t := s.topology
 	views = layout.Related(e, views)
@@ -117,7 +121,7 @@ func (s *sentinelDiscovery) setMemberships(e *layout.Evidence, views []layout.Vi
 	for _, address := range e.Servers {
 		voters.Silent[address] = true
 	}
-	for id := range layout.LivingSentinels(views) { // a living sentinel can have a dead one's address
+	for id := range layout.LivingSentinels(views) { // a live sentinel may reuse the address of a dead sentinel
 		delete(voters.Silent, e.Servers[id])
 	}
 	for _, address := range seeds {
@@ -127,16 +131,16 @@ func (s *sentinelDiscovery) setMemberships(e *layout.Evidence, views []layout.Vi
 }
 
 func (s *sentinelDiscovery) queryVoter(ctx context.Context, address string) (layout.View, error) {
-	return twiceIfBroken(ctx, s.topology.node(address, asSentinel), s.view)
+	return retryIfBroken(ctx, s.topology.node(address, asSentinel), s.view)
 }
 
-// view reads one sentinel's view.
+// view queries one sentinel for the master, the replicas and the other sentinels.
 func (s *sentinelDiscovery) view(ctx context.Context, n *Node) (layout.View, error) {
 	t := s.topology
 	name := t.cfg.Servers.MasterName()
-	answers, err := t.Ask(ctx, n,
-		// The epoch is read before the address: so an old master never appears in the epoch of a
-		// new one.
+	results, err := t.Ask(ctx, n,
+		// Read the epoch before the address, so that a failover between the two commands cannot pair
+		// the old master with the new epoch.
 		[]string{"SENTINEL", "MASTER", name},
 		[]string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name},
 		[]string{"SENTINEL", "SENTINELS", name},
@@ -145,7 +149,7 @@ func (s *sentinelDiscovery) view(ctx context.Context, n *Node) (layout.View, err
 	if err != nil {
 		return layout.View{}, err
 	}
-	address, err := answers[1].AsStrSlice()
+	address, err := results[1].AsStrSlice()
 	switch {
 	case reply.Of(err).Kind == reply.UnknownCommand:
 		return layout.View{}, fmt.Errorf("%s is no sentinel: %w", n.address, err)
@@ -157,65 +161,74 @@ func (s *sentinelDiscovery) view(ctx context.Context, n *Node) (layout.View, err
 		return layout.View{}, fmt.Errorf("%s: SENTINEL GET-MASTER-ADDR-BY-NAME: the answer is no host and port", n.address)
 	}
 	master := layout.Claim{Master: t.mapped(net.JoinHostPort(address[0], address[1])), Slots: layout.SlotRange(0, 0)}
-	// An old sentinel, or an ACL, can refuse the rest: then a majority decides alone.
-	about, _ := answers[0].AsStrMap()
-	master.Epoch, _ = strconv.ParseUint(about["config-epoch"], 10, 64)
+	// An old sentinel or an ACL may refuse the other commands, so their errors are ignored. Without
+	// epochs, the majority of the sentinels decides.
+	info, _ := results[0].AsStrMap()
+	master.Epoch, _ = strconv.ParseUint(info["config-epoch"], 10, 64)
 	v := layout.View{By: n.address, At: n.address, Claims: []layout.Claim{master}, Heard: make(map[string]time.Duration)}
-	noteHeard(v, t.mapped(addressIn(about)), about)
-	// From the promotion on, the sentinel names the new master, and still describes the old one.
-	v.FailingOver = hasFlag(about, "failover_in_progress") && about["ip"] == address[0] && about["port"] == address[1]
-	v.Replicas = map[string][]layout.Peer{master.Master: s.readReplicas(v, answers[4])}
-	if id, err := answers[3].ToString(); err == nil {
+	noteHeard(v, t.mapped(addressIn(info)), info)
+	// Once a replica is promoted, GET-MASTER-ADDR-BY-NAME returns the new master, while SENTINEL
+	// MASTER still describes the old master. The flag applies only if both show the same server.
+	v.FailingOver = hasFlag(info, "failover_in_progress") && info["ip"] == address[0] && info["port"] == address[1]
+	v.Replicas = map[string][]layout.Peer{master.Master: s.readReplicas(v, results[4])}
+	if id, err := results[3].ToString(); err == nil {
 		v.By = id
 	}
-	v.Servers = s.readSentinels(v, answers[2])
+	v.Servers = s.readSentinels(v, results[2])
 	v.Servers[v.By] = n.address
 	return v, nil
 }
 
-// readSentinels reads SENTINEL SENTINELS. Another sentinel counts as heard only if its hello
-// messages arrive, which would tell of a failover. Without ids, it could be counted twice.
-func (s *sentinelDiscovery) readSentinels(v layout.View, answer rueidis.RedisResult) map[string]string {
+// readSentinels parses a SENTINEL SENTINELS reply, and returns the other sentinels' addresses by
+// id.
+//
+// It adds a sentinel to v.Heard only if that sentinel's hello messages arrive, because these
+// messages would announce a failover. It adds no sentinel if SENTINEL MYID was refused: a sentinel
+// could then be counted twice, by address and by id.
+func (s *sentinelDiscovery) readSentinels(v layout.View, result rueidis.RedisResult) map[string]string {
 	servers := make(map[string]string)
-	all, _ := answer.ToArray()
+	all, _ := result.ToArray()
 	for _, peer := range all {
-		if about, err := peer.AsStrMap(); err == nil && about["runid"] != "" {
-			servers[about["runid"]] = s.topology.mapped(addressIn(about))
-			if hello, err := time.ParseDuration(about["last-hello-message"] + "ms"); err == nil && hello < heardWithin && v.By != v.At {
-				noteHeard(v, about["runid"], about)
+		if info, err := peer.AsStrMap(); err == nil && info["runid"] != "" {
+			servers[info["runid"]] = s.topology.mapped(addressIn(info))
+			if hello, err := time.ParseDuration(info["last-hello-message"] + "ms"); err == nil && hello < maxHelloAge && v.By != v.At {
+				noteHeard(v, info["runid"], info)
 			}
 		}
 	}
 	return servers
 }
 
-// noteHeard notes a sentinel's last good reply from a server. Without a connection that time means
-// nothing: a sentinel sets it when it starts.
-func noteHeard(v layout.View, server string, about map[string]string) {
-	age, err := time.ParseDuration(about["last-ok-ping-reply"] + "ms")
-	if err == nil && !hasFlag(about, "disconnected") && !hasFlag(about, "s_down") {
+// noteHeard records in v.Heard how long ago the sentinel got a valid ping reply from a server. It
+// skips a server that is down or disconnected, because a sentinel also sets that time at startup,
+// without any reply.
+func noteHeard(v layout.View, server string, info map[string]string) {
+	age, err := time.ParseDuration(info["last-ok-ping-reply"] + "ms")
+	if err == nil && !hasFlag(info, "disconnected") && !hasFlag(info, "s_down") {
 		v.Heard[server] = age
 	}
 }
 
-func addressIn(about map[string]string) string { return net.JoinHostPort(about["ip"], about["port"]) }
+func addressIn(info map[string]string) string { return net.JoinHostPort(info["ip"], info["port"]) }
 
-// readReplicas reads SENTINEL REPLICAS, which has the new master, too, until a failover is
-// over. The former master counts as down until it has reported as a replica: after a failover, the
-// sentinels need their whole down-after time again to mark one that has died.
-func (s *sentinelDiscovery) readReplicas(v layout.View, answer rueidis.RedisResult) (peers []layout.Peer) {
-	all, _ := answer.ToArray()
+// readReplicas parses a SENTINEL REPLICAS reply. It omits the new master, which the reply lists
+// until a failover is complete.
+//
+// The former master counts as down until it has reported as a replica. After a failover, the
+// sentinels need the full down-after-milliseconds again to mark a dead server as down.
+func (s *sentinelDiscovery) readReplicas(v layout.View, result rueidis.RedisResult) (peers []layout.Peer) {
+	all, _ := result.ToArray()
 	for _, replica := range all {
-		about, err := replica.AsStrMap()
+		info, err := replica.AsStrMap()
 		if err != nil {
 			continue
 		}
 		p := layout.Peer{
-			Address: s.topology.mapped(addressIn(about)), Announced: addressIn(about),
-			Unreported: about["master-host"] == "?", NeverPromoted: about["slave-priority"] == "0",
+			Address: s.topology.mapped(addressIn(info)), Announced: addressIn(info),
+			Unreported: info["master-host"] == "?", NeverPromoted: info["slave-priority"] == "0",
 		}
-		p.Down = hasFlag(about, "s_down") || p.Unreported
-		noteHeard(v, p.Address, about)
+		p.Down = hasFlag(info, "s_down") || p.Unreported
+		noteHeard(v, p.Address, info)
 		if !v.Names(p.Address) {
 			peers = append(peers, p)
 		}
@@ -223,29 +236,30 @@ func (s *sentinelDiscovery) readReplicas(v layout.View, answer rueidis.RedisResu
 	return peers
 }
 
-func hasFlag(about map[string]string, flag string) bool {
-	return slices.Contains(strings.Split(about["flags"], ","), flag)
+func hasFlag(info map[string]string, flag string) bool {
+	return slices.Contains(strings.Split(info["flags"], ","), flag)
 }
 
-// vote also counts a sentinel that has not heard of the last failover yet, and watches the
-// new master as a replica.
-func (*sentinelDiscovery) vote(r *membership, v layout.View, master string, asked time.Time) replication.Vote {
+// vote returns what a sentinel's view says about a master. A sentinel that has missed the last
+// failover still monitors the new master as a replica, and that contact counts too.
+func (*sentinelDiscovery) vote(r *membership, v layout.View, master string, queriedAt time.Time) replication.Vote {
 	names, epoch := v.Names(master), v.Claims[0].Epoch
 	vote := replication.Vote{By: v.By, Failover: names && v.FailingOver || !names && epoch > r.claim.Epoch, Others: make(map[string]time.Time)}
 	if age, heard := v.Heard[master]; heard && (names || epoch < r.claim.Epoch) {
-		vote.Heard = asked.Add(-age)
+		vote.Heard = queriedAt.Add(-age)
 	}
 	for id := range v.Servers {
 		if age, heard := v.Heard[id]; heard {
-			vote.Others[id] = asked.Add(-age)
+			vote.Others[id] = queriedAt.Add(-age)
 		}
 	}
 	return vote
 }
 
-// CountSentinels asks all sentinels now, within about Timeout. It returns how many count as voters,
-// and how many of them are alive: they answer, or one that answers has just heard from them. It is
-// only for a topology with Sentinel, and fails if no sentinel answers.
+// CountSentinels queries all sentinels, which takes up to about one command timeout. It returns how
+// many sentinels count as voters, and how many of these are alive. A sentinel is alive if it
+// replies, or if a replying sentinel has just heard from it. CountSentinels fails if the topology
+// has no sentinels, or if no sentinel replies.
 func (t *Topology) CountSentinels(ctx context.Context) (alive, voters int, err error) {
 	s, ok := t.discovery.(*sentinelDiscovery)
 	if !ok {

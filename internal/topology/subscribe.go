@@ -9,36 +9,37 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// PublishCommands are the commands that publish a lock's messages, in one word of a script's
-// arguments (wire-protocol.md §2). They are those that the lock's master knows.
+// PublishCommands returns the commands with which a script must publish a lock's messages, joined
+// into one script argument (wire-protocol.md §2). They depend on what the lock's master supports.
 func (t *Topology) PublishCommands(key string) string {
 	return [...]string{plainMode: "PUBLISH", shardedMode: "SPUBLISH", bothModes: "SPUBLISH PUBLISH"}[t.modeOf(t.layout.Load(), key)]
 }
 
-// Subscription is a waiter's membership of a channel, on the node that serves the channel's slot.
-// Only Wake is for several goroutines at a time.
+// Subscription is one waiter's subscription to a channel, on the node that serves the channel's
+// slot. Only Wake is safe for concurrent use.
 type Subscription struct {
 	topology *Topology
 	channel  string
-	node     *Node      // nil: nobody served the slot
-	mode     pubSubMode // how the node's messages travelled then
+	node     *Node      // nil if the slot had no master at the time of Join
+	mode     pubSubMode // the mode at the time of Join
 	wake     chan struct{}
-	parts    []*pubsub.Subscription // one, or two where messages come both ways
+	parts    []*pubsub.Subscription // one for each kind of pub/sub in use: plain, sharded or both
 }
 
-// Join makes the caller a member of the channel's subscription. It does not block on the network.
-// The caller must Leave.
+// Join subscribes the caller to a channel, without waiting for the network. The caller must call
+// Leave on the result.
 func (t *Topology) Join(channel string) *Subscription { return t.JoinReading(channel, nil) }
 
-// JoinReading is Join for a member that needs the text of the messages, see pubsub.Hub.JoinReading.
-// Where they come both ways, read gets some of them twice.
+// JoinReading is like Join, but passes each message to read instead of waking the caller. read must
+// follow the rules of [pubsub.Hub.JoinReading]. If both plain and sharded pub/sub are in use, read
+// gets some messages twice.
 func (t *Topology) JoinReading(channel string, read func(message string)) *Subscription {
 	s := &Subscription{topology: t, channel: channel, wake: make(chan struct{}, 1)}
 	if s.node, s.mode = t.serving(channel); s.node == nil {
 		t.RequestRefresh()
 		return s
 	}
-	for _, sharded := range s.mode.each() {
+	for _, sharded := range s.mode.shardedFlags() {
 		if hub := s.node.hub(sharded); hub != nil {
 			s.parts = append(s.parts, hub.JoinReading(channel, s.wake, read))
 		}
@@ -46,7 +47,8 @@ func (t *Topology) JoinReading(channel string, read func(message string)) *Subsc
 	return s
 }
 
-// Channels is how many channels are subscribed to, or about to be, on all servers.
+// Channels returns the number of subscribed channels on all servers, including pending
+// subscriptions.
 func (t *Topology) Channels() (count int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,8 +62,9 @@ func (t *Topology) Channels() (count int) {
 	return count
 }
 
-// Subscribed is this client's share of the receivers that a release reports: 1 if it gets the
-// messages of the channel, also in both ways, and else 0.
+// Subscribed returns 1 if this client is subscribed to a channel, in one or both modes, and
+// otherwise 0. A release reports how many clients received its message, and this result is the
+// client's own part of that count.
 func (t *Topology) Subscribed(channel string) int {
 	if n, _ := t.serving(channel); n != nil && (n.subscribed(channel, false) || n.subscribed(channel, true)) {
 		return 1
@@ -69,16 +72,17 @@ func (t *Topology) Subscribed(channel string) int {
 	return 0
 }
 
-// serving gives the node of a channel, and how its messages travel.
+// serving returns the master of a channel's slot, and the pub/sub mode to use there.
 func (t *Topology) serving(channel string) (*Node, pubSubMode) {
 	l := t.layout.Load()
 	return l.master(l.slot(channel)), t.modeOf(l, channel)
 }
 
-// Wake receives when there may be something to try for; see pubsub.Subscription.
+// Wake returns a channel that signals when the waiter should try again, for example after a message
+// or a lost connection.
 func (s *Subscription) Wake() <-chan struct{} { return s.wake }
 
-// Confirmed says whether the server has confirmed all of it.
+// Confirmed reports whether the server has confirmed the subscription in every mode in use.
 func (s *Subscription) Confirmed() bool {
 	for _, part := range s.parts {
 		if !part.Confirmed() {
@@ -88,13 +92,13 @@ func (s *Subscription) Confirmed() bool {
 	return len(s.parts) > 0
 }
 
-// HeardSince says whether a message may have come since t, also before Join.
+// HeardSince reports whether a message may have arrived since t, even if t is before the Join.
 func (s *Subscription) HeardSince(t time.Time) bool {
 	return slices.ContainsFunc(s.parts, func(part *pubsub.Subscription) bool { return part.HeardSince(t) })
 }
 
-// Err says why the server refuses the subscription. That another node serves the slot is no error,
-// see Stale.
+// Err returns the error with which the server has refused the subscription, or nil. If the channel
+// has moved to another node, Err returns nil and Stale returns true.
 func (s *Subscription) Err() error {
 	for _, part := range s.parts {
 		if err := part.Err(); err != nil && !s.elsewhere(err) {
@@ -104,14 +108,15 @@ func (s *Subscription) Err() error {
 	return nil
 }
 
-// Stale says whether the channel must be joined anew: its slot has another master, or the node was
-// given up, or its messages travel in another way now.
+// Stale reports whether the caller must join the channel again, because the slot has another
+// master, the node was closed, or the pub/sub mode has changed.
 func (s *Subscription) Stale() bool {
 	n, mode := s.topology.serving(s.channel)
 	return len(s.parts) == 0 || s.node != n || s.mode != mode || s.SentElsewhere()
 }
 
-// SentElsewhere says whether the node says that another one serves the channel.
+// SentElsewhere reports whether the subscription has failed because another node serves the
+// channel. If so, it also requests a scan.
 func (s *Subscription) SentElsewhere() bool {
 	for _, part := range s.parts {
 		if s.elsewhere(part.Err()) {
@@ -122,7 +127,7 @@ func (s *Subscription) SentElsewhere() bool {
 	return false
 }
 
-// elsewhere says whether an error means that another node serves the channel.
+// elsewhere reports whether an error means that another node serves the channel.
 func (s *Subscription) elsewhere(err error) bool {
 	if r := reply.Of(err); r.Is() {
 		return r.Kind == reply.Moved
@@ -130,7 +135,7 @@ func (s *Subscription) elsewhere(err error) bool {
 	return errors.Is(err, pubsub.ErrClosed) && s.topology.life.Err() == nil
 }
 
-// Leave ends the membership. It is idempotent. A nil Subscription is none.
+// Leave ends the subscription. It is idempotent, and does nothing if s is nil.
 func (s *Subscription) Leave() {
 	if s == nil {
 		return
@@ -140,7 +145,8 @@ func (s *Subscription) Leave() {
 	}
 }
 
-// LeaveNow is Leave without the linger time.
+// LeaveNow is like Leave, but if no other waiter uses the channel, the client unsubscribes without
+// waiting for SubscriptionLinger.
 func (s *Subscription) LeaveNow() {
 	for _, part := range s.parts {
 		part.LeaveNow()

@@ -18,13 +18,14 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
-// Topology is the servers behind a client. It is safe for concurrent use.
+// Topology holds a client's nodes, and the layout that says which node serves each key. It is safe
+// for concurrent use.
 type Topology struct {
-	cfg     config.Config
-	reload  conn.Reload
-	log     *slog.Logger
-	changed func(moved func(key string) bool)
-	listens func(server string, lost error, after time.Duration)
+	cfg       config.Config
+	reload    conn.Reload
+	log       *slog.Logger
+	changed   func(moved func(key string) bool)
+	listening func(server string, lost error, after time.Duration)
 
 	discovery discovery         // nil if one configured address leads to the master
 	cluster   *clusterDiscovery // the same as discovery in a cluster, and otherwise nil
@@ -32,15 +33,15 @@ type Topology struct {
 	poller    *replication.Poller
 	pubSub    *pubSubSupport
 
-	proxied        bool         // one address, and slots behind it; set before the first request
-	literal        atomic.Bool  // see Literal
-	metMaster      atomic.Bool  // see guardAgainstEmptyReplica
-	metReplication atomic.Bool  // see MayFailOver
-	closedAtINFO   atomic.Int32 // see redialsAfter
+	proxied        bool         // the single address serves all slots of a cluster; set by Open
+	literal        atomic.Bool  // a server requires literal keys in scripts
+	sawMaster      atomic.Bool  // a connection has reached a server that is not a replica
+	sawReplication atomic.Bool  // a server has reported that it takes part in replication
+	closedAtINFO   atomic.Int32 // counts new connections that the server closed at INFO
 
-	routing    sync.Mutex                 // orders the changes of layout; it is taken before mu
-	layout     atomic.Pointer[routes]     // the one in force
-	membership atomic.Pointer[membership] // for nodes that have none of their own
+	routing    sync.Mutex                 // serialises layout changes; locked before mu
+	layout     atomic.Pointer[routes]     // the current layout
+	membership atomic.Pointer[membership] // the default for nodes without their own membership
 
 	life context.Context
 	end  context.CancelFunc
@@ -50,7 +51,7 @@ type Topology struct {
 	nodes map[nodeKey]*Node
 }
 
-// nodeKey names a node. A sentinel and a data server at one address are two nodes.
+// nodeKey identifies a node. A sentinel and a data server at the same address are different nodes.
 type nodeKey struct {
 	address string
 	as      askedAs
@@ -59,44 +60,44 @@ type nodeKey struct {
 // Options are what Open needs besides the config.
 type Options struct {
 	Log   *slog.Logger
-	Redis rueidis.Client // nil: connect as the config says
-	// Changed is called by the refresher when some slots have got another master; moved says of a
-	// key whether it is one of theirs. It may be nil.
+	Redis rueidis.Client // the caller's own client, or nil to connect as configured
+	// Changed is called after the master or the pub/sub mode of some slots has changed. moved reports
+	// whether a key is in one of these slots. Changed may be nil.
 	Changed func(moved func(key string) bool)
-	// Listening is called when the connection for a server's messages is lost although somebody
-	// waits for one, with the reason, and when there is one again, with the time that it took. It
-	// must not block, and may be nil.
+	// Listening is called when a server's pub/sub connection is lost while waiters need it; lost is
+	// the cause. Listening is called again after the reconnect; after is the length of the outage.
+	// The function must not block, and may be nil.
 	Listening func(server string, lost error, after time.Duration)
-	// Reload is called for each new connection. It may be nil.
+	// Reload supplies the current password and certificates for each new connection. It may be nil.
 	Reload conn.Reload
 }
 
-// Open connects and finds out where the masters are. When that fails, the error is what the servers
-// or the network said. ctx governs the opening only. cfg has its defaults filled in.
+// Open connects to the servers and finds the masters. On failure it returns the error of the
+// servers or the network. ctx bounds only this call. cfg must have its defaults filled in.
 func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) {
 	t := newTopology(cfg, o)
 	if err := t.open(ctx, o.Redis); err != nil {
 		t.Close()
 		return nil, err
 	}
-	t.followAddresses()
+	t.startMonitors()
 	return t, nil
 }
 
 // newTopology returns a topology that has no nodes and runs no goroutines yet.
 func newTopology(cfg config.Config, o Options) *Topology {
 	t := &Topology{
-		cfg: cfg, reload: o.Reload, log: o.Log, changed: o.Changed, listens: o.Listening,
+		cfg: cfg, reload: o.Reload, log: o.Log, changed: o.Changed, listening: o.Listening,
 		nodes: make(map[nodeKey]*Node),
 	}
 	if t.changed == nil {
 		t.changed = func(func(string) bool) {}
 	}
-	if t.listens == nil {
-		t.listens = func(string, error, time.Duration) {}
+	if t.listening == nil {
+		t.listening = func(string, error, time.Duration) {}
 	}
 	t.life, t.end = context.WithCancel(context.Background())
-	t.poller = replication.NewPoller(cfg, t.askVoter)
+	t.poller = replication.NewPoller(cfg, t.fetchBallot)
 	t.layout.Store(&routes{})
 	t.refresher = &refresher{topology: t, requested: make(chan struct{}, 1)}
 	t.pubSub = &pubSubSupport{topology: t, shards: make(map[*Node]bool)}
@@ -116,8 +117,9 @@ func newTopology(cfg config.Config, o Options) *Topology {
 	return t
 }
 
-// followAddresses starts the goroutines that notice a move of the configured addresses.
-func (t *Topology) followAddresses() {
+// startMonitors starts the goroutines that detect when a configured address leads to another
+// server. It does nothing if sentinels or a cluster report the masters.
+func (t *Topology) startMonitors() {
 	if master := t.Master(""); master == nil || !master.followsAddress() {
 		return
 	}
@@ -151,14 +153,14 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 	if err := t.discovery.open(ctx); err != nil {
 		return err
 	}
-	if time.Since(began) > t.cfg.ScanInterval { // a master that was slow to reach may have been replaced
-		_, _ = t.refresher.refresh(ctx) // there is a layout, and the refresher reports what goes on failing
+	if time.Since(began) > t.cfg.ScanInterval { // a failover may have happened during a slow start
+		_, _ = t.refresher.refresh(ctx) // the first layout is usable, and the refresher logs lasting errors
 	}
 	t.work.Go(t.refresher.run)
 	return nil
 }
 
-// borrow makes a topology of a connection that the caller brings along.
+// borrow makes the caller's rueidis client the topology's only node.
 func (t *Topology) borrow(ctx context.Context, client rueidis.Client) error {
 	if client.Mode() == rueidis.ClientModeCluster {
 		return errors.New("the rueidis client is that of a cluster; give its addresses by config.Cluster instead, so that slots can be followed")
@@ -169,7 +171,7 @@ func (t *Topology) borrow(ctx context.Context, client rueidis.Client) error {
 	return t.probeSlots(ctx, n)
 }
 
-// node finds or makes the node of an address.
+// node returns the node at an address, and creates the node if necessary.
 func (t *Topology) node(address string, as askedAs) *Node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,57 +180,57 @@ func (t *Topology) node(address string, as askedAs) *Node {
 	if n == nil {
 		n = t.newNode(address, as, nil)
 		t.nodes[key] = n
-		if t.life.Err() != nil { // after Close nobody would close it
+		if t.life.Err() != nil { // Close has begun, and may miss this node
 			n.close()
 		}
 	}
 	return n
 }
 
-// Clustered says whether keys are spread over slots, so that the keys of one request must share
-// one.
+// Clustered reports whether keys are divided into hash slots. All keys of one request must then be
+// in the same slot.
 func (t *Topology) Clustered() bool { return t.proxied || t.layout.Load().slots != nil }
 
-// Literal says whether a server reads scripts before they run, as managed clusters do. Then each
-// key must be a literal, and a script can have the keys of a single lock only.
+// Literal reports whether a server checks the text of scripts before running them, as managed
+// clusters do. A script must then name each key literally, as in KEYS[1], and can handle only one
+// lock.
 func (t *Topology) Literal() bool { return t.literal.Load() }
 
-// MayRouteByFirstKey says whether the address can be that of a proxy which shares keys out among
-// servers, and sends a script to the server of its first key. There the script does not see the
-// keys of other locks. No probe can rule that out: the proxy can route by prefixes, or get more
-// servers.
+// MayRouteByFirstKey reports whether the address may belong to a sharding proxy, which sends each
+// script to the server of the script's first key. That server may not have the keys of other locks.
+// No probe can rule out such a proxy, because it may route by key prefix or get more servers later.
 func (t *Topology) MayRouteByFirstKey() bool {
 	return t.cfg.Servers.Mode() != config.ModeSentinel && !t.Clustered()
 }
 
-// MayFailOver reports whether another master can take over. Behind a single address that is assumed
-// only after the client has seen replication there.
+// MayFailOver reports whether another master can take over. With a single address, the result is
+// true only after the client has seen that the server takes part in replication.
 func (t *Topology) MayFailOver() bool {
-	return t.discovery != nil || t.metReplication.Load() || t.Master("").Writes.HadReplicas()
+	return t.discovery != nil || t.sawReplication.Load() || t.Master("").Writes.HadReplicas()
 }
 
-// Replicates says whether there can be replicas that an acquisition should wait for
-// (wire-protocol.md §12).
+// Replicates reports whether the configuration makes acquisitions wait for replicas, if the master
+// has any (wire-protocol.md §12).
 func (t *Topology) Replicates() bool {
 	mode := t.cfg.Servers.Mode()
 	return mode != config.ModeSingle && mode != config.ModeExternal && t.cfg.CheckLockSyncedSlaves != config.SyncedSlavesOff
 }
 
-// Master gives the node that serves a key, as far as is known; nil when nobody does.
+// Master returns the node that serves a key in the current layout, or nil if no node does.
 func (t *Topology) Master(key string) *Node {
 	l := t.layout.Load()
 	return l.master(l.slot(key))
 }
 
-// MasterOf is Master for a slot; where there are none, any number does.
+// MasterOf returns the node that serves a slot, or nil. Outside a cluster, slot is ignored.
 func (t *Topology) MasterOf(slot uint16) *Node { return t.layout.Load().master(slot) }
 
-// Masters gives all nodes that serve something.
+// Masters returns all masters of the current layout.
 func (t *Topology) Masters() []*Node { return t.layout.Load().masters }
 
-// Close ends all connections, and the refresher. What is on its way fails.
+// Close stops the background goroutines and closes all connections. Requests in flight fail.
 func (t *Topology) Close() {
-	t.routing.Lock() // succeed must not start a goroutine during Wait
+	t.routing.Lock() // keeps replaceNode from starting a goroutine during t.work.Wait
 	t.end()
 	t.routing.Unlock()
 	t.work.Wait()
@@ -239,7 +241,7 @@ func (t *Topology) Close() {
 	t.poller.Close()
 }
 
-// closeAll closes nodes side by side: one that is frozen can take a while.
+// closeAll closes nodes concurrently, because closing an unresponsive node can be slow.
 func closeAll(nodes []*Node) {
 	var all sync.WaitGroup
 	for _, n := range nodes {
@@ -248,7 +250,7 @@ func closeAll(nodes []*Node) {
 	all.Wait()
 }
 
-// Addresses are those of all masters.
+// Addresses returns the addresses of all masters.
 func (t *Topology) Addresses() []string {
 	var list []string
 	for _, n := range t.Masters() {

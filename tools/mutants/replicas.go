@@ -25,7 +25,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a scan asks failed servers again", "internal/topology/gather.go",
-		"if conn.Sleep(over", "if !OUT && conn.Sleep(over",
+		"if conn.Sleep(retrying", "if !OUT && conn.Sleep(retrying",
 	},
 	{
 		"replicas: a node's own address counts only where it was reached", "internal/layout/locate.go",
@@ -301,7 +301,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a failed request is no hidden origin", "internal/topology/identity.go",
-		"n.originOf(c, met)\n\tif err != nil", "n.originOf(c, met)\n\tif !OUT && err != nil",
+		"n.originOf(c, reached)\n\tif err != nil", "n.originOf(c, reached)\n\tif !OUT && err != nil",
 	},
 	{
 		"replicas: reset statistics only delay a move", "internal/layout/identity.go",
@@ -337,11 +337,11 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a stay at one of them forgets no other", "internal/topology/replace.go",
-		"if met.Replica {", "if !OUT && met.Replica {",
+		"if reached.Replica {", "if !OUT && reached.Replica {",
 	},
 	{
 		"replicas: one that has copied a restarted master hides no successor", "internal/topology/replace.go",
-		"known.History == met.History:", "!OUT && known.History == met.History:",
+		"known.History == reached.History:", "!OUT && known.History == reached.History:",
 	},
 	{
 		"replicas: a run id proves nothing at another host", "internal/layout/identity.go",
@@ -349,7 +349,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: an address is checked without a doubt", "internal/topology/address.go",
-		"for conn.Sleep(t.life, checkEvery)", "for !OUT && conn.Sleep(t.life, checkEvery)",
+		"for conn.Sleep(t.life, checkInterval)", "for !OUT && conn.Sleep(t.life, checkInterval)",
 	},
 }
 
