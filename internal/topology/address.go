@@ -20,9 +20,6 @@ const (
 	checkTimeout = time.Second
 	// checkInterval is the time between the regular checks of an address, which need no request.
 	checkInterval = time.Minute
-	// closeDelay is how long a replaced node keeps its connections, so that requests in flight get
-	// their replies.
-	closeDelay = time.Second
 )
 
 // followsAddress reports whether the node's address is the client's only way to find a master.

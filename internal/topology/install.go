@@ -8,6 +8,9 @@ import (
 	"github.com/redlatch/redlatch/internal/replication"
 )
 
+// retireAfter is how long a node keeps its connections after scans have stopped listing it.
+const retireAfter = 30 * time.Second
+
 // installLocked makes next the current layout, and reports whether the layout has changed. It looks
 // up each master by address again, because the node may have been replaced since the scan. The
 // caller must hold Topology.routing.

@@ -21,8 +21,6 @@ const (
 	// fastScanPeriod is how long the refresher keeps scanning at short intervals after the last
 	// failed request. A failover takes a while, and waiters need the new master as soon as it exists.
 	fastScanPeriod = 20 * time.Second
-	// retireAfter is how long a node keeps its connections after scans have stopped listing it.
-	retireAfter = 30 * time.Second
 )
 
 // refresher keeps the layout up to date. It scans every ScanInterval, and sooner on request.

@@ -8,6 +8,10 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
+// closeDelay is how long a replaced node keeps its connections, so that requests in flight get
+// their replies.
+const closeDelay = time.Second
+
 // replaceNode replaces old with a new node for the server that was reached at the same address. If
 // old is a master, the layout changes as in any other failover. The new node inherits old's replica
 // list if inherits is set, or if the client is returning to its previous master.
