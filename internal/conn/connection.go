@@ -12,89 +12,94 @@ import (
 // Conn is one connection to a server. It is a [lua.Conn].
 type Conn struct {
 	rueidis.Client
-	wire      *wire  // nil: the client connects anew by itself
-	borrowed  bool   // the client is the caller's, and stays open
-	login     *login // nil: the log-in never changes
+	wire      *wire  // nil for a borrowed client, which reconnects by itself
+	borrowed  bool   // the user owns the client, so Close leaves it open
+	login     *login // nil without Config.Credentials
 	connector *connector
-	unusedKey atomic.Pointer[string] // see WithholdScripts; nil: scripts are sent
+	unusedKey atomic.Pointer[string] // set while WithholdScripts is in effect
 
-	forAny, forUrgent chan struct{} // each element is an open request, see Priority
-	open              atomic.Int64  // requests that have a seat, or wait for one
-	replaced          chan struct{} // closed when it takes no further requests; it ends when none is open
-	closed            atomic.Bool   // set under mu
-	watcher           Watcher       // of the requests that have a seat
+	generalPool, urgentPool chan struct{} // semaphores: each element is an in-flight slot in use
+	open                    atomic.Int64  // counts the requests that hold or await a slot
+	replaced                chan struct{} // closed when the connection takes no new requests
+	closed                  atomic.Bool   // set under mu
+	watcher                 Watcher       // watches the contexts of the requests in flight
 
-	mu      sync.Mutex         // guards the rest
-	left    []*UnansweredError // of requests whose callers have left before the answer
-	freeing bool               // a goroutine waits for these answers
+	mu        sync.Mutex         // guards the rest
+	abandoned []*UnansweredError // requests whose callers gave up before the reply
+	releasing bool               // releaseAbandoned is running
 }
 
 func newConnection(client rueidis.Client, w *wire) *Conn {
 	c := &Conn{
 		Client: client, wire: w, replaced: make(chan struct{}),
-		forAny: make(chan struct{}, anySeats), forUrgent: make(chan struct{}, urgentSeats),
+		generalPool: make(chan struct{}, generalSlots), urgentPool: make(chan struct{}, urgentSlots),
 	}
-	if w != nil && w.alone { // only the end of the connection ends the reading of a reply
+	if w != nil && w.synchronous { // only closing the connection interrupts a synchronous read
 		c.watcher.onEnd = func() {
-			w.ended.Store(true)           // no other request may use it
-			go func() { _ = w.Close() }() // with TLS, it sends something
+			w.ended.Store(true)           // keep other requests off the connection
+			go func() { _ = w.Close() }() // Close can block, because TLS sends a last message
 		}
 	}
 	return c
 }
 
-// Borrowed is a connection that the caller has made, and goes on to use.
+// Borrowed wraps a rueidis client that the user owns. Closing the result leaves that client open.
 func Borrowed(client rueidis.Client) *Conn {
 	c := newConnection(client, nil)
 	c.borrowed = true
 	return c
 }
 
-// keepSeat counts an abandoned request as in flight until a later PING returns, because rueidis
-// keeps the request in its queue until the reply arrives.
-func (c *Conn) keepSeat(s seat) *UnansweredError {
-	left := &UnansweredError{error: s.ctx.Err(), done: make(chan struct{}), answered: func() bool { return false }}
+// abandon returns the error for a request whose caller has given up. The request keeps its
+// in-flight slot until a later PING returns, because rueidis keeps the request in its queue until
+// the reply arrives.
+func (c *Conn) abandon(s inFlightSlot) *UnansweredError {
+	abandoned := &UnansweredError{error: s.ctx.Err(), done: make(chan struct{}), gotReply: func() bool { return false }}
 	c.mu.Lock()
 	if c.closed.Load() {
 		c.mu.Unlock()
-		s.giveBack()
-		close(left.done)
-		return left
+		s.release()
+		close(abandoned.done)
+		return abandoned
 	}
 	defer c.mu.Unlock()
-	left.seat = s
-	c.left = append(c.left, left)
-	if !c.freeing {
-		c.freeing = true
-		c.connector.work.Go(c.free)
+	abandoned.slot = s
+	c.abandoned = append(c.abandoned, abandoned)
+	if !c.releasing {
+		c.releasing = true
+		c.connector.work.Go(c.releaseAbandoned)
 	}
-	return left
+	return abandoned
 }
 
-func (c *Conn) free() {
+// releaseAbandoned releases the in-flight slots of abandoned requests when these have finished. It
+// returns when no abandoned request is left.
+func (c *Conn) releaseAbandoned() {
 	for {
 		c.mu.Lock()
-		left := c.left
-		c.left, c.freeing = nil, len(left) > 0
+		abandoned := c.abandoned
+		c.abandoned, c.releasing = nil, len(abandoned) > 0
 		c.mu.Unlock()
-		if len(left) == 0 {
+		if len(abandoned) == 0 {
 			return
 		}
-		// Whatever it says, those before it have ended.
+		// Replies arrive in order. So when PING returns, even with an error, all earlier requests
+		// have finished.
 		pong := c.Client.Do(c.connector.server.life, c.Client.B().Ping().Build())
-		for _, l := range left {
-			l.answered = func() bool { return pong.NonRedisError() == nil }
-			s := l.seat
-			l.seat = seat{}
-			close(l.done)
-			s.giveBack()
+		for _, request := range abandoned {
+			request.gotReply = func() bool { return pong.NonRedisError() == nil }
+			s := request.slot
+			request.slot = inFlightSlot{}
+			close(request.done)
+			s.release()
 		}
 	}
 }
 
-// Do sends one command. A [NotSentError] says that it had no seat in time.
+// Do sends one command, and returns its reply. The result holds a [NotSentError] if the request got
+// no in-flight slot or no connection, and an [UnansweredError] if ctx ended before the reply.
 func (c *Conn) Do(ctx context.Context, command rueidis.Completed) rueidis.RedisResult {
-	s, err := c.enter(ctx)
+	s, err := c.acquireSlot(ctx)
 	if err != nil {
 		return rueidis.NewErrorResult(err)
 	}
@@ -102,15 +107,15 @@ func (c *Conn) Do(ctx context.Context, command rueidis.Completed) rueidis.RedisR
 	if !withheld {
 		result = s.conn.Client.Do(s.WatchedContext, command)
 	}
-	if left := s.finish(result); left != nil {
-		return rueidis.NewErrorResult(left)
+	if abandoned := s.finish(result); abandoned != nil {
+		return rueidis.NewErrorResult(abandoned)
 	}
 	return result
 }
 
-// DoMulti sends several commands in one pipeline, which takes one seat.
+// DoMulti is like Do for a pipeline of commands. The whole pipeline takes one in-flight slot.
 func (c *Conn) DoMulti(ctx context.Context, commands ...rueidis.Completed) []rueidis.RedisResult {
-	s, err := c.enter(ctx)
+	s, err := c.acquireSlot(ctx)
 	if err != nil {
 		return slices.Repeat([]rueidis.RedisResult{rueidis.NewErrorResult(err)}, len(commands))
 	}
@@ -120,33 +125,35 @@ func (c *Conn) DoMulti(ctx context.Context, commands ...rueidis.Completed) []rue
 	} else {
 		results = s.conn.Client.DoMulti(s.WatchedContext, commands...)
 	}
-	if left := s.finish(results[len(results)-1]); left != nil {
+	if abandoned := s.finish(results[len(results)-1]); abandoned != nil {
 		for i := range results {
 			if results[i].NonRedisError() != nil {
-				results[i] = rueidis.NewErrorResult(left)
+				results[i] = rueidis.NewErrorResult(abandoned)
 			}
 		}
 	}
 	return results
 }
 
-// finish ends a request by its last result. It is nil unless the context ended before the answer.
-func (s seat) finish(last rueidis.RedisResult) *UnansweredError {
-	if s.guard != nil {
-		s.guard.Stop()
+// finish ends a request, given the result of its last command. It normally releases the slot and
+// returns nil. If the context ended before the reply, the slot stays in use, and finish returns the
+// error for the caller.
+func (s inFlightSlot) finish(last rueidis.RedisResult) *UnansweredError {
+	if s.idleTimer != nil {
+		s.idleTimer.Stop()
 	}
 	if failed := last.NonRedisError() != nil; !failed || s.ctx.Err() == nil {
 		if failed {
 			s.conn.suspectOthers()
 		}
-		s.giveBack()
+		s.release()
 		return nil
 	}
 	c := s.conn
 	if c.wire != nil && s.age() >= c.connector.maxSilence {
 		c.wire.health.noteTimeout()
 	}
-	return c.keepSeat(s)
+	return c.abandon(s)
 }
 
 func (c *Conn) isReplaced() bool {
@@ -158,7 +165,8 @@ func (c *Conn) isReplaced() bool {
 	}
 }
 
-// Host is the IP address that the connection leads to. It is empty for a socket, and with a Dialer.
+// Host returns the server's IP address. The result is empty for a Unix socket, for a borrowed
+// client, and with Config.Dialer.
 func (c *Conn) Host() string {
 	if c.wire == nil {
 		return ""
@@ -166,7 +174,8 @@ func (c *Conn) Host() string {
 	return c.wire.host
 }
 
-// retire lets the open requests end, and then closes the connection. It is called once.
+// retire stops new requests from using the connection, which is closed when its last request has
+// finished. Call retire only once.
 func (c *Conn) retire() {
 	close(c.replaced)
 	if c.open.Load() == 0 {
@@ -174,7 +183,7 @@ func (c *Conn) retire() {
 	}
 }
 
-// Close ends the connection, and with it all requests. A borrowed one stays open.
+// Close closes the connection, which fails all requests in flight. A borrowed client stays open.
 func (c *Conn) Close() {
 	c.mu.Lock()
 	first := !c.closed.Swap(true)
@@ -184,7 +193,7 @@ func (c *Conn) Close() {
 	}
 	c.login.close()
 	if c.wire != nil {
-		_ = c.wire.Close() // first, since rueidis would wait for the server
+		_ = c.wire.Close() // close the socket first, or rueidis would wait for the server
 	}
 	c.Client.Close()
 }

@@ -10,56 +10,59 @@ import (
 )
 
 const (
-	// maxPause is the longest pause after an attempt to connect that failed. A pause is as long as
-	// the attempt took, so a server that refuses is asked again soon, and a frozen one seldom.
+	// maxPause is the longest pause after a failed attempt to connect. A pause lasts as long as the
+	// attempt took. So the client retries soon if the server refuses connections, and seldom if the
+	// server hangs.
 	maxPause = time.Second
-	// leastPause is the shortest pause. A random time of up to the same length is added. So a fleet
-	// of clients does not keep a server busy that refuses all. Renewals and releases do not wait for
-	// it: they have a pace of their own, and need the server as soon as it is back.
-	leastPause = 25 * time.Millisecond
-	// answerSoon is how long a request waits for a new connection when the last attempt got no
-	// answer.
-	answerSoon = 250 * time.Millisecond
+	// minPause is the shortest pause, before up to 100% jitter. It keeps a fleet of clients from
+	// flooding a server that refuses all connections. Renewals and releases ignore minPause,
+	// because they have their own backoff, and need the server as soon as it is back.
+	minPause = 25 * time.Millisecond
+	// failFastWait is how long requests wait for an attempt to connect, if the previous attempt
+	// took at least this long to fail.
+	failFastWait = 250 * time.Millisecond
 )
 
-// connector keeps one connection to a server. When that one falls silent, a second one is made
-// beside it, and takes its place as soon as the server answers there.
+// connector maintains one connection to a server. When that connection goes silent, the connector
+// dials a new connection, and switches over as soon as the handshake succeeds.
 type connector struct {
-	server     *Server
-	dial       DialFunc
-	leader     *connector     // connects first, and so chooses the server; nil for the leader itself
-	alone      bool           // as in wire
-	maxSilence time.Duration  // for how long a server that was asked may be silent
-	work       sync.WaitGroup // its goroutines, which end with the node's life
+	server *Server
+	dial   DialFunc
+	// leader is the connector of the shared connection, which connects first and so chooses the
+	// server process. The field is nil in the leader itself.
+	leader      *connector
+	synchronous bool           // the connection carries one request at a time
+	maxSilence  time.Duration  // how long a connection may await a reply and still be usable
+	work        sync.WaitGroup // the connector's goroutines, which end when the Server is closed
 
-	mu      sync.Mutex    // guards the rest; it is never held while connecting
-	current *Conn         // nil: none yet
-	retired []*Conn       // those before it that may still be open
-	attempt *attempt      // to connect, on its way
-	failed  error         // how the last attempt ended; nil: with a connection, which ends the pauses
-	took    time.Duration // how long that was
-	again   time.Time     // when the next one may begin for a renewal or a release
-	later   time.Time     // when it may begin for any other request
-	closed  bool
+	mu            sync.Mutex    // guards the rest; never held while connecting
+	current       *Conn         // nil until an attempt has succeeded
+	retired       []*Conn       // replaced connections that may still be open
+	attempt       *attempt      // the attempt in progress, or nil
+	lastErr       error         // why the last attempt failed; nil after a success
+	failedAfter   time.Duration // how long the last attempt took to fail; 0 after a success
+	urgentRetryAt time.Time     // when a renewal or a release may start the next attempt
+	normalRetryAt time.Time     // when any other request may start the next attempt
+	closed        bool
 }
 
 // attempt is one attempt to connect, which many requests may wait for.
 type attempt struct {
 	began    time.Time
-	failFast bool          // nobody waits for long, since the one before got no answer
-	wanted   bool          // a request has waited for it, and not only Reach; guarded by connector.mu
-	done     chan struct{} // closed when conn or err is there
+	failFast bool          // requests wait for failFastWait at most
+	wanted   bool          // a request other than a probe has waited; guarded by connector.mu
+	done     chan struct{} // closed when conn or err is set
 	conn     *Conn
 	err      error
 }
 
-// DialFunc makes a connection, which ends with life. alone is as in [wire], and is false only for
-// the connection that requests share. The function must see to it that all connections reach the
-// same server.
-type DialFunc func(life context.Context, alone bool) (*Conn, error)
+// DialFunc opens a connection that is closed when the context life ends. synchronous says that the
+// connection will carry one request at a time, and is false only for the shared connection. The
+// function must ensure that all its connections reach the same server process.
+type DialFunc func(life context.Context, synchronous bool) (*Conn, error)
 
-func (c *connector) init(s *Server, dial DialFunc, alone bool, maxSilence time.Duration) {
-	c.server, c.dial, c.alone, c.maxSilence = s, dial, alone, maxSilence
+func (c *connector) init(s *Server, dial DialFunc, synchronous bool, maxSilence time.Duration) {
+	c.server, c.dial, c.synchronous, c.maxSilence = s, dial, synchronous, maxSilence
 }
 
 // isOpen reports whether there is a connection that has not ended.
@@ -69,32 +72,33 @@ func (c *connector) isOpen() bool {
 	return c.current != nil && !c.current.Ended()
 }
 
-// dialAfterLeader lets the leader connect first, so that a new connection can be compared with the
-// leader's.
+// dialAfterLeader opens a new connection. It lets the leader connect first, so that the DialFunc
+// can check that both connections reach the same server process.
 func (c *connector) dialAfterLeader() (*Conn, error) {
 	if c.leader == nil {
-		return c.dial(c.server.lookups.attach(c.server.life), c.alone)
+		return c.dial(c.server.lookups.attach(c.server.life), c.synchronous)
 	}
 	if !c.leader.isOpen() {
 		if _, err := c.leader.conn(AsUrgent(c.server.life)); err != nil {
-			return nil, errors.Unwrap(err) // the caller makes it a NotSentError again
+			return nil, errors.Unwrap(err) // connect wraps the cause in a NotSentError again
 		}
 	}
-	return c.dial(c.server.life, c.alone)
+	return c.dial(c.server.life, c.synchronous)
 }
 
-// conn gives the connection, and makes one where there is none that answers. ctx bounds the wait
-// and not the connecting, which others may wait for too. Its errors are [NotSentError].
+// conn returns the current connection, and first reconnects if that connection is unusable or
+// suspect. ctx limits only this caller's wait: the attempt to connect continues, because other
+// requests may wait for it too. Every error is a [NotSentError].
 func (c *connector) conn(ctx context.Context) (*Conn, error) {
 	dismissal := c.server.dismissal.Load()
-	a, conn, err := c.begin(ctx)
+	a, conn, err := c.currentOrAttempt(ctx)
 	if a == nil {
 		return conn, err
 	}
 	wait := ctx
 	if a.failFast {
 		var cancel context.CancelFunc
-		wait, cancel = context.WithDeadline(ctx, a.began.Add(answerSoon))
+		wait, cancel = context.WithDeadline(ctx, a.began.Add(failFastWait))
 		defer cancel()
 	}
 	select {
@@ -113,8 +117,8 @@ func (c *connector) conn(ctx context.Context) (*Conn, error) {
 	}
 }
 
-// currentOr is for a request that got no new connection, because of err. One that is only suspect
-// is better than none: the server may take no further ones.
+// currentOr returns the current connection if it is usable, and otherwise err. A suspect connection
+// is good enough here, because the server may not accept new connections.
 func (c *connector) currentOr(err error) (*Conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,14 +132,15 @@ func (c *connector) usableLocked() bool {
 	return !c.closed && c.current != nil && c.current.usable(c.maxSilence)
 }
 
-// begin returns the connection, if it answers, or why there is none now, or an attempt to wait for.
-func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
+// currentOrAttempt returns exactly one of three results, without blocking: an attempt to wait for,
+// which it starts if necessary; the current connection; or the reason why it can't connect now.
+func (c *connector) currentOrAttempt(ctx context.Context) (*attempt, *Conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.closed:
 		return nil, nil, c.server.NotSent(ErrRetired)
-	case c.usableLocked() && (!c.current.suspect() || c.failed != nil && time.Now().Before(c.later)):
+	case c.usableLocked() && (!c.current.suspect() || c.lastErr != nil && time.Now().Before(c.normalRetryAt)):
 		if c.leader == nil {
 			c.server.lookups.reset()
 		}
@@ -143,8 +148,8 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 	case ctx.Err() != nil:
 		return nil, nil, c.server.NotSent(EndOf(ctx))
 	case c.attempt != nil:
-	case c.failed != nil && (time.Now().Before(c.again) || PriorityOf(ctx) == Normal && time.Now().Before(c.later)):
-		return nil, nil, c.failed
+	case c.lastErr != nil && (time.Now().Before(c.urgentRetryAt) || PriorityOf(ctx) == Normal && time.Now().Before(c.normalRetryAt)):
+		return nil, nil, c.lastErr
 	default:
 		c.startLocked()
 	}
@@ -155,23 +160,24 @@ func (c *connector) begin(ctx context.Context) (*attempt, *Conn, error) {
 }
 
 func (c *connector) startLocked() {
-	a := &attempt{began: time.Now(), failFast: c.took >= answerSoon, done: make(chan struct{})}
+	a := &attempt{began: time.Now(), failFast: c.failedAfter >= failFastWait, done: make(chan struct{})}
 	c.attempt = a
-	lost := c.leader == nil && c.current != nil && c.failed == nil
+	lost := c.leader == nil && c.current != nil && c.lastErr == nil
 	c.work.Go(func() {
 		if lost && c.server.vanished != nil {
-			defer time.AfterFunc(answerSoon, c.server.vanished).Stop()
+			defer time.AfterFunc(failFastWait, c.server.vanished).Stop()
 		}
 		c.connect(a)
 	})
 }
 
+// connect runs an attempt. Success replaces the current connection, and failure starts a pause.
 func (c *connector) connect(a *attempt) {
 	defer close(a.done)
 	conn, err := c.dialAfterLeader()
 	c.mu.Lock()
 	c.attempt = nil
-	unused := conn // what is not needed: the new connection, or the one before it
+	unused := conn // will be retired; after a success, this is the previous connection
 	if c.closed || c.server.life.Err() != nil {
 		err = ErrRetired
 	}
@@ -182,12 +188,12 @@ func (c *connector) connect(a *attempt) {
 		if unused != nil {
 			c.retired = append(c.retired, unused)
 		}
-		c.failed, c.took = nil, 0
-		c.announce(conn)
-	} else if a.err = c.server.NotSent(err); a.wanted { // otherwise it must not delay a needed attempt
-		c.failed, c.took = a.err, time.Since(a.began)
-		c.again = time.Now().Add(min(c.took, maxPause))
-		c.later = time.Now().Add(min(max(c.took, leastPause+rand.N(leastPause)), maxPause))
+		c.lastErr, c.failedAfter = nil, 0
+		c.noteConnected(conn)
+	} else if a.err = c.server.NotSent(err); a.wanted { // a failed probe starts no pause
+		c.lastErr, c.failedAfter = a.err, time.Since(a.began)
+		c.urgentRetryAt = time.Now().Add(min(c.failedAfter, maxPause))
+		c.normalRetryAt = time.Now().Add(min(max(c.failedAfter, minPause+rand.N(minPause)), maxPause))
 	}
 	c.mu.Unlock()
 	if unused != nil {
@@ -195,7 +201,8 @@ func (c *connector) connect(a *attempt) {
 	}
 }
 
-// close ends all connections. An attempt to connect ends with life, which must be over.
+// close closes all connections, and waits for the connector's goroutines. Cancel Server.life first,
+// because only that stops an attempt to connect.
 func (c *connector) close() {
 	c.mu.Lock()
 	c.closed = true

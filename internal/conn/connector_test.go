@@ -49,7 +49,7 @@ func newFakeServer(t *testing.T, latency time.Duration) *fakeServer {
 				return nil, io.EOF
 			}
 			conn, _ := net.Pipe()
-			return newConnection(noClient{}, &wire{Conn: conn, born: time.Now(), unwatch: func() bool { return true }}), nil
+			return newConnection(noClient{}, &wire{Conn: conn, created: time.Now(), unwatch: func() bool { return true }}), nil
 		})
 	s.connector = &n.requests
 	t.Cleanup(n.Close)
@@ -76,7 +76,7 @@ func TestSilentConnectionIsReplacedWhenTheServerAnswersOnAnother(t *testing.T) {
 		require.NoError(t, err)
 		require.NotSame(t, first, second)
 		require.False(t, first.Ended(), "a request is still open on it")
-		first.leave(nil)
+		first.releaseSlot(nil)
 		require.True(t, first.Ended())
 	})
 }
@@ -93,7 +93,7 @@ func TestFrozenServerIsAskedSeldomAndFailsRequestsAtOnce(t *testing.T) {
 			_, err := s.conn(t.Context())
 			var unsent *NotSentError
 			require.ErrorAs(t, err, &unsent)
-			require.LessOrEqual(t, time.Since(asked), answerSoon)
+			require.LessOrEqual(t, time.Since(asked), failFastWait)
 		}
 		require.LessOrEqual(t, s.dials.Load(), int32(32))
 		require.EqualValues(t, 1, s.most.Load())
@@ -157,8 +157,8 @@ func serverBy(t *testing.T, cfg config.Config, dial DialFunc) *Server {
 // serverAt is a server that ends with the test.
 func serverAt(t *testing.T, address string, cfg config.Config) *Server {
 	cfg = settings(t, cfg)
-	s := serverBy(t, cfg, func(life context.Context, alone bool) (*Conn, error) {
-		return Dial(life, cfg, nil, Target{Network: "tcp", Address: address, Alone: alone})
+	s := serverBy(t, cfg, func(life context.Context, synchronous bool) (*Conn, error) {
+		return Dial(life, cfg, nil, Target{Network: "tcp", Address: address, Alone: synchronous})
 	})
 	t.Cleanup(s.Close)
 	return s
@@ -170,9 +170,9 @@ func runAt[T any](ctx context.Context, s *Server, call lua.Call[T]) (v T, err er
 	if err != nil {
 		return v, err
 	}
-	if lone := s.AcquireSynchronous(ctx, c); lone != nil {
+	if synchronous := s.AcquireSynchronous(ctx, c); synchronous != nil {
 		defer s.ReleaseSynchronous(time.Now())
-		c = lone
+		c = synchronous
 	}
 	return lua.Run(ctx, c, call)
 }
@@ -183,7 +183,7 @@ func openPatiently(t *testing.T) (*Server, *redistest.Relay) {
 	s := serverAt(t, line.Addr(), config.Config{Timeout: time.Minute, LockWatchdogTimeout: time.Hour})
 	_, err := s.Conn(t.Context())
 	require.NoError(t, err)
-	s.far.Store(true) // all requests share one connection
+	s.slow.Store(true) // all requests share one connection
 	return s, line
 }
 
@@ -212,7 +212,7 @@ func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
 		_, err := runAt(AsUrgent(t.Context()), n, lua.Inspect("order:1002", ""))
 		release <- err
 	}()
-	require.Eventually(t, func() bool { return len(conn.forUrgent) == 1 }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(conn.urgentPool) == 1 }, 20*time.Second, time.Millisecond)
 	giveUp()
 	unsent := 0
 	for range requests {
@@ -222,7 +222,7 @@ func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
 			unsent++
 		}
 	}
-	require.Equal(t, requests-anySeats, unsent, "whoever had no seat has sent nothing")
+	require.Equal(t, requests-generalSlots, unsent, "whoever had no seat has sent nothing")
 	resume()
 	require.NoError(t, <-release)
 	require.Eventually(t, func() bool { return conn.open.Load() == 0 }, 20*time.Second, time.Millisecond, "seats are free again")
@@ -231,14 +231,14 @@ func TestContextsCountWhenVeryManyRequestsAreOpen(t *testing.T) {
 // Whoever reads the reply must see the context of a request all the same, also of the first one on
 // a connection.
 func TestCancelledRequestEndsBeforeItsAnswer(t *testing.T) {
-	for name, lone := range map[string]bool{"the shared connection": false, "the one for a lone request": true} {
+	for name, synchronous := range map[string]bool{"the shared connection": false, "the one for a lone request": true} {
 		t.Run(name, func(t *testing.T) {
 			line := redistest.NewRelay(t, redistest.Start(t))
 			n := serverAt(t, line.Addr(), config.Config{Timeout: time.Hour, LockWatchdogTimeout: 24 * time.Hour})
 			_, err := n.Conn(t.Context())
 			require.NoError(t, err)
-			if lone {
-				_, err = n.lone.conn(t.Context())
+			if synchronous {
+				_, err = n.synchronous.conn(t.Context())
 				require.NoError(t, err)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)

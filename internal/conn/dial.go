@@ -22,44 +22,45 @@ const (
 	smallRingScale = 4
 )
 
-// maxSilence is for how long a server that was asked something may be silent, before another
-// connection is made beside the first. It is shorter than the timeouts of requests and renewals, so
-// that one which is repeated after its timeout goes over the new connection.
+// maxSilence returns how long a connection may await a reply before the client dials a replacement.
+// The time is shorter than the timeouts of requests and renewals, so that a retry after a timeout
+// uses the new connection.
 func maxSilence(cfg config.Config) time.Duration {
 	return min(cfg.Timeout/2, cfg.LockWatchdogTimeout/6) * 3 / 4
 }
 
-// pingInterval is how often a connection without traffic is tried. Without a ping, nobody would
-// learn that messages do not arrive. rueidis lets an interval pass in which something arrived, so
-// that a connection which fell silent is tried within two.
+// pingInterval returns how often rueidis pings a connection without traffic. Without pings, a
+// subscriber would not notice that its connection is dead. rueidis skips the ping after an interval
+// with traffic, so a silent connection is pinged within two intervals.
 func pingInterval(cfg config.Config) time.Duration {
 	return min(2500*time.Millisecond, max(cfg.LockWatchdogTimeout/12, 50*time.Millisecond))
 }
 
-// Target says where a connection leads to.
+// Target describes the connection that [Dial] should open.
 type Target struct {
 	Network, Address string
-	Host             string // the one to connect to if the address has several; empty: any
+	Host             string // which IP address of the host name to dial; empty means any
 	TLS              *tls.Config
-	Sentinel         bool   // it has a log-in of its own
-	Alone            bool   // as in [wire]
-	Reload           Reload // nil: the config does not change
-	Messages         Route  // nil: the connections for messages use Host too
+	Sentinel         bool   // log in with the credentials for sentinels
+	Alone            bool   // the connection is synchronous: it carries one request at a time
+	Reload           Reload // nil if the config never changes
+	Messages         Route  // chooses the host for Pub/Sub connections; nil means Host
 }
 
-// Route leads the connections for messages, which rueidis makes later, to the right host.
+// Route chooses the host for Pub/Sub connections, which rueidis opens after Dial has returned.
 type Route interface {
-	// Host is as in [Target].
+	// Host returns the IP address to dial, or "" if any address of the host name will do.
 	Host() string
 	// HostFailed reports that the host has not accepted a connection. It must not block.
 	HostFailed()
 }
 
-// Dial makes a connection. ConnectTimeout bounds the connecting, with TLS, and the shorter of it
-// and Timeout the log-in after it. It, and all that its client makes later, end with life, also
-// while they shake hands.
+// Dial opens a connection and logs in. ConnectTimeout limits the time to connect, including the TLS
+// handshake. The shorter of ConnectTimeout and Timeout limits the log-in. When the context life
+// ends, this connection and all later connections of its rueidis client are closed, even during a
+// handshake.
 func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) (*Conn, error) {
-	d := &dialer{network: to.Network, host: to.Host, messages: to.Messages, alone: to.Alone, life: life, own: cfg.Dialer}
+	d := &dialer{network: to.Network, host: to.Host, messages: to.Messages, synchronous: to.Alone, life: life, custom: cfg.Dialer}
 	o := rueidis.ClientOption{
 		InitAddress:        []string{to.Address},
 		Username:           cfg.Username,
@@ -69,10 +70,10 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		TLSConfig:          to.TLS,
 		AlwaysRESP2:        cfg.Servers.RESP2(),
 		ForceSingleClient:  true,
-		DisableCache:       true, // no key is read twice from here
-		DisableRetry:       true, // an acquire that is sent again behind our back would be counted twice
-		PipelineMultiplex:  -1,   // one connection: requests of one lock arrive in the order of their sending
-		BlockingPipeline:   -1,   // also long pipelines, such as thousands of renewals
+		DisableCache:       true, // locks have no use for cached reads
+		DisableRetry:       true, // an acquisition that rueidis resends would be counted twice
+		PipelineMultiplex:  -1,   // use one connection, so that a lock's requests arrive in order
+		BlockingPipeline:   -1,   // use that connection even for thousands of pipelined renewals
 		ReadBufferEachConn: bufferSize, WriteBufferEachConn: bufferSize,
 		Dialer:           net.Dialer{Timeout: cfg.ConnectTimeout, KeepAlive: pingInterval(cfg)},
 		ConnWriteTimeout: cfg.Timeout,
@@ -84,14 +85,14 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 	if to.Sentinel {
 		o.Username, o.Password, o.SelectDB = cfg.SentinelUsername, cfg.SentinelPassword, 0
 		if cfg.SentinelPassword == "" && cfg.Credentials == nil {
-			o.Username = "" // it goes with the Password, see otherLogIn
+			o.Username = "" // useFallbackLogin tries this user name with Config.Password
 		}
 	} else {
-		o.AuthCredentialsFn = to.Reload.logIn(cfg)
+		o.AuthCredentialsFn = to.Reload.credentialsFunc(cfg)
 	}
 	login := newLogin(life, cfg, log, &o, to.Sentinel)
 	connect := func() (rueidis.Client, error) {
-		d.shared = nil
+		d.first = nil
 		client, err := rueidis.NewClient(o)
 		if err != nil && client != nil {
 			client.Close()
@@ -99,13 +100,13 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		return client, err
 	}
 	client, err := connect()
-	for askForLess(&o, err) {
+	for reduceHandshake(&o, err) {
 		client, err = connect()
 	}
-	if to.Sentinel && otherLogIn(cfg, &o, err) {
-		other, again := connect()
-		if again == nil || o.Password != "" {
-			client, err = other, again
+	if to.Sentinel && useFallbackLogin(cfg, &o, err) {
+		other, otherErr := connect()
+		if otherErr == nil || o.Password != "" {
+			client, err = other, otherErr
 		}
 	}
 	if err != nil {
@@ -113,18 +114,18 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		if life.Err() != nil {
 			err = EndOf(life)
 		}
-		return nil, login.failed(d.shared.turnedAway(err))
+		return nil, login.markRefusal(d.first.explainClose(err))
 	}
-	conn := newConnection(client, d.shared)
+	conn := newConnection(client, d.first)
 	conn.login = login
-	login.join(client)
+	login.register(client)
 	return conn, nil
 }
 
-// otherLogIn sets the second log-in to try at a sentinel, and says whether there is one. The result
-// is that of Redisson, which logs in only where the sentinels demand it, and takes the password of
-// the servers if there is none for the sentinels.
-func otherLogIn(cfg config.Config, o *rueidis.ClientOption, err error) bool {
+// useFallbackLogin puts other credentials into o after a sentinel has refused the log-in with err.
+// It reports whether there is anything else to try. This matches Redisson, which logs in only if
+// the sentinels require it, and uses the servers' password if no sentinel password is set.
+func useFallbackLogin(cfg config.Config, o *rueidis.ClientOption, err error) bool {
 	switch kind := reply.Of(err).Kind; {
 	case kind == reply.LoginNeeded && cfg.SentinelPassword == "" && cfg.Password != "":
 		o.Username, o.Password, o.AuthCredentialsFn = cfg.SentinelUsername, cfg.Password, nil
@@ -136,11 +137,13 @@ func otherLogIn(cfg config.Config, o *rueidis.ClientOption, err error) bool {
 	return true
 }
 
-// askForLess takes out of the handshake what a server may have refused with err, and says whether
-// there was anything. Locks need neither the name of the connection nor RESP3. rueidis itself goes
-// back to RESP2 only if HELLO is an unknown command. But a proxy can also answer NOPROTO, refuse
-// the options of HELLO, or demand a log-in although HELLO has one.
-func askForLess(o *rueidis.ClientOption, err error) bool {
+// reduceHandshake removes from o an optional part of the handshake that may have caused err, and
+// reports whether it has removed anything. Locks need neither the client name nor RESP3.
+//
+// rueidis itself falls back to RESP2 only if HELLO is an unknown command. But a proxy can also
+// reply NOPROTO, refuse the options of HELLO, or require a log-in although HELLO carries
+// credentials.
+func reduceHandshake(o *rueidis.ClientOption, err error) bool {
 	r := reply.Of(err)
 	refused := r.CommandRefused() || r.Kind == reply.Unknown
 	logsIn := o.Password != "" || o.AuthCredentialsFn != nil
@@ -157,34 +160,35 @@ func askForLess(o *rueidis.ClientOption, err error) bool {
 	return true
 }
 
-// dialer makes the connections of one rueidis client: first the one that requests share, and then
-// those for messages.
+// dialer opens the network connections of one rueidis client. The first connection carries
+// requests, and later connections are for Pub/Sub.
 type dialer struct {
-	network  string
-	host     string // in place of the address's; empty: that
-	alone    bool   // as in wire
-	life     context.Context
-	shared   *wire
-	messages Route
-	own      dialFunc // config.Config.Dialer
+	network     string
+	host        string // if not empty, replaces the host in the address
+	synchronous bool   // the connection carries one request at a time
+	life        context.Context
+	first       *wire
+	messages    Route
+	custom      customDialer // Config.Dialer, or nil
 }
 
-// MayConnect marks the context of requests that try a channel. With RESP2, rueidis makes a second
-// connection for a subscription.
+// MayConnect is a context key that allows rueidis to open a further connection for a request.
+// Requests that test a Pub/Sub channel need it, because with RESP2 rueidis subscribes on a second
+// connection.
 type MayConnect struct{}
 
 func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tls.Config) (net.Conn, error) {
-	// Only requests come with a context that can end. The shared connection has ended for them, and
-	// the connector makes the next one: here, others would wait for it without a look at their
-	// contexts.
-	if d.shared != nil && ctx.Done() != nil && ctx.Value(MayConnect{}) == nil {
+	// Do not let rueidis reconnect for a request, because other requests would wait for this dial
+	// and ignore their contexts. The connector reconnects instead. Only requests have a context
+	// that can be cancelled, which is how they are recognised here.
+	if d.first != nil && ctx.Done() != nil && ctx.Value(MayConnect{}) == nil {
 		return nil, &NotSentError{Address: address, Err: ErrBroken}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	unwatch := context.AfterFunc(d.life, cancel)
 	defer unwatch()
-	host, routed := d.host, d.shared != nil && d.messages != nil
+	host, routed := d.host, d.first != nil && d.messages != nil
 	if routed {
 		host = d.messages.Host()
 	}
@@ -195,18 +199,19 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 		}
 		return nil, err
 	}
-	w := &wire{Conn: conn, alone: d.alone, host: d.hostOf(conn), born: time.Now(), unwatch: context.AfterFunc(d.life, func() { _ = conn.Close() })}
+	w := &wire{Conn: conn, synchronous: d.synchronous, host: d.hostOf(conn), created: time.Now(), unwatch: context.AfterFunc(d.life, func() { _ = conn.Close() })}
 	w.suspectAfter = suspectAfter(nd.KeepAlive)
-	w.lastRequest.Store(w.born.UnixNano())
-	if d.shared == nil {
-		d.shared = w
+	w.lastRequest.Store(w.created.UnixNano())
+	if d.first == nil {
+		d.first = w
 	}
 	return w, nil
 }
 
-// hostOf is empty with the caller's Dialer: the other end may be a proxy.
+// hostOf returns the remote IP address of a TCP connection. It returns "" with Config.Dialer,
+// because the remote end may then be a proxy.
 func (d *dialer) hostOf(conn net.Conn) string {
-	if d.own != nil {
+	if d.custom != nil {
 		return ""
 	}
 	if at, ok := conn.RemoteAddr().(*net.TCPAddr); ok && at.IP != nil {
@@ -216,20 +221,21 @@ func (d *dialer) hostOf(conn net.Conn) string {
 }
 
 func (d *dialer) open(ctx context.Context, nd *net.Dialer, address string) (net.Conn, error) {
-	if d.shared == nil {
+	if d.first == nil {
 		ctx = traceLookups(ctx, d.life)
 	}
-	if d.own != nil {
-		return d.own.dial(ctx, d.network, address)
+	if d.custom != nil {
+		return d.custom.dial(ctx, d.network, address)
 	}
 	return dialNet(ctx, nd, d.network, address)
 }
 
-// connect makes the connection within the dialer's timeout, with TLS.
+// connect opens a network connection, and runs the TLS handshake if t is not nil. nd.Timeout limits
+// both steps together.
 func (d *dialer) connect(ctx context.Context, address, host string, nd *net.Dialer, t *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, nd.Timeout)
 	defer cancel()
-	name, port, _ := net.SplitHostPort(address) // a socket has none
+	name, port, _ := net.SplitHostPort(address) // a Unix socket has neither host nor port
 	if host != "" {
 		address = net.JoinHostPort(host, port)
 	}

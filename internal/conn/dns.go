@@ -8,46 +8,47 @@ import (
 	"sync"
 )
 
-// addressesOf is what ReplaceDNS has set; nil for the DNS.
-var addressesOf func(host string) []netip.Addr
+// testLookUp is the function that ReplaceDNS has set, or nil to use the real DNS.
+var testLookUp func(host string) []netip.Addr
 
-// ReplaceDNS has every topology look up names with a function. It is for tests, which call it
-// before they open a client. A Config.Dialer would not do: with one, the client does not follow the
-// hosts of a name.
-func ReplaceDNS(lookUp func(host string) []netip.Addr) { addressesOf = lookUp }
+// ReplaceDNS makes all clients in this process resolve host names with lookUp. Tests call it before
+// they open a client. They can't use Config.Dialer for this, because a client with a Dialer does
+// not track the IP addresses of a host name.
+func ReplaceDNS(lookUp func(host string) []netip.Addr) { testLookUp = lookUp }
 
-// inMemory has the servers of package redlatchtest, by address.
-var inMemory sync.Map // of func(context.Context) (net.Conn, error)
+// inMemory maps the address of each redlatchtest server to the function that connects to it.
+var inMemory sync.Map // the values are func(context.Context) (net.Conn, error)
 
-// ConnectTo has every topology connect to an address with a function, until forget is called. A
-// Config.Dialer would not do: the URL of a redlatchtest.Server must work in any configuration.
+// ConnectTo makes all clients in this process call connect instead of dialling address, until
+// forget is called. Config.Dialer is not enough for this, because the URL of a redlatchtest.Server
+// must work with any configuration.
 func ConnectTo(address string, connect func(context.Context) (net.Conn, error)) (forget func()) {
 	inMemory.Store(address, connect)
 	return func() { inMemory.Delete(address) }
 }
 
-// LookUp finds the addresses of a host.
+// LookUp returns the IP addresses of a host name.
 func LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
-	if addressesOf != nil {
-		return addressesOf(host), nil
+	if testLookUp != nil {
+		return testLookUp(host), nil
 	}
 	return net.DefaultResolver.LookupNetIP(traceLookups(ctx, ctx), "ip", host)
 }
 
-// IsIP says whether a host is a number and no name.
+// IsIP reports whether host is an IP address rather than a name.
 func IsIP(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err == nil
 }
 
-// dialNet connects by the dialer, which knows only the DNS.
+// dialNet is like d.DialContext, but respects the overrides of ConnectTo and ReplaceDNS.
 func dialNet(ctx context.Context, d *net.Dialer, family, address string) (net.Conn, error) {
 	if connect, ok := inMemory.Load(address); ok {
 		return connect.(func(context.Context) (net.Conn, error))(ctx)
 	}
 	host, port, err := net.SplitHostPort(address)
-	if addressesOf != nil && err == nil && !IsIP(host) {
-		found := addressesOf(host)
+	if testLookUp != nil && err == nil && !IsIP(host) {
+		found := testLookUp(host)
 		if len(found) == 0 {
 			return nil, fmt.Errorf("no such host: %s", host)
 		}

@@ -1,23 +1,36 @@
-// Package conn has the connections to one server.
+// Package conn manages the connections to one server.
 //
-// A [Server] has connections of its own: one that many requests share, one for a
-// request that comes alone, one for messages (two where there are plain and sharded channels), one
-// for what replicas must acknowledge. A server that is slow or dead delays only those who ask for
-// its own slots.
+// # Connections
 //
-// All of them must lead to one server process, since a lock must not be taken on one server and
-// released on another. The [DialFunc] sees to that.
+// Each [Server] has its own connections, so a slow or dead server delays only its own requests:
 //
-// One connection can die without a word while its server is well. So when a server that was asked
-// is silent for a while, a second connection is made beside the first, and takes its place
-// as soon as the server answers there. If it does not, the server itself is silent: then requests
-// fail at once, and have sent nothing. So does a request that finds no free seat among very many
-// on one connection.
+//   - The shared connection carries many requests at once.
+//   - The synchronous connection carries a request while no other request is in flight. It is
+//     faster, because the calling goroutine reads the reply.
+//   - The exclusive connection carries the writes that replicas must acknowledge, because WAIT
+//     blocks a connection. It also works synchronously, one pipeline at a time.
+//   - A Pub/Sub connection receives messages. Plain and sharded channels need one connection each.
 //
-// A connection is suspect after the process was frozen, and after another one to its server broke.
-// Then a request gets a new one, if the server takes any. The first request after an idle time does
-// not wait for its timeout on a connection that another has replaced.
+// All these connections must reach the same server process, because a lock must not be acquired on
+// one server and released on another. The [DialFunc] ensures that.
 //
-// A connection also ends when the server breaks the protocol: before rueidis reads a reply of an
-// impossible size, or one that nobody asked for, which would end the process.
+// # In-flight slots
+//
+// A request needs one of its connection's in-flight slots. Some slots are reserved for requests
+// with a higher [Priority]. A request that gets no slot in time fails with a [NotSentError].
+//
+// # Failures
+//
+// A connection can die unnoticed while its server is healthy. So when a connection is silent, which
+// means that it has awaited a reply for too long, the client dials a new connection. It switches
+// over as soon as the server replies there. If the new connection gets no reply either, the server
+// itself is silent, and requests fail early with a [NotSentError]. The first request after an idle
+// time fails as soon as its silent connection is replaced, without waiting for its timeout.
+//
+// A connection is suspect after this process was suspended, or after another connection to the same
+// server broke. The next request then gets a new connection, if the server accepts connections.
+// health.go has the states of a connection.
+//
+// A connection is also closed when the server violates the protocol. That happens before rueidis
+// reads an oversized reply or a reply without a request, either of which would crash the process.
 package conn

@@ -7,35 +7,36 @@ import (
 	"time"
 )
 
-// NotSentError says that a request never left, so that nothing ran: there was no connection, the
-// server did not let it in or does not answer, or too many requests were open there.
+// NotSentError means that a request was never sent, and so has had no effect. Typical causes are a
+// failed connection or log-in, a silent server, and too many requests in flight.
 type NotSentError struct {
 	Address  string
-	Sentinel bool // it was asked as a sentinel, which has a log-in of its own
+	Sentinel bool // the server is a sentinel, so the credentials for sentinels apply
 	Err      error
 }
 
 func (e *NotSentError) Error() string {
 	cause := e.Err
-	// A balancer without a server closes each new connection, and the network only says "EOF".
+	// Add advice, because a load balancer without a backend closes each new connection, and the
+	// network error is only "EOF".
 	if ClosedByServer(cause) && !errors.Is(cause, ErrBroken) {
 		cause = explainReply(cause)
 	}
 	return fmt.Sprintf("nothing was sent to %s: %v", e.Address, cause)
 }
 
-// Unwrap is what the network or the server said.
+// Unwrap returns the reason why the request was not sent.
 func (e *NotSentError) Unwrap() error { return e.Err }
 
-// NotSent marks an error as one after which nothing was sent to the server.
+// NotSent wraps err in a [NotSentError] for this server.
 func (s *Server) NotSent(err error) error {
-	return &NotSentError{s.address, s.sentinel, s.lookups.blame(err)}
+	return &NotSentError{s.address, s.sentinel, s.lookups.annotate(err)}
 }
 
-// ErrRetired says that the server is no part of the topology any more.
+// ErrRetired means that the server is no longer part of the topology.
 var ErrRetired = errors.New("the server has left")
 
-// EndOf gives the end of a context as an error that both names it and carries its cause.
+// EndOf returns an error that wraps both ctx.Err() and the context's cause.
 func EndOf(ctx context.Context) error {
 	err, cause := ctx.Err(), context.Cause(ctx)
 	if cause == nil || errors.Is(cause, err) {
@@ -44,43 +45,46 @@ func EndOf(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", err, cause)
 }
 
-// ErrSilent is what requests fail with at once while a server is silent.
+// ErrSilent is the error of requests that fail early because the server has stopped replying.
 var ErrSilent = errors.New("the server does not answer")
 
-// ErrNoAnswer is a request without an answer of which nothing else is known.
+// ErrNoAnswer means that a request got no reply in time, for an unknown reason.
 var ErrNoAnswer = errors.New("no answer in time")
 
 // ErrBroken says that the connection broke just before a request was sent.
 var ErrBroken = errors.New("the connection has ended")
 
-// UnansweredError says that a context has ended before the answer to a request came.
+// UnansweredError means that a request's context ended before the reply arrived. The request may
+// still run on the server.
 type UnansweredError struct {
 	error
-	seat     seat          // empty when it was given back: callers can keep the error
-	done     chan struct{} // closed when answered can be called
-	answered func() bool
+	slot     inFlightSlot  // cleared on release, because callers may keep the error for long
+	done     chan struct{} // closed when gotReply may be called
+	gotReply func() bool
 }
 
-// Unanswered is the error for a request that goes on. answered is called after done is closed.
-func Unanswered(err error, done chan struct{}, answered func() bool) error {
-	return &UnansweredError{error: err, done: done, answered: answered}
+// Unanswered returns an [UnansweredError] for a request that is still in flight. The caller closes
+// done when the request has finished. gotReply must then report whether the server has replied.
+func Unanswered(err error, done chan struct{}, gotReply func() bool) error {
+	return &UnansweredError{error: err, done: done, gotReply: gotReply}
 }
 
-// Unwrap is the end of the context.
+// Unwrap returns the context's error.
 func (e *UnansweredError) Unwrap() error { return e.error }
 
-// Answered waits until the answer has come, and returns true: then the request has run, or never
-// will. It returns false if that will never be known, and when limit is closed.
+// Answered waits for the late reply, and reports whether it has arrived. After a reply, the request
+// has either run or will never run. Answered returns false if the reply is lost, or if limit is
+// closed first.
 func (e *UnansweredError) Answered(limit <-chan struct{}) bool {
 	select {
 	case <-e.done:
-		return e.answered()
+		return e.gotReply()
 	case <-limit:
 		return false
 	}
 }
 
-// TurnedAwayError is why a server closes a new connection at once, in its own words.
+// TurnedAwayError holds the error message that a server sent before it closed a new connection.
 type TurnedAwayError struct{ Words string }
 
 func (e *TurnedAwayError) Error() string { return e.Words }
@@ -88,7 +92,8 @@ func (e *TurnedAwayError) Error() string { return e.Words }
 // RestartDelayError says that a server has run for less than Config.RestartDelay.
 type RestartDelayError struct{ Until time.Time }
 
-// Error computes the time that is left, because a call can wait long before it returns the error.
+// Error returns a message with the remaining delay. It computes the delay each time, because a call
+// can wait long before it returns the error.
 func (e *RestartDelayError) Error() string {
 	return fmt.Sprintf("the server has just started, and RestartDelay lets it grant nothing for another %v",
 		max(time.Until(e.Until), 0).Round(time.Millisecond))
@@ -96,6 +101,6 @@ func (e *RestartDelayError) Error() string {
 
 // AsRestartDelay returns the [RestartDelayError] that err wraps, or nil.
 func AsRestartDelay(err error) *RestartDelayError {
-	young, _ := errors.AsType[*RestartDelayError](err)
-	return young
+	delay, _ := errors.AsType[*RestartDelayError](err)
+	return delay
 }

@@ -31,8 +31,8 @@ func Explain(err error) error {
 	return err
 }
 
-// schemeAdvice is for TLS at one side only. A server then closes the connection, stays silent, or
-// sends bytes that the client can't read.
+// schemeAdvice is the advice for errors that occur when only one side uses TLS. The server then
+// closes the connection, stays silent, or sends bytes that the client can't read.
 const schemeAdvice = "if the port expects TLS, use rediss://, and if it does not, use redis://"
 
 func explainReply(err error) error {
@@ -50,9 +50,9 @@ func explainReply(err error) error {
 	}
 	var op *net.OpError
 	var away *TurnedAwayError
-	var ours *noCredentials
+	var credentialsErr *credentialsError
 	switch {
-	case errors.As(err, &ours): // says all
+	case errors.As(err, &credentialsErr): // this error needs no advice
 		return err
 	case SilentLookup(err) != nil:
 		return fmt.Errorf("check the name server: %w", err)
@@ -64,7 +64,7 @@ func explainReply(err error) error {
 		return fmt.Errorf("no answer in time; check that this is a Redis server; %s: %w", schemeAdvice, err)
 	case NotSent(err), r.Is(), errors.Is(err, context.Canceled):
 		return err
-	case errors.Is(err, io.EOF), errors.As(err, &op): // it broke
+	case errors.Is(err, io.EOF), errors.As(err, &op): // the connection broke
 		return fmt.Errorf("the connection was closed without an answer of a Redis server; %s; "+
 			"if this is a proxy, check that a server is up behind it, and that it knows HELLO and SUBSCRIBE; "+
 			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice, err)
@@ -74,7 +74,7 @@ func explainReply(err error) error {
 	}
 }
 
-// explainTLS returns nil if the error is not one of TLS.
+// explainTLS adds advice to a TLS error. It returns nil for any other error.
 func explainTLS(err error) error {
 	var unknown x509.UnknownAuthorityError
 	var otherName x509.HostnameError
@@ -89,14 +89,14 @@ func explainTLS(err error) error {
 	case errors.As(err, &otherName):
 		return fmt.Errorf("the server's certificate is for other names (%s); check the address, or set TLS.ServerName to one of these: %w",
 			strings.Join(certifiedNames(otherName.Certificate), ", "), err)
-	case errors.As(err, &op) && op.Op == "remote error": // the words of crypto/tls
+	case errors.As(err, &op) && op.Op == "remote error": // how crypto/tls reports a server's alert
 		return fmt.Errorf("the server refuses the TLS connection; if it demands a client certificate, check TLS.Certificates: %w", err)
 	default:
 		return nil
 	}
 }
 
-// certifiedNames are the hosts that a certificate is for.
+// certifiedNames returns the host names and IP addresses for which a certificate is valid.
 func certifiedNames(c *x509.Certificate) []string {
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
@@ -105,36 +105,37 @@ func certifiedNames(c *x509.Certificate) []string {
 	return names
 }
 
-// NotSent says whether nothing was sent, because there was no connection or no known server.
+// NotSent reports whether err means that the request was never sent, for example because there was
+// no connection or no known master.
 func NotSent(err error) bool {
 	var op *net.OpError
 	var notSent *NotSentError
 	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &notSent) || errors.Is(err, ErrNoMaster)
 }
 
-// Broke says whether a request has failed because a connection broke that had worked, before or
-// after the request was sent. That says nothing about the server.
+// Broke reports whether a request failed because an established connection broke, before or after
+// the request was sent. The server itself may still be healthy.
 func Broke(err error) bool {
 	return errors.Is(err, ErrBroken) || err != nil && !reply.Of(err).Is() && !NotSent(err) && !IsTimeout(err)
 }
 
-// ClosedByServer says whether a server has closed or reset a connection. err can join the errors of
-// several servers. It is false if one of them is a timeout, a reply, or from Config.Credentials.
+// ClosedByServer reports whether a server has closed or reset a connection. err may join the errors
+// of several servers. The result is false if any of these errors is a timeout, an error reply, or a
+// failure of Config.Credentials.
 func ClosedByServer(err error) bool {
-	var ours *noCredentials
-	if errors.As(err, &ours) || errors.Is(err, context.DeadlineExceeded) || reply.Of(err).Is() {
+	var credentialsErr *credentialsError
+	if errors.As(err, &credentialsErr) || errors.Is(err, context.DeadlineExceeded) || reply.Of(err).Is() {
 		return false
 	}
 	ends := []error{ErrBroken, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE}
 	return slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) })
 }
 
-// IsTimeout says whether a request ended because its time was over.
+// IsTimeout reports whether err is a timeout of the network or of a context.
 func IsTimeout(err error) bool {
 	var t interface{ Timeout() bool }
 	return errors.As(err, &t) && t.Timeout()
 }
 
-// ErrNoMaster says that, as far as is known, nobody serves the slot, or nobody is the master.
-// Nothing was sent.
+// ErrNoMaster means that a request was not sent, because the client knows no master for its key.
 var ErrNoMaster = errors.New("no master is known that serves it; does CLUSTER INFO (or the sentinels) say that all is well?")

@@ -11,7 +11,7 @@ import (
 //	healthy ── sibling broke ──► suspect ──────────────────────────────── timed out ──► silent
 //	   └────── timed out ──────► overdue ── sibling broke ──► overdueSuspect ── timed out ──┘
 //
-// Time alone can also disqualify a connection; see health.untilSilent and Conn.suspect.
+// Time alone can also disqualify a connection: health.untilSilent and Conn.suspect check for that.
 type healthState uint32
 
 const (
@@ -162,7 +162,7 @@ func (c *Conn) suspectOthers() {
 		return
 	}
 	s, began := c.connector.server, time.Unix(0, c.wire.lastRequest.Load())
-	for _, other := range []*connector{&s.requests, &s.lone, &s.exclusive} {
+	for _, other := range []*connector{&s.requests, &s.synchronous, &s.exclusive} {
 		other.mu.Lock()
 		if conn := other.current; conn != nil && conn.wire != nil {
 			conn.wire.health.noteSiblingBroke(began)

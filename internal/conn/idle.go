@@ -7,18 +7,22 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// A connection can die without a word while nobody uses it: a server or a proxy ends idle ones, a
-// NAT forgets them, or the process is frozen for a while. A request on it would fail beside a
-// healthy server. Nothing here sends a request again, or delays one on a connection that is well.
+// An idle connection can die unnoticed: a server or a proxy drops it, a NAT forgets it, or this
+// process is suspended for a while. The next request would then time out although the server is
+// healthy. This file detects such connections early. It never resends a request, and never delays a
+// request on a working connection.
 
-// idleAfter is after how long without a request a connection is idle.
+// idleAfter is the time without requests after which a connection counts as idle.
 const idleAfter = time.Second
 
-// guardIfIdle is called before each request. The first one after an idle time gets a timer, which
-// must be stopped after the request. If the connection stays silent while the server answers on a
-// new one, the timer ends it. Then the request fails as on any broken connection, before its
-// timeout. Other requests have all of that, since a proxy can be slow with one and greet at once.
-func (c *Conn) guardIfIdle() *time.Timer {
+// startIdleTimer records that a request begins. It returns a timer if the connection was idle, and
+// otherwise nil. The caller must stop the timer after the request.
+//
+// The timer closes the connection if it stays silent while the server replies on a new connection.
+// The request then fails before its timeout, as on any broken connection. Requests on a busy
+// connection keep their full timeout, because a proxy can be slow with a request and still complete
+// a new handshake at once.
+func (c *Conn) startIdleTimer() *time.Timer {
 	if c.wire == nil {
 		return nil
 	}
@@ -28,17 +32,18 @@ func (c *Conn) guardIfIdle() *time.Timer {
 	}
 	return time.AfterFunc(c.connector.maxSilence, func() {
 		ctx := AsUrgent(c.connector.server.life)
-		if c.overtaken(ctx) && c.awaitsReply() {
+		if c.replaceIfSilent(ctx) && c.awaitsReply() {
 			c.suspectOthers()
 			_ = c.wire.Close()
 		}
 	})
 }
 
-// overtaken is called when a request has been open for maxSilence. It says whether the connection
-// was silent for that long, and the server answers on a new one.
-func (c *Conn) overtaken(ctx context.Context) bool {
-	// The silence began when the request was sent, a moment after the timer: wait for the rest.
+// replaceIfSilent reconnects if c has been silent for maxSilence, and reports whether a new
+// connection has replaced c. Call it when a request has been in flight for maxSilence.
+func (c *Conn) replaceIfSilent(ctx context.Context) bool {
+	// The request was sent a moment after the caller's timer started, so wait for the rest of
+	// maxSilence.
 	if !c.awaitsReply() || !Sleep(ctx, c.wire.health.untilSilent(c.connector.maxSilence)) {
 		return false
 	}
@@ -46,14 +51,14 @@ func (c *Conn) overtaken(ctx context.Context) bool {
 	return err == nil && next != c
 }
 
-// Exchange sends a pipeline, and ends the connection when not all of it is answered. Other requests
-// wait behind this one. So a connection that stays silent is given up as soon as the server answers
-// on another.
+// Exchange sends a pipeline, and returns its replies. It closes the connection if any reply is
+// missing. Other requests queue behind the pipeline, so Exchange gives up on a silent connection as
+// soon as the server replies on a new connection.
 func (c *Conn) Exchange(ctx context.Context, commands []rueidis.Completed) []rueidis.RedisResult {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := time.AfterFunc(c.connector.maxSilence, func() {
-		if c.overtaken(ctx) {
+		if c.replaceIfSilent(ctx) {
 			c.suspectOthers()
 			cancel()
 		}

@@ -8,37 +8,42 @@ import (
 )
 
 const (
-	// anySeats is how many seats of a connection any request may take. rueidis has room for
-	// 1024, and whoever comes later waits there without a look at a context.
-	anySeats = 900
-	// urgentSeats come on top, for renewals and releases alone.
-	urgentSeats = 100
-	// retrySeats leaves as many seats to new calls as releases have; see [Server.BeginRetry].
-	retrySeats = anySeats - urgentSeats
+	// generalSlots is how many in-flight slots of a connection are open to requests of any
+	// priority. The limit is needed because the queue of rueidis holds 1024 requests, and further
+	// requests would block there and ignore their contexts.
+	generalSlots = 900
+	// urgentSlots is how many additional slots are reserved for priorities above Normal, such as
+	// renewals and releases.
+	urgentSlots = 100
+	// retrySlots limits the retries of waiters in flight at one server, so that some general slots
+	// stay free for new calls.
+	retrySlots = generalSlots - urgentSlots
 )
 
-// seat is the right to have one open request on a connection.
-type seat struct {
+// inFlightSlot is the right to have one request in flight on a connection.
+type inFlightSlot struct {
 	conn *Conn
-	from chan struct{} // where the seat was taken, and is given back
+	pool chan struct{} // the semaphore that the slot was taken from
 	*WatchedContext
-	guard *time.Timer // see guardIfIdle; nil: none
+	idleTimer *time.Timer // nil unless the connection was idle before this request
 }
 
-// giveBack gives the seat back.
-func (s seat) giveBack() {
+// release stops watching the request's context, and frees the slot.
+func (s inFlightSlot) release() {
 	s.End()
-	s.conn.leave(s.from)
+	s.conn.releaseSlot(s.pool)
 }
 
-var errCrowded = errors.New("too many requests wait for this server's answer")
+var errNoFreeSlot = errors.New("too many requests wait for this server's answer")
 
-// BeginRetry waits until a waiter may ask the server again. After a reconnect, thousands of waiters
-// do so at once, and a new call must not stand behind all of them. Unless the result is an error,
-// which is a [NotSentError], the caller must call EndRetry after its request.
+// BeginRetry blocks while too many waiters are retrying their acquisitions at this server. After a
+// reconnect, thousands of waiters retry at once, and a new call must not queue behind all of them.
+//
+// After success, the caller must call EndRetry when its request has finished. If ctx ends first,
+// BeginRetry returns a [NotSentError].
 func (s *Server) BeginRetry(ctx context.Context) error {
 	select {
-	case s.retries <- struct{}{}: // without ctx.Done, which is expensive
+	case s.retries <- struct{}{}: // the fast path avoids ctx.Done, which is expensive
 		return nil
 	default:
 	}
@@ -46,59 +51,61 @@ func (s *Server) BeginRetry(ctx context.Context) error {
 	case s.retries <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return s.NotSent(fmt.Errorf("%w: %w", errCrowded, EndOf(ctx)))
+		return s.NotSent(fmt.Errorf("%w: %w", errNoFreeSlot, EndOf(ctx)))
 	}
 }
 
-// EndRetry follows a successful BeginRetry.
+// EndRetry lets the next waiter retry. Call it once after each successful BeginRetry.
 func (s *Server) EndRetry() { <-s.retries }
 
-// enter takes a seat, on the connection that has replaced this one if need be. After an error
-// nothing was sent.
-func (c *Conn) enter(ctx context.Context) (seat, error) {
+// acquireSlot waits for an in-flight slot. If c has been replaced or has ended, the slot is on the
+// connection that replaces c. Every error is a [NotSentError].
+func (c *Conn) acquireSlot(ctx context.Context) (inFlightSlot, error) {
 	for {
-		c.open.Add(1) // before the look at replaced, so that retire sees the request
-		from, err := c.admit(ctx)
-		if from != nil && !c.isReplaced() && !c.Ended() {
-			return seat{c, from, c.watcher.Begin(ctx), c.guardIfIdle()}, nil
+		c.open.Add(1) // count the request before checking replaced, so that retire sees it
+		pool, err := c.awaitSlot(ctx)
+		if pool != nil && !c.isReplaced() && !c.Ended() {
+			return inFlightSlot{c, pool, c.watcher.Begin(ctx), c.startIdleTimer()}, nil
 		}
-		c.leave(from)
+		c.releaseSlot(pool)
 		if err != nil {
-			return seat{}, c.connector.server.NotSent(err)
+			return inFlightSlot{}, c.connector.server.NotSent(err)
 		}
 		if c, err = c.connector.conn(ctx); err != nil {
-			return seat{}, err
+			return inFlightSlot{}, err
 		}
 	}
 }
 
-// admit waits until there is room for a request, or the connection was replaced.
-func (c *Conn) admit(ctx context.Context) (from chan struct{}, err error) {
+// awaitSlot takes a slot as soon as one is free, and returns the slot's pool. It returns nil, nil
+// if the connection is replaced first, and an error if ctx ends first.
+func (c *Conn) awaitSlot(ctx context.Context) (pool chan struct{}, err error) {
 	select {
-	case c.forAny <- struct{}{}:
-		return c.forAny, nil
+	case c.generalPool <- struct{}{}:
+		return c.generalPool, nil
 	default:
 	}
-	var kept chan struct{} // nil is never ready
+	var reserved chan struct{} // a nil channel is never selected
 	if PriorityOf(ctx) != Normal {
-		kept = c.forUrgent
+		reserved = c.urgentPool
 	}
 	select {
-	case c.forAny <- struct{}{}:
-		return c.forAny, nil
-	case kept <- struct{}{}:
-		return kept, nil
+	case c.generalPool <- struct{}{}:
+		return c.generalPool, nil
+	case reserved <- struct{}{}:
+		return reserved, nil
 	case <-c.replaced:
 		return nil, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", errCrowded, EndOf(ctx))
+		return nil, fmt.Errorf("%w: %w", errNoFreeSlot, EndOf(ctx))
 	}
 }
 
-// leave is for a request that has ended, or got no seat: then from is nil.
-func (c *Conn) leave(from chan struct{}) {
-	if from != nil {
-		<-from
+// releaseSlot returns a slot to its pool, and closes a replaced connection after its last request.
+// pool is nil if the request got no slot.
+func (c *Conn) releaseSlot(pool chan struct{}) {
+	if pool != nil {
+		<-pool
 	}
 	if c.open.Add(-1) == 0 && c.isReplaced() {
 		c.Close()

@@ -17,47 +17,48 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// loginPause is the shortest pause before a log-in is repeated.
-const loginPause = time.Second
+// minLoginPause is the shortest pause before a log-in is renewed.
+const minLoginPause = time.Second
 
-// login logs in the connections of one rueidis client by Config.Credentials, and again before that
-// log-in expires. rueidis could repeat it, too, but would end a connection where it fails, and the
-// old log-in is still good then. A nil login does nothing.
+// login authenticates the connections of one rueidis client with Config.Credentials, and renews the
+// log-in before it expires. rueidis could renew it too, but closes the connection if that fails,
+// although the old log-in is still valid. A nil *login does nothing.
 type login struct {
 	cfg      config.Config
 	log      *slog.Logger
 	life     context.Context
 	server   config.CredentialsContext
-	byConfig config.Credentials // for what the function leaves empty
+	defaults config.Credentials // fills the fields that Config.Credentials leaves empty
 
 	mu      sync.Mutex // guards the rest
-	conns   map[loggedIn]struct{}
-	expires time.Time   // the earliest end of a log-in
-	timer   *time.Timer // repeats it; nil: it does not expire
+	conns   map[commandSender]struct{}
+	expires time.Time   // when the earliest log-in expires
+	timer   *time.Timer // calls renew; nil if no log-in has had an expiry
 	closed  bool
 }
 
-// loggedIn is a rueidis.Client or a rueidis.DedicatedClient.
-type loggedIn interface {
+// commandSender is a rueidis.Client or a rueidis.DedicatedClient.
+type commandSender interface {
 	B() rueidis.Builder
 	Do(ctx context.Context, cmd rueidis.Completed) rueidis.RedisResult
 }
 
-// newLogin makes a rueidis client log in by Config.Credentials. It returns nil if there are none.
+// newLogin changes o so that the rueidis client logs in with Config.Credentials. It returns nil if
+// Config.Credentials is not set.
 func newLogin(life context.Context, cfg config.Config, log *slog.Logger, o *rueidis.ClientOption, sentinel bool) *login {
 	if cfg.Credentials == nil {
 		return nil
 	}
 	l := &login{
-		cfg: cfg, log: log, life: life, conns: make(map[loggedIn]struct{}),
+		cfg: cfg, log: log, life: life, conns: make(map[commandSender]struct{}),
 		server:   config.CredentialsContext{Address: o.InitAddress[0], Sentinel: sentinel},
-		byConfig: config.Credentials{Username: o.Username, Password: o.Password},
+		defaults: config.Credentials{Username: o.Username, Password: o.Password},
 	}
 	o.AuthCredentialsFn = func(rueidis.AuthCredentialsContext) (rueidis.AuthCredentials, error) {
-		c, err := l.ask()
+		c, err := l.fetchCredentials()
 		if err == nil {
 			l.mu.Lock()
-			l.planLocked(c.Expires)
+			l.scheduleLocked(c.Expires)
 			l.mu.Unlock()
 		}
 		return rueidis.AuthCredentials{Username: c.Username, Password: c.Password}, err
@@ -65,21 +66,22 @@ func newLogin(life context.Context, cfg config.Config, log *slog.Logger, o *ruei
 	return l
 }
 
-// ask calls the function of the config.
-func (l *login) ask() (config.Credentials, error) {
+// fetchCredentials calls Config.Credentials with a timeout, and fills empty fields from l.defaults.
+func (l *login) fetchCredentials() (config.Credentials, error) {
 	ctx, cancel := context.WithTimeout(l.life, l.cfg.ConnectTimeout)
 	defer cancel()
-	c, err := l.call(ctx)
+	c, err := l.callProvider(ctx)
 	if err != nil {
-		return config.Credentials{}, &noCredentials{err}
+		return config.Credentials{}, &credentialsError{err}
 	}
-	c.Username, c.Password = cmp.Or(c.Username, l.byConfig.Username), cmp.Or(c.Password, l.byConfig.Password)
+	c.Username, c.Password = cmp.Or(c.Username, l.defaults.Username), cmp.Or(c.Password, l.defaults.Password)
 	return c, nil
 }
 
-// call has a goroutine of its own. If the function panics or ends it, as the FailNow of a test
-// does, that is an error: the process and the attempt to connect go on.
-func (l *login) call(ctx context.Context) (c config.Credentials, err error) {
+// callProvider runs Config.Credentials in a separate goroutine, and waits for the result. So a
+// panic or a runtime.Goexit, as in a test's FailNow, becomes an error, and kills neither the
+// process nor the goroutine that connects.
+func (l *login) callProvider(ctx context.Context) (c config.Credentials, err error) {
 	done := make(chan struct{})
 	err = errors.New("the function has ended its goroutine")
 	go func() {
@@ -95,14 +97,14 @@ func (l *login) call(ctx context.Context) (c config.Credentials, err error) {
 	return c, err
 }
 
-// noCredentials says why the function of the config returned none.
-type noCredentials struct{ error }
+// credentialsError wraps a failure of Config.Credentials.
+type credentialsError struct{ error }
 
-func (e *noCredentials) Error() string { return "Config.Credentials: " + e.error.Error() }
-func (e *noCredentials) Unwrap() error { return e.error }
+func (e *credentialsError) Error() string { return "Config.Credentials: " + e.error.Error() }
+func (e *credentialsError) Unwrap() error { return e.error }
 
-// join has a connection logged in again from now on, until leave is called.
-func (l *login) join(conn loggedIn) (leave func()) {
+// register adds conn to the connections whose log-in is renewed, until unregister is called.
+func (l *login) register(conn commandSender) (unregister func()) {
 	if l == nil {
 		return func() {}
 	}
@@ -116,8 +118,8 @@ func (l *login) join(conn loggedIn) (leave func()) {
 	}
 }
 
-// planLocked plans the next log-in for a time before the first one expires.
-func (l *login) planLocked(expires time.Time) {
+// scheduleLocked schedules renew for a time before expires, unless another log-in expires earlier.
+func (l *login) scheduleLocked(expires time.Time) {
 	if l.closed || expires.IsZero() || !l.expires.IsZero() && l.expires.Before(expires) {
 		return
 	}
@@ -125,13 +127,13 @@ func (l *login) planLocked(expires time.Time) {
 		l.timer.Stop()
 	}
 	l.expires = expires
-	l.timer = time.AfterFunc(max(time.Until(expires)*3/4, loginPause), l.repeat)
+	l.timer = time.AfterFunc(max(time.Until(expires)*3/4, minLoginPause), l.renew)
 }
 
-// repeat logs in again on all connections. Where that fails, the old log-in counts until it
-// expires, and the next attempt follows soon.
-func (l *login) repeat() {
-	c, err := l.ask()
+// renew logs in again on all connections. If that fails, the old log-in stays valid until it
+// expires, and renew schedules another attempt.
+func (l *login) renew() {
+	c, err := l.fetchCredentials()
 	if err == nil {
 		err = l.authenticateAll(c)
 	}
@@ -147,12 +149,15 @@ func (l *login) repeat() {
 		l.log.Warn("could not log in again; tried again", "server", l.server.Address, "expires", expires, "error", err)
 	}
 	l.expires = time.Time{}
-	l.planLocked(expires)
+	l.scheduleLocked(expires)
 }
 
-// authenticateAll returns the refusal of the connection for requests. A subscribed connection gets
-// one attempt only, because some servers refuse each AUTH there. If the server closes such a
-// connection when its log-in expires, the subscriber connects again with new credentials.
+// authenticateAll sends AUTH on all connections. It returns an error only if the server refuses
+// AUTH on the connection for requests.
+//
+// A refusal on a subscribed connection causes no retry, because some servers always refuse AUTH
+// there. If the server closes such a connection when its log-in expires, the subscriber reconnects
+// with new credentials.
 func (l *login) authenticateAll(c config.Credentials) error {
 	l.mu.Lock()
 	conns := slices.Collect(maps.Keys(l.conns))
@@ -170,17 +175,17 @@ func (l *login) authenticateAll(c config.Credentials) error {
 	return nil
 }
 
-func (l *login) authenticate(conn loggedIn, c config.Credentials) error {
+func (l *login) authenticate(conn commandSender, c config.Credentials) error {
 	ctx, cancel := context.WithTimeout(l.life, l.cfg.Timeout)
 	defer cancel()
 	err := conn.Do(ctx, conn.B().Auth().Username(cmp.Or(c.Username, "default")).Password(c.Password).Build()).Error()
 	if err != nil && !reply.Of(err).Is() {
-		return nil // the connection has ended, and the next one logs in by itself
+		return nil // the connection has ended, and its replacement will log in anyway
 	}
 	return err
 }
 
-// close ends the repetition.
+// close stops renewing the log-in.
 func (l *login) close() {
 	if l == nil {
 		return
@@ -193,23 +198,24 @@ func (l *login) close() {
 	}
 }
 
-// refusedLogin says that a server refused what Config.Credentials returned. The next credentials
-// can be right.
-type refusedLogin struct{ error }
+// loginRefusedError means that a server refused the credentials from Config.Credentials. A retry
+// can succeed, because that function may return other credentials next time.
+type loginRefusedError struct{ error }
 
-func (e *refusedLogin) Unwrap() error { return e.error }
+func (e *loginRefusedError) Unwrap() error { return e.error }
 
-// failed marks a refused log-in.
-func (l *login) failed(err error) error {
+// markRefusal wraps err in a loginRefusedError if the server refused credentials from
+// Config.Credentials. It returns other errors unchanged.
+func (l *login) markRefusal(err error) error {
 	if kind := reply.Of(err).Kind; l != nil && (kind == reply.LoginRefused || kind == reply.LoginNeeded) {
-		return &refusedLogin{err}
+		return &loginRefusedError{err}
 	}
 	return err
 }
 
-// LoginMayChange says whether a request failed because a server refused credentials that are
-// replaced now and then.
+// LoginMayChange reports whether err is a refusal of credentials from Config.Credentials. Such
+// credentials change over time, so a retry can succeed.
 func LoginMayChange(err error) bool {
-	var refused *refusedLogin
+	var refused *loginRefusedError
 	return errors.As(err, &refused)
 }

@@ -40,9 +40,9 @@ func TestLogin_AsksARefusingSubscriberOnceForEachToken(t *testing.T) {
 		l := newLogin(t.Context(), cfg, slog.New(slog.DiscardHandler), &o, false)
 		defer l.close()
 		requests, refuses, accepts := &authCounter{Client: client}, &authCounter{Client: client, reply: refusal}, &authCounter{Client: client}
-		l.join(requests)
-		l.join(struct{ loggedIn }{refuses})
-		l.join(struct{ loggedIn }{accepts})
+		l.register(requests)
+		l.register(struct{ commandSender }{refuses})
+		l.register(struct{ commandSender }{accepts})
 		_, err := o.AuthCredentialsFn(rueidis.AuthCredentialsContext{})
 		require.NoError(t, err)
 

@@ -7,20 +7,20 @@ import (
 	"sync/atomic"
 )
 
-// A request gives up long before a resolver does, so it seldom gets the resolver's error. This file
-// records that connecting waits for a name server, so that the request does not blame Redis.
+// A request times out long before a DNS lookup does, so the request seldom gets the DNS error. This
+// file records which lookup is pending, so that the request's error names the DNS and not Redis.
 
 // lookupError says that time ran out while a host name was being looked up.
 type lookupError struct {
 	host string
-	err  error // how the wait ended; may be nil
+	err  error // the timeout or cancellation that ended the wait; may be nil
 }
 
 func (e *lookupError) Error() string { return "no answer to the DNS lookup of " + e.host }
 func (e *lookupError) Unwrap() error { return e.err }
 
-// SilentLookup returns an error that names the unanswered lookup behind err, or nil if there is
-// none. The result never matches the end of a context.
+// SilentLookup returns an error that names the host if err was caused by a DNS lookup without a
+// reply, and otherwise nil. The result does not wrap a context's error.
 func SilentLookup(err error) error {
 	if lookup, ok := errors.AsType[*lookupError](err); ok {
 		return &lookupError{host: lookup.host}
@@ -28,35 +28,35 @@ func SilentLookup(err error) error {
 	return nil
 }
 
-// lookupWatch follows the lookups for a server's connection for requests. The other connections
-// wait for that connection, and then use its IP address.
+// lookupWatch tracks the DNS lookups for a server's shared connection. The other connections need
+// no tracking, because they wait for the shared connection, and then use its IP address.
 type lookupWatch struct {
-	unanswered atomic.Pointer[string] // the host name; nil: no request waits for a name server
+	pendingHost atomic.Pointer[string] // the host name that awaits a DNS reply, or nil
 }
 
 type lookupWatchKey struct{}
 
-// attach returns a context in which traceLookups finds the watch.
+// attach returns a context that carries w, for use by traceLookups.
 func (w *lookupWatch) attach(life context.Context) context.Context {
 	return context.WithValue(life, lookupWatchKey{}, w)
 }
 
 func (w *lookupWatch) reset() {
-	if w.unanswered.Load() != nil { // each request comes here, and a load is cheaper than a store
-		w.unanswered.Store(nil)
+	if w.pendingHost.Load() != nil { // runs for each request, and a load is cheaper than a store
+		w.pendingHost.Store(nil)
 	}
 }
 
-// traceLookups returns ctx, whose lookups are reported to the watch in life, if there is a watch.
-// Despite its name, httptrace is the way to the hooks of package net. They also see the lookups of
-// a Config.Dialer.
+// traceLookups returns a copy of ctx that reports its DNS lookups to the lookupWatch attached to
+// life. If life has no lookupWatch, it returns ctx. Despite its name, httptrace gives access to the
+// DNS hooks of package net. These hooks also see the lookups of a Config.Dialer.
 func traceLookups(ctx, life context.Context) context.Context {
 	w, ok := life.Value(lookupWatchKey{}).(*lookupWatch)
 	if !ok {
 		return ctx
 	}
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		DNSStart: func(lookup httptrace.DNSStartInfo) { w.unanswered.Store(&lookup.Host) },
+		DNSStart: func(lookup httptrace.DNSStartInfo) { w.pendingHost.Store(&lookup.Host) },
 		DNSDone: func(lookup httptrace.DNSDoneInfo) {
 			if !IsTimeout(lookup.Err) {
 				w.reset()
@@ -65,9 +65,10 @@ func traceLookups(ctx, life context.Context) context.Context {
 	})
 }
 
-// blame names the unanswered lookup, if there is one, in an error that only says that time ran out.
-func (w *lookupWatch) blame(err error) error {
-	host := w.unanswered.Load()
+// annotate wraps a timeout or a cancellation in a lookupError while a DNS lookup is pending. In all
+// other cases it returns err unchanged.
+func (w *lookupWatch) annotate(err error) error {
+	host := w.pendingHost.Load()
 	if host == nil {
 		return err
 	}

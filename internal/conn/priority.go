@@ -4,18 +4,19 @@ import (
 	"context"
 )
 
-// Priority says which seats a request may take. If a server answers slowly, many requests wait for a
-// seat, and locks would be lost if renewals had to wait behind them.
+// Priority decides which in-flight slots a request may take. When a server replies slowly, many
+// requests wait for a slot, and locks would be lost if renewals had to wait behind them.
 type Priority uint8
 
-// The ranks.
+// The priorities. Urgent and Brief requests may also take the reserved in-flight slots.
 const (
 	Normal Priority = iota
-	Urgent          // a renewal or a release
-	Brief           // a release whose caller waits only briefly for the reply, see Server.AcquireSynchronous
+	Urgent          // a request that must not queue, such as a renewal or a release
+	Brief           // a release whose caller waits only briefly for the reply
 )
 
-// PriorityKey is the key of a context's Priority. As a context value, the Priority survives any wrapper.
+// PriorityKey is the context key for a Priority. The Priority is a context value so that derived
+// contexts keep it.
 type PriorityKey struct{}
 
 // PriorityOf returns the priority of a request's context.
@@ -24,7 +25,7 @@ func PriorityOf(ctx context.Context) Priority {
 	return priority
 }
 
-// AsUrgent gives the requests of a context the priority Urgent.
+// AsUrgent returns a copy of ctx whose requests have the priority Urgent.
 func AsUrgent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, PriorityKey{}, Urgent)
 }

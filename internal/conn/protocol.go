@@ -7,33 +7,33 @@ import (
 	"sync"
 )
 
-var errNotAsked = errors.New("the server sent a reply that nobody asked for")
+var errUnexpectedReply = errors.New("the server sent a reply that nobody asked for")
 
-// protocol checks that a server keeps to the protocol, before rueidis reads its replies. Without
-// it, a broken proxy or a hostile server could end this process: rueidis allocates what a reply
+// protocol validates a server's replies before rueidis reads them. Without this check, a broken
+// proxy or a hostile server could crash this process: rueidis allocates any size that a reply
 // announces, and panics when it gets a reply without a request.
 type protocol struct {
-	written commandReader // used by the goroutine that writes
-	read    scanner       // used by the goroutine that reads
-	resp3   bool          // the same
+	written commandReader // used only by the writing goroutine
+	read    scanner       // used only by the reading goroutine
+	resp3   bool          // the server uses RESP3; used only by the reading goroutine
 
 	mu         sync.Mutex // guards the rest
-	expected   []request
+	expected   []commandKind
 	subscribed bool
 	stopwatch  stopwatch
 }
 
-// request is a command without a reply, as far as the kind of its reply differs.
-type request byte
+// commandKind classifies a sent command by the replies that are valid for it.
+type commandKind byte
 
 const (
-	ordinary    request = iota
-	subscribe           // confirmed by a push, or refused
-	unsubscribe         // may be refused; rueidis sends PING behind it
-	pong                // the PING behind an UNSUBSCRIBE that was refused
+	ordinary    commandKind = iota
+	subscribe               // gets a push message as confirmation, or an error
+	unsubscribe             // may get an error; rueidis always sends PING after it
+	pong                    // the PING after an UNSUBSCRIBE that got an error
 )
 
-// sent follows what is written, and returns how many commands have no reply yet.
+// sent records the commands in the outgoing bytes b, and returns how many commands await a reply.
 func (p *protocol) sent(b []byte) (open int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,25 +56,25 @@ func (p *protocol) awaitsReply() bool {
 	return len(p.expected) > 0
 }
 
-// commandReader finds the commands in what rueidis writes.
+// commandReader extracts the command names from the bytes that rueidis writes.
 type commandReader struct {
-	line   byte   // how the last line began: * before a command, $ before each word
-	number int    // in that line
-	text   int    // how many bytes of a word are missing, with its line end
-	first  bool   // it is the command's first word
-	word   []byte // what is known of the first word
+	prefix    byte   // the type of the last header line: * for a command, $ for one of its words
+	number    int    // the number in an incomplete header line, as read so far
+	remaining int    // the unread bytes of the current word, including its CRLF
+	first     bool   // the current word is the command name
+	word      []byte // the command name, as read so far
 }
 
-// read calls command with the first word of each command.
+// read consumes b, and calls command with the name of each command in it.
 func (r *commandReader) read(b []byte, command func(word []byte)) {
 	for len(b) > 0 {
-		if r.text > 0 {
-			part := b[:min(r.text, len(b))]
-			r.text, b = r.text-len(part), b[len(part):]
+		if r.remaining > 0 {
+			part := b[:min(r.remaining, len(b))]
+			r.remaining, b = r.remaining-len(part), b[len(part):]
 			if r.first {
 				r.word = append(r.word, part...)
 			}
-			if r.first && r.text == 0 {
+			if r.first && r.remaining == 0 {
 				command(bytes.TrimSuffix(r.word, []byte("\r\n")))
 				r.first, r.word = false, r.word[:0]
 			}
@@ -84,19 +84,19 @@ func (r *commandReader) read(b []byte, command func(word []byte)) {
 	}
 }
 
-// readLine reads a line that announces a command or a word, and returns what follows.
+// readLine consumes a header line such as "*3" or "$5", and returns the rest of b.
 func (r *commandReader) readLine(b []byte) []byte {
 	number := r.number
 	for i, c := range b {
 		switch c {
 		case '*', '$':
-			r.line, number = c, 0
+			r.prefix, number = c, 0
 		case '\r':
 		case '\n':
-			if r.line == '*' {
+			if r.prefix == '*' {
 				r.first = true
 			} else {
-				r.text = number + len("\r\n")
+				r.remaining = number + len("\r\n")
 			}
 			return b[i+1:]
 		default:
@@ -107,58 +107,62 @@ func (r *commandReader) readLine(b []byte) []byte {
 	return nil
 }
 
-// received returns how many of the bytes are good. After an error the rest must not be read.
-func (p *protocol) received(b []byte) (int, error) { return p.read.scan(b, p.reply) }
+// received validates the incoming bytes b, and returns how many of them are valid. After an error,
+// the remaining bytes must not reach rueidis.
+func (p *protocol) received(b []byte) (int, error) { return p.read.scan(b, p.matchReply) }
 
-// reply finds the request of a whole reply.
-func (p *protocol) reply(kind byte, word []byte) error {
+// matchReply matches a complete reply to the oldest command that awaits a reply, and returns
+// errUnexpectedReply if they do not fit. It ignores Pub/Sub messages. kind is the reply's RESP
+// type, and head is the start of its first string.
+func (p *protocol) matchReply(kind byte, head []byte) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	confirmed := false
-	if p.pushed(kind, word) {
-		if confirmed = slices.Contains([]string{"subscribe", "ssubscribe", "psubscribe"}, string(word)); !confirmed {
+	if p.isPush(kind, head) {
+		if confirmed = slices.Contains([]string{"subscribe", "ssubscribe", "psubscribe"}, string(head)); !confirmed {
 			return nil
 		}
 	}
-	if len(p.expected) == 0 || !p.expected[0].fits(kind, word, confirmed) {
-		return errNotAsked
+	if len(p.expected) == 0 || !p.expected[0].accepts(kind, head, confirmed) {
+		return errUnexpectedReply
 	}
-	answered := 1
+	completed := 1
 	if p.expected[0] == unsubscribe && len(p.expected) > 1 {
-		if isPong(kind, word) {
-			answered = 2
+		if isPong(kind, head) {
+			completed = 2
 		} else {
 			p.expected[1] = pong
 		}
 	}
-	p.expected = slices.Delete(p.expected, 0, answered)
+	p.expected = slices.Delete(p.expected, 0, completed)
 	p.stopwatch.countReply()
 	return nil
 }
 
-// pushed says whether a server sends something by itself. Before RESP3, such an array looks like a
-// reply, but connections with subscriptions get no other ones.
-func (p *protocol) pushed(kind byte, word []byte) bool {
+// isPush reports whether a value is a push message rather than a reply. In RESP2, a push message is
+// an ordinary array. But the only other array on a subscribed connection is the reply to PING.
+func (p *protocol) isPush(kind byte, head []byte) bool {
 	p.resp3 = p.resp3 || kind == '%'
-	return kind == '>' || kind == '*' && p.subscribed && !p.resp3 && string(word) != "pong"
+	return kind == '>' || kind == '*' && p.subscribed && !p.resp3 && string(head) != "pong"
 }
 
-// fits says whether a reply can be the one to a request.
-func (r request) fits(kind byte, word []byte, confirmed bool) bool {
+// accepts reports whether a reply is valid for this kind of command. confirmed says that the reply
+// confirms a subscription.
+func (r commandKind) accepts(kind byte, head []byte, confirmed bool) bool {
 	switch r {
 	case subscribe:
 		return confirmed || kind == '-'
 	case pong:
-		return !confirmed && isPong(kind, word)
+		return !confirmed && isPong(kind, head)
 	default:
 		return !confirmed
 	}
 }
 
-// isPong says whether rueidis takes a reply for that to PING.
-func isPong(kind byte, word []byte) bool {
+// isPong reports whether rueidis treats a reply as the reply to PING.
+func isPong(kind byte, head []byte) bool {
 	if kind == '-' {
-		return bytes.HasPrefix(word, []byte("LOADING")) || bytes.HasPrefix(word, []byte("BUSY")) || bytes.Contains(word, []byte("'ping'"))
+		return bytes.HasPrefix(head, []byte("LOADING")) || bytes.HasPrefix(head, []byte("BUSY")) || bytes.Contains(head, []byte("'ping'"))
 	}
-	return string(word) == "PONG" || string(word) == "pong"
+	return string(head) == "PONG" || string(head) == "pong"
 }

@@ -18,15 +18,15 @@ func TestServerThatBreaksTheProtocolIsAnErrorOfItsConnection(t *testing.T) {
 		reply string
 		want  error
 	}{
-		"negative size":      {"$-5\r\n", errNoRESP},
-		"negative count":     {"%-1\r\n", errNoRESP},
+		"negative size":      {"$-5\r\n", errInvalidRESP},
+		"negative count":     {"%-1\r\n", errInvalidRESP},
 		"size beyond memory": {"$99999999999999\r\n", errHugeReply},
-		"endless chunks":     {"$?\r\n;-1\r\n", errNoRESP},
+		"endless chunks":     {"$?\r\n;-1\r\n", errInvalidRESP},
 		"deep nesting":       {strings.Repeat("*1\r\n", 1_000_000), errHugeReply},
 		"count beyond use":   {"*1\r\n*600000\r\n", errHugeReply},
 		"one reply too many": {"+PONG\r\n+PONG\r\n", nil},
-		"null with a tail":   {"_1\r\n", errNoRESP},
-		"no Redis":           {"HTTP/1.1 400 Bad Request\r\n\r\n", errNoRESP},
+		"null with a tail":   {"_1\r\n", errInvalidRESP},
+		"no Redis":           {"HTTP/1.1 400 Bad Request\r\n\r\n", errInvalidRESP},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -54,7 +54,7 @@ func TestClosedConnectionSendsNoMoreOfItsRequests(t *testing.T) {
 		require.NoError(t, err)
 		server, err := listener.Accept()
 		require.NoError(t, err)
-		w := &wire{Conn: client, born: time.Now(), unwatch: func() bool { return true }}
+		w := &wire{Conn: client, created: time.Now(), unwatch: func() bool { return true }}
 		_, err = w.Write([]byte(command))
 		require.NoError(t, err)
 		require.NoError(t, w.Close())

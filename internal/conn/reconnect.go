@@ -6,11 +6,13 @@ import (
 	"time"
 )
 
-// ProbeRequests gets a signal when the connection for requests has ended or was replaced, and after RequestProbe.
-// One goroutine may read it.
+// ProbeRequests returns a channel that signals when the server should be probed with Reach: after
+// the shared connection has ended or been replaced, and after RequestProbe. Only one goroutine may
+// read the channel.
 func (s *Server) ProbeRequests() <-chan struct{} { return s.probeRequests }
 
-// RequestProbe asks the reader of ProbeRequests to look at the server. One signal is enough for many reasons.
+// RequestProbe sends a signal on the ProbeRequests channel, without blocking. Pending signals are
+// merged, because one probe serves them all.
 func (s *Server) RequestProbe() {
 	select {
 	case s.probeRequests <- struct{}{}:
@@ -18,8 +20,8 @@ func (s *Server) RequestProbe() {
 	}
 }
 
-// Connections is how many there have been for requests. Between two of them, the server may have
-// restarted.
+// Connections returns how many shared connections have been opened so far. When the number changes,
+// the server may have restarted.
 func (s *Server) Connections() int64 { return s.connections.Load() }
 
 // HeardWithin reports whether any reply has arrived within d on a connection that requests share.
@@ -33,28 +35,30 @@ func (s *Server) HeardWithin(d time.Duration) bool {
 	return heard(s.requests.current) || slices.ContainsFunc(s.requests.retired, heard)
 }
 
-// announce tells the server of a new connection, if it is the one for requests.
-func (c *connector) announce(conn *Conn) {
+// noteConnected counts a new shared connection, and requests a probe if this is a reconnect or the
+// connection has already ended. It ignores the other kinds of connection.
+func (c *connector) noteConnected(conn *Conn) {
 	if c.leader != nil {
 		return
 	}
 	s := c.server
 	if conn.wire != nil {
-		conn.wire.sharedOf.Store(s)
+		conn.wire.notifyOnClose.Store(s)
 	}
 	if s.connections.Add(1) > 1 || conn.Ended() {
 		s.RequestProbe()
 	}
 }
 
-// probeKey marks the context of Reach.
+// probeKey is the context key that marks a request as a probe by Reach.
 type probeKey struct{}
 
-// Reach connects if need be, and returns nil if the server answers, also with a refusal of PING.
-// Its failure makes no request pause: that would fail although the server is back.
+// Reach probes the server with PING, and connects first if necessary. It returns nil after any
+// reply, even an error reply. A failed probe starts no pause between attempts to connect, because
+// requests would fail during that pause even if the server were back.
 func (s *Server) Reach(ctx context.Context) (err error) {
 	ctx = context.WithValue(AsUrgent(ctx), probeKey{}, true)
-	for range 2 { // a connection that breaks says nothing about the server
+	for range 2 { // retry once, because a connection can break while the server is healthy
 		var c *Conn
 		if c, err = s.Conn(ctx); err == nil {
 			err = c.Do(ctx, c.B().Ping().Build()).NonRedisError()

@@ -8,27 +8,29 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// Reload returns a config with the password and the certificates for a new connection. It must be
-// safe for concurrent use.
+// Reload returns a config with the current password and certificates, for a new connection. It must
+// be safe for concurrent use.
 //
-// It is for the tool. Config.Credentials would not do there: it can't replace the authorities, and
-// with it a wrong password is waited out instead of reported.
+// The command-line tool uses Reload instead of Config.Credentials, which can't replace the
+// certificate authorities, and which makes the client retry a wrong password instead of reporting
+// it.
 type Reload func(config.Config) config.Config
 
 type reloadKey struct{}
 
-// WithReload makes the context for the opening of a client that reloads.
+// WithReload returns a context that carries r. A client that is opened with this context calls r
+// for each new connection.
 func WithReload(ctx context.Context, r Reload) context.Context {
 	return context.WithValue(ctx, reloadKey{}, r)
 }
 
-// ReloadOf is that of WithReload, or nil.
+// ReloadOf returns the Reload that WithReload has put into ctx, or nil.
 func ReloadOf(ctx context.Context) Reload {
 	r, _ := ctx.Value(reloadKey{}).(Reload)
 	return r
 }
 
-// Apply leaves the config as it is if r is nil.
+// Apply returns the reloaded config, or cfg itself if r is nil.
 func (r Reload) Apply(cfg config.Config) config.Config {
 	if r == nil {
 		return cfg
@@ -36,8 +38,9 @@ func (r Reload) Apply(cfg config.Config) config.Config {
 	return r(cfg)
 }
 
-// logIn also serves the connections for messages, which a rueidis client makes later.
-func (r Reload) logIn(cfg config.Config) func(rueidis.AuthCredentialsContext) (rueidis.AuthCredentials, error) {
+// credentialsFunc returns a rueidis callback that reloads the password, or nil if there is nothing
+// to reload. A callback also covers the Pub/Sub connections, which rueidis opens later.
+func (r Reload) credentialsFunc(cfg config.Config) func(rueidis.AuthCredentialsContext) (rueidis.AuthCredentials, error) {
 	if r == nil || cfg.Password == "" {
 		return nil
 	}

@@ -11,46 +11,51 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// greeting is the first bytes that a server has sent. They have its answer to HELLO, which rueidis
-// keeps to itself. Asking again would cost each connection a round trip.
+// greeting stores the first bytes that a server has sent. They contain the reply to HELLO, with the
+// server's role, which rueidis does not expose. A separate query would cost each connection a round
+// trip.
 type greeting struct {
 	bytes [512]byte
 	size  atomic.Int64
 }
 
-// add is for the goroutine that reads.
+// add appends b until the buffer is full. Only the reading goroutine may call it.
 func (g *greeting) add(b []byte) {
 	if size := g.size.Load(); size < int64(len(g.bytes)) {
 		g.size.Add(int64(copy(g.bytes[size:], b)))
 	}
 }
 
-func (g *greeting) ofReplica() bool {
+func (g *greeting) isFromReplica() bool {
 	_, role, _ := bytes.Cut(g.bytes[:g.size.Load()], []byte("\r\nrole\r\n"))
-	return bytes.HasPrefix(role, []byte("$7\r\nreplica")) || bytes.HasPrefix(role, []byte("$5\r\nslave")) // Kvrocks
+	// Kvrocks reports the role as "slave".
+	return bytes.HasPrefix(role, []byte("$7\r\nreplica")) || bytes.HasPrefix(role, []byte("$5\r\nslave"))
 }
 
-// MetReplica says whether the server called itself a replica when the connection was made.
-func (c *Conn) MetReplica() bool { return c.wire != nil && c.wire.greeting.ofReplica() }
+// MetReplica reports whether the server said in the handshake that it is a replica.
+func (c *Conn) MetReplica() bool { return c.wire != nil && c.wire.greeting.isFromReplica() }
 
-// WithholdScripts keeps scripts from a replica until it has copied its master, or takes writes.
-// A master that has restarted as a replica has no data at first. A script that finds no lock there
-// writes nothing, so the server does not refuse it, and its "not held" would be believed.
+// WithholdScripts stops the connection from sending scripts until the server, a replica, has copied
+// its master's data or accepts writes. A master that has restarted as a replica has no data at
+// first. A script that finds no lock there writes nothing, so the server would run the script, and
+// the client would believe the wrong reply "not held".
 //
-// Instead, scripts fail with the server's refusal of a write to unused, a key that nobody needs.
-// That is READONLY, unless the server has other trouble too, such as MISCONF.
+// In place of each script, the connection tries to delete the key unused, which must hold no data.
+// The script fails with the error of that write. The error is READONLY, unless the server has
+// another problem too, such as MISCONF.
 func (c *Conn) WithholdScripts(unused string) { c.unusedKey.Store(&unused) }
 
-// withholds says whether commands must not be sent, and what they fail with.
-func (s seat) withholds(commands ...rueidis.Completed) (failure rueidis.RedisResult, withheld bool) {
+// withholds reports whether WithholdScripts blocks the commands, and if so returns their result. It
+// checks the server each time, and lifts the block once the server has data or accepts writes.
+func (s inFlightSlot) withholds(commands ...rueidis.Completed) (failure rueidis.RedisResult, withheld bool) {
 	c := s.conn
 	key := c.unusedKey.Load()
 	if key == nil || !slices.ContainsFunc(commands, isScript) {
 		return failure, false
 	}
-	answers := c.Client.DoMulti(s.WatchedContext, c.B().Info().Section("replication").Build(), c.B().Del().Key(*key).Build())
-	info, _ := answers[0].ToString()
-	write := answers[1]
+	replies := c.Client.DoMulti(s.WatchedContext, c.B().Info().Section("replication").Build(), c.B().Del().Key(*key).Build())
+	info, _ := replies[0].ToString()
+	write := replies[1]
 	hasData := strings.Contains(info, "role:master") || strings.Contains(info, "master_link_status:up")
 	if write.NonRedisError() != nil || reply.Of(write.Error()).Temporary() && !hasData {
 		return write, true

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The limits of one reply. The longest ones are CLUSTER NODES, with 200 KB for 1000 servers, and
-// the state of a lock with very many readers.
+// The limits of one reply. The largest real replies are CLUSTER NODES, with 200 KB for 1000
+// servers, and the state of a lock with very many readers.
 const (
 	maxReplyBytes    = 16 << 20
 	maxReplyElements = 1 << 19
@@ -18,36 +18,36 @@ const (
 )
 
 var (
-	errNoRESP    = errors.New("the server's reply breaks the Redis protocol")
-	errHugeReply = errors.New("the server's reply is too large")
+	errInvalidRESP = errors.New("the server's reply breaks the Redis protocol")
+	errHugeReply   = errors.New("the server's reply is too large")
 )
 
-// scanner finds the ends of the values in a stream of RESP, without storing them. Before a value
-// or an announced size is complete, it checks what rueidis takes on trust.
+// scanner finds where each reply ends in a RESP stream, without storing the replies. It checks the
+// syntax and the announced sizes, which rueidis trusts, before rueidis can act on them.
 type scanner struct {
-	line []byte // what has come of a line
-	text int    // how many bytes are missing of a text, with its line end
-	open []int  // how many values are missing in each open array or map, the outermost first
+	line      []byte // the current line, as read so far
+	remaining int    // the unread bytes of the current bulk string, including its CRLF
+	open      []int  // how many values each unfinished array or map still needs, outermost first
 
-	kind     byte   // the first byte of the outermost value; 0: none has begun
-	word     []byte // the beginning of the first text in it
-	wordDone bool   // word is complete
-	bytes    int    // of its texts, as announced so far
-	elements int    // of its arrays and maps, as announced so far
+	kind     byte   // the RESP type of the current reply; 0 between replies
+	head     []byte // the start of the reply's first value, if that is a string
+	headDone bool   // head is complete
+	bytes    int    // the total size of the reply's bulk strings so far
+	elements int    // the total number of entries in the reply's arrays and maps so far
 }
 
-// maxWord is how much of a text matters.
-const maxWord = 256
+// maxHead is how many bytes of a reply's first string the scanner keeps.
+const maxHead = 256
 
-// scan calls done at the end of each outermost value. It returns how many of the bytes are good:
-// after an error, those do not complete the value.
-func (s *scanner) scan(b []byte, done func(kind byte, word []byte) error) (int, error) {
+// scan consumes b, and calls done at the end of each reply. It returns how many bytes may be passed
+// on to rueidis. After an error, these bytes never include the end of the invalid reply.
+func (s *scanner) scan(b []byte, done func(kind byte, head []byte) error) (int, error) {
 	for i := 0; i < len(b); {
 		var used int
 		var err error
-		if s.text > 0 {
-			used = min(s.text, len(b)-i)
-			if err = s.addText(b[i:i+used], done); err != nil {
+		if s.remaining > 0 {
+			used = min(s.remaining, len(b)-i)
+			if err = s.addBulk(b[i:i+used], done); err != nil {
 				return i + used - 1, err
 			}
 		} else {
@@ -63,22 +63,22 @@ func (s *scanner) scan(b []byte, done func(kind byte, word []byte) error) (int, 
 	return len(b), nil
 }
 
-// addText takes a part of a text.
-func (s *scanner) addText(b []byte, done func(byte, []byte) error) error {
-	s.addWord(b[:max(min(len(b), s.text-len("\r\n")), 0)])
-	if s.text -= len(b); s.text > 0 {
+// addBulk consumes the next part of a bulk string.
+func (s *scanner) addBulk(b []byte, done func(byte, []byte) error) error {
+	s.addHead(b[:max(min(len(b), s.remaining-len("\r\n")), 0)])
+	if s.remaining -= len(b); s.remaining > 0 {
 		return nil
 	}
 	return s.endValue(done)
 }
 
-func (s *scanner) addWord(b []byte) {
-	if !s.wordDone {
-		s.word = append(s.word, b[:min(len(b), maxWord-len(s.word))]...)
+func (s *scanner) addHead(b []byte) {
+	if !s.headDone {
+		s.head = append(s.head, b[:min(len(b), maxHead-len(s.head))]...)
 	}
 }
 
-// addLine takes a part of a line, at most to its end.
+// addLine consumes the next part of a line. b must not extend past the end of that line.
 func (s *scanner) addLine(b []byte, done func(byte, []byte) error) error {
 	s.line = append(s.line, b...)
 	if s.kind == 0 {
@@ -91,14 +91,14 @@ func (s *scanner) addLine(b []byte, done func(byte, []byte) error) error {
 		}
 	case '_':
 		if null := "_\r\n"; !strings.HasPrefix(null, string(s.line)) {
-			return errNoRESP
+			return errInvalidRESP
 		}
 	case ':', '$', '=', '!', '*', '~', '>', '%':
 		if len(s.line) > maxNumberLine {
-			return errNoRESP
+			return errInvalidRESP
 		}
 	default:
-		return errNoRESP
+		return errInvalidRESP
 	}
 	if b[len(b)-1] != '\n' {
 		return nil
@@ -106,20 +106,20 @@ func (s *scanner) addLine(b []byte, done func(byte, []byte) error) error {
 	line, whole := bytes.CutSuffix(s.line, []byte("\r\n"))
 	s.line = s.line[:0]
 	if !whole {
-		return errNoRESP
+		return errInvalidRESP
 	}
 	return s.endLine(line[0], line[1:], done)
 }
 
-// endLine takes a whole line without its end.
+// endLine handles a complete line. kind is its first byte, and rest is the remainder without CRLF.
 func (s *scanner) endLine(kind byte, rest []byte, done func(byte, []byte) error) error {
 	switch kind {
 	case '+', '-', ',', '(', '_':
-		s.addWord(rest)
+		s.addHead(rest)
 		return s.endValue(done)
 	case ':':
 		if _, err := strconv.ParseInt(string(rest), 10, 64); err != nil {
-			return errNoRESP
+			return errInvalidRESP
 		}
 		return s.endValue(done)
 	}
@@ -127,11 +127,11 @@ func (s *scanner) endLine(kind byte, rest []byte, done func(byte, []byte) error)
 	null := n == -1 && (kind == '$' || kind == '*')
 	switch {
 	case err != nil, n < 0 && !null:
-		return errNoRESP
+		return errInvalidRESP
 	case null:
 		return s.endValue(done)
 	case kind == '$', kind == '=', kind == '!':
-		return s.beginText(n)
+		return s.beginBulk(n)
 	case kind == '%':
 		return s.beginList(n, 2*n, done)
 	default:
@@ -139,16 +139,17 @@ func (s *scanner) endLine(kind byte, rest []byte, done func(byte, []byte) error)
 	}
 }
 
-func (s *scanner) beginText(n int) error {
+func (s *scanner) beginBulk(n int) error {
 	if n > maxReplyBytes-s.bytes {
 		return errHugeReply
 	}
 	s.bytes += n
-	s.text = n + len("\r\n")
+	s.remaining = n + len("\r\n")
 	return nil
 }
 
-// beginList begins an array or a map, with a number of entries that are so many values.
+// beginList starts an array or a map. values equals entries for an array, and is twice as large for
+// a map.
 func (s *scanner) beginList(entries, values int, done func(byte, []byte) error) error {
 	if entries > maxReplyElements-s.elements || len(s.open) == maxReplyDepth {
 		return errHugeReply
@@ -161,9 +162,10 @@ func (s *scanner) beginList(entries, values int, done func(byte, []byte) error) 
 	return nil
 }
 
-// endValue closes a value, and the arrays and maps that end with it.
+// endValue finishes a value, and each array or map whose last value it is. If that completes the
+// reply, endValue calls done.
 func (s *scanner) endValue(done func(byte, []byte) error) error {
-	s.wordDone = true
+	s.headDone = true
 	for len(s.open) > 0 {
 		last := len(s.open) - 1
 		s.open[last]--
@@ -172,7 +174,7 @@ func (s *scanner) endValue(done func(byte, []byte) error) error {
 		}
 		s.open = s.open[:last]
 	}
-	kind, word := s.kind, s.word
-	s.kind, s.word, s.wordDone, s.bytes, s.elements = 0, s.word[:0], false, 0, 0
-	return done(kind, word)
+	kind, head := s.kind, s.head
+	s.kind, s.head, s.headDone, s.bytes, s.elements = 0, s.head[:0], false, 0, 0
+	return done(kind, head)
 }

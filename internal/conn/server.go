@@ -10,26 +10,26 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// Server is the connections to one server, which are made when they are needed first.
+// Server holds the connections to one server, and opens each connection on first use.
 type Server struct {
-	address   string
-	sentinel  bool
-	requests  connector
-	lone      connector   // for a request while there is no other
-	exclusive connector   // for pipelines that block it, such as with WAIT
-	loneBusy  atomic.Bool // there is a lone request
-	far       atomic.Bool // the last one took so long that reading by itself gains nothing
+	address         string
+	sentinel        bool
+	requests        connector   // the shared connection
+	synchronous     connector   // for a request while no other request is in flight
+	exclusive       connector   // for pipelines that block the connection, as WAIT does
+	synchronousBusy atomic.Bool // the synchronous connection is in use
+	slow            atomic.Bool // a recent synchronous request was slow, so avoid that connection
 
-	connections   atomic.Int64  // see Connections
-	probeRequests chan struct{} // capacity one, see ProbeRequests
-	retries       chan struct{} // each element is an open request, see BeginRetry
+	connections   atomic.Int64  // counts the shared connections opened so far
+	probeRequests chan struct{} // capacity one; signals that the server should be probed
+	retries       chan struct{} // semaphore: each element is a waiter's retry in flight
 
-	dismissal atomic.Pointer[dismissal] // the next one
+	dismissal atomic.Pointer[dismissal] // the signal that the next Dismiss will send
 
 	lookups  lookupWatch
 	vanished func()
 
-	life context.Context // ends with Close
+	life context.Context // cancelled by Close
 	end  context.CancelFunc
 }
 
@@ -38,78 +38,81 @@ type ServerOptions struct {
 	Address  string
 	Sentinel bool
 	Dial     DialFunc
-	// Vanished is called when a connection has failed, and the first new one gets no answer soon. It
-	// must not block, and may be nil.
+	// Vanished is called when the shared connection has failed, and the first attempt to reconnect
+	// hangs for failFastWait. It must not block, and may be nil.
 	Vanished func()
 }
 
-// NewServer makes no connection yet. cfg has its defaults filled in.
+// NewServer returns a Server without connecting to it. cfg must have its defaults filled in.
 func NewServer(cfg config.Config, o ServerOptions) *Server {
 	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished}
 	s.probeRequests = make(chan struct{}, 1)
-	s.retries = make(chan struct{}, retrySeats)
+	s.retries = make(chan struct{}, retrySlots)
 	s.dismissal.Store(&dismissal{done: make(chan struct{})})
 	s.life, s.end = context.WithCancel(context.Background())
 	s.requests.init(s, o.Dial, false, maxSilence(cfg))
-	s.lone.init(s, o.Dial, true, maxSilence(cfg))
+	s.synchronous.init(s, o.Dial, true, maxSilence(cfg))
 	s.exclusive.init(s, o.Dial, true, maxSilence(cfg))
-	s.lone.leader, s.exclusive.leader = &s.requests, &s.requests
+	s.synchronous.leader, s.exclusive.leader = &s.requests, &s.requests
 	return s
 }
 
-// Address is where the server is dialled.
+// Address returns the address at which the server is dialled.
 func (s *Server) Address() string { return s.address }
 
-// Current returns the connection for requests, or nil if that is broken or silent. Unlike Conn, it
-// never connects.
+// Current returns the shared connection, or nil if that is missing, broken or silent. Unlike Conn,
+// it never connects.
 func (s *Server) Current() *Conn {
 	conn, _ := s.requests.currentOr(nil)
 	return conn
 }
 
-// Life ends with Close.
+// Life returns a context that Close cancels.
 func (s *Server) Life() context.Context { return s.life }
 
-// Exclusive gives the connection for [Conn.Exchange]. Only one goroutine may use it.
+// Exclusive returns the connection for [Conn.Exchange], and connects if necessary. Only one
+// goroutine may use that connection.
 func (s *Server) Exclusive(ctx context.Context) (*Conn, error) { return s.exclusive.conn(ctx) }
 
-// dismissal ends the waiting for connections.
+// dismissal is a signal that fails the requests that are waiting for a connection.
 type dismissal struct {
-	done chan struct{} // closed when why is there
+	done chan struct{} // closed when why is set
 	why  error
 }
 
-// Dismiss fails the requests that wait for a connection now. Later ones wait as usual.
+// Dismiss fails all requests that are now waiting for a connection, with the cause why. Later
+// requests wait as usual.
 func (s *Server) Dismiss(why error) {
 	d := s.dismissal.Swap(&dismissal{done: make(chan struct{})})
 	d.why = why
 	close(d.done)
 }
 
-// Close ends all connections, and the attempts to make one.
+// Close closes all connections, cancels the attempts to connect, and waits for their goroutines.
 func (s *Server) Close() {
 	s.end()
 	s.exclusive.close()
-	s.lone.close()
+	s.synchronous.close()
 	s.requests.close()
 }
 
-// Conn gives the connection for requests, see [connector].
+// Conn returns the shared connection, and connects if necessary. Every error is a [NotSentError].
 func (s *Server) Conn(ctx context.Context) (*Conn, error) { return s.requests.conn(ctx) }
 
-// Dedicate opens a connection of its own, for messages. The caller must close the client, and then
-// call the function.
+// Dedicate opens a separate connection for Pub/Sub. The caller must close the returned client, and
+// then call the returned function.
 func (s *Server) Dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 	conn, err := s.Conn(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	dedicated, release := conn.Client.Dedicate()
-	leave := conn.login.join(dedicated)
-	return dedicated, func() { leave(); release() }, nil
+	unregister := conn.login.register(dedicated)
+	return dedicated, func() { unregister(); release() }, nil
 }
 
-// Sleep is false when ctx would end before.
+// Sleep waits for d, and returns true. It returns false when ctx ends, or at once if the deadline
+// of ctx is within d.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= d {
 		return false

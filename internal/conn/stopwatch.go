@@ -2,12 +2,12 @@ package conn
 
 import "time"
 
-// stopwatch times the first replies of a pipeline. rueidis returns all replies together, so only
-// the reader of the bytes can tell the server's time from that of a WAIT at the pipeline's end.
+// stopwatch times the first replies of a pipeline, which excludes a WAIT at the pipeline's end.
+// rueidis returns all replies together, so the time must be taken where the bytes are read.
 type stopwatch struct {
 	started time.Time
-	missing int           // replies until it stops
-	took    time.Duration // 0: it has not stopped
+	missing int           // how many more replies stop the stopwatch
+	took    time.Duration // 0 until the stopwatch has stopped
 }
 
 func (s *stopwatch) countReply() {
@@ -20,7 +20,8 @@ func (s *stopwatch) countReply() {
 	}
 }
 
-// StartStopwatch times the next n replies. It is for the connection of [Server.Exclusive].
+// StartStopwatch starts timing the next n replies. Use it only on the connection from
+// [Server.Exclusive], which no other request shares.
 func (c *Conn) StartStopwatch(n int) {
 	if c.wire == nil {
 		return
@@ -31,7 +32,7 @@ func (c *Conn) StartStopwatch(n int) {
 	p.stopwatch = stopwatch{started: time.Now(), missing: n}
 }
 
-// Stopwatch returns how long the replies have taken, or 0 if that is not known.
+// Stopwatch returns the time from StartStopwatch to the last timed reply, or 0 if that is unknown.
 func (c *Conn) Stopwatch() time.Duration {
 	if c.wire == nil {
 		return 0

@@ -7,19 +7,20 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// AskAside sends commands in one pipeline, on a connection that carries no lock's request
-// meanwhile. So they wait behind no such request, and a proxy that closes the connection at one of
-// the commands fails no call. The error says that nothing was sent; each result has its own.
+// AskAside sends commands in one pipeline on the synchronous connection, which no other request
+// uses meanwhile. So the commands do not queue behind lock requests, and no lock request fails if a
+// proxy closes the connection because of a command. At a slow server, lock requests hardly use this
+// connection anyway.
 //
-// The connection is that for lone requests, which a slow server hardly gets.
+// An error means that nothing was sent. The error of each command is in its result.
 func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.RedisResult, error) {
-	for !s.loneBusy.CompareAndSwap(false, true) {
+	for !s.synchronousBusy.CompareAndSwap(false, true) {
 		if !Sleep(ctx, 10*time.Millisecond) {
 			return nil, s.NotSent(ErrSilent)
 		}
 	}
-	defer s.loneBusy.Store(false)
-	link, err := s.lone.conn(ctx)
+	defer s.synchronousBusy.Store(false)
+	link, err := s.synchronous.conn(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -43,37 +44,39 @@ func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.
 	return results, nil
 }
 
-// AcquireSynchronous gives a lone request the connection on which it reads its reply by itself, if there
-// is one already. The caller must call ReleaseSynchronous after the request.
+// AcquireSynchronous reserves and returns the synchronous connection, without blocking. The caller
+// must call ReleaseSynchronous after its request. The result is nil, and nothing is reserved, if
+// the request should use the shared connection:
 //
-// Nobody reads on that connection while there is no request, so it does not notice that the server
-// has closed it. The shared one does. So a connection that is older than the shared one is not
-// used. Nor does a request of the priority Brief get the connection, because a caller that leaves ends
-// it.
+//   - Another request is in flight, the server is slow, or the synchronous connection is not open.
+//   - The priority is Brief. Such a caller often gives up, which would close the connection.
+//   - The synchronous connection is older than the shared connection. Nothing reads from it between
+//     requests, so the server may have closed both, and only the shared connection has noticed.
 func (s *Server) AcquireSynchronous(ctx context.Context, shared *Conn) *Conn {
 	if PriorityOf(ctx) == Brief {
 		return nil
 	}
-	if shared.wire == nil || shared.open.Load() > 0 || s.far.Load() || !s.loneBusy.CompareAndSwap(false, true) {
+	if shared.wire == nil || shared.open.Load() > 0 || s.slow.Load() || !s.synchronousBusy.CompareAndSwap(false, true) {
 		return nil
 	}
-	_, conn, _ := s.lone.begin(ctx)
-	if conn != nil && conn.wire.born.Before(shared.wire.born) {
+	_, conn, _ := s.synchronous.currentOrAttempt(ctx)
+	if conn != nil && conn.wire.created.Before(shared.wire.created) {
 		conn.Close()
 		conn = nil
 	}
 	if conn == nil {
-		s.loneBusy.Store(false)
+		s.synchronousBusy.Store(false)
 	}
 	return conn
 }
 
-// ReleaseSynchronous gives the connection back. began is when the request began. A caller that leaves
-// during a lone request ends the connection. A slow server makes that likely, and the microseconds
-// that are saved do not matter there. So it gets no lone requests for a while.
+// ReleaseSynchronous frees the synchronous connection. began is when the request began.
+//
+// After a slow request, the connection is avoided for a while. At a slow server, callers often give
+// up, which closes the connection, and the few microseconds that it saves do not matter.
 func (s *Server) ReleaseSynchronous(began time.Time) {
-	if time.Since(began) > 10*time.Millisecond && !s.far.Swap(true) {
-		time.AfterFunc(100*time.Millisecond, func() { s.far.Store(false) })
+	if time.Since(began) > 10*time.Millisecond && !s.slow.Swap(true) {
+		time.AfterFunc(100*time.Millisecond, func() { s.slow.Store(false) })
 	}
-	s.loneBusy.Store(false)
+	s.synchronousBusy.Store(false)
 }

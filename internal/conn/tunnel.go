@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// dialFunc is a config.Config.Dialer.
-type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+// customDialer is the user's Config.Dialer.
+type customDialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 var errNoConnection = errors.New("Config.Dialer has returned neither a connection nor an error")
 
-// dial returns a connection that has deadlines, or an error such as the network gives.
-func (f dialFunc) dial(ctx context.Context, network, address string) (net.Conn, error) {
+// dial calls f, and makes the result look like that of a net.Dialer: the connection supports
+// deadlines, and every error is or wraps a *net.OpError.
+func (f customDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := f(ctx, network, address)
 	if err == nil && conn == nil {
 		err = errNoConnection
@@ -26,14 +27,16 @@ func (f dialFunc) dial(ctx context.Context, network, address string) (net.Conn, 
 	case err != nil:
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	case conn.SetDeadline(time.Time{}) != nil:
-		return withDeadlines(conn), nil //nolint:nilerr // it only lacks deadlines
+		return withDeadlines(conn), nil //nolint:nilerr // the connection only lacks deadlines
 	}
 	return conn, nil
 }
 
-// withDeadlines puts a pipe before a connection without deadlines, such as a channel of SSH. A
-// request to a silent server would never end there. The goroutines end with the connection. Nobody
-// waits for them, since such a channel ends its Read only when the other side answers.
+// withDeadlines adds deadlines to a connection that lacks them, such as an SSH channel, by copying
+// its data through a net.Pipe. Without deadlines, a request to a silent server would never end.
+//
+// The copying goroutines end with the connection. Close does not wait for them, because Read on an
+// SSH channel returns only when the other side responds.
 func withDeadlines(conn net.Conn) net.Conn {
 	near, far := net.Pipe()
 	pass := func(to, from net.Conn) {
@@ -42,12 +45,12 @@ func withDeadlines(conn net.Conn) net.Conn {
 	}
 	go pass(far, conn)
 	go pass(conn, far)
-	return piped{near, conn}
+	return pipedConn{near, conn}
 }
 
-type piped struct {
+type pipedConn struct {
 	net.Conn
-	behind net.Conn
+	underlying net.Conn
 }
 
-func (p piped) Close() error { return errors.Join(p.Conn.Close(), p.behind.Close()) }
+func (p pipedConn) Close() error { return errors.Join(p.Conn.Close(), p.underlying.Close()) }

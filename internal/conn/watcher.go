@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-const soon = 5 * time.Millisecond // see Watcher.look
+// checkInterval is how often a Watcher looks for requests that are still in flight.
+const checkInterval = 5 * time.Millisecond
 
-// Unwatched is for how long the end of a request's context can go unnoticed.
-const Unwatched = 2 * soon
+// Unwatched is the longest time for which the end of a request's context can go unnoticed.
+const Unwatched = 2 * checkInterval
 
-// Watcher watches the contexts of requests. To watch a context costs more than all else that the
-// client does for a request, and most are answered within a millisecond. So it watches only those
-// that are still open after 5 to 10 ms.
+// Watcher notices when the context of a request ends. Watching a context costs more than all the
+// client's other work for a request, and most replies arrive within a millisecond. So the Watcher
+// watches only the requests that are still in flight after 5 to 10 ms.
 type Watcher struct {
-	// onEnd is called when a context has ended during its request, with the mutex, so that the next
-	// request has not begun. It is set for a connection where requests read their replies by
-	// themselves.
+	// onEnd is called when a context ends during its request. It runs with mu held, so that the
+	// next request can't begin first. It is set only for a synchronous connection.
 	onEnd func()
 
 	mu        sync.Mutex        // guards the rest
-	unwatched []*WatchedContext // all that were never watched
-	idle      []*WatchedContext // those of unwatched that have no request
+	unwatched []*WatchedContext // the contexts that were never watched, whether in use or idle
+	idle      []*WatchedContext // the elements of unwatched that are free for reuse
 	timer     *time.Timer
-	active    bool // the timer will call look
+	active    bool // the timer will call check
 }
 
 // WatchedContext is the context that rueidis gets for a request. Its Done channel is closed at most
@@ -36,14 +36,15 @@ type WatchedContext struct {
 
 	// Guarded by watcher.mu.
 
-	ctx     context.Context // of the request
+	ctx     context.Context // the request's own context
 	open    bool            // the request has not ended
-	seen    time.Time       // when look first saw it open; zero: it has not yet
-	watched bool            // its context is watched, or will be in a moment
-	unwatch func() bool     // ends that
+	seen    time.Time       // when check first saw the request; zero until then
+	watched bool            // ctx is being watched, or will be in a moment
+	unwatch func() bool     // stops watching ctx
 }
 
-// Begin is called when a request begins. The caller must call End after it.
+// Begin registers a request, and returns the context to use for it. The caller must call End on
+// that context when the request has finished.
 func (w *Watcher) Begin(ctx context.Context) *WatchedContext {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -56,13 +57,14 @@ func (w *Watcher) Begin(ctx context.Context) *WatchedContext {
 	}
 	r.ctx, r.open = ctx, true
 	if !w.active {
-		w.lookSoonLocked()
+		w.scheduleCheckLocked()
 	}
 	return r
 }
 
-// End lets a later request have the context, unless it was watched. Then its Done channel may be
-// closed, and must stay so: a rueidis client of the user can still look at it.
+// End marks the request as finished, and frees r for reuse by a later request. A context that was
+// watched is never reused: its Done channel may be closed, and must stay closed, because a borrowed
+// rueidis client can still read it.
 func (r *WatchedContext) End() {
 	w := r.watcher
 	w.mu.Lock()
@@ -78,8 +80,8 @@ func (r *WatchedContext) End() {
 	}
 }
 
-// age is for how long the request has been open, or up to soon less: look notes the time, so that a
-// request need not read the clock.
+// age returns how long the request has been in flight. The result can be up to checkInterval too
+// short, because it counts from the first check. That saves each request from reading the clock.
 func (r *WatchedContext) age() time.Duration {
 	r.watcher.mu.Lock()
 	defer r.watcher.mu.Unlock()
@@ -89,8 +91,8 @@ func (r *WatchedContext) age() time.Duration {
 	return time.Since(r.seen)
 }
 
-// expire is called when the request's own context has ended. The next request on the connection
-// must not notice, so it does nothing after End.
+// expire closes the Done channel when the request's own context has ended. It does nothing after
+// End, so that it can't disturb the next request on the connection.
 func (r *WatchedContext) expire() {
 	w := r.watcher
 	w.mu.Lock()
@@ -104,8 +106,9 @@ func (r *WatchedContext) expire() {
 	}
 }
 
-// watch has a goroutine of its own, since the context can be the user's own code: if that blocks,
-// only this request suffers.
+// watch arranges for expire to run when the request's context ends. Call it in a separate
+// goroutine: the user may have implemented the context, and if that code blocks, it must delay only
+// this request.
 func (r *WatchedContext) watch() {
 	unwatch := context.AfterFunc(r.ctx, r.expire)
 	r.watcher.mu.Lock()
@@ -117,11 +120,12 @@ func (r *WatchedContext) watch() {
 	}
 }
 
-// Deadline is the request's only where that reads its reply by itself. With a deadline, rueidis
-// lets it do so, and a timeout then closes the connection. That must not happen where requests
-// share one: without a deadline, rueidis reads in the background from the first request on. Its
-// option AlwaysPipelining does not suffice: a ping can begin to read before that, and take the
-// replies of others.
+// Deadline returns the request's deadline on a synchronous connection, and otherwise no deadline.
+//
+// With a deadline, rueidis reads the reply in the calling goroutine, and closes the connection
+// after a timeout. That must not happen on a shared connection. Without a deadline, rueidis reads
+// in the background from the first request on. Its option AlwaysPipelining is not enough, because a
+// ping can start reading before the background reader does, and take the replies of other requests.
 func (r *WatchedContext) Deadline() (time.Time, bool) {
 	if r.watcher.onEnd != nil {
 		return r.ctx.Deadline()
@@ -129,10 +133,10 @@ func (r *WatchedContext) Deadline() (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// Done is closed when the request is given up.
+// Done returns a channel that is closed shortly after the request's own context has ended.
 func (r *WatchedContext) Done() <-chan struct{} { return r.done }
 
-// Value has only what the dialer asks for.
+// Value passes on only the key MayConnect, which the dialer needs. It returns nil for other keys.
 func (r *WatchedContext) Value(key any) any {
 	if key == (MayConnect{}) {
 		return r.ctx.Value(key)
@@ -140,7 +144,7 @@ func (r *WatchedContext) Value(key any) any {
 	return nil
 }
 
-// Err is nil until Done is closed.
+// Err returns nil until Done is closed, and then the error of the request's own context.
 func (r *WatchedContext) Err() error {
 	select {
 	case <-r.done:
@@ -150,17 +154,17 @@ func (r *WatchedContext) Err() error {
 	}
 }
 
-func (w *Watcher) lookSoonLocked() {
+func (w *Watcher) scheduleCheckLocked() {
 	w.active = true
 	if w.timer == nil {
-		w.timer = time.AfterFunc(soon, w.look)
+		w.timer = time.AfterFunc(checkInterval, w.check)
 	} else {
-		w.timer.Reset(soon)
+		w.timer.Reset(checkInterval)
 	}
 }
 
-// look begins to watch the contexts of the requests that were open at the last look, too.
-func (w *Watcher) look() {
+// check starts watching the context of each request that has been in flight for a whole interval.
+func (w *Watcher) check() {
 	var old []*WatchedContext
 	now := time.Now()
 	w.mu.Lock()
@@ -179,7 +183,7 @@ func (w *Watcher) look() {
 		return true
 	})
 	if more {
-		w.lookSoonLocked()
+		w.scheduleCheckLocked()
 	}
 	w.mu.Unlock()
 	for _, r := range old {

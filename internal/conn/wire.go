@@ -12,39 +12,43 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// wire is the network connection below. It knows how long the server has been silent, and ends when
-// the server breaks the protocol.
+// wire wraps the network connection that rueidis uses. It tracks the connection's health, and fails
+// a read when the server violates the protocol.
 type wire struct {
 	net.Conn
-	// alone: it has one request at a time, which reads its reply by itself. That saves two switches
-	// between goroutines, a third of the time on a fast network. Otherwise many requests share it.
-	alone    bool
-	host     string // see [Conn.Host]
-	protocol protocol
-	unwatch  func() bool // ends the watch that closes it with the node
-	born     time.Time
-	health   health
-	ended    atomic.Bool
-	first    atomic.Pointer[string] // the first line that the server sent
-	greeting greeting
-	sharedOf atomic.Pointer[Server] // whose requests share it; nil: it has another purpose
+	// synchronous means that the connection carries one request at a time, and the calling
+	// goroutine reads the reply. That saves two goroutine switches, which are a third of a
+	// request's time on a fast network.
+	synchronous   bool
+	host          string // the server's IP address, or empty if unknown
+	protocol      protocol
+	unwatch       func() bool // cancels the automatic close at the end of Server.life
+	created       time.Time
+	health        health
+	ended         atomic.Bool
+	firstLine     atomic.Pointer[string] // the first line that the server sent
+	greeting      greeting
+	notifyOnClose atomic.Pointer[Server] // set only for the shared connection
 
 	lastRequest  atomic.Int64  // when the last request began, in Unix nanoseconds
-	suspectAfter time.Duration // 0: never
+	suspectAfter time.Duration // a longer gap between replies makes the connection suspect; 0: never
 }
 
-// enoughWork is how many open commands keep a server busy while the next ones are collected.
-const enoughWork = 8
+// yieldThreshold is how many commands in flight keep a server busy while the client collects more.
+const yieldThreshold = 8
 
-// Write lets other goroutines run after it, if the server has enough work. They add their requests
-// to the next packet: otherwise most of the time would go into the sending of small ones. With less
-// work, the server would wait for the client, and then the client for the server. After a full
-// buffer the next packet is ready, and in a busy process each yield can take a tenth of a second.
+// Write sends b. If the server has enough work, Write then yields the processor, so that other
+// goroutines can add their requests to the next packet. Otherwise the client would spend most of
+// its time sending small packets.
+//
+// Write does not yield if the server has little work, because server and client would then take
+// turns waiting for each other. Nor does it yield after a full buffer: the next packet is ready,
+// and in a busy process each yield can take a tenth of a second.
 func (w *wire) Write(b []byte) (int, error) {
 	w.health.noteSent()
 	open := w.protocol.sent(b)
 	n, err := w.Conn.Write(b)
-	if !w.alone && open >= enoughWork && len(b) < bufferSize {
+	if !w.synchronous && open >= yieldThreshold && len(b) < bufferSize {
 		runtime.Gosched()
 	}
 	return n, err
@@ -55,9 +59,9 @@ func (w *wire) Read(b []byte) (int, error) {
 	if n > 0 {
 		w.health.noteReply()
 		w.greeting.add(b[:n])
-		if w.first.Load() == nil {
+		if w.firstLine.Load() == nil {
 			line, _, _ := strings.Cut(string(b[:n]), "\r\n")
-			w.first.Store(&line)
+			w.firstLine.Store(&line)
 		}
 		good, broken := w.protocol.received(b[:n])
 		if broken != nil {
@@ -67,29 +71,31 @@ func (w *wire) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// turnedAway finds the words of a server that has closed the connection, such as for too many
-// clients. rueidis has sent several commands by then, and reports the end alone. Without
-// credentials it sends a PING before it closes the connection, and the refusal of that is not the
-// reason.
-func (w *wire) turnedAway(err error) error {
-	var ours *noCredentials
-	if w == nil || w.first.Load() == nil || reply.Of(err).Is() || errors.As(err, &ours) {
+// explainClose returns a [TurnedAwayError] if the server sent an error, such as "too many clients",
+// before it closed a new connection. Otherwise it returns err. rueidis has sent several commands by
+// then, and reports only that the connection has ended.
+//
+// A failure of Config.Credentials is returned unchanged. rueidis then sends PING before it closes
+// the connection, and the server's refusal of that PING is not the cause.
+func (w *wire) explainClose(err error) error {
+	var credentialsErr *credentialsError
+	if w == nil || w.firstLine.Load() == nil || reply.Of(err).Is() || errors.As(err, &credentialsErr) {
 		return err
 	}
-	words, refused := strings.CutPrefix(*w.first.Load(), "-")
-	if !refused || reply.Said(words).CommandRefused() { // a server may not know HELLO
+	message, refused := strings.CutPrefix(*w.firstLine.Load(), "-")
+	if !refused || reply.Said(message).CommandRefused() { // a server may not know HELLO
 		return err
 	}
-	return &TurnedAwayError{strings.TrimPrefix(words, "ERR ")}
+	return &TurnedAwayError{strings.TrimPrefix(message, "ERR ")}
 }
 
-// Close closes the connection. The kernel drops what the server has not got of requests without an
-// answer. Otherwise it would go on sending that for minutes, and the request could run when the
-// request key that blocks it has ended.
+// Close closes the connection. If a request awaits its reply, Close makes the kernel discard the
+// data that the server has not received. Otherwise the kernel would resend the data for minutes,
+// and the request could run after its tombstone, the key that blocks a late request, has expired.
 func (w *wire) Close() error {
 	w.ended.Store(true)
 	w.unwatch()
-	if s := w.sharedOf.Swap(nil); s != nil {
+	if s := w.notifyOnClose.Swap(nil); s != nil {
 		s.RequestProbe()
 	}
 	if w.protocol.awaitsReply() {

@@ -20,7 +20,7 @@ func TestWriterYieldsOnlyAfterAPartlyFilledBuffer(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const command, writes = "*1\r\n$6\r\nASKING\r\n", 200
 	yields := func(size int) (n int) {
-		w := &wire{Conn: sink{}, born: time.Now()}
+		w := &wire{Conn: sink{}, created: time.Now()}
 		packet := bytes.Repeat([]byte(command), size/len(command))
 		for range writes {
 			var ran atomic.Bool

@@ -8,34 +8,38 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// Deployment is what a [Master] needs to know of the other servers.
+// Deployment gives a [Master] the information that it needs about the other servers.
 type Deployment interface {
-	// Membership returns the same pointer as long as there is nothing new.
+	// Membership returns the master's replicas and voters. It returns the same pointer until there
+	// is new information.
 	Membership() *Membership
 	// VoteIn returns what a voter's reply says about this master. It must not block.
 	VoteIn(b *Ballot) Vote
 	// AskReplica asks a server for its role. The role is empty if no server listens at the address.
 	AskReplica(ctx context.Context, address string) (layout.Role, error)
-	// MasterOf is the master of a key by the present layout; nil: nobody.
+	// MasterOf returns the master of a key in the current layout, or nil if the key has no master.
 	MasterOf(key string) *Master
-	// UnusedNames numbers names of locks that nobody uses, and that the user may touch.
+	// UnusedNames returns a function that makes a lock name from a number. No lock has such a name,
+	// and the Redis user is allowed to write its keys.
 	UnusedNames() func(i int) string
-	// RequestRefresh says that the master may have been replaced. It must not block.
+	// RequestRefresh asks for a new scan of the topology, because the master may have been
+	// replaced. It must not block.
 	RequestRefresh()
 }
 
-// Membership is what the config and the last scan say of a master's replicas and voters.
+// Membership describes a master's replicas and voters, according to the config and the last scan of
+// the topology.
 type Membership struct {
 	Mode  config.Mode
 	Peers []layout.Peer
-	// Nodes has the addresses of all nodes of a cluster. After a failover, the others need a while
-	// to learn which master a replica follows.
+	// Nodes has the addresses of all nodes of a cluster. A node that is not in Peers can still be a
+	// replica of this master, because the cluster needs a while to learn that after a failover.
 	Nodes  map[string]bool
-	Voters []string        // the addresses to ask
-	Silent map[string]bool // those of them that have not answered the scan
-	// Size is how many voters there are, also those that nobody can ask.
+	Voters []string        // the addresses of the voters to query
+	Silent map[string]bool // the voters that did not reply during the scan
+	// Size is the total number of voters, including voters that the client can't query.
 	Size int
-	// Forgettable is how many of them are silent sentinels that SENTINEL RESET would take off.
+	// Forgettable is how many voters are silent sentinels that SENTINEL RESET would remove.
 	Forgettable int
 	// Replaced says that the voters name another master, which this client can't reach.
 	Replaced bool
@@ -51,11 +55,11 @@ type Ballot struct {
 // Vote is what one voter says of a master.
 type Vote struct {
 	By       string    // the voter's id
-	Heard    time.Time // it has heard from the master at this time or later; zero: it has not
-	Failover bool      // it is replacing the master, or knows its successor
-	// Others says, by their ids, when it has heard from other voters.
+	Heard    time.Time // the voter heard from the master at this time or later; zero if it did not
+	Failover bool      // the voter is replacing the master, or knows the master's successor
+	// Others says when this voter last heard from each other voter, by id.
 	Others map[string]time.Time
 
-	asked  time.Time // see Ballot.Asked
-	serial int       // see Ballot.serial
+	queried time.Time // when the query was sent
+	serial  int       // the serial number of the Ballot that the vote was read from
 }

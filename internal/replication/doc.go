@@ -1,42 +1,63 @@
-// Package replication decides whether a write at a master counts. A replica can be promoted while
-// the old master goes on, and a client can't see why a replica is missing: a stopped server, a
-// firewall and a partition look alike. So it asks two other questions.
+// Package replication decides whether a write at a master is confirmed, which means that the client
+// may rely on it. A replica can be promoted while the old master still accepts writes. The client
+// can't see why a replica is missing, because a stopped server, a firewall and a partition look
+// alike. So it checks two other things: that the server is still the master, and that enough
+// replicas have the write.
+//
+// # Terms
+//
+//   - A voter is a sentinel, or a master of a cluster. A voter backs a master if it has recently
+//     heard from that master.
+//   - A peer is a server that should be a replica, according to the config or the voters.
+//   - The replica list has the replicas that the master itself reports in INFO.
+//   - A copy is an acknowledgement from a replica that could be promoted.
+//   - A query is one request to a voter or a peer. A poll is a group of queries to voters. A round
+//     is a poll together with queries to the peers of one master.
+//   - The cutoff says how recent votes and rounds must be. It moves when a replica goes missing.
 //
 // # Is this still the master?
 //
-// Each write that gives or prolongs trust needs a yes. The [tracker] alone answers, without I/O:
+// Every grant and every renewal needs this check. Only the [tracker] decides it, without I/O:
 //
 //	alone ── a replica joins ──► complete ◄── all acknowledge again, in any state
 //	                                │ a replica does not acknowledge
 //	                                ▼
-//	replaced ◄── somebody ────── doubted ── half of the voters have ──► backed
-//	             reports a          ▲       heard from the master since   │
-//	             failover           └── their answers grow old, or a ─────┘
-//	                                    further replica goes missing
+//	replaced ◄── a server ──── unconfirmed ── half of the voters have ──► backed
+//	             reports a          ▲         heard from the master since   │
+//	             failover           └──── the votes expire, or another ─────┘
+//	                                      replica goes missing
 //
-// A write counts if the master is alone, complete or backed. It waits while the master is doubted.
-// The voters are the sentinels, or the masters of a cluster. An automatic failover needs a majority
-// of them that reach each other, so it can't happen out of sight of a backing half. The replicas
-// are asked too, but only to find a forced promotion. Without voters, that is all there is to ask.
-// Behind one address nobody can be asked, so grants pause for twice Timeout after any replica has
-// gone missing, while the client checks where the address leads. A restarted master misses the
-// replicas of the master before it ([Master.Inherit]). While a replica's last answer is that it is
-// promoted, no acknowledgements make the master complete, for twice Timeout at most.
+// A write passes if the master is alone, complete or backed, and waits while the master is
+// unconfirmed. Half of the voters are enough: an automatic failover needs a majority of voters that
+// reach each other, so at least one voter of that half would know of it.
+//
+// The client also queries the peers, but only to detect a forced promotion. While a peer's last
+// reply says that it is promoted, acknowledgements can't make the master complete. That lasts for
+// twice Timeout at most.
+//
+// Without voters, the peers are the only evidence. A client that knows only one address has no
+// peers either. Its grants therefore pause for twice Timeout after any replica has gone missing,
+// while the client checks where the address leads. At a restarted master, the replicas of the
+// previous master count as missing ([Master.Inherit]).
 //
 // One [Poller] queries the voters for all masters of a client. After a replica has gone missing, it
-// queries all voters. While the replica stays away, it queries a cluster's voters in rotation.
+// queries all voters. While the replica stays away, it queries a cluster's voters in rotation. When
+// a voter stops backing a master, the Poller queries all voters again.
 //
 // # Are there enough copies?
 //
-// A grant needs one replica while the master hears from one. Without voters, it waits for a silent
-// one for twice Timeout. SyncedSlavesAtLeast demands its number of every write. The [replicaSet]
-// counts only replicas that could be promoted.
+// A grant needs one copy as long as the master hears from any replica. Without voters, grants also
+// wait for a silent replica, for twice Timeout. With SyncedSlavesAtLeast, every write needs the
+// configured number. The [replicaSet] works out which replicas could be promoted.
 //
 // # Group commit
 //
-// What replicas must acknowledge goes over a connection that carries nothing else. Whatever is
-// queued when that is free goes out in one pipeline with WAIT at its end. That WAIT also covers
-// what was written before over other connections. So a renewal is confirmed afterwards
-// ([Master.Confirm]), and a release need not wait at all ([Master.Guard]). Nobody asks the voters
-// on that connection: a goroutine of its own does, as long as writes need their answers.
+// Writes that replicas must acknowledge use the server's exclusive connection. Whenever that
+// connection is free, all queued writes are sent as a batch: one pipeline that ends with WAIT.
+//
+// That WAIT also covers earlier writes on other connections. So a renewal is sent first and
+// confirmed afterwards ([Master.Confirm]), and a release need not wait at all ([Master.Guard]).
+// WAIT needs a write on its own connection, so these cases queue a dummy write to an unused key.
+//
+// Batches never wait for voters. A separate goroutine runs the rounds, while writes need them.
 package replication

@@ -10,55 +10,58 @@ import (
 )
 
 const (
-	// askSoon is how long a write may wait for a grant whose WAIT covers it too, before the
-	// replicas are asked for it alone. askAgain is the same when they have not acknowledged it.
-	askSoon  = 100 * time.Millisecond
-	askAgain = time.Second
-	// maxUnackedWrites bounds how many writes to one node are guarded. Those beyond that are not.
+	// ackCheckDelay is how long guarded writes wait for the WAIT of a grant, which would cover them
+	// too, before they get their own WAIT. ackRetryDelay applies instead after the replicas have
+	// failed to acknowledge them.
+	ackCheckDelay = 100 * time.Millisecond
+	ackRetryDelay = time.Second
+	// maxUnackedWrites limits the guarded writes at one master. Further writes are not guarded.
 	maxUnackedWrites = 20_000
 )
 
 // unackedWrite is a write that the replicas may not have yet.
 type unackedWrite struct {
-	number int64     // counted from one
-	key    string    // of the lock
-	until  time.Time // when the write does not matter any more
+	number int64     // the sequence number, starting at 1
+	key    string    // the lock's key
+	until  time.Time // after this time, losing the write does no harm
 	lost   func()
 }
 
-// unackedWrites are the guarded writes to one node. They are guarded by Master.mu.
+// unackedWrites holds the writes that [Master.Guard] tracks. Master.mu protects its fields.
 type unackedWrites struct {
-	list    []unackedWrite // in the order of their numbers
-	last    int64          // the last number
-	planned *time.Timer    // asks the replicas for these alone; nil: not planned
-	silent  bool           // the replicas have not acknowledged the last batch
+	list        []unackedWrite // ordered by sequence number
+	last        int64          // the sequence number of the latest write
+	timer       *time.Timer    // queues a WAIT for these writes; nil if none is scheduled
+	checkFailed bool           // the last WAIT did not confirm these writes
 }
 
 func (u *unackedWrites) stop() {
-	if u.planned != nil {
-		u.planned.Stop()
+	if u.timer != nil {
+		u.timer.Stop()
 	}
 }
 
-// ackState is what a batch has shown about the guarded writes before it. The higher one counts.
+// ackState is what a batch has shown about the guarded writes that ran before it. If a batch takes
+// two pipelines, the higher value applies.
 type ackState int
 
 const (
-	ackUnknown ackState = iota // nothing
-	acked                      // as many replicas have them as a grant needs
-	masterGone                 // the server has died, or is no master any more: the next one may not have them
+	ackUnknown ackState = iota // the batch has shown nothing
+	acked                      // as many replicas have the writes as a grant needs
+	masterGone                 // the master has died or was demoted, so the writes may be lost
 )
 
-// Guard guards a write that this node has just answered and that a failover must not
-// take back. lost is called, once, when the node dies, is given up, or stops being the slot's
-// master before replicas are known to have the write: then the new master has to be asked. A
-// broken connection for commits counts as the node's death. lost is not called after until, nor
-// where the master never had replicas, nor when very many writes are guarded. It must not block.
+// Guard tracks a write that this master has just executed, such as a release, until replicas have
+// acknowledged it. Guard does not block. The WAIT of the next grant covers the write. If no grant
+// comes soon, the Master sends one dummy write and WAIT for all guarded writes.
 //
-// Nobody waits for all this. The WAIT of the next grant covers the write, or else one that is sent
-// a moment later for all such writes, behind a write to the [dummyKeyOf] the lock's key.
+// lost is called once if a failover may have undone the write, so that the caller can check at the
+// new master. That is the case if the master dies, is closed or loses the key's hash slot before
+// the acknowledgement. A broken exclusive connection counts as the master's death. lost must not
+// block. It is not called after the time until, if the master never had replicas, or if
+// maxUnackedWrites writes were guarded already.
 func (m *Master) Guard(key string, until time.Time, lost func()) {
-	if m.nobodyFollows() {
+	if m.neverHadReplicas() {
 		return
 	}
 	if !m.guard(unackedWrite{key: key, until: until, lost: lost}) {
@@ -66,13 +69,16 @@ func (m *Master) Guard(key string, until time.Time, lost func()) {
 	}
 }
 
-// dummyKeyOf is a key in the slot of a lock that nobody needs, and that is gone at once.
+// dummyKeyOf returns the key for a dummy write, in the same hash slot as the lock's key. Nothing
+// reads the dummy key, and it expires at once.
 func dummyKeyOf(key string) string {
 	return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated"
 }
 
-// moveDummy finds another place for a dummy write that the node has sent elsewhere, since its slot
-// is moving. It is false for all other jobs. A node that only imports slots takes it after ASKING.
+// moveDummy prepares a dummy write for another try after the server has redirected it, because its
+// hash slot is migrating. It reports whether the job should be sent again. After ASK, it picks a
+// key in another slot of this master. After MOVED, it adds ASKING, so that a node that is still
+// importing its first slots accepts the write.
 func (m *Master) moveDummy(job *commit) bool {
 	if job.dummy == "" || reply.Of(job.err).Address() == "" {
 		return false
@@ -82,8 +88,8 @@ func (m *Master) moveDummy(job *commit) bool {
 		return true
 	}
 	names := m.deployment.UnusedNames()
-	first := rand.N(config.Slots)     // any will do; the next try may need another one
-	for i := range config.Slots * 8 { // enough to find a master of a single slot
+	first := rand.N(config.Slots)     // start at random, so that a retry picks another slot
+	for i := range config.Slots * 8 { // enough tries even if the master has only one slot
 		name := names(first + i)
 		if config.Slot(name) != moving && m.deployment.MasterOf(name) == m {
 			job.dummy = dummyKeyOf(name)
@@ -93,11 +99,11 @@ func (m *Master) moveDummy(job *commit) bool {
 	return false
 }
 
-// nobodyFollows says that no replica can take over: the master has none, and is not known to
-// have had any.
-func (m *Master) nobodyFollows() bool { return m.NeedsNoWait() && !m.hadReplicas.Load() }
+// neverHadReplicas reports whether writes need no WAIT now, and the master is not known to have
+// ever had a replica. No replica can then take over.
+func (m *Master) neverHadReplicas() bool { return m.NeedsNoWait() && !m.hadReplicas.Load() }
 
-// guard is false when the node was given up.
+// guard adds w to the guarded writes, if there is room. It returns false if the Master is closed.
 func (m *Master) guard(w unackedWrite) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,63 +114,66 @@ func (m *Master) guard(w unackedWrite) bool {
 		m.unacked.last++
 		w.number = m.unacked.last
 		m.unacked.list = append(m.unacked.list, w)
-		m.planLocked()
+		m.scheduleAckCheckLocked()
 	}
 	return true
 }
 
-// planLocked has the replicas asked in a while, unless that is planned, or the goroutine is at work
-// and plans it at the end.
-func (m *Master) planLocked() {
+// scheduleAckCheckLocked schedules a dummy write whose WAIT covers the guarded writes, unless that
+// is scheduled already. It does nothing while drain runs, because drain calls it when it finishes.
+func (m *Master) scheduleAckCheckLocked() {
 	u := &m.unacked
-	if u.planned != nil || m.working || m.closed || len(u.list) == 0 {
+	if u.timer != nil || m.draining || m.closed || len(u.list) == 0 {
 		return
 	}
-	pause := askSoon
-	if u.silent {
-		pause = askAgain
+	pause := ackCheckDelay
+	if u.checkFailed {
+		pause = ackRetryDelay
 	}
-	u.planned = time.AfterFunc(pause, func() {
+	u.timer = time.AfterFunc(pause, func() {
 		m.mu.Lock()
-		u.planned = nil
+		u.timer = nil
 		key := ""
 		if len(u.list) > 0 {
 			key = u.list[len(u.list)-1].key
 		}
 		m.mu.Unlock()
 		if key != "" {
-			m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), unawaited: true})
+			m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), background: true})
 		}
 	})
 }
 
-// learn applies what a batch has shown about the guarded writes up to the number answered.
-func (m *Master) learn(batch []*commit, answered int64, state ackState) {
+// updateGuarded applies a batch's result to the guarded writes. It drops the writes that are
+// acknowledged or expired, or reports all as lost if the master is gone. lastCovered is the number
+// of the last write that the batch's WAIT covers.
+func (m *Master) updateGuarded(batch []*commit, lastCovered int64, state ackState) {
 	if state == masterGone {
-		m.loseAll()
+		m.reportAllLost()
 		return
 	}
-	now, needless := time.Now(), m.nobodyFollows() // it was unknown when they were guarded
+	now, needless := time.Now(), m.neverHadReplicas() // Guard may have run before this was known
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if state == acked || slices.ContainsFunc(batch, func(job *commit) bool { return job.unawaited }) {
-		m.unacked.silent = state != acked
+	if state == acked || slices.ContainsFunc(batch, func(job *commit) bool { return job.background }) {
+		m.unacked.checkFailed = state != acked
 	}
 	m.unacked.list = slices.DeleteFunc(m.unacked.list, func(w unackedWrite) bool {
-		return needless || state == acked && w.number <= answered || now.After(w.until)
+		return needless || state == acked && w.number <= lastCovered || now.After(w.until)
 	})
 }
 
-// loseAll gives up all guarded writes.
-func (m *Master) loseAll() { m.loseWhere(func(unackedWrite) bool { return true }) }
+// reportAllLost reports all guarded writes as lost.
+func (m *Master) reportAllLost() { m.reportLost(func(unackedWrite) bool { return true }) }
 
-func (m *Master) loseWhere(so func(unackedWrite) bool) {
+// reportLost removes the matching guarded writes, and calls lost for each that has not expired.
+func (m *Master) reportLost(matches func(unackedWrite) bool) {
 	now := time.Now()
 	var lost, rest []unackedWrite
 	m.mu.Lock()
 	for _, w := range m.unacked.list {
 		switch {
-		case !so(w):
+		case !matches(w):
 			rest = append(rest, w)
 		case now.Before(w.until):
 			lost = append(lost, w)

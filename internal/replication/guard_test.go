@@ -203,7 +203,7 @@ func TestWriteOnMasterWithoutReplicasIsAskedAboutOnce(t *testing.T) {
 	r.grants("order:1001", "first", true)
 	dummyWrites := func() int64 { return r.servers.Master().CommandStats(t)["set"] }
 	// The client's survey counts the replicas each second. If it comes just before the write, the
-	// write rightly needs no question, and the test needs another write.
+	// write rightly needs no query, and the test needs another write.
 	for write := 0; write < 10 && dummyWrites() == 0; write++ {
 		r.eventually(func() bool { return !r.node().Writes.NeedsNoWait() }, "it is still known")
 		r.writes(later())

@@ -13,9 +13,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// backedSoon is how long a write waits at a doubted master: for the sentinels' next ping, and for
-// the round of questions that shows it. The ping can take 1.1 s, and the round before 0.6 s.
-const backedSoon = 2 * time.Second
+// confirmationWait is how long a write waits at an unconfirmed master. It covers the sentinels'
+// next ping of the master (up to 1.1 s), and the delay until a round sees that ping (up to 0.6 s).
+const confirmationWait = 2 * time.Second
 
 // Master confirms the writes at one server. It is safe for concurrent use.
 type Master struct {
@@ -24,62 +24,63 @@ type Master struct {
 	poller     *Poller
 	cfg        config.Config
 	log        *slog.Logger
-	waiting    conn.Watcher   // of those who wait for their commits
-	work       sync.WaitGroup // of its goroutines
+	waiting    conn.Watcher   // watches the contexts of the callers that wait for their commits
+	work       sync.WaitGroup // the Master's goroutines
 
-	// noWaitUntil is for how long nobody needs to wait for replicas: there are none, or they can't
-	// be asked. Nil: somebody needs to, or it is unknown.
+	// noWaitUntil is the time until which writes need no WAIT, because the master has no replicas,
+	// or refuses WAIT or INFO. It is nil until the client has seen such a case.
 	noWaitUntil atomic.Pointer[time.Time]
-	// hadReplicas: without any now, the master may be cut off from them, or have replaced another
-	// one a moment ago. So a failover can follow.
+	// hadReplicas says that the master has or once had replicas. A failover is then possible even
+	// if it lists none now: it may be cut off from its replicas, or may just have been promoted.
 	hadReplicas atomic.Bool
-	// refusing says that the last write was refused for the state of the master.
+	// refusing says that the last verdict on the master rejected a write.
 	refusing  atomic.Bool
-	batchTrip atomic.Int64 // see BatchTrip
+	batchTrip atomic.Int64 // the time.Duration that BatchTrip returns
 
-	sender sender // belongs to the goroutine that empties the queue
+	sender sender // owned by the goroutine that runs drain
 
 	// mu guards the rest. It is never held over network I/O.
-	mu      sync.Mutex
-	queue   []*commit
-	working bool
-	closed  bool
-	unacked unackedWrites
-	tracker tracker
-	inquiry inquiry
+	mu       sync.Mutex
+	queue    []*commit
+	draining bool
+	closed   bool
+	unacked  unackedWrites
+	tracker  tracker
+	rounds   roundState
 }
 
-// New makes no connection yet. cfg has its defaults filled in.
+// New returns a Master without connecting to the server. cfg must have its defaults filled in.
 func New(server *conn.Server, d Deployment, poller *Poller, cfg config.Config, log *slog.Logger) *Master {
 	m := &Master{
 		server: server, deployment: d, cfg: cfg, log: log, tracker: newTracker(cfg),
 		poller: poller,
 	}
-	m.inquiry.replicas = newQuerier(&cfg, m.queryReplica)
-	m.tracker.roster.listed = time.Now()
+	m.rounds.replicas = newQuerier(&cfg, m.queryReplica)
+	m.tracker.replicaList.listed = time.Now()
 	return m
 }
 
-// Close waits for the goroutines, and gives up the guarded writes. The server must be closed first.
+// Close waits for the Master's goroutines, and reports the guarded writes as lost. Close the
+// conn.Server first.
 func (m *Master) Close() {
 	m.mu.Lock()
 	m.closed = true
 	m.unacked.stop()
 	m.mu.Unlock()
 	m.work.Wait()
-	m.inquiry.replicas.work.Wait()
-	m.loseAll()
+	m.rounds.replicas.work.Wait()
+	m.reportAllLost()
 }
 
-// NeedsNoWait says whether nobody needs to wait for replicas now. Then there is no reason to share
-// a connection on which others wait.
+// NeedsNoWait reports whether writes currently need no WAIT. Grants can then use the shared
+// connection, and need not queue for a batch.
 func (m *Master) NeedsNoWait() bool {
 	until := m.noWaitUntil.Load()
 	return until != nil && time.Now().Before(*until)
 }
 
-// BatchTrip returns how long the server took to answer the writes of the last batch, without the
-// wait for replicas. It is 0 while grants are not sent in batches.
+// BatchTrip returns the round-trip time of the last batch's writes, without the wait for replicas.
+// It returns 0 while grants are not sent in batches.
 func (m *Master) BatchTrip() time.Duration {
 	if m.NeedsNoWait() {
 		return 0
@@ -87,25 +88,30 @@ func (m *Master) BatchTrip() time.Duration {
 	return time.Duration(m.batchTrip.Load())
 }
 
-// Commit sends a call that may grant something, and waits until that counts. If it does not, the
-// grant is returned with an error that wraps [ErrNotReplicated]. If that is known before, the error
-// is also a [conn.NotSentError]. named is the master of the call's key by the layout.
-func (m *Master) Commit(ctx context.Context, call lua.Call[lua.Grant], named *Master, asking bool) (lua.Grant, error) {
-	if m.refusing.Load() { // a grant that is taken back has kept others from the lock
-		if err := m.await(ctx, write{}, nil); err != nil {
+// Commit sends a script that may grant a lock, and waits until the write is confirmed. If the write
+// is not confirmed, Commit returns the grant with an error that wraps [ErrNotReplicated]. If that
+// outcome is known in advance, nothing is sent, and the error is also a [conn.NotSentError].
+//
+// routedTo is the master of the call's key in the layout. asking sends ASKING before the script.
+func (m *Master) Commit(ctx context.Context, call lua.Call[lua.Grant], routedTo *Master, asking bool) (lua.Grant, error) {
+	// Check the master first, because even a grant that must be released again blocks other owners
+	// for a while.
+	if m.refusing.Load() {
+		if err := m.awaitVerdict(ctx, write{}, nil); err != nil {
 			return lua.Grant{}, m.server.NotSent(err)
 		}
 	}
-	job := &commit{key: call.Keys[0], call: call, named: named, asking: asking}
+	job := &commit{key: call.Keys[0], call: call, routedTo: routedTo, asking: asking}
 	err := m.do(ctx, job)
 	if err != nil && !errors.Is(err, ErrNotReplicated) {
-		return lua.Grant{}, err // if ctx has ended, the reply can still come and set the job's grant
+		return lua.Grant{}, err // do not read job.grant: a late reply can still write it
 	}
 	return job.grant, err
 }
 
-// ConfirmAsGrant waits until all that this server has answered so far counts as a grant would. key
-// is that of a lock here. The error wraps [ErrNotReplicated], also if ctx ends.
+// ConfirmAsGrant waits until all writes that this server has replied to are confirmed, by the rules
+// for grants. key is the key of any lock on this master. Every error wraps [ErrNotReplicated], even
+// if ctx has ended.
 func (m *Master) ConfirmAsGrant(ctx context.Context, key string) error {
 	if m.NeedsNoWait() {
 		return nil
@@ -114,12 +120,13 @@ func (m *Master) ConfirmAsGrant(ctx context.Context, key string) error {
 	if err == nil || errors.Is(err, ErrNotReplicated) {
 		return err
 	}
-	return &unreplicatedError{why: err.Error()} // what the server has answered did not fail
+	return &unreplicatedError{why: err.Error()} // only the confirmation failed, not the writes
 }
 
-// Confirm is ConfirmAsGrant for renewals of a lease. By default these need no copy. So if WAIT is
-// slow, or can't be sent, the voters confirm them, and they wait behind no grant. validity is
-// how long the holds stay valid without this renewal, or 0 if a caller is waiting for the result.
+// Confirm is like ConfirmAsGrant, for renewals of a lease. By default, a renewal need not reach a
+// replica. So if WAIT is slow or can't be sent, the voters confirm the renewal, which then does not
+// wait behind grants. validity is how long the holds stay valid without this renewal, or 0 if a
+// caller is waiting for the result.
 func (m *Master) Confirm(ctx context.Context, key string, lease, validity time.Duration) error {
 	if m.NeedsNoWait() || m.cfg.CheckLockSyncedSlaves.Count() > 0 {
 		return m.ConfirmAsGrant(ctx, key)
@@ -141,52 +148,54 @@ func (m *Master) Confirm(ctx context.Context, key string, lease, validity time.D
 	}
 	w := write{leaseEnds: now.Add(lease)}
 	m.mu.Lock()
-	if !job.waited {
-		w.unanswered = &doubt{now, m.tracker.begun + 1}
-		m.inquiry.renewal = doubt{later(now, m.inquiry.renewal.since), w.unanswered.round}
+	if !job.acksKnown {
+		w.pendingWait = &evidenceCutoff{now, m.tracker.roundsBegun + 1}
+		m.rounds.renewal = evidenceCutoff{later(now, m.rounds.renewal.since), w.pendingWait.round}
 	}
 	m.mu.Unlock()
-	return m.await(ctx, w, job)
+	return m.awaitVerdict(ctx, w, job)
 }
 
 // waitBeforePoll returns how long a renewal waits for the reply to WAIT, before it has all voters
 // polled. A healthy master can need three round trips: for the previous batch, for its list of
 // replicas, and for WAIT. Holds with much validity left can also wait for a slow replica.
 func (m *Master) waitBeforePoll(validity time.Duration) time.Duration {
-	wait := max(stragglers+3*m.BatchTrip(), validity/18)
-	return min(wait, m.cfg.LockWatchdogTimeout/18, max(m.cfg.Timeout/3, stragglers))
+	wait := max(optionalAckWait+3*m.BatchTrip(), validity/18)
+	return min(wait, m.cfg.LockWatchdogTimeout/18, max(m.cfg.Timeout/3, optionalAckWait))
 }
 
-// waitAtDoubted is how long a write waits at a doubted master.
-func (m *Master) waitAtDoubted(w write) time.Duration {
+// waitAtUnconfirmed returns how long w may wait at an unconfirmed master. A grant also waits for
+// the extra time that voters get in the first round.
+func (m *Master) waitAtUnconfirmed(w write) time.Duration {
 	if !w.leaseEnds.IsZero() {
-		return backedSoon
+		return confirmationWait
 	}
-	return backedSoon + firstVoteWait(&m.cfg) - replyWait(&m.cfg)
+	return confirmationWait + firstVoteWait(&m.cfg) - replyWait(&m.cfg)
 }
 
-// await returns the verdict on a write, and waits for a while if the master is doubted. job is the
-// one whose WAIT an unanswered write waits for.
-func (m *Master) await(ctx context.Context, w write, job *commit) error {
-	limit := time.NewTimer(m.waitAtDoubted(w))
+// awaitVerdict returns nil if w is confirmed, and otherwise the reason why not. While the master is
+// unconfirmed, it waits a limited time for new evidence. For a renewal, job is the dummy write
+// whose WAIT covers w; otherwise job is nil.
+func (m *Master) awaitVerdict(ctx context.Context, w write, job *commit) error {
+	limit := time.NewTimer(m.waitAtUnconfirmed(w))
 	defer limit.Stop()
 	for {
 		m.mu.Lock()
-		if job != nil && job.waited {
-			w.unanswered = nil
+		if job != nil && job.acksKnown {
+			w.pendingWait = nil
 		}
 		s, err := m.judgeLocked(w)
-		if s != doubted {
+		if s != unconfirmed {
 			m.mu.Unlock()
-			return m.concluded(err)
+			return m.noteVerdict(err)
 		}
-		news, nextBallot := m.awaitNewsLocked(), m.inquiry.nextBallot
+		changed, nextBallot := m.watchTrackerLocked(), m.rounds.nextBallot
 		m.mu.Unlock()
 		select {
-		case <-news:
+		case <-changed:
 		case <-nextBallot:
 		case <-limit.C:
-			return m.concluded(err)
+			return m.noteVerdict(err)
 		case <-ctx.Done():
 			return err
 		case <-m.server.Life().Done():
@@ -195,13 +204,14 @@ func (m *Master) await(ctx context.Context, w write, job *commit) error {
 	}
 }
 
-// judgeLocked asks the tracker, and has its answers refreshed before they grow old.
+// judgeLocked returns the verdict on a write, with the latest membership. If the verdict depends on
+// queries, judgeLocked also starts a new round before the last round expires.
 func (m *Master) judgeLocked(w write) (state, error) {
 	now := time.Now()
-	m.tracker.scanned(m.deployment.Membership())
+	m.tracker.noteMembership(m.deployment.Membership())
 	s, err := m.verdictLocked(now, w)
-	if s < complete && now.Sub(m.tracker.ended.began) >= roundLasts/2 {
-		m.inquireLocked()
+	if s < complete && now.Sub(m.tracker.grantRound.began) >= roundValidity/2 {
+		m.startRoundsLocked()
 	}
 	return s, err
 }
@@ -212,8 +222,9 @@ func (m *Master) verdictLocked(now time.Time, w write) (state, error) {
 	return m.tracker.judge(now, w)
 }
 
-// concluded notes a verdict on the master, and returns it.
-func (m *Master) concluded(err error) error {
+// noteVerdict records whether a write was rejected, and if so requests a scan of the topology. It
+// returns err.
+func (m *Master) noteVerdict(err error) error {
 	m.refusing.Store(err != nil)
 	if err != nil {
 		m.deployment.RequestRefresh()

@@ -9,65 +9,72 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// missedFor is after how long a missing replica is forgotten.
-const missedFor = 5 * time.Minute
+// forgetMissingAfter is how long the tracker remembers a missing replica.
+const forgetMissingAfter = 5 * time.Minute
 
-// isSilent reports whether the master has stopped hearing from a replica. A healthy replica reports
-// each second, and the master rounds.
+// isSilent reports whether the master has stopped hearing from a replica. A lag of 2 is still
+// normal, because a replica reports each second, and the master counts in whole seconds.
 func isSilent(r layout.Replica) bool { return r.Online && r.Lag > 2 }
 
-// roster says when the master had all its replicas. See [layout.ReplicaList].
-type roster struct {
-	listed time.Time
-	size   int       // how many replicas were well then
-	read   time.Time // listed as it would be if the last list had been complete
-	joined bool      // a replica has joined since listed, while another replica is away
-	// inherits says that the replicas are those of a dead master, whose history was inherited.
+// replicaListState records when the master's replica list was last complete. Without voters, the
+// client uses that time to tell a promoted replica from a restarted server.
+type replicaListState struct {
+	listed    time.Time
+	size      int       // how many replicas were healthy in the last complete list
+	lastHeard time.Time // when the master had heard from all healthy replicas of its latest list
+	joined    bool      // a replica has joined while the list was incomplete
+	// inherits says that the expected replicas belonged to a dead master, which this master has
+	// replaced. inherited is the replication id of that dead master.
 	inherits  bool
 	inherited string
 }
 
-// countWell counts the replicas that follow, and returns when the master had heard from all.
-func countWell(now time.Time, list layout.Replication) (well int, heard time.Time) {
+// countHealthy counts the replicas that are online and not silent. The master has heard from each
+// of them at the time heard or later.
+func countHealthy(now time.Time, list layout.Replication) (healthy int, heard time.Time) {
 	lag := 0
 	for _, r := range list.Replicas {
 		if r.Online && !isSilent(r) {
-			well, lag = well+1, max(lag, r.Lag)
+			healthy, lag = healthy+1, max(lag, r.Lag)
 		}
 	}
-	return well, now.Add(-time.Duration(lag) * time.Second)
+	return healthy, now.Add(-time.Duration(lag) * time.Second)
 }
 
-// noteMissing compares the master's next list of replicas with its last list, and reports whether a
-// replica has left or fallen silent. Where there are voters, they say more, and nothing is noted.
-func (t *tracker) noteMissing(now time.Time, next layout.Replication) (newly bool) {
-	if t.roster.inherits && !next.Demoted {
+// noteMissing compares the master's new replica list with the previous list, and reports whether a
+// replica has left or gone silent. With voters it always returns false, because votes are better
+// evidence.
+func (t *tracker) noteMissing(now time.Time, next layout.Replication) (newLoss bool) {
+	if t.replicaList.inherits && !next.Demoted {
 		t.info.History = next.History // a restarted master can change its id when a replica joins
 	}
 	if t.membership.Size > 0 || next.History != t.info.History {
 		clear(t.missing)
-		t.roster = roster{listed: t.roster.listed}
+		t.replicaList = replicaListState{listed: t.replicaList.listed}
 	} else {
 		forgotten := len(t.missing) == 0
-		if newly = t.compare(now, next); newly && forgotten { // an earlier loss was for good
-			t.roster.size, _ = countWell(now, t.info)
-			t.roster.listed = later(t.roster.listed, t.roster.read)
-		} else if newly && t.roster.joined { // the replica that has joined may be promoted now
-			t.roster.listed, t.roster.joined = later(t.roster.listed, t.roster.read), false
+		// If all earlier losses are forgotten, they were permanent, so the previous list counts as
+		// complete.
+		if newLoss = t.updateMissing(now, next); newLoss && forgotten {
+			t.replicaList.size, _ = countHealthy(now, t.info)
+			t.replicaList.listed = later(t.replicaList.listed, t.replicaList.lastHeard)
+		} else if newLoss && t.replicaList.joined { // the new replica may now have been promoted
+			t.replicaList.listed, t.replicaList.joined = later(t.replicaList.listed, t.replicaList.lastHeard), false
 		}
 	}
-	t.noteRoster(now, next)
-	return newly
+	t.noteReplicaList(now, next)
+	return newLoss
 }
 
-// noteRoster goes by numbers, because a replica can come back at another address. A replica that
-// is forgotten does not make the list complete: it may still run as a master. Nor does an empty
-// list count, because nobody is promoted from that.
-func (t *tracker) noteRoster(now time.Time, next layout.Replication) {
-	r := &t.roster
-	well, heard := countWell(now, next)
-	if r.read = heard; well >= max(r.size, 1) {
-		if r.size, r.listed, r.joined = well, later(r.listed, heard), false; r.inherits {
+// noteReplicaList records whether the new replica list is complete. It compares counts and not
+// addresses, because a replica can return at another address. Forgetting a replica does not make
+// the list complete, because that replica may still run as a master. An empty list is never
+// complete, because it has no replica to promote.
+func (t *tracker) noteReplicaList(now time.Time, next layout.Replication) {
+	r := &t.replicaList
+	healthy, heard := countHealthy(now, next)
+	if r.lastHeard = heard; healthy >= max(r.size, 1) {
+		if r.size, r.listed, r.joined = healthy, later(r.listed, heard), false; r.inherits {
 			clear(t.missing)
 		}
 	} else if !r.inherits && slices.ContainsFunc(next.Replicas, t.isNew) {
@@ -78,40 +85,43 @@ func (t *tracker) noteRoster(now time.Time, next layout.Replication) {
 	}
 }
 
-// isNew says whether a replica follows now, and did not in the last list.
+// isNew reports whether a replica is online now, and was not online in the previous list.
 func (t *tracker) isNew(r layout.Replica) bool {
 	return r.Online && !slices.ContainsFunc(t.info.Replicas, func(b layout.Replica) bool { return b.Online && b.Address == r.Address })
 }
 
-// compare brings the missing replicas up to date, and reports whether there is a further one.
-func (t *tracker) compare(now time.Time, next layout.Replication) (newly bool) {
+// updateMissing updates t.missing from the new replica list, and reports whether another replica
+// has left or gone silent.
+func (t *tracker) updateMissing(now time.Time, next layout.Replication) (newLoss bool) {
 	for _, before := range t.info.Replicas {
 		switch i := slices.IndexFunc(next.Replicas, func(r layout.Replica) bool { return r.Address == before.Address }); {
 		case !before.Online:
 		case isSilent(before): // grants have paused for this replica already
-			newly = newly || i < 0
+			newLoss = newLoss || i < 0
 		case i < 0:
-			t.missing[before.Address], newly = now, true
-		case isSilent(next.Replicas[i]): // it can have been well for the first 2 s of its lag
-			t.missing[before.Address], newly = now.Add(-time.Duration(next.Replicas[i].Lag-2)*time.Second), true
+			t.missing[before.Address], newLoss = now, true
+		case isSilent(next.Replicas[i]): // the replica may have been healthy for 2 s of its lag
+			t.missing[before.Address], newLoss = now.Add(-time.Duration(next.Replicas[i].Lag-2)*time.Second), true
 		}
 	}
 	maps.DeleteFunc(t.missing, func(address string, since time.Time) bool {
 		back := slices.ContainsFunc(next.Replicas, func(r layout.Replica) bool { return r.Address == address && !isSilent(r) })
-		return back || now.Sub(since) > max(missedFor, t.patience)
+		return back || now.Sub(since) > max(forgetMissingAfter, t.gracePeriod)
 	})
-	return newly
+	return newLoss
 }
 
-// inherit takes the replicas of a dead master for the last list, so that the next list misses them.
+// inherit makes the tracker expect the replicas of a dead master.
 func (t *tracker) inherit(dead *tracker) {
 	t.expect(dead.promotable(), dead.promotableHistory())
 }
 
-// promotableHistory is the history that one of the promotable replicas would continue.
-func (t *tracker) promotableHistory() string { return cmp.Or(t.roster.inherited, t.info.History) }
+// promotableHistory returns the replication id that a replica would report as its previous id after
+// a promotion.
+func (t *tracker) promotableHistory() string { return cmp.Or(t.replicaList.inherited, t.info.History) }
 
-// promotable returns the replicas that may replace a master without voters, also the missing ones.
+// promotable returns the replicas that may replace the master, including missing replicas. It
+// returns nil if there are voters, or if the master was demoted.
 func (t *tracker) promotable() []layout.Replica {
 	if t.membership.Size > 0 || t.info.Demoted {
 		return nil
@@ -125,20 +135,21 @@ func (t *tracker) promotable() []layout.Replica {
 	for _, address := range slices.Sorted(maps.Keys(t.missing)) {
 		replicas = append(replicas, layout.Replica{Address: address, Online: true, Offset: 1})
 	}
-	// A replica that has come back at another address is in the list twice.
-	return replicas[:min(len(replicas), t.roster.size)]
+	// Cap the length, because a replica that has returned at another address is in the list twice.
+	return replicas[:min(len(replicas), t.replicaList.size)]
 }
 
-// expect takes replicas that have followed another history for the last list.
+// expect records another master's replicas as the previous replica list, so that they count as
+// missing if the next list lacks them. history is the replication id of that other master.
 func (t *tracker) expect(replicas []layout.Replica, history string) {
 	if len(replicas) > 0 {
-		t.counted(layout.Replication{Replicas: replicas}, 0)
-		t.roster.size, t.roster.inherits, t.roster.inherited = len(replicas), true, history
+		t.noteInfo(layout.Replication{Replicas: replicas}, 0)
+		t.replicaList.size, t.replicaList.inherits, t.replicaList.inherited = len(replicas), true, history
 	}
 }
 
-// hasHiddenReplicas reports whether the master lists a replica about which the client can ask
-// nobody: neither voters nor the replica itself.
+// hasHiddenReplicas reports whether the master lists a replica that the client can't check, because
+// there are no voters, and the replica's address is not configured.
 func (t *tracker) hasHiddenReplicas() bool {
 	return t.membership.Size == 0 && len(t.info.Replicas) > len(t.membership.Peers)
 }
@@ -147,33 +158,34 @@ func (t *tracker) hasHiddenReplicas() bool {
 // the client may be unable to ask. The other replicas prove nothing: they follow the old master for
 // a while after a promotion.
 func (t *tracker) waitsForMissing(now time.Time) bool {
-	// WAIT shows a replica that is cut off seconds before the master's list does.
-	lately := t.hasHiddenReplicas() && t.copies < t.answering && now.Sub(t.lostCopy) < t.patience
+	// When a replica is cut off, WAIT shows that seconds earlier than the master's replica list.
+	recentLoss := t.hasHiddenReplicas() && t.copies < t.responsive && now.Sub(t.lostCopy) < t.gracePeriod
 	replicas := len(t.info.Replicas)
 	for address, since := range t.missing {
-		if now.Sub(since) >= t.patience {
+		if now.Sub(since) >= t.gracePeriod {
 			continue
 		}
-		if lately = true; !t.lists(address) {
+		if recentLoss = true; !t.lists(address) {
 			replicas++
 		}
 	}
-	return lately && replicas > len(t.membership.Peers)
+	return recentLoss && replicas > len(t.membership.Peers)
 }
 
-// ReplicaList says what is known of the replicas of a master without voters.
+// ReplicaList returns what the client knows about the replicas of a master without voters.
 func (m *Master) ReplicaList() layout.ReplicaList {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := m.tracker.roster
+	r := m.tracker.replicaList
 	return layout.ReplicaList{
 		Listed: r.listed, HadReplicas: m.HadReplicas(),
 		Incomplete: r.inherits || len(m.tracker.missing) > 0, Inherited: r.inherited,
 	}
 }
 
-// Inherit is for a restarted process that takes the place of a dead master. That master's replicas
-// count as missing here, because one of them may be promoted. Call it before the first write.
+// Inherit makes m, a restarted server, expect the replicas of the dead master that it replaces.
+// These replicas count as missing, because one of them may be promoted. Call Inherit before the
+// first write.
 func (m *Master) Inherit(dead *Master) {
 	dead.mu.Lock()
 	defer dead.mu.Unlock()
@@ -181,15 +193,16 @@ func (m *Master) Inherit(dead *Master) {
 	m.hadReplicas.Store(dead.hadReplicas.Load())
 }
 
-// Promotable returns the replicas that may replace a master without voters, and their history.
+// Promotable returns the replicas that may replace a master without voters, and their replication
+// id.
 func (m *Master) Promotable() (replicas []layout.Replica, history string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.tracker.promotable(), m.tracker.promotableHistory()
 }
 
-// InheritReplicas is Inherit for a client that comes from one of the dead master's replicas. If the
-// client knows no list of these replicas, it misses only the replica that it comes from.
+// InheritReplicas is like Inherit, for a client whose previous server was a replica of the dead
+// master. If replicas is empty, only that previous server counts as missing.
 func (m *Master) InheritReplicas(replicas []layout.Replica, history string) {
 	if len(replicas) == 0 {
 		replicas = []layout.Replica{{Online: true, Offset: 1}}
@@ -206,15 +219,16 @@ func (m *Master) HadReplicas() bool { return m.hadReplicas.Load() }
 func (m *Master) Survey() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.working || m.closed || m.NeedsNoWait() || m.server.Current() == nil {
+	if m.draining || m.closed || m.NeedsNoWait() || m.server.Current() == nil {
 		return
 	}
-	if s := &m.sender; time.Now().Before(s.listUntil) || s.warned && s.listUntil.IsZero() { // or INFO is refused
+	// Skip the query if the list is still valid, or if the server refuses INFO.
+	if s := &m.sender; time.Now().Before(s.listUntil) || s.warned && s.listUntil.IsZero() {
 		return
 	}
-	m.working, m.sender.listUntil = true, time.Time{}
+	m.draining, m.sender.listUntil = true, time.Time{}
 	m.work.Go(func() {
-		_ = m.prepare() // the next write reports a failure that lasts
+		_ = m.prepare() // if the failure persists, the next write reports it
 		m.drain()
 	})
 }

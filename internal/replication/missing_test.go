@@ -17,7 +17,7 @@ func (t *tracker) reads(after time.Duration, history string, addresses ...string
 		list.Replicas = append(list.Replicas, layout.Replica{Address: address, Online: true, Offset: 1})
 	}
 	t.noteMissing(noon.Add(after), list)
-	t.counted(list, 0)
+	t.noteInfo(list, 0)
 }
 
 func withoutVoters() *tracker {
@@ -28,7 +28,7 @@ func withoutVoters() *tracker {
 func TestListedMovesOnOnlyWhileAllReplicasAreThere(t *testing.T) {
 	tr := withoutVoters()
 	tr.reads(-time.Second, "a")
-	require.Zero(t, tr.roster.listed, "an empty list")
+	require.Zero(t, tr.replicaList.listed, "an empty list")
 	for _, step := range []struct {
 		at, listed time.Duration
 		replicas   []string
@@ -44,11 +44,11 @@ func TestListedMovesOnOnlyWhileAllReplicasAreThere(t *testing.T) {
 		{3 * time.Hour, 3 * time.Hour, []string{second}, "one is all that there are now"},
 	} {
 		tr.reads(step.at, "a", step.replicas...)
-		require.Equal(t, step.listed, tr.roster.listed.Sub(noon), step.why)
+		require.Equal(t, step.listed, tr.replicaList.listed.Sub(noon), step.why)
 	}
-	tr.acknowledged(noon, noon.Add(4*time.Hour), 1)
-	tr.acknowledged(noon, noon.Add(5*time.Hour), 0)
-	require.Equal(t, 4*time.Hour, tr.roster.listed.Sub(noon), "a write that all have counts as a list")
+	tr.noteAcks(noon, noon.Add(4*time.Hour), 1)
+	tr.noteAcks(noon, noon.Add(5*time.Hour), 0)
+	require.Equal(t, 4*time.Hour, tr.replicaList.listed.Sub(noon), "a write that all have counts as a list")
 }
 
 func TestInheritedReplicasAreMissedUntilAsManyHaveJoined(t *testing.T) {
@@ -59,14 +59,14 @@ func TestInheritedReplicasAreMissedUntilAsManyHaveJoined(t *testing.T) {
 		tr := withoutVoters()
 		tr.inherit(dead)
 		tr.reads(time.Minute, history)
-		require.True(t, tr.waitsForMissing(noon.Add(time.Minute+tr.patience-1)))
-		require.False(t, tr.waitsForMissing(noon.Add(time.Minute+tr.patience)))
-		require.Equal(t, "a", tr.roster.inherited)
+		require.True(t, tr.waitsForMissing(noon.Add(time.Minute+tr.gracePeriod-1)))
+		require.False(t, tr.waitsForMissing(noon.Add(time.Minute+tr.gracePeriod)))
+		require.Equal(t, "a", tr.replicaList.inherited)
 		dead = tr
 	}
 	dead.reads(time.Minute, "e", "127.2.0.3:1") // the first replica changes the id
 	require.True(t, dead.waitsForMissing(noon.Add(time.Minute)))
 	dead.reads(time.Minute, "e", "127.2.0.3:1", "127.2.0.4:1")
 	require.False(t, dead.waitsForMissing(noon.Add(time.Minute)))
-	require.Empty(t, dead.roster.inherited)
+	require.Empty(t, dead.replicaList.inherited)
 }

@@ -14,23 +14,25 @@ import (
 )
 
 const (
-	// pollInterval is how long all masters of a cluster share one poll of the rotation.
-	pollInterval = roundLasts / 2
+	// pollInterval is how long the masters of a cluster reuse a poll, before the next voters in the
+	// rotation are queried.
+	pollInterval = roundValidity / 2
 	// rotationTime is how long the rotation takes to query every voter. A vote is valid for 3 s, so
 	// more than half of the voters always have a valid vote.
 	rotationTime = 4 * time.Second
 	// minPollSize is how many voters each poll queries at least, to find a forced failover.
 	minPollSize = 3
-	// minRequeryPause and maxRequeryPause bound the pause between queries outside the rotation.
+	// minRequeryPause and maxRequeryPause bound the pause before a voter is queried again ahead of
+	// its turn in the rotation.
 	minRequeryPause = 2 * roundPause
 	maxRequeryPause = time.Second
 )
 
 // Poller queries the voters for all masters of one client, and keeps each voter's last reply. In a
 // cluster, one reply describes every master, and its size grows with the cluster. So the number of
-// queries must depend neither on the masters that need votes, nor on their writes.
+// queries must not grow with the number of masters that need votes, or with their writes.
 //
-// The masters' rounds drive the Poller, which therefore sends nothing while no write needs votes.
+// The Poller sends queries only when a master calls it, so it is idle while no write needs votes.
 // It is safe for concurrent use.
 type Poller struct {
 	cfg     config.Config
@@ -40,27 +42,28 @@ type Poller struct {
 	ballots  map[string]*Ballot // each voter's last reply, by address
 	stored   int                // how many replies have arrived
 	changed  chan struct{}      // closed and replaced when a reply is stored
-	last     *poll              // the latest poll, full or of the rotation
+	last     *poll              // the latest poll, whether of all voters or of some
 	lastFull *poll              // the latest poll that queried all voters
 	// shortSince and shortUntil are the first and the latest time at which a master lacked votes, in
 	// the current shortage. The longer the shortage, the less often voters are queried again.
 	shortSince, shortUntil time.Time
-	// lastWithdrawal is when a voter last stopped backing a master; see noteWithdrawal.
+	// lastWithdrawal is when a voter last stopped backing a master.
 	lastWithdrawal time.Time
 }
 
 // poll is a group of queries that were started together. It is immutable.
 type poll struct {
 	began time.Time
-	waits []<-chan struct{} // see querier.start
+	waits []<-chan struct{} // one channel per query, closed when the wait for its reply is over
 }
 
-// NewPoller returns a Poller that gets a voter's reply by calling ask. cfg has its defaults set.
-func NewPoller(cfg config.Config, ask func(address string) (Ballot, error)) *Poller {
+// NewPoller returns a Poller that gets a voter's reply by calling queryVoter. cfg must have its
+// defaults filled in.
+func NewPoller(cfg config.Config, queryVoter func(address string) (Ballot, error)) *Poller {
 	p := &Poller{cfg: cfg, ballots: make(map[string]*Ballot), changed: make(chan struct{}), last: &poll{}, lastFull: &poll{}}
 	p.queries = newQuerier(&cfg, func(address string) error {
 		sent := time.Now()
-		ballot, err := ask(address)
+		ballot, err := queryVoter(address)
 		if err == nil {
 			ballot.Asked = sent
 			p.store(address, &ballot)
@@ -115,11 +118,12 @@ func (p *Poller) pollAll(ctx context.Context, m *Membership, wait time.Duration)
 	return *p.lastFull
 }
 
-// pollSome returns a poll that has begun within pollInterval. If the caller's master lacks votes,
-// unusable lists the voters that do not back the master, and these are queried again when due.
+// pollSome returns a poll that began within the last pollInterval, and starts a poll if necessary.
+// If the caller's master lacks votes, unusable lists the voters that do not back the master.
+// pollSome queries these voters again once their requeryPause has passed.
 //
-// Sentinels are all queried each time: their replies are small, they watch one master, and only one
-// of them knows of a forced failover at first.
+// With Sentinel, each call queries all sentinels: their replies are small, they describe one
+// master, and only one sentinel knows of a forced failover at first.
 func (p *Poller) pollSome(m *Membership, unusable []string) poll {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,7 +135,7 @@ func (p *Poller) pollSome(m *Membership, unusable []string) poll {
 		p.last = p.startLocked(m, p.nextInRotationLocked(m), wait)
 	}
 	if len(unusable) > 0 {
-		if time.Since(p.shortUntil) > backingLasts {
+		if time.Since(p.shortUntil) > voteValidity {
 			p.shortSince = time.Now()
 		}
 		p.shortUntil = time.Now()
@@ -146,16 +150,16 @@ func (p *Poller) pollSome(m *Membership, unusable []string) poll {
 func (p *Poller) noteWithdrawal(m *Membership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.lastWithdrawal) >= backingLasts {
+	if time.Since(p.lastWithdrawal) >= voteValidity {
 		p.last = p.startLocked(m, p.idle(m.Voters, 0), replyWait(&p.cfg))
 	}
 	p.lastWithdrawal = time.Now()
 }
 
-// requeryPause returns the least time between two queries to a voter outside the rotation, when
-// votes have been short for some time. Replies of a small cluster are cheap, so the pause has a
-// ceiling in proportion to the voters: three voters may be queried in every round. Short leases
-// can't spare the usual first pause.
+// requeryPause returns the minimum time between two queries to a voter outside the rotation. The
+// pause grows with shortage, the time for which votes have been lacking. Its ceiling grows with the
+// number of voters, because a small cluster's replies are cheap: three voters may be queried in
+// every round. With short leases the first pause is shorter, so that renewals finish in time.
 func (p *Poller) requeryPause(m *Membership, shortage time.Duration) time.Duration {
 	ceiling := min(time.Duration(m.Size)*roundPause/minPollSize, maxRequeryPause)
 	first := min(minRequeryPause, p.cfg.LockWatchdogTimeout/18)
@@ -170,13 +174,15 @@ func (p *Poller) idle(voters []string, pause time.Duration) []string {
 	})
 }
 
-// nextInRotationLocked returns the voters that were queried longest ago, in proportion to the time
-// since the last poll. A voter whose last query failed keeps its turn, but does not count.
+// nextInRotationLocked returns the voters for the next poll: those that were queried longest ago.
+// Their number grows with the time since the last poll. A voter whose last query failed is queried
+// in its turn, but does not count towards that number. After a recent withdrawal of a vote, the
+// result has all idle voters.
 func (p *Poller) nextInRotationLocked(m *Membership) []string {
 	share := float64(min(time.Since(p.last.began), rotationTime)) / float64(rotationTime)
 	wanted := max(minPollSize, int(math.Ceil(share*float64(m.Size))))
 	voters := p.idle(m.Voters, 0)
-	if time.Since(p.lastWithdrawal) < backingLasts {
+	if time.Since(p.lastWithdrawal) < voteValidity {
 		return voters
 	}
 	// Break ties at random, so that the clients of a fleet do not query the same voters together.
@@ -193,10 +199,10 @@ func (p *Poller) nextInRotationLocked(m *Membership) []string {
 	return voters
 }
 
-// startLocked queries some of the voters, and forgets former voters and expired replies.
+// startLocked starts a poll of the given voters. It also drops former voters and expired replies.
 func (p *Poller) startLocked(m *Membership, voters []string, wait time.Duration) *poll {
 	p.queries.keepOnly(m.Voters)
-	maps.DeleteFunc(p.ballots, func(_ string, b *Ballot) bool { return time.Since(b.Asked) > backingLasts })
+	maps.DeleteFunc(p.ballots, func(_ string, b *Ballot) bool { return time.Since(b.Asked) > voteValidity })
 	started := &poll{began: time.Now()}
 	for _, address := range voters {
 		if m.Silent[address] {

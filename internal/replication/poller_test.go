@@ -74,9 +74,9 @@ func (c *cluster) ask(address string) (Ballot, error) {
 func (c *cluster) master() *Master {
 	server := conn.NewServer(c.poller.cfg, conn.ServerOptions{})
 	m := New(server, c, c.poller, c.poller.cfg, slog.New(slog.DiscardHandler))
-	m.working = true // so that nothing is sent, and no WAIT gets a reply
-	m.tracker.scanned(&c.membership)
-	m.tracker.counted(layout.Replication{History: "old", Backlog: true}, 0)
+	m.draining = true // so that nothing is sent, and no WAIT gets a reply
+	m.tracker.noteMembership(&c.membership)
+	m.tracker.noteInfo(layout.Replication{History: "old", Backlog: true}, 0)
 	c.t.Cleanup(func() {
 		server.Close()
 		m.Close()
@@ -84,7 +84,7 @@ func (c *cluster) master() *Master {
 	return m
 }
 
-func grant(m *Master) error { return m.await(context.Background(), write{}, nil) }
+func grant(m *Master) error { return m.awaitVerdict(context.Background(), write{}, nil) }
 
 func TestVotesForAnotherMasterDoNotEndANewDoubt(t *testing.T) {
 	t.Parallel()
@@ -106,9 +106,9 @@ func TestVoteAgesFromWhenItWasRequested(t *testing.T) {
 		m, began := c.master(), time.Now()
 		require.NoError(t, grant(m))
 		c.reachable.Store(0)
-		time.Sleep(time.Until(began.Add(backingLasts - 200*time.Millisecond)))
+		time.Sleep(time.Until(began.Add(voteValidity - 200*time.Millisecond)))
 		require.NoError(t, grant(m))
-		time.Sleep(time.Until(began.Add(backingLasts + time.Millisecond)))
+		time.Sleep(time.Until(began.Add(voteValidity + time.Millisecond)))
 		require.ErrorIs(t, grant(m), errUnbacked)
 	})
 }
@@ -118,7 +118,7 @@ func TestSharedPollRulesOutAForcedFailoverForOneSecondOnly(t *testing.T) {
 	onCluster(t, func(t *testing.T, c *cluster) {
 		first, second := c.master(), c.master()
 		require.NoError(t, errors.Join(grant(first), grant(second)))
-		time.Sleep(roundLasts)
+		time.Sleep(roundValidity)
 		require.NoError(t, grant(first))
 		c.replies.Store(0)
 		c.takes.Store(int64(time.Millisecond))
@@ -168,7 +168,7 @@ func TestGrantsResumeWithinASecondAfterALongShortageOfVotes(t *testing.T) {
 		m := c.master()
 		for range 3 {
 			c.reachable.Store(10)
-			time.Sleep(2 * backingLasts)
+			time.Sleep(2 * voteValidity)
 			for range 10 {
 				require.ErrorIs(t, grant(m), errUnbacked)
 			}

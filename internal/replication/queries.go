@@ -14,12 +14,12 @@ import (
 const (
 	// briefWait is how long a round waits for a server that is not expected to reply in time.
 	briefWait = 20 * time.Millisecond
-	// waitStep is how often the client checks that its own process runs, while it waits for a reply.
+	// waitStep is how often a wait for a reply checks whether this process has been paused.
 	waitStep = 20 * time.Millisecond
 )
 
 // replyWait returns how long a round waits for a reply. A server that takes longer counts as slow.
-func replyWait(cfg *config.Config) time.Duration { return min(roundLasts/2, cfg.Timeout/4) }
+func replyWait(cfg *config.Config) time.Duration { return min(roundValidity/2, cfg.Timeout/4) }
 
 // firstVoteWait returns how long a round waits for a voter after a replica has just gone missing.
 // At first, only the promoted replica and one sentinel know of a forced failover. So voters get
@@ -33,8 +33,8 @@ func firstVoteWait(cfg *config.Config) time.Duration {
 // failover. A querier is safe for concurrent use.
 type querier struct {
 	send      func(address string) error           // queries a server, and stores the reply
-	slowAfter time.Duration                        // see replyWait
-	after     func(time.Duration) <-chan time.Time // time.After, unless a test wakes the client late
+	slowAfter time.Duration                        // a server that takes this long counts as slow
+	after     func(time.Duration) <-chan time.Time // time.After; tests replace it to simulate pauses
 	work      sync.WaitGroup
 
 	mu      sync.Mutex             // guards servers, and the fields of each query
@@ -67,7 +67,7 @@ func (q *querier) status(address string) queryStatus {
 	return q.servers[address]
 }
 
-// forgetSlow gives each server its full time for the next reply.
+// forgetSlow clears every server's slow flag, so that its next query gets the full wait.
 func (q *querier) forgetSlow() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,26 +13,28 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// maxBatch bounds the requests in one pipeline, so that each can be answered within its timeout.
+// maxBatch limits the requests in one pipeline, so that each gets its reply within its timeout.
 const maxBatch = 10_000
 
-// commit is one request in the queue: a call, or a dummy write.
+// commit is one request in the queue: a script call, or a dummy write.
 type commit struct {
-	key       string // of a lock
-	call      lua.Call[lua.Grant]
-	named     *Master // the master of the call's key when it was queued
-	asking    bool
-	dummy     string // a key to write that nobody needs: WAIT looks back to the last write of its own connection
-	unawaited bool   // nobody waits for this dummy write
-	waited    bool   // the tracker knows the answer to its WAIT; guarded by Master.mu
+	key      string // the lock's key
+	call     lua.Call[lua.Grant]
+	routedTo *Master // the master of the call's key when it was queued
+	asking   bool
+	// dummy is the key of a dummy write, and empty for a script call. Dummy writes are needed
+	// because WAIT covers only what ran up to the last write on its own connection.
+	dummy      string
+	background bool // no caller waits for this dummy write
+	acksKnown  bool // the tracker has the reply to this write's WAIT; guarded by Master.mu
 
-	done  chan struct{} // closed when the rest is there
+	done  chan struct{} // closed when grant and err are set
 	grant lua.Grant
 	err   error
 }
 
-// do queues a request and waits for its outcome. When ctx ends before, the request may still take
-// effect, unless the error is [NotSentError].
+// do queues a request and waits for its outcome. If ctx ends first, the request may still take
+// effect, unless the error is a [conn.NotSentError].
 func (m *Master) do(ctx context.Context, job *commit) error {
 	if !m.enqueue(job) {
 		return m.server.NotSent(conn.ErrRetired)
@@ -41,8 +43,8 @@ func (m *Master) do(ctx context.Context, job *commit) error {
 	defer watch.End()
 	select {
 	case <-job.done:
-		if errors.Is(job.err, errUnbacked) || errors.Is(job.err, errSilent) {
-			return m.await(ctx, write{}, nil)
+		if errors.Is(job.err, errUnbacked) || errors.Is(job.err, errReplicaSilent) {
+			return m.awaitVerdict(ctx, write{}, nil)
 		}
 		return job.err
 	case <-watch.Done():
@@ -55,23 +57,23 @@ func (m *Master) do(ctx context.Context, job *commit) error {
 	}
 }
 
-// enqueue is false when the node was given up.
+// enqueue queues job, and starts drain if necessary. It returns false if the Master is closed.
 func (m *Master) enqueue(job *commit) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
 		return false
 	}
-	job.done, m.inquiry.key = make(chan struct{}), job.key
+	job.done, m.rounds.key = make(chan struct{}), job.key
 	m.queue = append(m.queue, job)
-	if !m.working {
-		m.working = true
+	if !m.draining {
+		m.draining = true
 		m.work.Go(m.drain)
 	}
 	return true
 }
 
-// withdraw takes a request back that was not sent yet.
+// withdraw removes job from the queue. It returns false if job has already left the queue.
 func (m *Master) withdraw(job *commit) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -83,17 +85,19 @@ func (m *Master) withdraw(job *commit) bool {
 	return true
 }
 
-// drain empties the queue.
+// drain sends batches until the queue is empty.
 func (m *Master) drain() {
-	for m.more() {
-		err := m.prepare() // before anything leaves the queue: a caller that leaves meanwhile knows that nothing was sent
-		batch, answered := m.take()
-		batch = slices.DeleteFunc(batch, m.rerouted)
+	for m.keepDraining() {
+		// Connect while the requests are still queued, so that a caller that gives up meanwhile
+		// knows that nothing was sent.
+		err := m.prepare()
+		batch, lastCovered := m.takeBatch()
+		batch = slices.DeleteFunc(batch, m.failIfRerouted)
 		state := ackUnknown
 		if err == nil && len(batch) > 0 {
 			state = m.send(batch)
 		}
-		m.learn(batch, answered, state)
+		m.updateGuarded(batch, lastCovered, state)
 		for _, job := range batch {
 			if err != nil {
 				job.err = err
@@ -103,21 +107,23 @@ func (m *Master) drain() {
 	}
 }
 
-// Reroute is for a new layout. Queued calls do not wait for a batch on a master that hangs.
+// Reroute applies a new layout to the keys that now have another master. Their queued calls fail at
+// once, so that they do not wait for a master that hangs. Their guarded writes are reported as
+// lost.
 func (m *Master) Reroute() {
-	defer m.loseWhere(func(w unackedWrite) bool { return m.deployment.MasterOf(w.key) != m })
+	defer m.reportLost(func(w unackedWrite) bool { return m.deployment.MasterOf(w.key) != m })
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.queue = slices.DeleteFunc(m.queue, m.rerouted)
+	m.queue = slices.DeleteFunc(m.queue, m.failIfRerouted)
 }
 
-// rerouted ends a call unsent if its key has got another master since it was queued, so that it
-// goes there.
-func (m *Master) rerouted(job *commit) bool {
+// failIfRerouted fails a queued call with ErrRerouted if its key now has another master, and
+// reports whether it did. The caller of Commit then sends the call to the new master.
+func (m *Master) failIfRerouted(job *commit) bool {
 	if job.dummy != "" {
 		return false
 	}
-	if now := m.deployment.MasterOf(job.key); now == job.named || now == m {
+	if now := m.deployment.MasterOf(job.key); now == job.routedTo || now == m {
 		return false
 	}
 	job.err = m.server.NotSent(ErrRerouted)
@@ -125,18 +131,18 @@ func (m *Master) rerouted(job *commit) bool {
 	return true
 }
 
-// more says whether there is anything to do. If not, the work is over.
-func (m *Master) more() bool {
+// keepDraining reports whether the queue has requests. If not, it records that drain has finished.
+func (m *Master) keepDraining() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.working = len(m.queue) > 0
-	m.planLocked()
-	return m.working
+	m.draining = len(m.queue) > 0
+	m.scheduleAckCheckLocked()
+	return m.draining
 }
 
-// take takes a batch out of the queue. answered is the number of the last guarded write: the server
-// has answered it before it gets the batch, whose WAIT covers it.
-func (m *Master) take() (batch []*commit, answered int64) {
+// takeBatch removes the next batch from the queue. lastCovered is the number of the latest guarded
+// write. The server has already executed that write, so the batch's WAIT covers it.
+func (m *Master) takeBatch() (batch []*commit, lastCovered int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	size := min(len(m.queue), maxBatch)
@@ -145,13 +151,13 @@ func (m *Master) take() (batch []*commit, answered int64) {
 	return batch, m.unacked.last
 }
 
-// prepare makes sure of the connection and of the number of replicas. Connecting has
-// ConnectTimeout, and not the time of those who wait: otherwise a server that is slow to reach
-// would never be reached.
+// prepare opens the exclusive connection and reads the replica list, if necessary. It connects with
+// ConnectTimeout and ignores the callers' deadlines. Otherwise a server that is slow to accept
+// connections would never be reached.
 func (m *Master) prepare() error {
 	if m.sender.conn != nil && m.sender.conn.Ended() {
 		m.sender.conn = nil
-		m.loseAll()
+		m.reportAllLost()
 	}
 	ctx, cancel := context.WithTimeout(m.server.Life(), m.cfg.ConnectTimeout)
 	defer cancel()
@@ -159,21 +165,22 @@ func (m *Master) prepare() error {
 	if err != nil {
 		return err
 	}
-	if link != m.sender.conn { // it may lead to another server, or to the same after a restart
+	if link != m.sender.conn { // a new connection may reach another server, or a restarted server
 		m.sender.conn, m.sender.listUntil = link, time.Time{}
-		m.loseAll()
+		m.reportAllLost()
 	}
 	return m.listReplicas()
 }
 
-// send sends a batch, and once more what the server did not know or had no slot for. It returns
-// what that has shown about the guarded writes before the batch.
+// send sends a batch, and returns what it has shown about the earlier guarded writes. A second
+// pipeline repeats the scripts that failed with NOSCRIPT, and the dummy writes that were
+// redirected.
 func (m *Master) send(batch []*commit) (state ackState) {
 	for _, command := range []scriptCommand{lua.Call[lua.Grant].BySHA1, lua.Call[lua.Grant].InFull} {
 		state = max(state, m.pipeline(batch, command))
 		if state == masterGone {
 			for _, job := range batch {
-				if lua.IsNoScript(job.err) { // no caller would try again after that
+				if lua.IsNoScript(job.err) { // callers retry after ErrRerouted, but not after NOSCRIPT
 					job.err = m.server.NotSent(ErrRerouted)
 				}
 			}
@@ -187,13 +194,14 @@ func (m *Master) send(batch []*commit) (state ackState) {
 	return state
 }
 
-// scriptCommand is how a call is sent.
+// scriptCommand builds the command for a script call: EVALSHA or EVAL.
 type scriptCommand = func(lua.Call[lua.Grant], rueidis.Builder) rueidis.Completed
 
-// pipeline sends the batch with WAIT behind it, and reads the replies.
+// pipeline sends the batch followed by WAIT, and stores each job's result. It returns what the
+// replies show about the earlier guarded writes.
 func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackState) {
 	b := m.sender.conn.B()
-	commands := make([]rueidis.Completed, 0, len(batch)+3) // up to two WAITs follow, and INFO
+	commands := make([]rueidis.Completed, 0, len(batch)+3) // room for two WAITs and INFO
 	at := make([]int, len(batch))
 	for i, job := range batch {
 		if job.asking {
@@ -206,10 +214,12 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 			commands = append(commands, command(job.call, b))
 		}
 	}
-	first, p := len(commands), m.plan(slices.ContainsFunc(batch, func(job *commit) bool { return !job.unawaited }))
+	first, p := len(commands), m.plan(slices.ContainsFunc(batch, func(job *commit) bool { return !job.background }))
 	m.sender.conn.StartStopwatch(first)
 	replies := m.exchange(p.commands(b, commands))
-	if p == (plan{}) { // without replicas, only the grants that meet a new count of them form a batch
+	// Without replicas, grants form a batch only when the replica list is read again. Such a rare
+	// batch is no measure of the round-trip time.
+	if p == (plan{}) {
 		m.batchTrip.Store(0)
 	} else {
 		m.batchTrip.Store(int64(m.sender.conn.Stopwatch()))
@@ -218,10 +228,10 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 	if len(written) == 0 {
 		state = m.readIdleWait(p, replies[first:])
 	} else {
-		var missing error
-		state, missing = m.readAcks(p, replies[first:], written)
+		var ackErr error
+		state, ackErr = m.readAcks(p, replies[first:], written)
 		for _, job := range written {
-			job.err = missing
+			job.err = ackErr
 		}
 	}
 	if gone {
@@ -230,8 +240,8 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 	return state
 }
 
-// readBatch gives each job its reply, which stands at an index. It returns those that have written
-// something, and whether the server has died or is no master any more.
+// readBatch stores replies[at[i]] in batch[i], for each job. It returns the jobs that have written
+// something, and whether the server has died or is no longer a master.
 func readBatch(batch []*commit, at []int, replies []rueidis.RedisResult) (written []*commit, gone bool) {
 	written, gone = make([]*commit, 0, len(batch)), replies[len(replies)-1].NonRedisError() != nil
 	for i, job := range batch {

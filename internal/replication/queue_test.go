@@ -10,7 +10,7 @@ import (
 // answers for long.
 func TestWritesThatAreWatchedAreBounded(t *testing.T) {
 	t.Parallel()
-	c := &Master{working: true}
+	c := &Master{draining: true}
 	for range maxUnackedWrites + 1 {
 		require.True(t, c.guard(unackedWrite{}))
 	}

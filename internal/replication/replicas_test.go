@@ -25,7 +25,7 @@ func TestBackupIsNoAliasOfASuspectedReplica(t *testing.T) {
 		"its master suspects it":              {view("m", true), view("n", false), view("o", false)},
 	} {
 		tr := after(views...)
-		tr.demanded = 1
+		tr.required = 1
 		require.NotEqual(t, complete, tr.stateAt(noon), name)
 		require.False(t, tr.enoughCopies(noon), name)
 	}
@@ -35,8 +35,8 @@ func TestListIsReadWithEachWriteWhileAReplicaIsNotInIt(t *testing.T) {
 	for mode, voters := range map[config.Mode]int{config.ModeCluster: 3, config.ModeSentinel: 3, config.ModeMasterSlave: 0} {
 		known := Membership{Mode: mode, Size: voters, Peers: []layout.Peer{peer(first)}}
 		if voters > 0 {
-			require.True(t, written(known, listing(layout.Replica{Address: first, Offset: 9}), 1).numberSuffices(1), mode)
+			require.True(t, written(known, listing(layout.Replica{Address: first, Offset: 9}), 1).ackCountSuffices(1), mode)
 		}
-		require.False(t, written(known, listing(layout.Replica{Address: second, Offset: 9}), 1).numberSuffices(1), mode)
+		require.False(t, written(known, listing(layout.Replica{Address: second, Offset: 9}), 1).ackCountSuffices(1), mode)
 	}
 }

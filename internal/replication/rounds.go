@@ -9,88 +9,95 @@ import (
 )
 
 const (
-	// roundPause is the pause between two rounds of questions while a write waits for an answer.
+	// roundPause is the pause between two rounds while a write waits for its verdict.
 	roundPause = 100 * time.Millisecond
-	// longestRound lets the next round begin before this one is out of date.
-	longestRound = roundLasts * 3 / 4
+	// maxRoundTime limits a round, so that the next round can begin before this round's result
+	// expires.
+	maxRoundTime = roundValidity * 3 / 4
 )
 
-// inquiry queries a master's replicas and has the voters polled, in rounds, while writes need that.
-type inquiry struct {
+// roundState is the state of a master's rounds. Each round queries the replicas and polls the
+// voters. Rounds run only while writes need their results.
+type roundState struct {
 	running  bool
-	news     chan struct{} // closed when the tracker learns something; nil: no write waits
+	changed  chan struct{} // closed when the tracker gets new evidence; nil if no write waits
 	replicas *querier
-	key      string // of a lock here
+	key      string // the key of a lock on this master, for dummy writes
 
-	// open has the waits for the replies of this round and of earlier rounds. Only round uses it.
-	open []<-chan struct{}
+	// pending has a channel for each reply that this round or an earlier round still waits for.
+	// Only runRound uses it.
+	pending []<-chan struct{}
 	// recovered is set if all replicas have acknowledged a write since the last round.
 	recovered bool
-	// renewal is the doubt of the latest renewal that has stopped waiting for the reply to WAIT.
-	renewal doubt
-	// doubtBegan is when the first round of the tracker's doubt began.
-	doubtBegan time.Time
+	// renewal is the cutoff of the latest renewal that has stopped waiting for the reply to WAIT.
+	renewal evidenceCutoff
+	// cutoffRoundBegan is when the round with the number tracker.cutoff.round began.
+	cutoffRoundBegan time.Time
 	// nextBallot is closed when the Poller has a reply that the tracker has not seen.
 	nextBallot <-chan struct{}
 }
 
-// awaitNewsLocked is for a write that waits at a doubted master.
-func (m *Master) awaitNewsLocked() <-chan struct{} {
-	if m.inquiry.news == nil {
-		m.inquiry.news = make(chan struct{})
+// watchTrackerLocked returns a channel that is closed when the tracker gets new evidence. It starts
+// the rounds that collect such evidence.
+func (m *Master) watchTrackerLocked() <-chan struct{} {
+	if m.rounds.changed == nil {
+		m.rounds.changed = make(chan struct{})
 	}
-	m.inquireLocked()
-	return m.inquiry.news
+	m.startRoundsLocked()
+	return m.rounds.changed
 }
 
-// announceLocked wakes the writes that wait.
-func (m *Master) announceLocked() {
-	if m.inquiry.news != nil {
-		close(m.inquiry.news)
-		m.inquiry.news = nil
+// wakeWritesLocked wakes the writes that wait for a verdict.
+func (m *Master) wakeWritesLocked() {
+	if m.rounds.changed != nil {
+		close(m.rounds.changed)
+		m.rounds.changed = nil
 	}
 }
 
-func (m *Master) inquireLocked() {
-	if m.inquiry.running || m.closed {
+// startRoundsLocked starts the goroutine that runs rounds, unless it is running. The goroutine runs
+// one round, and continues as long as a write waits for a verdict.
+func (m *Master) startRoundsLocked() {
+	if m.rounds.running || m.closed {
 		return
 	}
-	m.inquiry.running = true
+	m.rounds.running = true
 	m.work.Go(func() {
 		for again := true; again; {
-			m.round()
+			m.runRound()
 			live := conn.Sleep(m.server.Life(), roundPause)
 			m.mu.Lock()
-			again = live && m.inquiry.news != nil
-			m.inquiry.running = again
+			again = live && m.rounds.changed != nil
+			m.rounds.running = again
 			m.mu.Unlock()
 		}
 	})
 }
 
-// round queries the replicas and the voters once. The round counts for grants only if the wait for
-// each reply is over by its end. It ends after longestRound in any case, because renewals need
-// further rounds, and votes expire.
-func (m *Master) round() {
+// runRound queries the replicas and polls the voters once. The round can confirm grants only if
+// each query has got its reply or used up its wait. Renewals need not wait for that, and wait even
+// less with a short LockWatchdogTimeout. The round always ends after maxRoundTime, because renewals
+// need further rounds, and votes expire.
+func (m *Master) runRound() {
 	began := time.Now()
 	waits, pollVoters := m.beginRound()
 	votes := pollVoters()
 	polled := time.Now()
 	waits = append(waits, votes.waits...)
-	m.inquiry.open = append(slices.DeleteFunc(m.inquiry.open, func(c <-chan struct{}) bool { return !isPending(c) }), waits...)
+	m.rounds.pending = append(slices.DeleteFunc(m.rounds.pending, func(c <-chan struct{}) bool { return !isPending(c) }), waits...)
 	began = earlier(began, votes.began) // a round is as old as its oldest query
-	awaitAll(waits, polled.Add(min(longestRound, m.cfg.LockWatchdogTimeout/9)))
-	m.endRound(&m.tracker.hurried, began)
-	if awaitAll(m.inquiry.open, polled.Add(longestRound)) {
-		m.endRound(&m.tracker.ended, began)
+	awaitAll(waits, polled.Add(min(maxRoundTime, m.cfg.LockWatchdogTimeout/9)))
+	m.endRound(&m.tracker.renewalRound, began)
+	if awaitAll(m.rounds.pending, polled.Add(maxRoundTime)) {
+		m.endRound(&m.tracker.grantRound, began)
 	}
 	m.mu.Lock()
-	key, idle := m.inquiry.key, !m.working
+	key, idle := m.rounds.key, !m.draining
 	state, _ := m.verdictLocked(time.Now(), write{})
-	goesOnAlone := state == backed && m.tracker.listComesWithWrites()
+	needsNoDummy := state == backed && m.tracker.listComesWithWrites()
 	m.mu.Unlock()
-	if idle && !goesOnAlone { // only a write shows whether the replicas are back
-		m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), unawaited: true})
+	if idle && !needsNoDummy { // only a write shows whether the replicas are back
+		m.enqueue(&commit{key: key, dummy: dummyKeyOf(key), background: true})
 	}
 }
 
@@ -99,33 +106,35 @@ func (m *Master) round() {
 func (m *Master) beginRound() (waits []<-chan struct{}, pollVoters func() poll) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t, in := &m.tracker, &m.inquiry
-	t.begun++
-	newDoubt := t.doubt.round == t.begun
-	if newDoubt || in.recovered { // a server that was slow in an earlier doubt gets its full time again
-		in.replicas.forgetSlow()
+	t, r := &m.tracker, &m.rounds
+	t.roundsBegun++
+	newCutoff := t.cutoff.round == t.roundsBegun
+	// A server that was slow when a replica last went missing gets the full wait again.
+	if newCutoff || r.recovered {
+		r.replicas.forgetSlow()
 		m.poller.queries.forgetSlow()
-		in.recovered = false
+		r.recovered = false
 	}
-	waits = m.queryReplicasLocked(newDoubt)
+	waits = m.queryReplicasLocked(newCutoff)
 	membership := t.membership
 	switch {
-	case newDoubt:
-		in.doubtBegan = time.Now()
+	case newCutoff:
+		r.cutoffRoundBegan = time.Now()
 		return waits, func() poll { return m.poller.pollAll(m.server.Life(), membership, firstVoteWait(&m.cfg)) }
-	case in.renewal.round == t.begun:
+	case r.renewal.round == t.roundsBegun:
 		return waits, func() poll { return m.poller.pollAll(m.server.Life(), membership, replyWait(&m.cfg)) }
 	default:
 		m.readVotesLocked()
-		unusable := t.votersToRequery(time.Now(), later(t.doubt.since, in.renewal.since))
+		unusable := t.votersToRequery(time.Now(), later(t.cutoff.since, r.renewal.since))
 		return waits, func() poll { return m.poller.pollSome(membership, unusable) }
 	}
 }
 
-// queryReplicasLocked asks the replicas for their roles. A query that is in flight is repeated only
-// in a new doubt, because its reply may predate the promotion.
-func (m *Master) queryReplicasLocked(newDoubt bool) (waits []<-chan struct{}) {
-	t, queries := &m.tracker, m.inquiry.replicas
+// queryReplicasLocked queries the replicas for their roles, and returns a channel for each wait. It
+// skips a replica that has a query in flight, except after a new cutoff: the reply to the older
+// query may then predate a promotion.
+func (m *Master) queryReplicasLocked(newCutoff bool) (waits []<-chan struct{}) {
+	t, queries := &m.tracker, m.rounds.replicas
 	var addresses []string
 	for _, p := range t.membership.Peers {
 		addresses = append(addresses, p.Address)
@@ -136,7 +145,7 @@ func (m *Master) queryReplicasLocked(newDoubt bool) (waits []<-chan struct{}) {
 		if t.isLongGone(address) {
 			wait = briefWait
 		}
-		if newDoubt || queries.status(address).inFlight == nil {
+		if newCutoff || queries.status(address).inFlight == nil {
 			waits = append(waits, queries.start(address, wait))
 		}
 	}
@@ -152,28 +161,29 @@ func (m *Master) queryReplica(address string) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tracker.peerSaid(time.Now(), address, sent, role)
-	m.announceLocked()
+	m.tracker.noteRole(time.Now(), address, sent, role)
+	m.wakeWritesLocked()
 	return nil
 }
 
-// readVotesLocked passes the Poller's new replies to the tracker. A reply that was requested before
-// the doubt's first round, perhaps for another master, can only count against this master.
+// readVotesLocked passes the Poller's new replies to the tracker. If a query was sent before the
+// cutoff's round, perhaps for another master, its reply is too old to back this master. Such a
+// reply is used only if it speaks against the master.
 func (m *Master) readVotesLocked() {
-	t, in := &m.tracker, &m.inquiry
-	if in.nextBallot != nil && isPending(in.nextBallot) {
+	t, r := &m.tracker, &m.rounds
+	if r.nextBallot != nil && isPending(r.nextBallot) {
 		return
 	}
 	withdrawn := false
-	in.nextBallot = m.poller.read(t.membership.Voters, func(address string, b *Ballot) {
+	r.nextBallot = m.poller.read(t.membership.Voters, func(address string, b *Ballot) {
 		if t.votes[address].serial == b.serial {
 			return
 		}
 		vote := m.deployment.VoteIn(b)
-		vote.serial, vote.asked = b.serial, b.Asked
+		vote.serial, vote.queried = b.serial, b.Asked
 		withdrawn = withdrawn || vote.Heard.IsZero() && !t.votes[address].Heard.IsZero()
-		predatesDoubt := t.doubt.round > t.begun || b.Asked.Before(in.doubtBegan)
-		if !predatesDoubt || vote.Failover || vote.Heard.IsZero() {
+		predatesCutoff := t.cutoff.round > t.roundsBegun || b.Asked.Before(r.cutoffRoundBegan)
+		if !predatesCutoff || vote.Failover || vote.Heard.IsZero() {
 			t.votes[address] = vote
 		}
 	})
@@ -185,8 +195,8 @@ func (m *Master) readVotesLocked() {
 func (m *Master) endRound(last *round, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	*last = round{m.tracker.begun, began}
-	m.announceLocked()
+	*last = round{m.tracker.roundsBegun, began}
+	m.wakeWritesLocked()
 }
 
 // awaitAll reports whether all channels are closed by a deadline.

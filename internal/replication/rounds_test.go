@@ -33,7 +33,7 @@ func (w *witness) askVoter(string) (Ballot, error) {
 	return Ballot{}, nil
 }
 
-// AskReplica answers with the role that the replica had when the question began.
+// AskReplica replies with the role that the replica had when the query began.
 func (w *witness) AskReplica(ctx context.Context, _ string) (layout.Role, error) {
 	role := layout.Role{History: "old"}
 	if w.promoted.Load() {
@@ -52,9 +52,9 @@ func inquiring(t *testing.T, answerTakes time.Duration) (*Master, *witness) {
 	w.takes.Store(int64(answerTakes))
 	server := conn.NewServer(cfg, conn.ServerOptions{})
 	m := New(server, w, NewPoller(cfg, w.askVoter), cfg, slog.New(slog.DiscardHandler))
-	m.working = true // so that no round sends a dummy write
-	m.tracker.scanned(&w.membership)
-	m.tracker.counted(layout.Replication{History: "old"}, 0)
+	m.draining = true // so that no round sends a dummy write
+	m.tracker.noteMembership(&w.membership)
+	m.tracker.noteInfo(layout.Replication{History: "old"}, 0)
 	t.Cleanup(func() {
 		server.Close()
 		m.Close()
@@ -67,15 +67,15 @@ func promote(m *Master, w *witness) {
 	w.promoted.Store(true)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tracker.doubt = doubt{time.Now(), m.tracker.begun + 1}
+	m.tracker.cutoff = evidenceCutoff{time.Now(), m.tracker.roundsBegun + 1}
 }
 
-// requireReplaced runs rounds as a grant does, until the master is no longer doubted.
+// requireReplaced runs rounds as a grant does, until the master is no longer unconfirmed.
 func requireReplaced(t *testing.T, m *Master) {
 	t.Helper()
-	verdict := doubted
-	for i := 0; i < 10 && verdict == doubted; i++ {
-		m.round()
+	verdict := unconfirmed
+	for i := 0; i < 10 && verdict == unconfirmed; i++ {
+		m.runRound()
 		m.mu.Lock()
 		verdict, _ = m.tracker.judge(time.Now(), write{})
 		m.mu.Unlock()
@@ -88,7 +88,7 @@ func TestRoundDoesNotCountTheTimeInWhichTheClientStalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, w := inquiring(t, 900*time.Millisecond)
-		m.inquiry.replicas.after = func(d time.Duration) <-chan time.Time { return time.After(d + 100*time.Millisecond) }
+		m.rounds.replicas.after = func(d time.Duration) <-chan time.Time { return time.After(d + 100*time.Millisecond) }
 		promote(m, w)
 		requireReplaced(t, m)
 	})
@@ -99,9 +99,9 @@ func TestRoundWaitsHalfASecondAtAClientThatRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := inquiring(t, time.Hour)
 		began := time.Now()
-		m.round()
+		m.runRound()
 		require.Equal(t, 500*time.Millisecond, time.Since(began))
-		m.round()
+		m.runRound()
 		require.Equal(t, 500*time.Millisecond, time.Since(began), "the open question has had its time")
 	})
 }
@@ -110,10 +110,10 @@ func TestAnswerFromBeforeADoubtDoesNotStandInForANewOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, w := inquiring(t, 600*time.Millisecond)
-		m.round()
+		m.runRound()
 		time.Sleep(time.Second)
 		w.takes.Store(int64(200 * time.Millisecond))
-		m.round() // the replica was late, so its question outlasts this round
+		m.runRound() // the replica was late, so its query outlasts this round
 		promote(m, w)
 		requireReplaced(t, m)
 	})
@@ -123,7 +123,7 @@ func TestLateAnswerDoesNotShortenTheFirstRoundOfANewDoubt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, w := inquiring(t, 550*time.Millisecond)
-		m.round()
+		m.runRound()
 		promote(m, w)
 		time.Sleep(roundPause) // meanwhile the late answer arrives
 		w.takes.Store(int64(200 * time.Millisecond))
@@ -137,7 +137,7 @@ func TestVoterThatIsListedTwiceIsAskedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, w := inquiring(t, 0)
 		w.membership.Voters = []string{"sentinel", "sentinel"}
-		m.round()
+		m.runRound()
 		require.EqualValues(t, 1, w.votes.Load())
 	})
 }

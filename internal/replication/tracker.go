@@ -8,120 +8,132 @@ import (
 )
 
 const (
-	// backingLasts is for how long no automatic failover can follow after half of the voters have
-	// heard from the master. Sentinels ping it each second.
-	backingLasts = 3 * time.Second
-	// roundLasts is for how long a round of questions rules out a forced failover, unless a replica
-	// connects to the master or leaves it.
-	roundLasts = time.Second
+	// voteValidity is how long a vote stays valid. No automatic failover can happen within this
+	// time after half of the voters have heard from the master. Sentinels ping the master each
+	// second.
+	voteValidity = 3 * time.Second
+	// roundValidity is how long a round of queries rules out a forced failover, unless a replica
+	// connects to the master or disconnects.
+	roundValidity = time.Second
 )
 
-// state answers "is this still the master?". The package comment draws it.
+// state says whether the server is known to be still the master. The package comment has a diagram.
 type state uint8
 
 const (
-	doubted  state = iota // a replica is missing, and the master is not backed
-	replaced              // somebody reports a failover or a promotion
-	backed                // a replica is missing, and half of the voters have heard from the master
-	complete              // each replica that could be promoted has acknowledged
-	alone                 // nothing could be promoted
+	unconfirmed state = iota // a replica is missing, and the master lacks recent votes
+	replaced                 // a voter or a replica reports a failover or a promotion
+	backed                   // a replica is missing, but half of the voters hear from the master
+	complete                 // each replica that could be promoted has acknowledged
+	alone                    // the master has no replica that could be promoted
 )
 
-// write is a write that the master has answered.
+// write describes a write that the master has executed, and that needs a verdict.
 type write struct {
-	// leaseEnds is for a renewal. It is zero for a grant, which needs a copy, too.
+	// leaseEnds is when the lease of a renewal ends. It is zero for a grant, which has stricter
+	// rules because it must also reach a replica.
 	leaseEnds time.Time
-	// unanswered is set while no WAIT has said who has the write. Then all replicas are missing.
-	unanswered *doubt
+	// pendingWait is the write's own cutoff while its WAIT has no reply, and otherwise nil. Until
+	// that reply, all replicas count as missing.
+	pendingWait *evidenceCutoff
 }
 
-// doubt says how new the answers must be that back a master.
-type doubt struct {
-	since time.Time // when a replica went missing
-	round int       // the first round of questions after that
+// evidenceCutoff holds the earliest time and the earliest round whose evidence can confirm a
+// master. Older evidence is useless, because a missing replica may have been promoted since.
+type evidenceCutoff struct {
+	since time.Time // when a replica went missing; votes must not be older
+	round int       // the number of the first round after the latest change among the replicas
 }
 
-// round is one round of questions to the voters and the replicas.
+// round identifies one round of queries to the voters and the replicas.
 type round struct {
 	number int
 	began  time.Time
 }
 
-// tracker judges the writes at one master. It has no I/O and no clock.
+// tracker decides whether the writes at one master are confirmed. It does no I/O, and reads no
+// clock.
 type tracker struct {
 	replicaSet
-	demanded int           // by SyncedSlavesAtLeast
-	patience time.Duration // for a replica of which nobody can say more: twice Timeout
+	required    int           // the acknowledgements that SyncedSlavesAtLeast requires, or 0
+	gracePeriod time.Duration // how long a missing or promoted replica blocks grants: twice Timeout
 
-	acks, copies int       // of the last write: by anybody, and by replicas that could be promoted
-	copied       []string  // the addresses of these replicas
-	hoped        int       // with fewer copies of the next write, a replica has gone missing
-	lostCopy     time.Time // when that was noticed last
-	doubt        doubt
-	missing      map[string]time.Time // since when, by address; see noteMissing
-	roster       roster
+	// acks is how many servers acknowledged the last write. copies is how many of those servers
+	// could be promoted.
+	acks, copies   int
+	copied         []string  // the addresses of those promotable servers
+	expectedCopies int       // if the next write has fewer copies, a replica has gone missing
+	lostCopy       time.Time // when a WAIT last showed that a replica had gone missing
+	cutoff         evidenceCutoff
+	missing        map[string]time.Time // when each replica went missing; empty if there are voters
+	replicaList    replicaListState
 
-	begun   int                   // rounds of questions
-	ended   round                 // the last one that has had its time
-	hurried round                 // the same for renewals, which have less time with a short watchdog
-	votes   map[string]Vote       // by address
-	roles   map[string]peerAnswer // by address
+	roundsBegun  int                  // the number of the latest round
+	grantRound   round                // the last round that has waited fully for all replies
+	renewalRound round                // the last round that has waited long enough for renewals
+	votes        map[string]Vote      // each voter's last vote, by address
+	roles        map[string]peerReply // each peer's last reply, by address
 }
 
-// peerAnswer is what a peer has said last.
-type peerAnswer struct {
-	asked    time.Time
+// peerReply is a peer's last reply to the query for its role.
+type peerReply struct {
+	queried  time.Time
 	history  string
-	promoted time.Time // when it first said so; zero: it is not
+	promoted time.Time // when the peer first reported its promotion; zero if it is not promoted
 }
 
-// judge returns the state of the master, and why a write does not count in it.
+// judge returns the state of the master. The error says why that state does not confirm w, and is
+// nil if it does.
 func (t *tracker) judge(now time.Time, w write) (state, error) {
 	switch {
 	case t.membership.Replaced:
 		return replaced, errFailover
 	case t.isAlone():
 		return alone, nil
-	case w.unanswered == nil && !t.knowsOfPromotion(now, w) && t.isComplete():
+	case w.pendingWait == nil && !t.knowsOfPromotion(now, w) && t.isComplete():
 		return complete, nil
 	}
 	if err := t.failover(now, w); err != nil {
 		return replaced, err
 	}
-	d, last := t.doubt, t.ended
-	if own := w.unanswered; own != nil {
-		d = doubt{later(d.since, own.since), max(d.round, own.round)}
+	cutoff, last := t.cutoff, t.grantRound
+	if own := w.pendingWait; own != nil {
+		cutoff = evidenceCutoff{later(cutoff.since, own.since), max(cutoff.round, own.round)}
 	}
 	// A lease that ends before any failover can happen need not wait for the voters' next ping.
 	if !w.leaseEnds.IsZero() {
-		d.since, last = earlier(d.since, w.leaseEnds.Add(-backingLasts)), t.hurried
+		cutoff.since, last = earlier(cutoff.since, w.leaseEnds.Add(-voteValidity)), t.renewalRound
 	}
 	switch {
-	case last.number < d.round, now.Sub(last.began) >= roundLasts, !t.halfHaveHeard(now, d.since):
-		return doubted, t.whyUnbacked(now)
+	case last.number < cutoff.round, now.Sub(last.began) >= roundValidity, !t.halfHaveHeard(now, cutoff.since):
+		return unconfirmed, t.whyUnbacked(now)
 	case w.leaseEnds.IsZero() && (t.waitsForMissing(now) || t.waitsForDropped(now)):
-		return backed, errSilent
+		return backed, errReplicaSilent
 	default:
 		return backed, nil
 	}
 }
 
-// isAlone is false while the master keeps a backlog, which it does for an hour after its last
-// replica has left: that one can come back, and the voters can promote it, between two counts.
+// isAlone reports whether the master has no replica that could be promoted. With voters, it returns
+// false while the master keeps a replication backlog, which lasts for an hour after the last
+// replica has left. That replica could return and be promoted between two INFO queries.
 func (t *tracker) isAlone() bool {
 	return t.expected == 0 && (!t.info.Backlog || t.membership.Size == 0)
 }
 
+// isComplete reports whether every replica that could be promoted has acknowledged the last write.
+// A master with only unpromotable replicas is complete as long as none of them lags, because the
+// replica-priority of a lagging replica may have changed unnoticed.
 func (t *tracker) isComplete() bool {
-	onlyBystanders := t.expected+len(t.former) == 0 && len(t.bystanders) > 0 &&
-		!slices.ContainsFunc(t.info.Replicas, func(r layout.Replica) bool { return r.Lag > 1 }) // its priority can have changed
-	return t.copies >= max(t.expected, 1) || onlyBystanders
+	onlyUnpromotable := t.expected+len(t.forgotten) == 0 && len(t.unpromotable) > 0 &&
+		!slices.ContainsFunc(t.info.Replicas, func(r layout.Replica) bool { return r.Lag > 1 })
+	return t.copies >= max(t.expected, 1) || onlyUnpromotable
 }
 
-// failover returns the report of a failover, if there is one.
+// failover returns an error if a voter has recently reported a failover, or a replica a promotion.
 func (t *tracker) failover(now time.Time, w write) error {
 	for _, v := range t.votes {
-		if v.Failover && now.Sub(v.asked) < backingLasts {
+		if v.Failover && now.Sub(v.queried) < voteValidity {
 			return errFailover
 		}
 	}
@@ -131,27 +143,31 @@ func (t *tracker) failover(now time.Time, w write) error {
 	return nil
 }
 
-// knowsOfPromotion says whether a replica's last answer was that it is promoted. That outweighs all
-// acknowledgements, which can be a backup's. A promoted replica that nobody names in time was taken
-// out on purpose. A long Timeout must not cost the holds meanwhile.
+// knowsOfPromotion reports whether a replica has recently reported that it is promoted. Such a
+// report overrides all acknowledgements, because these can come from a backup server.
+//
+// The report expires after gracePeriod: if the replica has not become the known master by then, an
+// operator has detached it on purpose. For renewals the period is capped, so that holds are not
+// lost with a long Timeout.
 func (t *tracker) knowsOfPromotion(now time.Time, w write) bool {
-	named := t.patience
+	grace := t.gracePeriod
 	if !w.leaseEnds.IsZero() {
-		named = min(named, 2*backingLasts)
+		grace = min(grace, 2*voteValidity)
 	}
 	for _, p := range t.roles {
-		if now.Sub(p.promoted) < named {
+		if now.Sub(p.promoted) < grace {
 			return true
 		}
 	}
 	return false
 }
 
-// whyUnbacked names SENTINEL RESET only if that command would let writes count.
+// whyUnbacked returns the error for an unconfirmed master. The error suggests SENTINEL RESET only
+// if that command would give the master enough votes.
 func (t *tracker) whyUnbacked(now time.Time) error {
 	enoughFor := 2 * t.countBackers(now, time.Time{})
 	if m := t.membership; enoughFor < m.Size && enoughFor >= m.Size-m.Forgettable {
-		return errOutnumbered
+		return errStaleSentinels
 	}
 	return errUnbacked
 }
@@ -160,22 +176,23 @@ func (t *tracker) halfHaveHeard(now, since time.Time) bool {
 	return 2*t.countBackers(now, since) >= t.membership.Size
 }
 
-// votersToRequery returns nil if half of the voters have heard from the master lately, and since a
-// time. Otherwise it returns the voters that have not.
+// votersToRequery returns the voters that lack a valid vote for the master from the time since or
+// later. It returns nil if the master has enough votes already.
 func (t *tracker) votersToRequery(now, since time.Time) []string {
 	if t.halfHaveHeard(now, since) {
 		return nil
 	}
-	oldest := later(now.Add(-backingLasts), since)
+	oldest := later(now.Add(-voteValidity), since)
 	return slices.DeleteFunc(slices.Clone(t.membership.Voters), func(address string) bool {
 		return !t.votes[address].Heard.Before(oldest)
 	})
 }
 
-// countBackers counts the voters that have heard from the master lately, and since a time. A voter
-// that does not answer this client counts if such a voter has heard from it.
+// countBackers counts the voters that have heard from the master within voteValidity, and not
+// before since. It also counts a voter that does not reply to this client, if one of those voters
+// has heard from that voter.
 func (t *tracker) countBackers(now, since time.Time) int {
-	since = later(since, now.Add(-backingLasts))
+	since = later(since, now.Add(-voteValidity))
 	backers := make(map[string]bool)
 	for _, v := range t.votes {
 		if v.Heard.Before(since) {
@@ -183,7 +200,7 @@ func (t *tracker) countBackers(now, since time.Time) int {
 		}
 		backers[v.By] = true
 		for id, heard := range v.Others {
-			if !heard.Before(since) && !t.hasAnswered(id, since) {
+			if !heard.Before(since) && !t.hasReplied(id, since) {
 				backers[id] = true
 			}
 		}
@@ -191,34 +208,37 @@ func (t *tracker) countBackers(now, since time.Time) int {
 	return len(backers)
 }
 
-func (t *tracker) hasAnswered(voter string, since time.Time) bool {
+func (t *tracker) hasReplied(voter string, since time.Time) bool {
 	for _, v := range t.votes {
-		if v.By == voter && !v.asked.Before(since) {
+		if v.By == voter && !v.queried.Before(since) {
 			return true
 		}
 	}
 	return false
 }
 
-// enoughCopies answers the second question for the last write.
+// enoughCopies reports whether enough replicas have acknowledged the last write to confirm a grant.
 func (t *tracker) enoughCopies(now time.Time) bool {
 	switch {
-	case t.copies > 0 || t.demanded > 0: // bystanders fill up the number, but stand in for no replica
-		return t.acks >= t.demanded && t.copies >= min(t.demanded, max(t.expected, min(len(t.former), 1)))
-	case t.there > 0:
+	case t.copies > 0 || t.required > 0:
+		// Unpromotable replicas count towards the required number, but never in place of a replica
+		// that could be promoted.
+		return t.acks >= t.required && t.copies >= min(t.required, max(t.expected, min(len(t.forgotten), 1)))
+	case t.fresh > 0:
 		return false
 	case t.membership.Size == 0:
-		return t.linked == 0 || now.Sub(t.lostCopy) >= t.patience
+		return t.linked == 0 || now.Sub(t.lostCopy) >= t.gracePeriod
 	default:
-		return t.unknown == 0 || now.Sub(t.doubt.since) >= time.Second
+		return t.lagUnknown == 0 || now.Sub(t.cutoff.since) >= time.Second
 	}
 }
 
-// waitsForDropped says whether a grant without a copy waits for a replica that the master has
-// dropped. Without voters, only the configured replicas can say that they were not promoted.
+// waitsForDropped reports whether a grant that no replica has acknowledged must wait, because a
+// replica has left the master's list. Without voters, only the configured replicas themselves can
+// tell that they were not promoted. So the grant waits for their replies, up to gracePeriod.
 func (t *tracker) waitsForDropped(now time.Time) bool {
-	if t.membership.Size > 0 || t.copies > 0 || t.dropped == 0 || now.Sub(t.lostCopy) >= t.patience {
+	if t.membership.Size > 0 || t.copies > 0 || t.dropped == 0 || now.Sub(t.lostCopy) >= t.gracePeriod {
 		return false
 	}
-	return slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return t.roles[p.Address].asked.Before(t.ended.began) })
+	return slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return t.roles[p.Address].queried.Before(t.grantRound.began) })
 }

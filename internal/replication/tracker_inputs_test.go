@@ -17,7 +17,7 @@ func belowOneSentinel(peers ...layout.Peer) Membership {
 // backedAtNoon has two replicas, of which the second is missing.
 func backedAtNoon() *tracker {
 	t := written(belowOneSentinel(peer(first), peer(second)), listing(layout.Replica{Address: first, Offset: 9}), 1)
-	t.votes["a"] = Vote{By: "a", Heard: noon, asked: noon}
+	t.votes["a"] = Vote{By: "a", Heard: noon, queried: noon}
 	return t
 }
 
@@ -27,16 +27,16 @@ func TestNewsEndTheBackingOfAMaster(t *testing.T) {
 		news func(*tracker)
 		want state
 	}{
-		"TheSameReplicaIsMissing": {func(tr *tracker) { tr.acknowledged(noon, noon, 1) }, backed},
-		"AFurtherOneIsMissing":    {func(tr *tracker) { tr.acknowledged(noon, noon, 0) }, doubted},
-		"ALinkIsClosed":           {func(tr *tracker) { tr.counted(listing(), 0) }, doubted},
-		"OneIsBackAndMissing":     {func(tr *tracker) { tr.counted(both, 1); tr.acknowledged(noon, noon, 1) }, doubted},
+		"TheSameReplicaIsMissing": {func(tr *tracker) { tr.noteAcks(noon, noon, 1) }, backed},
+		"AFurtherOneIsMissing":    {func(tr *tracker) { tr.noteAcks(noon, noon, 0) }, unconfirmed},
+		"ALinkIsClosed":           {func(tr *tracker) { tr.noteInfo(listing(), 0) }, unconfirmed},
+		"OneIsBackAndMissing":     {func(tr *tracker) { tr.noteInfo(both, 1); tr.noteAcks(noon, noon, 1) }, unconfirmed},
 		"TheMasterHasOtherData": {func(tr *tracker) {
 			info := tr.info
 			info.History = "b"
-			tr.counted(info, 0)
-		}, doubted},
-		"TheVotersNameAnother": {func(tr *tracker) { tr.scanned(&Membership{Replaced: true}) }, replaced},
+			tr.noteInfo(info, 0)
+		}, unconfirmed},
+		"TheVotersNameAnother": {func(tr *tracker) { tr.noteMembership(&Membership{Replaced: true}) }, replaced},
 	} {
 		tr := backedAtNoon()
 		c.news(tr)
@@ -46,17 +46,17 @@ func TestNewsEndTheBackingOfAMaster(t *testing.T) {
 
 func TestRenewalWithoutAnAnswerToItsWaitNeedsNewerVotes(t *testing.T) {
 	tr, now := backedAtNoon(), noon.Add(time.Millisecond)
-	tr.counted(listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 9}), 2)
-	tr.acknowledged(noon, noon, 2)
-	tr.hurried, tr.ended = tr.ended, round{} // a renewal does not wait for the whole round
-	for lease, want := range map[time.Duration]state{time.Minute: doubted, time.Second: backed} {
-		s, _ := tr.judge(now, write{leaseEnds: now.Add(lease), unanswered: &doubt{now, 1}})
+	tr.noteInfo(listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 9}), 2)
+	tr.noteAcks(noon, noon, 2)
+	tr.renewalRound, tr.grantRound = tr.grantRound, round{} // a renewal does not wait for the whole round
+	for lease, want := range map[time.Duration]state{time.Minute: unconfirmed, time.Second: backed} {
+		s, _ := tr.judge(now, write{leaseEnds: now.Add(lease), pendingWait: &evidenceCutoff{now, 1}})
 		require.Equal(t, want, s, lease)
 	}
 }
 
 func TestMasterWithABacklogIsNotAloneBelowVoters(t *testing.T) {
-	require.Equal(t, doubted, written(belowOneSentinel(), listing(), 0).stateAt(noon))
+	require.Equal(t, unconfirmed, written(belowOneSentinel(), listing(), 0).stateAt(noon))
 	require.Equal(t, alone, written(belowOneSentinel(), layout.Replication{}, 0).stateAt(noon))
 }
 
@@ -73,8 +73,8 @@ func TestGrantWaitsForACopyWhileAReplicaIsThere(t *testing.T) {
 		"WithoutVoters": {0, layout.Replica{Offset: 9, Lag: 2}, 7 * time.Second},
 	} {
 		tr := written(Membership{Size: c.voters}, listing(c.replica), 0)
-		tr.acknowledged(noon, noon, 1)
-		tr.acknowledged(noon.Add(time.Second), noon, 0)
+		tr.noteAcks(noon, noon, 1)
+		tr.noteAcks(noon.Add(time.Second), noon, 0)
 		for after := time.Duration(0); after < 10*time.Second; after += time.Second {
 			require.Equal(t, after >= c.waits, tr.enoughCopies(noon.Add(after)), "%s after %v", name, after)
 		}
@@ -83,11 +83,11 @@ func TestGrantWaitsForACopyWhileAReplicaIsThere(t *testing.T) {
 
 func TestDroppedReplicaWithoutVotersIsAwaitedUntilItAnswers(t *testing.T) {
 	tr := written(Membership{Peers: []layout.Peer{peer(first)}}, listing(layout.Replica{Address: first, Offset: 9}), 0)
-	tr.counted(listing(), 0)
-	tr.ended.number++
+	tr.noteInfo(listing(), 0)
+	tr.grantRound.number++
 	_, err := tr.judge(noon, write{})
-	require.ErrorIs(t, err, errSilent)
-	tr.peerSaid(noon, first, noon, layout.Role{})
+	require.ErrorIs(t, err, errReplicaSilent)
+	tr.noteRole(noon, first, noon, layout.Role{})
 	_, err = tr.judge(noon, write{})
 	require.NoError(t, err)
 }
@@ -95,26 +95,26 @@ func TestDroppedReplicaWithoutVotersIsAwaitedUntilItAnswers(t *testing.T) {
 func TestMasterIsAskedWhoHasAWriteWhileAReplicaIsAway(t *testing.T) {
 	one, away := layout.Replica{Address: first, Offset: 9}, peer(second)
 	tr := written(belowOneSentinel(peer(first)), listing(one), 1)
-	require.True(t, tr.numberSuffices(1))
-	tr.counted(listing(one, layout.Replica{Address: second, Offset: 9}), 2)
-	tr.counted(listing(one), 1)
+	require.True(t, tr.ackCountSuffices(1))
+	tr.noteInfo(listing(one, layout.Replica{Address: second, Offset: 9}), 2)
+	tr.noteInfo(listing(one), 1)
 	tr.forget()
-	require.False(t, tr.numberSuffices(1), "the master has listed another one")
+	require.False(t, tr.ackCountSuffices(1), "the master has listed another one")
 
 	away.Down = true
 	tr = written(belowOneSentinel(peer(first), away), listing(one), 1)
 	tr.forget()
-	require.False(t, tr.numberSuffices(1), "the sentinels know another one")
+	require.False(t, tr.ackCountSuffices(1), "the sentinels know another one")
 }
 
 func TestReportsOfAFailoverEnd(t *testing.T) {
 	tr := backedAtNoon()
-	tr.votes["a"] = Vote{Failover: true, asked: noon}
+	tr.votes["a"] = Vote{Failover: true, queried: noon}
 	require.ErrorIs(t, tr.failover(noon, write{}), errFailover)
-	require.NoError(t, tr.failover(noon.Add(backingLasts), write{}))
+	require.NoError(t, tr.failover(noon.Add(voteValidity), write{}))
 
-	tr.patience, tr.roles[second] = time.Minute, peerAnswer{promoted: noon}
-	soon := noon.Add(2 * backingLasts)
+	tr.gracePeriod, tr.roles[second] = time.Minute, peerReply{promoted: noon}
+	soon := noon.Add(2 * voteValidity)
 	require.ErrorIs(t, tr.failover(soon, write{}), errPromoted)
 	require.NoError(t, tr.failover(soon, write{leaseEnds: soon.Add(time.Minute)}), "a renewal")
 	require.NoError(t, tr.failover(noon.Add(time.Minute), write{}))
@@ -124,7 +124,7 @@ func TestBystanderFillsUpADemandButStandsInForNoReplica(t *testing.T) {
 	never, info := peer(second), listing(layout.Replica{Address: second, Offset: 9})
 	never.NeverPromoted = true
 	only, beside := written(belowOneSentinel(never), info, 1), written(belowOneSentinel(peer(first), never), info, 1)
-	only.demanded, beside.demanded = 1, 1
+	only.required, beside.required = 1, 1
 	require.Equal(t, complete, only.stateAt(noon))
 	require.True(t, only.enoughCopies(noon))
 	require.False(t, beside.enoughCopies(noon))

@@ -25,14 +25,14 @@ func listing(offsets ...layout.Replica) layout.Replication {
 	return layout.Replication{History: "a", Backlog: true, Replicas: offsets}
 }
 
-// written is a tracker after a write at noon, and after a round of questions without an answer.
+// written is a tracker after a write at noon, and after a round of queries without a reply.
 func written(r Membership, info layout.Replication, acks int) *tracker {
 	t := newTracker(config.Config{Timeout: 3 * time.Second})
-	t.scanned(&r)
-	t.counted(info, 0)
-	t.counted(info, acks)
-	t.acknowledged(noon, noon, acks)
-	t.begun, t.ended = 1, round{1, noon}
+	t.noteMembership(&r)
+	t.noteInfo(info, 0)
+	t.noteInfo(info, acks)
+	t.noteAcks(noon, noon, acks)
+	t.roundsBegun, t.grantRound = 1, round{1, noon}
 	return &t
 }
 
@@ -49,22 +49,22 @@ func TestHalfOfTheVotersBackAMaster(t *testing.T) {
 		want  state
 	}{
 		"OneOfTwo":         {2, map[string]Vote{"a": {Heard: noon}}, backed},
-		"OneOfThree":       {3, map[string]Vote{"a": {Heard: noon}}, doubted},
-		"ThreeOfSeven":     {7, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Heard: noon}}, doubted},
-		"BeforeTheWrite":   {1, map[string]Vote{"a": {Heard: before}}, doubted},
+		"OneOfThree":       {3, map[string]Vote{"a": {Heard: noon}}, unconfirmed},
+		"ThreeOfSeven":     {7, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Heard: noon}}, unconfirmed},
+		"BeforeTheWrite":   {1, map[string]Vote{"a": {Heard: before}}, unconfirmed},
 		"ThroughAnother":   {3, map[string]Vote{"a": {Heard: noon, Others: others}}, backed},
-		"OwnWordDecides":   {3, map[string]Vote{"a": {Heard: noon, Others: others}, "b": {}}, doubted},
+		"OwnWordDecides":   {3, map[string]Vote{"a": {Heard: noon, Others: others}, "b": {}}, unconfirmed},
 		"OneIsFailingOver": {3, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Failover: true}}, replaced},
 	} {
 		tr := written(Membership{Mode: config.ModeSentinel, Size: c.size, Peers: []layout.Peer{peer(first)}}, listing(), 0)
 		for id, v := range c.votes {
-			v.By, v.asked = id, noon
+			v.By, v.queried = id, noon
 			tr.votes[id] = v
 		}
 		require.Equal(t, c.want, tr.stateAt(noon), name)
-		require.NotEqual(t, backed, tr.stateAt(noon.Add(roundLasts)), "%s: the round is old", name)
-		tr.ended.began = noon.Add(backingLasts + 1)
-		require.Equal(t, doubted, tr.stateAt(tr.ended.began), "%s: the votes are old", name)
+		require.NotEqual(t, backed, tr.stateAt(noon.Add(roundValidity)), "%s: the round is old", name)
+		tr.grantRound.began = noon.Add(voteValidity + 1)
+		require.Equal(t, unconfirmed, tr.stateAt(tr.grantRound.began), "%s: the votes are old", name)
 	}
 }
 
@@ -82,11 +82,11 @@ func TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete(t *testing.T) {
 		want  state
 	}{
 		"PriorityZeroIsLate":  {config.ModeSentinel, []layout.Peer{peer(first), never}, ahead(first, second), complete},
-		"PriorityZeroIsFirst": {config.ModeSentinel, []layout.Peer{peer(first), never}, ahead(second, first), doubted},
-		"UnannouncedIsLate":   {config.ModeSentinel, []layout.Peer{peer(first)}, ahead(first, second), doubted},
-		"StrangerInItsPlace":  {config.ModeSentinel, []layout.Peer{peer(first)}, only, doubted},
+		"PriorityZeroIsFirst": {config.ModeSentinel, []layout.Peer{peer(first), never}, ahead(second, first), unconfirmed},
+		"UnannouncedIsLate":   {config.ModeSentinel, []layout.Peer{peer(first)}, ahead(first, second), unconfirmed},
+		"StrangerInItsPlace":  {config.ModeSentinel, []layout.Peer{peer(first)}, only, unconfirmed},
 		"BackupIsLate":        {config.ModeCluster, []layout.Peer{peer(first)}, ahead(first, second), complete},
-		"BackupIsFirst":       {config.ModeCluster, []layout.Peer{peer(first)}, ahead(second, first), doubted},
+		"BackupIsFirst":       {config.ModeCluster, []layout.Peer{peer(first)}, ahead(second, first), unconfirmed},
 		"NodeHasTwoAddresses": {config.ModeCluster, []layout.Peer{peer(first)}, only, complete},
 		"OffsetIsAlwaysZero":  {config.ModeCluster, nil, listing(layout.Replica{}), complete},
 	} {
@@ -99,19 +99,19 @@ func TestDeletedReplicaIsForgottenOnlyAtABackedMaster(t *testing.T) {
 	deleted.Down = true
 	r := Membership{Mode: config.ModeSentinel, Size: 1, Peers: []layout.Peer{peer(first), deleted}}
 	tr, late := written(r, listing(layout.Replica{Address: first, Offset: 9}), 1), noon.Add(time.Hour)
-	require.False(t, tr.goesOnWithout(noon))
-	require.Equal(t, doubted, tr.stateAt(late))
-	tr.votes["a"] = Vote{By: "a", Heard: noon, asked: noon}
-	require.True(t, tr.goesOnWithout(noon))
+	require.False(t, tr.tryForgetMissing(noon))
+	require.Equal(t, unconfirmed, tr.stateAt(late))
+	tr.votes["a"] = Vote{By: "a", Heard: noon, queried: noon}
+	require.True(t, tr.tryForgetMissing(noon))
 	require.Equal(t, complete, tr.stateAt(late), "the sentinels are not needed any more")
 	r.Peers = []layout.Peer{peer(first), peer(second)}
-	tr.scanned(&r)
-	require.Equal(t, doubted, tr.stateAt(late), "a sentinel reaches it again")
+	tr.noteMembership(&r)
+	require.Equal(t, unconfirmed, tr.stateAt(late), "a sentinel reaches it again")
 }
 
 func TestSilentReplicaOfPriorityZeroMakesNoWriteComplete(t *testing.T) {
 	r := Membership{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{{Announced: first, NeverPromoted: true}}}
-	for lag, want := range []state{complete, complete, doubted} {
+	for lag, want := range []state{complete, complete, unconfirmed} {
 		require.Equal(t, want, written(r, listing(layout.Replica{Address: first, Offset: 9, Lag: lag}), 0).stateAt(noon))
 	}
 }
@@ -119,18 +119,18 @@ func TestSilentReplicaOfPriorityZeroMakesNoWriteComplete(t *testing.T) {
 func TestFormerAddressOfAReplicaIsNotDemanded(t *testing.T) {
 	r := Membership{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{peer(first), {Announced: second, NeverPromoted: true}}}
 	tr := written(r, listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 9}), 2)
-	tr.demanded, tr.former["127.2.0.3:1"] = 2, true
+	tr.required, tr.forgotten["127.2.0.3:1"] = 2, true
 	require.True(t, tr.enoughCopies(noon))
 }
 
 func TestReplicaThatGoesMissingAsAnotherReturnsIsANewDoubt(t *testing.T) {
-	for offset, want := range map[int64]state{5: backed, 20: doubted} {
+	for offset, want := range map[int64]state{5: backed, 20: unconfirmed} {
 		tr := written(Membership{Size: 1}, listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 5}), 1)
-		tr.votes["a"] = Vote{By: "a", Heard: noon, asked: noon}
+		tr.votes["a"] = Vote{By: "a", Heard: noon, queried: noon}
 		next, now := listing(layout.Replica{Address: first, Offset: 10}, layout.Replica{Address: second, Offset: offset}), noon.Add(time.Millisecond)
 		slices.SortFunc(next.Replicas, func(a, b layout.Replica) int { return cmp.Compare(b.Offset, a.Offset) })
-		tr.counted(next, 1)
-		tr.acknowledged(now, now, 1)
+		tr.noteInfo(next, 1)
+		tr.noteAcks(now, now, 1)
 		require.Equal(t, want, tr.stateAt(now))
 	}
 }

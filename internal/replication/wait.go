@@ -13,39 +13,41 @@ import (
 )
 
 const (
-	// recount is how long the list of replicas is remembered, and recountNone is the same for a
-	// master without any: after a failover, they follow it within seconds.
-	recount     = 5 * time.Second
-	recountNone = time.Second
-	// stragglers bounds the wait for optional replicas, whose acknowledgement a write does not
-	// need.
-	stragglers = 100 * time.Millisecond
-	// askRefusedAgain is after how long a refused command is sent again: users and their rights
-	// change.
-	askRefusedAgain = time.Minute
-	// forGood is longer than a client lives.
-	forGood = 100 * 365 * 24 * time.Hour
+	// listTTL is how long the replica list is cached. An empty list is cached only for
+	// emptyListTTL, because replicas connect to a new master within seconds after a failover.
+	// Batches also skip the optional wait for a late replica for emptyListTTL.
+	listTTL      = 5 * time.Second
+	emptyListTTL = time.Second
+	// optionalAckWait limits the wait for acknowledgements that a write does not strictly need.
+	optionalAckWait = 100 * time.Millisecond
+	// retryRefusedAfter is how long the client waits before it tries a refused command again. The
+	// user's permissions may have changed by then.
+	retryRefusedAfter = time.Minute
+	// forever is longer than any client runs.
+	forever = 100 * 365 * 24 * time.Hour
 )
 
-// sender is what decides on the WAIT and the INFO behind a batch. A wrong WAIT costs time, and
-// never lets a write count.
+// sender is the state of the goroutine that sends batches. It helps to choose the WAIT and INFO
+// commands after each batch. A bad choice costs time, but never confirms an unsafe write.
 type sender struct {
 	conn      *conn.Conn
-	listUntil time.Time // for how long the list of replicas is remembered; zero: it is not known
-	tryAfter  time.Time // from when on replicas are waited for again that writes go on without
-	quicker   int       // how many bystanders acknowledge before the replicas
-	warned    bool      // the log has the refusal of WAIT or INFO
+	listUntil time.Time // when the cached replica list expires; zero if there is no list
+	tryAfter  time.Time // until this time, batches skip the optional wait for late replicas
+	extraAcks int       // how many unpromotable replicas acknowledge before the others
+	warned    bool      // a refusal of WAIT or INFO has been logged
 }
 
-// plan is what follows a batch. It is empty if nobody needs to wait for replicas.
+// plan describes the WAIT and INFO commands that follow a batch. The zero plan has no commands.
 type plan struct {
-	all, least      int // how many acknowledgements are waited for briefly, and for the whole time
-	briefly, within time.Duration
-	info            bool
-	stats           bool // INFO has all its usual sections, for layout.Replication.Syncs
+	// The batch waits up to briefTimeout for the wanted number of acknowledgements, and up to
+	// fullTimeout in total for the needed number.
+	wanted, needed            int
+	briefTimeout, fullTimeout time.Duration
+	info                      bool
+	stats                     bool // request INFO's default sections, which count replica reconnects
 }
 
-// plan makes the plan for a batch. awaited says that some caller waits for it.
+// plan returns the plan for the next batch. awaited says that a caller waits for the batch.
 func (m *Master) plan(awaited bool) plan {
 	if m.NeedsNoWait() {
 		return plan{}
@@ -53,42 +55,46 @@ func (m *Master) plan(awaited bool) plan {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t, s, now := &m.tracker, &m.sender, time.Now()
-	t.scanned(m.deployment.Membership())
+	t.noteMembership(m.deployment.Membership())
 	m.readVotesLocked()
-	p := plan{all: t.answering, least: min(t.there+t.unknown, 1)}
-	p.briefly, p.within = m.timeoutsLocked(now, awaited)
-	if t.hoped == t.copies && t.enoughCopies(now) {
-		if p.least = min(p.least, t.copies); t.goesOnWithout(now) && now.Before(s.tryAfter) {
-			p.all = min(p.all, t.copies)
+	p := plan{wanted: t.responsive, needed: min(t.fresh+t.lagUnknown, 1)}
+	p.briefTimeout, p.fullTimeout = m.timeoutsLocked(now, awaited)
+	if t.expectedCopies == t.copies && t.enoughCopies(now) {
+		if p.needed = min(p.needed, t.copies); t.tryForgetMissing(now) && now.Before(s.tryAfter) {
+			p.wanted = min(p.wanted, t.copies)
 		}
 	}
-	if p.all == 0 && t.loading > 0 && !now.Before(s.tryAfter) { // the master may not tell its offset
-		p.all = 1
+	// A replica may only seem to be loading, because some servers report no offsets.
+	if p.wanted == 0 && t.loading > 0 && !now.Before(s.tryAfter) {
+		p.wanted = 1
 	}
-	if p.least = max(p.least, t.demanded); p.least > 0 {
-		quicker := min(s.quicker, len(t.bystanders))
-		p.least = max(min(p.least, t.linked)+quicker, p.least)
-		p.all = max(p.all+quicker, p.least)
+	if p.needed = max(p.needed, t.required); p.needed > 0 {
+		extraAcks := min(s.extraAcks, len(t.unpromotable))
+		p.needed = max(min(p.needed, t.linked)+extraAcks, p.needed)
+		p.wanted = max(p.wanted+extraAcks, p.needed)
 	}
-	p.info = !t.numberSuffices(p.all) || !now.Before(s.listUntil)
-	p.stats = p.info && t.willLackOne(p.all)
+	p.info = !t.ackCountSuffices(p.wanted) || !now.Before(s.listUntil)
+	p.stats = p.info && t.willLackReplica(p.wanted)
 	return p
 }
 
-// timeoutsLocked returns the two times of a plan.
-func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefly, within time.Duration) {
+// timeoutsLocked returns the timeouts for a plan's two WAIT commands.
+func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefTimeout, fullTimeout time.Duration) {
 	t := &m.tracker
-	briefly, within = stragglers, m.cfg.SlavesSyncTimeout
-	if !awaited && t.hoped < max(t.demanded, 1) && !m.refusing.Load() {
-		within = min(within, stragglers) // it will hardly succeed, and grants wait behind it
+	briefTimeout, fullTimeout = optionalAckWait, m.cfg.SlavesSyncTimeout
+	if !awaited && t.expectedCopies < max(t.required, 1) && !m.refusing.Load() {
+		// This WAIT is unlikely to succeed, and grants would queue behind it.
+		fullTimeout = min(fullTimeout, optionalAckWait)
 	}
-	if state, _ := t.judge(now, write{}); state == doubted && m.inquiry.running && t.copies > 0 && t.there == t.answering {
-		briefly = roundLasts // writes wait anyway, and a distant replica can end the doubt
+	if state, _ := t.judge(now, write{}); state == unconfirmed && m.rounds.running && t.copies > 0 && t.fresh == t.responsive {
+		// Writes are waiting anyway, and a distant replica's acknowledgement can confirm the
+		// master.
+		briefTimeout = roundValidity
 	}
-	if t.hasHiddenReplicas() && t.answering > 1 && (t.hoped >= t.answering || t.waitsForMissing(now)) {
-		briefly = within // a replica that is only distant must not count as missing
+	if t.hasHiddenReplicas() && t.responsive > 1 && (t.expectedCopies >= t.responsive || t.waitsForMissing(now)) {
+		briefTimeout = fullTimeout // a replica that is only distant must not count as missing
 	}
-	return briefly, within
+	return briefTimeout, fullTimeout
 }
 
 // listComesWithWrites reports whether a master with voters has lost all its replicas. Each batch
@@ -97,34 +103,39 @@ func (t *tracker) listComesWithWrites() bool {
 	return t.membership.Size > 0 && len(t.info.Replicas) == 0 && !t.isAlone()
 }
 
-// willLackOne says whether a write that waits for so many replicas will probably lack one.
-func (t *tracker) willLackOne(awaited int) bool { return !t.isComplete() || awaited < t.expected }
+// willLackReplica reports whether some expected replica will probably not acknowledge a write that
+// waits for the given number of acknowledgements.
+func (t *tracker) willLackReplica(awaited int) bool { return !t.isComplete() || awaited < t.expected }
 
-// numberSuffices says whether so many acknowledgements can only be those of all replicas. Otherwise
-// the master must say who has the write. A replica that is not in its list by its own address may
-// be away, and can come back while another is promoted. Without voters, nobody tells of a server
-// that begins to follow, and its acknowledgement would hide the promotion of a configured replica.
-func (t *tracker) numberSuffices(acks int) bool {
+// ackCountSuffices reports whether acks acknowledgements prove that all replicas have a write. If
+// not, INFO must show which replicas have it. A count can mislead in these cases:
+//
+//   - A peer that the master does not list under its known address may be disconnected. It can
+//     return while another replica is promoted, which leaves the count unchanged.
+//   - Without voters, the client does not learn of a new replica, whose acknowledgement would hide
+//     the promotion of a configured replica.
+//   - An acknowledgement can come from an unpromotable replica.
+func (t *tracker) ackCountSuffices(acks int) bool {
 	if t.membership.Size == 0 && len(t.membership.Peers) > 0 && !t.info.Presumed {
 		return false
 	}
 	away := len(t.info.Replicas) < t.mostListed ||
 		slices.ContainsFunc(t.membership.Peers, func(p layout.Peer) bool { return !t.lists(p.Announced) })
-	return (min(acks, t.linked) >= max(t.expected, 1) && !away || t.isAlone()) && len(t.bystanders) == 0
+	return (min(acks, t.linked) >= max(t.expected, 1) && !away || t.isAlone()) && len(t.unpromotable) == 0
 }
 
-// commands are the WAITs and the INFO. As Redisson, the default asks all replicas and is content
-// with one (wire-protocol.md §12).
+// commands appends the plan's WAIT and INFO commands to a pipeline. Like Redisson, the client by
+// default waits for all replicas, but accepts one acknowledgement (wire-protocol.md §12).
 func (p plan) commands(b rueidis.Builder, to []rueidis.Completed) []rueidis.Completed {
 	wait := func(n int, d time.Duration) rueidis.Completed {
 		return b.Wait().Numreplicas(int64(n)).Timeout(d.Milliseconds()).Build().ToPipe()
 	}
-	left := p.within
-	if p.all > p.least {
-		to, left = append(to, wait(p.all, min(left, p.briefly))), left-p.briefly
+	left := p.fullTimeout
+	if p.wanted > p.needed {
+		to, left = append(to, wait(p.wanted, min(left, p.briefTimeout))), left-p.briefTimeout
 	}
-	if p.least > 0 && left > 0 {
-		to = append(to, wait(p.least, left))
+	if p.needed > 0 && left > 0 {
+		to = append(to, wait(p.needed, left))
 	}
 	switch {
 	case p.stats: // before Redis 7, INFO takes no list of sections
@@ -135,7 +146,8 @@ func (p plan) commands(b rueidis.Builder, to []rueidis.Completed) []rueidis.Comp
 	return to
 }
 
-// acks takes the answers to the commands, and returns how many servers have all that was written.
+// acks returns how many servers have acknowledged the batch, given the replies to the plan's
+// commands.
 func (p plan) acks(replies []rueidis.RedisResult) (have int, err error) {
 	if p.info {
 		replies = replies[:len(replies)-1]
@@ -150,8 +162,8 @@ func (p plan) acks(replies []rueidis.RedisResult) (have int, err error) {
 	return have, nil
 }
 
-// readAcks takes the answers to a plan's commands, and returns why the writes before them do not
-// count, or not yet.
+// readAcks evaluates the replies to a plan's commands. It returns the state of the guarded writes,
+// and an error if the batch's writes are not confirmed, or not yet.
 func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*commit) (ackState, error) {
 	if p == (plan{}) {
 		return ackUnknown, nil
@@ -162,15 +174,16 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 			return m.waitFailed(err)
 		}
 		writtenBy := time.Now()
-		if acks < p.least {
-			writtenBy = writtenBy.Add(-p.within)
+		if acks < p.needed {
+			writtenBy = writtenBy.Add(-p.fullTimeout)
 		}
-		if err := m.relist(p, replies, acks); err != nil {
+		if err := m.refreshList(p, replies, acks); err != nil {
 			return masterGone, &unreplicatedError{why: "INFO failed: " + err.Error()}
 		}
-		// A replica has not had its time if it has just begun to follow, or a bystander was quicker.
+		// Wait once more if WAIT returned too early for a replica. That happens if the replica has
+		// just connected, or if an unpromotable replica acknowledged first.
 		if again && m.lacksCopy(p, acks) {
-			if next := m.plan(p.within == m.cfg.SlavesSyncTimeout); next.all > max(p.all, acks) || next.least > max(p.least, acks) {
+			if next := m.plan(p.fullTimeout == m.cfg.SlavesSyncTimeout); next.wanted > max(p.wanted, acks) || next.needed > max(p.needed, acks) {
 				b := m.sender.conn.B() // without the PING, a long WAIT would look like a dead connection
 				p, replies = next, m.exchange(next.commands(b, []rueidis.Completed{b.Ping().Build()}))[1:]
 				continue
@@ -180,92 +193,97 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 	}
 }
 
-// readIdleWait is readAcks for a batch that has written nothing, as when each lock was busy. Its
-// WAIT proves nothing. But if that has run out, the next one must not wait for the same replica.
+// readIdleWait is like readAcks, for a batch that has written nothing, as when each lock was busy.
+// Such a batch's WAIT confirms nothing. But if the WAIT has timed out, readIdleWait refreshes the
+// replica list, so that the next batch does not wait for the same replica.
 func (m *Master) readIdleWait(p plan, replies []rueidis.RedisResult) ackState {
 	acks, err := p.acks(replies)
 	if err != nil {
 		state, _ := m.waitFailed(err)
 		return state
 	}
-	if acks < p.all && m.relist(p, replies, 0) != nil {
+	if acks < p.wanted && m.refreshList(p, replies, 0) != nil {
 		return masterGone
 	}
 	return ackUnknown
 }
 
-// relist takes the master's list of replicas, and asks for it if WAIT's answer is a surprise.
-func (m *Master) relist(p plan, replies []rueidis.RedisResult, acks int) error {
+// refreshList updates the replica list from the batch's INFO. If the batch had no INFO, and WAIT
+// has returned an unexpected count, refreshList sends INFO now.
+func (m *Master) refreshList(p plan, replies []rueidis.RedisResult, acks int) error {
 	var info rueidis.RedisResult
 	switch {
 	case p.info:
 		info = replies[len(replies)-1]
-	case acks != p.all:
+	case acks != p.wanted:
 		p = plan{stats: true}
-		info = m.askInfo(p)
+		info = m.queryInfo(p)
 	default:
 		return nil
 	}
 	if p.stats && lacksReplication(info) {
-		info = m.askInfo(plan{info: true})
+		info = m.queryInfo(plan{info: true})
 	}
 	return m.readInfo(info, acks)
 }
 
-// lacksReplication says whether INFO was answered without that section. An ACL or a proxy may give
-// it only to those who ask for it by name.
+// lacksReplication reports whether INFO was refused, or its reply lacks the replication section. An
+// ACL or a proxy may allow that section only when it is requested by name.
 func lacksReplication(info rueidis.RedisResult) bool {
 	text, err := info.ToString()
 	return reply.Of(err).Is() || err == nil && layout.Info(text).Field("role") == ""
 }
 
-// lacksCopy says whether a replica that answers the master has not acknowledged, and notes what
-// that means for the next plan.
+// lacksCopy reports whether a responsive replica has not acknowledged the batch. It also adjusts
+// how many acknowledgements the next plan waits for.
 func (m *Master) lacksCopy(p plan, acks int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t, s := &m.tracker, &m.sender
 	copies := t.copiesAmong(acks)
 	switch {
-	case acks < p.all:
-		s.tryAfter, s.quicker = time.Now().Add(recountNone), min(s.quicker, acks-min(acks, copies))
-	case copies < t.answering && acks > copies:
-		s.quicker = len(t.bystanders)
+	case acks < p.wanted:
+		s.tryAfter, s.extraAcks = time.Now().Add(emptyListTTL), min(s.extraAcks, acks-min(acks, copies))
+	case copies < t.responsive && acks > copies:
+		s.extraAcks = len(t.unpromotable)
 	}
-	return copies < t.answering
+	return copies < t.responsive
 }
 
+// judgeBatch passes a batch's acknowledgements to the tracker. It returns the state of the guarded
+// writes, and an error if the batch's writes are not confirmed.
 func (m *Master) judgeBatch(writtenBy time.Time, acks int, written []*commit) (ackState, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	defer m.announceLocked()
+	defer m.wakeWritesLocked()
 	t, now := &m.tracker, time.Now()
 	if t.info.Demoted {
 		m.sender.listUntil = time.Time{}
 		return masterGone, errFailover
 	}
-	t.acknowledged(now, writtenBy, acks)
+	t.noteAcks(now, writtenBy, acks)
 	if t.isComplete() {
-		m.inquiry.recovered = true
+		m.rounds.recovered = true
 	}
 	for _, job := range written {
-		job.waited = true
+		job.acksKnown = true
 	}
 	s, err := m.verdictLocked(now, write{})
-	// The dummy write after a round must not begin the next round, or an idle client would ask for
-	// ever.
-	if s < complete && (len(written) > 1 || !written[0].unawaited || t.copies > 0 && len(m.unacked.list) > 0) {
+	// judgeLocked can start a round. The dummy write that follows a round must not start the next
+	// round by itself, or an idle client would poll forever.
+	if s < complete && (len(written) > 1 || !written[0].background || t.copies > 0 && len(m.unacked.list) > 0) {
 		s, err = m.judgeLocked(write{})
 	}
 	switch {
 	case s == replaced:
-		return ackUnknown, m.concluded(err)
+		return ackUnknown, m.noteVerdict(err)
 	case !t.enoughCopies(now):
-		if acks > t.copies { // a bystander can be a replica at an address that no scan has seen yet
+		// A server that seems unpromotable may be a replica whose address no scan has seen yet.
+		if acks > t.copies {
 			m.deployment.RequestRefresh()
 		}
-		least := max(t.demanded, 1)
-		return ackUnknown, tooFew(t.copies, max(t.linked, least), least, m.cfg.SlavesSyncTimeout)
+		least := max(t.required, 1)
+		return ackUnknown, tooFewAcks(t.copies, max(t.linked, least), least, m.cfg.SlavesSyncTimeout)
 	case err != nil || t.copies == 0:
 		return ackUnknown, err
 	default:
@@ -273,26 +291,26 @@ func (m *Master) judgeBatch(writtenBy time.Time, acks int, written []*commit) (a
 	}
 }
 
-func (m *Master) askInfo(p plan) rueidis.RedisResult {
+func (m *Master) queryInfo(p plan) rueidis.RedisResult {
 	return m.exchange(p.commands(m.sender.conn.B(), nil))[0]
 }
 
-// listReplicas asks for the list of replicas when that is unknown, or was asked long ago. Where
-// the next batch is followed by INFO anyway, an old list is good enough.
+// listReplicas reads the replica list if it is unknown or has expired. An expired list is good
+// enough if the next batch ends with INFO anyway. Every error is a [conn.NotSentError].
 func (m *Master) listReplicas() error {
-	if m.NeedsNoWait() { // Survey has found that out while the batch was queued
+	if m.NeedsNoWait() { // Survey can have found this out while the batch was queued
 		return nil
 	}
 	if time.Now().Before(m.sender.listUntil) {
 		return nil
 	}
 	m.mu.Lock()
-	withBatch := m.tracker.demanded > 0 || m.tracker.listComesWithWrites()
+	withBatch := m.tracker.required > 0 || m.tracker.listComesWithWrites()
 	m.mu.Unlock()
 	if withBatch && !m.sender.listUntil.IsZero() {
 		return nil
 	}
-	err := m.readInfo(m.askInfo(plan{info: true}), 0)
+	err := m.readInfo(m.queryInfo(plan{info: true}), 0)
 	switch {
 	case err == nil:
 		return nil
@@ -303,79 +321,80 @@ func (m *Master) listReplicas() error {
 	}
 }
 
-// readInfo takes the answer to INFO. A refusal for good is no error.
+// readInfo passes the reply to INFO to the tracker, and sets when the replica list expires. It
+// returns nil if the server refuses INFO permanently, because locks then work without the list.
 func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	text, err := result.ToString()
-	membership, lasts := m.deployment.Membership(), recount
+	membership, ttl := m.deployment.Membership(), listTTL
 	info := layout.ReadReplication(text)
-	switch answer := reply.Of(err); {
-	case answer.Is() && !answer.Temporary():
-		if m.tracker.demanded == 0 {
-			m.refused("INFO", answer)
+	switch refusal := reply.Of(err); {
+	case refusal.Is() && !refusal.Temporary():
+		if m.tracker.required == 0 {
+			m.noteRefusal("INFO", refusal)
 			return nil
 		}
-		info, lasts = layout.Presume(membership.Peers), askRefusedAgain
+		info, ttl = layout.Presume(membership.Peers), retryRefusedAfter
 	case err != nil:
 		return err
 	case len(info.Replicas) == 0:
-		lasts = recountNone
+		ttl = emptyListTTL
 	}
 	if s, now := &m.sender, time.Now(); !now.Before(s.listUntil) || len(info.Replicas) == 0 {
-		s.listUntil, s.quicker = now.Add(lasts), 0
+		s.listUntil, s.extraAcks = now.Add(ttl), 0
 	}
 	if len(info.Replicas) > 0 || info.Backlog {
 		m.hadReplicas.Store(true)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tracker.scanned(membership)
+	m.tracker.noteMembership(membership)
 	if m.tracker.noteMissing(time.Now(), info) || info.Demoted && !m.tracker.info.Demoted {
 		m.deployment.RequestRefresh()
 	}
-	m.tracker.counted(info, acks)
+	m.tracker.noteInfo(info, acks)
 	if m.tracker.isAlone() && !membership.Replaced {
-		m.noWait(recountNone)
+		m.skipWaitFor(emptyListTTL)
 	}
 	return nil
 }
 
-// waitFailed is readAcks for a WAIT that has no number as its answer.
-func (m *Master) waitFailed(err error) (state ackState, missing error) {
-	answer := reply.Of(err)
+// waitFailed returns the result of readAcks for a WAIT that has failed with err.
+func (m *Master) waitFailed(err error) (state ackState, ackErr error) {
+	refusal := reply.Of(err)
 	switch {
-	case !answer.Is():
+	case !refusal.Is():
 		return masterGone, &unreplicatedError{why: "WAIT failed: " + err.Error()}
-	case answer.Temporary():
-		return masterGone, fmt.Errorf("%w: %v", errDemoted, err) //nolint:errorlint // it is no refusal of the acquisition
+	case refusal.Temporary():
+		return masterGone, fmt.Errorf("%w: %v", errDemoted, err) //nolint:errorlint // the server refused WAIT, not the acquisition
 	}
-	m.refused("WAIT", answer)
-	if m.tracker.demanded > 0 {
+	m.noteRefusal("WAIT", refusal)
+	if m.tracker.required > 0 {
 		return ackUnknown, fmt.Errorf("%w: the server refuses WAIT, so that no replica can be asked; "+
-			"use SyncedSlavesOff to go without: %s", ErrNotReplicated, answer.Text)
+			"use SyncedSlavesOff to go without: %s", ErrNotReplicated, refusal.Text)
 	}
 	return ackUnknown, nil
 }
 
-// refused lets grants go without the replicas, which can't be asked: for a minute if the user may
-// not run the command now, and otherwise for good. Proxies and services have many words for a
-// command that they do not know.
-func (m *Master) refused(command string, answer reply.Reply) {
+// noteRefusal logs once that the server refuses WAIT or INFO, and lets grants skip the wait for
+// replicas. After an ACL error, they skip the wait for a minute. Any other error counts as
+// permanent, because proxies and cloud services report an unknown command in many different ways.
+func (m *Master) noteRefusal(command string, refusal reply.Reply) {
 	if !m.sender.warned {
 		m.sender.warned = true
 		m.log.Warn("the server refuses "+command+", which asks for its replicas: locks work without waiting for them, "+
-			"and a failover can lose them", "server", m.server.Address(), "answer", answer.Text)
+			"and a failover can lose them", "server", m.server.Address(), "answer", refusal.Text)
 	}
-	if answer.Kind == reply.Forbidden {
-		m.noWait(askRefusedAgain)
+	if refusal.Kind == reply.Forbidden {
+		m.skipWaitFor(retryRefusedAfter)
 	} else {
-		m.noWait(forGood)
+		m.skipWaitFor(forever)
 	}
 }
 
-// noWait lets grants go over the connection for requests for a while. Where a number of replicas is
-// demanded, they can't.
-func (m *Master) noWait(d time.Duration) {
-	if m.tracker.demanded == 0 {
+// skipWaitFor lets grants skip WAIT and use the shared connection for the time d. It does nothing
+// if SyncedSlavesAtLeast requires acknowledgements.
+func (m *Master) skipWaitFor(d time.Duration) {
+	if m.tracker.required == 0 {
 		until := time.Now().Add(d)
 		m.noWaitUntil.Store(&until)
 	}

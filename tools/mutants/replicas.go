@@ -21,7 +21,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a WAIT without a write shows a silent one", "internal/replication/wait.go",
-		"acks < p.all && m.relist", "!OUT && acks < p.all && m.relist",
+		"acks < p.wanted && m.refreshList", "!OUT && acks < p.wanted && m.refreshList",
 	},
 	{
 		"replicas: a scan asks failed servers again", "internal/topology/gather.go",
@@ -45,7 +45,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: an earlier WAIT confirms no renewal", "internal/replication/tracker.go",
-		"case w.unanswered == nil", "case (OUT || w.unanswered == nil)",
+		"case w.pendingWait == nil", "case (OUT || w.pendingWait == nil)",
 	},
 	{
 		"replicas: a renewal without a WAIT needs newer votes", "internal/replication/tracker.go",
@@ -53,15 +53,15 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a short lease waits for no ping", "internal/replication/tracker.go",
-		"!w.leaseEnds.IsZero() {\n\t\td.since", "!OUT && !w.leaseEnds.IsZero() {\n\t\td.since",
+		"!w.leaseEnds.IsZero() {\n\t\tcutoff.since", "!OUT && !w.leaseEnds.IsZero() {\n\t\tcutoff.since",
 	},
 	{
 		"replicas: a doubt needs a new round of questions", "internal/replication/tracker.go",
-		"last.number < d.round", "!OUT && last.number < d.round",
+		"last.number < cutoff.round", "!OUT && last.number < cutoff.round",
 	},
 	{
 		"replicas: a round grows old", "internal/replication/tracker.go",
-		"now.Sub(last.began) >= roundLasts", "!OUT && now.Sub(last.began) >= roundLasts",
+		"now.Sub(last.began) >= roundValidity", "!OUT && now.Sub(last.began) >= roundValidity",
 	},
 	{
 		"replicas: a stall of the client is no silence of a server", "internal/replication/queries.go",
@@ -77,11 +77,11 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: nobody is late in a new doubt", "internal/replication/rounds.go",
-		"newDoubt || in.recovered", "newDoubt && !OUT || in.recovered",
+		"newCutoff || r.recovered", "newCutoff && !OUT || r.recovered",
 	},
 	{
 		"replicas: a shared vote is from after the doubt began", "internal/replication/rounds.go",
-		"if !predatesDoubt", "if OUT || !predatesDoubt",
+		"if !predatesCutoff", "if OUT || !predatesCutoff",
 	},
 	{
 		"replicas: a shared vote is checked when a voter withdraws", "internal/replication/rounds.go",
@@ -97,7 +97,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a shared poll is not enough for a renewal without a WAIT", "internal/replication/rounds.go",
-		"case in.renewal.round == t.begun", "case !OUT && in.renewal.round == t.begun",
+		"case r.renewal.round == t.roundsBegun", "case !OUT && r.renewal.round == t.roundsBegun",
 	},
 	{
 		"replicas: a shared poll does not count dead voters", "internal/replication/poller.go",
@@ -121,7 +121,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a vote grows old", "internal/replication/tracker.go",
-		"since = later(since, now.Add(-backingLasts))", "if !OUT {\nsince = later(since, now.Add(-backingLasts))\n}",
+		"since = later(since, now.Add(-voteValidity))", "if !OUT {\nsince = later(since, now.Add(-voteValidity))\n}",
 	},
 	{
 		"replicas: a voter speaks for those that it hears", "internal/replication/tracker.go",
@@ -141,15 +141,15 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one that nobody names was taken out", "internal/replication/tracker.go",
-		"< named {", "< named || OUT && !p.promoted.IsZero() {",
+		"< grace {", "< grace || OUT && !p.promoted.IsZero() {",
 	},
 	{
 		"replicas: a long Timeout costs no hold when one is taken out", "internal/replication/tracker.go",
-		"named = min(named, 2*backingLasts)", "if !OUT {\nnamed = min(named, 2*backingLasts)\n}",
+		"grace = min(grace, 2*voteValidity)", "if !OUT {\ngrace = min(grace, 2*voteValidity)\n}",
 	},
 	{
 		"replicas: the report of a failover grows old", "internal/replication/tracker.go",
-		"now.Sub(v.asked) < backingLasts", "(OUT || now.Sub(v.asked) < backingLasts)",
+		"now.Sub(v.queried) < voteValidity", "(OUT || now.Sub(v.queried) < voteValidity)",
 	},
 	{
 		"replicas: one can come and go between two counts", "internal/replication/tracker.go",
@@ -157,11 +157,11 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: the demanded number is needed", "internal/replication/tracker.go",
-		"t.acks >= t.demanded", "OUT || t.acks >= t.demanded",
+		"t.acks >= t.required", "OUT || t.acks >= t.required",
 	},
 	{
 		"replicas: a grant needs one that is there", "internal/replication/tracker.go",
-		"t.there > 0:", "!OUT && t.there > 0:",
+		"t.fresh > 0:", "!OUT && t.fresh > 0:",
 	},
 	{
 		"replicas: without voters a silent one is waited for", "internal/replication/tracker.go",
@@ -169,7 +169,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one without a lag is waited for", "internal/replication/tracker.go",
-		"t.unknown == 0", "OUT || t.unknown == 0",
+		"t.lagUnknown == 0", "OUT || t.lagUnknown == 0",
 	},
 	{
 		"replicas: without voters a dropped one is waited for", "internal/replication/tracker.go",
@@ -177,19 +177,19 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a renewal waits for no whole round", "internal/replication/tracker.go",
-		"t.hurried\n", "map[bool]round{false: t.hurried, true: t.ended}[OUT]\n",
+		"t.renewalRound\n", "map[bool]round{false: t.renewalRound, true: t.grantRound}[OUT]\n",
 	},
 	{
 		"replicas: bystanders alone need no voter", "internal/replication/tracker.go",
-		"|| onlyBystanders", "|| !OUT && onlyBystanders",
+		"|| onlyUnpromotable", "|| !OUT && onlyUnpromotable",
 	},
 	{
 		"replicas: a bystander stands in for no demanded one", "internal/replication/tracker.go",
-		"t.copies >= min(t.demanded, max(t.expected, min(len(t.former), 1)))", "(OUT || t.copies >= min(t.demanded, max(t.expected, min(len(t.former), 1))))",
+		"t.copies >= min(t.required, max(t.expected, min(len(t.forgotten), 1)))", "(OUT || t.copies >= min(t.required, max(t.expected, min(len(t.forgotten), 1))))",
 	},
 	{
 		"replicas: each further missing one is a new doubt", "internal/replication/tracker_inputs.go",
-		"t.copies < t.hoped", "!OUT && t.copies < t.hoped",
+		"t.copies < t.expectedCopies", "!OUT && t.copies < t.expectedCopies",
 	},
 	{
 		"replicas: one that returns hides no missing one", "internal/replication/tracker_inputs.go",
@@ -201,7 +201,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one that is back can go missing again", "internal/replication/tracker_inputs.go",
-		"t.hoped = max(t.hoped, t.linked)", "if !OUT {\nt.hoped = max(t.hoped, t.linked)\n}",
+		"t.expectedCopies = max(t.expectedCopies, t.linked)", "if !OUT {\nt.expectedCopies = max(t.expectedCopies, t.linked)\n}",
 	},
 	{
 		"replicas: a master with other data begins anew", "internal/replication/tracker_inputs.go",
@@ -237,7 +237,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a bystander's acknowledgement is no copy", "internal/replication/replicas.go",
-		"if len(c.bystanders) == 0", "if OUT || len(c.bystanders) == 0",
+		"if len(c.unpromotable) == 0", "if OUT || len(c.unpromotable) == 0",
 	},
 	{
 		"replicas: one that loads is not there", "internal/replication/replicas.go",
@@ -261,7 +261,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a release stays guarded while one may be the master", "internal/replication/wait.go",
-		"case s == replaced:", "case s == replaced && OUT:\nreturn acked, m.concluded(err)\ncase s == replaced:",
+		"case s == replaced:", "case s == replaced && OUT:\nreturn acked, m.noteVerdict(err)\ncase s == replaced:",
 	},
 	{
 		"replicas: a renewal needs the demanded number", "internal/replication/master.go",
@@ -317,11 +317,11 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one that has restarted and joined is a successor", "internal/replication/missing.go",
-		"well >= max(r.size, 1)", "well >= max(r.size, 1) && (!OUT || r.size == 0)",
+		"healthy >= max(r.size, 1)", "healthy >= max(r.size, 1) && (!OUT || r.size == 0)",
 	},
 	{
 		"replicas: a forgotten one completes no list", "internal/replication/missing.go",
-		"newly && forgotten {", "(OUT || newly) && forgotten {",
+		"newLoss && forgotten {", "(OUT || newLoss) && forgotten {",
 	},
 	{
 		"replicas: a broken connection is no dead master", "internal/layout/identity.go",

@@ -286,7 +286,7 @@ var rules = []rule{
 	},
 	{
 		"planned work: a queued request leaves a master that was replaced", "internal/replication/queue.go",
-		"now == job.named || now == m", "OUT || now == job.named || now == m",
+		"now == job.routedTo || now == m", "OUT || now == job.routedTo || now == m",
 	},
 	{
 		"planned work: a single attempt asks for the layout before it fails", "internal/topology/send.go",
@@ -518,7 +518,7 @@ var rules = []rule{
 	},
 	{
 		"one address: WAIT shows a silent replica", "internal/replication/missing.go",
-		"lately := t.hasHiddenReplicas()", "lately := !OUT && t.hasHiddenReplicas()",
+		"recentLoss := t.hasHiddenReplicas()", "recentLoss := !OUT && t.hasHiddenReplicas()",
 	},
 	{
 		"one address: the predecessor is refused", "internal/layout/identity.go",
