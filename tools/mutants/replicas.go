@@ -8,7 +8,7 @@ const ofReplicas = "replicas: "
 
 var replicaRules = []rule{
 	{
-		"replicas: one without data gets no scripts", "internal/conn/replica.go",
+		"replicas: one without data gets no scripts", "internal/conn/withhold.go",
 		"if key == nil ||", "if OUT || key == nil ||",
 	},
 	{
@@ -16,11 +16,11 @@ var replicaRules = []rule{
 		"t.info.Syncs != before.Syncs", "!OUT && t.info.Syncs != before.Syncs",
 	},
 	{
-		"replicas: one that its master suspects has no alias", "internal/replication/replicas.go",
+		"replicas: one that its master suspects has no alias", "internal/replication/replica_set.go",
 		"|| p.CutOff", "|| p.CutOff && !OUT",
 	},
 	{
-		"replicas: a WAIT without a write shows a silent one", "internal/replication/wait.go",
+		"replicas: a WAIT without a write shows a silent one", "internal/replication/acks.go",
 		"acks < p.wanted && m.refreshList", "!OUT && acks < p.wanted && m.refreshList",
 	},
 	{
@@ -220,39 +220,39 @@ var replicaRules = []rule{
 		"t.forget()", "if !OUT {\nt.forget()\n}",
 	},
 	{
-		"replicas: a forgotten one that a voter reaches is expected", "internal/replication/replicas.go",
+		"replicas: a forgotten one that a voter reaches is expected", "internal/replication/replica_set.go",
 		"!p.Down || c.seen[address]", "!OUT && !p.Down || c.seen[address]",
 	},
 	{
-		"replicas: those that only the voters know are expected", "internal/replication/replicas.go",
+		"replicas: those that only the voters know are expected", "internal/replication/replica_set.go",
 		"!c.seen[p.Announced] && !c.mayHaveAlias(p)", "!OUT && !c.seen[p.Announced] && !c.mayHaveAlias(p)",
 	},
 	{
-		"replicas: priority 0 is not waited for", "internal/replication/replicas.go",
+		"replicas: priority 0 is not waited for", "internal/replication/replica_set.go",
 		"case p.NeverPromoted,", "case !OUT && p.NeverPromoted,",
 	},
 	{
-		"replicas: a backup is none", "internal/replication/replicas.go",
+		"replicas: a backup is none", "internal/replication/replica_set.go",
 		"onlyNodes && !known", "!OUT && onlyNodes && !known",
 	},
 	{
-		"replicas: a bystander's acknowledgement is no copy", "internal/replication/replicas.go",
+		"replicas: a bystander's acknowledgement is no copy", "internal/replication/replica_set.go",
 		"if len(c.unpromotable) == 0", "if OUT || len(c.unpromotable) == 0",
 	},
 	{
-		"replicas: one that loads is not there", "internal/replication/replicas.go",
+		"replicas: one that loads is not there", "internal/replication/replica_set.go",
 		"r.Offset == 0 && !c.noOffsets", "!OUT && r.Offset == 0 && !c.noOffsets",
 	},
 	{
-		"replicas: one that returns stands in for no other", "internal/replication/wait.go",
+		"replicas: one that returns stands in for no other", "internal/replication/acks.go",
 		"&& !away", "&& (OUT || !away)",
 	},
 	{
-		"replicas: without voters the master says who has a write", "internal/replication/wait.go",
+		"replicas: without voters the master says who has a write", "internal/replication/acks.go",
 		"if t.membership.Size == 0 &&", "if !OUT && t.membership.Size == 0 &&",
 	},
 	{
-		"replicas: a refused list is not asked for with each write", "internal/replication/wait.go",
+		"replicas: a refused list is not asked for with each write", "internal/replication/acks.go",
 		"!t.info.Presumed", "(OUT || !t.info.Presumed)",
 	},
 	{
@@ -260,7 +260,7 @@ var replicaRules = []rule{
 		"!t.knowsOfPromotion(now, w)", "(OUT || !t.knowsOfPromotion(now, w))",
 	},
 	{
-		"replicas: a release stays guarded while one may be the master", "internal/replication/wait.go",
+		"replicas: a release stays guarded while one may be the master", "internal/replication/acks.go",
 		"case s == replaced:", "case s == replaced && OUT:\nreturn acked, m.noteVerdict(err)\ncase s == replaced:",
 	},
 	{
@@ -316,11 +316,11 @@ var replicaRules = []rule{
 		"e.staleCopy() || (e.ReplicaList", "!OUT && e.staleCopy() || (e.ReplicaList",
 	},
 	{
-		"replicas: one that has restarted and joined is a successor", "internal/replication/missing.go",
+		"replicas: one that has restarted and joined is a successor", "internal/replication/missing_replicas.go",
 		"healthy >= max(r.size, 1)", "healthy >= max(r.size, 1) && (!OUT || r.size == 0)",
 	},
 	{
-		"replicas: a forgotten one completes no list", "internal/replication/missing.go",
+		"replicas: a forgotten one completes no list", "internal/replication/missing_replicas.go",
 		"newLoss && forgotten {", "(OUT || newLoss) && forgotten {",
 	},
 	{

@@ -517,7 +517,7 @@ var rules = []rule{
 		"(t.waitsForMissing(now) ||", "(!OUT && t.waitsForMissing(now) ||",
 	},
 	{
-		"one address: WAIT shows a silent replica", "internal/replication/missing.go",
+		"one address: WAIT shows a silent replica", "internal/replication/missing_replicas.go",
 		"recentLoss := t.hasHiddenReplicas()", "recentLoss := !OUT && t.hasHiddenReplicas()",
 	},
 	{
