@@ -36,7 +36,7 @@
 // Until a majority has answered, the client waits for the others, but no longer than Timeout. When
 // two groups are equally large and name different masters, Open fails.
 //
-// What this can't see: until the follower has asked, a request can reach a stranger at the address
+// What this can't see: until the next scan, a request can reach a stranger at the address
 // of a master that has just died. A stranger at the address of the replicated master counts as that
 // master after a restart, and the sentinels judge in the same way.
 package layout

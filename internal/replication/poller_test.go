@@ -234,8 +234,9 @@ func TestRenewalsOfShortLeasesAtManyMastersDoNotDelayEachOther(t *testing.T) {
 				m := c.master()
 				for range 10 {
 					began := time.Now()
-					assert.NoError(t, m.Confirm(t.Context(), "key", lease, lease/2))
-					assert.Less(t, time.Since(began), lease/3)
+					if assert.NoError(t, m.Confirm(t.Context(), "key", lease, lease/2)) {
+						assert.Less(t, time.Since(began), lease/3)
+					}
 					time.Sleep(time.Until(began.Add(lease / 3)))
 				}
 			})

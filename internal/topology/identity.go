@@ -171,6 +171,13 @@ func (n *Node) judge(c rueidis.CommandClient, reached layout.Identity, why purpo
 	if verdict := e.Judge(); verdict == layout.Same || verdict == layout.Move && !known.Replica || current == nil {
 		return verdict
 	}
+	return n.judgeByQueries(e, c, current)
+}
+
+// judgeByQueries completes the facts in e with requests on the new connection c and on the node's
+// current connection, and returns the verdict.
+func (n *Node) judgeByQueries(e layout.Encounter, c rueidis.CommandClient, current *conn.Conn) layout.Verdict {
+	known, reached, balanced := e.Known, e.Met, e.Unasked
 	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout/2)
 	defer cancel()
 	fresh, err := n.identify(conn.AsUrgent(ctx), current) // the known server's role and replication ids may have changed

@@ -125,12 +125,7 @@ func (r *refresher) run() {
 		if t.life.Err() != nil {
 			return
 		}
-		switch {
-		case err != nil && lastErr == nil:
-			t.log.Warn("cannot find out where the masters are; asked again and again", "error", err)
-		case err == nil && lastErr != nil:
-			t.log.Info("found out again where the masters are")
-		}
+		r.logChange(lastErr, err)
 		lastErr = err
 		if changed {
 			delays.Reset()
@@ -141,6 +136,16 @@ func (r *refresher) run() {
 			next = min(next, delay)
 		}
 		timer.Reset(next)
+	}
+}
+
+// logChange logs when scans start to fail, and when they succeed again.
+func (r *refresher) logChange(lastErr, err error) {
+	switch {
+	case err != nil && lastErr == nil:
+		r.topology.log.Warn("cannot find out where the masters are; asked again and again", "error", err)
+	case err == nil && lastErr != nil:
+		r.topology.log.Info("found out again where the masters are")
 	}
 }
 
