@@ -2,7 +2,7 @@
 // that wait for a lock or for permits. The caller reports attempts, replies and messages, each with
 // its time, and the package computes when a waiter must try next. It does no I/O and has no mutex.
 //
-// The scripts in lua/waitlist keep the list itself, and docs/contributing/internals.md has
+// The scripts in lua/waitlist keep the list itself, and docs/contributing/turns.md explains
 // their rules. The list only delays attempts, and never decides who holds a lock. So a mistake in
 // this package costs time or order, but never mutual exclusion.
 //

@@ -50,7 +50,12 @@ nav:
       - contributing/packages.md
       - contributing/testing.md
       - contributing/promises.md
-      - contributing/internals.md
+      - contributing/failover.md
+      - contributing/masters.md
+      - contributing/replication.md
+      - contributing/turns.md
+      - contributing/overload.md
+      - contributing/rare-cases.md
       - contributing/wire-protocol.md
       - contributing/multi-locks.md
       - contributing/grouped-locks.md
