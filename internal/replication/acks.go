@@ -97,8 +97,8 @@ func (m *Master) timeoutsLocked(now time.Time, awaited bool) (briefTimeout, full
 	return briefTimeout, fullTimeout
 }
 
-// listComesWithWrites reports whether a master with voters has lost all its replicas. Each batch
-// then ends with INFO, which shows a replica's return without any further request.
+// listComesWithWrites reports whether each batch ends with INFO anyway, so that a replica's return
+// shows without a further request. That is so when a master with voters has lost all its replicas.
 func (t *tracker) listComesWithWrites() bool {
 	return t.membership.Size > 0 && len(t.info.Replicas) == 0 && !t.isAlone()
 }
@@ -110,8 +110,8 @@ func (t *tracker) willLackReplica(awaited int) bool { return !t.isComplete() || 
 // ackCountSuffices reports whether acks acknowledgements prove that all replicas have a write. If
 // not, INFO must show which replicas have it. A count can mislead in these cases:
 //
-//   - A peer that the master does not list under its known address may be disconnected. It can
-//     return while another replica is promoted, which leaves the count unchanged.
+//   - A peer that is missing from the replica list can reconnect just as another replica is
+//     promoted. WAIT then returns the same count, but from different replicas.
 //   - Without voters, the client does not learn of a new replica, whose acknowledgement would hide
 //     the promotion of a configured replica.
 //   - An acknowledgement can come from an unpromotable replica.

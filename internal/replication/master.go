@@ -123,9 +123,9 @@ func (m *Master) ConfirmAsGrant(ctx context.Context, key string) error {
 	return &unreplicatedError{why: err.Error()} // only the confirmation failed, not the writes
 }
 
-// Confirm is like ConfirmAsGrant, for renewals of a lease. By default, a renewal need not reach a
-// replica. So if WAIT is slow or can't be sent, the voters confirm the renewal, which then does not
-// wait behind grants. validity is how long the holds stay valid without this renewal, or 0 if a
+// Confirm waits until the renewal of a lease is confirmed. With SyncedSlavesAtLeast, it equals
+// ConfirmAsGrant. Otherwise no replica needs the renewal, so the voters decide if WAIT fails or is
+// slow. validity is how long the holds stay valid without this renewal, or 0 if a
 // caller is waiting for the result.
 func (m *Master) Confirm(ctx context.Context, key string, lease, validity time.Duration) error {
 	if m.NeedsNoWait() || m.cfg.CheckLockSyncedSlaves.Count() > 0 {

@@ -146,7 +146,7 @@ func (p *Poller) pollSome(m *Membership, unusable []string) poll {
 
 // noteWithdrawal records that a cluster's voter has stopped backing a master. The other voters may
 // have done so too, and their older votes would hide that. So the Poller queries all voters now,
-// and in each poll until no voter has withdrawn its vote for backingLasts.
+// and in each poll until no voter has withdrawn its vote for voteValidity.
 func (p *Poller) noteWithdrawal(m *Membership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

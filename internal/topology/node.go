@@ -45,8 +45,8 @@ type Node struct {
 	hubs    map[bool]*pubsub.Hub // created on first use; the key is true for sharded channels
 	closed  bool
 	process process
-	// pubSubLostAt is when each disconnected hub reported its lost connection. It has the keys of
-	// hubs.
+	// pubSubLostAt is when each disconnected hub reported its lost connection. The key is true for
+	// the sharded hub.
 	pubSubLostAt map[bool]time.Time
 }
 
