@@ -82,12 +82,12 @@ func TestClientNeedsUnder600KBForEachMaster(t *testing.T) {
 }
 
 func TestImportAllocatesUnderOneMegabyte(t *testing.T) {
-	program := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$") //nolint:gosec // this test's own program
+	program := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")
 	program.Env = append(os.Environ(), "GODEBUG=inittrace=1")
 	trace, err := program.CombinedOutput()
 	require.NoError(t, err)
 	total := 0
-	for _, line := range regexp.MustCompile(`init github.com/redlatch/redlatch(\S*) .* (\d+) bytes`).FindAllStringSubmatch(string(trace), -1) {
+	for _, line := range regexp.MustCompile(`init github\.com/redlatch/redlatch(\S*) .* (\d+) bytes`).FindAllStringSubmatch(string(trace), -1) {
 		if bytes, _ := strconv.Atoi(line[2]); !strings.Contains(line[1], "/test") {
 			total += bytes
 		}

@@ -117,7 +117,7 @@ func TestKnownPartitionsOfAWideClusterBreakNoRule(t *testing.T) {
 				})
 				t.Log(o.trace())
 				require.Empty(t, o.faults)
-				require.True(t, played.master == played.members[1], "the replica was promoted")
+				require.Equal(t, played.members[1].name, played.master.name, "the replica was promoted")
 				require.Positive(t, o.calls["locks"])
 				require.Positive(t, o.calls["locks on other shards"])
 			})
