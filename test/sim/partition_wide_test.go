@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -100,7 +101,7 @@ var widePartitions = map[string]func(s *site){
 // can refuse.
 func TestKnownPartitionsOfAWideClusterBreakNoRule(t *testing.T) {
 	for name, fault := range widePartitions {
-		for _, downAfter := range []time.Duration{2 * time.Second, 8 * time.Second} {
+		for _, downAfter := range size.Of([]time.Duration{8 * time.Second}, []time.Duration{2 * time.Second, 8 * time.Second}) {
 			t.Run(fmt.Sprint(name, "/", downAfter), func(t *testing.T) {
 				sh := shape{
 					mode: config.ModeCluster, voters: wide + 2, replicas: 1, clients: 1, oneSeed: true, spread: true,

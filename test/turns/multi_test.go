@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -87,6 +88,9 @@ func TestSingleCallersKeepTheirRateBesideBusyMultiLocks(t *testing.T) {
 			"Pauses":      func(w way) []service { return times(8, service{callers: 1, lock: w.withAccount, think: 40 * ms}) },
 			"Drawn":       func(w way) []service { return times(8, service{callers: 1, lock: w.drawing(2, 6)}) },
 		} {
+			if load == "Drawn" && size.Of(true, false) { // it needs the longest runs
+				continue
+			}
 			t.Run(who+"/"+load, func(t *testing.T) {
 				t.Parallel()
 				runs := length
