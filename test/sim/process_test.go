@@ -351,7 +351,8 @@ func (w *worker) options(ctx context.Context, l lock) (opts []redlatch.AcquireOp
 // documentation says.
 const returnWithin = 100 * time.Millisecond
 
-// leaveWithin is the most that a fair waiter may add to that, to leave its queue.
+// leaveWithin is the most that a fair waiter may add to that, to leave its queue. The waiter can
+// still get the lock with that request.
 const leaveWithin = time.Second
 
 // call makes a call that must return in time. A multi-lock may take longer: it gives back what it
@@ -367,7 +368,7 @@ func (w *worker) call(limit context.Context, name string, do func() error) error
 	}
 	allowed := returnWithin
 	w.set(func() {
-		if err != nil && w.waits == "order:fair" {
+		if w.waits == "order:fair" {
 			allowed += leaveWithin
 		}
 		if w.members != nil {
