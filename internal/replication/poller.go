@@ -133,6 +133,7 @@ func (p *Poller) pollSome(m *Membership, unusable []string) poll {
 	}
 	if time.Since(p.last.began) >= pollInterval {
 		p.last = p.startLocked(m, p.nextInRotationLocked(m), wait)
+		p.last.waits = p.queries.waits() // a voter that was skipped as busy may report a failover too
 	}
 	if len(unusable) > 0 {
 		if time.Since(p.shortUntil) > voteValidity {
@@ -151,7 +152,7 @@ func (p *Poller) noteWithdrawal(m *Membership) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Since(p.lastWithdrawal) >= voteValidity {
-		p.last = p.startLocked(m, p.idle(m.Voters, 0), replyWait(&p.cfg))
+		p.startLocked(m, p.idle(m.Voters, 0), replyWait(&p.cfg))
 	}
 	p.lastWithdrawal = time.Now()
 }

@@ -245,3 +245,23 @@ func TestRenewalsOfShortLeasesAtManyMastersDoNotDelayEachOther(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// Another master's withdrawn vote starts queries during this master's poll, or just before it.
+func TestGrantAwaitsTheQueriesThatAnotherMasterHasStarted(t *testing.T) {
+	t.Parallel()
+	for _, pollFirst := range []bool{true, false} {
+		onCluster(t, func(t *testing.T, c *cluster) {
+			c.membership.Size, c.membership.Voters = 3, c.membership.Voters[:3]
+			c.takes.Store(int64(40 * time.Millisecond))
+			m := c.master()
+			require.NoError(t, grant(m))
+			c.suspicious.Store(true)
+			time.Sleep(roundValidity)
+			if pollFirst {
+				c.poller.pollSome(&c.membership, nil)
+			}
+			c.poller.noteWithdrawal(&c.membership)
+			require.ErrorIs(t, grant(m), errUnbacked)
+		})
+	}
+}

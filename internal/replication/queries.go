@@ -86,6 +86,18 @@ func (q *querier) keepOnly(addresses []string) {
 	})
 }
 
+// waits returns the waitOver channels of the queries in flight.
+func (q *querier) waits() (all []<-chan struct{}) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, s := range q.servers {
+		if s.inFlight != nil && s.inFlight.waitOver != nil {
+			all = append(all, s.inFlight.waitOver)
+		}
+	}
+	return all
+}
+
 // start queries a server, and returns a channel that is closed when the wait for the reply is over.
 // A slow server gets briefWait in place of wait. If a query is in flight already, the new query is
 // sent after its reply, and is awaited only if that reply comes in time.
