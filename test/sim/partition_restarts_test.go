@@ -59,6 +59,9 @@ func (s *site) moveToStranger() {
 func (s *site) startProcess(n *node, c comeback) {
 	s.resetClients(n)
 	s.detachAll(n)
+	// A demoted master that restarts as a master continues its successor's history. While the address
+	// still leads there, clients take the successor for the older master, as two-owners.md admits.
+	passesForSuccessor := c.toldAfter > 0 && n.follows == s.master && !c.empty && s.front.isSticky() && s.frontLeadsTo(n)
 	if c.toldAfter > 0 {
 		s.loseRole(n, c.toldAfter)
 	}
@@ -75,7 +78,7 @@ func (s *site) startProcess(n *node, c comeback) {
 		s.counts["new processes"]++
 		for _, v := range s.services { // only a client that was there can pass the replicas on
 			maps.DeleteFunc(v.met, func(pair [2]string, _ bool) bool {
-				return pair[1] == n.address() || pair[0] == n.address() && (v.uses.node != n || n.follows != nil)
+				return pair[1] == n.address() || pair[0] == n.address() && (v.uses.node != n || n.follows != nil || passesForSuccessor)
 			})
 		}
 	})
