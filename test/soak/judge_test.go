@@ -107,6 +107,30 @@ func TestCallsInJavaExcuseOnlySoMuchWaiting(t *testing.T) {
 	require.Empty(t, run(20, 300).wrong)
 }
 
+func TestReaderMayWaitOnlyBesideALongReadAfterJavaGaveUp(t *testing.T) {
+	t.Parallel()
+	const lock, ms = "read-write", int64(time.Millisecond)
+	for name, test := range map[string]struct {
+		refusal  record
+		readEnds int64
+		wrong    int
+	}{
+		"Java gave up before":       {record{Worker: "java.1/0", Lock: lock, At: ms}, 990, 0},
+		"the read ended early":      {record{Worker: "java.1/0", Lock: lock, At: ms}, 500, 1},
+		"Java gave up afterwards":   {record{Worker: "java.1/0", Lock: lock, At: 1100 * ms}, 990, 1},
+		"Java gave up another lock": {record{Worker: "java.1/0", Lock: "plain", At: ms}, 990, 1},
+		"Java did not wait":         {record{Worker: "java.1/0", Lock: lock, At: ms, Once: true}, 990, 1},
+		"Go gave up":                {record{Worker: "go1.1/0", Lock: lock, At: ms}, 990, 1},
+	} {
+		records := inside("a", lock, 10, test.readEnds, 2000, 0, written)
+		records[0].Shared = true
+		test.refusal.What = refused
+		reader := record{What: entered, Worker: "b", Lock: lock, Shared: true, Call: 20 * ms, At: 1000 * ms, Until: 2000 * ms}
+		v := judge(pointers(append(records, test.refusal, reader)), 100*time.Millisecond)
+		require.Len(t, v.tooLong, test.wrong, name)
+	}
+}
+
 func TestVerdictNamesTheCausesOfExcusedOverlaps(t *testing.T) {
 	t.Parallel()
 	const ms = int64(time.Millisecond)

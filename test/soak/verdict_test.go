@@ -36,6 +36,7 @@ type verdict struct {
 
 	waiting map[string]map[string][]span // the long calls, by lock and process
 	stalls  map[string][]span            // the releases that took long, by process
+	gaveUp  map[string]int64             // when a wait in Java first ran out, by lock
 	passed  int                          // the most turns in which a process was passed over
 
 	tickets                       map[string]*journey
@@ -87,6 +88,7 @@ func judge(history iter.Seq[*record], lease time.Duration) *verdict {
 	v := &verdict{lease: int64(lease), at: span{math.MaxInt64, 0}, begins: make(map[string]usage), ends: make(map[string]usage)}
 	v.waiting, v.stalls = make(map[string]map[string][]span), make(map[string][]span)
 	v.tickets, v.excused = make(map[string]*journey), make(map[string]int)
+	v.gaveUp = make(map[string]int64)
 	b := newBook()
 	var exclusions []*record
 	for r := range history {
@@ -171,6 +173,9 @@ func (v *verdict) collect(r *record) {
 	case refused:
 		v.noteWait(r)
 		v.refused++
+		if inJava(r.Worker) && !r.Once {
+			v.gaveUp[r.Lock] = min(cmp.Or(v.gaveUp[r.Lock], r.At), r.At)
+		}
 	case measured:
 		began, known := v.begins[r.Worker]
 		if !known {
@@ -280,7 +285,7 @@ func (v *verdict) judgeWaits(name string, kind int, list []*section) {
 	case multi: // members are taken and given back again and again, in Java after half a lease
 		allowed, requests = v.lease, 40
 	}
-	faults := v.faultsOf(name)
+	faults := merge(append(v.faultsOf(name), v.longReadsAfterJavaGaveUp(name, list)...))
 	var waited []span
 	for _, w := range waits(list) {
 		if inJava(w.section.owner) {
@@ -320,6 +325,18 @@ func (v *verdict) faultsOf(name string) []span {
 		}
 	}
 	return merge(faults)
+}
+
+// longReadsAfterJavaGaveUp returns the reads during which new readers may wait. Redisson can stay
+// subscribed after a wait has run out, and passes for a waiting writer until the lock is free.
+func (v *verdict) longReadsAfterJavaGaveUp(name string, list []*section) (reads []span) {
+	since, gaveUp := v.gaveUp[name]
+	for _, s := range list {
+		if from := max(s.from, since); gaveUp && s.shared && s.left-from > v.lease/2 {
+			reads = append(reads, span{from, s.left})
+		}
+	}
+	return reads
 }
 
 // slowest is how long a release took in this time. A release waits for nobody, so it shows how long
