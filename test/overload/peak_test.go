@@ -54,7 +54,7 @@ func (p peak) judge(s *site) requests {
 	t := s.t
 	p.length = cmp.Or(p.length, s.shortestPeak())
 	s.relay.LimitScripts(int(2 * p.limit))
-	p.phases = []phase{{0.7 * p.limit, before}, {p.times * p.limit, p.length}, {0.7 * p.limit, 3*sec + p.work}}
+	p.phases = []phase{{0.7 * p.limit, before}, {p.times * p.limit, p.length}, {0.7 * p.limit, max(3*sec+p.work, p.within+sec)}}
 	all := s.offer(p.load)
 	end := before + p.length
 	share := all.finishedRate(before+p.length/2, end) / p.limit
@@ -202,7 +202,7 @@ func TestLongHoldsSurviveALongPeak(t *testing.T) {
 }
 
 // The releases of long work load the server after the peak, and the clients' shares depend on the
-// order of goroutines. So one of the runs may take longer to recover, by the time of the work.
+// order of goroutines. So one of the runs may take longer to recover.
 func TestLongWorkFinishesInAPeak(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Int32
@@ -212,8 +212,13 @@ func TestLongWorkFinishesInAPeak(t *testing.T) {
 			p := newPeak(2)
 			p.deadline, p.work, p.varies = 5*sec, 2*sec, true
 			p.length, p.least, p.seed = 14*sec, 0.85, n
-			p.within += p.work
-			if p.judge(prepare(single(t)).open(3)).lastFailure() > before+p.length+2*sec {
+			s := prepare(single(t)).open(3)
+			if s.shedding == config.ShedWhenSlow {
+				p.within += p.work
+			} else { // the default also serves the peak's late calls, up to their deadline
+				p.within += p.deadline
+			}
+			if p.judge(s).lastFailure() > before+p.length+2*sec {
 				slow.Add(1)
 			}
 		})
