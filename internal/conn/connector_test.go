@@ -158,7 +158,7 @@ func serverBy(t *testing.T, cfg config.Config, dial DialFunc) *Server {
 func serverAt(t *testing.T, address string, cfg config.Config) *Server {
 	cfg = settings(t, cfg)
 	s := serverBy(t, cfg, func(life context.Context, synchronous bool) (*Conn, error) {
-		return Dial(life, cfg, nil, Target{Network: "tcp", Address: address, Alone: synchronous})
+		return Dial(life, cfg, nil, Target{Network: "tcp", Address: address, Synchronous: synchronous})
 	})
 	t.Cleanup(s.Close)
 	return s

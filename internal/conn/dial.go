@@ -42,7 +42,7 @@ type Target struct {
 	Host             string // which IP address of the host name to dial; empty means any
 	TLS              *tls.Config
 	Sentinel         bool   // log in with the credentials for sentinels
-	Alone            bool   // the connection is synchronous: it carries one request at a time
+	Synchronous      bool   // the connection carries one request at a time
 	Reload           Reload // nil if the config never changes
 	Messages         Route  // chooses the host for Pub/Sub connections; nil means Host
 }
@@ -60,7 +60,7 @@ type Route interface {
 // ends, this connection and all later connections of its rueidis client are closed, even during a
 // handshake.
 func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) (*Conn, error) {
-	d := &dialer{network: to.Network, host: to.Host, messages: to.Messages, synchronous: to.Alone, life: life, custom: cfg.Dialer}
+	d := &dialer{network: to.Network, host: to.Host, messages: to.Messages, synchronous: to.Synchronous, life: life, custom: cfg.Dialer}
 	o := rueidis.ClientOption{
 		InitAddress:        []string{to.Address},
 		Username:           cfg.Username,
@@ -79,7 +79,7 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		ConnWriteTimeout: cfg.Timeout,
 		DialCtxFn:        d.dial,
 	}
-	if to.Alone {
+	if to.Synchronous {
 		o.RingScaleEachConn, o.BlockingPoolSize = smallRingScale, 1
 	}
 	if to.Sentinel {

@@ -27,8 +27,9 @@ func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.
 	pipeline := make([]rueidis.Completed, len(commands))
 	for i, words := range commands {
 		if command := link.B().Arbitrary(words...); link.borrowed {
-			// rueidis gives a blocking command a connection from its pool. So does Dedicate, but that
-			// ignores ctx, and its release sends commands that the documented ACL does not allow.
+			// rueidis gives a blocking command a connection from its pool. So does Dedicate, but
+			// that ignores ctx, and its release sends commands that the documented ACL does not
+			// allow.
 			pipeline[i] = command.Blocking()
 		} else {
 			pipeline[i] = command.Build()

@@ -29,8 +29,8 @@ type roundState struct {
 	pending []<-chan struct{}
 	// recovered is set if all replicas have acknowledged a write since the last round.
 	recovered bool
-	// renewal says how recent votes and rounds must be to confirm the latest renewal that has stopped
-	// waiting for the reply to WAIT.
+	// renewal says how recent votes and rounds must be to confirm the latest renewal that has
+	// stopped waiting for the reply to WAIT.
 	renewal evidenceCutoff
 	// cutoffRoundBegan is when the round with the number tracker.cutoff.round began.
 	cutoffRoundBegan time.Time

@@ -48,7 +48,8 @@ func TestRenewalWithoutAnAnswerToItsWaitNeedsNewerVotes(t *testing.T) {
 	tr, now := backedAtNoon(), noon.Add(time.Millisecond)
 	tr.noteInfo(listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 9}), 2)
 	tr.noteAcks(noon, noon, 2)
-	tr.renewalRound, tr.grantRound = tr.grantRound, round{} // a renewal does not wait for the whole round
+	// A renewal does not wait for the whole round.
+	tr.renewalRound, tr.grantRound = tr.grantRound, round{}
 	for lease, want := range map[time.Duration]state{time.Minute: unconfirmed, time.Second: backed} {
 		s, _ := tr.judge(now, write{leaseEnds: now.Add(lease), pendingWait: &evidenceCutoff{now, 1}})
 		require.Equal(t, want, s, lease)

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// recheckPeriod is how long checks of an address continue after the last check request, unless a
-	// check finds a healthy master. An address can switch to the new master long after a failover.
+	// recheckPeriod is how long checks of an address continue after the last check request, unless
+	// a check finds a healthy master. An address can switch to the new master long after a
+	// failover.
 	recheckPeriod = 5 * time.Minute
 	// checkTimeout is how long a check waits for a reply before the next check may begin.
 	checkTimeout = time.Second
@@ -97,7 +98,8 @@ func (m *addressMonitor) run() {
 func (m *addressMonitor) checkRegularly() {
 	t, address := m.node.topology, m.node.address
 	for conn.Sleep(t.life, checkInterval) {
-		_, _ = t.node(address, asDataServer).monitor.check(checkTimeout, forCheck) // check replaces the node if necessary
+		// check replaces the node if necessary.
+		_, _ = t.node(address, asDataServer).monitor.check(checkTimeout, forCheck)
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 // clusterDiscovery finds the masters of a Redis Cluster with CLUSTER NODES.
 type clusterDiscovery struct {
 	topology *Topology
-	// evidence is the result of all scans so far, or nil before the first scan. It is atomic because
-	// redirected requests and new connections also read it.
+	// evidence is the result of all scans so far, or nil before the first scan. It is atomic
+	// because redirected requests and new connections also read it.
 	evidence atomic.Pointer[layout.Evidence]
 	names    hostNameBook
 }
@@ -47,7 +47,8 @@ func (c *clusterDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 // these nodes do not confirm a layout.
 func (c *clusterDiscovery) querySampleFirst(ctx context.Context, scan *viewScan) (*layout.Evidence, error) {
 	if sample := scan.known.Sample(c.topology.seeds()); sample != nil {
-		brief, cancel := context.WithTimeout(ctx, c.topology.cfg.Timeout/2) // leaves time to query the seeds
+		// Leave time to query the seeds.
+		brief, cancel := context.WithTimeout(ctx, c.topology.cfg.Timeout/2)
 		defer cancel()
 		if next, err := scan.queryAt(brief, sample); err == nil {
 			return next, nil
@@ -116,8 +117,8 @@ func (c *clusterDiscovery) readView(text, at string) (layout.View, error) {
 		if byName[node.Name] {
 			node.Address, node.Unnamed = node.Name, false
 		}
-		// A node that reports no host already has the address that the client dialled, so that address
-		// must not be mapped again. resolveAddress treats redirects in the same way.
+		// A node that reports no host already has the address that the client dialled, so that
+		// address must not be mapped again. resolveAddress treats redirects in the same way.
 		if node.Address != "" && !node.Unnamed {
 			node.Address = c.topology.mapped(node.Address)
 		}

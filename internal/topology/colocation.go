@@ -135,8 +135,8 @@ func (n *Node) probeColocation() error {
 	keys := make([]string, colocationKeys)
 	deletes := make([]rueidis.Completed, len(keys))
 	for i := range keys {
-		// The random suffix avoids collisions between clients, and spreads the keys even if the proxy
-		// has a weak hash function.
+		// The random suffix avoids collisions between clients, and spreads the keys even if the
+		// proxy has a weak hash function.
 		keys[i] = probeKey(names(i) + "-" + strconv.FormatUint(rand.Uint64(), 36))
 		deletes[i] = link.B().Del().Key(keys[i]).Build()
 	}

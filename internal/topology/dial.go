@@ -160,7 +160,7 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d 
 	cfg := t.reload.Apply(t.cfg)
 	to := conn.Target{
 		Network: t.cfg.Servers.Addresses()[0].Network, Address: n.address, Host: host, Messages: n,
-		Sentinel: n.as == asSentinel, Alone: synchronous, TLS: cfg.TLS, Reload: t.reload,
+		Sentinel: n.as == asSentinel, Synchronous: synchronous, TLS: cfg.TLS, Reload: t.reload,
 	}
 	if to.Sentinel {
 		to.TLS = cfg.SentinelTLS
@@ -182,7 +182,8 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d 
 			return n.dialHost(life, host, synchronous)
 		}
 	}
-	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() { // INFO did not show the role
+	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() {
+		// INFO did not show the role.
 		d.identity.Replica = true
 	}
 	return d

@@ -31,7 +31,8 @@ func gather[T any](
 	retrying, end := context.WithCancel(ctx)
 	defer end()
 	queryNode := func(i int) {
-		v, err := query(context.Background(), nodes[i]) // ctx may belong to Open's caller, and must not be used after Open returns
+		// ctx may belong to Open's caller, and must not be used after Open returns.
+		v, err := query(context.Background(), nodes[i])
 		results <- result{i, v, err}
 	}
 	for i := range nodes {

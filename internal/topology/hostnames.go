@@ -118,7 +118,8 @@ func (t *Topology) acceptNames(c *tls.Config, address string) *tls.Config {
 	}
 	verifyAlso := c.VerifyConnection
 	c = c.Clone()
-	c.ServerName, c.InsecureSkipVerify = names[0], true // VerifyConnection below replaces the standard verification
+	// VerifyConnection below replaces the standard verification.
+	c.ServerName, c.InsecureSkipVerify = names[0], true
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := verify(state, c.RootCAs, append([]string{ip}, names...)); err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}

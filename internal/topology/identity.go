@@ -21,11 +21,11 @@ const infoTries = 3
 // process describes the server process that a node stands for. Node.mu guards it.
 type process struct {
 	layout.Identity
-	// bound is true once the node has accepted a connection for use, and not only for a check. Until
-	// then, Identity is zero or describes the server that the node expects.
+	// bound is true once the node has accepted a connection for use, and not only for a check.
+	// Until then, Identity is zero or describes the server that the node expects.
 	bound bool
-	// rivalSince is when a check first reached a rival master instead of this process. It is reset to
-	// zero when a new connection reaches this process.
+	// rivalSince is when a check first reached a rival master instead of this process. It is reset
+	// to zero when a new connection reaches this process.
 	rivalSince time.Time
 	// reachedOther is true if the latest new connection reached another server.
 	reachedOther bool
@@ -180,7 +180,8 @@ func (n *Node) judgeByQueries(e layout.Encounter, c rueidis.CommandClient, curre
 	known, reached, balanced := e.Known, e.Met, e.Unasked
 	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout/2)
 	defer cancel()
-	fresh, err := n.identify(conn.AsUrgent(ctx), current) // the known server's role and replication ids may have changed
+	// The known server's role and replication ids may have changed.
+	fresh, err := n.identify(conn.AsUrgent(ctx), current)
 	if e.Connected, e.Unasked = err == nil, balanced && conn.Broke(err); e.Connected {
 		e.Known, e.Known.Host = fresh, known.Host
 	}

@@ -14,7 +14,8 @@ const loadRetryDelay = 5 * time.Minute
 
 // loadSupport records which of ReadLoad's commands a server supports.
 type loadSupport struct {
-	replied                      bool      // INFO has worked, so a closed connection does not mean "unsupported"
+	// INFO has worked, so a closed connection does not mean "unsupported".
+	replied                      bool
 	skipInfoUntil, skipTimeUntil time.Time // INFO and TIME are not sent before these times
 }
 

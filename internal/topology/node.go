@@ -34,8 +34,8 @@ type Node struct {
 	replaced      chan struct{}  // closed when another node has replaced this node
 	work          sync.WaitGroup // the goroutines that close waits for
 
-	// These fields are set if the address has moved from a master to a replica. They keep the replica
-	// list of that master, and the replication id that its replicas had.
+	// These fields are set if the address has moved from a master to a replica. They keep the
+	// replica list of that master, and the replication id that its replicas had.
 	formerReplicas []layout.Replica
 	formerHistory  string
 

@@ -49,7 +49,8 @@ func Ping(ctx context.Context, t *Topology) error {
 			if conn.Broke(err) && ctx.Err() == nil {
 				err = t.ping(ctx, n)
 			}
-			if now := t.node(n.address, n.as); err != nil && now != n { // the node was replaced while connecting
+			if now := t.node(n.address, n.as); err != nil && now != n {
+				// The node was replaced while connecting.
 				n, err = now, t.ping(ctx, now)
 			}
 			if err = t.noteFailure(n, err); err != nil && !strings.Contains(err.Error(), n.address) {
@@ -84,7 +85,8 @@ func (t *Topology) probe(ctx context.Context, n *Node) error {
 	connecting.Go(func() { connectErr = t.connectForGrants(ctx, n) })
 	err := t.probeChannel(ctx, n, config.Prefixed(config.ChannelPrefix, name))
 	connecting.Wait()
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // not a failure: the dial continues until ConnectTimeout
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		// Not a failure: the dial continues until ConnectTimeout.
 		return err
 	}
 	return cmp.Or(err, connectErr)
@@ -210,7 +212,8 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 	for i := range keys {
 		keys[i] = probeKey(names(i))
 	}
-	try := func(keys ...string) error { // retries once, because a closed connection says nothing about slots
+	try := func(keys ...string) error {
+		// Retry once, because a closed connection says nothing about slots.
 		if err := n.renewNothing(ctx, keys...); !conn.ClosedByServer(err) {
 			return err
 		}

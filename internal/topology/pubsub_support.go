@@ -78,8 +78,8 @@ func (p *pubSubSupport) probeSharded(ctx context.Context, masters []*Node) {
 			p.shards[n] = *supported
 		}
 	}
-	// Keep the results of former masters until a current master has replied. With an empty p.shards,
-	// the next scan could wait for a full command timeout.
+	// Keep the results of former masters until a current master has replied. With an empty
+	// p.shards, the next scan could wait for a full command timeout.
 	if slices.ContainsFunc(masters, func(n *Node) bool { _, replied := p.shards[n]; return replied }) {
 		maps.DeleteFunc(p.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
 	}

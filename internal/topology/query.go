@@ -66,8 +66,8 @@ func retryIfBroken[T any](ctx context.Context, n *Node, query func(context.Conte
 	case conn.Broke(err):
 		return query(ctx, n)
 	case conn.ClosedByServer(err):
-		// After a failed dial, package conn refuses to dial again for as long as that dial took, even
-		// for an urgent request. Wait until that time is over.
+		// After a failed dial, package conn refuses to dial again for as long as that dial took,
+		// even for an urgent request. Wait until that time is over.
 		conn.Sleep(ctx, time.Since(began))
 		return query(conn.AsUrgent(ctx), n)
 	default:

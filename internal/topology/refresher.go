@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// minBackoff is the initial delay before a requested scan or address check. It limits the rate of
-	// queries, however many requests fail.
+	// minBackoff is the initial delay before a requested scan or address check. It limits the rate
+	// of queries, however many requests fail.
 	minBackoff = 50 * time.Millisecond
 	// maxBackoff caps the delay between scans after a failure, before a jitter of 50%. So it also
 	// bounds how late the client notices a new master.
 	maxBackoff = 400 * time.Millisecond
 	// fastScanPeriod is how long the refresher keeps scanning at short intervals after the last
-	// failed request. A failover takes a while, and waiters need the new master as soon as it exists.
+	// failed request. A failover takes a while, and waiters need the new master as soon as it
+	// exists.
 	fastScanPeriod = 20 * time.Second
 )
 

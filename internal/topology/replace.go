@@ -61,7 +61,8 @@ func (n *Node) isReplaced() bool {
 func (n *Node) inherit(old *Node, reached layout.Identity) {
 	switch known := old.Identity(); {
 	case !n.topology.Replicates(), !old.followsAddress():
-	case known.Replica && known.History == reached.History: // old is a replica of the reached server, which may have restarted
+	case known.Replica && known.History == reached.History:
+		// old is a replica of the reached server, which may have restarted.
 		n.Writes.InheritReplicas(old.formerReplicas, cmp.Or(old.formerHistory, known.History))
 	case known.Replica:
 		n.Writes.InheritReplicas(old.formerReplicas, known.History)

@@ -100,7 +100,8 @@ func Replicated(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Gr
 // Direct is the [Sender] that does not wait for replicas.
 func Direct[T any](ctx context.Context, to Route, call lua.Call[T]) (T, error) {
 	link, err := to.node.Server.Conn(ctx)
-	if err == nil && to.outdated(call.Keys[0]) { // connecting can take seconds, so the master may have changed
+	if err == nil && to.outdated(call.Keys[0]) {
+		// Connecting can take seconds, so the master may have changed.
 		err = to.node.Server.NotSent(replication.ErrRerouted)
 	}
 	if err != nil {
@@ -158,7 +159,8 @@ func (t *Topology) awaitOtherMaster(ctx context.Context, key string, oldMaster *
 // After MOVED it also requests a scan.
 func (t *Topology) redirectTarget(from *Node, err error) (n *Node, asking bool) {
 	r := reply.Of(err)
-	if t.discovery == nil || r.Address() == "" { // a single address must serve all slots, as probeSlots checks
+	if t.discovery == nil || r.Address() == "" {
+		// A single address must serve all slots, as probeSlots checks.
 		return nil, false
 	}
 	if r.Kind == reply.Moved {
@@ -224,10 +226,12 @@ func (t *Topology) noteFailure(n *Node, err error) error {
 	if r.LayoutChanged() {
 		t.RequestRefresh()
 	}
-	if r.Kind == reply.CrossSlot || r.Kind == reply.ScriptText { // the server's rules for scripts have changed since Probe
+	if r.Kind == reply.CrossSlot || r.Kind == reply.ScriptText {
+		// The server's rules for scripts have changed since Probe.
 		t.literal.Store(true)
 	}
-	if r.Retryable() || r.Kind == reply.OutOfMemory { // name the server, because the error is not about the lock
+	if r.Retryable() || r.Kind == reply.OutOfMemory {
+		// Name the server, because the error is not about the lock.
 		return fmt.Errorf("%s: %w", n.address, err)
 	}
 	return err

@@ -121,7 +121,8 @@ func (s *sentinelDiscovery) setMemberships(e *layout.Evidence, views []layout.Vi
 	for _, address := range e.Servers {
 		voters.Silent[address] = true
 	}
-	for id := range layout.LivingSentinels(views) { // a live sentinel may reuse the address of a dead sentinel
+	for id := range layout.LivingSentinels(views) {
+		// A live sentinel may reuse the address of a dead sentinel.
 		delete(voters.Silent, e.Servers[id])
 	}
 	for _, address := range seeds {
@@ -139,8 +140,8 @@ func (s *sentinelDiscovery) view(ctx context.Context, n *Node) (layout.View, err
 	t := s.topology
 	name := t.cfg.Servers.MasterName()
 	results, err := t.Ask(ctx, n,
-		// Read the epoch before the address, so that a failover between the two commands cannot pair
-		// the old master with the new epoch.
+		// Read the epoch before the address, so that a failover between the two commands cannot
+		// pair the old master with the new epoch.
 		[]string{"SENTINEL", "MASTER", name},
 		[]string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name},
 		[]string{"SENTINEL", "SENTINELS", name},

@@ -61,8 +61,8 @@ type nodeKey struct {
 type Options struct {
 	Log   *slog.Logger
 	Redis rueidis.Client // the caller's own client, or nil to connect as configured
-	// Changed is called after the master or the pub/sub mode of some slots has changed. moved reports
-	// whether a key is in one of these slots. Changed may be nil.
+	// Changed is called after the master or the pub/sub mode of some slots has changed. moved
+	// reports whether a key is in one of these slots. Changed may be nil.
 	Changed func(moved func(key string) bool)
 	// Listening is called when a server's pub/sub connection is lost while waiters need it; lost is
 	// the cause. Listening is called again after the reconnect; after is the length of the outage.
@@ -154,7 +154,8 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 		return err
 	}
 	if time.Since(began) > t.cfg.ScanInterval { // a failover may have happened during a slow start
-		_, _ = t.refresher.refresh(ctx) // the first layout is usable, and the refresher logs lasting errors
+		// The first layout is usable, and the refresher logs lasting errors.
+		_, _ = t.refresher.refresh(ctx)
 	}
 	t.work.Go(t.refresher.run)
 	return nil

@@ -59,8 +59,9 @@ func (s *site) moveToStranger() {
 func (s *site) startProcess(n *node, c comeback) {
 	s.resetClients(n)
 	s.detachAll(n)
-	// A demoted master that restarts as a master continues its successor's history. While the address
-	// still leads there, clients take the successor for the older master, as two-owners.md admits.
+	// A demoted master that restarts as a master continues its successor's history. While the
+	// address still leads there, clients take the successor for the older master, as two-owners.md
+	// admits.
 	passesForSuccessor := c.toldAfter > 0 && n.follows == s.master && !c.empty && s.front.isSticky() && s.frontLeadsTo(n)
 	if c.toldAfter > 0 {
 		s.loseRole(n, c.toldAfter)

@@ -36,7 +36,7 @@ type verdict struct {
 
 	waiting map[string]map[string][]span // the long calls, by lock and process
 	stalls  map[string][]span            // the releases that took long, by process
-	gaveUp  map[string]int64             // when a wait in Java first ran out, by lock
+	gaveUp  map[string]int64             // when a waiting call in Java first failed, by lock
 	passed  int                          // the most turns in which a process was passed over
 
 	tickets                       map[string]*journey
