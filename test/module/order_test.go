@@ -34,7 +34,7 @@ var layers = []string{
 	"internal/topology internal/memredis",
 	"internal/replication",
 	"internal/conn internal/layout",
-	"lua pubsub internal/window",
+	"lua pubsub internal/window internal/refusal",
 	"config/... codec internal/valuehash",
 	"internal/reply internal/clip internal/clientname internal/clock",
 }

@@ -1,0 +1,106 @@
+// Package refusal records that a server refuses a command. It does no I/O.
+//
+// The words of an error do not say whether a server lacks a command, because proxies have too many
+// wordings, for passing and for lasting causes. So a refusal holds only while the server repeats it:
+//
+//	None ── refused ──► Doubted ── refused again, and the patience is over ──► Believed
+//	  ▲                    │                                                      │
+//	  └────────────────────┴────────────── the command works ─────────────────────┘
+package refusal
+
+import (
+	"sync"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/reply"
+)
+
+// The pause before a believed refusal is tested again is as long as the refusal has lasted, within
+// these limits. The pause grows because each refusal is an entry in ACL LOG, and some plans bill
+// each command.
+const (
+	MinPause = time.Second
+	MaxPause = time.Minute
+)
+
+// State says what the client concludes from the refusals of a command.
+type State uint8
+
+// The states.
+const (
+	None     State = iota // the command is not known to be refused
+	Doubted               // the refusal counts as a passing error
+	Believed              // the client goes without the command
+)
+
+// Is reports whether err is an error reply that may mean that the server lacks or forbids a
+// command. A reply that names a passing state, such as LOADING, is no refusal.
+func Is(err error) bool {
+	r := reply.Of(err)
+	return r.Is() && !r.Temporary()
+}
+
+// Record holds the consecutive refusals of one command at one server. The zero value has no
+// refusal. A Record is safe for concurrent use.
+type Record struct {
+	mu       sync.Mutex // guards the rest
+	state    State
+	since    time.Time // the time of the first refusal
+	nextTest time.Time
+}
+
+// Refused records a refusal, and returns the new state. The first refusal is never believed, and
+// its test is due at once. A later refusal is believed if the refusals have lasted for patience.
+func (r *Record) Refused(patience time.Duration) State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	switch lasted := now.Sub(r.since); {
+	case r.state == None:
+		r.state = Doubted
+		r.since, r.nextTest = now, now
+	case r.state == Doubted && lasted < patience:
+		r.nextTest = now.Add(min(MinPause, patience-lasted))
+	default:
+		r.state = Believed
+		r.nextTest = now.Add(min(max(lasted, MinPause), MaxPause))
+	}
+	return r.state
+}
+
+// Clear forgets the refusals, and returns the previous state.
+func (r *Record) Clear() State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before := r.state
+	r.state = None
+	return before
+}
+
+// State returns the current state.
+func (r *Record) State() State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state
+}
+
+// NextTest returns the time until the command should be tested again, which is negative if the test
+// is overdue. refused is false if the command needs no test, because its next use shows a refusal.
+func (r *Record) NextTest() (in time.Duration, refused bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Until(r.nextTest), r.state != None
+}
+
+// Due reports whether the command is refused, and should be tested now.
+func (r *Record) Due() bool {
+	in, refused := r.NextTest()
+	return refused && in <= 0
+}
+
+// EndPause makes the next test due at once.
+func (r *Record) EndPause() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.nextTest = time.Now()
+}
