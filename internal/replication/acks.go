@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/refusal"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -20,11 +21,6 @@ const (
 	emptyListTTL = time.Second
 	// optionalAckWait limits the wait for acknowledgements that a write does not strictly need.
 	optionalAckWait = 100 * time.Millisecond
-	// retryRefusedAfter is how long the client waits before it tries a refused command again. The
-	// user's permissions may have changed by then.
-	retryRefusedAfter = time.Minute
-	// forever is longer than any client runs.
-	forever = 100 * 365 * 24 * time.Hour
 )
 
 // sender is the state of the goroutine that sends batches. It helps to choose the WAIT and INFO
@@ -34,7 +30,6 @@ type sender struct {
 	listUntil time.Time // when the cached replica list expires; zero if there is no list
 	tryAfter  time.Time // until this time, batches skip the optional wait for late replicas
 	extraAcks int       // how many unpromotable replicas acknowledge before the others
-	warned    bool      // a refusal of WAIT or INFO has been logged
 }
 
 // plan describes the WAIT and INFO commands that follow a batch. The zero plan has no commands.
@@ -169,6 +164,7 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 		return ackUnknown, nil
 	}
 	for again := true; ; again = false {
+		replies = m.resendRefusedWait(p, replies)
 		acks, err := p.acks(replies)
 		if err != nil {
 			return m.waitFailed(err)
@@ -177,15 +173,16 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 		if acks < p.needed {
 			writtenBy = writtenBy.Add(-p.fullTimeout)
 		}
-		if err := m.refreshList(p, replies, acks); err != nil {
+		if err := m.refreshList(p, replies, acks); AwaitsReplicas(err) {
+			return ackUnknown, err
+		} else if err != nil {
 			return masterGone, &unreplicatedError{why: "INFO failed: " + err.Error()}
 		}
 		// Wait once more if WAIT returned too early for a replica. That happens if the replica has
 		// just connected, or if an unpromotable replica acknowledged first.
 		if again && m.lacksCopy(p, acks) {
 			if next := m.plan(p.fullTimeout == m.cfg.SlavesSyncTimeout); next.wanted > max(p.wanted, acks) || next.needed > max(p.needed, acks) {
-				b := m.sender.conn.B() // without the PING, a long WAIT would look like a dead connection
-				p, replies = next, m.exchange(next.commands(b, []rueidis.Completed{b.Ping().Build()}))[1:]
+				p, replies = next, m.sendAlone(next)
 				continue
 			}
 		}
@@ -193,10 +190,30 @@ func (m *Master) readAcks(p plan, replies []rueidis.RedisResult, written []*comm
 	}
 }
 
+// sendAlone sends a plan's commands for the batch that has just run, and returns their replies.
+func (m *Master) sendAlone(p plan) []rueidis.RedisResult {
+	b := m.sender.conn.B() // without the PING, a long WAIT would look like a dead connection
+	return m.exchange(p.commands(b, []rueidis.Completed{b.Ping().Build()}))[1:]
+}
+
+// resendRefusedWait records the result of the plan's WAIT, if the plan has any. It returns replies,
+// or new replies if the server has refused WAIT only once.
+func (m *Master) resendRefusedWait(p plan, replies []rueidis.RedisResult) []rueidis.RedisResult {
+	if p.wanted == 0 {
+		return replies
+	}
+	_, err := p.acks(replies)
+	if resend := m.noteResult(&m.wait, err); resend {
+		return m.sendAlone(p)
+	}
+	return replies
+}
+
 // readIdleWait is like readAcks, for a batch that has written nothing, as when each lock was busy.
 // Such a batch's WAIT confirms nothing. But if the WAIT has timed out, readIdleWait refreshes the
 // replica list, so that the next batch does not wait for the same replica.
 func (m *Master) readIdleWait(p plan, replies []rueidis.RedisResult) ackState {
+	replies = m.resendRefusedWait(p, replies)
 	acks, err := p.acks(replies)
 	if err != nil {
 		state, _ := m.waitFailed(err)
@@ -301,6 +318,9 @@ func (m *Master) listReplicas() error {
 	if m.NeedsNoWait() { // Survey can have found this out while the batch was queued
 		return nil
 	}
+	if err := m.doubt(); err != nil {
+		return m.server.NotSent(err)
+	}
 	if time.Now().Before(m.sender.listUntil) {
 		return nil
 	}
@@ -322,18 +342,22 @@ func (m *Master) listReplicas() error {
 }
 
 // readInfo passes the reply to INFO to the tracker, and sets when the replica list expires. It
-// returns nil if the server refuses INFO permanently, because locks then work without the list.
+// returns nil if a refusal of INFO is believed, because locks then work without the list.
 func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
+	if resend := m.noteResult(&m.info, result.Error()); resend {
+		result = m.queryInfo(plan{info: true})
+	}
 	text, err := result.ToString()
 	membership, ttl := m.deployment.Membership(), listTTL
 	info := layout.ReadReplication(text)
-	switch refusal := reply.Of(err); {
-	case refusal.Is() && !refusal.Temporary():
+	switch state := m.info.State(); {
+	case state == refusal.Believed && refusal.Is(err):
 		if m.tracker.required == 0 {
-			m.noteRefusal("INFO", refusal)
 			return nil
 		}
-		info, ttl = layout.Presume(membership.Peers), retryRefusedAfter
+		info, ttl = layout.Presume(membership.Peers), refusal.MaxPause
+	case state == refusal.Doubted, reply.Of(err).CommandRefused():
+		return m.info.refused()
 	case err != nil:
 		return err
 	case len(info.Replicas) == 0:
@@ -353,49 +377,24 @@ func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	}
 	m.tracker.noteInfo(info, acks)
 	if m.tracker.isAlone() && !membership.Replaced {
-		m.skipWaitFor(emptyListTTL)
+		m.aloneUntil.Store(new(time.Now().Add(emptyListTTL)))
 	}
 	return nil
 }
 
 // waitFailed returns the result of readAcks for a WAIT that has failed with err.
 func (m *Master) waitFailed(err error) (state ackState, ackErr error) {
-	refusal := reply.Of(err)
-	switch {
-	case !refusal.Is():
+	switch r := reply.Of(err); {
+	case !r.Is():
 		return masterGone, &unreplicatedError{why: "WAIT failed: " + err.Error()}
-	case refusal.Temporary():
+	case r.Temporary():
 		return masterGone, fmt.Errorf("%w: %v", errDemoted, err) //nolint:errorlint // the server refused WAIT, not the acquisition
-	}
-	m.noteRefusal("WAIT", refusal)
-	if m.tracker.required > 0 {
+	case m.wait.State() != refusal.Believed:
+		return ackUnknown, m.wait.refused()
+	case m.tracker.required > 0:
 		return ackUnknown, fmt.Errorf("%w: the server refuses WAIT, so that no replica can be asked; "+
-			"use SyncedSlavesOff to go without: %s", ErrNotReplicated, refusal.Text)
-	}
-	return ackUnknown, nil
-}
-
-// noteRefusal logs once that the server refuses WAIT or INFO, and lets grants skip the wait for
-// replicas. After an ACL error, they skip the wait for a minute. Any other error counts as
-// permanent, because proxies and cloud services report an unknown command in many different ways.
-func (m *Master) noteRefusal(command string, refusal reply.Reply) {
-	if !m.sender.warned {
-		m.sender.warned = true
-		m.log.Warn("the server refuses "+command+", which asks for its replicas: locks work without waiting for them, "+
-			"and a failover can lose them", "server", m.server.Address(), "answer", refusal.Text)
-	}
-	if refusal.Kind == reply.Forbidden {
-		m.skipWaitFor(retryRefusedAfter)
-	} else {
-		m.skipWaitFor(forever)
-	}
-}
-
-// skipWaitFor lets grants skip WAIT and use the shared connection for the time d. It does nothing
-// if SyncedSlavesAtLeast requires acknowledgements.
-func (m *Master) skipWaitFor(d time.Duration) {
-	if m.tracker.required == 0 {
-		until := time.Now().Add(d)
-		m.noWaitUntil.Store(&until)
+			"use SyncedSlavesOff to go without: %s", ErrNotReplicated, r.Text)
+	default:
+		return ackUnknown, nil
 	}
 }

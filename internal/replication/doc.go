@@ -50,6 +50,12 @@
 // wait for a silent replica, for twice Timeout. With SyncedSlavesAtLeast, every write needs the
 // configured number. The [replicaSet] works out which replicas could be promoted.
 //
+// # Refused commands
+//
+// Both checks need WAIT and INFO. While a refusal of either command is doubted, no batch is sent,
+// and the voters confirm the renewals. Once the refusal is believed, writes pass without the checks
+// ([Master.Unchecked]) until a test succeeds. Package refusal has the rule.
+//
 // # Group commit
 //
 // Writes that replicas must acknowledge use the server's exclusive connection. Whenever that

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redis/rueidis"
+
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -73,6 +75,10 @@ func (m *Master) Guard(key string, until time.Time, lost func()) {
 // reads the dummy key, and it expires at once.
 func dummyKeyOf(key string) string {
 	return config.Prefixed(config.UnlockLatchPrefix, key) + ":replicated"
+}
+
+func dummyWrite(b rueidis.Builder, key string) rueidis.Completed {
+	return b.Set().Key(key).Value("").Px(time.Millisecond).Build()
 }
 
 // moveDummy prepares a dummy write for another try after the server has redirected it, because its

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/refusal"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -27,9 +28,12 @@ type Master struct {
 	waiting    conn.Watcher   // watches the contexts of the callers that wait for their commits
 	work       sync.WaitGroup // the Master's goroutines
 
-	// noWaitUntil is the time until which writes need no WAIT, because the master has no replicas,
-	// or refuses WAIT or INFO. It is nil until the client has seen such a case.
-	noWaitUntil atomic.Pointer[time.Time]
+	wait, info check
+	nextTest   *time.Timer // calls startDueTests
+
+	// aloneUntil is the time until which the master counts as having no replicas. It is nil until the
+	// client has seen the master alone.
+	aloneUntil atomic.Pointer[time.Time]
 	// hadReplicas says that the master has or once had replicas. A failover is then possible even
 	// if it lists none now: it may be cut off from its replicas, or may just have been promoted.
 	hadReplicas atomic.Bool
@@ -54,7 +58,10 @@ func New(server *conn.Server, d Deployment, poller *Poller, cfg config.Config, l
 	m := &Master{
 		server: server, deployment: d, cfg: cfg, log: log, tracker: newTracker(cfg),
 		poller: poller,
+		wait:   check{test: []string{"WAIT", "1", "1"}}, info: check{test: []string{"INFO", "replication"}},
 	}
+	m.nextTest = time.AfterFunc(refusal.MaxPause, m.startDueTests)
+	m.nextTest.Stop()
 	m.rounds.replicas = newQuerier(&cfg, m.queryReplica)
 	m.tracker.replicaList.listed = time.Now()
 	return m
@@ -66,17 +73,19 @@ func (m *Master) Close() {
 	m.mu.Lock()
 	m.closed = true
 	m.unacked.stop()
+	m.nextTest.Stop()
 	m.mu.Unlock()
 	m.work.Wait()
 	m.rounds.replicas.work.Wait()
 	m.reportAllLost()
 }
 
-// NeedsNoWait reports whether writes currently need no WAIT. Grants can then use the shared
-// connection, and need not queue for a batch.
+// NeedsNoWait reports whether writes currently need no WAIT, because the master has no replicas, or
+// refuses WAIT or INFO. Grants can then use the shared connection, and need not queue for a batch.
+// The result is always false with SyncedSlavesAtLeast.
 func (m *Master) NeedsNoWait() bool {
-	until := m.noWaitUntil.Load()
-	return until != nil && time.Now().Before(*until)
+	until := m.aloneUntil.Load()
+	return m.tracker.required == 0 && (until != nil && time.Now().Before(*until) || m.Unchecked())
 }
 
 // BatchTrip returns the round-trip time of the last batch's writes, without the wait for replicas.

@@ -222,8 +222,7 @@ func (m *Master) Survey() {
 	if m.draining || m.closed || m.NeedsNoWait() || m.server.Current() == nil {
 		return
 	}
-	// Skip the query if the list is still valid, or if the server refuses INFO.
-	if s := &m.sender; time.Now().Before(s.listUntil) || s.warned && s.listUntil.IsZero() {
+	if time.Now().Before(m.sender.listUntil) {
 		return
 	}
 	m.draining, m.sender.listUntil = true, time.Time{}

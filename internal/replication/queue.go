@@ -85,9 +85,9 @@ func (m *Master) withdraw(job *commit) bool {
 	return true
 }
 
-// drain sends batches until the queue is empty.
+// drain sends batches until the queue is empty. Between batches, it tests the refused commands.
 func (m *Master) drain() {
-	for m.keepDraining() {
+	for m.runDueTests(); m.keepDraining(); m.runDueTests() {
 		// Connect while the requests are still queued, so that a caller that gives up meanwhile
 		// knows that nothing was sent.
 		err := m.prepare()
@@ -137,6 +137,7 @@ func (m *Master) keepDraining() bool {
 	defer m.mu.Unlock()
 	m.draining = len(m.queue) > 0
 	m.scheduleAckCheckLocked()
+	m.scheduleTestLocked()
 	return m.draining
 }
 
@@ -209,7 +210,7 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 		}
 		at[i] = len(commands)
 		if job.dummy != "" {
-			commands = append(commands, b.Set().Key(job.dummy).Value("").Px(time.Millisecond).Build())
+			commands = append(commands, dummyWrite(b, job.dummy))
 		} else {
 			commands = append(commands, command(job.call, b))
 		}

@@ -1,0 +1,180 @@
+package replication
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/refusal"
+	"github.com/redlatch/redlatch/internal/reply"
+)
+
+// refusalPatience is how long refusals of a command that has worked count as a passing error.
+// Meanwhile nothing is granted, and the voters confirm the renewals.
+const refusalPatience = 10 * time.Second
+
+// check is one of the two commands that confirm writes, WAIT or INFO, with its refusals. Only the
+// goroutine that runs drain records and clears refusals.
+type check struct {
+	refusal.Record
+	test   []string // the words of a request that shows whether the server allows the command
+	worked atomic.Bool
+	answer string // the server's words in the latest refusal
+}
+
+// refused returns the error of a write that can't be confirmed while the refusal is doubted.
+func (c *check) refused() error {
+	return &unreplicatedError{why: "the server refuses " + c.test[0] + ": " + c.answer}
+}
+
+func (m *Master) checks() [2]*check { return [...]*check{&m.wait, &m.info} }
+
+// Unchecked reports whether the client has concluded that the server refuses WAIT or INFO.
+func (m *Master) Unchecked() bool {
+	return m.wait.State() == refusal.Believed || m.info.State() == refusal.Believed
+}
+
+// NoteInfoWorks records that the server has answered INFO replication for another purpose.
+func (m *Master) NoteInfoWorks() { m.info.worked.Store(true) }
+
+// RetestRefusals tests the refused commands now, because the server may have changed. It does not
+// block, and sends nothing if no command is refused.
+func (m *Master) RetestRefusals() {
+	for _, c := range m.checks() {
+		c.EndPause()
+	}
+	m.startDueTests()
+}
+
+// doubt returns the error for all batches while a refusal is doubted, and otherwise nil. Such
+// batches are not sent, because each of their grants would have to be released again.
+func (m *Master) doubt() error {
+	for _, c := range m.checks() {
+		if c.State() == refusal.Doubted && !m.NeedsNoWait() {
+			return c.refused()
+		}
+	}
+	return nil
+}
+
+// noteResult records the result of a command. It tests a new refusal at once, and reports whether
+// that refusal has passed, so that the caller should send its command again.
+func (m *Master) noteResult(c *check, err error) (resend bool) {
+	switch {
+	case err == nil:
+		c.worked.Store(true)
+		m.noteAllowed(c)
+	case refusal.Is(err) && c.State() == refusal.None:
+		m.noteRefusal(c, err)
+		return c.Due() && m.test(c)
+	}
+	return false
+}
+
+func (m *Master) noteAllowed(c *check) {
+	if c.Clear() == refusal.Believed {
+		m.sender.listUntil = time.Time{}
+		m.log.Info("the server allows "+c.test[0]+" again", "server", m.server.Address())
+	}
+}
+
+func (m *Master) noteRefusal(c *check, err error) {
+	c.answer = reply.Of(err).Text
+	before := c.State()
+	after := c.Refused(m.patienceFor(c))
+	if after != refusal.Believed || before == refusal.Believed {
+		return
+	}
+	effect := "locks work without waiting for them, and a failover can lose them"
+	if m.tracker.required > 0 {
+		effect = "locks work only if WAIT counts as many replicas as SyncedSlavesAtLeast demands"
+	}
+	m.log.Warn("the server refuses "+c.test[0]+", which asks for its replicas: "+effect, "server", m.server.Address(), "answer", c.answer)
+}
+
+// patienceFor returns how long the refusals of a command are doubted. A server that has never
+// allowed the command must fail no call. SyncedSlavesAtLeast keeps WAIT and the votes without INFO,
+// so a pause would only cost its holds.
+func (m *Master) patienceFor(c *check) time.Duration {
+	replicated := m.hadReplicas.Load() || len(m.deployment.Membership().Peers) > 0
+	if !c.worked.Load() || !replicated || c == &m.info && m.tracker.required > 0 {
+		return 0
+	}
+	return refusalPatience
+}
+
+// test sends a refused command again, records the result, and reports whether the command works.
+func (m *Master) test(c *check) (works bool) {
+	err, writeErr := m.sendTest(c)
+	if conn.Broke(err) {
+		err, writeErr = m.sendTest(c)
+	}
+	switch {
+	case err == nil:
+		m.noteAllowed(c)
+	case refusal.Is(err) && reply.Of(err) != reply.Of(writeErr):
+		m.noteRefusal(c, err)
+	case c.State() == refusal.Believed:
+		c.Refused(0) // begins the next pause
+	default:
+		// The server does not reply, or gives every command the same error, as a proxy does while its
+		// server is down. The checks must still be on when that outage ends.
+		c.Clear()
+	}
+	return err == nil
+}
+
+// sendTest sends a command and a dummy write between two batches. If a proxy closes the connection
+// after its refusal, the dummy write finds that out, and no lock's request is lost.
+func (m *Master) sendTest(c *check) (err, writeErr error) {
+	ctx, cancel := context.WithTimeout(m.server.Life(), m.cfg.Timeout)
+	defer cancel()
+	link, err := m.server.Exclusive(ctx)
+	if err != nil {
+		return err, nil
+	}
+	m.mu.Lock()
+	key := m.rounds.key
+	m.mu.Unlock()
+	if key == "" {
+		key = m.deployment.UnusedNames()(0)
+	}
+	b := link.B()
+	replies := link.Exchange(ctx, []rueidis.Completed{b.Arbitrary(c.test...).Build(), dummyWrite(b, dummyKeyOf(key))})
+	return replies[0].Error(), replies[1].Error()
+}
+
+func (m *Master) runDueTests() {
+	for _, c := range m.checks() {
+		if c.Due() {
+			m.test(c)
+		}
+	}
+}
+
+// startDueTests starts drain if a test is due. A running drain finds that test by itself.
+func (m *Master) startDueTests() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.draining && !m.closed && (m.wait.Due() || m.info.Due()) {
+		m.draining = true
+		m.work.Go(m.drain)
+	}
+}
+
+// scheduleTestLocked sets the timer for the next test, so that a client without calls also comes to
+// a conclusion, and notices when a refusal ends.
+func (m *Master) scheduleTestLocked() {
+	next, needed := refusal.MaxPause, false
+	for _, c := range m.checks() {
+		if in, refused := c.NextTest(); refused {
+			next, needed = min(next, in), true
+		}
+	}
+	if needed && !m.closed {
+		m.nextTest.Reset(next)
+	}
+}
