@@ -118,18 +118,14 @@ func TestReplicasAreCountedAnewOnANewConnection(t *testing.T) {
 }
 
 // A server that refuses WAIT or INFO grants locks as if there were no replicas to wait for, over
-// the connection that all requests share. Rights change, and are looked at again after a minute. A
-// command that is unknown, in whatever words, stays so.
-func TestServerThatRefusesToTellOfItsReplicasIsAskedAgainOnlyWhenThatCanPass(t *testing.T) {
-	for _, c := range []struct {
-		command, words string
-		again          bool
-	}{
-		{"WAIT", "NOPERM this user has no permissions to run the 'wait' command", true},
-		{"INFO", "NOPERM this user has no permissions to run the 'info' command", true},
-		{"WAIT", "ERR unknown command 'WAIT'", false},
-		{"WAIT", "ERR this service does its replication by itself", false},
-		{"INFO", "ERR INFO is disabled by the proxy", false},
+// the connection that all requests share. The client asks again, whatever the words.
+func TestServerThatRefusesToTellOfItsReplicasIsAskedAgainAfterGrowingPauses(t *testing.T) {
+	for _, c := range []struct{ command, words string }{
+		{"WAIT", "NOPERM this user has no permissions to run the 'wait' command"},
+		{"INFO", "NOPERM this user has no permissions to run the 'info' command"},
+		{"WAIT", "ERR unknown command 'WAIT'"},
+		{"WAIT", "ERR this service does its replication by itself"},
+		{"INFO", "ERR INFO is disabled by the proxy"},
 	} {
 		t.Run(c.command+" "+c.words[:10], func(t *testing.T) {
 			fixture.Virtual(t, func(t *testing.T) {
@@ -150,16 +146,14 @@ func TestServerThatRefusesToTellOfItsReplicasIsAskedAgainOnlyWhenThatCanPass(t *
 				for _, name := range []string{"one", "two", "three"} {
 					require.NoError(t, grant(t.Context(), top, name))
 				}
-				require.Len(t, asked, 1+2*int(connections.Load()))
+				require.Len(t, asked, 2+2*int(connections.Load()))
 				require.Equal(t, 1, strings.Count(logs.text.String(), "refuses "+c.command))
 				time.Sleep(59 * time.Second)
 				require.True(t, top.Masters()[0].Writes.NeedsNoWait())
-				time.Sleep(time.Second)
-				require.Equal(t, !c.again, top.Masters()[0].Writes.NeedsNoWait())
-				if !c.again {
-					return
-				}
+				require.Len(t, asked, 2+6+2*int(connections.Load()), "after 1, 2, 4, 8, 16 and 32 s")
 				line.OnRequest(nil)
+				time.Sleep(6 * time.Second)
+				require.False(t, top.Masters()[0].Writes.NeedsNoWait())
 				wait := line.Next(redistest.Sends("WAIT"), redistest.Pass())
 				require.NoError(t, grant(t.Context(), top, "four"))
 				wait.AwaitReply(t)
