@@ -13,6 +13,15 @@ type NotSentError struct {
 	Address  string
 	Sentinel bool // the server is a sentinel, so the credentials for sentinels apply
 	Err      error
+	remark   string // what ServerOptions.Remark has returned
+}
+
+// server names the server in a message.
+func (e *NotSentError) server() string {
+	if e.remark == "" {
+		return e.Address
+	}
+	return e.Address + " (" + e.remark + ")"
 }
 
 func (e *NotSentError) Error() string {
@@ -22,7 +31,7 @@ func (e *NotSentError) Error() string {
 	if ClosedByServer(cause) && !errors.Is(cause, ErrBroken) {
 		cause = explainReply(cause)
 	}
-	return fmt.Sprintf("nothing was sent to %s: %v", e.Address, cause)
+	return fmt.Sprintf("nothing was sent to %s: %v", e.server(), cause)
 }
 
 // Unwrap returns the reason why the request was not sent.
@@ -30,7 +39,11 @@ func (e *NotSentError) Unwrap() error { return e.Err }
 
 // NotSent wraps err in a [NotSentError] for this server.
 func (s *Server) NotSent(err error) error {
-	return &NotSentError{s.address, s.sentinel, s.lookups.annotate(err)}
+	failure := &NotSentError{Address: s.address, Sentinel: s.sentinel, Err: s.lookups.annotate(err)}
+	if s.remark != nil {
+		failure.remark = s.remark()
+	}
+	return failure
 }
 
 // ErrRetired means that the server is no longer part of the topology.

@@ -23,7 +23,7 @@ func Explain(err error) error {
 			return fmt.Errorf("the sentinel %s refused user and password; check SentinelUsername and SentinelPassword: %w",
 				failed.Address, failed.Err)
 		}
-		return fmt.Errorf("connect to %s: %w", failed.Address, explainReply(failed.Err))
+		return fmt.Errorf("connect to %s: %w", failed.server(), explainReply(failed.Err))
 	}
 	if reply.Of(err).Is() || IsTimeout(err) {
 		return explainReply(err)

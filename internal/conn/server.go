@@ -28,6 +28,7 @@ type Server struct {
 
 	lookups  lookupWatch
 	vanished func()
+	remark   func() string
 
 	life context.Context // cancelled by Close
 	end  context.CancelFunc
@@ -41,11 +42,13 @@ type ServerOptions struct {
 	// Vanished is called when the shared connection has failed, and the first attempt to reconnect
 	// hangs for failFastWait. It must not block, and may be nil.
 	Vanished func()
+	// Remark returns what errors should say beside the address, or "". It may be nil.
+	Remark func() string
 }
 
 // NewServer returns a Server without connecting to it. cfg must have its defaults filled in.
 func NewServer(cfg config.Config, o ServerOptions) *Server {
-	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished}
+	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished, remark: o.Remark}
 	s.probeRequests = make(chan struct{}, 1)
 	s.retries = make(chan struct{}, retrySlots)
 	s.dismissal.Store(&dismissal{done: make(chan struct{})})

@@ -57,7 +57,7 @@ func (s inFlightSlot) withholds(commands ...rueidis.Completed) (failure rueidis.
 	info, _ := replies[0].ToString()
 	write := replies[1]
 	hasData := strings.Contains(info, "role:master") || strings.Contains(info, "master_link_status:up")
-	if write.NonRedisError() != nil || reply.Of(write.Error()).Temporary() && !hasData {
+	if write.NonRedisError() != nil || reply.Of(write.Error()).Passing() && !hasData {
 		return write, true
 	}
 	c.unusedKey.Store(nil)

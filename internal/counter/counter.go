@@ -70,6 +70,7 @@ func (c *Counter) Notified(answer lua.Grant) {
 		c.remindLater(answer.Count.Value)
 	}
 	if answer.Count.Receivers < 0 {
+		c.Session.Servers.NoteRefusedMessage(c.Keys.Counter)
 		c.part.refusedMessage.Do(func() {
 			c.Session.Log.Warn("the server refused to notify the waiters; those of Java may sleep for ever; "+
 				"other such cases are not logged", "channel", c.Keys.Channel,

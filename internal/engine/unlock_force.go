@@ -41,6 +41,7 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 			changed = e.loseHolders(gone, why)
 		}
 		if result.Unpublished != "" {
+			l.Engine.session.Servers.NoteRefusedMessage(l.Key)
 			return fmt.Errorf("released, but the server refused to notify the waiters on %s; add %s to the user's ACL rule: %s",
 				l.Kind.Channel(l.Key, "*"), reply.MessagesRule(config.ChannelPrefix, l.Engine.session.Servers.Sharded(l.Key)), result.Unpublished)
 		}

@@ -216,6 +216,7 @@ func (l *Lock) unpublished(result lua.Release, field string) error {
 	if result.Unpublished == "" {
 		return nil
 	}
+	l.Engine.session.Servers.NoteRefusedMessage(l.Key)
 	return fmt.Errorf("released, but the server refused to notify the waiters on %s, which find out by the lock's TTL "+
 		"or their poll; add %s to the user's ACL rule: %s", l.Kind.Channel(l.Key, field),
 		reply.MessagesRule(config.ChannelPrefix, l.Engine.session.Servers.Sharded(l.Key)), result.Unpublished)

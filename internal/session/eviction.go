@@ -12,7 +12,7 @@ import (
 // Every eviction policy can delete a held lock, because lock keys have a TTL. A server that does
 // not reveal its policy is assumed not to evict.
 func (s *Session) checkEviction(ctx context.Context, servers *topology.Topology, master *topology.Node) {
-	replies, err := servers.Ask(ctx, master, []string{"INFO", "memory"})
+	replies, err := servers.Query(ctx, master, []string{"INFO", "memory"})
 	if err != nil {
 		return
 	}

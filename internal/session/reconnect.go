@@ -33,6 +33,21 @@ func (s *Session) Unreachable() []string {
 	return s.Outages.unreachable(0)
 }
 
+// Unchecked returns the sorted addresses of the masters that refuse WAIT or INFO, although the
+// config asks for replicas. It returns nil before the first connection, and after Close.
+func (s *Session) Unchecked() (addresses []string) {
+	if s.isClosed() || !s.isConnected() {
+		return nil
+	}
+	for _, n := range s.Servers.Masters() {
+		if n.Writes.Unchecked() {
+			addresses = append(addresses, n.Address())
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
 // watchMasters runs until the client closes. It keeps one watchMaster goroutine running for each
 // current master, and reviews the open outages and overloads once a second to log their progress.
 func (s *Session) watchMasters() {
@@ -137,6 +152,7 @@ func (s *Session) watchMaster(ctx context.Context, n *topology.Node) {
 		if cameBack || connections != checked {
 			checked = connections
 			n.Window.Forget(s.Now())
+			n.Reconnected()
 			s.checkHolds(n)
 		}
 	}

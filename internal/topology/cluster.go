@@ -33,6 +33,7 @@ func (c *clusterDiscovery) open(ctx context.Context) error {
 func (c *clusterDiscovery) knownServers() []string { return serversIn(c.evidence.Load()) }
 
 func (c *clusterDiscovery) scan(ctx context.Context) (layout.Draft, error) {
+	c.lookUpUnreachable()
 	scan := &viewScan{topology: c.topology, as: asDataServer, query: c.view, known: c.evidence.Load()}
 	next, err := c.querySampleFirst(ctx, scan)
 	if next == nil {
@@ -176,21 +177,21 @@ func (e *foreignNodeError) Error() string {
 // rejectForeign returns a foreignNodeError if a new connection has reached a node of another
 // cluster. That can happen when an address is reused. The foreign node has none of this cluster's
 // locks, so it would grant every lock.
-func (c *clusterDiscovery) rejectForeign(ctx context.Context, client rueidis.Client, address string) error {
+func (c *clusterDiscovery) rejectForeign(ctx context.Context, client rueidis.Client, n *Node) error {
 	known := c.evidence.Load()
 	if known == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.topology.cfg.Timeout)
 	defer cancel()
-	text, err := client.Do(ctx, client.B().ClusterNodes().Build()).ToString()
+	text, err := n.query(ctx, client, []string{"CLUSTER", "NODES"})[0].ToString()
 	if reply.Of(err).CommandRefused() {
 		return nil // without CLUSTER NODES, a foreign node cannot be detected
 	}
 	if err != nil {
 		return err
 	}
-	v, err := c.readView(text, address)
+	v, err := c.readView(text, n.address)
 	if err != nil || v.BelongsTo(known) {
 		return err
 	}

@@ -171,7 +171,7 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d 
 	}
 	t.guardAgainstEmptyReplica(d.link)
 	if t.cluster != nil {
-		d.err = t.cluster.rejectForeign(life, d.link.Client, n.address)
+		d.err = t.cluster.rejectForeign(life, d.link.Client, n)
 	}
 	if d.err == nil {
 		d.identity, d.err = n.identify(life, d.link.Client)

@@ -2,7 +2,9 @@ package topology
 
 import (
 	"context"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,8 +12,12 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-// lookupRetryDelay is the minimum time between two lookups of a host name that does not resolve.
-const lookupRetryDelay = time.Minute
+// The minimum time between two lookups of a host name that does not resolve. The shorter delay
+// applies while the node's IP address can't be reached either.
+const (
+	lookupRetryDelay  = time.Minute
+	urgentLookupDelay = 2 * time.Second
+)
 
 // hostNameBook records which host names of cluster nodes this client can resolve. Nodes in
 // containers often announce names that resolve only inside the container network.
@@ -78,9 +84,13 @@ func (b *hostNameBook) lookUp(ctx context.Context, host string, timeout time.Dur
 	b.mu.Lock()
 	known := b.found[host] || time.Since(b.lookedUp[host]) < lookupRetryDelay
 	b.mu.Unlock()
-	if known {
-		return
+	if !known {
+		b.resolve(ctx, host, timeout)
 	}
+}
+
+// resolve looks a host name up, and reports whether the name has resolved.
+func (b *hostNameBook) resolve(ctx context.Context, host string, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	addresses, err := conn.LookUp(ctx, host)
@@ -89,5 +99,61 @@ func (b *hostNameBook) lookUp(ctx context.Context, host string, timeout time.Dur
 	if b.found == nil {
 		b.found, b.lookedUp = make(map[string]bool), make(map[string]time.Time)
 	}
-	b.found[host], b.lookedUp[host] = err == nil && len(addresses) > 0, time.Now()
+	b.found[host] = b.found[host] || err == nil && len(addresses) > 0
+	b.lookedUp[host] = time.Now()
+	return b.found[host]
+}
+
+// lookUpUnreachable looks up the missing names of the nodes that have no working connection. The
+// lookups run in the background, so that a slow name server does not delay the scans of a failover.
+func (c *clusterDiscovery) lookUpUnreachable() {
+	t := c.topology
+	t.mu.Lock()
+	nodes := slices.Collect(maps.Values(t.nodes))
+	t.mu.Unlock()
+	for _, n := range nodes {
+		host := c.names.missingName(n.address)
+		if host == "" || n.Server.Current() != nil {
+			continue
+		}
+		if due := c.names.claimLookup(host); due {
+			n.spawn(func() {
+				if found := c.names.resolve(n.Server.Life(), host, t.cfg.Timeout); found {
+					t.refresher.requestOnce()
+				}
+			})
+		}
+	}
+}
+
+// claimLookup reports whether urgentLookupDelay is over for a name, and if so restarts the delay.
+func (b *hostNameBook) claimLookup(host string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.lookedUp[host]) < urgentLookupDelay {
+		return false
+	}
+	b.lookedUp[host] = time.Now()
+	return true
+}
+
+// missingName returns the host name of the node at an IP address, if the lookups of that name have
+// failed. Otherwise it returns "".
+func (b *hostNameBook) missingName(address string) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if host := b.nameOf[address]; !b.found[host] && !b.lookedUp[host].IsZero() {
+		return host
+	}
+	return ""
+}
+
+// remarkOnName says for error messages why a cluster node is dialled by its IP address.
+func (n *Node) remarkOnName() string {
+	if c := n.topology.cluster; c != nil {
+		if host := c.names.missingName(n.address); host != "" {
+			return "its name " + host + " was not found in DNS"
+		}
+	}
+	return ""
 }

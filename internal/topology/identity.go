@@ -71,7 +71,7 @@ func (n *Node) redialsAfter(err error) bool {
 	return true
 }
 
-// identify reads the server's identity with INFO. If the server refuses INFO permanently, for
+// identify reads the server's identity with INFO. If the server keeps refusing INFO, for
 // example because of an ACL, identify leaves the affected fields empty and returns no error.
 func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Identity, error) {
 	if !n.needsIdentity() {
@@ -80,7 +80,7 @@ func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Id
 	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 	defer cancel()
 	var sections [2]string // before Redis 7, INFO accepts only one section per call
-	for i, result := range c.DoMulti(ctx, c.B().Info().Section("server").Build(), c.B().Info().Section("replication").Build()) {
+	for i, result := range n.query(ctx, c, []string{"INFO", "server"}, []string{"INFO", "replication"}) {
 		text, err := infoText(result)
 		if err != nil {
 			return layout.Identity{}, err
@@ -90,7 +90,7 @@ func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Id
 	return layout.ReadIdentity(sections[0], sections[1], time.Now()), nil
 }
 
-// infoText returns the text of an INFO reply, or "" if the server refuses INFO permanently.
+// infoText returns the text of an INFO reply, or "" if the server refuses INFO.
 func infoText(result rueidis.RedisResult) (string, error) {
 	text, err := result.ToString()
 	if result.NonRedisError() != nil || reply.Of(err).Temporary() {
@@ -113,7 +113,7 @@ func (n *Node) originOf(c rueidis.CommandClient, reached layout.Identity) (layou
 	}
 	ctx, cancel := context.WithTimeout(n.Server.Life(), n.topology.cfg.Timeout)
 	defer cancel()
-	stats, err := infoText(c.Do(ctx, c.B().Info().Section("stats").Build()))
+	stats, err := infoText(n.query(ctx, c, []string{"INFO", "stats"})[0])
 	return layout.ReadOrigin(stats), err
 }
 
@@ -133,7 +133,11 @@ func (n *Node) admit(c rueidis.CommandClient, reached layout.Identity, why purpo
 		return err
 	}
 	reached.Origin = origin
-	verdict := n.record(n.judge(c, reached, why), reached, why)
+	verdict := n.judge(c, reached, why)
+	if verdict == layout.Same {
+		reached = n.keepKnownFacts(reached)
+	}
+	verdict = n.record(verdict, reached, why)
 	if verdict == layout.Move || verdict == layout.Inherit {
 		n.topology.replaceNode(n, reached, verdict == layout.Inherit)
 		return replication.ErrRerouted
@@ -151,6 +155,30 @@ func (n *Node) admit(c rueidis.CommandClient, reached layout.Identity, why purpo
 	default:
 		return errOtherServer
 	}
+}
+
+// keepKnownFacts fills in what a refused INFO has hidden from a new connection, if an earlier
+// connection still answers. Otherwise the server may have restarted, and RestartDelay must apply.
+func (n *Node) keepKnownFacts(reached layout.Identity) layout.Identity {
+	known, earlier := n.Identity(), n.Server.Current()
+	hidesAge := !reached.TellsAge && (known.TellsAge || n.topology.cfg.RestartDelay > 0)
+	hidesHistory := reached.History == "" && known.History != ""
+	if !hidesAge && !hidesHistory || earlier == nil {
+		return reached
+	}
+	ctx, cancel := context.WithTimeout(conn.AsUrgent(n.Server.Life()), n.topology.cfg.Timeout/2)
+	defer cancel()
+	// If the earlier connection has broken, Do sends the PING on a new connection.
+	if earlier.Do(ctx, earlier.B().Ping().Build()).NonRedisError() != nil || n.Server.Current() != earlier {
+		return reached
+	}
+	if hidesAge {
+		reached.RunID, reached.Started, reached.TellsAge = known.RunID, known.Started, known.TellsAge
+	}
+	if hidesHistory {
+		reached.History, reached.Continues = known.History, known.Continues
+	}
+	return reached
 }
 
 // judge compares the reached server with the node's own process, and returns the verdict of

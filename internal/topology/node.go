@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/refusal"
 	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/internal/window"
 	"github.com/redlatch/redlatch/pubsub"
@@ -29,6 +30,7 @@ type Node struct {
 	loadSupport   loadSupport
 	membership    atomic.Pointer[membership] // the node's replicas and voters; set only for masters
 	shardedReply  atomic.Pointer[bool]       // the result of probeSharded, until a scan reads it
+	shardedStale  atomic.Bool                // probeSharded must query the node again
 	monitor       *addressMonitor
 	warnedRestart sync.Once      // logs the warning about RestartDelay only once
 	replaced      chan struct{}  // closed when another node has replaced this node
@@ -41,10 +43,11 @@ type Node struct {
 
 	unlistedSince time.Time // when scans stopped listing the node, or zero; guarded by Topology.mu
 
-	mu      sync.Mutex           // guards the rest
-	hubs    map[bool]*pubsub.Hub // created on first use; the key is true for sharded channels
-	closed  bool
-	process process
+	mu       sync.Mutex           // guards the rest
+	hubs     map[bool]*pubsub.Hub // created on first use; the key is true for sharded channels
+	closed   bool
+	process  process
+	refusals map[string]*refusal.Record // by the words of the query
 	// pubSubLostAt is when each disconnected hub reported its lost connection. The key is true for
 	// the sharded hub.
 	pubSubLostAt map[bool]time.Time
@@ -55,12 +58,14 @@ type Node struct {
 func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node {
 	n := &Node{
 		topology: t, address: address, as: as, hubs: make(map[bool]*pubsub.Hub),
-		replaced: make(chan struct{}), pubSubLostAt: make(map[bool]time.Time),
+		replaced: make(chan struct{}), pubSubLostAt: make(map[bool]time.Time), refusals: make(map[string]*refusal.Record),
 	}
 	if dial == nil {
 		dial = n.connect
 	}
-	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.onUnreachable})
+	n.Server = conn.NewServer(t.cfg, conn.ServerOptions{
+		Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.onUnreachable, Remark: n.remarkOnName,
+	})
 	n.monitor = &addressMonitor{node: n, requested: make(chan struct{}, 1)}
 	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow)
 	n.Writes = replication.New(n.Server, deployment{t, n}, t.poller, t.cfg, t.log)

@@ -80,6 +80,11 @@ func (t *Topology) probe(ctx context.Context, n *Node) error {
 	if err := t.probeScripts(ctx, n, name); err != nil {
 		return t.ignoreIfUnused(n, fmt.Errorf("run a first script (locks need EVAL and EVALSHA): %w", err))
 	}
+	if t.slotsUnknown.Load() {
+		if err := t.probeSlots(ctx, n); err != nil {
+			return err
+		}
+	}
 	var connecting sync.WaitGroup // connect during the channel test, because both share one deadline
 	var connectErr error
 	connecting.Go(func() { connectErr = t.connectForGrants(ctx, n) })
@@ -119,11 +124,16 @@ func (t *Topology) probeScripts(ctx context.Context, n *Node, name string) error
 	if !reply.Of(err).KeysRefused() {
 		return err
 	}
-	if err = n.renewNothing(ctx, probeKey(name)); err == nil {
-		t.literal.Store(true)
-		t.log.Info("the server reads scripts before they run; each lock is renewed by a script of its own", "server", n.address)
+	if err := n.renewNothing(ctx, probeKey(name)); err != nil {
+		return err
 	}
-	return err
+	// The first error may have had a passing cause.
+	if err := n.renewNothing(ctx, probeKey(name), probeKey(name)+":2"); !reply.Of(err).KeysRefused() {
+		return err
+	}
+	t.literal.Store(true)
+	t.log.Info("the server reads scripts before they run; each lock is renewed by a script of its own", "server", n.address)
+	return nil
 }
 
 // renewNothing runs the watchdog's renewal script on unused locks, as a test that changes no data.
@@ -132,8 +142,12 @@ func (n *Node) renewNothing(ctx context.Context, locks ...string) error {
 	if err != nil {
 		return err
 	}
-	_, err = lua.Run(ctx, link, lua.Renew(locks, lua.Fields{Rests: strings.Repeat("nobody ", len(locks))}, time.Millisecond, false))
+	_, err = lua.Run(ctx, link, renewalOfNothing(locks...))
 	return err
+}
+
+func renewalOfNothing(locks ...string) lua.Call[[]bool] {
+	return lua.Renew(locks, lua.Fields{Rests: strings.Repeat("nobody ", len(locks))}, time.Millisecond, false)
 }
 
 // write tests that the server accepts writes, by setting a key that expires after a millisecond.
@@ -166,7 +180,7 @@ func (t *Topology) probeChannel(ctx context.Context, n *Node, channel string) er
 
 // tryChannel publishes, subscribes and unsubscribes on a channel. It returns the name and the error
 // of the first command that fails.
-func tryChannel(ctx context.Context, link *conn.Conn, channel string, sharded bool) (failed string, err error) {
+func tryChannel(ctx context.Context, link rueidis.CommandClient, channel string, sharded bool) (failed string, err error) {
 	b := link.B()
 	commands := []rueidis.Completed{
 		b.Publish().Channel(channel).Message("").Build(), b.Subscribe().Channel(channel).Build(), b.Unsubscribe().Channel(channel).Build(),
@@ -183,77 +197,6 @@ func tryChannel(ctx context.Context, link *conn.Conn, channel string, sharded bo
 		}
 	}
 	return "", nil
-}
-
-// slotProbeKeys is how many keys are tested to distinguish one node of a cluster from a proxy for
-// the whole cluster.
-const slotProbeKeys = 24
-
-// probeSlots detects whether a single address leads to a cluster. A proxy that serves all slots is
-// accepted, and each script must then stay within one slot. A cluster node that serves only some
-// slots is an error, because the locks in the other slots would fail.
-func (t *Topology) probeSlots(ctx context.Context, n *Node) (err error) {
-	if t.proxied, err = t.servesAllSlots(ctx, n); t.proxied {
-		t.log.Info("the server keeps its keys in the slots of a cluster; renewals are grouped by these", "server", n.address)
-		t.pubSub.probeOtherMode(ctx)
-	}
-	return err
-}
-
-// servesAllSlots reports whether the server has hash slots and serves all of them. It returns an
-// error for a server that serves only some slots, and for a sentinel.
-func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
-	if _, err := n.Server.Conn(ctx); err != nil {
-		return false, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
-	defer cancel()
-	keys, names := make([]string, slotProbeKeys), t.probeNames()
-	for i := range keys {
-		keys[i] = probeKey(names(i))
-	}
-	try := func(keys ...string) error {
-		// Retry once, because a closed connection says nothing about slots.
-		if err := n.renewNothing(ctx, keys...); !conn.ClosedByServer(err) {
-			return err
-		}
-		return n.renewNothing(ctx, keys...)
-	}
-	err := try(keys...)
-	if reply.Of(err).CommandRefused() {
-		if known := n.monitoredMasters(ctx); known != "" {
-			return false, fmt.Errorf("%s is a sentinel; describe the servers by config.Sentinel. It knows these masters: %s", n.address, known)
-		}
-	}
-	if !reply.Of(err).KeysRefused() {
-		return false, nil // no sign of slots; Probe gets any other error again, and reports it
-	}
-	for _, key := range keys {
-		switch err := try(key); {
-		case reply.Of(err).Kind == reply.Moved:
-			return false, fmt.Errorf("%s %w", n.address, errPartOfCluster)
-		case err != nil:
-			return false, nil // Probe gets this error again, and reports it
-		}
-	}
-	return true, nil
-}
-
-var errPartOfCluster = errors.New("is a node of a cluster and serves only a part of the slots; describe the servers by config.Cluster")
-
-// monitoredMasters returns the names of the masters that a sentinel monitors, or "" if the node is
-// not a sentinel.
-func (n *Node) monitoredMasters(ctx context.Context) string {
-	link, err := n.Server.Conn(ctx)
-	if err != nil {
-		return ""
-	}
-	role, err := link.Do(ctx, link.B().Role().Build()).ToArray()
-	if err != nil || len(role) != 2 { // only a sentinel's ROLE reply has two elements
-		return ""
-	}
-	names, _ := role[1].AsStrSlice()
-	return strings.Join(names, ", ")
 }
 
 // probeNameAt returns an unused lock name whose slot the master n serves.

@@ -30,7 +30,7 @@ func (t *Topology) configuredMode(l *routes, key string) pubSubMode {
 
 // modeOf returns the mode that this client uses for a key or channel.
 func (t *Topology) modeOf(l *routes, key string) pubSubMode {
-	if len(l.masters) == 1 && t.pubSub.otherMode.Load() {
+	if len(l.masters) == 1 && t.otherMode.allowed.Load() {
 		return bothModes
 	}
 	return t.configuredMode(l, key)

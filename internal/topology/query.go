@@ -22,16 +22,32 @@ func (t *Topology) Ask(ctx context.Context, n *Node, commands ...[]string) ([]ru
 	}
 	ctx, cancel := context.WithTimeout(conn.AsUrgent(ctx), t.cfg.Timeout)
 	defer cancel()
-	var pipeline []rueidis.Completed
-	for _, words := range commands {
-		pipeline = append(pipeline, link.B().Arbitrary(words...).Build())
-	}
-	return link.DoMulti(ctx, pipeline...), nil
+	return link.DoMulti(ctx, pipelineOf(link, commands)...), nil
 }
 
-// command sends one command, within the command timeout.
+// Query is like Ask, for commands without keys from whose refusal the caller draws a conclusion. It
+// repeats the commands after a new refusal.
+func (t *Topology) Query(ctx context.Context, n *Node, queries ...[]string) ([]rueidis.RedisResult, error) {
+	link, err := t.connAt(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(conn.AsUrgent(ctx), t.cfg.Timeout)
+	defer cancel()
+	return n.query(ctx, link, queries...), nil
+}
+
+func pipelineOf(c rueidis.CommandClient, commands [][]string) []rueidis.Completed {
+	pipeline := make([]rueidis.Completed, len(commands))
+	for i, words := range commands {
+		pipeline[i] = c.B().Arbitrary(words...).Build()
+	}
+	return pipeline
+}
+
+// command is like Query, for one command.
 func (t *Topology) command(ctx context.Context, n *Node, words ...string) (rueidis.RedisMessage, error) {
-	results, err := t.Ask(ctx, n, words)
+	results, err := t.Query(ctx, n, words)
 	if err != nil {
 		return rueidis.RedisMessage{}, err
 	}
@@ -52,6 +68,7 @@ func (t *Topology) roleOf(ctx context.Context, n *Node) (layout.Role, error) {
 	if err != nil {
 		return layout.Role{}, fmt.Errorf("%s: INFO replication: %w", n.address, err)
 	}
+	n.Writes.NoteInfoWorks()
 	r := layout.ReadRole(text)
 	r.Address = n.address
 	return r, nil

@@ -174,8 +174,6 @@ func (r *refresher) refresh(ctx context.Context) (changed bool, err error) {
 	changed = t.installLocked(next)
 	t.routing.Unlock()
 	t.retire(d.Masters)
-	if t.Clustered() {
-		t.pubSub.probeOtherMode(ctx)
-	}
+	t.otherMode.start(ctx)
 	return changed, err
 }

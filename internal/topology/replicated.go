@@ -64,7 +64,7 @@ func (d *replicatedDiscovery) open(ctx context.Context) error {
 	t := d.topology
 	_, failure := t.refresher.refresh(ctx)
 	if failure == nil {
-		return t.probeSlots(ctx, t.Master(""))
+		return t.openSlots(ctx, t.Master(""))
 	}
 	if !errors.Is(failure, layout.ErrNoMasterThere) {
 		return failure

@@ -50,8 +50,8 @@ func (t *Topology) RestartDelayAt(key string) *conn.RestartDelayError {
 }
 
 // RequireAges returns an error if RestartDelay is set and a connected master has not reported its
-// uptime and run id. If a server stops reporting them later, each new connection treats the server
-// as recently restarted.
+// uptime and run id. If a server stops reporting them later, the server counts as restarted
+// whenever the client has lost its connection.
 func (t *Topology) RequireAges() error {
 	if t.cfg.RestartDelay == 0 {
 		return nil

@@ -139,7 +139,7 @@ func (s *sentinelDiscovery) queryVoter(ctx context.Context, address string) (lay
 func (s *sentinelDiscovery) view(ctx context.Context, n *Node) (layout.View, error) {
 	t := s.topology
 	name := t.cfg.Servers.MasterName()
-	results, err := t.Ask(ctx, n,
+	results, err := t.Query(ctx, n,
 		// Read the epoch before the address, so that a failover between the two commands cannot
 		// pair the old master with the new epoch.
 		[]string{"SENTINEL", "MASTER", name},

@@ -24,6 +24,9 @@ type Subscription struct {
 	mode     pubSubMode // the mode at the time of Join
 	wake     chan struct{}
 	parts    []*pubsub.Subscription // one for each kind of pub/sub in use: plain, sharded or both
+	// optional is the part in a one-shard cluster's other mode, or nil. Its refusal is no error.
+	optional *pubsub.Subscription
+	passed   int64 // otherMode.passed at the time of Join
 }
 
 // Join subscribes the caller to a channel, without waiting for the network. The caller must call
@@ -39,9 +42,15 @@ func (t *Topology) JoinReading(channel string, read func(message string)) *Subsc
 		t.RequestRefresh()
 		return s
 	}
+	s.passed = t.otherMode.passed.Load()
+	configured := t.configuredMode(t.layout.Load(), channel).shardedFlags()
 	for _, sharded := range s.mode.shardedFlags() {
 		if hub := s.node.hub(sharded); hub != nil {
-			s.parts = append(s.parts, hub.JoinReading(channel, s.wake, read))
+			part := hub.JoinReading(channel, s.wake, read)
+			s.parts = append(s.parts, part)
+			if !slices.Contains(configured, sharded) {
+				s.optional = part
+			}
 		}
 	}
 	return s
@@ -98,21 +107,27 @@ func (s *Subscription) HeardSince(t time.Time) bool {
 }
 
 // Err returns the error with which the server has refused the subscription, or nil. If the channel
-// has moved to another node, Err returns nil and Stale returns true.
+// has moved to another node, Err returns nil and Stale returns true. A refusal also makes the
+// client test the modes of pub/sub again.
 func (s *Subscription) Err() error {
 	for _, part := range s.parts {
 		if err := part.Err(); err != nil && !s.elsewhere(err) {
-			return err
+			s.node.recheckPubSub()
+			if part != s.optional {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
 // Stale reports whether the caller must join the channel again, because the slot has another
-// master, the node was closed, or the pub/sub mode has changed.
+// master, the node was closed, or the pub/sub mode has changed. It also does so if the optional
+// mode was refused, and has passed a test since.
 func (s *Subscription) Stale() bool {
 	n, mode := s.topology.serving(s.channel)
-	return len(s.parts) == 0 || s.node != n || s.mode != mode || s.SentElsewhere()
+	restored := s.optional != nil && s.optional.Err() != nil && s.topology.otherMode.passed.Load() > s.passed
+	return len(s.parts) == 0 || s.node != n || s.mode != mode || restored || s.SentElsewhere()
 }
 
 // SentElsewhere reports whether the subscription has failed because another node serves the

@@ -32,8 +32,10 @@ type Topology struct {
 	refresher *refresher
 	poller    *replication.Poller
 	pubSub    *pubSubSupport
+	otherMode *otherMode
 
-	proxied        bool         // the single address serves all slots of a cluster; set by Open
+	proxied        atomic.Bool  // the single address serves all slots of a cluster
+	slotsUnknown   atomic.Bool  // an error has kept probeSlots from a conclusion
 	literal        atomic.Bool  // a server requires literal keys in scripts
 	sawMaster      atomic.Bool  // a connection has reached a server that is not a replica
 	sawReplication atomic.Bool  // a server has reported that it takes part in replication
@@ -101,6 +103,7 @@ func newTopology(cfg config.Config, o Options) *Topology {
 	t.layout.Store(&routes{})
 	t.refresher = &refresher{topology: t, requested: make(chan struct{}, 1)}
 	t.pubSub = &pubSubSupport{topology: t, shards: make(map[*Node]bool)}
+	t.otherMode = &otherMode{topology: t, requested: make(chan struct{}, 1)}
 	if o.Redis != nil {
 		return t
 	}
@@ -147,7 +150,7 @@ func (t *Topology) open(ctx context.Context, given rueidis.Client) error {
 		n := t.node(t.cfg.Servers.Addresses()[0].Addr, asDataServer)
 		t.layout.Store(single(n))
 		t.membership.Store(t.configuredMembership(layout.Role{Address: n.address}, nil))
-		return t.probeSlots(ctx, n)
+		return t.openSlots(ctx, n)
 	}
 	began := time.Now()
 	if err := t.discovery.open(ctx); err != nil {
@@ -169,7 +172,7 @@ func (t *Topology) borrow(ctx context.Context, client rueidis.Client) error {
 	n := t.newNode("the given client", asDataServer, func(context.Context, bool) (*conn.Conn, error) { return conn.Borrowed(client), nil })
 	t.nodes[nodeKey{n.address, asDataServer}] = n
 	t.layout.Store(single(n))
-	return t.probeSlots(ctx, n)
+	return t.openSlots(ctx, n)
 }
 
 // node returns the node at an address, and creates the node if necessary.
@@ -190,7 +193,7 @@ func (t *Topology) node(address string, as askedAs) *Node {
 
 // Clustered reports whether keys are divided into hash slots. All keys of one request must then be
 // in the same slot.
-func (t *Topology) Clustered() bool { return t.proxied || t.layout.Load().slots != nil }
+func (t *Topology) Clustered() bool { return t.proxied.Load() || t.layout.Load().slots != nil }
 
 // Literal reports whether a server checks the text of scripts before running them, as managed
 // clusters do. A script must then name each key literally, as in KEYS[1], and can handle only one

@@ -26,6 +26,11 @@ func OnVirtualClock() bool { return time.Now().Year() < 2020 }
 // memory must import fixture, or the client dials the made-up address on loopback, in vain.
 var Announce = func(string, func(context.Context) (net.Conn, error)) {}
 
+// Alias makes the lock clients that dial alias connect to an address in memory.
+func Alias(alias, addr string) {
+	Announce(alias, func(ctx context.Context) (net.Conn, error) { return dialTCPOrMemory(ctx, addr) })
+}
+
 // KeepLookupsLocal lets the process find only the names in the hosts file, such as localhost, so
 // that no made-up name reaches a name server. Call it before the tests start.
 func KeepLookupsLocal() {

@@ -1,0 +1,72 @@
+package topology
+
+import (
+	"context"
+	"strings"
+
+	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/internal/refusal"
+)
+
+// refusalsOf returns the node's record for a query, such as INFO with one section.
+func (n *Node) refusalsOf(query []string) *refusal.Record {
+	name := strings.Join(query, " ")
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.refusals[name] == nil {
+		n.refusals[name] = new(refusal.Record)
+	}
+	return n.refusals[name]
+}
+
+// query sends queries in one pipeline on a connection to the node. After a new refusal it repeats
+// the pipeline at once. So the caller gets only refusals that the server has repeated, and may
+// conclude that the server hides the fact.
+func (n *Node) query(ctx context.Context, c rueidis.CommandClient, queries ...[]string) []rueidis.RedisResult {
+	results := c.DoMulti(ctx, pipelineOf(c, queries)...)
+	if doubted := n.noteResults(queries, results); doubted {
+		results = c.DoMulti(ctx, pipelineOf(c, queries)...)
+		n.noteResults(queries, results)
+	}
+	return results
+}
+
+func (n *Node) noteResults(queries [][]string, results []rueidis.RedisResult) (doubted bool) {
+	for i, result := range results {
+		switch record, err := n.refusalsOf(queries[i]), result.Error(); {
+		case err == nil:
+			record.Clear()
+		case refusal.Is(err):
+			state := record.Refused(0)
+			doubted = doubted || state == refusal.Doubted
+		}
+	}
+	return doubted
+}
+
+// Reconnected makes the client test again which commands the server allows, because a server can be
+// upgraded or downgraded and keep its address. It never blocks.
+func (n *Node) Reconnected() {
+	n.Writes.RetestRefusals()
+	n.shardedStale.Store(true)
+	n.topology.otherMode.requestTest()
+}
+
+// NoteRefusedMessage makes the client test the modes of pub/sub again at the master of a key,
+// because that master has refused to publish. It never blocks.
+func (t *Topology) NoteRefusedMessage(key string) {
+	if n := t.Master(key); n != nil {
+		n.recheckPubSub()
+	}
+}
+
+// recheckPubSub tests the modes that are in use. A refused mode keeps its pause.
+func (n *Node) recheckPubSub() {
+	if n.refusalsOf(shardedQuery).State() == refusal.None {
+		n.shardedStale.Store(true)
+	}
+	if other := n.topology.otherMode; other.allowed.Load() {
+		other.requestTest()
+	}
+}
