@@ -25,6 +25,16 @@ func (c *Client) Ping(ctx context.Context) error {
 // cheap. A server that answers can still refuse locks: Ping finds that out.
 func (c *Client) Unreachable() []string { return c.engine().Session().Unreachable() }
 
+// Unchecked returns the addresses of the masters whose replicas the client can't check, in order.
+// These masters keep refusing WAIT or INFO, so a failover can lose their locks. With
+// config.SyncedSlavesAtLeast the client still demands WAIT, and acquisitions fail without it.
+//
+// A refusal shows when the client has needed the command, and 10 s later if the command has worked
+// before. The address leaves the list within a minute after the master allows the command again.
+// The list is empty with config.Single, with config.SyncedSlavesOff, and after Close. Unchecked
+// sends nothing and is cheap.
+func (c *Client) Unchecked() []string { return c.engine().Session().Unchecked() }
+
 // Stats are counts of what a client has at one moment.
 type Stats struct {
 	Holds    int // not released yet

@@ -31,6 +31,7 @@
 //	redlatch.channels             {channel}
 //	redlatch.in_doubt             {owner}
 //	redlatch.connected            {client}   0 while it has an unreachable master, else 1
+//	redlatch.unchecked_masters    {server}   its masters that refuse WAIT or INFO
 //
 // A series of calls or durations begins with its first event, which PromQL's increase misses. To
 // alert on the first lost lock, follow RedlatchLockLost in observe/prometheus/alerts.yml.
@@ -163,6 +164,7 @@ func (v *Observer) registerGauges() error {
 	channels := gauge("redlatch.channels", "{channel}", "Channels in Redis where the client listens for releases.")
 	inDoubt := gauge("redlatch.in_doubt", "{owner}", "Owners for which the client finds out what became of a request.")
 	connected := gauge("redlatch.connected", "{client}", "1 while every master answers, else 0.")
+	unchecked := gauge("redlatch.unchecked_masters", "{server}", "Masters that refuse WAIT or INFO, so that a failover can lose locks.")
 	_, fault := v.meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		for _, client := range v.watched() {
 			s, id := client.Stats(), metric.WithAttributes(attribute.String("redlatch.client.id", client.ID()))
@@ -171,9 +173,10 @@ func (v *Observer) registerGauges() error {
 			o.ObserveInt64(channels, int64(s.Channels), id)
 			o.ObserveInt64(inDoubt, int64(s.InDoubt), id)
 			o.ObserveInt64(connected, 1-int64(min(len(client.Unreachable()), 1)), id)
+			o.ObserveInt64(unchecked, int64(len(client.Unchecked())), id)
 		}
 		return nil
-	}, holds, waiters, channels, inDoubt, connected)
+	}, holds, waiters, channels, inDoubt, connected, unchecked)
 	return errors.Join(faults, fault)
 }
 

@@ -3,6 +3,7 @@ package otel_test
 import (
 	"context"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -214,8 +215,33 @@ func TestMetricsHaveTheDurationsAndWhatAClientHas(t *testing.T) {
 		"redlatch.lock.wait.duration orders ": 2, "redlatch.lock.wait.duration orders taken": 1, "redlatch.lock.hold.duration orders ": 1,
 		"redlatch.request.duration acquire ": 2, "redlatch.request.duration release ": 1,
 		"redlatch.lock.calls": 3, "redlatch.lock.holds": 1, "redlatch.lock.waiters": 0, "redlatch.channels": 0, "redlatch.in_doubt": 0, "redlatch.event.count": 0, "redlatch.connected": 1,
+		"redlatch.unchecked_masters": 0,
 	}
 	fixture.Until(t, func() bool { return collected()["redlatch.lock.calls"] == 3 }, "the last event")
 	require.Equal(t, want, collected())
 	fixture.Release(t, hold)
+}
+
+func TestMasterThatRefusesWAITIsCounted(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		relay := redistest.NewRelay(t, redistest.StartReplicated(t, 1).Master())
+		relay.OnRequest(func(cmd []string) redistest.Action {
+			if cmd[0] == "WAIT" {
+				return redistest.AnswerError("ERR unknown command")
+			}
+			return redistest.Pass()
+		})
+		client := fixture.Client(t, config.Config{Servers: config.Primary(relay.URL())}, nil)
+		fixture.IsFree(t, rlock.New(client, fixture.LockName))
+		reader := metric.NewManualReader()
+		observer, err := otel.New(otel.Options{Metrics: metric.NewMeterProvider(metric.WithReader(reader))})
+		require.NoError(t, err)
+		require.NoError(t, observer.Watch(client))
+		var all metricdata.ResourceMetrics
+		require.NoError(t, reader.Collect(t.Context(), &all))
+		metrics := all.ScopeMetrics[0].Metrics
+		i := slices.IndexFunc(metrics, func(m metricdata.Metrics) bool { return m.Name == "redlatch.unchecked_masters" })
+		require.EqualValues(t, 1, metrics[i].Data.(metricdata.Sum[int64]).DataPoints[0].Value)
+	})
 }

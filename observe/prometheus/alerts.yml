@@ -96,6 +96,14 @@ groups:
           summary: "{{ $labels.instance }} can't reach a Redis master"
           description: The log has a line "an outage goes on" with the server and the cause.
 
+      - alert: RedlatchReplicasUnchecked
+        expr: redlatch_unchecked_masters > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A Redis master refuses WAIT or INFO to {{ $labels.instance }}, so a failover can lose locks"
+          description: Run "redlatch doctor" as the service's Redis user. It names the missing right.
+
       # Calls keep failing for longer than a failover takes, or a call has failed and no later call
       # has got an answer.
       - alert: RedlatchUnavailable

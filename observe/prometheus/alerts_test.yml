@@ -95,6 +95,17 @@ tests:
       - {expr: 'count(ALERTS)', eval_time: 5m}
 
   - interval: 1m
+    name: a master that keeps refusing the check of replicas raises an alert
+    input_series:
+      - {series: 'redlatch_unchecked_masters{job="shop", instance="a"}', values: 0 1 0 2 2 0}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 1m}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="RedlatchReplicasUnchecked"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 5m}
+
+  - interval: 1m
     name: calls that take turns without any message are not stuck
     input_series:
       - {series: 'redlatch_waiters{job="shop", instance="a"}', values: 2x20}

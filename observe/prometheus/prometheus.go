@@ -27,6 +27,7 @@
 //	redlatch_holds, redlatch_waiters, redlatch_channels, redlatch_in_doubt
 //	                                             what redlatch.Stats says at the moment
 //	redlatch_connected                           0 while a client has an unreachable master, else 1
+//	redlatch_unchecked_masters                   masters that refuse WAIT or INFO
 //
 // dashboard.json is a dashboard for Grafana, and alerts.yml has rules for alerts.
 package prometheus
@@ -62,7 +63,7 @@ type Metrics struct {
 	wait, hold, roundTrip                             *prometheus.HistogramVec
 	calls, acquired, waits, ended, renewals, happened *prometheus.CounterVec
 
-	holds, waiters, channels, inDoubt, connected *prometheus.Desc
+	holds, waiters, channels, inDoubt, connected, unchecked *prometheus.Desc
 
 	mu      sync.Mutex // guards the rest
 	groups  map[string]bool
@@ -110,6 +111,7 @@ func New(o Options) *Metrics {
 		channels:  gauge("channels", "Channels in Redis where the client listens for releases."),
 		inDoubt:   gauge("in_doubt", "Owners for which the client finds out what became of a request."),
 		connected: gauge("connected", "1 while every master answers, else 0."),
+		unchecked: gauge("unchecked_masters", "Masters that refuse WAIT or INFO, so that a failover can lose locks."),
 		groups:    make(map[string]bool),
 		clients:   make(map[weak.Pointer[redlatch.Client]]bool),
 	}
@@ -214,7 +216,7 @@ func (m *Metrics) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, v := range m.vectors() {
 		v.Describe(descriptions)
 	}
-	for _, gauge := range []*prometheus.Desc{m.holds, m.waiters, m.channels, m.inDoubt, m.connected} {
+	for _, gauge := range []*prometheus.Desc{m.holds, m.waiters, m.channels, m.inDoubt, m.connected, m.unchecked} {
 		descriptions <- gauge
 	}
 }
@@ -227,6 +229,7 @@ func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 	m.mu.Lock()
 	var all redlatch.Stats
 	connected := 1
+	unchecked := make(map[string]bool)
 	for pointer := range m.clients {
 		client := pointer.Value()
 		if client == nil {
@@ -235,6 +238,9 @@ func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 		}
 		if len(client.Unreachable()) > 0 {
 			connected = 0
+		}
+		for _, address := range client.Unchecked() {
+			unchecked[address] = true
 		}
 		s := client.Stats()
 		all.Holds += s.Holds
@@ -245,6 +251,7 @@ func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 	m.mu.Unlock()
 	for gauge, value := range map[*prometheus.Desc]int{
 		m.holds: all.Holds, m.waiters: all.Waiters, m.channels: all.Channels, m.inDoubt: all.InDoubt, m.connected: connected,
+		m.unchecked: len(unchecked),
 	} {
 		metrics <- prometheus.MustNewConstMetric(gauge, prometheus.GaugeValue, float64(value))
 	}

@@ -200,3 +200,23 @@ func TestTheDashboardAndTheAlertsUseMetricsThatExist(t *testing.T) {
 		}
 	}
 }
+
+func TestMasterThatRefusesWAITIsCounted(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		relay := redistest.NewRelay(t, redistest.StartReplicated(t, 1).Master())
+		relay.OnRequest(func(cmd []string) redistest.Action {
+			if cmd[0] == "WAIT" {
+				return redistest.AnswerError("ERR unknown command")
+			}
+			return redistest.Pass()
+		})
+		client := fixture.Client(t, config.Config{Servers: config.Primary(relay.URL())}, nil)
+		fixture.IsFree(t, rlock.New(client, fixture.LockName))
+		m := prometheus.New(prometheus.Options{})
+		m.Watch(client)
+		await(t, m, "redlatch_unchecked_masters 1")
+		relay.OnRequest(nil)
+		await(t, m, "redlatch_unchecked_masters 0")
+	})
+}

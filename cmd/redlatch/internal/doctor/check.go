@@ -61,7 +61,7 @@ func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 		if err != nil {
 			found = append(found, Finding{Level: Fault, Text: "The server can't be asked: " + err.Error()})
 		}
-		report(n, found...)
+		report(n, append(found, checkRefusals(ctx, s, n)...)...)
 		return nil
 	})
 	if s.Config.Servers.Mode() == config.ModeSentinel {

@@ -3,9 +3,13 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/refusal"
+	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // silentReplica is the lag in seconds from which a client takes a replica for missing.
@@ -38,6 +42,31 @@ func checkReplicas(v vitals) (Finding, bool) {
 		}
 	}
 	return Finding{Level: Fine, Text: fmt.Sprintf("Replicas that are up to date: %d.", len(replicas))}, true
+}
+
+// checkRefusals sends the two commands that confirm locks at replicas. ACL DRYRUN would miss a
+// proxy's refusal, and few users may run that command.
+func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (found []Finding) {
+	if !s.Topology.Replicates() {
+		return nil
+	}
+	for _, query := range [][]string{{"INFO", "replication"}, {"WAIT", "1", "1"}} {
+		results, err := s.Topology.Query(ctx, n, query)
+		if err != nil || !refusal.Is(results[0].Error()) {
+			continue // checkMaster reports a server that can't be asked
+		}
+		answer := reply.Of(results[0].Error())
+		f := Finding{
+			Level:  Warning,
+			Text:   fmt.Sprintf("The server refuses %s, so clients can't check its replicas, and a failover can lose locks: %s", query[0], answer.Text),
+			Advice: "Allow " + query[0] + " in the server or its proxy. If you can't, use fenced locks where two owners would do harm.",
+		}
+		if answer.Kind == reply.Forbidden {
+			f.Advice = "Add +" + strings.ToLower(query[0]) + " to the user's ACL rule."
+		}
+		found = append(found, f)
+	}
+	return found
 }
 
 // checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
