@@ -32,6 +32,7 @@ type watched struct {
 	down      map[*redistest.Node]bool
 	priority  map[*redistest.Node]string // where it is not the default
 	delay     time.Duration              // of each request to a sentinel
+	refuse    func(cmd []string) string  // returns a command's error, or ""; may be nil
 }
 
 type scriptedSentinel struct {
@@ -67,6 +68,13 @@ func newWatched(t *testing.T, replicas int) *watched {
 		w.sentinels[i].master, w.urls = w.old, append(w.urls, "redis://"+address)
 		server := memredis.New(memredis.System{})
 		server.Intercept(func(args []string) (any, bool) {
+			var refuse func([]string) string
+			w.change(func() { refuse = w.refuse })
+			if refuse != nil {
+				if words := refuse(args); words != "" {
+					return memredis.Error(words), true
+				}
+			}
 			if args[0] != "SENTINEL" {
 				return nil, false
 			}

@@ -8,6 +8,18 @@ const ofReplicas = "replicas: "
 
 var replicaRules = []rule{
 	{
+		"replicas: the first refusal is not believed", "internal/refusal/refusal.go",
+		"case r.state == None:", "case r.state == None && !OUT:",
+	},
+	{
+		"replicas: the refusal of a command that has worked is doubted", "internal/replication/refusals.go",
+		"if !c.worked.Load() ||", "if OUT || !c.worked.Load() ||",
+	},
+	{
+		"replicas: an outage is no refusal", "internal/replication/refusals.go",
+		"reply.Of(err) != reply.Of(writeErr)", "(OUT || reply.Of(err) != reply.Of(writeErr))",
+	},
+	{
 		"replicas: one without data gets no scripts", "internal/conn/withhold.go",
 		"if key == nil ||", "if OUT || key == nil ||",
 	},
@@ -433,6 +445,10 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a stay at one of them forgets no other":            {"test/failover", "TestOneAddress_ClientThatComesFromAReplicaMissesTheOtherReplicaToo"},
 	"replicas: a run id proves nothing at another host":           {"test/failover", "TestNameMovesBetweenServersWithOneRunID"},
 	"replicas: an address is checked without a doubt":             {"test/failover", "TestOneAddress_ThatMovesWithoutASignIsFollowed"},
+
+	"replicas: the first refusal is not believed":                   {"test/failover", "TestOneRefusalFailsNoCallAndSkipsNoCheck"},
+	"replicas: the refusal of a command that has worked is doubted": {"test/failover", "TestBriefRefusalLeavesTheVotesOn"},
+	"replicas: an outage is no refusal":                             {"test/failover", "TestOutageBehindAProxyIsNoRefusal"},
 }
 
 func init() {
