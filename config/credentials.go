@@ -1,9 +1,12 @@
 package config
 
-import "time"
+import (
+	"log/slog"
+	"time"
+)
 
-// Credentials are a log-in that Config.Credentials returns. String and GoString do not show the
-// password.
+// Credentials are a log-in that Config.Credentials returns. String, GoString and LogValue do not
+// show the password. Package encoding/json does, also for a logged struct that has Credentials.
 type Credentials struct {
 	// Username is the user. Empty means the one in Config, or if that is empty too, the default
 	// user of Redis.
@@ -22,6 +25,11 @@ func (c Credentials) String() string { return c.Username + ":" + redacted(c.Pass
 
 // GoString returns the same as String.
 func (c Credentials) GoString() string { return c.String() }
+
+// LogValue returns the user, [redacted] and the expiry.
+func (c Credentials) LogValue() slog.Value {
+	return slog.GroupValue(slog.String("username", c.Username), slog.String("password", redacted(c.Password)), slog.Time("expires", c.Expires))
+}
 
 // CredentialsContext says what a log-in is for.
 type CredentialsContext struct {

@@ -3,8 +3,10 @@ package conn
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -91,20 +93,12 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		o.AuthCredentialsFn = to.Reload.credentialsFunc(cfg)
 	}
 	login := newLogin(life, cfg, log, &o, to.Sentinel)
-	connect := func() (rueidis.Client, error) {
-		d.first = nil
-		client, err := rueidis.NewClient(o)
-		if err != nil && client != nil {
-			client.Close()
-		}
-		return client, err
-	}
-	client, err := connect()
+	client, err := d.newClient(o)
 	for reduceHandshake(&o, err) {
-		client, err = connect()
+		client, err = d.newClient(o)
 	}
 	if to.Sentinel && useFallbackLogin(cfg, &o, err) {
-		other, otherErr := connect()
+		other, otherErr := d.newClient(o)
 		if otherErr == nil || o.Password != "" {
 			client, err = other, otherErr
 		}
@@ -114,7 +108,7 @@ func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) 
 		if life.Err() != nil {
 			err = EndOf(life)
 		}
-		return nil, login.markRefusal(d.first.explainClose(err))
+		return nil, login.markRefusal(err)
 	}
 	conn := newConnection(client, d.first)
 	conn.login = login
@@ -170,6 +164,32 @@ type dialer struct {
 	first       *wire
 	messages    Route
 	custom      customDialer // Config.Dialer, or nil
+}
+
+// newClient makes one attempt to connect and log in. Its error never shows the password.
+func (d *dialer) newClient(o rueidis.ClientOption) (rueidis.Client, error) {
+	var password atomic.Pointer[string] // later connections call AuthCredentialsFn concurrently
+	password.Store(&o.Password)
+	if fetch := o.AuthCredentialsFn; fetch != nil {
+		o.AuthCredentialsFn = func(server rueidis.AuthCredentialsContext) (rueidis.AuthCredentials, error) {
+			c, err := fetch(server)
+			password.Store(&c.Password)
+			return c, err
+		}
+	}
+	d.first = nil
+	client, err := rueidis.NewClient(o)
+	if err == nil {
+		return client, nil
+	}
+	if client != nil {
+		client.Close()
+	}
+	err = d.first.explainClose(err)
+	if away, ok := errors.AsType[*TurnedAwayError](err); ok {
+		return nil, &TurnedAwayError{reply.RedactText(away.Words, *password.Load())}
+	}
+	return nil, reply.Redact(err, *password.Load())
 }
 
 // MayConnect is a context key that allows rueidis to open a further connection for a request.
@@ -250,6 +270,9 @@ func (d *dialer) connect(ctx context.Context, address, host string, nd *net.Dial
 	encrypted := tls.Client(conn, t)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
+		if encrypted.ConnectionState().Version != 0 { // the server has chosen a version
+			err = &handshakeError{err}
+		}
 		return nil, err
 	}
 	return encrypted, nil

@@ -102,6 +102,12 @@ type TurnedAwayError struct{ Words string }
 
 func (e *TurnedAwayError) Error() string { return e.Words }
 
+// handshakeError means that the server speaks TLS, but the handshake failed, for example because a
+// callback of the program refused the certificate.
+type handshakeError struct{ error }
+
+func (e *handshakeError) Unwrap() error { return e.error }
+
 // RestartDelayError says that a server has run for less than Config.RestartDelay.
 type RestartDelayError struct{ Until time.Time }
 

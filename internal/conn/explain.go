@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -74,11 +75,15 @@ func explainReply(err error) error {
 	}
 }
 
-// explainTLS adds advice to a TLS error. It returns nil for any other error.
+// explainTLS adds advice to a TLS error. It returns nil for any other error. A server that speaks
+// TLS must not get schemeAdvice, because redis:// would send the password unencrypted.
 func explainTLS(err error) error {
 	var unknown x509.UnknownAuthorityError
 	var otherName x509.HostnameError
+	var invalid x509.CertificateInvalidError
+	var unverified *tls.CertificateVerificationError
 	var op *net.OpError
+	_, inHandshake := errors.AsType[*handshakeError](err)
 	switch {
 	case errors.As(err, &unknown):
 		return fmt.Errorf("the server's certificate is from an unknown authority; check TLS.RootCAs: %w", err)
@@ -89,8 +94,15 @@ func explainTLS(err error) error {
 	case errors.As(err, &otherName):
 		return fmt.Errorf("the server's certificate is for other names (%s); check the address, or set TLS.ServerName to one of these: %w",
 			strings.Join(certifiedNames(otherName.Certificate), ", "), err)
-	case errors.As(err, &op) && op.Op == "remote error": // how crypto/tls reports a server's alert
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return fmt.Errorf("the server's certificate has expired or is not yet valid; renew it, or check this machine's clock: %w", err)
+	case errors.As(err, &unverified):
+		return fmt.Errorf("the server's certificate is invalid: %w", err)
+	case errors.As(err, &op) && op.Op == "remote error", // how crypto/tls reports a server's alert
+		inHandshake && ClosedByServer(err):
 		return fmt.Errorf("the server refuses the TLS connection; if it demands a client certificate, check TLS.Certificates: %w", err)
+	case inHandshake:
+		return fmt.Errorf("the TLS handshake failed: %w", err)
 	default:
 		return nil
 	}

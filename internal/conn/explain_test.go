@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"testing"
@@ -18,4 +19,10 @@ func TestACertificateForOtherHostsSaysForWhich(t *testing.T) {
 		err := Explain(&NotSentError{Address: host + ":6379", Err: x509.HostnameError{Certificate: &certificate, Host: host}})
 		require.ErrorContains(t, err, advice)
 	}
+}
+
+func TestAnInvalidCertificateLeadsItsError(t *testing.T) {
+	t.Parallel()
+	cause := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.IncompatibleUsage}}
+	require.EqualError(t, Explain(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: the server's certificate is invalid: "+cause.Error())
 }

@@ -182,7 +182,7 @@ func (l *login) authenticate(conn commandSender, c config.Credentials) error {
 	if err != nil && !reply.Of(err).Is() {
 		return nil // the connection has ended, and its replacement will log in anyway
 	}
-	return err
+	return reply.Redact(err, c.Password)
 }
 
 // close stops renewing the log-in.

@@ -164,6 +164,9 @@ func Of(err error) Reply {
 	if err == nil || err == rueidis.Nil { //nolint:errorlint // the usual answers, unwrapped, without a search
 		return Reply{}
 	}
+	if redacted, ok := errors.AsType[*redactedError](err); ok {
+		return redacted.reply
+	}
 	var message *rueidis.RedisError
 	if !errors.As(err, &message) || message.IsNil() {
 		return Reply{}

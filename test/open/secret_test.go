@@ -2,9 +2,12 @@ package open_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -54,4 +57,39 @@ func requirePasswordsHidden(t *testing.T, cfg config.Config) {
 		shown = fmt.Appendf(shown, "%v %+v %#v %s %v\n", v, v, v, encoded, err)
 	}
 	require.NotContains(t, string(shown), secret)
+}
+
+func TestLoggedCredentialsShowNoPassword(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	c := config.Credentials{Username: "orders", Password: secret}
+	slog.New(slog.NewJSONHandler(&out, nil)).Info("new token", "value", c, "pointer", &c)
+	require.Contains(t, out.String(), "orders")
+	require.NotContains(t, out.String(), secret)
+}
+
+func TestEchoOfALogInShowsNoPassword(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, redistest.WithConfig("rename-command", `HELLO ""`), redistest.WithConfig("rename-command", `AUTH ""`))
+	fixed := config.Config{Servers: config.Single(server.URL()), Password: secret}
+	token := config.Config{Servers: fixed.Servers}
+	newVault(strings.Repeat(secret, 50)).use(&token) // Redis quotes only the beginning
+	sentinel := config.Config{Servers: config.Sentinel("orders", server.URL()), SentinelPassword: secret}
+	for _, cfg := range []config.Config{fixed, token, sentinel} {
+		err := fixture.OpenRefused(t, cfg)
+		require.ErrorContains(t, err, "unknown command")
+		for ; err != nil; err = errors.Unwrap(err) {
+			require.NotContains(t, err.Error(), secret)
+		}
+	}
+}
+
+func TestEchoOfARepeatedLogInShowsNoPassword(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, redistest.WithUser("app on >"+secret+" ~* &* +@all"), redistest.WithConfig("rename-command", `AUTH ""`))
+	v, logs := newVault(secret), &fixture.LogBuffer{}
+	v.lasts = time.Second
+	fixture.Client(t, config.Config{Servers: config.Single(server.URL())}, []func(*config.Config){v.use}, logs.Option())
+	fixture.Until(t, func() bool { return logs.Count("could not log in again") > 0 })
+	require.NotContains(t, logs.String(), secret)
 }

@@ -1,0 +1,59 @@
+package reply
+
+import (
+	"strings"
+	"unicode"
+)
+
+const (
+	// echoWords is what Redis says before it quotes the arguments of an unknown command.
+	echoWords = "with args beginning with: "
+	// echoPrefix is how many bytes of a password count as an echo. Servers shorten long arguments,
+	// such as tokens.
+	echoPrefix = 10
+)
+
+// redactedError takes the place of a reply that has quoted a password. It does not wrap that reply,
+// because error trackers print each error of a chain.
+type redactedError struct{ reply Reply }
+
+func (e *redactedError) Error() string { return e.reply.Text }
+
+// Redact returns the error of a log-in without the server's echo of the password. The result means
+// the same to [Of]. An error without an echo is returned unchanged.
+func Redact(err error, password string) error {
+	r := Of(err)
+	text := RedactText(r.Text, password)
+	if text == r.Text {
+		return err
+	}
+	r.Text = text
+	return &redactedError{r}
+}
+
+// RedactText cuts a server's reply to a log-in off where the echo of the password begins. Where the
+// echo ends is unknown, because servers escape and shorten what they quote.
+func RedactText(text, password string) string {
+	if password == "" {
+		return text
+	}
+	for i := range len(text) {
+		if strings.HasSuffix(text[:i], echoWords) || echoesAt(text, i, password) {
+			return text[:i] + "[redacted]"
+		}
+	}
+	return text
+}
+
+// echoesAt reports whether the password begins at text[i]. A short password must be a whole word:
+// to hide "pass" in "invalid username-password pair" would give the password away.
+func echoesAt(text string, i int, password string) bool {
+	if len(password) >= echoPrefix {
+		return strings.HasPrefix(text[i:], password[:echoPrefix])
+	}
+	return strings.HasPrefix(text[i:], password) && !inWord(text, i-1) && !inWord(text, i+len(password))
+}
+
+func inWord(text string, i int) bool {
+	return i >= 0 && i < len(text) && (text[i] == '-' || unicode.IsLetter(rune(text[i])))
+}
