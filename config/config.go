@@ -39,6 +39,9 @@ type Config struct {
 	// next attempt to connect. Holds stay valid meanwhile, as in any outage. So it may return the
 	// old password for a while during a rotation. But Open fails at once, unless LazyOpen is set.
 	//
+	// It must cache what it fetches, because a client has several connections to each server. It is
+	// called for sentinels too, so look at server.Sentinel before you return the servers' token.
+	//
 	// It must be safe for concurrent use, and return when ctx expires, after ConnectTimeout.
 	// It cannot be set with External.
 	// YAML: credentialsResolver, a Java class.
@@ -72,6 +75,17 @@ type Config struct {
 	// rediss:// or valkeys://; then the client uses at least TLS 1.2 and the root certificates of
 	// the system. TLS with a redis:// or valkey:// address is an error, except with Sentinel, where
 	// it means that only the sentinels are without TLS. The client uses a clone.
+	//
+	// Without ServerName, a node that is dialled by IP address may also have a certificate for its
+	// announced host name, or for a host name in Servers. RootCAs, Time and the two callbacks work as
+	// in crypto/tls there, and with ssl_check_hostname=false or a file's CA_ONLY. But in these three
+	// cases, FIPS mode does not filter the chains.
+	//
+	// CA_ONLY is loaded as InsecureSkipVerify with a VerifyConnection that checks the chain. If you
+	// replace that callback in the loaded tls.Config, Redlatch still checks the chain first; other
+	// clients do not. If you replace it in a clone, such as that of WithDefaults, or set it to nil,
+	// only your own checks remain.
+	//
 	// YAML: sslTruststore, sslKeystore, sslVerificationMode and the other ssl keys.
 	TLS *tls.Config
 

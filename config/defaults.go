@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
 // FieldError says what is wrong with one setting. Config.WithDefaults and ReadRedissonYAML return
@@ -82,7 +83,7 @@ func (c *Config) completeServers(f *faults) {
 		f.check(!strings.ContainsFunc(name.value, func(r rune) bool { return r < '!' || r > '~' }),
 			name.field, strconv.Quote(clip.Text(name.value)), "printable ASCII without spaces, or empty")
 	}
-	c.TLS, c.SentinelTLS = c.TLS.Clone(), c.SentinelTLS.Clone()
+	c.TLS, c.SentinelTLS = tlsverify.Clone(c.TLS), tlsverify.Clone(c.SentinelTLS)
 }
 
 // defaultUser is the user of a connection without a log-in.

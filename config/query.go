@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
 // query is what only the query of an address can say. An empty field was not mentioned.
@@ -110,20 +111,10 @@ func (q *query) loosen(t *tls.Config) *tls.Config {
 	if t == nil || t.InsecureSkipVerify || q.checkCert != no && q.checkName != no {
 		return t
 	}
+	if q.checkCert != no {
+		return tlsverify.AnyName(t)
+	}
 	t = t.Clone()
-	if q.checkCert == no {
-		t.InsecureSkipVerify = true
-		return t
-	}
-	own := t.VerifyConnection
-	verifyChainOnly(t)
-	if chain := t.VerifyConnection; own != nil {
-		t.VerifyConnection = func(state tls.ConnectionState) error {
-			if err := chain(state); err != nil {
-				return err
-			}
-			return own(state)
-		}
-	}
+	t.InsecureSkipVerify = true
 	return t
 }

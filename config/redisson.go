@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -16,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/config/internal/javafile"
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
 // Warning is about a setting in a redisson.yaml that Redlatch ignores or cannot follow.
@@ -376,21 +376,7 @@ func redissonTLS(settings redissonyaml.TLS) *tls.Config {
 	case redissonyaml.VerifyNothing:
 		t.InsecureSkipVerify = true
 	case redissonyaml.VerifyCA:
-		verifyChainOnly(t)
+		return tlsverify.CAOnly(t)
 	}
 	return t
-}
-
-// verifyChainOnly checks who signed the certificate, but not the name of the host. It uses RootCAs
-// as it is when a connection is made, so you can set the pool after the file is read.
-func verifyChainOnly(t *tls.Config) {
-	t.InsecureSkipVerify = true
-	t.VerifyConnection = func(state tls.ConnectionState) error {
-		options := x509.VerifyOptions{Roots: t.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, certificate := range state.PeerCertificates[1:] {
-			options.Intermediates.AddCert(certificate)
-		}
-		_, err := state.PeerCertificates[0].Verify(options)
-		return err
-	}
 }

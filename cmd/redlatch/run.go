@@ -72,8 +72,6 @@ With --ticket in place of NAME, run takes the lock over from a ticket of
 
 run and acquire read --password-file, --tls-cert, --tls-key and --tls-ca again
 for each new connection. They read a pipe and the file of --config only once.
-They also read --tls-ca only once if --config has sslVerificationMode: CA_ONLY,
-or if the address has ssl_check_hostname=false.
 
 On a terminal, run says for whom it waits. For a NAME that begins with a dash,
 write: redlatch run [flags] -- NAME -- CMD

@@ -36,7 +36,7 @@ var layers = []string{
 	"internal/conn internal/layout",
 	"lua pubsub internal/window internal/refusal",
 	"config/... codec internal/valuehash",
-	"internal/reply internal/clip internal/clientname internal/clock",
+	"internal/reply internal/clip internal/clientname internal/clock internal/tlsverify",
 }
 
 // What is no lock can be read without the engine, although that is further down.
