@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
 // Environment variables that replace flags.
@@ -149,10 +150,23 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 	if err := c.encrypt(&cfg); err != nil {
 		return config.Config{}, err
 	}
+	c.warnOfTLS(cfg, warn)
+	return cfg, c.checked(cfg)
+}
+
+// warnOfTLS reports a flag that turns the check of certificates off, or fails to turn it on.
+func (c *connection) warnOfTLS(cfg config.Config, warn func(string)) {
 	if c.insecure {
 		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge answers")
 	}
-	return cfg, c.checked(cfg)
+	if complete, err := cfg.WithDefaults(); err != nil || c.ca == "" || !tlsverify.Skipped(complete.TLS) {
+		return
+	}
+	cause := "skip_verify or ssl_cert_reqs=none from the address"
+	if c.file != "" {
+		cause = "sslVerificationMode: NONE or sslEnableEndpointIdentification: false from " + c.file
+	}
+	warn("--tls-ca has no effect, because the server's certificate is not checked; remove " + cause)
 }
 
 func (c *connection) fromFile(warn func(string)) (config.Config, error) {
@@ -236,8 +250,7 @@ func (c *connection) addresses() ([]string, error) {
 	return list, nil
 }
 
-// encrypt adds the certificates of the flags. It changes the existing tls.Config, because the check
-// of a redisson.yaml's certificates uses it.
+// encrypt adds the certificates of the flags.
 func (c *connection) encrypt(cfg *config.Config) error {
 	if c.ca == "" && c.cert == "" && c.serverName == "" && !c.insecure {
 		return nil

@@ -37,3 +37,25 @@ func TestAPasswordInAQueryIsNeverShown(t *testing.T) {
 	require.NoError(t, c.askPassword(stdio{in: strings.NewReader("&\n")}))
 	require.Equal(t, []string{"unix://app@/s?password=%26&db=1"}, c.redis)
 }
+
+func TestUnverifiedCertificatesAreReported(t *testing.T) {
+	server := redistest.Start(t, redistest.WithTLS())
+	authority := server.Do(t, "CONFIG", "GET", "tls-ca-cert-file").Map()["tls-ca-cert-file"]
+	file := func(mode string) string {
+		return write(t, mode+".yaml", "singleServerConfig:\n  address: "+server.URL()+"\nsslVerificationMode: "+mode+"\n")
+	}
+	for flag, unverified := range map[string]bool{
+		"--redis=" + server.URL():                               false,
+		"--redis=" + server.URL() + "?ssl_check_hostname=false": false,
+		"--redis=" + server.URL() + "?skip_verify=true":         true,
+		"--config=" + file("CA_ONLY"):                           false,
+		"--config=" + file("NONE"):                              true,
+	} {
+		code, _, stderr := here(t, "ls", flag, "--tls-ca", authority)
+		require.Zero(t, code, stderr)
+		require.Equal(t, unverified, strings.Contains(stderr, "--tls-ca has no effect"), flag)
+	}
+	_, stdout, stderr := here(t, "doctor", "--no-trial", "--config", file("CA_ONLY"), "--tls-insecure")
+	require.Contains(t, stdout, "Certificates are not verified", stderr)
+	require.NotContains(t, stderr, "--tls-ca has no effect")
+}

@@ -47,7 +47,7 @@ type vitals struct {
 // that name. It also counts the sentinels.
 func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 	var mu sync.Mutex
-	var all []Finding
+	all := checkTLS(s.Config)
 	report := func(n *topology.Node, f ...Finding) {
 		mu.Lock()
 		defer mu.Unlock()
