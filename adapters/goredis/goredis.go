@@ -15,6 +15,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"reflect"
 	"runtime"
 	"slices"
@@ -40,6 +41,11 @@ type Source interface {
 // AuthEmptyPassword, Protocol, and the database. All other settings have Redlatch's defaults. As in
 // go-redis, a Dialer must do the TLS itself: TLSConfig has no effect beside one.
 //
+// A Dialer made by redis.NewDialer is kept only in UniversalOptions, ClusterOptions (also of a
+// ClusterClient) and FailoverOptions that have no TLSConfig. In a *redis.Client or *redis.Options
+// it can't be told from the default of go-redis, and is dropped with its TLS. Set TLSConfig there,
+// or the password is sent unencrypted.
+//
 // OnConnect, NewClient and ClusterSlots are errors, because such a function can lead to another
 // server, database or user, and so to other locks. If yours does not, pass a copy of the options
 // without it. A StreamingCredentialsProvider is an error: set config.Config.Credentials. A client
@@ -50,11 +56,11 @@ func Config[S any](from S) (config.Config, error) {
 	}
 	switch o := any(from).(type) {
 	case *redis.Client:
-		return single(o.Options())
+		return single(o.Options(), customDialer(o.Options().Dialer))
 	case *redis.ClusterClient:
 		return cluster(o.Options())
 	case *redis.Options:
-		return single(o)
+		return single(o, customDialer(o.Dialer))
 	case *redis.ClusterOptions:
 		return cluster(o)
 	case *redis.FailoverOptions:
@@ -73,7 +79,7 @@ func universal(o *redis.UniversalOptions) (config.Config, error) {
 	case len(o.Addrs) > 1, o.IsClusterMode:
 		return cluster(o.Cluster())
 	default:
-		return single(o.Simple())
+		return single(o.Simple(), chosenDialer(o.Dialer, o.TLSConfig))
 	}
 }
 
@@ -83,7 +89,7 @@ const (
 	ofFailover = "FailoverClient"
 )
 
-func single(o *redis.Options) (config.Config, error) {
+func single(o *redis.Options, dial dialer) (config.Config, error) {
 	if o.Addr == ofFailover {
 		return config.Config{}, errors.New("goredis: a failover client does not say where its sentinels are; " +
 			"pass its *redis.FailoverOptions or *redis.UniversalOptions")
@@ -102,7 +108,7 @@ func single(o *redis.Options) (config.Config, error) {
 	}
 	return login{
 		o.Username, o.Password, o.AuthEmptyPassword, o.CredentialsProvider, o.CredentialsProviderContext, o.StreamingCredentialsProvider, o.TLSConfig,
-	}.config(config.Config{Servers: speaking(o.Protocol, config.Single(address)), Database: o.DB, Dialer: o.Dialer})
+	}.config(config.Config{Servers: speaking(o.Protocol, config.Single(address)), Database: o.DB, Dialer: dial})
 }
 
 func cluster(o *redis.ClusterOptions) (config.Config, error) {
@@ -118,7 +124,7 @@ func cluster(o *redis.ClusterOptions) (config.Config, error) {
 	}
 	return login{
 		o.Username, o.Password, o.AuthEmptyPassword, o.CredentialsProvider, o.CredentialsProviderContext, o.StreamingCredentialsProvider, o.TLSConfig,
-	}.config(config.Config{Servers: speaking(o.Protocol, config.Cluster(local(o.Addrs...)...)), Dialer: o.Dialer})
+	}.config(config.Config{Servers: speaking(o.Protocol, config.Cluster(local(o.Addrs...)...)), Dialer: chosenDialer(o.Dialer, o.TLSConfig)})
 }
 
 func failover(o *redis.FailoverOptions) (config.Config, error) {
@@ -126,7 +132,7 @@ func failover(o *redis.FailoverOptions) (config.Config, error) {
 		return config.Config{}, refusedHook("OnConnect")
 	}
 	servers := speaking(o.Protocol, config.Sentinel(o.MasterName, local(o.SentinelAddrs...)...))
-	cfg := config.Config{Servers: servers, Database: o.DB, Dialer: o.Dialer}
+	cfg := config.Config{Servers: servers, Database: o.DB, Dialer: chosenDialer(o.Dialer, o.TLSConfig)}
 	cfg.SentinelUsername, cfg.SentinelPassword = sentUser(o.SentinelUsername, o.SentinelPassword, o.SentinelAuthEmptyPassword), o.SentinelPassword
 	return login{
 		o.Username, o.Password, o.AuthEmptyPassword, o.CredentialsProvider, o.CredentialsProviderContext, o.StreamingCredentialsProvider, o.TLSConfig,
@@ -139,6 +145,26 @@ func speaking(protocol int, servers config.Servers) config.Servers {
 		return servers.WithRESP2()
 	}
 	return servers
+}
+
+type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// customDialer returns dial, or nil if redis.NewDialer has made it. go-redis puts such a Dialer
+// into the options of each Client.
+func customDialer(dial dialer) dialer {
+	if dial == nil || fileOf(dial) == fileOf(redis.NewDialer) {
+		return nil
+	}
+	return dial
+}
+
+// chosenDialer is customDialer for options in which go-redis sets no default. Without settings, any
+// Dialer stays, because it may be all that encrypts.
+func chosenDialer(dial dialer, settings *tls.Config) dialer {
+	if settings == nil {
+		return dial
+	}
+	return customDialer(dial)
 }
 
 // fileOf is the source file of a function. Closures can't be compared, and their names and
@@ -184,8 +210,8 @@ type login struct {
 }
 
 func (l login) config(cfg config.Config) (config.Config, error) {
-	if cfg.Dialer == nil || fileOf(cfg.Dialer) == fileOf(redis.NewDialer) { // the options of a client have go-redis' own
-		cfg.Dialer, cfg.TLS = nil, l.tls
+	if cfg.Dialer == nil {
+		cfg.TLS = l.tls
 	}
 	switch {
 	case l.streaming != nil:

@@ -123,3 +123,21 @@ func TestADialerIsPassedOnAndDoesTheTLSAsInGoRedis(t *testing.T) {
 		require.NotNil(t, cfg.Dialer)
 	}
 }
+
+func TestNewDialerKeepsItsTLSWhereItCannotBeTheDefault(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, redistest.WithTLS())
+	dial := redis.NewDialer(&redis.Options{TLSConfig: server.TLS()})
+	o := &redis.UniversalOptions{Addrs: []string{server.Addr()}, Dialer: dial}
+	works(t, o)
+	for _, o.TLSConfig = range []*tls.Config{nil, server.TLS()} {
+		sentinels := o.Failover()
+		sentinels.MasterName = "orders"
+		for _, from := range []any{o, o.Cluster(), sentinels} {
+			cfg, err := goredis.Config(from)
+			require.NoError(t, err)
+			require.Equal(t, o.TLSConfig == nil, cfg.Dialer != nil, "%T", from)
+			require.Same(t, o.TLSConfig, cfg.TLS, "%T", from)
+		}
+	}
+}
