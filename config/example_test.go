@@ -37,19 +37,51 @@ func ExampleConfig_WithDefaults_faults() {
 	// config: HandOffLimit is -7; allowed is 1 to 10000, or NoHandOff (0 means the default of 128)
 }
 
-// Each connection logs in with a new token, and again before that expires.
+// All connections share a token that expires. The sentinels do not get the token.
 func ExampleCredentials() {
-	newToken := func(context.Context) (string, error) { return "s3cret-token", nil } // asks the cloud
+	const lifetime = 15 * time.Minute
+	newToken := func(context.Context) (string, error) { // asks the cloud, until the context ends
+		fmt.Println("a token is fetched")
+		return "s3cret-token", nil
+	}
+	cache := make(chan config.Credentials, 1) // unlike a mutex, it lets a waiting call give up
+	cache <- config.Credentials{}
 	cfg := config.Config{
-		Servers: config.Cluster("rediss://redis.example.com"),
-		Credentials: func(ctx context.Context, _ config.CredentialsContext) (config.Credentials, error) {
-			token, err := newToken(ctx)
-			return config.Credentials{Username: "orders", Password: token, Expires: time.Now().Add(15 * time.Minute)}, err
+		Servers: config.Sentinel("orders", "rediss://sentinel.example.com:26379"),
+		Credentials: func(ctx context.Context, server config.CredentialsContext) (config.Credentials, error) {
+			if server.Sentinel {
+				return config.Credentials{}, nil // SentinelUsername and SentinelPassword apply
+			}
+			var current config.Credentials
+			select {
+			case current = <-cache:
+				defer func() { cache <- current }()
+			case <-ctx.Done():
+				return config.Credentials{}, ctx.Err()
+			}
+			// The client asks again when a quarter of the time is left, and needs a new token then.
+			if time.Until(current.Expires) < lifetime/2 {
+				expires := time.Now().Add(lifetime)
+				token, err := newToken(ctx)
+				if err != nil {
+					return config.Credentials{}, err
+				}
+				current = config.Credentials{Username: "orders", Password: token, Expires: expires}
+			}
+			return current, nil
 		},
 	}
-	fmt.Println(cfg.Credentials(context.Background(), config.CredentialsContext{Address: "redis.example.com:6379"}))
+	for _, server := range []config.CredentialsContext{
+		{Address: "sentinel.example.com:26379", Sentinel: true}, {Address: "10.0.0.1:6379"}, {Address: "10.0.0.2:6379"},
+	} {
+		c, err := cfg.Credentials(context.Background(), server)
+		fmt.Println(server.Address, "gets the token:", c.Password != "", err)
+	}
 	// Output:
-	// orders:[redacted] <nil>
+	// sentinel.example.com:26379 gets the token: false <nil>
+	// a token is fetched
+	// 10.0.0.1:6379 gets the token: true <nil>
+	// 10.0.0.2:6379 gets the token: true <nil>
 }
 
 // A Java class in the file needs a replacement in Go.

@@ -68,8 +68,8 @@ var modules = []module{
 
 // common are the packages that all modules know.
 var common = []string{
-	"context", "crypto/rand", "database/sql", "errors", "fmt", "log", "log/slog", "os", "os/signal", "sync", "syscall",
-	"testing", "testing/synctest", "time",
+	"context", "crypto/rand", "crypto/tls", "crypto/x509", "database/sql", "errors", "fmt", "log", "log/slog",
+	"os", "os/signal", "sync", "syscall", "testing", "testing/synctest", "time",
 	"github.com/redlatch/redlatch",
 	"github.com/redlatch/redlatch/config",
 	"github.com/redlatch/redlatch/rlock",
