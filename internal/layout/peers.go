@@ -18,11 +18,17 @@ type Peer struct {
 	Unreported bool
 	// CutOff says that the peer's own master in a cluster reports the peer as failing.
 	CutOff bool
+	// RunID names the process, as far as the sentinels know and agree. Alias is a second address under
+	// which they list that process, such as its host name beside its IP address.
+	RunID, Alias string
 }
 
 // with adds another server's word on the same peer.
 func (p Peer) with(other Peer) Peer {
 	p.Down, p.CutOff = p.Down && other.Down, p.CutOff || other.CutOff
+	if p.RunID != other.RunID {
+		p.RunID = ""
+	}
 	switch {
 	case p.Unreported:
 		p.NeverPromoted, p.Unreported = other.NeverPromoted, other.Unreported
@@ -59,7 +65,41 @@ func PeersOf(master string, views []View, before []Peer) []Peer {
 		return before
 	}
 	keepUnknown(all, before, slices.ContainsFunc(views, func(v View) bool { return v.By == master }))
-	return slices.SortedFunc(maps.Values(all), func(a, b Peer) int { return cmp.Compare(a.Announced, b.Announced) })
+	return mergeAliases(slices.SortedFunc(maps.Values(all), func(a, b Peer) int { return cmp.Compare(a.Announced, b.Announced) }))
+}
+
+// mergeAliases makes one peer of the entries with the same run id. That peer has the first address
+// that is not down.
+func mergeAliases(entries []Peer) (peers []Peer) {
+	for _, second := range entries {
+		i := slices.IndexFunc(peers, func(p Peer) bool { return p.RunID != "" && p.RunID == second.RunID })
+		if i < 0 {
+			peers = append(peers, second)
+			continue
+		}
+		first := peers[i]
+		if first.Down && !second.Down {
+			first, second = second, first
+		}
+		peers[i] = first.with(second)
+		peers[i].Alias = second.Announced
+	}
+	return peers
+}
+
+// WithoutAliases returns the list with each peer under its main address. A master that lists both
+// addresses has two replicas there, whatever their run ids, so such entries stay as they are.
+func (r Replication) WithoutAliases(peers []Peer) Replication {
+	at := func(address string) int {
+		return slices.IndexFunc(r.Replicas, func(listed Replica) bool { return listed.Address == address })
+	}
+	for _, p := range peers {
+		if i := at(p.Alias); p.Alias != "" && i >= 0 && at(p.Announced) < 0 {
+			r.Replicas = slices.Clone(r.Replicas)
+			r.Replicas[i].Address = p.Announced
+		}
+	}
+	return r
 }
 
 // keepUnknown gives the peers what an earlier scan has shown of them, and this one has not.
