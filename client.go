@@ -74,6 +74,10 @@ func WithRedis(r rueidis.Client) Option {
 // inspected there. ctx governs the opening only, together with config.Config.ConnectTimeout. With
 // config.Config.LazyOpen it checks the configuration only, and connects in the background.
 //
+// In a cluster, the other masters get 0.25 s once one master has passed, except with RestartDelay.
+// The checks of slower masters go on in the background, and their errors are logged as warnings.
+// [Client.Ping] waits for all masters.
+//
 // Always call [Client.Close], also after Drain or Shutdown.
 func Open(ctx context.Context, cfg config.Config, opts ...Option) (*Client, error) {
 	var o options

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/rueidis"
 )
@@ -12,6 +13,11 @@ import (
 // Conn is one connection to a server. It is a [lua.Conn].
 type Conn struct {
 	rueidis.Client
+	// Replication is the reply to INFO replication with which the [DialFunc] has identified the
+	// server, and IdentifiedAt is when that query was sent. Replication may be empty.
+	Replication  string
+	IdentifiedAt time.Time
+
 	wire      *wire  // nil for a borrowed client, which reconnects by itself
 	borrowed  bool   // the user owns the client, so Close leaves it open
 	login     *login // nil without Config.Credentials

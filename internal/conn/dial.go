@@ -247,7 +247,7 @@ func (d *dialer) open(ctx context.Context, nd *net.Dialer, address string) (net.
 	if d.custom != nil {
 		return d.custom.dial(ctx, d.network, address)
 	}
-	return dialNet(ctx, nd, d.network, address)
+	return DialNet(ctx, nd, d.network, address)
 }
 
 // connect opens a network connection, and runs the TLS handshake if t is not nil. nd.Timeout limits

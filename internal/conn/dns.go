@@ -41,8 +41,8 @@ func IsIP(host string) bool {
 	return err == nil
 }
 
-// dialNet is like d.DialContext, but respects the overrides of ConnectTo and ReplaceDNS.
-func dialNet(ctx context.Context, d *net.Dialer, family, address string) (net.Conn, error) {
+// DialNet is like d.DialContext, but respects the overrides of ConnectTo and ReplaceDNS.
+func DialNet(ctx context.Context, d *net.Dialer, family, address string) (net.Conn, error) {
 	if connect, ok := inMemory.Load(address); ok {
 		return connect.(func(context.Context) (net.Conn, error))(ctx)
 	}

@@ -1,7 +1,7 @@
 // Package refusal records that a server refuses a command. It does no I/O.
 //
 // The words of an error do not say whether a server lacks a command, because proxies have too many
-// wordings, for passing and for lasting causes. So a refusal holds only while the server repeats it:
+// wordings, for passing and lasting causes. So a refusal holds only while the server repeats it:
 //
 //	None ── refused ──► Doubted ── refused again, and the patience is over ──► Believed
 //	  ▲                    │                                                      │

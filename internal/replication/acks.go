@@ -341,25 +341,35 @@ func (m *Master) listReplicas() error {
 	}
 }
 
-// readInfo passes the reply to INFO to the tracker, and sets when the replica list expires. It
-// returns nil if a refusal of INFO is believed, because locks then work without the list.
+// readInfo records the reply to INFO. It returns nil if a refusal of INFO is believed, because
+// locks then work without the list.
 func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	if resend := m.noteResult(&m.info, result.Error()); resend {
 		result = m.queryInfo(plan{info: true})
 	}
 	text, err := result.ToString()
-	membership, ttl := m.deployment.Membership(), listTTL
-	info := layout.ReadReplication(text)
 	switch state := m.info.State(); {
+	case err == nil:
+		m.noteList(layout.ReadReplication(text), acks)
 	case state == refusal.Believed && refusal.Is(err):
-		if m.tracker.required == 0 {
-			return nil
+		if m.tracker.required > 0 {
+			m.noteList(layout.Presume(m.deployment.Membership().Peers), acks)
 		}
-		info, ttl = layout.Presume(membership.Peers), refusal.MaxPause
 	case state == refusal.Doubted, reply.Of(err).CommandRefused():
 		return m.info.refused()
-	case err != nil:
+	default:
 		return err
+	}
+	return nil
+}
+
+// noteList passes a replica list to the tracker, and sets when the list expires.
+func (m *Master) noteList(info layout.Replication, acks int) {
+	membership, ttl := m.deployment.Membership(), listTTL
+	info = info.WithoutAliases(membership.Peers)
+	switch {
+	case info.Presumed:
+		ttl = refusal.MaxPause
 	case len(info.Replicas) == 0:
 		ttl = emptyListTTL
 	}
@@ -379,7 +389,6 @@ func (m *Master) readInfo(result rueidis.RedisResult, acks int) error {
 	if m.tracker.isAlone() && !membership.Replaced {
 		m.aloneUntil.Store(new(time.Now().Add(emptyListTTL)))
 	}
-	return nil
 }
 
 // waitFailed returns the result of readAcks for a WAIT that has failed with err.

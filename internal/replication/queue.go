@@ -9,6 +9,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -162,6 +163,7 @@ func (m *Master) prepare() error {
 	}
 	ctx, cancel := context.WithTimeout(m.server.Life(), m.cfg.ConnectTimeout)
 	defer cancel()
+	began := time.Now()
 	link, err := m.server.Exclusive(ctx)
 	if err != nil {
 		return err
@@ -169,6 +171,10 @@ func (m *Master) prepare() error {
 	if link != m.sender.conn { // a new connection may reach another server, or a restarted server
 		m.sender.conn, m.sender.listUntil = link, time.Time{}
 		m.reportAllLost()
+		if link.Replication != "" && link.IdentifiedAt.After(began) { // as fresh as a query sent at began
+			m.noteResult(&m.info, nil)
+			m.noteList(layout.ReadReplication(link.Replication), 0)
+		}
 	}
 	return m.listReplicas()
 }

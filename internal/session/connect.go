@@ -4,47 +4,58 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
 // connect discovers the servers and checks that they can serve locks. It tries a second time if a
 // server closes the connection, because a failover closes the connections of all clients.
 func (s *Session) connect(ctx context.Context, o topology.Options) (*topology.Topology, error) {
-	servers, err := s.connectOnce(ctx, o)
+	servers, reports, err := s.connectOnce(ctx, o)
 	if conn.ClosedByServer(err) && ctx.Err() == nil {
-		return s.connectOnce(ctx, o)
+		servers, reports, err = s.connectOnce(ctx, o)
+	}
+	if err == nil {
+		s.followUp(servers, reports)
 	}
 	return servers, err
 }
 
 // connectOnce opens the topology and checks its masters. After an error no connection stays open.
-func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topology.Topology, error) {
+func (s *Session) connectOnce(ctx context.Context, o topology.Options) (*topology.Topology, []topology.Report, error) {
 	servers, err := topology.Open(ctx, s.Config, o)
 	if err != nil {
-		return nil, conn.Explain(err)
+		return nil, nil, topology.Explain(s.Config, err)
 	}
 	masters := servers.Masters()
-	err = s.checkMasters(ctx, servers)
+	reports, err := s.checkMasters(ctx, servers)
 	if err != nil {
 		// A failover may have caused the failure. If the masters have changed, check the new masters.
 		failedOver := servers.AwaitOtherMasters(ctx, masters)
 		if failedOver {
-			err = s.checkMasters(ctx, servers)
+			reports, err = s.checkMasters(ctx, servers)
 		}
 	}
 	if err != nil {
 		servers.Close()
-		return nil, err
+		return nil, nil, err
+	}
+	return servers, reports, nil
+}
+
+// followUp logs the warnings of a successful connection attempt, and continues its open checks.
+func (s *Session) followUp(servers *topology.Topology, reports []topology.Report) {
+	for _, r := range reports {
+		s.warnOf(r)
+		if r.Err != nil {
+			s.Go(func() { s.finishCheck(servers, r.Master) })
+		}
 	}
 	s.warnOfReplicas(servers)
-	return servers, nil
 }
 
 // warnOfReplicas logs a warning if the configured master is really a replica, or if the server has
@@ -65,40 +76,28 @@ func (s *Session) warnOfReplicas(servers *topology.Topology) {
 	}
 }
 
-// checkMasters probes every master with the commands that locks need. It fails if any master
-// replies with a permanent error, or if no probe succeeds. One success is enough, because the other
-// masters may be unreachable only for now.
-func (s *Session) checkMasters(ctx context.Context, servers *topology.Topology) error {
-	ctx, cancel := context.WithTimeout(ctx, s.Config.Timeout)
-	defer cancel()
-	var evictionChecks sync.WaitGroup
-	defer evictionChecks.Wait()
-	for _, master := range servers.Masters() {
-		evictionChecks.Go(func() { s.checkEviction(ctx, servers, master) })
-	}
-	succeeded := false
-	var temporaryErr error
-	for _, err := range topology.Probe(ctx, servers) {
-		switch r := reply.Of(err); {
-		case err == nil:
-			succeeded = true
-		case r.Is() && !r.Retryable():
-			return conn.Explain(err)
-		default:
-			temporaryErr = err
+// connectAwake makes one connection attempt of a client with LazyOpen. It starts over once if the
+// process was frozen meanwhile, because the attempt's timeouts then say nothing about the servers.
+func (s *Session) connectAwake(o topology.Options) (*topology.Topology, error) {
+	endWatch := s.watchForFreeze()
+	servers, reports, err := s.connectOnce(s.Life, o)
+	if frozen := endWatch(); frozen {
+		if err == nil {
+			servers.Close()
 		}
+		servers, reports, err = s.connectOnce(s.Life, o)
 	}
-	if !succeeded {
-		return conn.Explain(temporaryErr)
+	if err == nil {
+		s.followUp(servers, reports)
 	}
-	return servers.RequireAges()
+	return servers, err
 }
 
-// connectLazily repeats connectOnce until it succeeds, for a client with LazyOpen. It returns nil
-// if the client closes first.
+// connectLazily repeats connectAwake until it succeeds. It returns nil if
+// the client closes first.
 func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 	for try := 0; ; try++ {
-		servers, err := s.connectOnce(s.Life, o)
+		servers, err := s.connectAwake(o)
 		if err == nil && try > 0 {
 			o.Log.Info("connected", "attempts", try+1)
 		}
@@ -109,7 +108,7 @@ func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 		if previousErr == nil {
 			o.Log.Warn("can't connect yet; tried again and again", "servers", s.Config.Servers.String(), "error", err)
 		}
-		if r := reply.Of(err); r.Is() && !r.Retryable() && !conn.LoginMayChange(err) {
+		if isPermanent(err) && !conn.LoginMayChange(err) {
 			s.markRefused()
 		}
 		if !s.backOffConnecting(s.Config.RetryDelay.Next(try)) {
@@ -122,7 +121,7 @@ func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 // single attempt (see TryServers) fail about as quickly as on a client that has lost its
 // connection.
 const (
-	// minConnectDelay is the shortest pause that TryServers leaves between two connection attempts.
+	// minConnectDelay is the shortest pause that calls leave between two connection attempts.
 	// During the pause, TryServers returns the error of the failed attempt.
 	minConnectDelay = 50 * time.Millisecond
 	// quickConnectTimeout is the longest time that TryServers waits for a connection attempt if an
@@ -131,7 +130,7 @@ const (
 )
 
 // backOffConnecting wakes the calls that wait for the connection attempt that has just failed, and
-// then sleeps for delay. After minConnectDelay, TryServers can cut the sleep short. The result is
+// then sleeps for delay. After minConnectDelay, a call can cut the sleep short. The result is
 // false if the client has closed.
 func (s *Session) backOffConnecting(delay time.Duration) bool {
 	close(*s.attemptFailed.Load())
@@ -183,6 +182,7 @@ func (s *Session) AwaitServers(ctx context.Context, timeout time.Duration) error
 	if timeout <= 0 {
 		timeout = s.Config.ConnectTimeout
 	}
+	Notify(s.connectNow) // ends the current pause, or the pause after the attempt in progress
 	return s.awaitServers(ctx, timeout, nil)
 }
 

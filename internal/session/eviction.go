@@ -1,23 +1,16 @@
 package session
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// checkEviction logs a warning, once per client, if the master evicts keys when its memory is full.
+// noteEviction logs a warning, once per client, if the master evicts keys when its memory is full.
 // Every eviction policy can delete a held lock, because lock keys have a TTL. A server that does
 // not reveal its policy is assumed not to evict.
-func (s *Session) checkEviction(ctx context.Context, servers *topology.Topology, master *topology.Node) {
-	replies, err := servers.Query(ctx, master, []string{"INFO", "memory"})
-	if err != nil {
-		return
-	}
-	text, _ := replies[0].ToString() // an error reply leaves the policy empty, which means unknown
-	info := layout.Info(text)
+func (s *Session) noteEviction(master *topology.Node, info layout.Info) {
 	policy := info.Field("maxmemory_policy")
 	evicts := policy != "" && policy != "noeviction" && info.Field("maxmemory") != "0"
 	if !evicts {

@@ -160,6 +160,7 @@ func (s *Session) Open(ctx context.Context) error {
 		Changed:   s.reroute,
 		Listening: s.reportSubscription,
 		Reload:    conn.ReloadOf(ctx),
+		Locks:     true,
 	}
 	if s.Config.LazyOpen {
 		s.Go(func() {

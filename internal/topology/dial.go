@@ -174,7 +174,8 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d 
 		d.err = t.cluster.rejectForeign(life, d.link.Client, n)
 	}
 	if d.err == nil {
-		d.identity, d.err = n.identify(life, d.link.Client)
+		d.link.IdentifiedAt = time.Now()
+		d.identity, d.link.Replication, d.err = n.identifyAndList(life, d.link.Client)
 	}
 	if d.err != nil {
 		d.link.Close()

@@ -2,10 +2,14 @@ package topology
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
@@ -118,4 +122,22 @@ func serversIn(e *layout.Evidence) []string {
 		return nil
 	}
 	return slices.Collect(maps.Values(e.Servers))
+}
+
+// Explain adds advice to the error with which a client has failed to open. If an address that is
+// not configured can't be reached, then the seeds have replied, and have announced that address.
+func Explain(cfg config.Config, err error) error {
+	failure, notSent := errors.AsType[*conn.NotSentError](err)
+	mode := cfg.Servers.Mode()
+	if !notSent || mode != config.ModeCluster && mode != config.ModeSentinel {
+		return conn.Explain(err)
+	}
+	isSeed := slices.ContainsFunc(cfg.Servers.Addresses(), func(a config.Address) bool { return a.Addr == failure.Address })
+	cause := failure.Err
+	unreachable := conn.NotSent(cause) || conn.IsTimeout(cause) || conn.ClosedByServer(cause) || errors.Is(cause, conn.ErrSilent)
+	if isSeed || !unreachable {
+		return conn.Explain(err)
+	}
+	return fmt.Errorf("no master can be reached at its announced address; if this client needs other addresses, "+
+		"as behind Docker or a NAT, check NATMapper: %w", conn.Explain(err))
 }

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/reply"
 )
 
 // The minimum time between two lookups of a host name that does not resolve. The shorter delay
@@ -156,4 +158,25 @@ func (n *Node) remarkOnName() string {
 		}
 	}
 	return ""
+}
+
+// explainRedirect adds the likely cause to a MOVED error if several masters have the same address.
+// The client then takes these masters for one server, which redirects to its own address.
+func (t *Topology) explainRedirect(err error) error {
+	if t.cluster == nil || reply.Of(err).Kind != reply.Moved {
+		return err
+	}
+	evidence, seen := t.cluster.evidence.Load(), make(map[string]bool)
+	for _, claim := range evidence.Claims {
+		address := evidence.AddressOf(claim)
+		if !claim.InForce || address == "" {
+			continue
+		}
+		if seen[address] {
+			return fmt.Errorf("several masters share the address %s; give each node its own cluster-announce-hostname, "+
+				"or its own address in NATMapper: %w", address, err)
+		}
+		seen[address] = true
+	}
+	return err
 }

@@ -74,8 +74,14 @@ func (n *Node) redialsAfter(err error) bool {
 // identify reads the server's identity with INFO. If the server keeps refusing INFO, for
 // example because of an ACL, identify leaves the affected fields empty and returns no error.
 func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Identity, error) {
+	id, _, err := n.identifyAndList(ctx, c)
+	return id, err
+}
+
+// identifyAndList is like identify, and also returns the text of INFO replication.
+func (n *Node) identifyAndList(ctx context.Context, c rueidis.CommandClient) (layout.Identity, string, error) {
 	if !n.needsIdentity() {
-		return layout.Identity{}, nil
+		return layout.Identity{}, "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 	defer cancel()
@@ -83,11 +89,11 @@ func (n *Node) identify(ctx context.Context, c rueidis.CommandClient) (layout.Id
 	for i, result := range n.query(ctx, c, []string{"INFO", "server"}, []string{"INFO", "replication"}) {
 		text, err := infoText(result)
 		if err != nil {
-			return layout.Identity{}, err
+			return layout.Identity{}, "", err
 		}
 		sections[i] = text
 	}
-	return layout.ReadIdentity(sections[0], sections[1], time.Now()), nil
+	return layout.ReadIdentity(sections[0], sections[1], time.Now()), sections[1], nil
 }
 
 // infoText returns the text of an INFO reply, or "" if the server refuses INFO.

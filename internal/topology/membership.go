@@ -70,6 +70,9 @@ func (t *Topology) membershipOf(n *Node) *membership {
 	return cmp.Or(n.membership.Load(), t.membership.Load(), &noMembership)
 }
 
+// Peers returns the servers that should be the node's replicas. The caller must not change them.
+func (n *Node) Peers() []layout.Peer { return n.topology.membershipOf(n).Peers }
+
 var errForeignVoter = errors.New("the server is of another deployment")
 
 // fetchBallot queries a sentinel or a cluster master for its view, on behalf of the

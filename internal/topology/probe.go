@@ -10,27 +10,30 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/rueidis"
-
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Probe tests on every master that the scripts and channels of locks work. It returns one error or
-// nil per master, in no particular order.
-func Probe(ctx context.Context, t *Topology) []error {
-	masters := t.Masters()
-	results := make(chan error, len(masters))
-	for _, n := range masters {
-		go func() { results <- t.probe(ctx, n) }()
+// Report is the result of [Topology.Check].
+type Report struct {
+	Master *Node
+	Err    error       // why locks do not work at the master, or why the check has not finished
+	Memory layout.Info // the reply to INFO memory; empty if the server does not tell
+	// Channels is empty if Err is set. These failures are no errors, because locks that poll need no
+	// channels.
+	Channels []ChannelFailure
+}
+
+// Probe runs [Topology.Check] on every master, so that the topology learns the rules for scripts.
+func Probe(ctx context.Context, t *Topology) {
+	var all sync.WaitGroup
+	for _, n := range t.Masters() {
+		all.Go(func() { t.Check(ctx, n) })
 	}
-	failures := make([]error, len(masters))
-	for i := range failures {
-		failures[i] = <-results
-	}
-	return failures
+	all.Wait()
 }
 
 // Ping runs a script and writes a short-lived key on every master. The error names each master that
@@ -74,27 +77,81 @@ func (t *Topology) ping(ctx context.Context, n *Node) error {
 	return t.connectForGrants(ctx, n)
 }
 
-// probe tests scripts and channels on one master, with the name of an unused lock.
-func (t *Topology) probe(ctx context.Context, n *Node) error {
+// Check tests scripts and channels on one master, with the name of an unused lock, and reads its
+// eviction policy. At the deadline of ctx, a master that has run the script passes. If ctx is
+// cancelled, the check fails.
+func (t *Topology) Check(ctx context.Context, n *Node) Report {
 	name := t.probeNameAt(n)
-	if err := t.probeScripts(ctx, n, name); err != nil {
-		return t.ignoreIfUnused(n, fmt.Errorf("run a first script (locks need EVAL and EVALSHA): %w", err))
+	r, err := t.probeAtOnce(ctx, n, name)
+	if err != nil {
+		r.Err = t.ignoreIfUnused(n, fmt.Errorf("run a first script (locks need EVAL and EVALSHA): %w", t.explainRedirect(err)))
+		return r
 	}
 	if t.slotsUnknown.Load() {
-		if err := t.probeSlots(ctx, n); err != nil {
-			return err
-		}
+		r.Err = t.probeSlots(ctx, n)
 	}
-	var connecting sync.WaitGroup // connect during the channel test, because both share one deadline
-	var connectErr error
-	connecting.Go(func() { connectErr = t.connectForGrants(ctx, n) })
-	err := t.probeChannel(ctx, n, config.Prefixed(config.ChannelPrefix, name))
-	connecting.Wait()
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		// Not a failure: the dial continues until ConnectTimeout.
-		return err
+	// A dial that outlasts the deadline is no failure, because it continues until ConnectTimeout.
+	if err := t.connectForGrants(ctx, n); !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		r.Err = cmp.Or(r.Err, err, ctx.Err())
 	}
-	return cmp.Or(err, connectErr)
+	if r.Err != nil {
+		r.Channels = nil
+	}
+	return r
+}
+
+// probeAtOnce sends the probes of Check side by side, and returns the error of the script. A proxy
+// may close the connection at a command that it does not know, and so fail the other probes too.
+// Such probes are repeated one after the other.
+func (t *Topology) probeAtOnce(ctx context.Context, n *Node, name string) (Report, error) {
+	r, channel := Report{Master: n}, config.Prefixed(config.ChannelPrefix, name)
+	link, err := n.Server.Conn(ctx)
+	if err != nil {
+		return r, err
+	}
+	var probes sync.WaitGroup
+	var memoryErr error
+	var failures []ChannelFailure
+	probes.Go(func() { r.Memory, memoryErr = t.readMemory(ctx, n) })
+	if link.SpeaksRESP3() {
+		probes.Go(func() { failures = t.probeChannel(ctx, link, channel, tryChannelAtOnce) })
+	}
+	err = t.probeScripts(ctx, n, name)
+	probes.Wait()
+	if conn.Broke(err) {
+		err = t.probeScripts(ctx, n, name)
+	}
+	if err != nil {
+		return r, err
+	}
+	if conn.Broke(memoryErr) {
+		r.Memory, _ = t.readMemory(ctx, n)
+	}
+	if !link.SpeaksRESP3() || failures != nil && ctx.Err() == nil {
+		failures = t.probeChannel(ctx, link, channel, tryChannel)
+	}
+	r.Channels = failures
+	return r, nil
+}
+
+func (t *Topology) readMemory(ctx context.Context, n *Node) (layout.Info, error) {
+	if t.closedAtINFO.Load() >= infoTries {
+		return "", nil
+	}
+	results, err := t.Query(ctx, n, []string{"INFO", "memory"})
+	if err != nil {
+		return "", err
+	}
+	text, err := infoText(results[0])
+	return layout.Info(text), err
+}
+
+// dialAhead starts to open a master's connection for grants, so that the dial overlaps the checks
+// of Open. That dial waits until the shared connection has identified the server.
+func (t *Topology) dialAhead(n *Node) {
+	if t.locks {
+		n.spawn(func() { _ = t.connectForGrants(n.Server.Life(), n) }) // Check reports the error
+	}
 }
 
 // connectForGrants opens the connection on which grants wait for replicas. It is opened early,
@@ -157,46 +214,6 @@ func (n *Node) write(ctx context.Context, key string) error {
 		return err
 	}
 	return link.Do(ctx, link.B().Set().Key(key).Value("").Px(time.Millisecond).Build()).Error()
-}
-
-// probeChannel logs a warning if the Redis user cannot publish or subscribe to a lock's channel. It
-// returns no error in that case, because locks that poll need no channels.
-func (t *Topology) probeChannel(ctx context.Context, n *Node, channel string) error {
-	link, err := n.Server.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	for _, sharded := range t.configuredMode(t.layout.Load(), channel).shardedFlags() {
-		switch command, err := tryChannel(ctx, link, channel, sharded); {
-		case reply.Of(err).Kind == reply.Forbidden:
-			t.log.Warn("the user's ACL refuses the messages of locks, so only spin locks work in full; for the others grant "+
-				reply.MessagesRule(channel, sharded), "server", n.address, "command", command, "error", err)
-		case err != nil:
-			t.log.Warn("messages can't wake waiters here, which then ask again by themselves", "server", n.address, "command", command, "error", err)
-		}
-	}
-	return nil
-}
-
-// tryChannel publishes, subscribes and unsubscribes on a channel. It returns the name and the error
-// of the first command that fails.
-func tryChannel(ctx context.Context, link rueidis.CommandClient, channel string, sharded bool) (failed string, err error) {
-	b := link.B()
-	commands := []rueidis.Completed{
-		b.Publish().Channel(channel).Message("").Build(), b.Subscribe().Channel(channel).Build(), b.Unsubscribe().Channel(channel).Build(),
-	}
-	if sharded {
-		commands = []rueidis.Completed{
-			b.Spublish().Channel(channel).Message("").Build(), b.Ssubscribe().Channel(channel).Build(), b.Sunsubscribe().Channel(channel).Build(),
-		}
-	}
-	for _, command := range commands {
-		name := command.Commands()[0]
-		if err := link.Do(context.WithValue(ctx, conn.MayConnect{}, true), command).Error(); err != nil {
-			return name, err
-		}
-	}
-	return "", nil
 }
 
 // probeNameAt returns an unused lock name whose slot the master n serves.

@@ -20,11 +20,14 @@ var (
 	errSentinel      = errors.New("is a sentinel; describe the servers by config.Sentinel")
 )
 
-// openSlots connects to the only master, and runs probeSlots. It leaves a passing error to Probe,
+// openSlots connects to the only master, and runs probeSlots. It leaves a passing error to Check,
 // because the tool must be able to inspect a server that runs no scripts at present.
 func (t *Topology) openSlots(ctx context.Context, n *Node) error {
 	if _, err := n.Server.Conn(ctx); err != nil {
 		return err
+	}
+	if t.Replicates() {
+		n.Writes.Survey() // connects for grants during the probes
 	}
 	if err := t.probeSlots(ctx, n); errors.Is(err, errPartOfCluster) || errors.Is(err, errSentinel) {
 		return err
@@ -61,7 +64,7 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 		err = n.renewNothing(ctx, keys...)
 	}
 	if reply.Of(err).KeyForbidden() {
-		return false, nil // the ACL may allow only one hash tag, and Probe tests that slot
+		return false, nil // the ACL may allow only one hash tag, and Check tests that slot
 	}
 	if reply.Of(err).CommandRefused() {
 		if known := n.monitoredMasters(ctx); known != "" {

@@ -169,6 +169,11 @@ func (r *refresher) refresh(ctx context.Context) (changed bool, err error) {
 	for _, address := range d.Masters {
 		next.masters = append(next.masters, t.node(address, asDataServer))
 	}
+	if len(t.Masters()) == 0 {
+		for _, n := range next.masters {
+			t.dialAhead(n)
+		}
+	}
 	next.sharded = t.pubSub.sharded(ctx, next.masters)
 	t.routing.Lock()
 	changed = t.installLocked(next)

@@ -227,12 +227,12 @@ func (t *Topology) noteFailure(n *Node, err error) error {
 		t.RequestRefresh()
 	}
 	if r.Kind == reply.CrossSlot || r.Kind == reply.ScriptText {
-		// The server's rules for scripts have changed since Probe.
+		// The server's rules for scripts have changed since Check.
 		t.literal.Store(true)
 	}
 	if r.Retryable() || r.Kind == reply.OutOfMemory {
 		// Name the server, because the error is not about the lock.
-		return fmt.Errorf("%s: %w", n.address, err)
+		return fmt.Errorf("%s: %w", n.address, t.explainRedirect(err))
 	}
 	return err
 }

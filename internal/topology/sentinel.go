@@ -225,7 +225,7 @@ func (s *sentinelDiscovery) readReplicas(v layout.View, result rueidis.RedisResu
 			continue
 		}
 		p := layout.Peer{
-			Address: s.topology.mapped(addressIn(info)), Announced: addressIn(info),
+			Address: s.topology.mapped(addressIn(info)), Announced: addressIn(info), RunID: info["runid"],
 			Unreported: info["master-host"] == "?", NeverPromoted: info["slave-priority"] == "0",
 		}
 		p.Down = hasFlag(info, "s_down") || p.Unreported

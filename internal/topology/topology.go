@@ -23,6 +23,7 @@ import (
 type Topology struct {
 	cfg       config.Config
 	reload    conn.Reload
+	locks     bool // see Options.Locks
 	log       *slog.Logger
 	changed   func(moved func(key string) bool)
 	listening func(server string, lost error, after time.Duration)
@@ -72,6 +73,8 @@ type Options struct {
 	Listening func(server string, lost error, after time.Duration)
 	// Reload supplies the current password and certificates for each new connection. It may be nil.
 	Reload conn.Reload
+	// Locks says that the caller will take locks, and not only inspect them.
+	Locks bool
 }
 
 // Open connects to the servers and finds the masters. On failure it returns the error of the
@@ -89,7 +92,7 @@ func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) 
 // newTopology returns a topology that has no nodes and runs no goroutines yet.
 func newTopology(cfg config.Config, o Options) *Topology {
 	t := &Topology{
-		cfg: cfg, reload: o.Reload, log: o.Log, changed: o.Changed, listening: o.Listening,
+		cfg: cfg, reload: o.Reload, locks: o.Locks, log: o.Log, changed: o.Changed, listening: o.Listening,
 		nodes: make(map[nodeKey]*Node),
 	}
 	if t.changed == nil {

@@ -161,7 +161,7 @@ func (w *watched) answer(self int, addresses [3]string, subcommand string) any {
 			follows, role = "?", "master"
 		}
 		if n != described {
-			list = append(list, at(n.Addr(), "flags", flags, "master-host", follows,
+			list = append(list, at(n.Addr(), "flags", flags, "master-host", follows, "runid", "id-"+n.Addr(),
 				"role-reported", role, "slave-priority", cmp.Or(w.priority[n], "100")))
 		}
 	}

@@ -29,10 +29,11 @@ var (
 // master of fixture.LockName, and has one replica.
 type tapped struct {
 	*fixture.Fixture
-	cfg     config.Config
-	replica *redistest.Server
-	relays  []*redistest.Relay
-	logs    *fixture.LogBuffer
+	cfg       config.Config
+	replica   *redistest.Server
+	relays    []*redistest.Relay
+	sentinels *watched // nil without sentinels
+	logs      *fixture.LogBuffer
 
 	mu     sync.Mutex // guards the rest
 	sent   map[string]int
@@ -46,6 +47,7 @@ func newTapped(t *testing.T, topology string) *tapped {
 	case "Sentinel":
 		w := newWatched(t, 1)
 		_ = w.Client.Close()
+		p.sentinels = w
 		w.change(func() { w.refuse = p.see })
 		p.Server, p.replica = w.old.Server, w.next.Server
 		p.cfg.Servers = config.Sentinel("locks", w.urls...)

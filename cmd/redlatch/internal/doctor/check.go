@@ -61,13 +61,13 @@ func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 		if err != nil {
 			found = append(found, Finding{Level: Fault, Text: "The server can't be asked: " + err.Error()})
 		}
-		report(n, append(found, checkRefusals(ctx, s, n)...)...)
+		report(n, slices.Concat(found, checkRefusals(ctx, s, n), checkAliases(n.Peers()))...)
 		return nil
 	})
 	if s.Config.Servers.Mode() == config.ModeSentinel {
 		all = append(all, checkSentinels(ctx, s))
 	}
-	_ = topology.Probe(ctx, s.Topology) // what fails there, the checks above or a lock that is tried say better
+	topology.Probe(ctx, s.Topology) // what fails there, the checks above or a lock that is tried say better
 	if s.Topology.Literal() {
 		all = append(all, Finding{Level: Fine, Text: "The service looks at scripts before it runs them, as managed clusters do. Redlatch has found that out, " +
 			"and each lock is renewed by a script of its own."})

@@ -69,3 +69,14 @@ func TestDisk_OnlyClockTokensAreOfferedInPlaceOfPersistence(t *testing.T) {
 	require.Contains(t, found.Text, "counted fencing tokens are given out again")
 	require.Contains(t, found.Advice, "fenced locks with ClockTokens")
 }
+
+func TestReplicaThatIsListedTwiceIsAWarning(t *testing.T) {
+	view := layout.View{Claims: []layout.Claim{{Master: "m", Slots: layout.SlotRange(0, 0)}}, Replicas: map[string][]layout.Peer{"m": {
+		{Announced: "a:1", RunID: "x", Down: true}, {Announced: "b:1", RunID: "x"}, {Announced: "c:1", RunID: "y"},
+		{Announced: "d:1"}, {Announced: "e:1"},
+	}}}
+	found := checkAliases(layout.PeersOf("m", []layout.View{view}, nil))
+	require.Len(t, found, 1)
+	require.Equal(t, Warning, found[0].Level)
+	require.Contains(t, found[0].Text, "as b:1 and as a:1")
+}

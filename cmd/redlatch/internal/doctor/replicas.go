@@ -69,6 +69,22 @@ func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (fou
 	return found
 }
 
+// checkAliases finds the replicas that the sentinels list twice.
+func checkAliases(peers []layout.Peer) (found []Finding) {
+	for _, p := range peers {
+		if p.Alias != "" {
+			found = append(found, Finding{
+				Level: Warning,
+				Text: fmt.Sprintf("The sentinels list one replica twice, as %s and as %s. A failover can make the new master a replica of itself.",
+					p.Announced, p.Alias),
+				Advice: "Set replica-announce-ip on each server to the address that the sentinels should use. " +
+					"Then run SENTINEL RESET on each sentinel, 30 s apart.",
+			})
+		}
+	}
+	return found
+}
+
 // checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
 // the new master has one replica less.
 func checkCutOff(v vitals) (Finding, bool) {

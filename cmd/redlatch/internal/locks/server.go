@@ -37,7 +37,7 @@ func Open(ctx context.Context, cfg config.Config, flags string) (*Servers, error
 	defer cancel()
 	t, err := topology.Open(ctx, cfg, topology.Options{Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", cfg.Servers, conn.Explain(err))
+		return nil, fmt.Errorf("open %s: %w", cfg.Servers, topology.Explain(cfg, err))
 	}
 	return &Servers{cfg, t, flags}, nil
 }

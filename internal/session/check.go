@@ -1,0 +1,104 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/topology"
+)
+
+// slowMasterWait is how long Open still waits for the other masters once one master has passed.
+const slowMasterWait = 250 * time.Millisecond
+
+// checkMasters probes every master with the commands that locks need, and returns their reports.
+// Once a master has passed, the others get only slowMasterWait, because the caller may never need
+// them. With RestartDelay they get the full timeout, because each must report its age.
+func (s *Session) checkMasters(ctx context.Context, servers *topology.Topology) ([]topology.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.Config.Timeout)
+	defer cancel()
+	masters := servers.Masters()
+	finished := make(chan topology.Report)
+	for _, n := range masters {
+		go func() { finished <- servers.Check(ctx, n) }()
+	}
+	var reports []topology.Report
+	var enough <-chan time.Time
+	for len(reports) < len(masters) {
+		select {
+		case r := <-finished:
+			reports = append(reports, r)
+			if r.Err == nil && enough == nil && s.Config.RestartDelay == 0 {
+				enough = time.After(slowMasterWait)
+			}
+		case <-enough:
+			cancel()
+		}
+	}
+	if err := failureIn(reports); err != nil {
+		return reports, topology.Explain(s.Config, err)
+	}
+	return reports, servers.RequireAges()
+}
+
+// failureIn returns an error if any master has replied with a permanent error, or if no master has
+// passed. One success is enough, because the other masters may be unreachable only for now.
+func failureIn(reports []topology.Report) (err error) {
+	passed := false
+	for _, r := range reports {
+		if isPermanent(r.Err) {
+			return r.Err
+		}
+		passed = passed || r.Err == nil
+		err = r.Err
+	}
+	if passed {
+		return nil
+	}
+	return err
+}
+
+func isPermanent(err error) bool {
+	r := reply.Of(err)
+	return r.Is() && !r.Retryable()
+}
+
+// warnOf logs what a master's check has found, apart from its error.
+func (s *Session) warnOf(r topology.Report) {
+	s.noteEviction(r.Master, r.Memory)
+	for _, f := range r.Channels {
+		attrs := []any{"server", r.Master.Address(), "command", f.Command, "error", f.Err}
+		if reply.Of(f.Err).Kind == reply.Forbidden {
+			s.Log.Warn("the user's ACL refuses the messages of locks, so only spin locks work in full; for the others grant "+f.Rule, attrs...)
+		} else {
+			s.Log.Warn("messages can't wake waiters here, which then ask again by themselves", attrs...)
+		}
+	}
+}
+
+// finishCheck repeats the check of a master that has not passed during Open, until the master gives
+// a definite answer or is replaced. It logs the first failure, and a permanent error.
+func (s *Session) finishCheck(servers *topology.Topology, n *topology.Node) {
+	for try := 0; slices.Contains(servers.Masters(), n); try++ {
+		ctx, cancel := context.WithTimeout(s.Life, s.Config.Timeout)
+		r := servers.Check(ctx, n)
+		cancel()
+		if s.Life.Err() != nil {
+			return
+		}
+		s.warnOf(r)
+		if r.Err != nil && try == 0 || isPermanent(r.Err) {
+			s.Log.Warn("a master fails the checks of Open, so its locks may fail", "server", n.Address(), "error", conn.Explain(r.Err))
+		}
+		if r.Err == nil || isPermanent(r.Err) {
+			return
+		}
+		// The pause grows to 32 s. watchMaster reconnects, so a master that is away gets no checks.
+		alive := conn.Sleep(s.Life, time.Second<<min(try, 5))
+		for alive && n.Server.Current() == nil && slices.Contains(servers.Masters(), n) {
+			alive = conn.Sleep(s.Life, time.Second)
+		}
+	}
+}
