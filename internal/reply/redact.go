@@ -1,16 +1,22 @@
 package reply
 
 import (
+	"regexp"
 	"strings"
 	"unicode"
 )
 
-const (
-	// echoWords is what Redis says before it quotes the arguments of an unknown command.
-	echoWords = "with args beginning with: "
-	// echoPrefix is how many bytes of a password count as an echo. Servers shorten long arguments,
-	// such as tokens.
-	echoPrefix = 10
+// echoPrefix is how many bytes of a password count as an echo. Servers shorten long arguments, such
+// as tokens.
+const echoPrefix = 10
+
+var (
+	// unknownLogin matches what Redis says before it quotes the arguments of a log-in.
+	unknownLogin = regexp.MustCompile(`(?i)^.*?(auth|hello).*?with args beginning with: `)
+	// noEcho matches the replies of Redis that never quote a password. They can contain one by chance,
+	// such as "password" or the user's name. A cut there would hide the cause and reveal the password.
+	noEcho = regexp.MustCompile(`^(WRONGPASS invalid username-password pair or user is disabled|AUTH <password> called without|` +
+		`NOPERM .* has no permissions to|DENIED .* in protected mode)`)
 )
 
 // redactedError takes the place of a reply that has quoted a password. It does not wrap that reply,
@@ -34,11 +40,14 @@ func Redact(err error, password string) error {
 // RedactText cuts a server's reply to a log-in off where the echo of the password begins. Where the
 // echo ends is unknown, because servers escape and shorten what they quote.
 func RedactText(text, password string) string {
-	if password == "" {
+	if password == "" || noEcho.MatchString(text) {
 		return text
 	}
+	if before := unknownLogin.FindString(text); before != "" {
+		return before + "[redacted]"
+	}
 	for i := range len(text) {
-		if strings.HasSuffix(text[:i], echoWords) || echoesAt(text, i, password) {
+		if echoesAt(text, i, password) {
 			return text[:i] + "[redacted]"
 		}
 	}

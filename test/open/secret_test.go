@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/rueidis"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
@@ -92,4 +93,19 @@ func TestEchoOfARepeatedLogInShowsNoPassword(t *testing.T) {
 	fixture.Client(t, config.Config{Servers: config.Single(server.URL())}, []func(*config.Config){v.use}, logs.Option())
 	fixture.Until(t, func() bool { return logs.Count("could not log in again") > 0 })
 	require.NotContains(t, logs.String(), secret)
+}
+
+func TestReplyWithoutAnEchoStaysWhole(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, redistest.WithUser("app on >"+secret+" ~* &* +@all"), redistest.WithConfig("rename-command", `SELECT ""`))
+	servers := config.Single(server.URL())
+	for words, cfg := range map[string]config.Config{
+		"or user is disabled":             {Servers: servers, Username: "app", Password: "user"},
+		"without any password configured": {Servers: servers.WithRESP2(), Password: "password"},
+		"SELECT":                          {Servers: servers, Username: "app", Password: secret, Database: 1},
+	} {
+		err := fixture.OpenRefused(t, cfg)
+		require.ErrorContains(t, err, words)
+		require.ErrorAs(t, err, new(*rueidis.RedisError))
+	}
 }
