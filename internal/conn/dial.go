@@ -189,6 +189,9 @@ func (d *dialer) newClient(o rueidis.ClientOption) (rueidis.Client, error) {
 	if away, ok := errors.AsType[*TurnedAwayError](err); ok {
 		return nil, &TurnedAwayError{reply.RedactText(away.Words, *password.Load())}
 	}
+	if d.first != nil && o.TLSConfig != nil {
+		err = &afterHandshakeError{err}
+	}
 	return nil, reply.Redact(err, *password.Load())
 }
 

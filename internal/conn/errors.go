@@ -108,6 +108,12 @@ type handshakeError struct{ error }
 
 func (e *handshakeError) Unwrap() error { return e.error }
 
+// afterHandshakeError means that the TLS handshake succeeded, but the log-in failed. With TLS 1.3,
+// that is also when a server refuses the client's certificate.
+type afterHandshakeError struct{ error }
+
+func (e *afterHandshakeError) Unwrap() error { return e.error }
+
 // RestartDelayError says that a server has run for less than Config.RestartDelay.
 type RestartDelayError struct{ Until time.Time }
 

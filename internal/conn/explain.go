@@ -32,9 +32,14 @@ func Explain(err error) error {
 	return err
 }
 
-// schemeAdvice is the advice for errors that occur when only one side uses TLS. The server then
-// closes the connection, stays silent, or sends bytes that the client can't read.
-const schemeAdvice = "if the port expects TLS, use rediss://, and if it does not, use redis://"
+// schemeAdvice returns the advice for errors that occur when only one side uses TLS. The server
+// then closes the connection, stays silent, or sends bytes that the client can't read.
+func schemeAdvice(err error) string {
+	if _, encrypted := errors.AsType[*afterHandshakeError](err); encrypted {
+		return "the port does speak TLS"
+	}
+	return "if the port expects TLS, use rediss://, and if it does not, use redis://"
+}
 
 func explainReply(err error) error {
 	r := reply.Of(err)
@@ -62,16 +67,16 @@ func explainReply(err error) error {
 	case explainTLS(err) != nil:
 		return explainTLS(err)
 	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):
-		return fmt.Errorf("no answer in time; check that this is a Redis server; %s: %w", schemeAdvice, err)
+		return fmt.Errorf("no answer in time; check that this is a Redis server; %s: %w", schemeAdvice(err), err)
 	case NotSent(err), r.Is(), errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, io.EOF), errors.As(err, &op): // the connection broke
 		return fmt.Errorf("the connection was closed without an answer of a Redis server; %s; "+
 			"if this is a proxy, check that a server is up behind it, and that it knows HELLO and SUBSCRIBE; "+
-			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice, err)
+			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice(err), err)
 	default:
 		return fmt.Errorf("the answer is not that of a Redis server; %s; "+
-			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice, err)
+			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice(err), err)
 	}
 }
 

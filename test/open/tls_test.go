@@ -44,7 +44,9 @@ func TestTLSWithClientCertificates(t *testing.T) {
 		"no certificate":      {func(t *tls.Config) { t.Certificates = nil }, "a client certificate"},
 		"unknown certificate": {func(t *tls.Config) { t.Certificates = []tls.Certificate{unknown} }, "a client certificate"},
 	} {
-		require.ErrorContains(t, fixture.OpenRefused(t, with(refusal.change)), refusal.says, name)
+		err := fixture.OpenRefused(t, with(refusal.change))
+		require.ErrorContains(t, err, refusal.says, name)
+		require.NotContains(t, err.Error(), "use redis://", name)
 	}
 }
 
@@ -54,4 +56,28 @@ func TestTLS_AtOneSideOnlySuggestsTheOtherScheme(t *testing.T) {
 	cfg := config.Config{Servers: config.Single("redis://" + encrypted.Addr())}
 	require.ErrorContains(t, fixture.OpenRefused(t, cfg), "if the port expects TLS, use rediss://")
 	require.ErrorContains(t, fixture.OpenRefused(t, impatient("rediss://"+plain.Addr())), "if it does not, use redis://")
+}
+
+// With TLS 1.3, a server refuses a client's certificate after the client has finished the
+// handshake. Often the client then sees only a closed connection.
+func TestTLS_CloseAfterTheHandshakeSuggestsNoOtherScheme(t *testing.T) {
+	t.Parallel()
+	certificate := redistest.Issue(t, nil, nodeIP, day)
+	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*certificate}})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			_, _ = conn.Read(make([]byte, 1)) // runs the handshake
+			_ = conn.Close()
+		}
+	}()
+	settings := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: redistest.Roots(certificate)}
+	err = reach(t, config.Config{Servers: config.Single(l.Addr().String()), TLS: settings})
+	require.ErrorContains(t, err, "a client certificate")
+	require.NotContains(t, err.Error(), "use redis://")
 }
