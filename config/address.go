@@ -36,7 +36,7 @@ func (a Address) sameAs(b Address) bool {
 	return a.Network == b.Network && strings.EqualFold(a.Addr, b.Addr)
 }
 
-// endpoint is everything that one address says.
+// endpoint is a parsed address, including its credentials, database and query parameters.
 type endpoint struct {
 	Address
 	query
@@ -72,8 +72,9 @@ const (
 		", with special characters in user and password percent-encoded, or these in Username and Password"
 )
 
-// encoded encodes what has no meaning in an address, and what Redisson accepts in a password.
-func encoded(address string) string {
+// percentEncoded escapes the characters in the credentials that Redisson accepts but url.Parse
+// rejects.
+func percentEncoded(address string) string {
 	logIn := address[:strings.LastIndexByte(address, '@')+1]
 	var text strings.Builder
 	for _, b := range []byte(logIn) {
@@ -86,8 +87,8 @@ func encoded(address string) string {
 	return text.String() + address[len(logIn):]
 }
 
-// parseAddress reads one address. The port is for a URL that has none. It never returns an error of
-// net/url, because those quote the address.
+// parseAddress parses one address. port is the default port. Errors from net/url are never
+// returned, because they quote the address, including its password.
 func parseAddress(raw, port string) (endpoint, *FieldError) {
 	if raw == "" {
 		return endpoint{}, addressFault("an empty address", addressForms)
@@ -100,13 +101,13 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 	if strings.Contains(parameters, "@") { // probably a password that is not encoded
 		return endpoint{}, addressFault(`an address with an "@" after a "?"`, encodingAdvice)
 	}
-	u, err := url.Parse(encoded(located))
+	u, err := url.Parse(percentEncoded(located))
 	if err != nil || !strings.EqualFold(scheme, u.Scheme) {
 		return endpoint{}, addressFault("an address that is no URL", encodingAdvice)
 	}
 	kind, known := schemes[u.Scheme]
 	if !known {
-		return endpoint{}, addressFault("an address of the scheme "+shown(raw, scheme), addressForms)
+		return endpoint{}, addressFault("an address of the scheme "+quoteIfSafe(raw, scheme), addressForms)
 	}
 	if strings.Contains(raw, "#") {
 		return endpoint{}, addressFault(`an address with "#"`, encodingAdvice)
@@ -120,7 +121,7 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 	} else if fault = e.setHostPort(located, u.Hostname(), portOf(u, port)); fault == nil {
 		fault = e.setDatabase(located, u.Path)
 	}
-	if strings.Contains(e.Addr, "&password=") { // hosts and paths are shown
+	if strings.Contains(e.Addr, "&password=") { // messages show hosts and paths, so the password would leak
 		return endpoint{}, addressFault("an address with a password in its host or path", `a "?" before the first parameter`)
 	}
 	if fault == nil {
@@ -144,7 +145,7 @@ func parseBare(raw string) (endpoint, *FieldError) {
 	e := endpoint{database: noDatabase}
 	host, port, err := net.SplitHostPort(raw)
 	if err != nil || port == "" || strings.ContainsFunc(raw, notInHost) {
-		return e, addressFault(shown(raw, raw)+", which is neither a URL nor host:port", encodingAdvice)
+		return e, addressFault(quoteIfSafe(raw, raw)+", which is neither a URL nor host:port", encodingAdvice)
 	}
 	fault := e.setHostPort(raw, host, port)
 	return e, fault
@@ -164,7 +165,7 @@ func (e *endpoint) setHostPort(raw, host, port string) *FieldError {
 			"one host: redis://[::1]:6379")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return addressFault("an address with the port "+shown(raw, port), "a port from 1 to 65535")
+		return addressFault("an address with the port "+quoteIfSafe(raw, port), "a port from 1 to 65535")
 	}
 	e.Network, e.Addr = "tcp", net.JoinHostPort(host, port)
 	return nil
@@ -177,7 +178,7 @@ func (e *endpoint) setDatabase(raw, path string) *FieldError {
 	}
 	n, err := strconv.ParseUint(db, 10, 31)
 	if err != nil {
-		return addressFault("an address with the database "+shown(raw, db),
+		return addressFault("an address with the database "+quoteIfSafe(raw, db),
 			"a number from 0 to 2147483647 after the slash, or no slash")
 	}
 	e.database = int(n)
@@ -204,9 +205,9 @@ func addressFault(value, allowed string) *FieldError {
 	return &FieldError{Field: "Servers", Value: value, Allowed: allowed}
 }
 
-// shown quotes a part of an address for an error. If the address has a character that comes with a
-// password, no part is safe to show: a password that is not encoded may be cut in the wrong place.
-func shown(address, piece string) string {
+// quoteIfSafe quotes a part of an address for an error message. It hides the part if the address
+// may contain a password, because an unescaped password can end up in any part.
+func quoteIfSafe(address, piece string) string {
 	if strings.ContainsAny(address, "@?#=") {
 		return "(not shown, it may hold a password)"
 	}

@@ -67,8 +67,8 @@ type Config struct {
 
 	// ClientName is the name of every connection in CLIENT LIST. Allowed is printable ASCII without
 	// spaces, as CLIENT SETNAME demands. Empty, the default: the name has OwnerLabel and the id of
-	// the client, so that an owner in Redis leads to a process. A server that refuses names is used
-	// without.
+	// the client, so that an owner in Redis leads to a process. If a server refuses the name, the
+	// connection stays unnamed.
 	ClientName string
 
 	// TLS encrypts every connection. Nil, the default: no TLS, unless the address starts with
@@ -190,9 +190,10 @@ type Config struct {
 	SlavesSyncTimeout time.Duration
 
 	// ShardedSubscriptionMode says whether the messages of locks use SPUBLISH and SSUBSCRIBE. It
-	// applies only to a cluster, as in Redisson; elsewhere messages use PUBLISH and SUBSCRIBE.
-	// On a cluster of one shard, however Servers describes it, both kinds are used unless it is
-	// Off. 0 means the default, ShardedSubscriptionAuto. YAML: shardedSubscriptionMode.
+	// applies only to a cluster, as in Redisson; elsewhere messages use PUBLISH and SUBSCRIBE. A
+	// cluster with one shard uses both kinds unless the mode is Off, even if Servers does not
+	// describe it as a cluster. 0 means the default, ShardedSubscriptionAuto. YAML:
+	// shardedSubscriptionMode.
 	ShardedSubscriptionMode ShardedSubscriptionMode
 
 	// LazyOpen makes redlatch.Open return at once and connect in the background, for a program that
@@ -218,8 +219,8 @@ type Config struct {
 	// YAML: connectTimeout.
 	ConnectTimeout time.Duration
 
-	// RetryAttempts is the number of times that a failed command is sent again, if the cause may
-	// pass. So a command is sent at most RetryAttempts+1 times. Read the number with Retries.
+	// RetryAttempts is the number of times that a failed command is sent again, if the failure may be
+	// temporary. So a command is sent at most RetryAttempts+1 times. Read the number with Retries.
 	//
 	// There are two exceptions. If the master can change, or if a server refuses to write, failures
 	// that come at once do not use up the attempts: the client goes on for as long as that many
@@ -247,25 +248,24 @@ type Config struct {
 	PlainAndSharded bool
 
 	// SubscriptionLinger is the time that a channel stays subscribed after its last waiter left. It
-	// keeps a busy lock from subscribing and unsubscribing all the time.
-	// Read/write locks, grouped locks, semaphores and latches have none: there, other clients take
-	// a subscriber for a waiter.
+	// keeps a busy lock from subscribing and unsubscribing all the time. It does not apply to
+	// read/write locks, grouped locks, semaphores and latches, where other clients treat each
+	// subscriber as a waiter.
 	// Range: 1 ms to 24 h, or NoLinger. 0 means the default, 10 s.
 	SubscriptionLinger time.Duration
 
-	// FallbackPoll is about the time that a waiter sleeps if a message is lost. Then it asks
+	// FallbackPoll is roughly how long a waiter sleeps if a message is lost. Then the waiter asks
 	// Redis again. The time varies by 20 %, so that waiters do not all ask at once. A waiter asks
 	// earlier if the lease of the holder expires earlier.
 	// Range: 10 ms to 1 h. 0 means the default, 10 s.
 	FallbackPoll time.Duration
 
-	// HandOffLimit is how many hand-offs there may be in a row; in the first 2 ms a lock, unlike a
-	// permit, may have up to 2000 in any case. A hand-off gives a lock directly to the next waiter
-	// of the same client, before the waiters of other processes. Mostly it needs no request. Then
-	// Redis still shows the owner that acquired the lock. The hand-offs in a row are one turn of
-	// the client. After it, the client releases the lock in Redis, and waits behind the other
-	// processes that want it. A fair lock keeps its order, so it has neither this limit nor
-	// HandOffWindow.
+	// HandOffLimit is the maximum number of hand-offs in a row. A hand-off gives a lock directly to
+	// the next waiter of the same client, before the waiters of other processes. It usually needs no
+	// request, so Redis still shows the owner that acquired the lock. At the limit, the client
+	// releases the lock in Redis, and waits behind the other processes. In the first 2 ms, a lock
+	// (but not a permit) may exceed the limit, with up to 2000 hand-offs. A fair lock keeps its
+	// order, so neither this limit nor HandOffWindow applies to it.
 	// Range: 1 to 10000, or NoHandOff. 0 means the default, 128.
 	HandOffLimit int
 
@@ -287,9 +287,9 @@ type Config struct {
 	// latches. Range: 1 ms to MaxLease. 0, the default: Lock waits until its context is done.
 	MaxWait time.Duration
 
-	// MaxHold is redlatch.WithMaxHold for each acquisition that sets neither that nor a lease of
-	// its own, so that no stuck holder of this client holds a lock for ever. Range: 1 ms to
-	// MaxLease, in whole milliseconds; the rest is cut off. 0, the default: no limit.
+	// MaxHold is the default for redlatch.WithMaxHold. It applies to acquisitions without a fixed
+	// lease, so that a stuck holder cannot keep a lock for ever. Range: 1 ms to MaxLease, in whole
+	// milliseconds; the rest is cut off. 0, the default: no limit.
 	MaxHold time.Duration
 
 	// LongHold is the age from which a hold is reported once, as a warning in the log and as
@@ -302,20 +302,19 @@ type Config struct {
 	// operation that finds a lock of another kind changes nothing and fails with
 	// redlatch.ErrWrongType.
 	//
-	// With true, different kinds meet on one name as in Redisson, which does not check: a read lock
-	// can be acquired while a plain lock is held, and a plain lock waits until a read/write lock is
-	// free.
+	// If it is true, different kinds can use the same name, as in Redisson, which does not check: a
+	// read lock can be acquired while a plain lock is held, and a plain lock waits until a read/write
+	// lock is free.
 	//
 	// The check only finds what the data in Redis shows. Plain, fair and fenced locks look the same
 	// there. They exclude each other and are never refused. A grouped multi-lock always refuses
 	// other kinds.
 	SkipKindCheck bool
 
-	// OwnerLabel says in words who this client is, such as the name of a pod or of a task. The tool
+	// OwnerLabel is a readable name for this client, such as the name of a pod or of a task. The tool
 	// redlatch shows it for the locks that the client holds. It is in the name of each connection,
-	// not in the locks. Allowed is printable ASCII without spaces. With ClientName it has no
-	// effect. Empty, the default: the name of the host and the number of the process. YAML:
-	// clientName.
+	// not in the locks. Allowed is printable ASCII without spaces. With ClientName it has no effect.
+	// Empty, the default: the name of the host and the number of the process. YAML: clientName.
 	OwnerLabel string
 
 	// Dialer makes each connection, to servers and sentinels, for a tunnel or a SOCKS proxy. network
@@ -357,10 +356,9 @@ type Config struct {
 	// time to notice their loss and to stop. So choose at least the longest lease. Renewals,
 	// re-entries and releases go on. Java, and clients without the setting, do not wait.
 	//
-	// A call that may wait, waits for the end of the delay within its own limit. Any other call
-	// fails with redlatch.ErrUnavailable. Open fails if a server does not tell its age, and with
-	// External.
-	// Range: 1 ms to 24 h; servers tell their age in whole seconds. 0, the default: no delay.
+	// A blocking call waits for the end of the delay, up to its wait limit. Any other call fails with
+	// redlatch.ErrUnavailable. Open fails if a server does not report its uptime, and with External.
+	// Range: 1 ms to 24 h; servers report their uptime in whole seconds. 0, the default: no delay.
 	RestartDelay time.Duration
 
 	// LoadShedding says when the client drops calls that would not finish in time, so that the other
@@ -436,7 +434,7 @@ func (c Config) Trust(lease time.Duration) time.Duration {
 	if !validDrift(drift) {
 		drift = DefaultDriftMargin
 	}
-	// In whole numbers: a float rounds long leases so that a longer one could be trusted for less.
+	// Use integers: with floating-point rounding, a longer lease could get a shorter result.
 	const scale = 1e15
 	high, low := bits.Mul64(uint64(lease), uint64(max(math.Round(drift*scale), 1)))
 	part, rest := bits.Div64(high, low, scale)

@@ -26,7 +26,8 @@ type FieldError struct {
 	// If the value is not simply out of range, it says what to do.
 	Allowed string
 
-	// sentence: Value goes on with a sentence that Field begins, and Allowed is one of its own.
+	// sentence selects the form of the message. If it is true, Field and Value form one sentence, and
+	// Allowed tells the user what to do.
 	sentence bool
 }
 
@@ -39,7 +40,7 @@ func (e *FieldError) Error() string {
 }
 
 // WithDefaults returns a valid copy of c. Zero fields have their defaults, and Username, Password
-// and Database have what the addresses say. TLS is a clone; it is nil if connections are not
+// and Database are filled in from the addresses. TLS is a clone; it is nil if connections are not
 // encrypted. NoRetry, NoLinger, NoDNSMonitoring and NoHandOff stay, so calling WithDefaults again
 // changes nothing.
 //
@@ -52,7 +53,7 @@ func (c Config) WithDefaults() (Config, error) {
 	return c, nil
 }
 
-// complete sets the defaults and returns what is wrong.
+// complete applies the defaults, and returns a fault for each invalid setting.
 func (c *Config) complete() faults {
 	var f faults
 	c.completeServers(&f)
@@ -164,8 +165,8 @@ func (c *Config) checkExternal(f *faults) {
 	f.check(c.RestartDelay == 0, "RestartDelay", "set", "0 with External, whose client reconnects without telling of a restart")
 }
 
-// mergeAddresses takes over what the addresses say, and refuses fields that say something else. The
-// log-in in a sentinel's address is for the sentinels.
+// mergeAddresses copies the settings from the addresses into c, and adds a fault for each field
+// that contradicts them. Credentials in a sentinel's address are for the sentinels.
 func (c *Config) mergeAddresses(f *faults, said endpoint) {
 	const alike = "one of the two, or the same in both"
 	prefix, username, password := "", &c.Username, &c.Password
@@ -202,8 +203,8 @@ func (c *Config) mergeTLS(f *faults, said endpoint) {
 	}
 }
 
-// merge sets an empty field to what the address says. It returns false if both say something
-// different.
+// merge fills an empty field with the value from an address. It returns false if both are set and
+// differ.
 func merge(field *string, address string) bool {
 	if *field == "" {
 		*field = address
@@ -235,7 +236,8 @@ func (c *Config) completeLocks(f *faults) {
 		"above 0 and below 0.5 (0 means the default of 0.01)")
 }
 
-// minTokenIdleAfter is the least step backwards of a clock that an expired counter must tolerate.
+// minTokenIdleAfter is the lower limit of TokenIdleAfter. Tokens then keep growing after their
+// counter has expired, even if the server's clock jumps back by up to this time.
 const minTokenIdleAfter = time.Minute
 
 func (c *Config) completeDataLoss(f *faults) {
@@ -294,14 +296,14 @@ func limit[T int | time.Duration](f *faults, field string, v *T, byDefault, low,
 		field, fmt.Sprint(*v), fmt.Sprintf("%s (0 means the default of %v)", allowed, byDefault))
 }
 
-// faults collects what is wrong.
+// faults collects the errors of invalid settings.
 type faults []*FieldError
 
 func (f *faults) add(field, value, allowed string) {
 	*f = append(*f, &FieldError{Field: field, Value: value, Allowed: allowed})
 }
 
-// check adds a fault unless the value is right.
+// check adds a fault if right is false.
 func (f *faults) check(right bool, field, value, allowed string) {
 	if !right {
 		f.add(field, value, allowed)

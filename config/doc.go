@@ -7,9 +7,9 @@
 //
 //	config.Config{Servers: config.Single("redis://127.0.0.1:6379")}
 //
-// A zero field means its default, which is that of Redisson 4.8.0. To turn a setting off, use
-// NoRetry, NoLinger, NoDNSMonitoring, NoHandOff or SyncedSlavesOff. Config.WithDefaults checks all
-// ranges. It reports all faults at once and corrects none. Some ranges are narrower than
+// A zero field means its default, which is the same as in Redisson 4.8.0. To turn a setting off,
+// use NoRetry, NoLinger, NoDNSMonitoring, NoHandOff or SyncedSlavesOff. Config.WithDefaults checks
+// all ranges. It reports all faults at once and corrects none. Some ranges are narrower than
 // Redisson's, to find wrong units, such as a timeout of 3 ns instead of 3 s.
 //
 // # Sharing locks with Redisson
@@ -32,15 +32,15 @@
 // WaitForStringLocks, ClockTokens, TokenIdleAfter, RestartDelay, LoadShedding and DriftMargin.
 // Redisson's settings for threads, pools and codecs do not exist here.
 //
-// LoadFile makes a Config from the redisson.yaml of a Java service, or from its files of Spring
-// Boot. A setting that decides which lock is meant is followed or refused. It warns of other
-// settings that Go cannot follow.
+// LoadFile makes a Config from the redisson.yaml of a Java service, or from its Spring Boot files.
+// If Go cannot apply a setting that selects the lock, such as the server or the database, that is
+// an error. Other settings that Go cannot apply cause a warning.
 //
 // # Passwords
 //
 // No error, String, GoString or LogValue of this package shows a password. If a special character
-// in a password is not encoded, the address is cut in the wrong places. So no part of a wrong
-// address is shown if it may be one of a password. For an unknown key in a redisson.yaml only the
+// in a password is not encoded, the address is cut in the wrong places. So errors hide each part of
+// an invalid address that may belong to a password. For an unknown key in a redisson.yaml only the
 // key is shown, or nothing if it may be part of a password.
 //
 // # Names of locks

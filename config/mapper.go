@@ -3,8 +3,8 @@ package config
 import "strings"
 
 // PrefixMapper returns a Config.NameMapper that puts prefix before each name, unless the name
-// starts with it already. So does the PrefixNameMapper of Redisson 4.8. Many mappers that services
-// write themselves add the prefix to every name; those need a function of your own.
+// starts with it already. Redisson 4.8's PrefixNameMapper does the same. Many custom Java mappers
+// always add the prefix; to match such a mapper, write your own function.
 func PrefixMapper(prefix string) func(name string) string {
 	return func(name string) string {
 		if strings.HasPrefix(name, prefix) {
@@ -18,8 +18,8 @@ func PrefixMapper(prefix string) func(name string) string {
 // mapper that only Java can run, and the program uses the names that the locks have in Redis.
 func Unmapped(name string) string { return name }
 
-// missingMapper returns an error if Java maps names and the program has not said how. Without it,
-// the two would silently take different locks.
+// missingMapper returns an error if the loaded file has a mapper that only Java can run, and
+// NameMapper is nil. Go and Java would otherwise silently take different locks.
 func (c Config) missingMapper() *FieldError {
 	if c.NameMapper != nil || c.file.unknownMapper == nil {
 		return nil

@@ -33,8 +33,8 @@ const (
 // MapName checks the name of a lock and returns its name in Redis, which is the result of
 // NameMapper if there is one. A name can be any bytes, not only UTF-8. It must not be empty, and
 // its name in Redis must have 1 to MaxNameLength bytes; other names are errors that wrap ErrName.
-// So is every name while the mapper of a loaded file has no counterpart in NameMapper. MapName does
-// not recover from a mapper that panics.
+// All names fail in this way if the loaded file has a mapper that only Java can run, and NameMapper
+// is nil. MapName does not recover from a mapper that panics.
 func (c Config) MapName(name string) (string, error) {
 	if fault := c.missingMapper(); fault != nil {
 		return "", fmt.Errorf("%w: %w", ErrName, fault)
@@ -153,9 +153,9 @@ func SlotSafe(name string) error {
 	return nil
 }
 
-// slotFault returns the reason why the braces of a name are unsafe, or "". A name without braces is
-// the hash tag of its companions. A name with a hash tag keeps that tag in them. With all other
-// names, a companion is hashed in another way than the name alone.
+// slotFault explains why the braces in a name are unsafe in a cluster, or returns "". A name is
+// safe if it has no braces, or a valid hash tag. Only then does the cluster hash the same text for
+// the lock and for its other keys.
 func slotFault(name string) string {
 	open, shut := strings.IndexByte(name, '{'), strings.IndexByte(name, '}')
 	switch {
@@ -170,9 +170,9 @@ func slotFault(name string) string {
 	}
 }
 
-// companions returns one companion of each kind. All of them can be in the slot of an unsafe name
-// by chance. If the name has only a "}", they share one hash tag, so then the name works. Otherwise
-// each is hashed as a whole, and the chance that all seven agree is 1 in 10²⁹.
+// companions returns an example of each further key and channel that a lock uses. For a name with
+// unsafe braces, they can all be in the lock's slot by chance. If the name has only a "}", they
+// share one hash tag, so the name then really works. For other names, the chance is only 1 in 10²⁹.
 func companions(name string) []string {
 	const owner = "00000000-0000-0000-0000-000000000000:1"
 	return []string{

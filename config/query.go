@@ -10,7 +10,8 @@ import (
 	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
-// query is what only the query of an address can say. An empty field was not mentioned.
+// query holds the settings that only a URL's query parameters can set. A field is empty if its
+// parameter is missing.
 type query struct {
 	protocol             string // "2" or "3"
 	checkCert, checkName string // yes or no
@@ -45,8 +46,8 @@ func (s Servers) WithRESP2() Servers {
 	return Servers{&t}
 }
 
-// setQuery reads what follows the "?". Its errors show no value. Nor do they show a name after a
-// password, which could be the rest of a password with an "&".
+// setQuery parses the query parameters. Its errors never show a value. They also hide unknown names
+// after "password", which could be the rest of a password that contains "&".
 func (e *endpoint) setQuery(text string) *FieldError {
 	afterPassword := false
 	for pair := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '&' }) {
@@ -72,7 +73,8 @@ func (e *endpoint) setQuery(text string) *FieldError {
 	return nil
 }
 
-// setParameter also returns the values that are allowed; none for an unknown name.
+// setParameter applies one query parameter, and reports whether it is valid. allowed describes the
+// valid values, and is empty for an unknown parameter.
 func (e *endpoint) setParameter(name, value string) (allowed string, right bool) {
 	choose := func(field *string, choice string) bool { return choice != "" && merge(field, choice) }
 	word := strings.ToLower(value)
@@ -100,7 +102,7 @@ func (e *endpoint) setParameter(name, value string) (allowed string, right bool)
 	return "", false
 }
 
-// join takes over what a further address says. It returns false if the two differ.
+// join merges the parameters of another address into q. It returns false if they conflict.
 func (q *query) join(other query) bool {
 	return merge(&q.protocol, other.protocol) && merge(&q.checkCert, other.checkCert) && merge(&q.checkName, other.checkName)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
-// Warning is about a setting in a redisson.yaml that Redlatch ignores or cannot follow.
+// Warning describes a setting in a Java service's file that Redlatch ignores or cannot apply.
 type Warning struct {
 	// Key is the key with its section before it, such as "singleServerConfig.nameMapper". It is
 	// empty if the key is not safe to show.
@@ -28,12 +28,12 @@ type Warning struct {
 	Line int
 	// Text says what is ignored, and what to set in Go instead. It never shows a password.
 	Text string
-	// File is the path of the file with the key, if that is not the file that was loaded but one
-	// that it leads to.
+	// File is the path of the file that has the key, such as an imported file. It is empty for the
+	// file that was passed to LoadFile.
 	File string
 }
 
-// fileNotes is what a loaded file says, and no exported field of Config can hold.
+// fileNotes holds the information from a loaded file that has no exported field in Config.
 type fileNotes struct {
 	codec         string
 	unknownMapper *FieldError
@@ -46,8 +46,8 @@ type fileNotes struct {
 // choose another codec, which no file shows.
 func (c Config) JavaCodec() string { return c.file.codec }
 
-// Doubts returns the warnings about the file that c was loaded from which FileOptions.Strict would
-// have made errors: by each of them, the Java service may mean another lock. Open logs them.
+// Doubts returns the warnings from loading c that FileOptions.Strict would have turned into errors.
+// Each of them means that the Java service may use another lock than Go. Open logs them.
 func (c Config) Doubts() []Warning { return slices.Clone(c.file.doubts) }
 
 // String returns "line 3: singleServerConfig.nameMapper: " and the text. A warning about a variable
@@ -63,31 +63,35 @@ func (w Warning) String() string {
 	return strings.TrimSuffix(place+": "+w.Key, ": ") + ": " + w.Text
 }
 
-// FileOptions says how the Java service is started, as far as that decides what its files mean. The
-// zero value is a start without arguments, in the environment of this process.
+// FileOptions describes how the Java service is started, which affects the meaning of its files.
+// The zero value means no command-line arguments, and the environment of this process.
 type FileOptions struct {
 	// Profiles are the active profiles of Spring, as --spring.profiles.active names them; the last
-	// one wins. Empty, the default: those of SPRING_PROFILES_ACTIVE, or else those that the file
-	// names. They are also the profiles of Quarkus and the environments of Micronaut, and have no
+	// one wins. Empty, the default: the profiles come from SPRING_PROFILES_ACTIVE, or else from the
+	// file. They are also the profiles of Quarkus and the environments of Micronaut, and have no
 	// effect on a redisson.yaml.
 	Profiles []string
 
-	// Env is the environment of the Java service, as "NAME=value". Nil, the default: that of this
-	// process. The -D options in its JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and _JAVA_OPTIONS count.
+	// Env is the environment of the Java service, as "NAME=value". Nil, the default: the environment
+	// of this process. The -D options in JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and _JAVA_OPTIONS become
+	// system properties.
 	Env []string
 
-	// Strict refuses a file by which the Java service may mean another lock: one that names a config
-	// server, has keys of its own for other servers or another database, or is read differently by
-	// releases of Spring Boot; or one of Quarkus or Micronaut with a source that is not read here.
-	// Set it. Without it, each such doubt is a Warning: see Config.Doubts.
+	// Strict makes loading fail if the Java service may use another lock than Go. That can happen if
+	// a file names a config server, has custom keys for another server or database, or depends on the
+	// Spring Boot release. It can also happen if Quarkus or Micronaut has a property source that Go
+	// does not read. Setting Strict is recommended. Otherwise each such doubt is a Warning: see
+	// Config.Doubts.
 	Strict bool
 
 	// SpringBoot is the service's release of Spring Boot, from 2.4 on, such as "2.7" or "3.5.16". It
-	// decides what releases read differently. Empty, the default: any release that knows the keys.
+	// matters for keys whose meaning differs between releases. Empty, the default: any release that
+	// knows the keys.
 	SpringBoot string
 
-	// PropertyPrefix is where the keys are of which the service's own code makes its Redisson client,
-	// such as "app.redis". Below it are read:
+	// PropertyPrefix is for a service that creates its Redisson client in its own code. It is the
+	// prefix of the keys that this code reads, such as "app.redis". These keys under the prefix are
+	// read:
 	//
 	//   - address, url, server, nodes, cluster.nodes, sentinel.nodes, or host and port
 	//   - mode or type (single, standalone, cluster, sentinel), cluster, master-name, sentinel.master
@@ -95,18 +99,19 @@ type FileOptions struct {
 	//   - or, instead of all these, config, file or the sections of a redisson.yaml
 	//
 	// "spring" says that Redisson's starter makes the client, whatever other keys there are. Empty,
-	// the default: the starter's keys, and other keys that differ from them are a doubt.
+	// the default: the starter's keys are read, and custom keys that contradict them cause a doubt
+	// (see Strict).
 	PropertyPrefix string
 
-	// Fetched is the text that a Spring service gets from its config server, as YAML or properties, of
-	// at most 64 KiB. It wins over the files. Empty, the default: a server in the files is an error or
-	// a doubt.
+	// Fetched is the text that a Spring service gets from its config server, as YAML or properties,
+	// of at most 64 KiB. It overrides the files. Empty, the default: a file that names a config
+	// server causes an error or a doubt (see Strict).
 	Fetched string
 
-	// Advice replaces what messages say about Go code, for a program whose users have flags instead.
+	// Advice replaces the hints about Go code in messages, for a program that is configured by flags.
 	// Each value is a clause such as "give --name-prefix". The keys are "Profiles", "SpringBoot",
-	// "Fetched", "PropertyPrefix", whose clause the prefix follows, and these fields of Config:
-	// "NameMapper", "NATMapper", "Password", "Credentials", "RetryDelay", "TLS.RootCAs",
+	// "Fetched", "PropertyPrefix" (the message appends the prefix to the clause), and these fields of
+	// Config: "NameMapper", "NATMapper", "Password", "Credentials", "RetryDelay", "TLS.RootCAs",
 	// "TLS.Certificates" and "TLS.CipherSuites".
 	Advice map[string]string
 }
@@ -117,7 +122,7 @@ func LoadRedissonYAML(path string) (Config, []Warning, error) { return LoadFile(
 
 // LoadFile makes a Config from a redisson.yaml, or from the application.yml or
 // application.properties of a service on Spring Boot, Quarkus or Micronaut. ReadRedissonYAML has
-// the rules. It also reads the files that this one leads to.
+// the rules. LoadFile also reads related files, such as imports and profile-specific files.
 //
 // On success LoadFile returns the Config, and warnings about settings that Go does not follow. If a
 // file can't be read or is invalid, it returns the zero Config, the warnings so far and an error.
@@ -162,21 +167,21 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 //
 // An application.yml or application.properties is read as Spring Boot and the starter of Redisson
 // read it: the text of spring.redis.redisson.config, or the file that spring.redis.redisson.file
-// names, or else the servers and the log-in in spring.data.redis or spring.redis. Documents and
-// files of the active profiles count, and so do local files in spring.config.import. Variables of
-// the environment such as SPRING_DATA_REDIS_DATABASE override keys. ${name:default} is replaced by
-// a variable or by another key. A value that can't be known here, or that releases of Spring read
-// differently, is an error if it is needed. Only LoadFile can read further files.
+// names, or else the servers and the log-in in spring.data.redis or spring.redis. Profile-specific
+// documents and files apply, and so do local files in spring.config.import. Environment variables
+// such as SPRING_DATA_REDIS_DATABASE override keys. ${name:default} is replaced by a variable or by
+// another key. A value that can't be known here, or that releases of Spring read differently, is an
+// error if it is needed. Only LoadFile can read further files.
 //
 // Redisson's starters 3.17 and 3.21 ignore the credentials of sentinels, and TLS for sentinels and
 // clusters. Go uses these settings.
 //
-// A file by which the service may mean another lock gives a Warning: see FileOptions.Strict.
+// If the Java service may use another lock than Go, there is a Warning: see FileOptions.Strict.
 //
 // Quarkus has the keys of a redisson.yaml below quarkus.redisson, and Micronaut below redisson,
 // both with hyphens: single-server-config.address. For Quarkus, the file that quarkus.redisson.file
-// names comes first, or else a redisson.yaml beside. Without FileOptions.Profiles, the profiles are
-// those of QUARKUS_PROFILE, by default prod, and of MICRONAUT_ENVIRONMENTS.
+// names comes first, or else a redisson.yaml in the same folder. Without FileOptions.Profiles, the
+// profiles are those of QUARKUS_PROFILE, by default prod, and of MICRONAUT_ENVIRONMENTS.
 //
 // A file may be UTF-8 or UTF-16, and JSON is read as YAML. A value of null means that the key is
 // not set.
@@ -189,7 +194,7 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 //
 // Redisson's PrefixNameMapper becomes Config.NameMapper. Any other nameMapper gives a Warning, and
 // so does redisson.keyPrefix in a file of Spring, from which project templates make a mapper. Then
-// Config.WithDefaults and Open fail until NameMapper is set, if only to Unmapped.
+// Config.WithDefaults and Open fail until NameMapper is set; Unmapped is a valid choice.
 //
 // A lock4j.lock-key-prefix other than "lock4j" gives a Warning, also with Strict. It applies only
 // to the names of @Lock4j, so it is no NameMapper: write it into these names in your code.
@@ -214,7 +219,7 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 //     servers. Unlike Redisson, Go also sends sentinelPassword if the servers have no password.
 //
 // RetryDelay is an equal jitter: each pause is between half and the whole of the delay. The other
-// delay classes and retryInterval are turned into one.
+// delay classes and retryInterval are converted to an equal jitter.
 func ReadRedissonYAML(in io.Reader) (Config, []Warning, error) {
 	return readFile(in, javafile.Options{})
 }
@@ -264,7 +269,7 @@ func (r *redissonReader) read() {
 		SentinelUsername:      f.SentinelUsername.Value,
 		SentinelPassword:      f.SentinelPassword.Value,
 		Database:              f.Database.Value,
-		OwnerLabel:            f.ClientName.Value, // the name of a connection then also says which client it is
+		OwnerLabel:            f.ClientName.Value, // unlike ClientName, this keeps the client id in the connection's name
 		NATMapper:             natMapper(f.NATMap.Value),
 		ScanInterval:          f.ScanInterval.Value,
 		DNSMonitoringInterval: max(f.DNSMonitoringInterval.Value, NoDNSMonitoring), // it is -1 ms if it is off
@@ -294,7 +299,7 @@ func (r *redissonReader) read() {
 	r.checkRanges()
 }
 
-// readNames takes over what decides the names in Redis.
+// readNames copies the codec and the name mapper, which determine the key names in Redis.
 func (r *redissonReader) readNames() {
 	r.cfg.file.codec = cmp.Or(r.file.Codec, "org.redisson.codec.Kryo5Codec")
 	switch mapper := r.file.NameMapper; {
@@ -329,7 +334,7 @@ func (r *redissonReader) checkRanges() {
 	cfg := r.cfg
 	for _, fault := range cfg.complete() {
 		if at := places[fault.Field]; at.Key != "" {
-			// What is in parentheses is about zero, which means no default in a file.
+			// Drop the hint "(0 means the default …)", which is not true for a file.
 			allowed, _, _ := strings.Cut(fault.Allowed, " (")
 			r.fault(at, fault.Value, allowed)
 		}
@@ -350,7 +355,8 @@ func (r *redissonReader) fault(at javafile.Position, value, allowed string) {
 	r.faults.add(at.String(), value, allowed)
 }
 
-// natMapper returns nil for an empty table. The table has either host:port or host alone.
+// natMapper returns a function that translates addresses by the table, or nil if the table is
+// empty. The entries are either host:port or a host alone.
 func natMapper(table map[string]string) func(string) string {
 	if len(table) == 0 {
 		return nil

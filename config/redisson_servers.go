@@ -17,8 +17,8 @@ var redissonModes = map[string]Mode{
 	"replicatedServersConfig":  ModeReplicated,
 }
 
-// readServers does what describe does, but it reads each address as Redisson does, and reports its
-// line.
+// readServers builds Config.Servers from the file. It parses each address as Redisson does, and
+// reports faults with their line numbers.
 func (r *redissonReader) readServers() {
 	t := newTopology(redissonModes[r.file.Kind])
 	t.masterName = r.file.MasterName.Value
@@ -61,8 +61,8 @@ func (r *redissonReader) readServers() {
 	r.cfg.Servers = Servers{t}
 }
 
-// parseRedisson reads an address as Redisson does, which takes it for the URL of a web page. rest
-// says that more than a slash comes after the port. It has no effect there.
+// parseRedisson parses an address as Redisson does, which treats it like an HTTP URL. rest is true
+// if a path, query or fragment follows the port; Redisson ignores these parts.
 func parseRedisson(raw, port string) (e endpoint, rest bool, fault *FieldError) {
 	raw = strings.TrimRightFunc(raw, func(r rune) bool { return r <= ' ' })
 	scheme, address, isURL := strings.Cut(raw, "://")

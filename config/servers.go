@@ -42,7 +42,8 @@ func (m Mode) String() string {
 	return modeNames[m]
 }
 
-// discovers reports whether servers are found after the start, by host and port.
+// discovers reports whether the client finds the master at run time in this mode, which needs TCP
+// addresses.
 func (m Mode) discovers() bool { return m == ModeCluster || m == ModeSentinel || m == ModeReplicated }
 
 // Servers says where Redis is and how its servers belong together. Make one with Single, Primary,
@@ -61,10 +62,10 @@ type topology struct {
 	mode       Mode
 	masterName string
 	addresses  []Address
-	said       endpoint // what the addresses say together; its Address is the first with a scheme
-	faults     faults   // what is wrong with the addresses, until WithDefaults reports it
+	said       endpoint // the merged settings of all addresses; Address is the first address with a scheme
+	faults     faults   // errors in the addresses, which WithDefaults reports later
 
-	// userMayBeAlone: a user without a password is no fault, and logs in nobody. So it is in a
+	// userMayBeAlone is true if a username without a password is ignored instead of rejected, as in a
 	// redisson.yaml.
 	userMayBeAlone bool
 }
@@ -102,9 +103,10 @@ func Single(address string) Servers { return describe(ModeSingle, "", address) }
 // sentinels, prefer Sentinel.
 //
 // Grants wait for replicas as Config.CheckLockSyncedSlaves says, and the client follows the address
-// to a new master. A replica that goes missing may have been promoted. So new locks pause until
-// the replica is back, the address leads to a new master, or twice Config.Timeout has passed.
-// Renewals and releases go on meanwhile. A restarted master misses its replicas in the same way.
+// to a new master. A replica that goes missing may have been promoted. So new locks pause until the
+// replica is back, the address leads to a new master, or twice Config.Timeout has passed. Renewals
+// and releases go on meanwhile. The same pause applies after a master restarts, while its replicas
+// are missing.
 //
 // Primary is MasterSlave without a list of replicas, and its Mode is ModeMasterSlave.
 func Primary(address string) Servers { return MasterSlave(address) }
@@ -126,7 +128,7 @@ func (s Servers) AsPrimary() Servers {
 // reports the others. Addresses have the forms of Single, except Unix sockets.
 //
 // All nodes have the same log-in. It may be in only one address, but must not differ between two.
-// Either all addresses use TLS or none. Mostly the only database is 0, see Config.Database.
+// Either all addresses use TLS or none. Most clusters have only database 0; see Config.Database.
 //
 // Redisson: clusterServersConfig.nodeAddresses.
 func Cluster(addresses ...string) Servers { return describe(ModeCluster, "", addresses...) }
@@ -148,8 +150,8 @@ func Sentinel(masterName string, addresses ...string) Servers {
 // with Primary.
 //
 // Locks are on the master. The replicas may be left out: Config.CheckLockSyncedSlaves applies to
-// all that the master reports. But the client can ask only listed replicas whether they were
-// promoted, so it is safer to list them. Log-in and TLS are as with Cluster.
+// all replicas that the master reports. But the client can ask only listed replicas whether they
+// were promoted, so it is safer to list them. Log-in and TLS are as with Cluster.
 //
 // Redisson: masterSlaveServersConfig.masterAddress and slaveAddresses.
 func MasterSlave(master string, slaves ...string) Servers {
@@ -195,7 +197,7 @@ func newTopology(mode Mode) *topology {
 	return &topology{mode: mode, said: endpoint{database: noDatabase}}
 }
 
-// port is the port of an address that has none.
+// port returns the default port for the topology's addresses.
 func (t *topology) port() string {
 	if t.mode == ModeSentinel {
 		return sentinelPort
@@ -207,14 +209,15 @@ func (t *topology) check(right bool, value, allowed string) {
 	t.faults.check(right, "Servers", value, allowed)
 }
 
-// add adds an address, and reports where it contradicts those before. It never shows the log-in. An
-// address that is there already is the same server: files often repeat one for lack of others.
+// add adds an address, and reports conflicts with earlier addresses without showing credentials. A
+// duplicate address is kept only once, because files often repeat an address.
 func (t *topology) add(e endpoint, where string) {
 	t.check(e.Network != "unix" || !t.mode.discovers(), "a Unix socket"+where,
 		"host and port with a "+t.mode.String()+" topology, whose servers report each other by host and port")
 	t.check(t.mode != ModeSentinel || e.database == noDatabase, "the address of a sentinel with a database"+where,
 		"no database there, because sentinels have none: set Config.Database")
-	// For go-redis it would be the log-in of the servers, and for redis-py that of the sentinel.
+	// Such credentials are ambiguous: go-redis sends them to the servers, and redis-py to the
+	// sentinel.
 	t.check(t.mode != ModeSentinel || !e.hasLogIn, "the address of a sentinel with a log-in in its query"+where,
 		"the log-in of the sentinels before the host, and that of the servers in Username and Password")
 	t.check(t.said.join(e.query), "an address with other parameters than the one before"+where, "the same in all addresses, or only in one")
@@ -266,7 +269,7 @@ func (s Servers) Addresses() []Address {
 	return slices.Clone(s.t.addresses)
 }
 
-// String returns the mode, the name of a sentinels' master, and the addresses without user and
+// String returns the mode, the master's name with Sentinel, and the addresses without user and
 // password: "single redis://127.0.0.1:6379".
 func (s Servers) String() string {
 	words := []string{s.Mode().String()}

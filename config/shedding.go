@@ -8,22 +8,23 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// LoadShedding says when the client drops calls that would not finish in time. The client can hold
-// new calls back from a master, and can take waiters out of the queue of a lock that is wanted more
-// often than it can serve. Renewals, releases and re-entries are never dropped.
+// LoadShedding says when the client drops calls that would not finish in time. The client can delay
+// new calls to an overloaded master, and can remove waiters from the queue of an overloaded lock.
+// Renewals, releases and re-entries are never dropped.
 type LoadShedding int
 
 const (
-	// ShedAuto is the default. The client throttles new calls once replies keep taking longer than
-	// their calls may, or half as long at a master that spends over a third of its time in scripts.
-	// It sheds the waiters of a lock that can't finish their work before their deadline.
+	// ShedAuto is the default. The client throttles new calls when replies keep taking longer than
+	// the calls' time limits. If a master spends over a third of its time in scripts, throttling
+	// starts at half of those limits. The client also drops waiters that can't finish their work
+	// before their deadline.
 	ShedAuto LoadShedding = iota
-	// ShedWhenSlow is like ShedAuto, but the client takes every slow reply for overload. It is for a
-	// proxy or a plan that limits requests, which Redis does not report. With this value, a slow
-	// network or a busy process can make calls fail at an idle server.
+	// ShedWhenSlow is like ShedAuto, but the client treats every slow reply as overload. Use it with
+	// a proxy or a hosting plan that limits requests, which Redis does not report. With this value, a
+	// slow network or a busy process can make calls fail at an idle server.
 	ShedWhenSlow
-	// ShedNever holds no call back, and sheds no waiter. Under overload, nearly all calls can then
-	// time out, and late renewals can lose holds.
+	// ShedNever never delays a call or drops a waiter. Under overload, nearly all calls can then time
+	// out, and late renewals can lose holds.
 	ShedNever
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// Delay is a random pause that grows with each retry. It is Redisson's equal jitter. The zero Delay
-// means the default of the field that has it.
+// Delay is a random pause that grows with each retry. It is Redisson's equal jitter. In a Config,
+// the zero Delay selects the default.
 type Delay struct {
-	// Min is the whole of the first pause. It doubles with each retry, up to Max. Config.RetryDelay
-	// has their ranges and defaults.
+	// Min is the upper bound of the first pause. The bound doubles with each retry, up to Max.
+	// Config.RetryDelay has the ranges and defaults.
 	Min, Max time.Duration
 }
 

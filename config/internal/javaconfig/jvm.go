@@ -10,16 +10,18 @@ import (
 )
 
 var (
-	// jvmVariables have options that the JVM reads itself. The last wins.
+	// jvmVariables are the environment variables from which the JVM itself reads options. A later
+	// variable overrides an earlier one.
 	jvmVariables = []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"}
-	// scriptVariables have options that count only if a start script puts them on the command line.
+	// scriptVariables hold JVM options that apply only if a start script passes them to the JVM.
 	scriptVariables = []string{"JAVA_OPTS", "JAVA_OPTIONS", "JAVA_OPTS_APPEND", "JVM_OPTS", "CATALINA_OPTS"}
 
 	jvmOption = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
 	quoted    = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 )
 
-// systemProperties returns the -D options in some variables, and the first variable that has one.
+// systemProperties returns the -D options in the given environment variables, and the name of the
+// first variable that has such an option.
 func systemProperties(env map[string]string, variables []string) (all map[string]string, first string) {
 	all = map[string]string{}
 	for _, variable := range variables {
@@ -33,8 +35,9 @@ func systemProperties(env map[string]string, variables []string) (all map[string
 	return all, first
 }
 
-// meaning returns what decides which lock is meant and how a client gets to it, for comparison.
-func meaning(f redissonyaml.File) string {
+// fingerprint joins the settings that select the server, the lock names and the credentials, so
+// that two results can be compared.
+func fingerprint(f redissonyaml.File) string {
 	parts := []string{
 		f.Kind, f.MasterName.Value, strconv.Itoa(f.Database.Value), f.Codec,
 		f.NameMapper.Prefix, strconv.FormatBool(f.NameMapper.Unknown != nil),

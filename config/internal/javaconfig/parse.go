@@ -1,6 +1,3 @@
-// Package javaconfig finds out which format the configuration of a Java service has, and reads it
-// with the package of that format. It opens no address and applies no default: package config does
-// that.
 package javaconfig
 
 import (
@@ -13,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/config/internal/spring"
 )
 
-// Parse reads the text of a file. It reports all warnings, doubts and faults. With faults, the File
-// has the settings that are right.
+// Parse reads the text of a configuration file, and reports all warnings, doubts and faults. If
+// there are faults, the File still has the valid settings.
 func Parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report) {
 	env := o.Environment()
 	with := func(variables ...string) (redissonyaml.File, javafile.Report) {
@@ -22,7 +19,8 @@ func Parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report)
 		return parse(text, o)
 	}
 	file, report := with(jvmVariables...)
-	// Releases that did not read these variables loaded such files, so programs must keep starting.
+	// If only the JVM's options make loading fail, report a doubt instead of a fault. Older releases
+	// of Redlatch ignored these options, and programs must still start after an upgrade.
 	if _, variable := systemProperties(env, jvmVariables); variable != "" && report.Failed() {
 		if plain, rest := with(); !rest.Failed() {
 			fault := report.Faults[0]
@@ -33,12 +31,12 @@ func Parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report)
 	}
 	if _, variable := systemProperties(env, scriptVariables); variable != "" && !report.Failed() {
 		other, rest := with(slices.Concat(jvmVariables[:2], scriptVariables, jvmVariables[2:])...)
-		if rest.Failed() || meaning(other) != meaning(file) || len(rest.Doubts) > len(report.Doubts) {
+		if rest.Failed() || fingerprint(other) != fingerprint(file) || len(rest.Doubts) > len(report.Doubts) {
 			report.Doubt(javafile.Position{Key: "$" + variable},
 				"has options that change the settings of Redis, if a start script gives them to the JVM",
 				"if it does, move them to JAVA_TOOL_OPTIONS in the environment; else remove them")
 		} else {
-			// The options can still change what Go only warns of, such as the prefix of lock4j.
+			// The options can still cause further warnings, for example about lock4j's prefix.
 			for _, w := range rest.Warnings {
 				if !slices.Contains(report.Warnings, w) {
 					report.Warnings = append(report.Warnings, w)
@@ -49,8 +47,8 @@ func Parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report)
 	return file, report
 }
 
-// parse chooses the format. Spring's files and redisson.yaml come first, since a file that has
-// their settings may have keys of the others, too.
+// parse detects the format and reads the text. It tries Spring and redisson.yaml first, because
+// such files may also contain keys that look like Quarkus or Micronaut keys.
 func parse(text string, o javafile.Options) (redissonyaml.File, javafile.Report) {
 	text, fault := javafile.Decode(text)
 	read := func(format func(string, *redissonyaml.Reader)) (redissonyaml.File, javafile.Report) {

@@ -1,3 +1,3 @@
-// Package javafile has what the readers of all formats share: the text of a file, its limits, and
-// the report of what is wrong in it.
+// Package javafile has the code that the readers of all formats share. It loads and decodes files,
+// limits their size, and collects warnings and errors.
 package javafile

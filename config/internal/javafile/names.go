@@ -7,10 +7,11 @@ import (
 
 var withoutHyphens = strings.NewReplacer("-", "", "_", "")
 
-// PlainName is the same for all spellings of a key: client-name, clientName and client_name.
+// PlainName normalises a key for relaxed binding: client-name, clientName and client_name all
+// become clientname.
 func PlainName(name string) string { return strings.ToLower(withoutHyphens.Replace(name)) }
 
-// EnvName returns the usual name of the variable for a key: A_B_0 for a.b[0].
+// EnvName returns the name of the environment variable for a key: A_B_0 for a.b[0].
 func EnvName(key string) string { return strings.TrimSuffix(strings.ToUpper(Underscored(key)), "_") }
 
 // Underscored is EnvName without the change of case.
@@ -18,7 +19,7 @@ func Underscored(key string) string { return toEnv.Replace(key) }
 
 var toEnv = strings.NewReplacer(".", "_", "-", "_", "[", "_", "]", "")
 
-// NotSet is about a placeholder without a value.
+// NotSet returns the explanation for a placeholder that has no value.
 func NotSet(name string) Unknown {
 	return Unknown{
 		"needs ${" + name + "}, which is not set",
@@ -26,10 +27,12 @@ func NotSet(name string) Unknown {
 	}
 }
 
-// mavenValue is what Maven replaces when it builds the service.
+// mavenValue matches a Maven placeholder such as @redis.host@, which Maven replaces during the
+// build.
 var mavenValue = regexp.MustCompile(`@[\w.-]+@`)
 
-// UnknownIn finds what is not the final value. A password may have an "@" anywhere.
+// UnknownIn returns a reason if the text is not the value that Java sees: the text has a Maven
+// placeholder or invalid UTF-8. An "@" inside a password does not start a placeholder.
 func UnknownIn(key, text string) Unknown {
 	maven := mavenValue.FindString(text)
 	if name := PlainName(key); strings.HasSuffix(name, "password") && maven != text ||

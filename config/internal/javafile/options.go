@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Options are those of config.FileOptions, and the path of the text if it has one.
+// Options has the fields of config.FileOptions, and the path of the main file. Path is empty if the
+// text does not come from a file.
 type Options struct {
 	Path     string
 	Profiles []string
@@ -19,10 +20,12 @@ type Options struct {
 	System map[string]string // the system properties of the JVM
 }
 
-// Advise returns how to set a field of Config: in the words of the program, or else in Go.
+// Advise returns the hint that tells the user how to set a field. The hint comes from o.Advice, and
+// defaults to inGo.
 func (o Options) Advise(field, inGo string) string { return cmp.Or(o.Advice[field], inGo) }
 
-// Environment returns the variables by their names. Of two with one name, the last counts.
+// Environment returns the environment variables by name. If a name occurs twice, the last value
+// wins.
 func (o Options) Environment() map[string]string {
 	list := o.Env
 	if list == nil {

@@ -9,9 +9,9 @@ import (
 
 // Position is a place in the file. The zero Position means that the file does not have the setting.
 type Position struct {
-	Key  string // with the section before it: "singleServerConfig.timeout"
-	Line int    // counted from 1, after all variables are replaced by their values; 0: no file has it
-	File string // empty for the file that was loaded
+	Key  string // the full key, such as "singleServerConfig.timeout"
+	Line int    // counted from 1, after variables are expanded; 0 if the key is not from a file
+	File string // empty for the main file
 }
 
 // String returns the key and the line, as errors show them.
@@ -25,62 +25,66 @@ func (p Position) String() string {
 	return fmt.Sprintf("%s (line %d)", p.Key, p.Line)
 }
 
-// Warning is about a key that the reader ignores, or that Go cannot follow.
+// Warning describes a key that the reader ignores, or that Go cannot apply.
 type Warning struct {
 	Key  string // empty if it is not safe to show
 	Line int    // 0 for a variable
 	Text string
-	File string // empty for the file that was loaded
+	File string // empty for the main file
 }
 
-// Fault is about a value that is wrong. No part of it shows a password.
+// Fault describes an invalid value. It never contains a password.
 type Fault struct {
 	Field   string // the key with its line, or "the YAML"
 	Value   string
 	Allowed string
-	// Sentence: Value goes on with a sentence that Field begins, and Allowed says what to do.
+	// Sentence selects the form of the message. If it is true, Field and Value form one sentence, and
+	// Allowed tells the user what to do.
 	Sentence bool
 }
 
-// Unknown says why a value can't be known here, and what to do. Zero means that it can.
+// Unknown explains why Go cannot determine a value, and what the user can do. The zero Unknown
+// means that the value is known.
 type Unknown struct{ What, WayOut string }
 
-// Doubt is about a key by which the Java service may mean another lock than the one that was read.
+// Doubt describes a key that may make the Java service use another lock than Go, for example on
+// another server.
 type Doubt struct {
 	Position
 	Unknown
 }
 
-// Report collects what the readers find wrong.
+// Report collects the problems that the readers find.
 type Report struct {
 	Warnings []Warning
 	Faults   []Fault
 	Doubts   []Doubt
 }
 
-// Warn reports a key that has no effect, or not the one that it seems to have.
+// Warn adds a warning about a key that has no effect, or a surprising effect.
 func (r *Report) Warn(at Position, text string) {
 	r.Warnings = append(r.Warnings, Warning{Key: at.Key, Line: at.Line, Text: text, File: at.File})
 }
 
-// Wrong reports a value, and what is allowed in its place.
+// Wrong adds a fault that names an invalid value and the allowed values.
 func (r *Report) Wrong(at Position, value, allowed string) {
 	r.Faults = append(r.Faults, Fault{Field: at.String(), Value: value, Allowed: allowed})
 }
 
-// Refuse reports a fault as a sentence about a key, and says what to do.
+// Refuse adds a fault with the message "<key> <what>; <wayOut>".
 func (r *Report) Refuse(at Position, what, wayOut string) {
 	r.Faults = append(r.Faults, Fault{Field: at.String(), Value: what, Allowed: wayOut, Sentence: true})
 }
 
-// Doubt reports a doubt as Refuse reports a fault. Reading goes on: the caller of LoadFile decides.
+// Doubt adds a doubt, unless the report already has it. Reading continues, and FileOptions.Strict
+// later decides whether the doubt is an error.
 func (r *Report) Doubt(at Position, what, wayOut string) {
 	if d := (Doubt{at, Unknown{what, wayOut}}); !slices.Contains(r.Doubts, d) {
 		r.Doubts = append(r.Doubts, d)
 	}
 }
 
-// Sure reports whether a value that is needed is known, and refuses it if not.
+// Sure reports whether a required value is known. If the value is unknown, Sure adds a fault.
 func (r *Report) Sure(at Position, u Unknown) bool {
 	if u != (Unknown{}) {
 		r.Refuse(at, u.What, u.WayOut)
@@ -88,7 +92,7 @@ func (r *Report) Sure(at Position, u Unknown) bool {
 	return u == Unknown{}
 }
 
-// FailIn reports a fault of a whole file, if there is one.
+// FailIn adds a fault that concerns a whole file. It ignores a nil fault.
 func (r *Report) FailIn(file string, fault *Fault) {
 	if fault != nil {
 		fault.Field = cmp.Or(file, fault.Field)
@@ -99,7 +103,7 @@ func (r *Report) FailIn(file string, fault *Fault) {
 // Failed reports whether there is a fault.
 func (r *Report) Failed() bool { return len(r.Faults) > 0 }
 
-// FileFault is a fault of a whole file, and what to do.
+// FileFault returns a fault that concerns a whole file. wayOut tells the user what to do.
 func FileFault(what, wayOut string) *Fault {
 	return &Fault{Field: "the YAML", Value: what, Allowed: wayOut, Sentence: true}
 }

@@ -14,15 +14,16 @@ import (
 	"unicode/utf8"
 )
 
-// MaxSize is the longest text that Parse accepts, in bytes. No configuration comes near it. The
-// time of the YAML parser grows with the square of the length, so a wrong path, such as that of a
-// log, would keep it busy for minutes.
+// MaxSize is the longest text that the readers accept, in bytes. Real configurations are much
+// smaller. The YAML parser needs quadratic time, so a log file that is loaded by mistake would keep
+// it busy for minutes.
 const MaxSize = 64 << 10
 
-// MaxDepth stops at anchors that contain themselves. No configuration is nested as deep.
+// MaxDepth limits recursion, for example in a YAML anchor that contains itself. Real configurations
+// are nested far less deeply.
 const MaxDepth = 20
 
-// ByteOrderMark may stand at the start of a text.
+// ByteOrderMark is the optional first character of a Unicode file.
 const ByteOrderMark = "\ufeff"
 
 // Decode returns the content of a file as UTF-8, with "\n" at the end of each line. A byte order
@@ -52,16 +53,17 @@ func Decode(raw string) (string, *Fault) {
 	return strings.ReplaceAll(strings.ReplaceAll(raw, "\r\n", "\n"), "\r", "\n"), nil
 }
 
-// TooLong is the fault of a text above MaxSize.
+// TooLong returns the fault for a text that is longer than MaxSize.
 func TooLong() *Fault {
 	return FileFault("is too long", fmt.Sprintf("check the path, because a configuration has at most %d bytes", MaxSize))
 }
 
-// lookAlike is a space or colon outside ASCII before or after a key, as web pages and Chinese input
-// methods give them.
+// lookAlike matches a non-ASCII space or colon next to a key. Such characters come from web pages
+// and from Chinese input methods.
 var lookAlike = regexp.MustCompile(`(?m)^[ \t]*(?:[\w.-]+:?)?([\x{a0}\x{3000}\x{ff1a}])`)
 
-// HiddenCause returns what is probably the cause of other faults and is hard to see, or nil.
+// HiddenCause returns a fault if the text has a character that only looks like a space or a colon,
+// and nil otherwise. Such a character is hard to see, and probably causes the other faults.
 func HiddenCause(text string) *Fault {
 	at := lookAlike.FindStringSubmatchIndex(text)
 	if at == nil {
@@ -72,12 +74,12 @@ func HiddenCause(text string) *Fault {
 		"it only looks like a space or a colon, so type it again")
 }
 
-// IsJSON reports whether the whole text is in braces.
+// IsJSON reports whether the text starts with "{".
 func IsJSON(text string) bool {
 	return strings.HasPrefix(strings.TrimLeft(text, ByteOrderMark+" \t\n"), "{")
 }
 
-// Load returns the text of a file. That it does not exist is no fault.
+// Load returns the decoded text of a file. For a missing file, it returns false and adds no fault.
 func (r *Report) Load(path string) (text string, found bool) {
 	if !IsFile(path) {
 		return "", false
@@ -110,8 +112,8 @@ func readStart(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, MaxSize+1))
 }
 
-// Absolute returns the whole path of a file.
+// Absolute returns the absolute path of a file.
 func Absolute(path string) string {
-	whole, _ := filepath.Abs(path) // without a working folder, no relative path leads anywhere
+	whole, _ := filepath.Abs(path) // fails only without a working directory, where relative paths fail anyway
 	return whole
 }

@@ -16,7 +16,8 @@ var (
 	otherFormats = []string{".json", ".toml", ".groovy", ".conf"}
 )
 
-// doubt reports what may give Micronaut other settings than those that are read here.
+// doubt reports the property sources and keys that Micronaut may read differently from this
+// package.
 func doubt(files properties.Files, in *properties.Sources, active []string) {
 	files.DoubtKeys(in, configClient, "micronaut.config.import")
 	files.DoubtSpellings(in, prefix)

@@ -1,5 +1,5 @@
-// Package micronaut reads the files of a Micronaut service, as the manual of Redisson's module
-// gives them: the keys of a redisson.yaml below "redisson", with hyphens.
+// Package micronaut reads the configuration files of a Micronaut service. As Redisson's manual
+// describes, they have the keys of a redisson.yaml under "redisson", spelt with hyphens.
 package micronaut
 
 import (
@@ -17,12 +17,14 @@ const prefix = "redisson."
 
 var (
 	anyKey = regexp.MustCompile(`(?m)^micronaut[.:]|^redisson(\.|:(?s:.*))[a-z-]+-servers?-config`)
-	// Micronaut wants backticks around a default with a colon. Without, it reads a chain of names.
+	// In Micronaut, a placeholder's default needs backticks if it contains a colon. Without
+	// backticks, each colon starts a further fallback.
 	quotedDefault = regexp.MustCompile("(\\$\\{[^:}]+:)`([^`]*)`\\}")
 	chain         = regexp.MustCompile("\\$\\{[^:}]+:[^`}]*:")
 )
 
-// deduced are the environments that Micronaut turns on by itself, by where it runs.
+// deduced lists the environments that Micronaut activates automatically when it detects the
+// platform.
 var deduced = []string{"cloud", "k8s", "ec2", "gcp", "gae", "azure", "oraclecloud", "digitalocean", "heroku", "pcf", "ibm", "baremetal"}
 
 // Recognises reports whether a file has keys of Micronaut.
@@ -30,7 +32,7 @@ func Recognises(text string) bool {
 	return anyKey.MatchString(strings.TrimPrefix(text, javafile.ByteOrderMark))
 }
 
-// Read reads a file, and those of the active environments beside it.
+// Read reads the main file, and the files for the active environments in the same folder.
 func Read(text string, r *redissonyaml.Reader) {
 	files := properties.Files{Options: r.Options, Report: r.Report, Text: text}
 	in := files.Start()
@@ -48,7 +50,7 @@ func Read(text string, r *redissonyaml.Reader) {
 	}
 	for _, d := range in.Files {
 		for i := range d.Properties {
-			readDefaults(&d.Properties[i])
+			normalisePlaceholders(&d.Properties[i])
 		}
 	}
 	if !r.Failed() {
@@ -57,8 +59,8 @@ func Read(text string, r *redissonyaml.Reader) {
 	}
 }
 
-// load returns the documents of an environment, or for "" those of all. It refuses two formats with
-// settings of Redisson, because nothing says which wins.
+// load returns the documents for one environment; "" selects the plain application files. It adds a
+// fault if files of two formats have Redisson keys, because their precedence is not defined.
 func load(files properties.Files, environment string) (all []*properties.Document) {
 	for _, extension := range readFormats {
 		path := filepath.Join(filepath.Dir(files.Path), strings.TrimSuffix("application-"+environment, "-")+extension)
@@ -84,8 +86,9 @@ func checkDeduced(files properties.Files, active []string) {
 	}
 }
 
-// readDefaults brings the placeholders of a value into the form that package properties reads.
-func readDefaults(p *properties.Property) {
+// normalisePlaceholders converts Micronaut's placeholders to Spring's syntax, which package
+// properties resolves.
+func normalisePlaceholders(p *properties.Property) {
 	if chain.MatchString(p.Text) {
 		p.Unknown = javafile.Unknown{What: "has a placeholder with a second colon", WayOut: "put backticks around a default that has one"}
 	}

@@ -1,3 +1,4 @@
-// Package properties has the flat keys that Java frameworks make of .properties and YAML files. It
-// looks them up in the order of their sources, and replaces their placeholders.
+// Package properties turns .properties and YAML files into flat keys, as Java frameworks do. It
+// looks keys up in the property sources, and resolves placeholders. Package javaconfig lists the
+// order of precedence and explains the terms.
 package properties

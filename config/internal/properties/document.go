@@ -10,21 +10,21 @@ import (
 	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
-// Property is one key of Spring with its value. Its Key is the whole name as it is written, such as
+// Property is a key with its value. Key is the full name as written, such as
 // "spring.data.redis.cluster.nodes[0]".
 type Property struct {
 	javafile.Position
 	Text    string
-	Null    bool             // the text is empty then
-	Unknown javafile.Unknown // counts only if the value is needed
+	Null    bool             // the value is null or missing, so Text is empty
+	Unknown javafile.Unknown // becomes a fault only if the value is needed
 
-	Renumbered bool // it is a number of YAML, and Text has other digits than the file
+	Renumbered bool // YAML parsing has changed the number's spelling, for example 010 to 8
 }
 
 // Known reports whether Text is the value that the Java service has.
 func (p Property) Known() bool { return p.Unknown == javafile.Unknown{} }
 
-// Value returns a resolved property in the form that the readers of Redisson's keys take.
+// Value converts a resolved property to a yamltree.Value, which package redissonyaml reads.
 func (p Property) Value() yamltree.Value {
 	v := yamltree.Text(p.Position, p.Text)
 	v.Unknown = p.Unknown
@@ -40,18 +40,18 @@ func Texts(list []Property) []string {
 	return words
 }
 
-// Document is one source of properties: a file, or a part of one.
+// Document is a property source: a file, or a part of a file between "---" separators.
 type Document struct {
 	Properties []Property
-	byName     map[string][]int // the places in properties, by PlainName
+	byName     map[string][]int // indexes into Properties, by PlainName
 
-	// Tree is the YAML of the document, and Mappings has its mappings by PlainName. They keep the
-	// tags, which properties lose.
+	// Tree is the parsed YAML, and Mappings has its mappings by PlainName. Both keep the YAML tags,
+	// which flat properties lose.
 	Tree     yamltree.Tree
 	Mappings map[string]yamltree.Value
 }
 
-// Add adds a property, or replaces one that is spelt in the same way.
+// Add adds a property. It replaces an earlier property with exactly the same key.
 func (d *Document) Add(p Property) {
 	name := javafile.PlainName(p.Key)
 	for _, i := range d.byName[name] {
@@ -67,7 +67,8 @@ func (d *Document) Add(p Property) {
 	d.Properties = append(d.Properties, p)
 }
 
-// These limits stop at aliases that stand for millions of keys, and at a file that is all "---".
+// These limits protect against aliases that expand to millions of keys, and against a file with
+// thousands of "---" separators.
 const (
 	maxFlatSize  = 16 * javafile.MaxSize
 	maxDocuments = 200
@@ -78,8 +79,8 @@ var (
 	directive     = regexp.MustCompile(`(?m)^%(YAML|TAG) .*`)
 )
 
-// ParseYAML returns the documents of a file. Each is parsed alone, because the parser loses
-// those after an empty one.
+// ParseYAML returns the documents of a YAML file. It parses each document separately, because the
+// parser drops all documents after an empty document.
 func ParseYAML(text, file string) ([]*Document, *javafile.Fault) {
 	parts := documentStart.Split(directive.ReplaceAllString(strings.TrimPrefix(text, javafile.ByteOrderMark), ""), -1)
 	if len(parts) > maxDocuments {
@@ -113,7 +114,7 @@ func ParseYAML(text, file string) ([]*Document, *javafile.Fault) {
 type flattener struct {
 	yamltree.Tree
 	doc  *Document
-	size int // of all names so far
+	size int // total size of the keys so far
 }
 
 func (f *flattener) flatten(v yamltree.Value, depth int) {
@@ -147,19 +148,19 @@ func (f *flattener) flatten(v yamltree.Value, depth int) {
 	f.doc.Add(p)
 }
 
-// The types of YAML 1.1.
+// These patterns match the booleans and numbers of YAML 1.1.
 var (
 	yamlTrue   = regexp.MustCompile(`^(yes|Yes|YES|true|True|TRUE|on|On|ON)$`)
 	yamlFalse  = regexp.MustCompile(`^(no|No|NO|false|False|FALSE|off|Off|OFF)$`)
 	yamlWhole  = regexp.MustCompile(`^[-+]?(0b_*[01][01_]*|0_*[0-7][0-7_]*|0|[1-9][\d_]*|0x_*[\da-fA-F][\da-fA-F_]*)$`)
 	yamlNumber = regexp.MustCompile(`^[-+]?((\d[\d_]*\.[\d_]*|\.[\d_]+)([eE][-+]?\d+)?|\d[\d_]*[eE][-+]?\d+|` +
 		`[1-9][\d_]*(:[0-5]?\d)+(\.[\d_]*)?|\.(inf|Inf|INF|nan|NaN|NAN))$`)
-	// shortFraction is printed by Java as it is written.
+	// shortFraction matches decimal numbers that Java prints unchanged.
 	shortFraction = regexp.MustCompile(`^[1-9]\d{0,5}\.(0|\d{0,5}[1-9])$`)
 )
 
-// asJavaPrints returns the text that Spring makes of a value without quotes. It reads the value as
-// a number or a truth if it can, so the password 0123 is "83".
+// asJavaPrints returns the string that Spring gets from an unquoted YAML value. Spring first parses
+// the value as a number or a boolean if possible, so the password 0123 (octal) becomes "83".
 func asJavaPrints(text string) (string, javafile.Unknown) {
 	switch {
 	case yamlTrue.MatchString(text):

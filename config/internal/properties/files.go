@@ -11,7 +11,7 @@ import (
 	"github.com/redlatch/redlatch/config/internal/javafile"
 )
 
-// dottedKey begins a line of a .properties file, and none of YAML.
+// dottedKey matches a line such as "spring.a=b", which shows that a text is a .properties file.
 var dottedKey = regexp.MustCompile(`(?m)^(%[\w,-]+\.)?(spring|quarkus|micronaut|redisson)\.[\w.\[\]-]+[ \t]*=`)
 
 // IsFlat reports whether a text is a .properties file, and not YAML. path may be empty.
@@ -29,10 +29,11 @@ func IsFlat(text, path string) bool {
 type Files struct {
 	javafile.Options
 	*javafile.Report
-	Text string // of the file that was loaded, which is at Path
+	Text string // the content of the main file, which is at Path
 }
 
-// Start returns the sources that a service has before it reads a file.
+// Start returns the property sources that exist before any file is read: the system properties and
+// the environment.
 func (f Files) Start() *Sources {
 	system := &Document{}
 	for _, name := range slices.Sorted(maps.Keys(f.System)) {
@@ -41,13 +42,13 @@ func (f Files) Start() *Sources {
 	return &Sources{Above: []*Document{system}, Env: FromEnv(f.Environment())}
 }
 
-// IsLoaded reports whether a path is that of the file that was loaded.
+// IsLoaded reports whether path refers to the main file.
 func (f Files) IsLoaded(path string) bool {
 	return path == f.Path || f.Path != "" && javafile.Absolute(path) == javafile.Absolute(f.Path)
 }
 
-// Documents returns those of a file, if it exists. extension gives the format, if the path does
-// not.
+// Documents returns the documents of a file, or nil if the file is missing. A non-empty extension
+// overrides the path's extension as the format.
 func (f Files) Documents(path, extension string) []*Document {
 	if f.IsLoaded(path) {
 		return f.Parse(f.Text, "", IsFlat(f.Text, path))
@@ -59,7 +60,7 @@ func (f Files) Documents(path, extension string) []*Document {
 	return f.Parse(text, path, cmp.Or(extension, filepath.Ext(path)) == ".properties")
 }
 
-// Parse returns the documents of a text. file is for messages.
+// Parse returns the documents of a text. file is the name to show in messages.
 func (f Files) Parse(text, file string, flat bool) []*Document {
 	if flat {
 		return Parse(text, file)
@@ -71,7 +72,8 @@ func (f Files) Parse(text, file string, flat bool) []*Document {
 
 var applicationFile = regexp.MustCompile(`^application(?:-(.+))?\.(?:ya?ml|properties)$`)
 
-// Application reports whether a file has the usual name, and returns the profile in it, if any.
+// Application reports whether a file has a name like application.yml or
+// application-prod.properties. It also returns the profile in that name, if any.
 func Application(path string) (profile string, ok bool) {
 	if m := applicationFile.FindStringSubmatch(filepath.Base(path)); m != nil {
 		return m[1], true
@@ -79,8 +81,8 @@ func Application(path string) (profile string, ok bool) {
 	return "", false
 }
 
-// Folders returns the folder of an application file with its folder "config", which wins. The file
-// may be in either.
+// Folders returns the two folders that hold application files: the base folder, then its subfolder
+// "config". path may be a file in either folder.
 func Folders(path string) []string {
 	folder := filepath.Dir(path)
 	if filepath.Base(javafile.Absolute(folder)) == "config" {
@@ -89,8 +91,9 @@ func Folders(path string) []string {
 	return []string{folder, filepath.Join(folder, "config")}
 }
 
-// ProfilesFor returns the profiles of the option, or else those that the sources name, or else the
-// one in the name of the loaded file. It refuses a list without that one.
+// ProfilesFor returns the active profiles. They come from Options.Profiles, or else from named, or
+// else from the main file's name. It adds a fault if the main file is specific to an inactive
+// profile.
 func (f Files) ProfilesFor(named []Property) []string {
 	profiles := f.Profiles
 	if len(profiles) == 0 {

@@ -14,7 +14,8 @@ const blanks = " \t\f"
 
 var documentSeparator = regexp.MustCompile(`^[#!]---[ \t\f]*$`)
 
-// Parse reads a .properties file as Spring Boot does. Every text is one.
+// Parse reads a .properties file as Spring Boot does. It cannot fail, because every text is valid
+// in that format.
 func Parse(text, file string) []*Document {
 	text, marked := strings.CutPrefix(text, javafile.ByteOrderMark)
 	docs := []*Document{{}}
@@ -31,7 +32,7 @@ func Parse(text, file string) []*Document {
 			}
 		case line[0] == '#' || line[0] == '!':
 			if commentBefore = line[0]; len(doc.Properties) == 0 && len(docs) > 1 {
-				docs = docs[:len(docs)-1] // a separator before a comment is a part of it
+				docs = docs[:len(docs)-1] // a "#---" line before a comment does not start a document
 			}
 		default:
 			commentBefore = 0
@@ -50,7 +51,8 @@ func Parse(text, file string) []*Document {
 	return docs
 }
 
-// joinLines returns line i with those that continue it, and the index of the last of them.
+// joinLines joins line i with its continuation lines. It also returns the index of the last line
+// used.
 func joinLines(lines []string, i int) (string, int) {
 	var joined strings.Builder
 	for ; i < len(lines); i++ {
@@ -76,7 +78,7 @@ func parseProperty(line string, at javafile.Position) Property {
 		rest = strings.TrimLeft(rest[1:], blanks)
 	}
 	key, _ := unescape(line[:end])
-	at.Key = strings.TrimSuffix(key, "[]") // a list between commas, as without the brackets
+	at.Key = strings.TrimSuffix(key, "[]") // "key[]=a,b" means the same as "key=a,b"
 	text, ok := unescape(rest)
 	p := Property{Position: at, Text: text}
 	switch {
@@ -92,7 +94,7 @@ func parseProperty(line string, at javafile.Position) Property {
 }
 
 func unescape(text string) (string, bool) {
-	var units []uint16 // two \u may be the halves of one character
+	var units []uint16 // two \u escapes may form a surrogate pair
 	for i := 0; i < len(text); i++ {
 		unit := uint16(text[i])
 		if unit == '\\' && i+1 < len(text) {

@@ -10,14 +10,15 @@ import (
 	"github.com/redlatch/redlatch/config/internal/javafile"
 )
 
-// Sources is where Spring looks for a property.
+// Sources holds the property sources of a service. Package javaconfig lists their order of
+// precedence.
 type Sources struct {
-	Above []*Document           // what comes before the environment
+	Above []*Document           // the sources that override the environment, highest precedence first
 	Env   map[string][]Property // by EnvName
-	Files []*Document           // the last one wins
+	Files []*Document           // lowest precedence first
 }
 
-// FromEnv returns the variables as Sources.Env has them.
+// FromEnv converts environment variables to the form of Sources.Env.
 func FromEnv(env map[string]string) map[string][]Property {
 	all := map[string][]Property{}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
@@ -26,10 +27,11 @@ func FromEnv(env map[string]string) map[string][]Property {
 	return all
 }
 
-// Source returns what one source has for a name, in all spellings.
+// Source is a property source. It returns all its properties that match a name under relaxed
+// binding.
 type Source func(name string) []Property
 
-// All returns the sources, with the one that wins first.
+// All returns the property sources, highest precedence first.
 func (s *Sources) All() []Source {
 	var list []Source
 	for _, d := range s.Above {
@@ -42,11 +44,11 @@ func (s *Sources) All() []Source {
 	return list
 }
 
-// canonical is the form of a name that also finds its other spellings: client-name finds clientName
-// and client_name, but not the reverse.
+// canonical matches a name in Spring's canonical form. Only such names get relaxed binding:
+// client-name finds clientName and client_name, but clientName finds only itself.
 var canonical = regexp.MustCompile(`^[a-z\d][a-z\d-]*(\.[a-z\d][a-z\d-]*|\[\d+\])*$`)
 
-// Find is the Source of a document.
+// Find returns the document's properties that match a name. It is a Source.
 func (d *Document) Find(name string) (found []Property) {
 	for _, i := range d.byName[javafile.PlainName(name)] {
 		if p := d.Properties[i]; p.Key == name || canonical.MatchString(name) {
@@ -64,7 +66,7 @@ func (s *Sources) findInEnv(name string) []Property {
 		}
 		return found
 	}
-	// Any other name finds a variable that has its case, or upper case.
+	// A name that is not canonical matches a variable only in the same case, or in upper case.
 	return slices.DeleteFunc(found, func(p Property) bool {
 		return p.Key != strings.ToUpper(p.Key) && javafile.Underscored(p.Key[1:]) != javafile.Underscored(name)
 	})
@@ -91,8 +93,8 @@ func LookUp(name string, in ...Source) (Property, bool) {
 	return Property{}, false
 }
 
-// LookUpList returns the items of a list, or one property with commas. Spring never mixes the items
-// of two sources.
+// LookUpList returns the items of a list, or a single property with comma-separated items. As in
+// Spring, the whole list comes from the first source that has the name.
 func LookUpList(name string, in ...Source) []Property {
 	for _, find := range in {
 		if p, found := LookUp(name, find); found {
@@ -113,14 +115,14 @@ func LookUpList(name string, in ...Source) []Property {
 	return nil
 }
 
-// maxLookUps stops at placeholders that stand for several others, which do the same in turn.
+// maxLookUps limits the work for nested placeholders, whose number can grow exponentially.
 const maxLookUps = 1000
 
 // resolver replaces the placeholders in one value, such as ${name} and ${name:default}.
 type resolver struct {
 	in      []Source
 	lookUps int
-	missing []string // the names without a value. Their placeholders stay, as in Spring
+	missing []string // placeholders without a value; they stay in the text, as in Spring
 	Unknown javafile.Unknown
 }
 
@@ -156,7 +158,8 @@ func (r *resolver) resolve(text string, depth int) string {
 	return done.String() + text
 }
 
-// replace returns the value of one placeholder. byDefault is empty, or starts with the colon.
+// replace returns the value of one placeholder. byDefault is the placeholder's default with its
+// leading colon, or "" if there is no default.
 func (r *resolver) replace(name, byDefault string, depth int) string {
 	p, found := LookUp(name, r.in...)
 	switch {
@@ -172,8 +175,8 @@ func (r *resolver) replace(name, byDefault string, depth int) string {
 	return "${" + name + "}"
 }
 
-// splitPlaceholder cuts the placeholder at the start of text at its own colon. The length is 0 if
-// it has no end.
+// splitPlaceholder splits the placeholder at the start of text into its name and its default.
+// length is 0 if the closing brace is missing.
 func splitPlaceholder(text string) (name, byDefault string, length int) {
 	depth, colon := 0, 0
 	for i := range len(text) {
@@ -198,7 +201,8 @@ func splitPlaceholder(text string) (name, byDefault string, length int) {
 	return "", "", 0
 }
 
-// ResolveAll returns p with its placeholders replaced, and the names that have no value.
+// ResolveAll resolves the placeholders in p. It also returns the names of the placeholders that
+// have no value.
 func (s *Sources) ResolveAll(p Property) (Property, []string) {
 	r := resolver{in: s.All(), Unknown: p.Unknown}
 	p.Text = r.resolve(p.Text, 0)
@@ -206,7 +210,8 @@ func (s *Sources) ResolveAll(p Property) (Property, []string) {
 	return p, r.missing
 }
 
-// Resolved returns p as the service sees it, or with the reason why that is unknown.
+// Resolved returns p with its placeholders resolved. If the value cannot be determined, the
+// result's Unknown field says why.
 func (s *Sources) Resolved(p Property) Property {
 	p, missing := s.ResolveAll(p)
 	switch {
@@ -219,7 +224,8 @@ func (s *Sources) Resolved(p Property) Property {
 	return p
 }
 
-// Words returns the items of a list, each as a property of its own. Empty ones are left out.
+// Words resolves the properties, splits their values at commas, and returns a property for each
+// non-empty item.
 func (s *Sources) Words(list []Property) []Property {
 	var words []Property
 	for _, p := range list {
@@ -237,23 +243,23 @@ func (s *Sources) Words(list []Property) []Property {
 	return words
 }
 
-// Over returns the sources with further documents, which lose against all others.
+// Over returns a copy of s that also has docs, at the lowest precedence.
 func (s *Sources) Over(docs ...*Document) *Sources {
 	return &Sources{Above: s.Above, Env: s.Env, Files: slices.Concat(docs, s.Files)}
 }
 
-// ValueOf returns the items that the winning source has for a name.
+// ValueOf looks a name up, and returns the resolved value as a list of items.
 func (s *Sources) ValueOf(name string) []Property { return s.Words(LookUpList(name, s.All()...)) }
 
 var wordStart = regexp.MustCompile(`([a-z\d])([A-Z])`)
 
-// Hyphenated returns the spelling of a key that finds all others: client-name for clientName.
+// Hyphenated returns the canonical form of a key: client-name for clientName.
 func Hyphenated(key string) string {
 	return strings.ToLower(strings.ReplaceAll(wordStart.ReplaceAllString(key, "$1-$2"), "_", "-"))
 }
 
-// Names returns each key that a document has once, hyphenated and without the index of a list.
-// Those of the winning documents come first.
+// Names returns the distinct keys of all documents, in canonical form and without list indexes.
+// Keys from documents with higher precedence come first.
 func (s *Sources) Names() (names []string) {
 	seen := map[string]bool{}
 	docs := slices.Clone(s.Files)
@@ -269,7 +275,8 @@ func (s *Sources) Names() (names []string) {
 	return names
 }
 
-// NamesBelow returns the Names that begin with a prefix, without it. The prefix ends with a dot.
+// NamesBelow returns the keys that start with prefix, with the prefix removed. The prefix must end
+// with a dot.
 func (s *Sources) NamesBelow(prefix string) (names []string) {
 	for _, name := range s.Names() {
 		if strings.HasPrefix(javafile.PlainName(name), javafile.PlainName(prefix)) {
@@ -280,7 +287,8 @@ func (s *Sources) NamesBelow(prefix string) (names []string) {
 	return names
 }
 
-// Get returns the resolved property of a name. It is zero if there is none.
+// Get looks a name up and resolves its placeholders. It returns the zero Property if no source has
+// the name.
 func (s *Sources) Get(name string) Property {
 	p, _ := LookUp(name, s.All()...)
 	return s.Resolved(p)

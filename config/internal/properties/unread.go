@@ -10,8 +10,8 @@ import (
 
 var placeholderName = regexp.MustCompile(`\$\{([^:}$]+)`)
 
-// Deciding returns the properties of the documents that the settings below a prefix depend on:
-// those below it, and those that their placeholders lead to. names are those of the placeholders.
+// Deciding returns the properties under prefix, and all properties that their placeholders refer
+// to, directly or indirectly. It also returns the names of those placeholders.
 func (s *Sources) Deciding(prefix string) (found []Property, names []string) {
 	for _, name := range s.NamesBelow(prefix) {
 		found = append(found, LookUpList(prefix+name, s.All()...)...)
@@ -26,8 +26,8 @@ func (s *Sources) Deciding(prefix string) (found []Property, names []string) {
 	return found, names
 }
 
-// DoubtText reports a source that Java reads and Go does not, if it may have one of some keys. Its
-// format can be any, so the words of a key are enough, wherever they stand.
+// DoubtText checks a property source that Java reads but Go cannot parse. It adds a doubt if the
+// text contains all words of one of the keys, in any order.
 func (f Files) DoubtText(source, text string, keys []string) {
 	text = strings.ToLower(text)
 	lacks := func(word string) bool { return !strings.Contains(text, word) }
@@ -39,9 +39,9 @@ func (f Files) DoubtText(source, text string, keys []string) {
 	}
 }
 
-// DoubtFile is DoubtText for a file, if it exists.
+// DoubtFile calls DoubtText with the content of a file, if the file exists.
 func (f Files) DoubtFile(path string, keys []string) {
-	var reading javafile.Report // a fault in it must not refuse what loads without Strict
+	var reading javafile.Report // a separate report, because an unreadable file is only a doubt
 	text, _ := reading.Load(path)
 	if reading.Failed() {
 		text = strings.Join(keys, " ")
@@ -49,7 +49,8 @@ func (f Files) DoubtFile(path string, keys []string) {
 	f.DoubtText(path, text, keys)
 }
 
-// DoubtKeys reports each of some keys that is set and not false. They add or reorder sources.
+// DoubtKeys adds a doubt for each key that has a value other than false. Callers pass keys that add
+// or reorder property sources.
 func (f Files) DoubtKeys(in *Sources, keys ...string) {
 	for _, key := range keys {
 		if all := in.ValueOf(key); len(all) > 0 && !strings.EqualFold(all[0].Text, "false") {
@@ -59,8 +60,9 @@ func (f Files) DoubtKeys(in *Sources, keys ...string) {
 	}
 }
 
-// DoubtSpellings reports a variable that overrides a key below a prefix only by Spring's rule,
-// which lets it leave the hyphens out.
+// DoubtSpellings adds a doubt for each environment variable that omits the hyphens of a key under
+// prefix, such as CLIENTNAME for client-name. Spring accepts that spelling, but other frameworks
+// may not.
 func (f Files) DoubtSpellings(in *Sources, prefix string) {
 	for _, name := range in.NamesBelow(prefix) {
 		usual := javafile.EnvName(prefix + name)

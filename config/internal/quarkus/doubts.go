@@ -9,14 +9,14 @@ import (
 	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
-// otherSources are the keys that add sources of settings, or change their order.
+// otherSources lists the keys that add property sources or change their precedence.
 var otherSources = []string{
 	"config_ordinal", "smallrye.config.profile.parent", "mp.config.profile", "smallrye.config.source.file.locations",
 	"quarkus.spring-cloud-config.enabled", "quarkus.kubernetes-config.enabled", "quarkus.kubernetes-config.secrets.enabled",
 	"quarkus.consul-config.enabled", "quarkus.vault.secret-config-kv-path",
 }
 
-// doubt reports what may give Quarkus other settings than those that are read here.
+// doubt reports the property sources and keys that Quarkus may read differently from this package.
 func doubt(files properties.Files, in *properties.Sources, profiles []string) {
 	files.DoubtKeys(in, otherSources...)
 	files.DoubtSpellings(in, prefix)
@@ -41,7 +41,8 @@ func doubt(files properties.Files, in *properties.Sources, profiles []string) {
 	doubtDotEnv(files, filepath.Join(folder, ".env"), keys)
 }
 
-// doubtDotEnv leaves out the variables that the environment has: that wins.
+// doubtDotEnv reports a .env file that may set one of the keys. It skips variables that are also
+// set in the environment, because the environment overrides the file.
 func doubtDotEnv(files properties.Files, path string, keys []string) {
 	text, _ := new(javafile.Report).Load(path)
 	env := files.Environment()

@@ -1,5 +1,5 @@
-// Package quarkus reads the files of a Quarkus service, as the manual of Redisson's extension gives
-// them: a redisson.yaml, or else its keys below quarkus.redisson.
+// Package quarkus reads the configuration files of a Quarkus service. As Redisson's manual
+// describes, the settings are in a redisson.yaml, or else under quarkus.redisson.
 package quarkus
 
 import (
@@ -23,7 +23,7 @@ func Recognises(text string) bool {
 	return anyKey.MatchString(strings.TrimPrefix(text, javafile.ByteOrderMark))
 }
 
-// Read reads a file, and those beside it.
+// Read reads the main file, and the other application files of the service.
 func Read(text string, r *redissonyaml.Reader) {
 	files := properties.Files{Options: r.Options, Report: r.Report, Text: text}
 	in := files.Start()
@@ -32,7 +32,7 @@ func Read(text string, r *redissonyaml.Reader) {
 	}
 	profiles := files.ProfilesFor(namedProfiles(files, in))
 	if len(profiles) == 0 {
-		profiles = []string{"prod"} // that of a built service
+		profiles = []string{"prod"} // the default profile of a packaged service
 	}
 	if in.Files = load(files, profiles, r.Strict); r.Failed() {
 		return
@@ -66,8 +66,8 @@ func Read(text string, r *redissonyaml.Reader) {
 	}
 }
 
-// setStrict is for what only Strict follows. Otherwise an upgrade would move a running program to
-// another database than its older processes use.
+// setStrict is the hint for Quarkus rules that apply only with Strict. If they applied by default,
+// an upgrade of Redlatch could move a program to another database than its older processes use.
 const setStrict = "load it strictly (FileOptions.Strict, or the tool's --strict), which follows that"
 
 func namedProfiles(files properties.Files, in *properties.Sources) []properties.Property {
@@ -84,7 +84,8 @@ func namedProfiles(files properties.Files, in *properties.Sources) []properties.
 	return named
 }
 
-// doubtOrder reports the settings that differ by the order which Strict follows.
+// doubtOrder reports the keys that would have another value with Strict, where %prod.key overrides
+// %prod,test.key.
 func doubtOrder(files properties.Files, in *properties.Sources, profiles []string) {
 	exact := files.Start().Over(load(files, profiles, true)...)
 	for _, name := range in.NamesBelow(prefix) {
@@ -94,7 +95,7 @@ func doubtOrder(files properties.Files, in *properties.Sources, profiles []strin
 	}
 }
 
-// load returns one document for each file. The last wins.
+// load returns one document for each application file, lowest precedence first.
 func load(files properties.Files, profiles []string, fewestWin bool) (docs []*properties.Document) {
 	if _, usual := properties.Application(files.Path); !usual {
 		return append(docs, forProfiles(files.Documents(files.Path, ""), profiles, fewestWin))
@@ -110,12 +111,13 @@ func load(files properties.Files, profiles []string, fewestWin bool) (docs []*pr
 	return docs
 }
 
-// forProfiles joins the documents of a file. A key such as %prod.a replaces a, for that profile.
-// Of several such keys the last wins, or with fewestWin the one that names the fewest profiles.
+// forProfiles merges the documents of a file. If the profile prod is active, %prod.key overrides
+// key. If several such keys match, the last key wins; with fewestWin, the key that names the fewest
+// profiles wins.
 func forProfiles(docs []*properties.Document, profiles []string, fewestWin bool) *properties.Document {
 	joined := &properties.Document{}
 	for _, profile := range slices.Concat([]string{""}, profiles) {
-		named := map[string]int{} // by key: how many profiles the winner names
+		named := map[string]int{} // for each key, the number of profiles in the winning key's prefix
 		for _, d := range docs {
 			for _, p := range d.Properties {
 				condition := ""

@@ -45,7 +45,7 @@ type File struct {
 	RetryDelay     Setting[Delay]
 }
 
-// Setting is a value and its place.
+// Setting is a value and its position in the file.
 type Setting[T any] struct {
 	javafile.Position
 	Value T

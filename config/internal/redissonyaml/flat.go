@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
-// ReadFlat reads the keys of a redisson.yaml from the properties below a prefix, which ends with a
-// dot. They may be spelt in any way, such as single-server-config.
+// ReadFlat reads the keys of a redisson.yaml from the properties under prefix, which must end with
+// a dot. Relaxed binding applies, so single-server-config means singleServerConfig.
 func (r *Reader) ReadFlat(prefix string, in *properties.Sources) {
 	var top []yamltree.Value
 	inSection := map[string][]yamltree.Value{}
@@ -19,7 +19,7 @@ func (r *Reader) ReadFlat(prefix string, in *properties.Sources) {
 	for _, name := range names {
 		list := properties.LookUpList(prefix+name, in.All()...)
 		head, rest, _ := strings.Cut(name, ".")
-		if section := spelt(head); sections[section].place != 0 && rest != "" {
+		if section := redissonSpelling(head); sections[section].place != 0 && rest != "" {
 			inSection[section] = append(inSection[section], flatValue(rest, list, in)...)
 		} else {
 			top = append(top, flatValue(name, list, in)...)
@@ -45,12 +45,12 @@ func (r *Reader) ReadFlat(prefix string, in *properties.Sources) {
 func HasFlat(prefix string, in *properties.Sources) bool {
 	return slices.ContainsFunc(in.NamesBelow(prefix), func(name string) bool {
 		head, _, _ := strings.Cut(name, ".")
-		return sections[spelt(head)].place != 0
+		return sections[redissonSpelling(head)].place != 0
 	})
 }
 
-// spelt returns a known key as Redisson spells it, and any other as it is.
-func spelt(name string) string {
+// redissonSpelling returns a key as Redisson spells it. It returns an unknown key unchanged.
+func redissonSpelling(name string) string {
 	for known := range keys {
 		if strings.EqualFold(known, javafile.PlainName(name)) {
 			return known
@@ -59,7 +59,7 @@ func spelt(name string) string {
 	return name
 }
 
-// flatValue returns the entry for a key, or none if it is empty or "null".
+// flatValue converts a property to a YAML entry. It returns nil if the value is empty or "null".
 func flatValue(name string, list []properties.Property, in *properties.Sources) []yamltree.Value {
 	if len(list) == 0 {
 		return nil
@@ -69,10 +69,10 @@ func flatValue(name string, list []properties.Property, in *properties.Sources) 
 		return nil
 	}
 	name, inner, _ := strings.Cut(name, ".")
-	name = spelt(name)
+	name = redissonSpelling(name)
 	v := p.Value()
 	switch {
-	case inner != "": // a field of an object, whose class the keys do not show
+	case inner != "": // a field of a Java object whose class is unknown
 		v = yamltree.Mapping(p.Position, nil)
 	case strings.HasSuffix(name, "Addresses"), name == "sslProtocols":
 		var items []yamltree.Value
@@ -82,7 +82,8 @@ func flatValue(name string, list []properties.Property, in *properties.Sources) 
 		v = yamltree.List(p.Position, items)
 	case name == "codec" && !yamltree.IsClass(p.Text):
 		v.Class = "(not known)"
-	// Other classes stay without a name: they may have fields, such as a mapper's prefix.
+	// Only codecs and Redisson's default classes are recognised. Other classes may need fields, such
+	// as a mapper's prefix.
 	case name == "codec", yamltree.IsClass(p.Text) && strings.HasPrefix(p.Text, "org.redisson.") && strings.Contains(p.Text, ".Default"):
 		v.Class = p.Text
 	}
@@ -90,8 +91,8 @@ func flatValue(name string, list []properties.Property, in *properties.Sources) 
 	return []yamltree.Value{v}
 }
 
-// checkVariables refuses a variable for a key that no file has. Its name does not say where the
-// dots and the hyphens are, and frameworks guess that in different ways.
+// checkVariables adds a fault for an environment variable whose key is in no file. An underscore in
+// the variable's name can mean a dot or a hyphen, and frameworks guess differently.
 func (r *Reader) checkVariables(prefix string, names []string, in *properties.Sources) {
 	plain := func(key string) string { return javafile.PlainName(javafile.Underscored(key)) }
 	for _, variable := range slices.Sorted(maps.Keys(in.Env)) {
@@ -107,7 +108,8 @@ func (r *Reader) checkVariables(prefix string, names []string, in *properties.So
 	}
 }
 
-// doubtLogInVariables reports a variable for a log-in above the sections, which no file mentions.
+// doubtLogInVariables adds a doubt if an environment variable sets the top-level username or
+// password, and no file mentions that key.
 func (r *Reader) doubtLogInVariables(prefix string, names []string, in *properties.Sources) {
 	_, placeholders := in.Deciding(prefix)
 	for _, name := range []string{"username", "password"} {

@@ -9,7 +9,7 @@ import (
 	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
-// place is a set of places where a key may stand.
+// place is a bit set of the sections in which a key is allowed.
 type place uint8
 
 const (
@@ -41,8 +41,8 @@ func (p place) String() string {
 	return strings.Join(words, ", ")
 }
 
-// sections are the keys of the top level that say where the servers are. Each needs the key
-// addresses.
+// sections lists the top-level keys that describe the servers. The field addresses names the key
+// that each section must have.
 var sections = map[string]struct {
 	place     place
 	addresses string
@@ -56,10 +56,10 @@ var sections = map[string]struct {
 
 func isSection(v yamltree.Value) bool { return sections[v.Name].place != 0 }
 
-// key says where a key may stand and how it is read.
+// key says where a key is allowed and how it is read.
 type key struct {
 	where place
-	read  func(*Reader, yamltree.Value) // nil: the key has no meaning for a client of locks
+	read  func(*Reader, yamltree.Value) // nil if the key does not matter for locks
 }
 
 // keys has every key of Redisson 3.16.8 to 4.8.0.
@@ -69,11 +69,11 @@ var keys = map[string]key{
 	"slaveAddresses":    {inMasterSlave, (*Reader).readAddresses},
 	"nodeAddresses":     {inCluster | inReplicated, (*Reader).readAddresses},
 	"sentinelAddresses": {inSentinel, (*Reader).readAddresses},
-	"masterName":        {inSentinel, words(func(f *File) *Setting[string] { return &f.MasterName })},
+	"masterName":        {inSentinel, stringSetting(func(f *File) *Setting[string] { return &f.MasterName })},
 
-	"username":            {anywhere, words(func(f *File) *Setting[string] { return &f.Username })},
+	"username":            {anywhere, stringSetting(func(f *File) *Setting[string] { return &f.Username })},
 	"password":            {anywhere, secret(func(f *File) *Setting[string] { return &f.Password })},
-	"sentinelUsername":    {inSentinel, words(func(f *File) *Setting[string] { return &f.SentinelUsername })},
+	"sentinelUsername":    {inSentinel, stringSetting(func(f *File) *Setting[string] { return &f.SentinelUsername })},
 	"sentinelPassword":    {inSentinel, secret(func(f *File) *Setting[string] { return &f.SentinelPassword })},
 	"credentialsResolver": {anywhere, (*Reader).readCredentialsResolver},
 	"clientName":          {inAny, (*Reader).readClientName},
@@ -119,7 +119,7 @@ var keys = map[string]key{
 	"sslCiphers":           {anywhere, tlsOnly("is passed over", "TLS.CipherSuites", "set Config.TLS.CipherSuites")},
 }
 
-// ignored has the keys without a meaning for a client of locks. Their values are not looked at.
+// ignored lists the keys that do not matter for locks. Their values are not checked.
 var ignored = []struct {
 	where place
 	names string
@@ -127,13 +127,12 @@ var ignored = []struct {
 	// Threads and event loops of the JVM.
 	{atTop, "threads nettyThreads executor nettyExecutor eventLoopGroup transportMode nettyHook " +
 		"useThreadClassLoader connectionListener"},
-	// Values, and objects other than locks.
+	// Settings for stored values, and for objects other than locks.
 	{atTop, "referenceEnabled reliableTopicWatchdogTimeout minCleanUpDelay maxCleanUpDelay " +
 		"cleanUpKeysAmount storageStatisticsInterval storageMemoryUsageListener"},
-	// How scripts and messages travel. The other side sees no difference.
+	// How Redisson sends scripts and messages. Other clients see no difference.
 	{atTop, "useScriptCache keepPubSubOrder protocol valkeyCapabilities"},
-	// How host names are looked up, and how many equal answers it takes. Here the system looks them
-	// up, and it takes two.
+	// DNS settings. Redlatch uses the system's resolver, and follows a change after two lookups.
 	{atTop, "addressResolverGroupFactory"},
 	{inAny, "dnsMonitoringTimes"},
 	// Options of sockets. Go has its own defaults.
@@ -141,7 +140,7 @@ var ignored = []struct {
 	{atTop, "tcpKeepAlive"},
 	// Details of Java key stores and of the JVM's TLS.
 	{anywhere, "sslProvider sslKeystoreType sslKeystorePassword sslTruststorePassword"},
-	// Pools of connections. Here one connection carries all requests, and another one all messages.
+	// Connection pools. Redlatch shares its connections among requests instead.
 	{inAny, "idleConnectionTimeout pingConnectionInterval keepAlive reconnectionDelay subscriptionTimeout " +
 		"subscriptionsPerConnection subscriptionConnectionMinimumIdleSize subscriptionConnectionPoolSize"},
 	{inSingle, "connectionMinimumIdleSize connectionPoolSize"},
@@ -169,8 +168,8 @@ func init() {
 	}
 }
 
-// nearestKey returns the known key that was probably meant: one that may stand here, and differs
-// only by case, by hyphens or by less than a third of its letters. It returns "" if there is none.
+// nearestKey suggests a correction for a misspelt key, or returns "". The suggested key is allowed
+// in this section, and differs only in case, in hyphens, or in at most a third of the letters.
 func nearestKey(here place, name string) string {
 	name = javafile.PlainName(name)
 	best, least := "", len(name)/3+1

@@ -5,20 +5,21 @@ import (
 	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
-// NameMapper is what the Java service does with the name of a lock. Zero means nothing.
+// NameMapper describes how the Java service maps lock names. The zero NameMapper leaves names
+// unchanged.
 type NameMapper struct {
-	Prefix  string          // of Redisson's PrefixNameMapper
-	Unknown *javafile.Fault // set: only Java can run it. It is a fault unless the program has a mapper
+	Prefix  string          // the prefix of Redisson's PrefixNameMapper
+	Unknown *javafile.Fault // set if only Java can run the mapper; the program must then set Config.NameMapper
 
 	at javafile.Position
 }
 
-// readNameMapper reads the mapper. The one at the top level is read last and wins, unless it is the
-// default, as in Redisson 4.
+// readNameMapper reads the key nameMapper. As in Redisson 4, a top-level mapper overrides the
+// section's mapper, unless the top-level mapper is DefaultNameMapper.
 func (r *Reader) readNameMapper(v yamltree.Value) {
 	switch {
 	case v.Absent(), v.ClassName() == "DefaultNameMapper":
-	case v.Class == "org.redisson.config.PrefixNameMapper": // the whole name: services have such classes, too
+	case v.Class == "org.redisson.config.PrefixNameMapper": // with the package, because services have own classes of this name
 		r.File.NameMapper = NameMapper{at: v.Position}
 		for _, entry := range r.tree.Entries(v) {
 			if entry.Name != "prefix" {
@@ -47,7 +48,8 @@ func (r *Reader) warnOfMapper() {
 	}
 }
 
-// readCodec reads the class from a tag, or from the key "class" that the JSON of Redisson 3 has.
+// readCodec reads the codec's class from a YAML tag, or from the key "class" in Redisson 3's JSON
+// format.
 func (r *Reader) readCodec(v yamltree.Value) {
 	r.File.Codec = v.Class
 	for _, entry := range r.tree.Entries(v) {

@@ -21,25 +21,25 @@ type Reader struct {
 	env  map[string]string
 	tree yamltree.Tree
 
-	addressed     map[string]bool // the keys that have at least one address, right or wrong
-	retryInterval Setting[Delay]  // counts only if there is no retryDelay
+	addressed     map[string]bool // the keys that have at least one address, valid or not
+	retryInterval Setting[Delay]  // used only if there is no retryDelay
 	hasTruststore bool
 
-	dotted       map[string]bool     // variables named like a Java system property that got their default
-	oddDefault   map[string]bool     // variables that got a default which Redisson does not read
-	springForm   bool                // a variable in the form of Spring was reported
-	missing      []string            // the placeholders that Spring has left in the text
-	placeholders *properties.Sources // set: each value that is read still has Spring's placeholders
+	dotted       map[string]bool     // unset variables that have a default, and a dotted name like a system property
+	oddDefault   map[string]bool     // unset variables whose default Redisson would not accept
+	springForm   bool                // a placeholder in Spring's syntax was already reported
+	missing      []string            // the Spring placeholders that could not be resolved
+	placeholders *properties.Sources // resolves Spring placeholders in the values; nil if that is not needed
 }
 
 // NewReader returns a reader for the settings of one client.
 func NewReader(o javafile.Options, report *javafile.Report) *Reader {
 	env := o.Environment()
-	maps.Copy(env, o.System) // Redisson looks there first
+	maps.Copy(env, o.System) // system properties override the environment
 	return &Reader{Options: o, Report: report, env: env, addressed: map[string]bool{}}
 }
 
-// Finish returns the settings. With faults, it has those that are right.
+// Finish returns the settings. If there are faults, the File still has the valid settings.
 func (r *Reader) Finish() File {
 	if fault := r.tree.Overrun(); fault != nil {
 		*r.Report = javafile.Report{Faults: []javafile.Fault{*fault}}
@@ -49,7 +49,7 @@ func (r *Reader) Finish() File {
 	return r.File
 }
 
-// Read reads the text of a redisson.yaml. path is empty for the file that was loaded.
+// Read reads the text of a redisson.yaml. path is empty for the main file.
 func (r *Reader) Read(text, path string) {
 	r.tree.Path = path
 	root, fault := r.tree.Parse(r.expand(strings.TrimPrefix(text, javafile.ByteOrderMark)))
@@ -61,19 +61,19 @@ func (r *Reader) Read(text, path string) {
 	r.readConfig(r.unwrap(root))
 }
 
-// ReadEmbedded reads a redisson.yaml that is the text of a property. missing are the placeholders
-// in it that have no value.
+// ReadEmbedded reads a redisson.yaml that is the value of a property. missing lists the
+// placeholders that could not be resolved.
 func (r *Reader) ReadEmbedded(p properties.Property, missing []string) {
 	path := p.File
 	if p.Line == 0 {
 		path = p.Key
 	}
 	r.tree.Built, r.missing = true, missing
-	// Empty lines give those of a block the numbers that they have in the whole file.
+	// Pad with empty lines, so that messages show the line numbers of the enclosing file.
 	r.Read(strings.Repeat("\n", p.Line)+p.Text, path)
 }
 
-// ReadMapping reads the keys of a redisson.yaml that stand below a key of another file.
+// ReadMapping reads the keys of a redisson.yaml that are nested under a key of another file.
 func (r *Reader) ReadMapping(tree yamltree.Tree, root yamltree.Value, placeholders *properties.Sources) {
 	r.tree, r.placeholders = tree, placeholders
 	r.readConfig(root)
@@ -82,8 +82,8 @@ func (r *Reader) ReadMapping(tree yamltree.Tree, root yamltree.Value, placeholde
 // ReadAs reads a resolved property as the value of one of Redisson's keys.
 func (r *Reader) ReadAs(key string, p properties.Property) { keys[key].read(r, p.Value()) }
 
-// unwrap returns the mapping below "redisson", where Micronaut has the keys of a redisson.yaml. If
-// there is none, or the servers are beside it, it returns root.
+// unwrap returns the mapping under the key "redisson", where Micronaut keeps the settings. It
+// returns root if that key is missing, or if root itself has a servers section.
 func (r *Reader) unwrap(root yamltree.Value) yamltree.Value {
 	entries := r.tree.Entries(root)
 	for _, v := range entries {
@@ -122,8 +122,9 @@ func (r *Reader) readConfig(root yamltree.Value) {
 	}
 }
 
-// warnOfDefaults reports variables that look like Java system properties, because the Java service
-// may have been started with another value. It also reports those that only Go replaces.
+// warnOfDefaults warns of two kinds of variables that fell back to their default. A variable with a
+// dotted name may be set by -D on the Java command line. Other variables have a default that Go
+// accepts but Redisson does not.
 func (r *Reader) warnOfDefaults() {
 	for _, name := range slices.Sorted(maps.Keys(r.dotted)) {
 		r.Warnings = append(r.Warnings, javafile.Warning{
@@ -166,8 +167,8 @@ func (r *Reader) findSection(entries []yamltree.Value) (yamltree.Value, bool) {
 	return yamltree.Value{}, false
 }
 
-// nearestSection returns the section that a key was probably meant to be, by its name or by the
-// addresses below it.
+// nearestSection suggests a correction for a misspelt section name, or returns "". It looks at the
+// name first, and then at the address key inside the section.
 func (r *Reader) nearestSection(v yamltree.Value) string {
 	if near := nearestKey(atTop, v.Name); sections[near].place != 0 {
 		return near
@@ -182,7 +183,7 @@ func (r *Reader) nearestSection(v yamltree.Value) string {
 	return ""
 }
 
-// readAll reads the entries of one mapping. If a key is there twice, the last one counts, as in
+// readAll reads the entries of one mapping. If a key occurs twice, the last entry wins, as in
 // Redisson.
 func (r *Reader) readAll(here place, entries []yamltree.Value) {
 	last := map[string]int{}
@@ -223,17 +224,17 @@ func (r *Reader) warnUnknown(here place, v yamltree.Value) {
 }
 
 var (
-	// variable has the form that Redisson replaces. An empty default is allowed too.
+	// variable matches Redisson's variables, ${name} and ${name:-default}. It also accepts an empty
+	// default.
 	variable = regexp.MustCompile(`\$\{([\w.]+)(:-[^}\n]*)?\}`)
-	// springVariable has the form of Spring's variables with a default. Redisson does not replace
-	// them.
+	// springVariable matches Spring's ${name:default}, which Redisson does not replace.
 	springVariable = regexp.MustCompile(`\$\{([\w.-]+):(?:[^-}\n][^}\n]*)?\}`)
-	// plainKey is the form of Redisson's keys.
+	// plainKey matches text that looks like a key, and so is safe to show.
 	plainKey = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*([._-][A-Za-z0-9]+)*$`)
 )
 
-// expand replaces variables once, as Redisson does: a variable inside a value is not replaced. A
-// variable that is not set stays, because it may be in a comment.
+// expand replaces the variables in one pass, as Redisson does, so inserted values are not expanded
+// again. An unset variable stays in the text, because it may be in a comment.
 func (r *Reader) expand(text string) string {
 	r.tree.Unset, r.dotted, r.oddDefault = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	return variable.ReplaceAllStringFunc(text, func(whole string) string {

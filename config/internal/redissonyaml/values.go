@@ -16,8 +16,8 @@ import (
 	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
-// text returns the text of a value, and whether there is one. A variable that is not set is a fault
-// here, where its value is needed.
+// text returns the text of a scalar value. It returns false if the value is missing or invalid.
+// Unset variables are reported here, so that they only cause a fault in values that are needed.
 func (r *Reader) text(v yamltree.Value) (string, bool) {
 	text, ok := v.Scalar()
 	if !ok {
@@ -50,7 +50,8 @@ func (r *Reader) text(v yamltree.Value) (string, bool) {
 	return p.Text, !v.Empty()
 }
 
-// unknownIn finds what keeps a value of a redisson.yaml from being known.
+// unknownIn returns the reason why a value cannot be determined, such as an unset variable. It
+// returns zero if the value is known.
 func (r *Reader) unknownIn(p properties.Property) javafile.Unknown {
 	for _, name := range r.missing {
 		if strings.Contains(p.Text, "${"+name+"}") {
@@ -71,7 +72,7 @@ func (r *Reader) unknownIn(p properties.Property) javafile.Unknown {
 	return javafile.Unknown{}
 }
 
-// set stores a setting. The top level is read after the section and wins, as in Redisson 4.
+// set stores a setting. The top level is read last, so it overrides the section, as in Redisson 4.
 func set[T any](r *Reader, s *Setting[T], v yamltree.Value, to T) {
 	if s.Key != "" {
 		r.Warn(v.Position, fmt.Sprintf("counts, and not %s, as in Redisson 4", s.Position))
@@ -79,8 +80,8 @@ func set[T any](r *Reader, s *Setting[T], v yamltree.Value, to T) {
 	*s = Setting[T]{v.Position, to}
 }
 
-// words reads a text. An empty text counts as no setting.
-func words(of func(*File) *Setting[string]) func(*Reader, yamltree.Value) {
+// stringSetting returns a reader for a string. An empty string leaves the setting unset.
+func stringSetting(of func(*File) *Setting[string]) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) {
 		if text, _ := r.text(v); text != "" {
 			set(r, of(&r.File), v, text)
@@ -88,7 +89,8 @@ func words(of func(*File) *Setting[string]) func(*Reader, yamltree.Value) {
 	}
 }
 
-// readClientName passes over a name that only Spring or Maven knows, because it is only a label.
+// readClientName reads the key clientName. The name is only a label, so a name with an unresolved
+// placeholder is ignored without a fault.
 func (r *Reader) readClientName(v yamltree.Value) {
 	if v.Unknown != (javafile.Unknown{}) {
 		return
@@ -96,11 +98,10 @@ func (r *Reader) readClientName(v yamltree.Value) {
 	if text, _ := v.Scalar(); r.tree.Built && r.unknownIn(properties.Property{Position: v.Position, Text: text}) != (javafile.Unknown{}) {
 		return
 	}
-	words(func(f *File) *Setting[string] { return &f.ClientName })(r, v)
+	stringSetting(func(f *File) *Setting[string] { return &f.ClientName })(r, v)
 }
 
-// encrypted matches what Java code decrypts when it starts: the forms of Jasypt, Redisson PRO and
-// Spring Cloud.
+// encrypted matches encrypted values in the formats of Jasypt, Redisson PRO and Spring Cloud.
 var encrypted = regexp.MustCompile(`^(ENC\(.*\)|\{(aes|cipher)\}.*)$`)
 
 // secret reads a password. An encrypted one counts as none, because no server accepts it.
@@ -116,14 +117,14 @@ func secret(of func(*File) *Setting[string]) func(*Reader, yamltree.Value) {
 		if setting := of(&r.File); setting == &r.File.Password && text == "" && !v.Empty() {
 			r.File.EmptyPassword = true
 		}
-		words(of)(r, v)
+		stringSetting(of)(r, v)
 	}
 }
 
-// number reads a whole number up to 2147483647.
+// number returns a reader for an integer from low to 2147483647.
 func number(low int64, of func(*File) *Setting[int]) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) {
-		if n, ok := r.whole(v, "", low, math.MaxInt32); ok {
+		if n, ok := r.integer(v, "", low, math.MaxInt32); ok {
 			set(r, of(&r.File), v, int(n))
 		}
 	}
@@ -131,18 +132,19 @@ func number(low int64, of func(*File) *Setting[int]) func(*Reader, yamltree.Valu
 
 const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
-// millis reads a time in milliseconds. Zero is refused, because in Go it would mean the default.
+// millis returns a reader for a time in milliseconds. It rejects 0, which in a Config would select
+// the default.
 func millis(of func(*File) *Setting[time.Duration]) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) { r.millis(v, 1, of(&r.File)) }
 }
 
-// millisOrZero is millis for times that may be 0 in Redisson.
+// millisOrZero is like millis, for settings where Redisson allows 0. It ignores 0 with a warning.
 func millisOrZero(of func(*File) *Setting[time.Duration]) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) { r.millis(v, 0, of(&r.File)) }
 }
 
 func (r *Reader) millis(v yamltree.Value, low int64, into *Setting[time.Duration]) {
-	switch n, ok := r.whole(v, " of milliseconds", low, maxMillis); {
+	switch n, ok := r.integer(v, " of milliseconds", low, maxMillis); {
 	case !ok:
 	case n == 0:
 		r.Warn(v.Position, "0 is passed over, and the default is used")
@@ -154,9 +156,10 @@ func (r *Reader) millis(v yamltree.Value, low int64, into *Setting[time.Duration
 // shortestQueueTime is the lower limit of Config.FairLockWaitTimeout.
 const shortestQueueTime = 100
 
-// readFairLockWaitTimeout reads the time in a fair queue. Redisson accepts any.
+// readFairLockWaitTimeout reads the key fairLockWaitTimeout. Redisson has no minimum, so a value
+// that is too short is raised with a warning.
 func (r *Reader) readFairLockWaitTimeout(v yamltree.Value) {
-	n, ok := r.whole(v, " of milliseconds", 0, maxMillis)
+	n, ok := r.integer(v, " of milliseconds", 0, maxMillis)
 	if !ok {
 		return
 	}
@@ -167,9 +170,9 @@ func (r *Reader) readFairLockWaitTimeout(v yamltree.Value) {
 	set(r, &r.File.FairLockWaitTimeout, v, time.Duration(max(n, shortestQueueTime))*time.Millisecond)
 }
 
-// whole reads a whole number in the notations of YAML 1.1, as Redisson does: 5_000, 0x10, and 010
+// integer reads a whole number in the notations of YAML 1.1, as Redisson does: 5_000, 0x10, and 010
 // for eight.
-func (r *Reader) whole(v yamltree.Value, unit string, low, high int64) (int64, bool) {
+func (r *Reader) integer(v yamltree.Value, unit string, low, high int64) (int64, bool) {
 	allowed := fmt.Sprintf("a whole number%s from %d to %d", unit, low, high)
 	text, _ := r.text(v)
 	if text == "" {
@@ -186,7 +189,7 @@ func (r *Reader) whole(v yamltree.Value, unit string, low, high int64) (int64, b
 	return n, true
 }
 
-// truth reads true or false in the words of YAML 1.1, as Redisson does.
+// truth reads a YAML 1.1 boolean, as Redisson does: true, yes, on, false, no or off.
 func (r *Reader) truth(v yamltree.Value) (value, ok bool) {
 	text, given := r.text(v)
 	switch strings.ToLower(text) {
@@ -201,7 +204,7 @@ func (r *Reader) truth(v yamltree.Value) (value, ok bool) {
 	return false, false
 }
 
-// flag reads true or false.
+// flag returns a reader for a boolean.
 func flag(of func(*File) *Setting[bool]) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) {
 		if on, ok := r.truth(v); ok {
@@ -242,7 +245,7 @@ func (r *Reader) readAddress(v yamltree.Value) {
 	}
 }
 
-// readMasterAddress puts the master before the replicas, wherever its line is.
+// readMasterAddress puts the master's address first, even if the file lists the replicas earlier.
 func (r *Reader) readMasterAddress(v yamltree.Value) {
 	replicas := r.File.Addresses
 	r.File.Addresses = nil
@@ -268,10 +271,10 @@ func (r *Reader) readShardedSubscriptionMode(v yamltree.Value) {
 	}
 }
 
-// readDNSMonitoringInterval reads the interval, or -1 for off. Redisson accepts 0, so it is no
-// fault here.
+// readDNSMonitoringInterval reads the interval, where -1 means off. Redisson accepts 0, so 0 only
+// causes a warning.
 func (r *Reader) readDNSMonitoringInterval(v yamltree.Value) {
-	switch n, ok := r.whole(v, " of milliseconds", -1, maxMillis); {
+	switch n, ok := r.integer(v, " of milliseconds", -1, maxMillis); {
 	case !ok:
 	case n == 0:
 		r.Warn(v.Position, "0 is passed over, and the default is used; set -1 to turn the monitoring off")
@@ -280,27 +283,27 @@ func (r *Reader) readDNSMonitoringInterval(v yamltree.Value) {
 	}
 }
 
-// readRetryInterval reads the constant pause of Redisson 3. There 0 means no pause; the shortest
-// one here is 1 ms.
+// readRetryInterval reads Redisson 3's constant delay between retries. A delay of 0 becomes 1 ms,
+// which is Redlatch's minimum.
 func (r *Reader) readRetryInterval(v yamltree.Value) {
-	if n, ok := r.whole(v, " of milliseconds", 0, maxMillis); ok {
+	if n, ok := r.integer(v, " of milliseconds", 0, maxMillis); ok {
 		pause := time.Duration(max(n, 1)) * time.Millisecond
 		r.retryInterval = Setting[Delay]{v.Position, Delay{pause, pause}}
 	}
 }
 
-// delays has the delay classes of Redisson 4, each with what it is without keys.
-var delays = map[string]Delay{
+// defaultDelays has the default values of each delay class of Redisson 4.
+var defaultDelays = map[string]Delay{
 	"EqualJitterDelay":        {100 * time.Millisecond, time.Second},
 	"FullJitterDelay":         {100 * time.Millisecond, time.Second},
 	"DecorrelatedJitterDelay": {100 * time.Millisecond, time.Second},
 	"ConstantDelay":           {100 * time.Millisecond, 100 * time.Millisecond},
 }
 
-// readRetryDelay reads the pause of Redisson 4. As with retryInterval, the shortest one is 1 ms.
+// readRetryDelay reads Redisson 4's delay between retries. Delays below 1 ms become 1 ms.
 func (r *Reader) readRetryDelay(v yamltree.Value) {
 	class := v.ClassName()
-	delay, known := delays[class]
+	delay, known := defaultDelays[class]
 	if !known {
 		if !v.Absent() {
 			r.warnClass(v, r.Advise("RetryDelay", "set Config.RetryDelay; until then it is the default"))
@@ -334,8 +337,8 @@ func (r *Reader) readRetryDelay(v yamltree.Value) {
 
 var isoForm = regexp.MustCompile(`^(?i)P(?:(\d{1,5})D)?(?:T(?:(\d{1,7})H)?(?:(\d{1,9})M)?(?:(\d{1,9}(?:\.\d{1,9})?)S)?)?$`)
 
-// ISODuration reads what java.time.Duration prints. It refuses negative durations, and those that
-// do not fit into a time.Duration.
+// ISODuration parses an ISO 8601 duration such as PT1.5S. It returns false for negative durations,
+// and for durations that overflow a time.Duration.
 func ISODuration(text string) (time.Duration, bool) {
 	m := isoForm.FindStringSubmatch(text)
 	if m == nil || strings.ContainsAny(text[len(text)-1:], "PpTt") {
@@ -343,13 +346,14 @@ func ISODuration(text string) (time.Duration, bool) {
 	}
 	var sum float64
 	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
-		n, _ := strconv.ParseFloat(m[i+1], 64) // digits, or nothing, which is 0
+		n, _ := strconv.ParseFloat(m[i+1], 64) // a missing part gives 0
 		sum += n * float64(unit)
 	}
 	return time.Duration(math.Round(sum)), sum < math.MaxInt64
 }
 
-// readNATMapper reads the two mappers that are plain tables.
+// readNATMapper reads HostPortNatMapper and HostNatMapper, which are lookup tables. It warns of
+// custom classes.
 func (r *Reader) readNATMapper(v yamltree.Value) {
 	switch class := v.ClassName(); class {
 	case "HostPortNatMapper", "HostNatMapper":
@@ -386,7 +390,7 @@ func (r *Reader) readNATTable(v yamltree.Value, hostsOnly bool) {
 	}
 }
 
-// isHost refuses the characters that cannot be in the host of a URL.
+// isHost reports whether the text is not empty, and has only characters that a URL's host allows.
 func isHost(text string) bool {
 	return text != "" && !strings.ContainsFunc(text, func(r rune) bool {
 		return r <= ' ' || r == 0x7f || strings.ContainsRune(`/@?#\"<>^{|}`+"`", r)

@@ -11,16 +11,16 @@ import (
 
 const onlyWithBootstrap = "counts only if the Java service reads bootstrap files"
 
-// checkBootstrap refuses what a bootstrap.yml beside the application's files would change. Spring
-// reads that file only with certain libraries of Spring Cloud, and all other files win over it.
-// inactive are the profiles whose settings do not count.
-func (r *service) checkBootstrap(f family, inactive []string) {
+// checkBootstrap adds a fault if a bootstrap.yml would change the Redis settings. Spring reads that
+// file only with certain Spring Cloud libraries, so Go cannot know whether the file applies.
+// inactive lists the profiles that have settings but are not active.
+func (r *service) checkBootstrap(f fileSet, inactive []string) {
 	var docs []*properties.Document
 	if _, usual := properties.Application(r.Path); usual && len(f.folders) > 1 {
 		f.names = []string{"bootstrap"}
 		docs = r.loadBootstrap(f, r.active)
 	}
-	with := r.spring.Over(docs...)
+	with := r.sources.Over(docs...)
 	r.checkConfigServers(with, len(docs) > 0 || strings.HasPrefix(filepath.Base(r.Path), "bootstrap"))
 	if len(docs) == 0 {
 		return
@@ -31,8 +31,8 @@ func (r *service) checkBootstrap(f family, inactive []string) {
 		}
 	}
 	active := with.ValueOf(activeProfiles)
-	if len(properties.LookUpList(activeProfiles, r.spring.All()...)) > 0 {
-		active = nil // not those of bootstrap
+	if len(properties.LookUpList(activeProfiles, r.sources.All()...)) > 0 {
+		active = nil // another source sets the active profiles, and overrides the bootstrap files
 	}
 	for _, p := range r.withGroups(slices.Concat(active, includedBy(with, docs))) {
 		if slices.Contains(inactive, p.Text) || !p.Known() && len(inactive) > 0 {
@@ -55,18 +55,18 @@ func includedBy(s *properties.Sources, docs []*properties.Document) (included []
 	return included
 }
 
-// loadBootstrap returns the documents that count for the profiles of the application, and for those
-// that the bootstrap files choose themselves.
-func (r *service) loadBootstrap(f family, profiles []string) []*properties.Document {
+// loadBootstrap returns the active documents of the bootstrap files. It uses the given profiles,
+// and the profiles that the bootstrap files activate.
+func (r *service) loadBootstrap(f fileSet, profiles []string) []*properties.Document {
 	var docs []*properties.Document
 	for _, path := range f.paths("") {
 		docs = append(docs, r.Documents(path, "")...)
 	}
-	always := filter(docs, func(d *properties.Document) bool { return len(condition(d)) == 0 })
-	own := &properties.Sources{Above: r.spring.Above, Env: r.spring.Env, Files: always}
+	always := filter(docs, func(d *properties.Document) bool { return len(profileCondition(d)) == 0 })
+	own := &properties.Sources{Above: r.sources.Above, Env: r.sources.Env, Files: always}
 	profiles = slices.Clone(profiles)
 	for _, p := range r.withGroups(slices.Concat(includedBy(own, always), own.ValueOf(activeProfiles))) {
-		if !p.Known() { // it can be any
+		if !p.Known() { // the unknown name could be any profile
 			profiles = append(profiles, f.profiles()...)
 		} else if !slices.Contains(profiles, p.Text) {
 			profiles = append(profiles, p.Text)
@@ -77,11 +77,12 @@ func (r *service) loadBootstrap(f family, profiles []string) []*properties.Docum
 			docs = append(docs, r.Documents(path, "")...)
 		}
 	}
-	return filter(docs, func(d *properties.Document) bool { return r.counts(d, profiles) })
+	return filter(docs, func(d *properties.Document) bool { return r.isActive(d, profiles) })
 }
 
-// placeKeys returns the keys that decide where a lock is. A program may set the log-in itself.
-func placeKeys() (keys []string) {
+// lockIdentityKeys returns the keys that select the server and the database. It omits the
+// credentials, which a Go program may set itself.
+func lockIdentityKeys() (keys []string) {
 	for _, key := range slices.Concat(serverKeys, []string{"redisson.config", "redisson.file"}) {
 		if key != "username" && key != "password" {
 			keys = append(keys, key)
@@ -90,32 +91,33 @@ func placeKeys() (keys []string) {
 	return keys
 }
 
-// usesProfile reports whether these active profiles would change the place of a lock by way of a
-// placeholder.
+// usesProfile reports whether these active profiles would change the server, the database or an
+// import through a placeholder, such as ${spring.profiles.active}.
 func (r *service) usesProfile(active []properties.Property) bool {
 	d := &properties.Document{}
 	for _, p := range active {
 		d.Add(p)
 	}
-	with := r.spring.Over(d)
+	with := r.sources.Over(d)
 	names := []string{"spring.config.import", ownConfig, ownFile}
-	for _, key := range placeKeys() {
+	for _, key := range lockIdentityKeys() {
 		names = append(names, sinceBoot3+key, beforeBoot3+key)
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
-		return !slices.Equal(properties.Texts(with.ValueOf(name)), properties.Texts(r.spring.ValueOf(name)))
+		return !slices.Equal(properties.Texts(with.ValueOf(name)), properties.Texts(r.sources.ValueOf(name)))
 	})
 }
 
-// checkBootstrapServers refuses keys that have another value with the bootstrap files.
+// checkBootstrapServers adds a fault for each server key whose value the bootstrap files would
+// change.
 func (r *service) checkBootstrapServers(with *properties.Sources) {
-	for _, key := range placeKeys() {
+	for _, key := range lockIdentityKeys() {
 		for _, prefix := range []string{sinceBoot3, beforeBoot3} {
-			a, b := with.ValueOf(prefix+key), r.spring.ValueOf(prefix+key)
-			if len(b) > 0 && !b[0].Known() { // it is refused where it is needed
+			a, b := with.ValueOf(prefix+key), r.sources.ValueOf(prefix+key)
+			if len(b) > 0 && !b[0].Known() { // the code that reads the key reports this
 				continue
 			}
-			if meaning(key, a) == meaning(key, b) {
+			if valueOrDefault(key, a) == valueOrDefault(key, b) {
 				continue
 			}
 			what := onlyWithBootstrap

@@ -1,5 +1,6 @@
-// Package spring reads the files of a Spring Boot service in two steps. The profiles and the
-// imports say which documents count, and in which order: that gives a service. Then a starter looks
-// up the keys that Redisson's starter reads. A value that can't be known is a fault only if it is
-// needed.
+// Package spring reads the configuration of a Spring Boot service in two steps. First, the type
+// service follows the profiles and imports, and builds the property sources. Then the type starter
+// looks up the keys that Redisson's Spring Boot starter reads. A value that cannot be determined is
+// a fault only if it is needed. Package javaconfig lists the order of precedence and explains the
+// terms.
 package spring

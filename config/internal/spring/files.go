@@ -24,40 +24,43 @@ func HasKeys(text string) bool {
 	return springYAML.MatchString(text) || springProperties.MatchString(text) || javafile.IsJSON(text) && springJSON.MatchString(text)
 }
 
-// Recognises reports whether a file is one of Spring Boot.
+// Recognises reports whether a file looks like a Spring Boot configuration.
 func Recognises(text, path string) bool {
 	_, usual := properties.Application(path)
 	return HasKeys(text) || filepath.Ext(path) == ".properties" || usual && !anySection.MatchString(text)
 }
 
-// family is the files that Spring reads together. Of each list, the last wins.
-type family struct {
+// fileSet describes the files that Spring reads together: all combinations of folder, name and
+// extension. Each list has the lowest precedence first.
+type fileSet struct {
 	folders    []string
 	names      []string
 	extensions []string
-	profile    string // of the file that was loaded
+	profile    string // the profile in the main file's name, if any
 }
 
 var extensions = []string{".yaml", ".yml", ".properties"}
 
-// familyOf returns the family of a file, if Spring looks for one of the names. Else the service
-// names the file itself, and Spring looks only for the profiles of that file.
-func familyOf(path string, names ...string) (f family, named bool) {
+// fileSetOf returns the files that Spring reads together with path. If the file has one of the base
+// names, such as "application", named is true and the set covers all folders and formats. Otherwise
+// the set has only this file and its profile-specific variants.
+func fileSetOf(path string, names ...string) (f fileSet, named bool) {
 	if path == "" {
-		return family{}, false
+		return fileSet{}, false
 	}
 	extension := filepath.Ext(path)
 	stem := strings.TrimSuffix(filepath.Base(path), extension)
 	for _, name := range names {
 		if profile, ok := strings.CutPrefix(stem+"-", name+"-"); ok && profile != "-" && slices.Contains(extensions, extension) {
-			return family{properties.Folders(path), names, extensions, strings.TrimSuffix(profile, "-")}, true
+			return fileSet{properties.Folders(path), names, extensions, strings.TrimSuffix(profile, "-")}, true
 		}
 	}
-	return family{[]string{filepath.Dir(path)}, []string{stem}, []string{extension}, ""}, false
+	return fileSet{[]string{filepath.Dir(path)}, []string{stem}, []string{extension}, ""}, false
 }
 
-// paths returns the files of a profile, or for "" those without one. They need not exist.
-func (f family) paths(profile string) (paths []string) {
+// paths returns the possible paths of a profile's files; "" selects the plain files. The files need
+// not exist.
+func (f fileSet) paths(profile string) (paths []string) {
 	if profile != "" {
 		profile = "-" + profile
 	}
@@ -71,10 +74,10 @@ func (f family) paths(profile string) (paths []string) {
 	return paths
 }
 
-// profiles returns those that have a file.
-func (f family) profiles() (profiles []string) {
+// profiles returns the profiles for which a profile-specific file exists.
+func (f fileSet) profiles() (profiles []string) {
 	for _, folder := range f.folders {
-		entries, _ := os.ReadDir(folder) // the folder config is mostly not there
+		entries, _ := os.ReadDir(folder) // the folder "config" often does not exist
 		for _, entry := range entries {
 			extension := filepath.Ext(entry.Name())
 			for _, name := range f.names {
@@ -88,46 +91,47 @@ func (f family) profiles() (profiles []string) {
 	return profiles
 }
 
-// findFamily returns the files that Spring reads with the loaded one, by the settings of the start,
-// and the way in which it gets to them.
-func (r *service) findFamily() (f family, way string) {
-	f, _ = familyOf(r.Path, "application")
-	alone, _ := familyOf(r.Path)
+// findFileSet returns the files that Spring reads together with the main file. It follows
+// spring.config.location and related startup properties. For the result access, see accessOf.
+func (r *service) findFileSet() (f fileSet, access string) {
+	f, _ = fileSetOf(r.Path, "application")
+	alone, _ := fileSetOf(r.Path)
 	for _, key := range []string{"spring.config.location", "spring.config.additional-location", "spring.config.import"} {
-		p, _ := properties.LookUp(key, r.spring.All()...)
+		p, _ := properties.LookUp(key, r.sources.All()...)
 		place := strings.TrimPrefix(strings.TrimPrefix(p.Text, "optional:"), "file:")
 		switch {
 		case p.Text == "":
 		case r.Path == "" || !r.IsLoaded(place):
 			r.Refuse(p.Position, "names further files of the Java service",
 				"load the one with the settings of Redis, in an environment without this variable")
-		case way != "": // an earlier one names the loaded file, too
+		case access != "": // an earlier key already names the main file
 		case key == "spring.config.location":
-			f, way = alone, wayOf("file:"+place)
+			f, access = alone, accessOf("file:"+place)
 		default:
-			r.checkAlone(p, alone)
-			way = wayOf("file:" + place)
+			r.checkAdditionalFile(p, alone)
+			access = accessOf("file:" + place)
 		}
 	}
-	if way != "" {
-		return f, way
+	if access != "" {
+		return f, access
 	}
-	names := r.spring.ValueOf("spring.config.name")
+	names := r.sources.ValueOf("spring.config.name")
 	if len(names) == 0 || r.Path == "" {
 		return f, ""
 	}
-	if own, named := familyOf(r.Path, properties.Texts(names)...); named {
+	if own, named := fileSetOf(r.Path, properties.Texts(names)...); named {
 		return own, ""
 	}
 	r.Doubt(names[0].Position, "has not the name of this file, so Spring reads others", "load the file of that name, or remove the variable")
 	return f, ""
 }
 
-// checkAlone is about a file that the start adds to the usual ones. Those beside it may be the
-// service's own, which lose against it, or Spring may not read them at all.
-func (r *service) checkAlone(p properties.Property, alone family) {
-	names := append(properties.Texts(r.spring.ValueOf("spring.config.name")), "application")
-	usual := family{folders: properties.Folders(r.Path), names: names, extensions: extensions}
+// checkAdditionalFile handles a main file that Spring gets as an additional location or an import.
+// It adds a doubt if other application files are nearby, because Go cannot know whether Spring
+// reads them.
+func (r *service) checkAdditionalFile(p properties.Property, alone fileSet) {
+	names := append(properties.Texts(r.sources.ValueOf("spring.config.name")), "application")
+	usual := fileSet{folders: properties.Folders(r.Path), names: names, extensions: extensions}
 	for _, profile := range append(usual.profiles(), "") {
 		for _, path := range usual.paths(profile) {
 			if javafile.IsFile(path) && !r.IsLoaded(path) && !slices.Contains(alone.paths(profile), path) {

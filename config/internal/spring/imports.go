@@ -15,9 +15,9 @@ import (
 
 const classPath = "classpath:"
 
-// wayOf returns how an import gets to its file. Most releases of Spring take a file that is reached
-// in two ways for two files.
-func wayOf(place string) string {
+// accessOf returns how an import reaches its file: by the classpath, an absolute path or a relative
+// path. Most Spring releases load a file twice if two imports reach it differently.
+func accessOf(place string) string {
 	switch name, isFile := strings.CutPrefix(place, "file:"); {
 	case !isFile && schemeOf(place) != "":
 		return classPath
@@ -27,11 +27,12 @@ func wayOf(place string) string {
 	return "file:"
 }
 
-// importForm has "optional:", the place, and the format of a file without an extension.
+// importForm splits an import into "optional:", the location, and an extension hint such as
+// [.yaml].
 var importForm = regexp.MustCompile(`(?s)^(optional:)?(.*?)(?:\[(\.\w+)\])?$`)
 
-// resolveImport returns the location of one item of spring.config.import. Places with ";" between
-// them are one location.
+// resolveImport resolves one item of spring.config.import. The item can be a location group, whose
+// members are separated by ";".
 func (r *service) resolveImport(in *node, p properties.Property) location {
 	var parts []location
 	if r.Sure(p.Position, p.Unknown) {
@@ -51,7 +52,8 @@ func (r *service) resolveImport(in *node, p properties.Property) location {
 	}
 }
 
-// isLocalFile reports whether an import names a file. It deals with all others.
+// isLocalFile reports whether an import names a local file. It records an import from a config
+// server for a later check, and reports any other import as a warning or a fault.
 func (r *service) isLocalFile(in *node, p properties.Property, optional bool) bool {
 	scheme := schemeOf(p.Text)
 	if key := serverSwitches[scheme]; key != "" {
@@ -70,12 +72,12 @@ func (r *service) isLocalFile(in *node, p properties.Property, optional bool) bo
 	return true
 }
 
-// resolveFile returns the location of a file with those of its profiles. hint is the extension that
-// the import names, if any.
+// resolveFile returns the location of an imported file and its profile-specific variants. hint is
+// the import's extension hint, if any.
 func (r *service) resolveFile(from resource, p properties.Property, hint string, optional bool) location {
-	file := resource{extension: hint, way: wayOf(p.Text), bare: !strings.Contains(p.Text, "/"), by: p.Position}
+	file := resource{extension: hint, access: accessOf(p.Text), noFolder: !strings.Contains(p.Text, "/"), importedBy: p.Position}
 	if schemeOf(p.Text) == "" && !filepath.IsAbs(p.Text) {
-		file.way, file.bare = from.way, file.bare && from.bare
+		file.access, file.noFolder = from.access, file.noFolder && from.noFolder
 		p.Text = r.besideImporter(from, p, optional)
 	}
 	path := r.locate(p, optional)
@@ -83,8 +85,8 @@ func (r *service) resolveFile(from resource, p properties.Property, hint string,
 	if hint == "" {
 		extension = filepath.Ext(p.Text)
 	}
-	for _, place := range r.placesOf(p.Text) {
-		f, _ := familyOf(place)
+	for _, place := range r.candidatePaths(p.Text) {
+		f, _ := fileSetOf(place)
 		r.imported = append(r.imported, f.profiles()...)
 	}
 	return func(profile string) []resource {
@@ -92,7 +94,7 @@ func (r *service) resolveFile(from resource, p properties.Property, hint string,
 		if profile != "" {
 			variant := p
 			variant.Text = strings.TrimSuffix(p.Text, extension) + "-" + profile + extension
-			if file.path = ""; r.Path != "" && slices.ContainsFunc(r.placesOf(variant.Text), javafile.IsFile) {
+			if file.path = ""; r.Path != "" && slices.ContainsFunc(r.candidatePaths(variant.Text), javafile.IsFile) {
 				file.path = r.locate(variant, true)
 			}
 		}
@@ -103,17 +105,18 @@ func (r *service) resolveFile(from resource, p properties.Property, hint string,
 	}
 }
 
-// besideImporter returns the place of an import without a scheme. If the file is only where Spring
-// does not look, a service with an optional import starts without it.
+// besideImporter resolves a relative import, and returns it with "file:" or "classpath:" in front.
+// It adds a doubt if an optional file exists only where Spring does not look, because Java then
+// starts without that file.
 func (r *service) besideImporter(from resource, p properties.Property, optional bool) string {
 	place, beside := classPath+p.Text, filepath.Join(filepath.Dir(from.path), p.Text)
 	if r.Path == "" {
 		return place
 	}
-	elsewhere := slices.ContainsFunc(r.placesOf(place), javafile.IsFile)
+	elsewhere := slices.ContainsFunc(r.candidatePaths(place), javafile.IsFile)
 	if javafile.IsFile(beside) || !elsewhere {
-		// Spring looks in the working folder if it knows no folder of the importing file.
-		place, elsewhere = "file:"+javafile.Absolute(beside), javafile.IsFile(beside) && from.bare && from.way == classPath
+		// If the importing file was named without a folder, Spring looks in the working directory.
+		place, elsewhere = "file:"+javafile.Absolute(beside), javafile.IsFile(beside) && from.noFolder && from.access == classPath
 	}
 	if elsewhere && optional {
 		r.Doubt(p.Position, "names "+javafile.Quote(p.Text)+", which is not where Spring looks for it", "write classpath: or file: before it")
@@ -130,9 +133,9 @@ func schemeOf(place string) string {
 	return ""
 }
 
-// placesOf returns where a local file may be. The class path is taken to be the folder of the
-// loaded file. The service's working folder is either that or ours.
-func (r *service) placesOf(text string) (places []string) {
+// candidatePaths returns the paths at which an imported file may be. It assumes that the classpath
+// is the main file's folder. For "file:", it also tries this process's working directory.
+func (r *service) candidatePaths(text string) (places []string) {
 	scheme := schemeOf(text)
 	name := strings.TrimPrefix(text, scheme+":")
 	if filepath.IsAbs(name) && (scheme == "file" || scheme == "" && javafile.IsFile(name)) {
@@ -147,10 +150,11 @@ func (r *service) placesOf(text string) (places []string) {
 	return places
 }
 
-// locate returns the file that a property names, or "" after a message.
+// locate returns the path of the file that a property names. If it finds no single such file, it
+// adds a warning or a fault, and returns "".
 func (r *service) locate(p properties.Property, optional bool) string {
 	scheme := schemeOf(p.Text)
-	name, places := strings.TrimPrefix(p.Text, scheme+":"), r.placesOf(p.Text)
+	name, places := strings.TrimPrefix(p.Text, scheme+":"), r.candidatePaths(p.Text)
 	switch {
 	case r.Path == "" && !optional:
 		r.Refuse(p.Position, "names another file, but only this text was given", "use LoadFile with the path of this one")
@@ -177,8 +181,8 @@ func (r *service) warnOfMissing(p properties.Property, name string) {
 	r.Warn(p.Position, "names "+javafile.Quote(name)+", which is not here; if the Java service has it, copy it")
 }
 
-// missingFolder returns the local folder that an import names, and whether it is in none of the
-// places where locate looks.
+// missingFolder returns the local folder that an import names, and reports whether that folder is
+// missing.
 func (r *service) missingFolder(place string) (folder string, missing bool) {
 	scheme := schemeOf(place)
 	if !strings.HasSuffix(place, "/") || scheme != "configtree" && scheme != "file" {

@@ -8,42 +8,43 @@ import (
 	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
-// phase is one of Spring's two rounds through the imports.
+// phase is one of Spring's two passes over the imports: before and after the profiles are
+// activated.
 type phase int
 
 const (
-	beforeProfiles phase = iota // only documents without a condition count
-	afterProfiles               // the others, and the files of profiles, are added
+	beforeProfiles phase = iota // only documents without a profile condition are active
+	afterProfiles               // profile-specific documents and files are added
 )
 
-// node is a document with what it imports. Those documents win over it.
+// node is a document in the tree of imports. Its children are the documents that it imports.
 type node struct {
 	*properties.Document
-	from      resource
-	counts    bool
-	ofProfile bool // it is from the file of a profile, and has not moved up yet
+	from            resource
+	isActive        bool
+	profileSpecific bool // the document is from a profile-specific file, and takeProfileFiles has not moved it
 
-	bound     bool                  // places is set
-	places    []properties.Property // of spring.config.import
-	locations []location            // of places, once the document counts
-	imports   [2][]*node            // by phase; the first wins
-	followed  [2]bool               // by phase
+	bound     bool                  // spring.config.import has been read into places
+	places    []properties.Property // the items of spring.config.import
+	locations []location            // the resolved imports, once the document is active
+	imports   [2][]*node            // the children for each phase, highest precedence first
+	processed [2]bool               // for each phase, whether the imports are loaded
 }
 
-// location returns the files that one import has for a profile, or for "" those without one. The
-// last wins. They need not exist.
+// location returns the possible files of one import for a profile, lowest precedence first. The
+// profile "" selects the plain files. The files need not exist.
 type location func(profile string) []resource
 
-// resource is a file, and how Spring gets to it.
+// resource is a configuration file, with details of the import that refers to it.
 type resource struct {
-	path      string
-	extension string            // the format, if an import names it
-	way       string            // see wayOf; empty for the application's files, which may have any
-	bare      bool              // its import names no folder
-	by        javafile.Position // its import
+	path       string
+	extension  string            // the import's extension hint, if any
+	access     string            // see accessOf; empty for application files in the default locations
+	noFolder   bool              // the import has only a file name
+	importedBy javafile.Position // the position of the import
 }
 
-// all returns the nodes below n. The first wins.
+// all returns the descendants of n, highest precedence first.
 func (n *node) all() (nodes []*node) {
 	for _, child := range slices.Concat(n.imports[afterProfiles], n.imports[beforeProfiles]) {
 		nodes = append(append(nodes, child.all()...), child)
@@ -51,19 +52,19 @@ func (n *node) all() (nodes []*node) {
 	return nodes
 }
 
-// follow loads all imports of a phase. As in Spring, those of the winning documents come first, and
-// a file stays where it was loaded first.
-func (r *service) follow(n *node, now phase) {
+// processImports loads the imports of n and its descendants for one phase. As in Spring, documents
+// with higher precedence go first, and a file that is imported twice keeps its first position.
+func (r *service) processImports(n *node, now phase) {
 	for _, child := range slices.Concat(n.imports[afterProfiles], n.imports[beforeProfiles]) {
-		r.follow(child, now)
+		r.processImports(child, now)
 	}
-	if !n.bound { // placeholders see only what is loaded so far
-		n.bound, n.places = true, r.spring.Words(properties.LookUpList("spring.config.import", n.Find))
+	if !n.bound { // placeholders are resolved only against the documents loaded so far
+		n.bound, n.places = true, r.sources.Words(properties.LookUpList("spring.config.import", n.Find))
 	}
-	if !n.counts || n.followed[now] || len(n.places)+len(n.locations) == 0 {
+	if !n.isActive || n.processed[now] || len(n.places)+len(n.locations) == 0 {
 		return
 	}
-	n.followed[now] = true
+	n.processed[now] = true
 	for _, p := range n.places {
 		n.locations = append(n.locations, r.resolveImport(n, p))
 	}
@@ -79,20 +80,20 @@ func (r *service) follow(n *node, now phase) {
 	if n.imports[now] = added; now == afterProfiles {
 		n.imports[now] = append(n.takeProfileFiles(), added...)
 	}
-	r.choose(added, now)
+	r.activate(added, now)
 	for _, child := range added {
-		r.follow(child, now)
+		r.processImports(child, now)
 	}
 }
 
-// takeProfileFiles removes the files of profiles from the documents that n has imported. Spring
-// moves them up one level, so that they win over all of those documents.
+// takeProfileFiles detaches and returns the profile-specific files that n's children have imported.
+// Spring moves these files up one level, so that they override all of those children.
 func (n *node) takeProfileFiles() (taken []*node) {
 	for _, child := range n.imports[beforeProfiles] {
 		var kept []*node
 		for _, below := range child.imports[afterProfiles] {
-			if below.ofProfile {
-				below.ofProfile, taken = false, append(taken, below)
+			if below.profileSpecific {
+				below.profileSpecific, taken = false, append(taken, below)
 			} else {
 				kept = append(kept, below)
 			}
@@ -102,53 +103,54 @@ func (n *node) takeProfileFiles() (taken []*node) {
 	return taken
 }
 
-// choose finds out which of the nodes count, and brings the sources up to date.
-func (r *service) choose(nodes []*node, now phase) {
+// activate decides which of the nodes are active, and rebuilds the property sources.
+func (r *service) activate(nodes []*node, now phase) {
 	update := func() {
-		r.spring.Files = nil
+		r.sources.Files = nil
 		for _, n := range slices.Backward(r.root.all()) {
-			if n.counts {
-				r.spring.Files = append(r.spring.Files, n.Document)
+			if n.isActive {
+				r.sources.Files = append(r.sources.Files, n.Document)
 			}
 		}
 	}
 	update() // a condition may have a placeholder for a key in its own file
 	if now == afterProfiles {
 		for _, n := range nodes {
-			n.counts = r.counts(n.Document, r.active)
+			n.isActive = r.isActive(n.Document, r.active)
 		}
 		update()
 	}
 }
 
-// loadOnce returns the documents of a file, unless it was loaded before. The first wins.
-func (r *service) loadOnce(file resource, ofProfile bool) (nodes []*node) {
+// loadOnce returns the documents of a file, highest precedence first. It returns nil if the file is
+// missing or already loaded.
+func (r *service) loadOnce(file resource, profileSpecific bool) (nodes []*node) {
 	if !r.IsLoaded(file.path) && !javafile.IsFile(file.path) {
 		return nil
 	}
 	whole := javafile.Absolute(file.path)
-	if way, before := r.loaded[whole]; before {
-		if cmp.Or(way, classPath) != cmp.Or(file.way, classPath) {
-			r.Doubt(cmp.Or(file.by, javafile.Position{Key: "spring.config.import"}),
+	if access, before := r.loaded[whole]; before {
+		if cmp.Or(access, classPath) != cmp.Or(file.access, classPath) {
+			r.Doubt(cmp.Or(file.importedBy, javafile.Position{Key: "spring.config.import"}),
 				"leads to "+file.path+" in two ways, so Spring may read it once or twice", "import it once, or always in the same way")
 		}
 		return nil
 	}
-	r.loaded[whole] = file.way
+	r.loaded[whole] = file.access
 	for _, d := range slices.Backward(r.Documents(file.path, file.extension)) {
-		nodes = append(nodes, &node{Document: d, from: file, ofProfile: ofProfile, counts: len(condition(d)) == 0})
+		nodes = append(nodes, &node{Document: d, from: file, profileSpecific: profileSpecific, isActive: len(profileCondition(d)) == 0})
 	}
 	return nodes
 }
 
 // locationOf returns the location of the application's files.
-func (r *service) locationOf(f family, way string) location {
+func (r *service) locationOf(f fileSet, access string) location {
 	return func(profile string) (files []resource) {
 		if r.Path == "" && profile == "" {
-			return []resource{{}} // the text
+			return []resource{{}} // the main text, which has no path
 		}
 		for _, path := range f.paths(profile) {
-			files = append(files, resource{path: path, way: way})
+			files = append(files, resource{path: path, access: access})
 		}
 		return files
 	}

@@ -12,7 +12,8 @@ import (
 
 var prefixForm = regexp.MustCompile(`^[a-z\d][a-z\d-]*(\.[a-z\d][a-z\d-]*)*$`)
 
-// readOwnKeys reads the keys below PropertyPrefix: a redisson.yaml, its keys, or the usual names.
+// readOwnKeys reads the custom keys under PropertyPrefix. They can embed or name a redisson.yaml,
+// use common names such as host and port, or be the keys of a redisson.yaml.
 func (r *starter) readOwnKeys() {
 	at := javafile.Position{Key: "the property prefix"}
 	stem := properties.Hyphenated(strings.TrimSuffix(r.PropertyPrefix, "."))
@@ -29,8 +30,8 @@ func (r *starter) readOwnKeys() {
 	switch k := r.ownKeysAt(stem); {
 	case len(k.addresses) > 0:
 		r.readOwnServers(stem, k)
-	case redissonyaml.HasFlat(stem, r.spring):
-		r.redisson.ReadFlat(stem, r.spring)
+	case redissonyaml.HasFlat(stem, r.sources):
+		r.redisson.ReadFlat(stem, r.sources)
 	default:
 		r.Refuse(at, javafile.Quote(r.PropertyPrefix)+" has no address, url, host or nodes below it",
 			"check its spelling; if the service takes the server from another key, set "+javafile.EnvName(stem+"address")+" in the environment")
@@ -43,8 +44,8 @@ func (r *starter) readOwnServers(stem string, k ownKeys) {
 	for _, p := range append([]properties.Property{k.port, k.database, k.master, user, password}, k.addresses...) {
 		r.Sure(p.Position, p.Unknown)
 	}
-	if k.rival.Key != "" {
-		r.Refuse(k.rival.Position, "names other servers than "+first.String(),
+	if k.conflicting.Key != "" {
+		r.Refuse(k.conflicting.Position, "names other servers than "+first.String(),
 			"remove the one that the Java service ignores, or set its variable to nothing in the environment")
 	}
 	if r.Failed() {

@@ -13,10 +13,11 @@ import (
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
-// onlyStarter is the PropertyPrefix which says that the service's code reads no keys of its own.
+// onlyStarter is the PropertyPrefix for a service whose client is created by Redisson's starter, so
+// that custom keys do not matter.
 const onlyStarter = "spring"
 
-// The usual names of keys by which a service makes its own client.
+// Common names of custom keys, in services that create the Redisson client in their own code.
 var (
 	addressNames = []string{
 		"sentinel.nodes", "sentinel-addresses", "cluster.nodes", "node-addresses", "master-address",
@@ -31,8 +32,8 @@ var (
 	sectionEnd = regexp.MustCompile(`[a-z-]*servers?-?config\.$`)
 )
 
-// stemOf returns what stands before a usual name in a key about Redis: "app.redis." or
-// "app.redis-".
+// stemOf returns the stem of a Redis key, which is the prefix before a common name: "app.redis."
+// for app.redis.host, or "app.redis-" for app.redis-host.
 func stemOf(key string) (string, bool) {
 	for _, name := range placeNames {
 		stem, ok := strings.CutSuffix(key, name)
@@ -43,9 +44,9 @@ func stemOf(key string) (string, bool) {
 	return "", false
 }
 
-// ownStems returns the stems of the keys about Redis that were not read.
+// ownStems returns the prefixes of the Redis keys that the starter has not read.
 func (r *starter) ownStems() (stems []string) {
-	for _, key := range r.spring.Names() {
+	for _, key := range r.sources.Names() {
 		stem, ok := stemOf(key)
 		read := slices.ContainsFunc(r.read, func(start string) bool { return stem == start || strings.HasPrefix(key+".", start+".") })
 		if ok && !read && !slices.Contains(stems, stem) {
@@ -55,19 +56,19 @@ func (r *starter) ownStems() (stems []string) {
 	return stems
 }
 
-// ownKeys are the resolved keys with the usual names after one stem.
+// ownKeys holds the resolved custom keys under one prefix.
 type ownKeys struct {
-	addresses []properties.Property // each as a URL with a port
-	name      string                // of the first key with addresses
-	rival     properties.Property   // a later key with other addresses
-	port      properties.Property
-	database  properties.Property
-	master    properties.Property
+	addresses   []properties.Property // each as a URL with a port
+	name        string                // the name of the first key that has addresses
+	conflicting properties.Property   // a later key with other addresses
+	port        properties.Property
+	database    properties.Property
+	master      properties.Property
 }
 
 func (r *starter) firstOf(stem string, names ...string) properties.Property {
 	for _, name := range names {
-		if p := r.spring.Get(stem + name); p.Text != "" || !p.Known() {
+		if p := r.sources.Get(stem + name); p.Text != "" || !p.Known() {
 			return p
 		}
 	}
@@ -77,7 +78,7 @@ func (r *starter) firstOf(stem string, names ...string) properties.Property {
 func (r *starter) ownKeysAt(stem string) ownKeys {
 	k := ownKeys{port: r.firstOf(stem, "port"), database: r.firstOf(stem, databaseNames...), master: r.firstOf(stem, masterNames...)}
 	for _, name := range addressNames {
-		list := slices.DeleteFunc(r.spring.ValueOf(stem+name), func(p properties.Property) bool {
+		list := slices.DeleteFunc(r.sources.ValueOf(stem+name), func(p properties.Property) bool {
 			return strings.HasPrefix(p.Text, "http") && strings.Contains(p.Text, "://")
 		})
 		for i := range list {
@@ -88,13 +89,13 @@ func (r *starter) ownKeysAt(stem string) ownKeys {
 		case k.name == "":
 			k.addresses, k.name = list, name
 		case !slices.EqualFunc(list, k.addresses, func(a, b properties.Property) bool { return serverOf(a.Text) == serverOf(b.Text) }):
-			k.rival = list[0]
+			k.conflicting = list[0]
 		}
 	}
 	return k
 }
 
-// addressForm has the scheme with the log-in, the host, the port and the path.
+// addressForm splits an address into four groups: scheme and credentials, host, port, and path.
 var addressForm = regexp.MustCompile(`(?s)^((?:\w+://)?(?:.*@)?)(\[[^\]]*\]|[^:/]*)(:[^/]*)?(.*)$`)
 
 func withPort(address, port string) string {
@@ -108,7 +109,7 @@ func serverOf(address string) string {
 	return m[2] + cmp.Or(m[3], ":6379")
 }
 
-// databaseOf returns what an address has after its port.
+// databaseOf returns the path of an address, which is normally the database number.
 func databaseOf(address string) string {
 	return strings.Trim(addressForm.FindStringSubmatch(address)[4], "/")
 }
@@ -126,8 +127,8 @@ func (r *starter) advisePrefix() string {
 	return r.Advise("PropertyPrefix", "set FileOptions.PropertyPrefix to")
 }
 
-// doubtOwnKeys is about keys that the starter ignores, and of which the service's code may make a
-// client for another lock.
+// doubtOwnKeys adds a doubt for custom keys that name another server or database than the starter's
+// keys. The service's own code may create its client from these custom keys.
 func (r *starter) doubtOwnKeys() {
 	for _, stem := range r.ownStems() {
 		if p, what := r.differenceAt(stem); what != "" {
@@ -137,7 +138,8 @@ func (r *starter) doubtOwnKeys() {
 	}
 }
 
-// differenceAt returns a key after the stem that does not agree with what was read, and how.
+// differenceAt returns a custom key under stem that contradicts the settings already read, and a
+// description of the difference.
 func (r *starter) differenceAt(stem string) (properties.Property, string) {
 	k := r.ownKeysAt(stem)
 	if p := r.otherServers(stem, k); p.Key != "" {
@@ -149,7 +151,8 @@ func (r *starter) differenceAt(stem string) (properties.Property, string) {
 	return properties.Property{}, ""
 }
 
-// otherServers returns the key that names them, or zero.
+// otherServers returns a custom key that may name other servers than the starter uses, or the zero
+// Property.
 func (r *starter) otherServers(stem string, k ownKeys) properties.Property {
 	isRead := func(fits func(server string) bool) bool {
 		return slices.ContainsFunc(r.file.Addresses, func(a redissonyaml.Setting[string]) bool { return fits(serverOf(a.Value)) })
@@ -160,8 +163,8 @@ func (r *starter) otherServers(stem string, k ownKeys) properties.Property {
 		}
 	}
 	switch {
-	case k.rival.Key != "":
-		return k.rival
+	case k.conflicting.Key != "":
+		return k.conflicting
 	case k.port.Key != "" && !isRead(func(server string) bool { return strings.HasSuffix(server, ":"+strings.TrimSpace(k.port.Text)) }):
 		return k.port
 	case k.master.Key != "" && k.master.Text != r.file.MasterName.Value:
@@ -172,7 +175,8 @@ func (r *starter) otherServers(stem string, k ownKeys) properties.Property {
 	return properties.Property{}
 }
 
-// otherDatabase returns the key that means one, or zero.
+// otherDatabase returns a custom key that may select another database than the starter uses, or the
+// zero Property.
 func (r *starter) otherDatabase(stem string, k ownKeys) properties.Property {
 	differs := func(text string) bool {
 		n, ok := springNumber(text)
@@ -182,8 +186,8 @@ func (r *starter) otherDatabase(stem string, k ownKeys) properties.Property {
 		return k.database
 	}
 	for _, p := range k.addresses {
-		// Without a key for it, the database is mostly 0. But keys that only fill placeholders say
-		// nothing.
+		// An address without a database usually means database 0. That does not hold if the custom keys
+		// only supply values for placeholders.
 		if n := databaseOf(p.Text); n != "" && differs(n) || n == "" && k.database.Key == "" && differs("0") && !r.fillsPlaceholder(stem) {
 			return p
 		}
@@ -191,29 +195,30 @@ func (r *starter) otherDatabase(stem string, k ownKeys) properties.Property {
 	return properties.Property{}
 }
 
-// fillsPlaceholder reports whether a key that was read takes its value from one after the stem.
+// fillsPlaceholder reports whether one of the starter's keys has a placeholder that refers to a key
+// under stem.
 func (r *starter) fillsPlaceholder(stem string) bool {
-	return slices.ContainsFunc(r.spring.Names(), func(key string) bool {
+	return slices.ContainsFunc(r.sources.Names(), func(key string) bool {
 		if !slices.ContainsFunc(r.read, func(start string) bool { return strings.HasPrefix(key, start) }) {
 			return false
 		}
-		p, _ := properties.LookUp(key, r.spring.All()...)
+		p, _ := properties.LookUp(key, r.sources.All()...)
 		return strings.Contains(javafile.PlainName(p.Text), "${"+javafile.PlainName(stem))
 	})
 }
 
-// checkOwnKeys refuses keys that the starter ignores, if they name other servers or another
-// database. The service's own code probably makes its client of them.
+// checkOwnKeys adds a fault if a key under "redisson" or "spring.redisson" names another server or
+// database. The starter ignores these keys, so the service's own code probably reads them.
 func (r *starter) checkOwnKeys() {
 	seen := map[string]bool{}
-	for _, d := range slices.Backward(r.spring.Files) {
+	for _, d := range slices.Backward(r.sources.Files) {
 		for _, p := range d.Properties {
 			name := javafile.PlainName(p.Key)
 			if seen[name] || !strings.HasPrefix(strings.TrimPrefix(name, "spring."), "redisson.") {
 				continue
 			}
 			seen[name] = true
-			if r.namesOtherServers(name, r.spring.Resolved(p).Text) {
+			if r.namesOtherServers(name, r.sources.Resolved(p).Text) {
 				r.Refuse(p.Position, "is ignored by Redisson's starter, and may name other servers or another database than "+
 					r.file.Section.String(), r.adviseOwn(strings.SplitAfter(name, "redisson.")[0])+", or "+r.adviseStarter())
 				return
@@ -241,7 +246,8 @@ func (r *starter) namesOtherServers(name, text string) bool {
 	return false
 }
 
-// fits reports whether the value of a key agrees with an address. Some keys have only a part of it.
+// fits reports whether a key's value matches an address. The keys "host" and "port" need to match
+// only their part of the address.
 func fits(address, key, text string) bool {
 	address = hostPort(address)
 	host, port, err := net.SplitHostPort(address)

@@ -12,23 +12,26 @@ import (
 const (
 	activeProfiles = "spring.profiles.active"
 	onProfile      = "spring.config.activate.on-profile"
-	onProfileOld   = "spring.profiles" // until Spring Boot 2.7; later releases do not start with it
+	onProfileOld   = "spring.profiles" // up to Spring Boot 2.7; later releases reject this key
 	onPlatform     = "spring.config.activate.on-cloud-platform"
 )
 
-// condition returns the profiles for which a document counts. Without any, it always does.
-func condition(d *properties.Document) []properties.Property {
+// profileCondition returns the profile expressions that activate a document. A document without
+// such expressions is always active.
+func profileCondition(d *properties.Document) []properties.Property {
 	return append(listIn(d, onProfile), listIn(d, onProfileOld)...)
 }
 
-// listIn leaves out what is empty, such as "profiles:" with only a comment below it.
+// listIn returns a document's values for a name. It skips empty values, such as "profiles:"
+// followed only by a comment.
 func listIn(d *properties.Document, name string) []properties.Property {
 	return slices.DeleteFunc(properties.LookUpList(name, d.Find), func(p properties.Property) bool { return p.Text == "" })
 }
 
-// soleProfile returns the condition of a document, if that is the name of one profile.
+// soleProfile returns the profile that activates a document, or "" if the condition is not a single
+// profile name.
 func (r *service) soleProfile(d *properties.Document) string {
-	words := r.spring.Words(condition(d))
+	words := r.sources.Words(profileCondition(d))
 	if len(words) != 1 || !words[0].Known() || strings.ContainsAny(words[0].Text, "()&|!") {
 		return ""
 	}
@@ -39,30 +42,33 @@ func (r *service) adviseProfiles() string {
 	return r.Advise("Profiles", "set FileOptions.Profiles") + " or set SPRING_PROFILES_ACTIVE"
 }
 
-// namedProfiles returns the included and the active profiles, and whether no file has the latter.
+// namedProfiles returns the values of spring.profiles.include and spring.profiles.active. outside
+// is true if the active profiles are set outside the files, for example in the environment.
 func (r *service) namedProfiles() (included, active []properties.Property, outside bool) {
-	all := r.spring.All()
+	all := r.sources.All()
 	for _, find := range all {
-		included = append(included, r.spring.Words(properties.LookUpList("spring.profiles.include", find))...)
+		included = append(included, r.sources.Words(properties.LookUpList("spring.profiles.include", find))...)
 	}
-	active = r.spring.Words(properties.LookUpList(activeProfiles, all...))
+	active = r.sources.Words(properties.LookUpList(activeProfiles, all...))
 	return included, active, len(active) > 0 && active[0].Line == 0
 }
 
-// leftOut reports whether the files choose the profiles, and not this one.
-func (r *service) leftOut(profile string) bool {
+// omittedByFiles reports whether a profile is inactive, and no source outside the files sets the
+// active profiles.
+func (r *service) omittedByFiles(profile string) bool {
 	included, active, outside := r.namedProfiles()
 	return !outside && !slices.Contains(properties.Texts(r.withGroups(slices.Concat(included, active))), profile)
 }
 
-// profiles returns the profiles that count, the last of which wins. The sources must have only the
-// documents without a condition. others are the profiles that have a document or a file.
+// profiles returns the active profiles, lowest precedence first. Call it before profile-specific
+// documents are added to the sources. own is the main file's profile, and others lists the profiles
+// that have a document or a file.
 func (r *service) profiles(own string, others []string) []properties.Property {
-	all := r.spring.All()
+	all := r.sources.All()
 	included, active, outside := r.namedProfiles()
 	named := slices.Concat(included, active)
 	if len(named) == 0 {
-		named = r.spring.Words(properties.LookUpList("spring.profiles.default", all...))
+		named = r.sources.Words(properties.LookUpList("spring.profiles.default", all...))
 	}
 	if len(named) == 0 {
 		if !slices.Contains(others, "default") {
@@ -71,7 +77,7 @@ func (r *service) profiles(own string, others []string) []properties.Property {
 		return []properties.Property{{Text: "default"}}
 	}
 	named = slices.DeleteFunc(r.withGroups(named), func(p properties.Property) bool {
-		if !p.Known() && len(others) > 0 { // else no profile changes anything
+		if !p.Known() && len(others) > 0 { // without profile-specific settings, an unknown profile does no harm
 			r.Refuse(p.Position, p.Unknown.What, r.adviseProfiles()+", or "+p.Unknown.WayOut)
 		}
 		return !p.Known()
@@ -96,20 +102,20 @@ func (r *service) warnOfNoActiveProfile(ignored []string) {
 	}
 }
 
-// membersOf returns the members of a group, or nothing if the profile is no group.
+// membersOf returns the members of a profile group, or nil if the profile is not a group.
 func (r *service) membersOf(profile string) []properties.Property {
-	return r.spring.Words(properties.LookUpList("spring.profiles.group."+profile, r.spring.All()...))
+	return r.sources.Words(properties.LookUpList("spring.profiles.group."+profile, r.sources.All()...))
 }
 
-// isOnlyAGroup reports whether a profile may be just a name for other profiles. Such a group often
-// has no file, so a file that was not copied can't be noticed. A group that is among its own
-// members, as in "dev: dev,api-docs", is meant as a profile too.
+// isOnlyAGroup reports whether a profile is only a name for other profiles, so that it needs no
+// file of its own. A group that contains itself, as in "dev: dev,api-docs", is also a real profile.
 func (r *service) isOnlyAGroup(profile string) bool {
 	members := properties.Texts(r.withGroups(r.membersOf(profile)))
 	return len(members) > 0 && !slices.Contains(members, profile)
 }
 
-// withGroups puts the members of a group after it, and each profile once.
+// withGroups expands profile groups: it inserts the members after each group, and removes
+// duplicates.
 func (r *service) withGroups(todo []properties.Property) []properties.Property {
 	var done []properties.Property
 	seen := map[string]bool{}
@@ -124,23 +130,24 @@ func (r *service) withGroups(todo []properties.Property) []properties.Property {
 	return done
 }
 
-// doubtGroups reports an active group where Spring Boot 2 reads its files as releases before 2.4.
+// doubtGroups adds a doubt for each active profile group if spring.config.use-legacy-processing is
+// set. Spring Boot 2 ignores groups in that mode.
 func (r *starter) doubtGroups() {
-	legacy := r.spring.Get("spring.config.use-legacy-processing")
+	legacy := r.sources.Get("spring.config.use-legacy-processing")
 	if r.boot >= boot30 || legacy.Text == "" || strings.EqualFold(legacy.Text, "false") {
 		return
 	}
 	for _, profile := range r.active {
-		if members := r.spring.ValueOf("spring.profiles.group." + profile); len(members) > 0 {
+		if members := r.sources.ValueOf("spring.profiles.group." + profile); len(members) > 0 {
 			r.Doubt(members[0].Position, "is ignored by Spring Boot 2, because of "+legacy.String(),
 				"remove the group, and name each profile that the service has")
 		}
 	}
 }
 
-// counts reports whether a document is for one of the profiles.
-func (r *service) counts(d *properties.Document, profiles []string) bool {
-	expressions := r.spring.Words(condition(d))
+// isActive reports whether a document is active with the given profiles.
+func (r *service) isActive(d *properties.Document, profiles []string) bool {
+	expressions := r.sources.Words(profileCondition(d))
 	for _, p := range expressions {
 		if !r.Sure(p.Position, p.Unknown) {
 			continue
@@ -173,7 +180,7 @@ func matchProfiles(text string, profiles []string) (matches, ok bool) {
 }
 
 type expression struct {
-	tokens   []string // those that are not read yet
+	tokens   []string // the tokens that are not parsed yet
 	profiles []string
 	wrong    bool
 }

@@ -7,24 +7,24 @@ import (
 	"github.com/redlatch/redlatch/config/internal/javafile"
 )
 
-// release is one of Spring Boot: 305 for 3.5. Zero means that it is not known.
+// release is a Spring Boot version, such as 305 for 3.5. Zero means unknown.
 type release int
 
 const (
-	boot24 release = 204 // the first that reads its files as this package does
-	boot30 release = 300 // has moved the keys to spring.data.redis
-	boot31 release = 301 // gives the URL to the starter
-	boot35 release = 305 // takes the database from the URL
-	boot40 release = 400 // its starters take the user from the URL
+	boot24 release = 204 // the oldest release whose loading rules this package follows
+	boot30 release = 300 // moves the keys to spring.data.redis
+	boot31 release = 301 // from here on, the starter uses the key "url"
+	boot35 release = 305 // from here on, the database comes from the URL
+	boot40 release = 400 // from here on, the username comes from the URL
 )
 
 var releaseForm = regexp.MustCompile(`^([2-9])\.(\d{1,2})(\.\w+)?$`)
 
-// releaseOf reads the option SpringBoot.
+// releaseOf parses FileOptions.SpringBoot.
 func releaseOf(text string, report *javafile.Report) release {
 	var r release
 	if m := releaseForm.FindStringSubmatch(text); m != nil {
-		major, _ := strconv.Atoi(m[1]) // digits
+		major, _ := strconv.Atoi(m[1]) // cannot fail, because the pattern matches only digits
 		minor, _ := strconv.Atoi(m[2])
 		r = release(100*major + minor)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
-// serverSwitches has the key that turns off the settings from a server, by the scheme of its
-// imports.
+// serverSwitches maps the import scheme of each kind of config server to the key that enables or
+// disables that server.
 var serverSwitches = map[string]string{
 	"nacos":        "spring.cloud.nacos.config.enabled",
 	"configserver": "spring.cloud.config.enabled",
@@ -22,15 +22,15 @@ var serverSwitches = map[string]string{
 	"apollo":       "apollo.bootstrap.enabled",
 }
 
-// serverImport is an import from a server.
+// serverImport is an import from a config server.
 type serverImport struct {
 	javafile.Position
 	in     *properties.Document
-	key    string // its switch
-	wasOff bool   // when the import was read; a profile can still turn it on
+	key    string // the key that enables or disables the server
+	wasOff bool   // the import was optional and disabled when read; a profile can still enable it
 }
 
-func (r *service) isOff(key string) bool { return isOff(r.spring, key) }
+func (r *service) isOff(key string) bool { return isOff(r.sources, key) }
 
 func isOff(in *properties.Sources, key string) bool {
 	p := in.Get(key)
@@ -44,7 +44,8 @@ func (r *service) adviseFetching(key string) string {
 		r.Advise("Fetched", "give the server's text in FileOptions.Fetched")
 }
 
-// checkServerImports refuses those that are neither turned off nor fetched.
+// checkServerImports adds a fault for each enabled import from a config server, unless the caller
+// has supplied FileOptions.Fetched.
 func (r *service) checkServerImports() {
 	for _, i := range r.servers {
 		if r.Fetched == "" && (!i.wasOff || !r.isOff(i.key)) {
@@ -53,8 +54,9 @@ func (r *service) checkServerImports() {
 	}
 }
 
-// checkConfigServers is about the servers that bootstrap files name. with has those files. Without
-// any, only Apollo's client fetches settings.
+// checkConfigServers adds a doubt for each config server that the service may contact without an
+// import. The sources in "with" include the bootstrap files. Only Apollo's client works without a
+// bootstrap file.
 func (r *service) checkConfigServers(with *properties.Sources, bootstrap bool) {
 	if r.Fetched != "" {
 		return
@@ -66,7 +68,7 @@ func (r *service) checkConfigServers(with *properties.Sources, bootstrap bool) {
 			continue
 		}
 		prefix := strings.TrimSuffix(key, "enabled")
-		if scheme != "configserver" { // the address is often given once for settings and discovery
+		if scheme != "configserver" { // configuration and service discovery often share one address key
 			prefix = strings.TrimSuffix(prefix, "config.")
 		}
 		candidates := append(slices.Clone(names), prefix+"uri", prefix+"server-addr", prefix+"config.server-addr", key)
@@ -83,25 +85,26 @@ func (r *service) checkConfigServers(with *properties.Sources, bootstrap bool) {
 	}
 }
 
-// addFetched puts the text of a config server over the files. Whether it wins over the environment,
-// and over the documents above its import, depends on how the service fetches it.
+// addFetched adds the config server's properties, which override the files. In Java, their
+// precedence depends on how the service fetches them. So addFetched adds a doubt if they conflict
+// with the environment, or with a document that overrides the importing document.
 func (r *service) addFetched() {
 	if r.Fetched == "" {
 		return
 	}
-	rivals := &properties.Sources{Above: r.spring.Above, Env: r.spring.Env}
+	rivals := &properties.Sources{Above: r.sources.Above, Env: r.sources.Env}
 	for _, i := range r.servers {
-		if above := r.spring.Files[slices.Index(r.spring.Files, i.in)+1:]; len(above) > len(rivals.Files) {
+		if above := r.sources.Files[slices.Index(r.sources.Files, i.in)+1:]; len(above) > len(rivals.Files) {
 			rivals.Files = above
 		}
 	}
 	docs := r.Parse(r.Fetched, "the fetched text", isFlatText(r.Fetched))
-	fetched := &properties.Sources{Files: filter(docs, func(d *properties.Document) bool { return r.counts(d, r.active) })}
-	r.spring.Files = slices.Concat(r.spring.Files, fetched.Files)
+	fetched := &properties.Sources{Files: filter(docs, func(d *properties.Document) bool { return r.isActive(d, r.active) })}
+	r.sources.Files = slices.Concat(r.sources.Files, fetched.Files)
 	for _, name := range fetched.Names() {
-		own := r.spring.Words(properties.LookUpList(name, fetched.All()...))
-		other := r.spring.Words(properties.LookUpList(name, rivals.All()...))
-		if decidesPlace(name) && len(other) > 0 && !slices.Equal(properties.Texts(own), properties.Texts(other)) {
+		own := r.sources.Words(properties.LookUpList(name, fetched.All()...))
+		other := r.sources.Words(properties.LookUpList(name, rivals.All()...))
+		if affectsLockIdentity(name) && len(other) > 0 && !slices.Equal(properties.Texts(own), properties.Texts(other)) {
 			r.Doubt(other[0].Position, "has another value in the fetched text, and either may win", "remove the one that loses in the Java service")
 		}
 	}
@@ -109,14 +112,15 @@ func (r *service) addFetched() {
 
 var firstKey = regexp.MustCompile(`(?m)^[ \t]*[^\s#!:=-][^\n:=]*([:=])`)
 
-// isFlatText reports whether the first key of a text has "=" after it.
+// isFlatText reports whether a text is in the .properties format: its first key is followed by "=".
 func isFlatText(text string) bool {
 	m := firstKey.FindStringSubmatch(text)
 	return len(m) > 1 && m[1] == "="
 }
 
-// decidesPlace reports whether a key may say where a lock is.
-func decidesPlace(name string) bool {
+// affectsLockIdentity reports whether a key may select the server, the database or the prefix of
+// lock names.
+func affectsLockIdentity(name string) bool {
 	_, own := stemOf(name)
 	return own || name == "redisson.key-prefix"
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
-// Spring Boot 3 has moved the settings of the servers. Each release ignores the other place.
+// Spring Boot 3 renamed the prefix of the Redis keys. Each release reads only its own prefix.
 const (
 	sinceBoot3  = "spring.data.redis."
 	beforeBoot3 = "spring.redis."
@@ -26,7 +26,7 @@ const (
 	sentinel = "sentinelServersConfig"
 )
 
-// serverKeys are the keys that say which servers are meant, and how to get in.
+// serverKeys are the keys for the servers' addresses, the database, the credentials and TLS.
 var serverKeys = []string{
 	"sentinel.nodes", "cluster.nodes", "url", "host", "port", "database", "sentinel.master", "username", "password",
 	"ssl.enabled", "ssl.bundle",
@@ -34,39 +34,39 @@ var serverKeys = []string{
 
 var serverDefaults = map[string]string{"host": "localhost", "port": "6379", "database": "0", "ssl.enabled": "false"}
 
-// serverWords returns the value of one of serverKeys.
-func (r *starter) serverWords(prefix, key string) []properties.Property {
-	words := r.spring.Words(properties.LookUpList(prefix+key, r.spring.All()...))
+// serverValues returns the value of one of serverKeys.
+func (r *starter) serverValues(prefix, key string) []properties.Property {
+	words := r.sources.Words(properties.LookUpList(prefix+key, r.sources.All()...))
 	if len(words) == 0 && key == "ssl.enabled" {
-		return r.serverWords(prefix, "ssl") // its name before Spring Boot 3.1
+		return r.serverValues(prefix, "ssl") // its name before Spring Boot 3.1
 	}
 	return words
 }
 
-// meaning returns the value of one of serverKeys, or its default.
-func meaning(key string, words []properties.Property) string {
+// valueOrDefault returns the value of one of serverKeys, or its default.
+func valueOrDefault(key string, words []properties.Property) string {
 	return cmp.Or(strings.Join(properties.Texts(words), ","), serverDefaults[key])
 }
 
-// usesVariable reports whether p is a variable that a placeholder in a key names. Services keep
-// names such as SPRING_REDIS_HOST in this way when they move to Spring Boot 3.
+// usesVariable reports whether p is an environment variable that a placeholder in key refers to.
+// Services use such placeholders to keep names like SPRING_REDIS_HOST with Spring Boot 3.
 func (r *starter) usesVariable(key string, p properties.Property) bool {
-	user, _ := properties.LookUp(key, r.spring.All()...)
+	user, _ := properties.LookUp(key, r.sources.All()...)
 	name, isVariable := strings.CutPrefix(p.Key, "$")
 	return isVariable && (strings.Contains(user.Text, "${"+name+":") || strings.Contains(user.Text, "${"+name+"}"))
 }
 
-// serversPrefix returns the place of the settings, or "" if there are none. If both places are
-// used, they must agree, unless the release is known.
+// serversPrefix returns the prefix that has the Redis settings, or "" if there are no settings. If
+// both prefixes are used and the Spring Boot release is unknown, their values must agree.
 func (r *starter) serversPrefix() string {
 	var newer, older, differs []properties.Property
 	for _, key := range serverKeys {
-		a, b := r.serverWords(sinceBoot3, key), r.serverWords(beforeBoot3, key)
+		a, b := r.serverValues(sinceBoot3, key), r.serverValues(beforeBoot3, key)
 		newer = append(newer, a...)
 		if len(b) == 0 || !r.usesVariable(sinceBoot3+key, b[0]) {
 			older = append(older, b...)
 		}
-		if meaning(key, a) != meaning(key, b) {
+		if valueOrDefault(key, a) != valueOrDefault(key, b) {
 			differs = slices.Concat(differs, b, a)
 		}
 	}
@@ -91,7 +91,7 @@ func (r *starter) serversPrefix() string {
 	return ""
 }
 
-// readSpringServers reads the settings that Spring has for any client of Redis.
+// readSpringServers reads Spring's standard Redis properties, such as spring.data.redis.host.
 func (r *starter) readSpringServers(prefix string) {
 	f := r.file
 	scheme := r.readSpringTLS(prefix)
@@ -103,7 +103,7 @@ func (r *starter) readSpringServers(prefix string) {
 	if len(nodes) == 0 {
 		f.Kind = single
 	}
-	if f.Kind != cluster { // there the starter ignores it
+	if f.Kind != cluster { // the starter ignores the database of a cluster
 		r.readSpringDatabase(r.setting(prefix + "database"))
 	}
 	var server properties.Property
@@ -133,14 +133,15 @@ func (r *starter) readSpringServers(prefix string) {
 		r.redisson.ReadAs("sentinelUsername", r.setting(prefix+"sentinel.username"))
 		r.redisson.ReadAs("sentinelPassword", r.setting(prefix+"sentinel.password"))
 	}
-	// The name is only a label. It often has the name of the host, or a random number.
-	if name, _ := properties.LookUp(prefix+"client-name", r.spring.All()...); r.spring.Resolved(name).Known() {
-		r.redisson.ReadAs("clientName", r.spring.Resolved(name))
+	// The client name is only a label, so skip it if it cannot be resolved. It often has a
+	// placeholder for the host name or a random number.
+	if name, _ := properties.LookUp(prefix+"client-name", r.sources.All()...); r.sources.Resolved(name).Known() {
+		r.redisson.ReadAs("clientName", r.sources.Resolved(name))
 	}
 	r.readSpringTime(r.setting(prefix+"timeout"), &f.Timeout)
 	r.readSpringTime(r.setting(prefix+"connect-timeout"), &f.ConnectTimeout)
 	if r.Failed() {
-		f.Kind = "" // a value that is missing would lead to further messages
+		f.Kind = "" // avoids follow-up errors about missing values
 	}
 }
 
@@ -161,7 +162,7 @@ func (r *starter) springHost(prefix string) properties.Property {
 	return host
 }
 
-// springNumber reads a whole number as Spring does: in a text, 010 is ten.
+// springNumber parses a non-negative integer as Spring converts a string: "010" is ten, not octal.
 func springNumber(text string) (int, bool) {
 	text, base := strings.TrimSpace(text), 10
 	if digits, hex := strings.CutPrefix(strings.ToLower(text), "0x"); hex {
@@ -251,14 +252,15 @@ func (r *starter) readSpringURL(prefix string, p properties.Property, scheme str
 		}
 	}
 	r.readSpringLogIn(user, password)
-	if user.Text != "" && r.boot.before(boot40) && r.spring.Get(prefix+"username").Text == "" {
+	if user.Text != "" && r.boot.before(boot40) && r.sources.Get(prefix+"username").Text == "" {
 		r.Refuse(p.Position, "has a user, which starters for Spring Boot 3 ignore", "set "+prefix+"username to it, or remove it from the URL")
 	}
 	r.checkBesideURL(prefix, u, user.Text, password.Text)
 	return properties.Property{Position: p.Position, Text: u.Host}
 }
 
-// checkDatabaseOfURL refuses a URL whose database not all releases take.
+// checkDatabaseOfURL handles the database in a URL, which Spring Boot uses only since 3.5. For an
+// older or unknown release, it adds a fault if the URL and the key "database" disagree.
 func (r *starter) checkDatabaseOfURL(prefix string, p properties.Property, u *url.URL) {
 	inURL, ok := springNumber(cmp.Or(strings.TrimPrefix(u.Path, "/"), "0"))
 	if inKey := r.file.Database.Value; !ok {
@@ -266,21 +268,22 @@ func (r *starter) checkDatabaseOfURL(prefix string, p properties.Property, u *ur
 	} else if r.boot >= boot35 && r.file.Kind != cluster {
 		r.file.Database = redissonyaml.Setting[int]{Position: p.Position, Value: inURL}
 	} else if inURL != inKey && r.file.Kind != cluster && (prefix == sinceBoot3 || inURL != 0) {
-		// Spring Boot 2 always takes the key. Only a number in the URL makes that doubtful.
+		// Spring Boot 2 always uses the key, so its URL conflicts only if it names a database.
 		r.Refuse(p.Position, "means database "+strconv.Itoa(inURL)+" in newer releases of Spring Boot, but older ones take "+
 			strconv.Itoa(inKey)+" from "+prefix+"database",
 			"with 3.5 or later, "+r.adviseRelease()+"; else write the one that the Java service uses both into the URL and into that key, or into "+javafile.EnvName(prefix+"database"))
 	}
 }
 
-// checkBesideURL is about the keys that a URL replaces. The starter for Spring Boot 2 ignores the
-// URL, and some for Spring Boot 3 ignore its user.
+// checkBesideURL reports host, port, username and password keys that contradict the URL. The
+// starter for Spring Boot 2 ignores the URL, and some starters for Spring Boot 3 ignore the URL's
+// user.
 func (r *starter) checkBesideURL(prefix string, u *url.URL, user, password string) {
 	for _, k := range []struct{ key, inURL string }{
 		{"host", u.Hostname()}, {"port", cmp.Or(u.Port(), "6379")}, {"username", user}, {"password", password},
 	} {
-		p, _ := properties.LookUp(prefix+k.key, r.spring.All()...)
-		switch p = r.spring.Resolved(p); {
+		p, _ := properties.LookUp(prefix+k.key, r.sources.All()...)
+		switch p = r.sources.Resolved(p); {
 		case p.Text == "", p.Text == k.inURL:
 		case prefix == beforeBoot3, k.key == "username":
 			r.Refuse(p.Position, "differs from "+prefix+"url, and releases of Redisson's starter differ in which one counts",
@@ -291,14 +294,14 @@ func (r *starter) checkBesideURL(prefix string, u *url.URL, user, password strin
 	}
 }
 
-// doubtURL is about a URL that means something else than the keys beside it. Starters before Spring
-// Boot 3.1 ignore it, and then the service's own code may follow it.
+// doubtURL adds a doubt if the URL differs from the separate keys, such as host and port. Before
+// Spring Boot 3.1 the starter ignores the URL, but the service's own code may use it.
 func (r *starter) doubtURL(prefix string) {
-	p := r.spring.Get(prefix + "url")
+	p := r.sources.Get(prefix + "url")
 	if p.Text == "" || r.boot >= boot31 || r.PropertyPrefix == onlyStarter && (r.boot != 0 || prefix == beforeBoot3) {
 		return
 	}
-	get := func(key string) string { return cmp.Or(r.spring.Get(prefix+key).Text, serverDefaults[key]) }
+	get := func(key string) string { return cmp.Or(r.sources.Get(prefix+key).Text, serverDefaults[key]) }
 	logIn := ""
 	if u, err := url.Parse(p.Text); err == nil && u.User != nil {
 		password, _ := u.User.Password()

@@ -10,53 +10,53 @@ import (
 	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
-// service has the properties that Spring gives to the code of a service.
+// service holds the property sources of a Spring Boot service, like Spring's Environment.
 type service struct {
 	properties.Files
-	spring *properties.Sources
+	sources *properties.Sources
 
 	folder   string // the root of the class path
 	root     *node
-	active   []string          // the profiles; nil until they are known
-	loaded   map[string]string // the way to each file that was read, by its whole path
+	active   []string          // the active profiles; nil until they are known
+	loaded   map[string]string // how each loaded file was reached (see accessOf), by absolute path
 	imported []string          // the profiles for which an import has a file
 	servers  []serverImport
 }
 
-// load fills the sources with the documents that count, in Spring's order.
+// load builds the property sources from the active documents, in Spring's order of precedence.
 func load(files properties.Files) *service {
 	r := &service{Files: files, loaded: map[string]string{}}
-	r.loadStart()
-	f, way := r.findFamily()
+	r.loadStartupSources()
+	f, access := r.findFileSet()
 	r.folder = filepath.Dir(r.Path)
 	if _, usual := properties.Application(r.Path); usual || len(f.folders) > 1 {
 		r.folder = properties.Folders(r.Path)[0]
 	}
-	r.root = &node{bound: true, counts: true, locations: []location{r.locationOf(f, way)}}
-	// Documents without a condition, and what they import, say which profiles are active.
-	r.follow(r.root, beforeProfiles)
+	r.root = &node{bound: true, isActive: true, locations: []location{r.locationOf(f, access)}}
+	// The documents without a profile condition, and their imports, decide which profiles are active.
+	r.processImports(r.root, beforeProfiles)
 	if _, usual := properties.Application(r.Path); !usual && len(r.root.imports[beforeProfiles]) == 1 && f.profile == "" {
-		f.profile = r.soleProfile(r.root.imports[beforeProfiles][0].Document) // a copy of application-<profile>.yml
+		f.profile = r.soleProfile(r.root.imports[beforeProfiles][0].Document) // the file may be a renamed application-<profile>.yml
 	}
-	// Who loads application-prod.yml means that profile. Placeholders must see it too, also those
-	// in the imports above.
-	if f.profile != "" && len(r.Profiles) == 0 && r.leftOut(f.profile) {
+	// A caller who loads application-prod.yml wants the profile prod. Start again with that profile
+	// active, because placeholders in the imports may depend on it.
+	if f.profile != "" && len(r.Profiles) == 0 && r.omittedByFiles(f.profile) {
 		*r.Report, files.Profiles = javafile.Report{}, []string{f.profile}
 		return load(files)
 	}
 	known := append(f.profiles(), r.imported...)
 	for _, n := range r.root.all() {
-		for _, expression := range properties.Texts(r.spring.Words(condition(n.Document))) {
+		for _, expression := range properties.Texts(r.sources.Words(profileCondition(n.Document))) {
 			known = append(known, profilesIn(expression)...)
 		}
 	}
 	known = slices.Compact(slices.Sorted(slices.Values(known)))
 	active := r.profiles(f.profile, known)
 	r.warnOfUnknownProfiles(active, known)
-	first := r.spring.Files
+	first := r.sources.Files
 	r.active = properties.Texts(active)
-	r.choose(r.root.all(), afterProfiles)
-	r.follow(r.root, afterProfiles)
+	r.activate(r.root.all(), afterProfiles)
+	r.processImports(r.root, afterProfiles)
 	inactive := slices.DeleteFunc(known, func(p string) bool { return slices.Contains(r.active, p) })
 	r.checkDocuments(first, inactive)
 	r.addFetched()
@@ -65,9 +65,9 @@ func load(files properties.Files) *service {
 	return r
 }
 
-// loadStart reads what the service gets at its start.
-func (r *service) loadStart() {
-	r.spring = r.Start()
+// loadStartupSources adds the property sources that are not files.
+func (r *service) loadStartupSources() {
+	r.sources = r.Start()
 	var above []*properties.Document
 	if len(r.Profiles) > 0 {
 		d := &properties.Document{}
@@ -78,28 +78,29 @@ func (r *service) loadStart() {
 		for _, parsed := range r.Parse(json, "$SPRING_APPLICATION_JSON", false) {
 			d := &properties.Document{}
 			for _, p := range parsed.Properties {
-				if !p.Null { // here it hides nothing
+				if !p.Null { // a null in this JSON does not override other sources
 					d.Add(p)
 				}
 			}
 			above = append(above, d)
 		}
 	}
-	r.spring.Above = append(above, r.spring.Above...)
+	r.sources.Above = append(above, r.sources.Above...)
 }
 
-// setting returns the property of a name. Its text is empty if there is none, or after a fault.
+// setting returns the resolved property for a name. Its Text is empty if the property is missing.
+// If the value cannot be determined, Text is empty too, and setting adds a fault.
 func (r *service) setting(name string) properties.Property {
-	p := r.spring.Get(name)
+	p := r.sources.Get(name)
 	if !r.Sure(p.Position, p.Unknown) {
 		p.Text = ""
 	}
 	return p
 }
 
-// settings is setting for a list.
+// settings is like setting, but returns the items of a list.
 func (r *service) settings(name string) []properties.Property {
-	return slices.DeleteFunc(r.spring.ValueOf(name), func(p properties.Property) bool { return !r.Sure(p.Position, p.Unknown) })
+	return slices.DeleteFunc(r.sources.ValueOf(name), func(p properties.Property) bool { return !r.Sure(p.Position, p.Unknown) })
 }
 
 func filter(docs []*properties.Document, keep func(*properties.Document) bool) []*properties.Document {
@@ -121,20 +122,21 @@ func (r *service) warnOfUnknownProfiles(active []properties.Property, known []st
 	}
 }
 
-// checkDocuments finds what depends on the release of Spring, or on where the service runs. first
-// has the documents that count without a profile, and inactive the profiles whose settings do not.
+// checkDocuments rejects settings whose effect depends on the Spring release or on the cloud
+// platform. first lists the documents that are active without a profile. inactive lists the
+// profiles that have settings but are not active.
 func (r *service) checkDocuments(first []*properties.Document, inactive []string) {
 	var old []properties.Property
-	for _, d := range r.spring.Files {
+	for _, d := range r.sources.Files {
 		if len(old) > 0 && slices.ContainsFunc(d.Properties, func(p properties.Property) bool { return p.File == old[0].File && aboutRedis(p) }) {
 			r.Refuse(old[0].Position, "is followed by another document about Redis, and releases of Spring differ in which one wins",
 				"write "+onProfile+" instead, or put the settings into one document")
 		}
-		if condition := listIn(d, onProfileOld); len(condition) > 0 && slices.ContainsFunc(d.Properties, aboutRedis) {
-			old = condition
+		if profileCondition := listIn(d, onProfileOld); len(profileCondition) > 0 && slices.ContainsFunc(d.Properties, aboutRedis) {
+			old = profileCondition
 		}
 		for _, name := range []string{activeProfiles, "spring.profiles.include"} {
-			list := r.spring.Words(properties.LookUpList(name, d.Find))
+			list := r.sources.Words(properties.LookUpList(name, d.Find))
 			if !slices.Contains(first, d) && slices.ContainsFunc(list, func(p properties.Property) bool { return slices.Contains(inactive, p.Text) }) {
 				r.Refuse(list[0].Position, "is in the settings of a profile, which Spring Boot refuses since 2.4",
 					"move it to the settings without a profile, as spring.profiles.group")

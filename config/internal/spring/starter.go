@@ -9,26 +9,26 @@ import (
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
-// The keys that have a redisson.yaml, or name one.
+// The "config" keys contain the text of a redisson.yaml, and the "file" keys contain its path.
 const (
 	starterConfig = "spring.redis.redisson.config"
 	starterFile   = "spring.redis.redisson.file"
-	// The starter does not know these. Services that have them read them by their own code.
+	// The starter ignores these two keys, but some services read them in their own code.
 	ownConfig = "spring.redisson.config"
 	ownFile   = "spring.redisson.file"
 )
 
-// starter reads the keys that Redisson's starter reads.
+// starter imitates Redisson's Spring Boot starter, which turns properties into a client's settings.
 type starter struct {
 	*service
 	redisson *redissonyaml.Reader
-	file     *redissonyaml.File // the Redisson reader's file
+	file     *redissonyaml.File // the result; points to redisson.File
 	boot     release
-	read     []string // the beginnings of the keys that were read
+	read     []string // the prefixes of the keys that were read
 }
 
-// Read reads what the Spring Boot starter of Redisson reads: a redisson.yaml in a key or in a
-// file, or else the settings that Spring has for any client of Redis.
+// Read reads the same settings as Redisson's Spring Boot starter. It prefers a redisson.yaml,
+// embedded or in a file, and falls back to Spring's standard Redis properties.
 func Read(text string, into *redissonyaml.Reader) {
 	r := starter{
 		service:  load(properties.Files{Options: into.Options, Report: into.Report, Text: text}),
@@ -60,7 +60,7 @@ func (r *starter) readWithoutRedisson() {
 	prefix := r.serversPrefix()
 	if prefix != "" {
 		r.readSpringServers(prefix)
-		if r.boot != 0 { // code that is older than the release may still read the other keys
+		if r.boot != 0 { // the service's own code may still read the other release's prefix
 			r.read = []string{starterConfig, starterFile, prefix}
 		}
 		if r.PropertyPrefix == "" {
@@ -72,9 +72,9 @@ func (r *starter) readWithoutRedisson() {
 	if r.Failed() || r.readRedissonOf(ownConfig, ownFile) {
 		return
 	}
-	for _, d := range slices.Backward(r.spring.Files) {
+	for _, d := range slices.Backward(r.sources.Files) {
 		if config, found := d.Mappings[ownConfig]; found {
-			r.redisson.ReadMapping(d.Tree, config, r.spring)
+			r.redisson.ReadMapping(d.Tree, config, r.sources)
 			return
 		}
 	}
@@ -97,7 +97,7 @@ func (r *starter) readWithoutRedisson() {
 
 // firstKey returns a property of the files whose name has the prefix.
 func (r *starter) firstKey(prefix string) (properties.Property, bool) {
-	for _, d := range r.spring.Files {
+	for _, d := range r.sources.Files {
 		for _, p := range d.Properties {
 			if strings.HasPrefix(javafile.PlainName(p.Key), prefix) {
 				return p, true
@@ -107,18 +107,18 @@ func (r *starter) firstKey(prefix string) (properties.Property, bool) {
 	return properties.Property{}, false
 }
 
-// readRedissonOf reads the redisson.yaml that one key has or another names. It returns false if
-// both are empty.
+// readRedissonOf reads the redisson.yaml that is embedded in configKey, or else the file that
+// fileKey names. It returns false if both keys are empty.
 func (r *starter) readRedissonOf(configKey, fileKey string) bool {
-	config, _ := properties.LookUp(configKey, r.spring.All()...)
-	config, missing := r.spring.ResolveAll(config)
+	config, _ := properties.LookUp(configKey, r.sources.All()...)
+	config, missing := r.sources.ResolveAll(config)
 	scheme := schemeOf(config.Text)
 	switch {
 	case !r.Sure(config.Position, config.Unknown):
-	case scheme == "classpath", scheme == "file": // so it was before Redisson 3.14
+	case scheme == "classpath", scheme == "file": // before Redisson 3.14, this key named a file
 		r.readRedissonFile(r.setting(configKey))
 	case len(missing) == 1 && config.Text == "${"+missing[0]+"}":
-		r.setting(configKey) // reports it
+		r.setting(configKey) // reports the unresolved placeholder
 	case strings.TrimSpace(config.Text) != "":
 		r.redisson.ReadEmbedded(config, missing)
 	default:
@@ -131,7 +131,8 @@ func (r *starter) readRedissonOf(configKey, fileKey string) bool {
 	return true
 }
 
-// readRedissonFile reads a file that Spring does not look into: it has Redisson's variables.
+// readRedissonFile reads a separate redisson.yaml. Such a file uses Redisson's variables, not
+// Spring's placeholders.
 func (r *starter) readRedissonFile(p properties.Property) {
 	if p.Text == "" {
 		return
@@ -141,19 +142,20 @@ func (r *starter) readRedissonFile(p properties.Property) {
 	}
 }
 
-// readKeyPrefix reads a key that neither Spring nor Redisson knows. Project templates such as RuoYi
-// make a mapper of it, each in its own way, and that replaces the mapper of the file.
+// readKeyPrefix reads redisson.key-prefix, which neither Spring nor Redisson defines. Project
+// templates such as RuoYi build their own name mapper from this key, and that mapper overrides the
+// configured one.
 func (r *starter) readKeyPrefix() {
-	if p := r.spring.Get("redisson.key-prefix"); strings.TrimSpace(p.Text) != "" || !p.Known() {
+	if p := r.sources.Get("redisson.key-prefix"); strings.TrimSpace(p.Text) != "" || !p.Known() {
 		r.redisson.UnknownMapper(p.Position, "is "+javafile.Quote(p.Text)+", so Java code probably puts "+javafile.Quote(p.Text+":")+" before each name")
 	}
 }
 
-// warnOfLock4jPrefix reports a prefix other than lock4j's default. It is no name mapper, because
-// only @Lock4j applies it, so Go code must put it into those names. It is no doubt either: Go can't
-// see whether the code does, so Strict would refuse right programs, and leave them no way out.
+// warnOfLock4jPrefix warns if lock4j has a custom prefix. Only @Lock4j uses the prefix, so it
+// cannot become a name mapper, and the Go program must add it to those names. This stays a warning
+// with Strict, because a correct program could not avoid the error.
 func (r *starter) warnOfLock4jPrefix() {
-	switch p := r.spring.Get("lock4j.lock-key-prefix"); {
+	switch p := r.sources.Get("lock4j.lock-key-prefix"); {
 	case !p.Known():
 		r.Warn(p.Position, "replaces \"lock4j\" at the start of each name that @Lock4j locks, but "+p.Unknown.What+"; "+p.Unknown.WayOut)
 	case strings.TrimSpace(p.Text) != "" && p.Text != "lock4j":

@@ -19,14 +19,14 @@ import (
 // Value is the value of one key, or one item of a list.
 type Value struct {
 	javafile.Position
-	Name     string   // the key without the section before it
+	Name     string   // the last part of the key, without its parents
 	node     ast.Node // nil or a null if there is no value
 	Class    string   // the Java class or other tag before the value
 	InBraces bool     // the key is in a mapping written as {a: b}
-	Final    bool     // it is resolved, so it has no variables
+	Final    bool     // the value's placeholders are already resolved
 
-	// These are for values from another format.
-	Unknown javafile.Unknown // counts only if the value is needed
+	// These fields are set only for values that were converted from properties.
+	Unknown javafile.Unknown // becomes a fault only if the value is needed
 	below   []Value          // the entries or items
 }
 
@@ -50,21 +50,21 @@ func (v Value) ClassName() string { return v.Class[strings.LastIndex(v.Class, ".
 
 // Tree is the parsed YAML.
 type Tree struct {
-	Path  string          // of the file, if it is not the one that was loaded
-	Built bool            // the text is from a file that Maven may fill in
+	Path  string          // the file's path; empty for the main file
+	Built bool            // the text may contain Maven placeholders such as @name@
 	Unset map[string]bool // variables that the text uses and that are not set, for messages
 
 	anchors map[string]ast.Node
 	merges  int // how many mappings were merged into others
 }
 
-// javaClass is the form of a tag that is safe to show.
+// javaClass matches a Java class name. Only such tags are safe to show in messages.
 var javaClass = regexp.MustCompile(`^[\w.$]{1,200}$`)
 
 // IsClass reports whether a text has the form of the name of a Java class.
 func IsClass(text string) bool { return javaClass.MatchString(text) }
 
-// Text returns a value without variables that is from another format.
+// Text returns a scalar Value for a string whose placeholders are already resolved.
 func Text(at javafile.Position, text string) Value {
 	return Value{Position: at, node: ast.String(token.String(text, text, &token.Position{})), Final: true}
 }
@@ -94,7 +94,7 @@ func (v Value) IsPlain() bool {
 	return kind != token.SingleQuoteType && kind != token.DoubleQuoteType
 }
 
-// Parse returns the one document of a text.
+// Parse parses a text that has at most one YAML document, and returns the root.
 func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
 	switch {
 	case len(strings.TrimLeft(text, "\n")) > javafile.MaxSize:
@@ -135,7 +135,8 @@ func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
 // maxNesting protects the parser: ten thousand open brackets keep it busy for seconds.
 const maxNesting = 100
 
-// nesting returns the depth of brackets and braces. It also counts those in quotes and comments.
+// nesting returns the greatest depth of brackets and braces, including those in quotes and
+// comments.
 func nesting(text string) int {
 	depth, deepest := 0, 0
 	for _, b := range []byte(text) {
@@ -158,15 +159,15 @@ func (t *Tree) Overrun() *javafile.Fault {
 	return javafile.FileFault("merges too many mappings", fmt.Sprintf(`use "<<" for at most %d`, maxMerges))
 }
 
-// syntaxFault names the place where the text is no YAML. It does not return the parser's own error,
-// because that quotes the text around the place, which may be a password.
+// syntaxFault returns a fault with the position of a syntax error. It does not use the parser's
+// full error, which quotes the surrounding text and so could show a password.
 func (t *Tree) syntaxFault(err error) *javafile.Fault {
 	what := "can't be read"
 	if at, ok := err.(yaml.Error); ok { //nolint:errorlint // the parser never wraps it
 		if t := at.GetToken(); t != nil && t.Position != nil {
 			what = fmt.Sprintf("can't be read at line %d, column %d", t.Position.Line, t.Position.Column)
 		}
-		// The messages are fixed words, except those that quote something.
+		// A message without quotes contains no text from the file, so it is safe to show.
 		if message := at.GetMessage(); !strings.ContainsAny(message, "\"\n") {
 			what += " (" + message + ")"
 		}
@@ -219,12 +220,11 @@ func classOf(n *ast.TagNode) string {
 	return name
 }
 
-// maxMerges stops at mappings that merge others many times, which do the same in turn. A few lines
-// can stand for millions.
+// maxMerges limits nested "<<" merges, with which a few lines can expand to millions of entries.
 const maxMerges = 1000
 
-// Entries returns the entries of a mapping in the order of the file, after those that are merged
-// into it with "<<". It returns nothing for other values.
+// Entries returns the entries of a mapping: first the entries merged with "<<", then the mapping's
+// own entries in file order. It returns nil if v is not a mapping.
 func (t *Tree) Entries(v Value) []Value { return t.entriesBelow(v, 0) }
 
 func (t *Tree) entriesBelow(v Value, depth int) []Value {
@@ -247,8 +247,8 @@ func (t *Tree) entriesBelow(v Value, depth int) []Value {
 			continue
 		}
 		entry := t.entry(v, pair)
-		// If a tag has no value, the parser gives it all the lines below as its value. Lines that
-		// are not indented deeper than the key belong beside it.
+		// After a tag without a value, the parser wrongly treats the following lines as the value.
+		// Lines that are not indented deeper than the key are really the key's siblings.
 		below := firstKey(entry.node)
 		if entry.Class != "" && below != nil && below.Position.Column <= column(pair.Key()) {
 			beside := Value{Position: javafile.Position{Key: v.Key}, node: entry.node}
@@ -261,7 +261,8 @@ func (t *Tree) entriesBelow(v Value, depth int) []Value {
 	return overlay(merged, own)
 }
 
-// mergedEntries returns the entries of a mapping, or of a list of them, where the first one wins.
+// mergedEntries returns the entries that a "<<" key merges in. In a list of mappings, an earlier
+// mapping overrides a later one.
 func (t *Tree) mergedEntries(from Value, depth int) []Value {
 	list, isList := t.Items(from)
 	if !isList {
@@ -277,7 +278,8 @@ func (t *Tree) mergedEntries(from Value, depth int) []Value {
 	return all
 }
 
-// overlay returns the entries of below that above does not have, and then those of above.
+// overlay merges two lists of entries. An entry in above replaces the entry with the same name in
+// below.
 func overlay(below, above []Value) []Value {
 	return append(slices.DeleteFunc(below, func(b Value) bool {
 		return slices.ContainsFunc(above, func(a Value) bool { return a.Name == b.Name })
@@ -369,12 +371,13 @@ func (v Value) Scalar() (string, bool) {
 
 var (
 	tabIndent = regexp.MustCompile(`(?m)^ *\t[ \t]*[^\s#]`)
-	// mavenFirst is a value of Maven without quotes. That is no YAML until Maven has replaced it.
+	// mavenFirst matches an unquoted value that starts with a Maven placeholder. That is invalid
+	// YAML, because a value cannot start with "@".
 	mavenFirst = regexp.MustCompile(`([:,-][ \t]+|\[)@([\w.-]+@)`)
 )
 
-// tabFault names the first line that is indented with a tab, if there is one. The parser's own
-// message for it is often about another line.
+// tabFault returns a fault for the first line that is indented with a tab, or nil. The parser's own
+// error often names the wrong line.
 func tabFault(text string) *javafile.Fault {
 	at := tabIndent.FindStringIndex(text)
 	if at == nil {
@@ -384,5 +387,5 @@ func tabFault(text string) *javafile.Fault {
 		"indent with spaces, because YAML allows no tabs there")
 }
 
-// mavenMark stands for the first "@" of mavenFirst while the YAML is parsed.
+// mavenMark replaces the first "@" of a Maven placeholder during parsing, to make the YAML valid.
 const mavenMark = "\ue000"
