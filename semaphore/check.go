@@ -12,9 +12,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// checkOn reads the leases of the batches of one master. After a failover or a restart the server
-// may lack a permit, or have a shorter lease for it than the client has asked for.
-func (w *watchdog) checkOn(batches []*batch) {
+// checkBatches reads the leases of the batches of one master. After a failover or a restart the
+// server may lack a permit, or have a shorter lease for it than the client has asked for.
+func (w *watchdog) checkBatches(batches []*batch) {
 	s := w.session
 	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
 		sent, calls := s.Now(), make([]lua.Call[[]time.Duration], len(some))
@@ -23,9 +23,9 @@ func (w *watchdog) checkOn(batches []*batch) {
 		}
 		for i, result := range session.All(s, calls) {
 			if topology.Unsettled(result.Err) { // the hash slot moves, and the next master may be slow
-				s.Go(func() { w.checked(some[i], sent, w.checkApart(some[i])) })
+				s.Go(func() { w.applyCheck(some[i], sent, w.checkApart(some[i])) })
 			} else {
-				w.checked(some[i], sent, result)
+				w.applyCheck(some[i], sent, result)
 			}
 		}
 	}
@@ -39,14 +39,14 @@ func (w *watchdog) checkApart(b *batch) (result lua.Result[[]time.Duration]) {
 	return result
 }
 
-// checked applies the reply to the check of one batch.
-func (w *watchdog) checked(b *batch, sent clock.Instant, result lua.Result[[]time.Duration]) {
+// applyCheck applies the reply to the check of one batch.
+func (w *watchdog) applyCheck(b *batch, sent clock.Instant, result lua.Result[[]time.Duration]) {
 	s := w.session
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	now, failure := s.Now(), fault.Describe(result.Err)
 	for i, h := range b.holds {
-		h.renewal.sending = false
+		h.endRenewalLocked()
 		switch {
 		case h.errLocked(now) != nil:
 		case failure != nil:
@@ -64,6 +64,6 @@ func (w *watchdog) checked(b *batch, sent clock.Instant, result lua.Result[[]tim
 // limitLocked keeps a hold's validity within the lease that the server had left at the time sent.
 func (w *watchdog) limitLocked(h *hold, sent clock.Instant, left time.Duration) {
 	h.validUntil = min(h.validUntil, sent.Add(h.semaphore.trust(left)))
-	h.renewal.check = h.renewal.due != clock.Never // the master has changed again during the check
+	h.renewal.needsCheck = h.renewal.due != clock.Never // the master has changed again during the check
 	w.renewByLocked(h, sent.Add(lifetime.RenewAfter(&w.session.Config, left, h.validUntil.Sub(sent))))
 }

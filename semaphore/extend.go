@@ -17,18 +17,17 @@ func (h *hold) Extend(ctx context.Context, lease time.Duration) error {
 	return h.extend(ctx, lease, false)
 }
 
-// extend sets the lease, which can make it shorter. Until the request is answered or blocked, the
-// hold is trusted only for the shorter of the two leases, also after a renewal: the request could
-// still run after that. With detach the hold ends before another request can begin.
+// extend sets the lease, and can shorten it; [renewal] explains the race with the watchdog. With
+// detach, the hold ends before another request can begin.
 func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) error {
 	if err := h.semaphore.checkLease(lease); err != nil {
 		return err
 	}
-	sent, err := h.beginChange(ctx, lease)
+	sent, err := h.beginExtend(ctx, lease)
 	if err != nil {
 		return err
 	}
-	change := counter.Change{Call: h.semaphore.setLease(lua.Move{From: h.ids, To: h.ids, Lease: lease}, h.noted), Settled: h.endChange}
+	change := counter.Change{Call: h.semaphore.setLease(lua.Move{From: h.ids, To: h.ids, Lease: lease}, h.noted), Settled: h.endExtend}
 	answer, err := h.semaphore.counter().Apply(ctx, change, func() error {
 		h.session().Mu.Lock()
 		defer h.session().Mu.Unlock()
@@ -52,25 +51,26 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 	return h.Why
 }
 
-var errChanging = errors.New("an earlier request for the same hold is still waiting for the server's answer")
+var errExtendPending = errors.New("an earlier request for the same hold is still waiting for the server's answer")
 
-// beginChange waits until no other request can set the lease, and returns the time after that.
-func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.Instant, err error) {
+// beginExtend waits until no other Extend is pending, marks this Extend as pending, and returns the
+// current time.
+func (h *hold) beginExtend(ctx context.Context, lease time.Duration) (now clock.Instant, err error) {
 	s := h.session()
 	if ctx.Err() != nil {
 		return 0, cmp.Or(h.Err(), h.session().ContextErr(ctx))
 	}
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	for h.changing != nil && h.Why == nil && err == nil {
-		earlier := h.changing
+	for h.extendDone != nil && h.Why == nil && err == nil {
+		earlier := h.extendDone
 		s.Mu.Without(func() {
 			select {
 			case <-earlier:
 			case <-ctx.Done():
 				err = h.session().ContextErr(ctx)
 			case <-time.After(s.Timeouts.Grant):
-				err = fault.Describe(fault.OfRequest(errChanging))
+				err = fault.Describe(fault.OfRequest(errExtendPending))
 			}
 		})
 	}
@@ -78,8 +78,8 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.
 	if err = cmp.Or(h.errLocked(now), err); err != nil {
 		return 0, err
 	}
-	h.changing, h.askedUntil = make(chan struct{}), max(h.askedUntil, now.Add(lease))
-	h.changeTo, h.renewal.most = lease, min(h.renewal.most, lease)
+	h.extendDone, h.askedUntil = make(chan struct{}), max(h.askedUntil, now.Add(lease))
+	h.extendLease, h.renewal.shortestExtend = lease, min(h.renewal.shortestExtend, lease)
 	if end := now.Add(h.semaphore.trust(lease)); end < h.validUntil {
 		h.validUntil = end
 		h.semaphore.holds.renewByLocked(h, now.Add(lifetime.RenewAfter(&s.Config, lease, end.Sub(now))))
@@ -87,9 +87,9 @@ func (h *hold) beginChange(ctx context.Context, lease time.Duration) (now clock.
 	return now, nil
 }
 
-func (h *hold) endChange() {
+func (h *hold) endExtend() {
 	h.session().Mu.Lock()
 	defer h.session().Mu.Unlock()
-	close(h.changing)
-	h.changing = nil
+	close(h.extendDone)
+	h.extendDone = nil
 }

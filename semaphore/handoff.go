@@ -23,7 +23,7 @@ func (h *hold) handOffLocked(now clock.Instant) bool {
 	switch {
 	case !lifetime.TurnGoesOn(cfg, now.Sub(h.turn.began), h.turn.handOffs):
 		return false
-	case !h.usual(), h.askedUntil != 0, h.changing != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.validUntil.Sub(now)):
+	case !h.usual(), h.askedUntil != 0, h.extendDone != nil, h.shownIDs != "", !lifetime.EnoughToPass(cfg, h.validUntil.Sub(now)):
 		return false
 	}
 	return h.semaphore.counter().HandOffLocked(h.permits(), func(waiter counter.Taker) bool {

@@ -33,17 +33,17 @@ type hold struct {
 
 	// Guarded by the session's mutex, once the hold is live. Times are those of the session.
 
-	noted      bool // Redis may have a note of the hold
-	unlocked   bool // Unlock was called, or the hold was detached
-	turn       turn
-	shownIDs   string // the result of IDs, once that was called; after a hand-off, unused ids
-	validUntil clock.Instant
-	askedUntil clock.Instant // the latest end that an extension has asked for, granted or not
-	renewal    renewal
-	place      schedule.Place[*hold]
-	changing   chan struct{}            // closed when a request that sets the lease can't run any more; nil: there is none
-	changeTo   time.Duration            // the lease of that request
-	retry      *counter.BackgroundRetry // repeats an unconfirmed release; the next Unlock waits for it
+	noted       bool // Redis may have a note of the hold
+	unlocked    bool // Unlock was called, or the hold was detached
+	turn        turn
+	shownIDs    string // the result of IDs, once that was called; after a hand-off, unused ids
+	validUntil  clock.Instant
+	askedUntil  clock.Instant // the latest end that an extension has asked for, granted or not
+	renewal     renewal
+	place       schedule.Place[*hold]
+	extendDone  chan struct{}            // closed when the pending Extend can no longer run; nil if none is pending
+	extendLease time.Duration            // the lease of the pending Extend
+	retry       *counter.BackgroundRetry // repeats an unconfirmed release; the next Unlock waits for it
 }
 
 var (

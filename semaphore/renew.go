@@ -16,71 +16,70 @@ import (
 // permitsAtOnce bounds one script and one pipeline, so that other requests do not wait for long.
 const permitsAtOnce = lua.MaxPermits
 
-// batch is what one script renews.
+// batch is a group of holds that one script renews or checks.
 type batch struct {
-	target
+	batchKey
 	holds   []*hold
 	permits int
 }
 
-// target is what the holds of a batch have in common.
-type target struct {
-	keys   lua.CounterKeys
-	lease  time.Duration // 0: the holds are checked, and not renewed
-	beside time.Duration // see renewal
+// batchKey has the values that all holds of a batch share.
+type batchKey struct {
+	keys          lua.CounterKeys
+	state         renewalState  // renewing or checking
+	lease         time.Duration // 0 while checking
+	extendAtStart time.Duration // see renewal
 }
 
-// lag is by how much the server's clock may be behind the client's; negative: by any time.
-//
-// An Extend that is under way can run after the renewal, and set the lease anew. The client's time
-// in that request is old by then, so the lease begins by the server's clock alone. If the server is
-// 2 s behind, a JVM with the client's clock ends the permit 2 s early.
-func (t target) lag() time.Duration {
-	if t.beside == clock.Forever {
+// maxClockLag returns how far the server's clock may be behind the client's. A negative result
+// means no limit. See rule 5 at [renewal].
+func (k batchKey) maxClockLag() time.Duration {
+	if k.extendAtStart == clock.Forever {
 		return -1
 	}
-	return t.beside / 10
+	return k.extendAtStart / 10
 }
 
-// trustLocked is for how long a hold can trust the renewal. Nobody knows whether the renewal or a
-// change of the lease runs last.
-func (t target) trustLocked(h *hold) time.Duration {
-	trust := h.semaphore.trust(t.lease)
-	if most := h.renewal.most; most != clock.Forever {
-		trust = min(trust, h.semaphore.trust(most)-max(t.lag(), 0))
+// trustLocked returns how long a confirmed renewal keeps a hold valid. See rules 4 and 5 at
+// [renewal].
+func (k batchKey) trustLocked(h *hold) time.Duration {
+	trust := h.semaphore.trust(k.lease)
+	if shortestExtend := h.renewal.shortestExtend; shortestExtend != clock.Forever {
+		trust = min(trust, h.semaphore.trust(shortestExtend)-max(k.maxClockLag(), 0))
 	}
 	return trust
 }
 
-// renewAll renews or checks holds in the background. Each lane has a goroutine of its own.
+// renewAll renews or checks holds in the background. A lane has either the renewals or the checks
+// for one master, and runs on its own goroutine.
 func (w *watchdog) renewAll(due []*hold) {
 	s := w.session
 	type laneKey struct {
 		master *topology.Node
-		checks bool
+		state  renewalState
 	}
-	filling, lanes := make(map[target]*batch), make(map[laneKey][]*batch)
+	filling, lanes := make(map[batchKey]*batch), make(map[laneKey][]*batch)
 	for _, h := range due {
-		to := target{keys: h.semaphore.counter().Keys, lease: h.renewal.lease, beside: h.renewal.beside}
-		b := filling[to]
+		key := batchKey{keys: h.semaphore.counter().Keys, state: h.renewal.state, lease: h.renewal.lease, extendAtStart: h.renewal.extendAtStart}
+		b := filling[key]
 		if b == nil || b.permits+h.permits() > permitsAtOnce {
-			lane := laneKey{s.Servers.Master(to.keys.Counter), to.lease == 0}
-			b = &batch{target: to}
-			filling[to], lanes[lane] = b, append(lanes[lane], b)
+			lane := laneKey{s.Servers.Master(key.keys.Counter), key.state}
+			b = &batch{batchKey: key}
+			filling[key], lanes[lane] = b, append(lanes[lane], b)
 		}
 		b.holds, b.permits = append(b.holds, h), b.permits+h.permits()
 	}
 	for _, batches := range lanes {
-		if batches[0].lease == 0 {
-			s.Go(func() { w.checkOn(batches) })
+		if batches[0].state == checking {
+			s.Go(func() { w.checkBatches(batches) })
 		} else {
-			s.Go(func() { w.renewOn(batches) })
+			s.Go(func() { w.renewBatches(batches) })
 		}
 	}
 }
 
-// renewOn sends the batches of one lane, one pipeline after the other.
-func (w *watchdog) renewOn(batches []*batch) {
+// renewBatches sends the batches of one lane, one pipeline after the other.
+func (w *watchdog) renewBatches(batches []*batch) {
 	var moving sync.WaitGroup
 	defer moving.Wait()
 	lane, validity := w.session.NewRenewals(), w.leastValidity(batches)
@@ -91,14 +90,14 @@ func (w *watchdog) renewOn(batches []*batch) {
 			result := &results[i]
 			if topology.Unsettled(result.Err) { // its slot moves, and the next master may be slow
 				moving.Go(func() {
-					w.renewed(some[i], sent, w.renewApart(some[i]))
+					w.applyRenewal(some[i], sent, w.renewApart(some[i]))
 					for _, call := range w.noteRenewals(some[i:i+1], true) {
 						_, _ = w.session.RenewOne(call)
 					}
 				})
 				continue
 			}
-			lane.Then(result, some[i].permits, func() { w.renewed(some[i], sent, *result) })
+			lane.Then(result, some[i].permits, func() { w.applyRenewal(some[i], sent, *result) })
 		}
 	}
 	lane.Confirm(validity)
@@ -126,7 +125,7 @@ func (w *watchdog) renewApart(b *batch) lua.Result[[]bool] {
 	if held, err := session.Renewed(lua.Result[[]bool]{Value: there, Err: err}, 0); !held {
 		return lua.Result[[]bool]{Value: slices.Repeat([]bool{err != nil}, len(b.holds)), Err: err}
 	}
-	held, err := s.RenewOne(lua.PermitsRenewWithin(permits, b.ids(), b.lease, s.Wall(), b.lag()))
+	held, err := s.RenewOne(lua.PermitsRenewWithin(permits, b.ids(), b.lease, s.Wall(), b.maxClockLag()))
 	return lua.Result[[]bool]{Value: held, Err: err}
 }
 
@@ -138,34 +137,34 @@ func (b *batch) ids() []string {
 	return ids
 }
 
-// calls makes the scripts. A hold that has ended since is left out: it may be a ticket's now. One
-// whose lease is being changed since begins its renewal anew.
+// calls builds a script call for each batch. It drops the holds that have ended, because their
+// permits may now belong to a ticket. It also applies rule 3 at [renewal].
 func (w *watchdog) calls(batches []*batch) (now clock.Instant, calls []lua.Call[[]bool]) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now, wall := w.session.Now(), w.session.Wall()
 	for _, b := range batches {
 		b.holds = slices.DeleteFunc(b.holds, func(h *hold) bool {
-			if h.Why == nil && h.renewal.most < b.beside {
-				h.renewal.sending = false
+			if h.Why == nil && h.renewal.shortestExtend < b.extendAtStart {
+				h.endRenewalLocked()
 				w.renewByLocked(h, now)
 				return true
 			}
 			return h.Why != nil
 		})
-		calls = append(calls, lua.PermitsRenewWithin(b.keys, b.ids(), b.lease, wall, b.lag()))
+		calls = append(calls, lua.PermitsRenewWithin(b.keys, b.ids(), b.lease, wall, b.maxClockLag()))
 	}
 	return now, calls
 }
 
-// renewed applies the answer to one batch.
-func (w *watchdog) renewed(b *batch, sent clock.Instant, result lua.Result[[]bool]) {
+// applyRenewal applies the reply to the renewal of one batch.
+func (w *watchdog) applyRenewal(b *batch, sent clock.Instant, result lua.Result[[]bool]) {
 	s := w.session
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	now, failure := s.Now(), fault.Describe(result.Err)
 	for i, h := range b.holds {
-		h.renewal.sending = false
+		h.endRenewalLocked()
 		held, err := session.Renewed(result, i)
 		switch {
 		case h.errLocked(now) != nil: // an answer that comes too late changes nothing

@@ -19,17 +19,49 @@ type watchdog struct {
 	started bool // the loop's goroutine starts with the first hold
 }
 
-// renewal is the state of a hold's next renewal or check, or of the request in flight.
+// renewalState says which request the watchdog has started for a hold. beginRenewalLocked leaves
+// idle, and endRenewalLocked returns to it, so a hold has one such request at a time.
+type renewalState uint8
+
+const (
+	idle     renewalState = iota // the hold waits until renewal.due
+	renewing                     // a request that lengthens the lease is queued or in flight
+	checking                     // a request that only reads the lease is queued or in flight
+)
+
+// renewal is the watchdog's state for one hold.
+//
+// # The race with Extend
+//
+// A renewal only lengthens the lease, but Extend (and Detach) can also shorten it. An Extend is
+// pending until its request is answered or can no longer run. Renewals go on meanwhile, and the
+// client cannot know which request the server runs last. For example, a renewal sets 30 s, and then
+// a delayed Extend sets 5 s. These rules keep the hold's validity within the server's lease:
+//
+//  1. Extend lowers the validity to its own lease before it sends the request (beginExtend).
+//  2. A renewal asks for no more than the lease of a pending Extend (beginRenewalLocked). The hold
+//     could not rely on more, and the renewal would lengthen the lease of a ticket from Detach.
+//  3. A queued renewal starts again if a shorter Extend has begun in the meantime (calls).
+//  4. A confirmed renewal counts for no more than the shortest Extend that overlapped it
+//     (trustLocked).
+//  5. A delayed Extend carries an old client time, so its lease starts by the server's clock alone.
+//     If that clock is 2 s behind, a Java client ends the permit 2 s early. So a renewal that
+//     starts during an Extend fails if the server's clock is too far behind (maxClockLag), and the
+//     allowed lag is subtracted from the validity.
+//  6. A check ignores the lease that it has read if an Extend was confirmed meanwhile (applyCheck).
 type renewal struct {
-	due      clock.Instant // clock.Never: no request is planned
-	lease    time.Duration // that the request in flight sets; 0: the request is a check
-	beside   time.Duration // the lease of an Extend that was open when the request began, or clock.Forever
-	most     time.Duration // the shortest lease that an Extend can set after the request
-	failures int           // since the last success
-	sending  bool          // a request is in flight
-	check    bool          // the server may lack the hold, so a request is due even with a fixed lease
-	outdated bool          // an Extend was confirmed since the request began
-	lastErr  error         // why the last request has failed
+	state      renewalState
+	needsCheck bool          // the server may lack the hold, so a request is due even with a fixed lease
+	outdated   bool          // an Extend was confirmed since the current request began
+	due        clock.Instant // when the next request starts; clock.Never if none is planned
+	lease      time.Duration // the lease that the current request sets; 0 while checking
+
+	// These are the leases of Extend calls that overlap the current request, or clock.Forever.
+	extendAtStart  time.Duration // the Extend that was pending when the request began
+	shortestExtend time.Duration // the shortest Extend that was pending at any time since then
+
+	failures int   // failed requests since the last success
+	lastErr  error // why the last request has failed
 }
 
 func newWatchdog(s *session.Session) *watchdog {
@@ -71,7 +103,7 @@ func (w *watchdog) removeLocked(h *hold) {
 // leaseSetLocked applies a lease that the server has confirmed.
 func (w *watchdog) leaseSetLocked(h *hold, sent clock.Instant, lease time.Duration, validUntil clock.Instant) {
 	h.LeaseSet, h.Lease, h.validUntil = sent, lease, validUntil
-	h.renewal.lastErr, h.renewal.failures, h.renewal.check, h.renewal.outdated = nil, 0, false, true
+	h.renewal.lastErr, h.renewal.failures, h.renewal.needsCheck, h.renewal.outdated = nil, 0, false, true
 	h.renewal.due = sent.Add(lifetime.RenewAfter(&w.session.Config, lease, validUntil.Sub(sent)))
 	if w.loop.MovedSinceLocked(sent) {
 		w.checkSoonLocked(h)
@@ -86,13 +118,13 @@ func (w *watchdog) renewByLocked(h *hold, due clock.Instant) {
 }
 
 func (w *watchdog) checkSoonLocked(h *hold) {
-	h.renewal.check = true
+	h.renewal.needsCheck = true
 	w.renewByLocked(h, w.session.Now().Add(lifetime.CheckDelay))
 }
 
 func (w *watchdog) scheduleLocked(h *hold) {
 	at := h.validUntil
-	if !h.renewal.sending {
+	if h.renewal.state == idle {
 		at = min(at, h.renewal.due)
 	}
 	w.loop.ScheduleLocked(h, at)
@@ -123,10 +155,10 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 		if h.errLocked(now) != nil {
 			continue
 		}
-		if r.sending || r.due > now && (len(due) == 0 || r.due > now.Add(w.session.Config.LockWatchdogTimeout/60)) {
+		if r.state != idle || r.due > now && (len(due) == 0 || r.due > now.Add(w.session.Config.LockWatchdogTimeout/60)) {
 			return due, false
 		}
-		if r.due = clock.Never; r.check || h.watchedAt(now) {
+		if r.due = clock.Never; r.needsCheck || h.watchedAt(now) {
 			h.beginRenewalLocked(now)
 			due = append(due, h)
 		}
@@ -135,21 +167,26 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 	return due, true
 }
 
-// beginRenewalLocked chooses the lease of the next request. That lease is never longer than the
-// lease of an open Extend or Detach: the hold could not rely on more, and the renewal would
-// lengthen a ticket's lease.
+// beginRenewalLocked chooses between a renewal and a check, and chooses the renewal's lease.
 func (h *hold) beginRenewalLocked(now clock.Instant) {
 	r := &h.renewal
-	r.sending, r.outdated, r.lease, r.most = true, false, 0, clock.Forever
-	if h.changing != nil {
-		r.most = h.changeTo
+	r.outdated = false
+	r.extendAtStart = clock.Forever
+	if h.extendDone != nil {
+		r.extendAtStart = h.extendLease
 	}
-	// A renewal is no check of a lease that Extend has made longer than the watchdog's.
+	r.shortestExtend = r.extendAtStart
+	// A renewal proves only the watchdog's lease. So it can replace a check, unless Extend has made
+	// the validity longer than that lease.
 	timeout := h.session().Config.LockWatchdogTimeout
-	if r.beside = r.most; h.watchedAt(now) && (!r.check || h.validUntil.Sub(now) <= timeout) {
-		r.lease = min(timeout, r.most)
+	if h.watchedAt(now) && (!r.needsCheck || h.validUntil.Sub(now) <= timeout) {
+		r.state, r.lease = renewing, min(timeout, r.extendAtStart)
+	} else {
+		r.state, r.lease = checking, 0
 	}
 }
+
+func (h *hold) endRenewalLocked() { h.renewal.state = idle }
 
 func (h *hold) watchedAt(now clock.Instant) bool { return now.Sub(h.Since) < h.renewFor }
 

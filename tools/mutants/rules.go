@@ -414,15 +414,15 @@ var rules = []rule{
 	},
 	{
 		"permits: a renewal counts only for the lease of an Extend in doubt", "semaphore/watchdog.go",
-		"\tif h.changing != nil {", "\tif h.changing != nil && !OUT {",
+		"\tif h.extendDone != nil {", "\tif h.extendDone != nil && !OUT {",
 	},
 	{
 		"permits: a renewal counts only for the lease of an Extend that follows it", "semaphore/renew.go",
-		"most != clock.Forever {", "most != clock.Forever && !OUT {",
+		"shortestExtend != clock.Forever {", "shortestExtend != clock.Forever && !OUT {",
 	},
 	{
 		"permits: a renewal beside an Extend in doubt needs the server's clock", "semaphore/renew.go",
-		"if t.beside == clock.Forever {", "if OUT || t.beside == clock.Forever {",
+		"if k.extendAtStart == clock.Forever {", "if OUT || k.extendAtStart == clock.Forever {",
 	},
 	{
 		"permits: a renewal lengthens a lease only", "lua/permits/permits_renew.lua",
