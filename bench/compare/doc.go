@@ -15,6 +15,10 @@
 //
 //	go -C bench run ./compare -cases overload
 //
+// This counts the round trips from opening a client to its first lock:
+//
+//	go -C bench run ./compare -cases start
+//
 // In the other cases, the libraries work in turns of 200 ms. Each round gives a ratio of its own.
 // The median of these ratios is printed, with its 95 % confidence interval. On a busy machine, only
 // the ratios say something, and those of CPU time the most. Less is better, in all their figures.

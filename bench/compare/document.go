@@ -2,6 +2,7 @@ package main
 
 import (
 	_ "embed"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -30,7 +31,7 @@ func render(folder string) error {
 	if err := page.WriteSection(folder, "compare", text); err != nil {
 		return err
 	}
-	return r.renderOverloads(folder)
+	return errors.Join(r.renderStart(folder), r.renderOverloads(folder))
 }
 
 func (r report) document() (string, error) { return page.Fill(pageTemplate, functions, r) }

@@ -22,6 +22,7 @@ type report struct {
 	Holds       int // of the footprints
 	Footprints  []footprint
 	Renewal     *renewal          `json:",omitempty"`
+	Start       *start            `json:",omitempty"`
 	Overloads   []overload        `json:",omitempty"`
 	Failed      map[string]string `json:",omitempty"` // the errors, by the names of their cases
 }

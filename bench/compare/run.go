@@ -58,6 +58,7 @@ func run(ctx context.Context, p plan) (err error) {
 	}
 	s.do(ctx, footprintName, func() error { return s.footprints(ctx) })
 	s.do(ctx, renewalName, func() error { return s.renewal(ctx) })
+	s.do(ctx, startName, func() error { return s.start(ctx) })
 	for _, o := range chosenOverloads(p.cases, p.short) {
 		s.do(ctx, o.Name, func() error { return s.overload(ctx, o) })
 	}
@@ -105,6 +106,7 @@ func (s *session) merged() report {
 	if s.add {
 		r = s.report.addedTo(s.earlier)
 	}
+	r.Start = cmp.Or(s.report.Start, s.earlier.Start)
 	r.Overloads = s.report.overloadsWith(s.earlier)
 	r.Failed = maps.Clone(s.report.Failed)
 	if reflect.DeepEqual(r.Machine, s.earlier.Machine) {

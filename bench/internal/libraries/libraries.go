@@ -39,6 +39,8 @@ type Library struct {
 	Permits Opener
 	// Service handles requests that have a deadline. Nil: it is not measured.
 	Service ServiceOpener
+	// Job opens a client for a single lock. Nil: it is not measured.
+	Job Job
 	// Footprint holds so many locks for a while. Nil: it is not measured.
 	Footprint func(ctx context.Context, s Servers, holds int) (Footprint, error)
 }

@@ -43,6 +43,7 @@ var redislockLibrary = &Library{
 	Module:  "github.com/bsm/redislock",
 	Sets:    sets(redislockSets),
 	Service: redislockService,
+	Job:     redislockJob,
 	Pairs: inProcess(func(_ context.Context, s Servers) (client, error) {
 		c := redis.NewClient(&redis.Options{Addr: s.Master})
 		locks := redislock.New(c)
@@ -63,14 +64,9 @@ var rueidislockLibrary = &Library{
 	Name:   "rueidislock",
 	About:  "rueidislock, with one key for each lock, and 3 s for a request",
 	Module: "github.com/redis/rueidis",
+	Job:    rueidislockJob,
 	Pairs: inProcess(func(_ context.Context, s Servers) (client, error) {
-		locks, err := rueidislock.NewLocker(rueidislock.LockerOption{
-			ClientOption: rueidis.ClientOption{InitAddress: []string{s.Master}, ForceSingleClient: true},
-			KeyValidity:  lease, KeyMajority: 1,
-			// The timeout of a request, 20 ms by default. After it, a caller waits for a change of its key,
-			// which never comes for a free lock.
-			TryNextAfter: 3 * time.Second,
-		})
+		locks, err := newRueidisLocker(rueidis.ClientOption{InitAddress: []string{s.Master}, ForceSingleClient: true})
 		if err != nil {
 			return client{}, err
 		}
@@ -86,4 +82,14 @@ var rueidislockLibrary = &Library{
 		}
 		return client{section, func() error { locks.Close(); return nil }}, nil
 	}),
+}
+
+func newRueidisLocker(client rueidis.ClientOption) (rueidislock.Locker, error) {
+	return rueidislock.NewLocker(rueidislock.LockerOption{
+		ClientOption: client,
+		KeyValidity:  lease, KeyMajority: 1,
+		// The timeout of a request, 20 ms by default. After it, a caller waits for a change of its key,
+		// which never comes for a free lock.
+		TryNextAfter: 3 * time.Second,
+	})
 }

@@ -20,6 +20,7 @@ var redlatchLibrary = &Library{
 	Sets:    sets(redlatchSets),
 	Permits: openRedlatchPermits,
 	Service: redlatchService,
+	Job:     redlatchJob,
 
 	Footprint: redlatchFootprint,
 }
