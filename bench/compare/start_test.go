@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,4 +50,15 @@ func TestStartShowsMediansAndOutlastsARunOfOtherCases(t *testing.T) {
 	for _, want := range []string{"distant | 6.1 | – | 3.0", "silent | 122 ms | – | 60 ms", "commit a, "} {
 		require.Contains(t, string(written), want)
 	}
+}
+
+func TestDocumentSaysWhatTheStartMeasured(t *testing.T) {
+	t.Parallel()
+	r, err := loadReport("../../docs/benchmarks.json")
+	require.NoError(t, err)
+	document, err := page.Fill(startTemplate, nil, r.Start)
+	require.NoError(t, err)
+	written, err := os.ReadFile("../../docs/benchmarks.md")
+	require.NoError(t, err)
+	require.Contains(t, string(written), strings.TrimSpace(document), "run make bench-page")
 }
