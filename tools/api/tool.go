@@ -40,7 +40,7 @@ func describeTool(ctx context.Context, m *module) ([]string, error) {
 		}
 		for _, o := range info.Defs {
 			switch c, isConst := o.(*types.Const); {
-			case !isConst || p.folder != toolFolder:
+			case !isConst:
 			case isExitCode(c):
 				lines = append(lines, fmt.Sprintf("exit code %s: %s", c.Val(), strings.TrimPrefix(c.Name(), "exit")))
 			case strings.HasPrefix(c.Val().String(), `"REDLATCH_`):
