@@ -133,39 +133,6 @@ func (f *acquireFlags) print(r *taker, out issued) error {
 	return err
 }
 
-// unlessSignalled prints, but does not wait for a reader that hangs when a signal comes.
-func (r *taker) unlessSignalled(ctx context.Context, write func() error) error {
-	if sig := r.pendingSignal(); sig != nil {
-		return r.endedBy(sig)
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	written := make(chan error, 1)
-	go func() {
-		written <- write()
-		cancel(nil)
-	}()
-	r.cancelOnSignal(ctx, cancel)
-	sig := r.pendingSignal() // it has probably ended the reader, too
-	if sig != nil || errors.As(context.Cause(ctx), &sig) {
-		return r.endedBy(sig)
-	}
-	if err := <-written; err != nil {
-		return exit(exitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
-	}
-	return nil
-}
-
-// pendingSignal returns a signal that has come to end this program, or nil.
-func (r *taker) pendingSignal() *ending {
-	for len(r.signals) > 0 {
-		if sig := <-r.signals; supervise.Ends(sig) {
-			return &ending{sig}
-		}
-	}
-	return nil
-}
-
 // takeBack frees the lock of a ticket that nobody has got, and adds to the reason how that went.
 func (r *taker) takeBack(client *redlatch.Client, out issued, why error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)

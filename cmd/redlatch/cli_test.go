@@ -6,7 +6,6 @@ import (
 	"crypto/sha1" //nolint:gosec // EVALSHA names a script by its SHA-1; nothing is protected by it.
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -233,10 +232,4 @@ func TestStyleFollowsTheEnvironment(t *testing.T) {
 	require.Equal(t, demo.Style{Colour: false, Unicode: true}, style("NO_COLOR=1", "LANG=de_DE.UTF-8"))
 	require.Equal(t, demo.Style{Colour: true, Unicode: false}, style("LANG=C"))
 	require.Equal(t, demo.Style{Colour: true, Unicode: true}, style("LANG=C", "LC_ALL=C.utf8"))
-}
-
-func TestErrorsAreOneLineUnlessABuildToolWroteThem(t *testing.T) {
-	require.Equal(t, "redlatch: a; b; c", message(exit(1, errors.Join(errors.New("redlatch: a"), errors.New("b"), errors.New("c")))))
-	require.Equal(t, "redlatch: it failed\n1\n2\n3\n4", message(exit(1, errors.New("javaagent: it failed\n1\n2\n3\n4"))))
-	require.Empty(t, message(&exitError{code: 3}))
 }

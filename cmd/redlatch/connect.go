@@ -1,13 +1,8 @@
 package main
 
 import (
-	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,14 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/tlsverify"
-)
-
-// Environment variables that replace flags.
-const (
-	envRedis    = "REDLATCH_REDIS"
-	envPassword = "REDLATCH_PASSWORD"
-	envConfig   = "REDLATCH_CONFIG"
 )
 
 const (
@@ -79,28 +66,6 @@ func (c *connection) register(cmd *cobra.Command, redisUsage string) {
 	}
 }
 
-var queryPassword = regexp.MustCompile(`([?&])password=[^&]*`)
-
-// withoutPassword hides the password of an address, also of one that is no URL.
-func withoutPassword(address string) string {
-	address = queryPassword.ReplaceAllString(address, "${1}"+hiddenInQuery)
-	at := strings.LastIndexByte(address, '@')
-	if at < 0 {
-		return address
-	}
-	scheme, logIn, isURL := strings.Cut(address[:at], "://")
-	user, _, both := strings.Cut(logIn, ":")
-	switch {
-	case !isURL:
-		return ":xxxxx" + address[at:]
-	case !both && strings.Contains(address[at:], hiddenInQuery): // so the word is the user
-		return address
-	case !both: // a single word can be a password
-		user = ""
-	}
-	return scheme + "://" + user + ":xxxxx" + address[at:]
-}
-
 // named says whether the flags name a server.
 func (c *connection) named() bool { return len(c.redis) > 0 || c.file != "" }
 
@@ -154,61 +119,6 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 	return cfg, c.checked(cfg)
 }
 
-// warnOfTLS reports a flag that turns the check of certificates off, or fails to turn it on.
-func (c *connection) warnOfTLS(cfg config.Config, warn func(string)) {
-	if c.insecure {
-		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge answers")
-	}
-	if complete, err := cfg.WithDefaults(); err != nil || c.ca == "" || !tlsverify.Skipped(complete.TLS) {
-		return
-	}
-	cause := "skip_verify or ssl_cert_reqs=none from the address"
-	if c.file != "" {
-		cause = "sslVerificationMode: NONE or sslEnableEndpointIdentification: false from " + c.file
-	}
-	warn("--tls-ca has no effect, because the server's certificate is not checked; remove " + cause)
-}
-
-func (c *connection) fromFile(warn func(string)) (config.Config, error) {
-	advice := c.advice()
-	options, err := c.java.options()
-	if err != nil {
-		return config.Config{}, err
-	}
-	options.Profiles, options.Advice = c.profiles, advice
-	cfg, warned, err := config.LoadFile(c.file, options)
-	for _, w := range warned {
-		// An unknown mapper is an error where it matters, and of no interest elsewhere.
-		if !strings.HasSuffix(w.Text, advice["NameMapper"]) && (!c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)) {
-			warn(fmt.Sprintf("%s: %s", c.file, w))
-		}
-	}
-	if err != nil {
-		return config.Config{}, usagef("--config: %w", err)
-	}
-	cfg.Username = cmp.Or(c.username, cfg.Username)
-	needed := c.passwordFile != "" || lacksPassword(cfg, warned)
-	if needed || cfg.Username == "default" && cfg.Password == "" { // that user may have none
-		if cfg.Password, err = c.password(); err == nil && cfg.Password == "" && needed {
-			err = usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, envPassword)
-		}
-	}
-	return cfg, err
-}
-
-// lacksPassword says whether a redisson.yaml has a password that can't be used here: it can be
-// encrypted, or come from a Java class. A user without any password is none of these: as in
-// Redisson, the servers see the default user.
-func lacksPassword(cfg config.Config, warned []config.Warning) bool {
-	var fault *config.FieldError
-	if _, err := cfg.WithDefaults(); errors.As(err, &fault) && fault.Field == "Username" {
-		return true
-	}
-	return cfg.Password == "" && cfg.Username == "" && slices.ContainsFunc(warned, func(w config.Warning) bool {
-		return strings.HasSuffix(w.Key, "password") || strings.HasSuffix(w.Key, "credentialsResolver")
-	})
-}
-
 func (c *connection) fromFlags() (config.Config, error) {
 	addresses, err := c.addresses()
 	if err != nil {
@@ -248,45 +158,6 @@ func (c *connection) addresses() ([]string, error) {
 		}
 	}
 	return list, nil
-}
-
-// encrypt adds the certificates of the flags.
-func (c *connection) encrypt(cfg *config.Config) error {
-	if c.ca == "" && c.cert == "" && c.serverName == "" && !c.insecure {
-		return nil
-	}
-	if cfg.TLS == nil {
-		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-	}
-	cfg.TLS.ServerName = cmp.Or(c.serverName, cfg.TLS.ServerName)
-	if c.insecure {
-		cfg.TLS.InsecureSkipVerify, cfg.TLS.VerifyConnection = true, nil
-	}
-	if c.cert != "" {
-		pair, err := tls.LoadX509KeyPair(c.cert, c.key)
-		if err != nil {
-			return usagef("--tls-cert and --tls-key can't be used: %w", err)
-		}
-		cfg.TLS.Certificates = []tls.Certificate{pair}
-	}
-	if c.ca == "" {
-		return nil
-	}
-	roots, err := c.authorities()
-	cfg.TLS.RootCAs = roots
-	return err
-}
-
-func (c *connection) authorities() (*x509.CertPool, error) {
-	pem, err := os.ReadFile(c.ca)
-	if err != nil {
-		return nil, usagef("--tls-ca can't be read: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, usagef("--tls-ca is %s, which has no certificate in PEM format", c.ca)
-	}
-	return roots, nil
 }
 
 func (c *connection) password() (string, error) {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
@@ -156,14 +155,6 @@ func TestDoctorFindsOldJavaServicesOnACluster(t *testing.T) {
 	code, stdout, stderr := here(t, "doctor", "--no-trial", "--cluster", "--redis", server.Addr())
 	require.Equal(t, exitFailed, code, stderr)
 	require.Contains(t, stdout, "Some clients listen to plain messages")
-}
-
-func TestDoctorSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
-	t.Parallel()
-	var f doctorFlags
-	f.register(&cobra.Command{}, "")
-	f.redis, f.guessed = []string{"127.0.0.1:1"}, true
-	require.ErrorContains(t, f.run(t.Context(), stdio{}), "name another server with --redis")
 }
 
 func TestDoctorSaysWhichServerIsTheMaster(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
@@ -123,4 +124,21 @@ func message(err error) string {
 		lines[i] = printable.Line(lines[i])
 	}
 	return strings.Join(lines, "\n")
+}
+
+// failure adds the exit code to an error of the library.
+func failure(err error) error {
+	if errors.Is(err, redlatch.ErrBadName) {
+		return exit(exitUsage, err)
+	}
+	return exit(exitUnavailable, err)
+}
+
+// trimmed removes the operation and the name from an error, for a sentence that already has them.
+func trimmed(err error) error {
+	var named *redlatch.Error
+	if errors.As(err, &named) {
+		return named.Err
+	}
+	return err
 }

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/config"
 )
 
@@ -59,13 +64,84 @@ func (j *javaFlags) options() (config.FileOptions, error) {
 	return options, nil
 }
 
-// doubtsOf returns the doubts about the file of a configuration.
-func doubtsOf(cfg config.Config) (findings []doctor.Finding) {
-	for _, doubt := range cfg.Doubts() {
-		findings = append(findings, doctor.Finding{
-			Level: doctor.Warning, Text: "Java may mean another lock: " + doubt.String(),
-			Advice: "Settle it, add --strict, and compare with doctor --lock NAME.",
-		})
+func (c *connection) fromFile(warn func(string)) (config.Config, error) {
+	advice := c.advice()
+	options, err := c.java.options()
+	if err != nil {
+		return config.Config{}, err
 	}
-	return findings
+	options.Profiles, options.Advice = c.profiles, advice
+	cfg, warned, err := config.LoadFile(c.file, options)
+	for _, w := range warned {
+		// An unknown mapper is an error where it matters, and of no interest elsewhere.
+		if !strings.HasSuffix(w.Text, advice["NameMapper"]) && (!c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)) {
+			warn(fmt.Sprintf("%s: %s", c.file, w))
+		}
+	}
+	if err != nil {
+		return config.Config{}, usagef("--config: %w", err)
+	}
+	cfg.Username = cmp.Or(c.username, cfg.Username)
+	needed := c.passwordFile != "" || lacksPassword(cfg, warned)
+	if needed || cfg.Username == "default" && cfg.Password == "" { // that user may have none
+		if cfg.Password, err = c.password(); err == nil && cfg.Password == "" && needed {
+			err = usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, envPassword)
+		}
+	}
+	return cfg, err
+}
+
+// lacksPassword says whether a redisson.yaml has a password that can't be used here: it can be
+// encrypted, or come from a Java class. A user without any password is none of these: as in
+// Redisson, the servers see the default user.
+func lacksPassword(cfg config.Config, warned []config.Warning) bool {
+	var fault *config.FieldError
+	if _, err := cfg.WithDefaults(); errors.As(err, &fault) && fault.Field == "Username" {
+		return true
+	}
+	return cfg.Password == "" && cfg.Username == "" && slices.ContainsFunc(warned, func(w config.Warning) bool {
+		return strings.HasSuffix(w.Key, "password") || strings.HasSuffix(w.Key, "credentialsResolver")
+	})
+}
+
+// adviceInFlags replaces what package config says about Go code.
+var adviceInFlags = map[string]string{
+	"Profiles":         "give --profile",
+	"SpringBoot":       "give the release by --spring-boot",
+	"PropertyPrefix":   "give --property-prefix",
+	"Fetched":          "save the server's text in a file, and give it by --fetched",
+	"NameMapper":       "give --name-prefix with the prefix that Java adds, or --unmapped-names with the name that the lock has in Redis",
+	"Password":         "give the password by --password-file or $" + envPassword,
+	"Credentials":      "give --username, and the password by --password-file or $" + envPassword,
+	"NATMapper":        "the addresses are used as the servers report them",
+	"RetryDelay":       "the default pause is used",
+	"TLS.RootCAs":      "give the certificates as PEM by --tls-ca",
+	"TLS.Certificates": "give --tls-cert and --tls-key",
+	"TLS.CipherSuites": "the ciphers of Go are used",
+}
+
+// advice is adviceInFlags for this command line.
+func (c *connection) advice() map[string]string {
+	advice := maps.Clone(adviceInFlags)
+	if c.ofMap() {
+		advice["NameMapper"] = mapperOfMap
+	}
+	return advice
+}
+
+// commaList is a flag that prints as it is typed, so that proposed commands can repeat it.
+type commaList []string
+
+func (l *commaList) String() string { return strings.Join(*l, ",") }
+
+func (*commaList) Type() string { return "string" }
+
+func (l *commaList) Set(text string) error {
+	for word := range strings.SplitSeq(text, ",") {
+		if word = strings.TrimSpace(word); word == "" {
+			return errors.New("a name is empty")
+		}
+		*l = append(*l, word)
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/rwlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // handle is a lock of any kind.
@@ -46,4 +47,13 @@ func kindNamed(name string) (kind, error) {
 		}
 	}
 	return kind{}, usagef("--kind is %q; the kinds are: %s", name, kindNames())
+}
+
+// lockerOf returns the lock or the semaphore for the kind of a ticket. The client's name mapper
+// applies to name.
+func lockerOf(client *redlatch.Client, kindName, name string) redlatch.TicketLocker {
+	if k, err := kindNamed(kindName); err == nil {
+		return k.lock(client, name)
+	}
+	return semaphore.NewExpirable(client, name)
 }

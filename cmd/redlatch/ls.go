@@ -6,77 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
-	"github.com/redlatch/redlatch/config"
 )
-
-// view has the flags that all commands share which look at locks.
-type view struct {
-	connection
-	asJSON, askpass bool
-	cfg             config.Config // set by open
-}
-
-func (v *view) register(cmd *cobra.Command, jsonUsage string) {
-	v.connection.register(cmd, serverUsage)
-	cmd.Flags().BoolVar(&v.asJSON, "json", false, jsonUsage)
-	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "ask for the password that --redis has as xxxxx, as in the commands that the tool proposes")
-}
-
-// open connects to the servers that the flags or the environment name.
-func (v *view) open(ctx context.Context, std stdio) (*locks.Servers, error) {
-	return v.openWith(ctx, std, v.config)
-}
-
-// openWith is open with another way to the configuration.
-func (v *view) openWith(ctx context.Context, std stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
-	typed := v.typed()
-	v.locate(os.Getenv)
-	if v.askpass {
-		if err := v.askPassword(std); err != nil {
-			return nil, err
-		}
-	}
-	if v.cfg, err = read(std.say); err != nil {
-		return nil, err
-	}
-	servers, err = locks.Open(ctx, v.cfg, typed)
-	if err != nil && v.guessed {
-		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, envRedis)
-	}
-	return servers, exit(exitUnavailable, err)
-}
-
-// completeName lets the shell complete the name of a lock.
-func (v *view) completeName(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	const patience, few = 2 * time.Second, 100
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), patience)
-	defer cancel()
-	servers, err := v.open(ctx, stdio{err: io.Discard})
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	defer servers.Close()
-	var names []string
-	found, _ := servers.Find(ctx, locks.Search{Pattern: locks.Literal(begun) + "*", Limit: few}) // what there is
-	for _, l := range found.Locks {
-		if printable.Text(l.Name) == l.Name {
-			names = append(names, l.Name)
-		}
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
-}
 
 type lsFlags struct {
 	view
@@ -157,11 +94,6 @@ func (f *lsFlags) run(ctx context.Context, std stdio, pattern string) error {
 	return exit(exitUnavailable, err)
 }
 
-// leftOut says that there can be more locks than those that are shown.
-func leftOut(keys int) string {
-	return fmt.Sprintf("keys that this user may not read, and that were left out: %d", keys)
-}
-
 // nothingFound helps to find out why.
 func nothingFound(servers *locks.Servers, pattern string, keys int) string {
 	text := "found no locks among " + printable.Count(keys, "key")
@@ -203,83 +135,4 @@ func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) e
 		rows = append(rows, row)
 	}
 	return lockTable(out, rows)
-}
-
-// stateOf returns the kind, holder, hold count, TTL and waiters of a lock for a table.
-func stateOf(l locks.Lock) []string {
-	holder, count := "-", "-"
-	if l.Counter != nil {
-		holder = counterText(l)
-	}
-	if len(l.Holders) > 0 {
-		first := l.Holders[0]
-		holder, count = first.Owner, strconv.Itoa(first.Count)
-		if first.Client != nil {
-			holder = printable.Text(first.Client.Label)
-		}
-		if first.Ticket {
-			holder = "a ticket"
-		}
-		if l.Owners > 1 {
-			holder += fmt.Sprintf(" and %d more", l.Owners-1)
-		}
-	}
-	return []string{string(l.Kind), holder, count, ttlOf(l.TTL), waitingOf(l)}
-}
-
-// counterText says in few words how a semaphore or a latch stands.
-func counterText(l locks.Lock) string {
-	switch c := l.Counter; {
-	case l.Kind == locks.Latch:
-		return fmt.Sprintf("%d to go", c.Value)
-	case c.Unset:
-		return "not set"
-	case l.Kind == locks.Semaphore:
-		return fmt.Sprintf("%d free", c.Value)
-	case c.Partial:
-		return fmt.Sprintf("%d or more", c.Held)
-	default:
-		return fmt.Sprintf("%d of %d", c.Held, c.Value+c.Held)
-	}
-}
-
-func ttlOf(ttl locks.Millis) string {
-	switch ttl {
-	case 0:
-		return "-"
-	case locks.NoTTL:
-		return "none"
-	default:
-		return locks.Short(ttl)
-	}
-}
-
-func waitingOf(l locks.Lock) string {
-	switch {
-	case l.Queued > 0:
-		return strconv.Itoa(l.Queued) + " queued"
-	case len(l.Line) > 0:
-		return fmt.Sprintf("%d in line, %s: %s", len(l.Line), locks.Short(l.Line[0].Waited), waiterName(l.Line[0]))
-	case l.Waiting > 0:
-		return printable.Count(l.Waiting, "client")
-	default:
-		return "-"
-	}
-}
-
-// progress shows in a terminal how far a search is. clearLine removes that.
-func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
-	if _, interactive := terminal(out); !interactive {
-		return nil, func() {}
-	}
-	const often = 100 * time.Millisecond
-	last := time.Now()
-	return func(p locks.Progress) {
-			if time.Since(last) > often {
-				last = time.Now()
-				fmt.Fprintf(out, "\r\x1b[Klooked at %d of %s, found %s", p.Keys, printable.Count(p.Of, "key"), printable.Count(p.Locks, "lock"))
-			}
-		}, func() {
-			fmt.Fprint(out, "\r\x1b[K")
-		}
 }

@@ -294,14 +294,3 @@ func TestLsStopsAtItsLimits(t *testing.T) {
 	server.Cont(t)
 	require.Equal(t, exitUnavailable, code, stderr)
 }
-
-// Also of addresses that are no URL for other programs.
-func TestShownAddressHasNoPassword(t *testing.T) {
-	t.Parallel()
-	for address, want := range map[string]string{
-		"redis://a:1": "redis://a:1", "a:1": "a:1", "redis://app:s3cret@a:1": "redis://app:xxxxx@a:1",
-		"redis://:s^c{r@et@a:1": "redis://:xxxxx@a:1", "redis://s3cret@a:1": "redis://:xxxxx@a:1", "s3cret@a:1": ":xxxxx@a:1",
-	} {
-		require.Equal(t, want, withoutPassword(address))
-	}
-}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // outagePause is the time between two attempts during an outage.
@@ -74,5 +77,46 @@ func (r *taker) sitOut(parent context.Context, try attempt, last error) (*redlat
 		default:
 			return hold, err
 		}
+	}
+}
+
+// attempt is a call of Lock. Before it, a semaphore must have the total of --permits.
+func (r *taker) attempt(client *redlatch.Client, lock redlatch.Locker, opts []redlatch.AcquireOption) attempt {
+	return func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error) {
+		began := time.Now()
+		if s, is := lock.(*semaphore.Expirable); is {
+			if err := r.agreeOnTotal(ctx, client, s, wait); err != nil {
+				return nil, err
+			}
+		}
+		if wait == noWaitLimit {
+			return lock.Lock(ctx, opts...)
+		}
+		return lock.Lock(ctx, append(slices.Clip(opts), redlatch.WithWait(max(wait-time.Since(began), 0)))...)
+	}
+}
+
+// agreeOnTotal makes sure that the semaphore has the total of --permits. Others rely on the total
+// that it has, so only --resize changes that. wait is how long the server may be missing.
+func (r *taker) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
+	// Unlike Lock, TrySetPermits has no option to wait for a server that is not there yet.
+	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {
+		return fmt.Errorf("%s: %w", r.subject(), err)
+	}
+	if isNew, err := s.TrySetPermits(ctx, r.permits); err != nil || isNew {
+		return err
+	}
+	switch total, err := s.TotalPermits(ctx); {
+	case err != nil || total == r.permits:
+		return err
+	case r.resize:
+		r.verbosef("changing the total from %d to %d", total, r.permits)
+		return s.SetPermits(ctx, r.permits)
+	case total < 1:
+		return usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
+			r.subject(), total, r.permits)
+	default:
+		return usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
+			r.subject(), total, r.permits, total)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -91,4 +92,26 @@ func (c *connection) askPassword(std stdio) error {
 		c.redis[i] = strings.ReplaceAll(c.redis[i], hiddenInQuery, "password="+escaped.String())
 	}
 	return nil
+}
+
+var queryPassword = regexp.MustCompile(`([?&])password=[^&]*`)
+
+// withoutPassword hides the password of an address, also of one that is no URL.
+func withoutPassword(address string) string {
+	address = queryPassword.ReplaceAllString(address, "${1}"+hiddenInQuery)
+	at := strings.LastIndexByte(address, '@')
+	if at < 0 {
+		return address
+	}
+	scheme, logIn, isURL := strings.Cut(address[:at], "://")
+	user, _, both := strings.Cut(logIn, ":")
+	switch {
+	case !isURL:
+		return ":xxxxx" + address[at:]
+	case !both && strings.Contains(address[at:], hiddenInQuery): // so the word is the user
+		return address
+	case !both: // a single word can be a password
+		user = ""
+	}
+	return scheme + "://" + user + ":xxxxx" + address[at:]
 }

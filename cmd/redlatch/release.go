@@ -3,60 +3,11 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"os"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
-	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/ticket"
-	"github.com/redlatch/redlatch/semaphore"
 )
-
-// longestTicket is more than a ticket with the longest name has.
-const longestTicket = 2 * config.MaxNameLength
-
-// ticketFlags are those of the commands whose argument is a ticket.
-type ticketFlags struct {
-	connection
-	asJSON bool
-}
-
-func (f *ticketFlags) register(cmd *cobra.Command) {
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return usagef(`%s needs one ticket or "-", not %s; see %s --help`, cmd.Name(), printable.Count(len(args), "argument"), cmd.CommandPath())
-		}
-		return nil
-	}
-	f.connection.register(cmd, serverUsage)
-	f.registerNames(cmd)
-	for _, name := range []string{"name-prefix", "unmapped-names"} {
-		cmd.Flags().Lookup(name).Usage = "has no effect; it lets acquire and " + cmd.Name() + " have the same flags"
-	}
-	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print a JSON object")
-}
-
-// open reads the ticket, and connects.
-func (f *ticketFlags) open(ctx context.Context, std stdio, text string) (*ticket.Ticket, *redlatch.Client, error) {
-	t, err := readTicket(std.in, text)
-	if err != nil {
-		return nil, nil, err
-	}
-	f.locate(os.Getenv)
-	cfg, err := f.config(std.say) // without a name mapper: the ticket has its result
-	if err != nil {
-		return nil, nil, err
-	}
-	client, err := redlatch.Open(ctx, cfg)
-	return t, client, exit(exitUnavailable, err)
-}
 
 type releaseFlags struct{ ticketFlags }
 
@@ -78,38 +29,6 @@ ticket holds nothing any more. After 69, release can be repeated.`,
 	}
 	f.register(cmd)
 	return cmd
-}
-
-// firstLine reads byte by byte, because the rest of the input can be for a command.
-func firstLine(in io.Reader) (string, error) {
-	var line []byte
-	for b := make([]byte, 1); len(line) < longestTicket; line = append(line, b[0]) {
-		if _, err := io.ReadFull(in, b); errors.Is(err, io.EOF) || b[0] == '\n' {
-			break
-		} else if err != nil {
-			return "", err
-		}
-	}
-	return string(line), nil
-}
-
-// readTicket parses the argument, or the first line of the input.
-func readTicket(in io.Reader, text string) (*ticket.Ticket, error) {
-	if text == "-" {
-		var err error
-		if text, err = firstLine(in); err != nil {
-			return nil, usagef("the ticket can't be read: %w", err)
-		}
-	}
-	if strings.TrimSpace(text) == "" {
-		return nil, usagef("the ticket is empty; acquire prints none if it does not get the lock")
-	}
-	t, err := ticket.Parse(text)
-	if err != nil {
-		return nil, usagef("%s", strings.Replace(err.Error(), "pass what Detach returned",
-			`give what "redlatch acquire" has printed, or free a lock by its name with "redlatch unlock"`, 1))
-	}
-	return t, nil
 }
 
 func (f *releaseFlags) run(ctx context.Context, std stdio, text string) error {
@@ -134,24 +53,4 @@ func (f *releaseFlags) run(ctx context.Context, std stdio, text string) error {
 		return spentTicket(t)
 	}
 	return err
-}
-
-// spentTicket is the error for a ticket that holds nothing. It names the reasons that are possible,
-// since Redis keeps none.
-func spentTicket(t *ticket.Ticket) error {
-	why := "it was used before, somebody has ended its hold by force, or it is from other servers"
-	if over := time.Since(t.Ends); over > 0 {
-		why = fmt.Sprintf("its lease ended %v ago, or later if it was extended, so others may have got in, unless it was used before",
-			over.Round(time.Second/10))
-	}
-	return exit(exitLost, fmt.Errorf("the ticket for %q holds nothing any more: %s; nothing was changed", t.Key, why))
-}
-
-// lockerOf returns the lock or the semaphore for the kind of a ticket. The client's name mapper
-// applies to name.
-func lockerOf(client *redlatch.Client, kindName, name string) redlatch.TicketLocker {
-	if k, err := kindNamed(kindName); err == nil {
-		return k.lock(client, name)
-	}
-	return semaphore.NewExpirable(client, name)
 }

@@ -4,52 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
-
-// stdio is where a command reads and writes. The command of "run" inherits those that are files.
-type stdio struct {
-	in       io.Reader
-	out, err io.Writer
-	alone    bool // the process does nothing but this command line, unlike that of a test
-}
-
-// ownStdio is that of this process.
-func ownStdio() stdio { return stdio{in: os.Stdin, out: os.Stdout, err: os.Stderr, alone: true} }
-
-// say writes one line to stderr.
-func (s stdio) say(text string) { fmt.Fprintln(s.err, printable.Line("redlatch: "+text)) }
-
-// terminal returns the file behind a writer if it is a terminal.
-func terminal(w io.Writer) (*os.File, bool) {
-	f, ok := w.(*os.File)
-	return f, ok && term.IsTerminal(int(f.Fd()))
-}
-
-// widthOf is that of a terminal, and 0 if there is none.
-func widthOf(w io.Writer) int {
-	f, interactive := terminal(w)
-	if !interactive {
-		return 0
-	}
-	width, _, _ := term.GetSize(int(f.Fd()))
-	return width
-}
-
-// canAnswer says whether somebody can answer questions.
-func canAnswer(r io.Reader) bool {
-	f, ok := r.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
 
 // execute runs one command line and returns the exit code. Tests call it instead of starting a
 // process.
@@ -115,17 +77,19 @@ func noCommand(root *cobra.Command, args []string) error {
 	return usagef("there is no command %q; if it is a lock: %s", args[0], locks.Command("inspect", "", args[0]))
 }
 
-// completes lets the shell complete the values of a flag.
-func completes(cmd *cobra.Command, flag string, values ...string) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic(err) // there is no such flag
+// runRoot is what the tool does without a command.
+func runRoot(root *cobra.Command, _ []string) error {
+	if root.Flag("version").Value.String() == "true" {
+		return printVersion(root.OutOrStdout(), thisBuild(), false)
 	}
+	return root.Help()
 }
 
-// noArgs is cobra.NoArgs with a better error.
-func noArgs(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return usagef("%s takes no arguments, but got %q; see %s --help", cmd.CommandPath(), args[0], cmd.CommandPath())
+// wantsNotes says whether a command line is one of run with --json. It looks at the arguments
+// because the parsing ends at the first wrong flag.
+func wantsNotes(cmd *cobra.Command, args []string) bool {
+	if end := slices.Index(args, "--"); end >= 0 {
+		args = args[:end]
 	}
-	return nil
+	return cmd.Name() == "run" && slices.Contains(args, "--json")
 }

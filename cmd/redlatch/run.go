@@ -19,6 +19,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/ticket"
 )
 
 const (
@@ -129,19 +130,6 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&f.asJSON, "json", false, "write what run says to stderr as JSON objects, one per line")
 }
 
-// split returns the name of the lock and the command. dash is how many arguments are before "--".
-func (f *runFlags) split(std stdio, args []string, dash int) (name string, command []string, err error) {
-	switch {
-	case f.flags.Changed("ticket"):
-		name, err = f.useTicket(std)
-		return name, args, err
-	case dash == 0: // -- NAME -- CMD
-		return args[0], args[2:], nil
-	default:
-		return args[0], args[1:], nil
-	}
-}
-
 func runArgs(cmd *cobra.Command, args []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
 	case cmd.Flags().Changed("ticket"):
@@ -161,21 +149,40 @@ func runArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// leaseInForce returns the shortest lease that the lock can have.
-func (f *runFlags) leaseInForce() time.Duration {
+// split returns the name of the lock and the command. dash is how many arguments are before "--".
+func (f *runFlags) split(std stdio, args []string, dash int) (name string, command []string, err error) {
 	switch {
-	case f.lease > 0:
-		return f.lease
-	case f.maxHold > 0:
-		return min(f.maxHold, f.watchdog)
+	case f.flags.Changed("ticket"):
+		name, err = f.useTicket(std)
+		return name, args, err
+	case dash == 0: // -- NAME -- CMD
+		return args[0], args[2:], nil
 	default:
-		return f.watchdog
+		return args[0], args[1:], nil
 	}
 }
 
-// leaseFits says whether a lease is long enough to stop a command. 0 means that the flag is not
-// set.
-func leaseFits(d time.Duration) bool { return d == 0 || d >= shortestLease && d <= config.MaxLease }
+// notWithTicket are the flags of run that choose a lock or wait for it. A ticket has its lock.
+var notWithTicket = []string{
+	"kind", "permits", "resize", "map", "codec", "key-type", "wait", "no-wait", "outage", "conflict-exit-code", "hold-at-least",
+}
+
+// useTicket reads the ticket of --ticket, and returns the name of its lock in Redis.
+func (f *runFlags) useTicket(std stdio) (key string, err error) {
+	if flag := given(f.flags, notWithTicket); flag != "" {
+		return "", usagef("--ticket names the lock and has it already, so leave out --%s", flag)
+	}
+	if f.ticket, err = readTicket(std.in, f.ticketText); err != nil {
+		return "", err
+	}
+	f.names = nameFlags{unmapped: true} // the ticket has the result of the name mapper
+	if f.ticket.Kind == ticket.Permits {
+		f.permits = int(f.ticket.Number)
+	} else {
+		f.kindName = f.ticket.Kind
+	}
+	return f.ticket.Key, nil
+}
 
 // complete checks the flags that are not checked elsewhere, and sets the default grace.
 func (f *runFlags) complete() error {
@@ -217,18 +224,16 @@ func (f *runFlags) checkHoldAtLeast() error {
 	}
 }
 
-// holdOptions say for how long the lock is held.
-func (f *runFlags) holdOptions() (opts []redlatch.AcquireOption) {
-	if f.lease > 0 {
-		opts = append(opts, redlatch.WithLease(f.lease))
+// leaseInForce returns the shortest lease that the lock can have.
+func (f *runFlags) leaseInForce() time.Duration {
+	switch {
+	case f.lease > 0:
+		return f.lease
+	case f.maxHold > 0:
+		return min(f.maxHold, f.watchdog)
+	default:
+		return f.watchdog
 	}
-	if f.maxHold > 0 {
-		opts = append(opts, redlatch.WithMaxHold(f.maxHold))
-	}
-	if f.holdAtLeast > 0 {
-		opts = append(opts, redlatch.WithMinHold(f.holdAtLeast))
-	}
-	return opts
 }
 
 // run acquires the lock, runs the command and releases the lock.
@@ -290,6 +295,20 @@ func (f *runFlags) run(ctx context.Context, std stdio, name string, argv []strin
 	released := r.release(client, hold)
 	reports.Wait()
 	return r.result(outcome, released)
+}
+
+// holdOptions say for how long the lock is held.
+func (f *runFlags) holdOptions() (opts []redlatch.AcquireOption) {
+	if f.lease > 0 {
+		opts = append(opts, redlatch.WithLease(f.lease))
+	}
+	if f.maxHold > 0 {
+		opts = append(opts, redlatch.WithMaxHold(f.maxHold))
+	}
+	if f.holdAtLeast > 0 {
+		opts = append(opts, redlatch.WithMinHold(f.holdAtLeast))
+	}
+	return opts
 }
 
 // environment is that of the command.

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -104,48 +103,4 @@ func shortened(text string, width int) string {
 		tail = ansi.TruncateLeft(text, whole-room+1, "")
 	}
 	return head + tail
-}
-
-// shellWord matches a word of a command that the tool proposes.
-var shellWord = regexp.MustCompile(`(?:\$'(?:\\.|[^'\\])*'|'[^']*'|[^ '])+`)
-
-// continued breaks a command into lines that a shell reads as one, for a screen that does not wrap
-// lines by itself. It never shows a part of a command, which could name another lock.
-func continued(command string, width int) (lines []string) {
-	const end = ` \`
-	line := commandIndent
-	for i, word := range shellWord.FindAllString(command, -1) {
-		switch {
-		case i == 0:
-			line += word
-		case ansi.StringWidth(line+" "+word+end) <= width:
-			line += " " + word
-		default:
-			lines = append(lines, line+end)
-			line = commandIndent + "  " + word
-		}
-	}
-	lines = append(lines, line)
-	if slices.ContainsFunc(lines, func(line string) bool { return ansi.StringWidth(line) > width }) {
-		return []string{ansi.Truncate(commandIndent+"(too long for this screen; redlatch inspect prints it)", width, "…")}
-	}
-	return lines
-}
-
-// wrapped breaks a text at spaces only, so that names and owners stay whole. Without a width above
-// 0, it stays one line.
-func wrapped(text string, width int) string {
-	if width <= 0 {
-		return text
-	}
-	words := strings.Split(text, " ")
-	lines := words[:1:1]
-	for _, word := range words[1:] {
-		if last := len(lines) - 1; ansi.StringWidth(lines[last]+" "+word) <= width {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return strings.Join(lines, "\n")
 }

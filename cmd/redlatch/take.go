@@ -5,19 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/ref"
-	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -26,71 +21,6 @@ const (
 	// releaseBound is how long a release may take.
 	releaseBound = 5 * time.Second
 )
-
-// takeFlags say which lock run and acquire take, and how they wait for it.
-type takeFlags struct {
-	connection
-	mapFlags
-	dataLoss                dataLossFlags
-	wait, outage, watchdog  time.Duration
-	kindName, label, note   string
-	noWait, verbose, resize bool
-	permits                 int // of the semaphore in all; 0: it is a lock
-	conflict                int // the exit code if the lock is not acquired
-	kind                    kind
-	ticket                  *ticket.Ticket // that has the lock already; nil: it must be acquired
-	typedFlags              string         // for proposed commands
-}
-
-func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
-	f.connection.register(cmd, serverUsage)
-	f.registerMap(cmd)
-	f.registerNames(cmd)
-	flags := cmd.Flags()
-	f.dataLoss.register(flags)
-	flags.DurationVar(&f.wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
-	flags.DurationVar(&f.outage, "outage", 0, "go on waiting for the lock while the server fails, for up to this time at each outage (default: some seconds; then exit code 69)")
-	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "do not wait for the lock, as --wait 0")
-	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exitNotAcquired, "the exit `code` if the lock was not acquired in time")
-	flags.StringVar(&f.kindName, "kind", "plain", "`kind` of lock: "+kinds)
-	flags.IntVar(&f.permits, "permits", 0, "take one permit of a semaphore that has `N` in all, instead of a lock")
-	flags.BoolVar(&f.resize, "resize", false, "if the semaphore has another total than --permits, change it for all its users")
-	flags.StringVar(&f.note, "note", "", "a `text` of up to 1 KiB that is stored with the hold, for inspect and for programs")
-	flags.Lookup("wait").DefValue = "0s" // the help does not show a default of zero
-	cmd.MarkFlagsMutuallyExclusive("wait", "no-wait")
-	completes(cmd, "kind", strings.Split(kinds, ", ")...)
-}
-
-// complete checks the flags, and sets what follows from them.
-func (f *takeFlags) complete() (err error) {
-	if f.kind, err = kindNamed(f.kindName); err != nil {
-		return err
-	}
-	if f.noWait {
-		f.wait = 0
-	}
-	switch {
-	case f.conflict < 0 || f.conflict > 255:
-		return usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.conflict)
-	case f.wait < 0 && f.wait != noWaitLimit:
-		return usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.wait)
-	case len(f.note) > redlatch.MaxNoteLength:
-		return usagef("--note has %d bytes; allowed are %d", len(f.note), redlatch.MaxNoteLength)
-	case f.outage < 0:
-		return usagef("--outage is %v; give a time such as 5m, or leave it out", f.outage)
-	case f.outage > 0 && f.wait == 0:
-		return usagef("--outage is a part of the wait for the lock, so it has no effect with -n or --wait 0; leave one of them out")
-	}
-	return f.completePermits()
-}
-
-// completeConfig adds the flags for lost data to cfg, and checks the result.
-func (f *takeFlags) completeConfig(cfg *config.Config) error {
-	if err := f.dataLoss.apply(cfg, f.kindName); err != nil {
-		return err
-	}
-	return f.checked(*cfg)
-}
 
 // taker acquires one lock or permit, and says what happens to it.
 type taker struct {
@@ -125,24 +55,6 @@ func (r *taker) acquire(parent context.Context, cfg config.Config, opts ...redla
 		_ = r.giveBack(client, hold) // the exit code is that of the signal in any case
 	}
 	return nil, nil, r.endedBy(signalled)
-}
-
-func (r *taker) endedBy(sig *ending) error {
-	return exit(sig.code(), errors.New(sig.Error()+", before "+r.instead))
-}
-
-func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFunc) {
-	for {
-		select {
-		case sig := <-r.signals:
-			if supervise.Ends(sig) {
-				cancel(&ending{sig})
-				return
-			}
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
@@ -192,22 +104,6 @@ func (r *taker) locker(client *redlatch.Client) redlatch.Locker {
 	}
 }
 
-// attempt is a call of Lock. Before it, a semaphore must have the total of --permits.
-func (r *taker) attempt(client *redlatch.Client, lock redlatch.Locker, opts []redlatch.AcquireOption) attempt {
-	return func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error) {
-		began := time.Now()
-		if s, is := lock.(*semaphore.Expirable); is {
-			if err := r.agreeOnTotal(ctx, client, s, wait); err != nil {
-				return nil, err
-			}
-		}
-		if wait == noWaitLimit {
-			return lock.Lock(ctx, opts...)
-		}
-		return lock.Lock(ctx, append(slices.Clip(opts), redlatch.WithWait(max(wait-time.Since(began), 0)))...)
-	}
-}
-
 // open connects within the time of --wait, or a second if that is shorter: a server that works can
 // need some time for it.
 func (r *taker) open(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
@@ -237,4 +133,55 @@ func (r *taker) release(client *redlatch.Client, hold *redlatch.Hold) error {
 		r.verbosef("released")
 	}
 	return err
+}
+
+// unlessSignalled prints, but does not wait for a reader that hangs when a signal comes.
+func (r *taker) unlessSignalled(ctx context.Context, write func() error) error {
+	if sig := r.pendingSignal(); sig != nil {
+		return r.endedBy(sig)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	written := make(chan error, 1)
+	go func() {
+		written <- write()
+		cancel(nil)
+	}()
+	r.cancelOnSignal(ctx, cancel)
+	sig := r.pendingSignal() // it has probably ended the reader, too
+	if sig != nil || errors.As(context.Cause(ctx), &sig) {
+		return r.endedBy(sig)
+	}
+	if err := <-written; err != nil {
+		return exit(exitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
+	}
+	return nil
+}
+
+func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFunc) {
+	for {
+		select {
+		case sig := <-r.signals:
+			if supervise.Ends(sig) {
+				cancel(&ending{sig})
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// pendingSignal returns a signal that has come to end this program, or nil.
+func (r *taker) pendingSignal() *ending {
+	for len(r.signals) > 0 {
+		if sig := <-r.signals; supervise.Ends(sig) {
+			return &ending{sig}
+		}
+	}
+	return nil
+}
+
+func (r *taker) endedBy(sig *ending) error {
+	return exit(sig.code(), errors.New(sig.Error()+", before "+r.instead))
 }

@@ -1,20 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 type topFlags struct {
@@ -89,11 +86,6 @@ func (f *topFlags) run(ctx context.Context, std stdio, pattern string) error {
 	return exit(exitUnavailable, err)
 }
 
-// mostLocks is how many locks are looked at.
-const mostLocks = 1000
-
-var onlySome = fmt.Sprintf("there are more than %d locks, and these are some of them; give a pattern for those that matter", mostLocks)
-
 // lines prints all locks at each look, until limited ends. But only ctx ends the first look:
 // without any output, there would seem to be no locks.
 func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.Survey, order int) error {
@@ -142,38 +134,4 @@ func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 	}
 	_, err := fmt.Fprintln(out)
 	return exit(exitUnavailable, err)
-}
-
-// order is a way to sort the locks.
-type order struct {
-	name string
-	less func(a, b locks.Row) int
-}
-
-var orders = []order{
-	{"waiting", func(a, b locks.Row) int { return cmp.Compare(max(b.Queued, b.Waiting), max(a.Queued, a.Waiting)) }},
-	{"rate", func(a, b locks.Row) int { return cmp.Compare(b.Rate, a.Rate) }},
-	{"held", func(a, b locks.Row) int { return cmp.Compare(b.Held, a.Held) }},
-	{"name", func(a, b locks.Row) int { return cmp.Compare(a.Name, b.Name) }},
-}
-
-// sort keeps the order of names where nothing else decides.
-func (o order) sort(rows []locks.Row) { slices.SortStableFunc(rows, o.less) }
-
-var topHead = []string{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}
-
-func topRow(r locks.Row) []string {
-	state := stateOf(r.Lock) // kind, holder, count, ttl, waiting
-	held := "-"
-	if len(r.Holders) > 0 {
-		held = locks.Short(locks.Millis(time.Duration(r.Held).Round(100 * time.Millisecond)))
-		if r.Longer {
-			held = ">" + held
-		}
-	}
-	renewals, rate := strconv.Itoa(r.Renewals), strconv.FormatFloat(r.Rate, 'f', 1, 64)
-	if r.Counter != nil { // top follows no single permit
-		renewals, rate = "-", "-"
-	}
-	return []string{printable.Text(r.Name), state[0], state[1], held, state[3], renewals, rate, state[4]}
 }

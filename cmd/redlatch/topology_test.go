@@ -212,18 +212,3 @@ func TestUserWithoutAPasswordLogsInNobody(t *testing.T) {
 	require.Equal(t, 0, code, stderr)
 	require.Contains(t, stderr, "the user has no effect")
 }
-
-func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
-	located := func(c connection, env map[string]string) []string {
-		c.locate(func(name string) string { return env[name] })
-		return append(c.redis, c.file)
-	}
-	redis, file := map[string]string{envRedis: "e:1,e:2"}, map[string]string{envRedis: "e:1,e:2", envConfig: "f"}
-	require.Equal(t, []string{"h:1", ""}, located(connection{redis: []string{"h:1"}}, file))
-	require.Equal(t, []string{"g"}, located(connection{file: "g"}, file), "the file has the addresses")
-	require.Equal(t, []string{"f"}, located(connection{}, file))
-	require.Equal(t, []string{"e:1,e:2", ""}, located(connection{cluster: true}, file))
-	require.Equal(t, []string{"e:1,e:2", ""}, located(connection{}, redis))
-	require.Equal(t, []string{defaultRedis, ""}, located(connection{cluster: true}, nil))
-	require.Equal(t, []string{defaultSentinel, ""}, located(connection{sentinel: "m"}, nil))
-}

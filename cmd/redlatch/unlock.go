@@ -95,10 +95,68 @@ func (f *unlockFlags) freeLock(ctx context.Context, std stdio, servers *locks.Se
 	return f.report(std.out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, d)...)}, text)
 }
 
-func sayUnnotified(std stdio, done free.Result) {
-	if done.Unnotified != "" {
-		std.say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
+// freePermit frees the permit of --permit.
+func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.Servers, d *locks.Details) error {
+	name := printable.Text(d.Name)
+	var p locks.Permit
+	var done free.Result
+	var held bool
+	var err error
+	switch {
+	case len(d.Holders) > 0 || d.Queued > 0:
+		return exit(exitFailed, fmt.Errorf("the key %s is a lock, and has no permits; nothing was changed", name))
+	case d.Kind == locks.Permits:
+		p, held, err = servers.Permit(ctx, d, f.permit)
 	}
+	if held && !f.force {
+		fmt.Fprintf(std.err, "The permit %s of %s is held: %s.\n", p.ID, name, permitText(p))
+		if err := agrees(std); err != nil {
+			return err
+		}
+	}
+	if held {
+		done, err = free.Permit(ctx, servers, d.Name, p)
+	}
+	if err != nil {
+		return exit(exitUnavailable, err)
+	}
+	sayUnnotified(std, done)
+	done.Hints = f.mappedHints(servers, d)
+	what := "freed the permit %s of %s"
+	if !done.Freed {
+		what = "nobody held the permit %s of %s"
+	}
+	return f.report(std.out, unlocked{Name: d.Name, Freed: done.Freed, Holders: d.Holders, Hints: done.Hints, Permit: f.permit},
+		fmt.Sprintf(what, f.permit, name))
+}
+
+// noLock says why unlock leaves a semaphore or a latch alone.
+func noLock(servers *locks.Servers, d *locks.Details) error {
+	text := fmt.Sprintf("the key %s is %s, and no lock; nothing was changed", printable.Text(d.Name), d.Kind.Noun())
+	if len(d.Permits) > 0 {
+		text += "; to free one permit, add --permit with an id from: " + servers.Command("inspect", d.Name)
+	}
+	return exit(exitFailed, errors.New(text))
+}
+
+// confirm asks whether to free a lock.
+func confirm(std stdio, d *locks.Details) error {
+	fmt.Fprintf(std.err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
+	for _, hint := range d.Hints {
+		said := []locks.Hint{{Text: hint.Text}} // without the command, which can be this one
+		fmt.Fprintln(std.err, strings.Join(hintLines(said, widthOf(std.err)), "\n"))
+	}
+	return agrees(std)
+}
+
+// agrees asks the question, and returns an error unless the answer is yes.
+func agrees(std stdio) error {
+	fmt.Fprint(std.err, "Free it? The holder is not stopped. [y/N] ")
+	answer, _ := bufio.NewReader(std.in).ReadString('\n') // no answer is no
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return exit(exitFailed, errors.New("nothing was changed"))
+	}
+	return nil
 }
 
 // unlocked is what unlock prints with --json.
@@ -123,6 +181,12 @@ func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err err
 	return exit(exitUnavailable, err)
 }
 
+func sayUnnotified(std stdio, done free.Result) {
+	if done.Unnotified != "" {
+		std.say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
+	}
+}
+
 // holdersOf lists the holders of a lock in one line.
 func holdersOf(d *locks.Details) string {
 	var list []string
@@ -141,89 +205,4 @@ func holdersOf(d *locks.Details) string {
 		list = append(list[:few], fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(list, ", ")
-}
-
-// confirm asks whether to free a lock.
-func confirm(std stdio, d *locks.Details) error {
-	fmt.Fprintf(std.err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
-	for _, hint := range d.Hints {
-		said := []locks.Hint{{Text: hint.Text}} // without the command, which can be this one
-		fmt.Fprintln(std.err, strings.Join(hintLines(said, widthOf(std.err)), "\n"))
-	}
-	return agrees(std)
-}
-
-// agrees asks the question, and returns an error unless the answer is yes.
-func agrees(std stdio) error {
-	fmt.Fprint(std.err, "Free it? The holder is not stopped. [y/N] ")
-	answer, _ := bufio.NewReader(std.in).ReadString('\n') // no answer is no
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return exit(exitFailed, errors.New("nothing was changed"))
-	}
-	return nil
-}
-
-func newFair(std stdio) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "fair",
-		Short: "Repair the queue of a fair lock",
-		Args:  noArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newFairDrop(std))
-	return cmd
-}
-
-func newFairDrop(std stdio) *cobra.Command {
-	var v view
-	cmd := &cobra.Command{
-		Use:   "drop NAME OWNER",
-		Short: "Remove a waiter from the queue of a fair lock",
-		Long: `drop removes a waiter from the queue of the fair lock NAME. If the lock is free,
-it wakes the next one. Use it for a waiter that was killed: the others would
-wait for it for up to 5 minutes. "redlatch inspect NAME" shows the queue. A
-waiter that is alive after all joins the queue again, at its end.
-
-The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`,
-		Example: "  redlatch fair drop order:1001 8743c9c0-0795-4907-87fd-6c719a6b4586:47",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return usagef("%s needs the name of a lock and an owner; see %s --help", cmd.CommandPath(), cmd.CommandPath())
-			}
-			return nil
-		},
-		ValidArgsFunction: v.completeName,
-		RunE:              func(cmd *cobra.Command, args []string) error { return drop(cmd.Context(), std, &v, args[0], args[1]) },
-	}
-	v.register(cmd, "print a JSON object")
-	return cmd
-}
-
-func drop(ctx context.Context, std stdio, v *view, name, owner string) error {
-	servers, err := v.open(ctx, std)
-	if err != nil {
-		return err
-	}
-	defer servers.Close()
-	dropped, err := free.DropWaiter(ctx, servers, name, owner)
-	if err != nil {
-		return exit(exitUnavailable, err)
-	}
-	what := "removed %s from the queue of %s\n"
-	if !dropped {
-		what = "%s is not in the queue of %s\n"
-	}
-	if v.asJSON {
-		err = printLine(std.out, struct {
-			Name    string `json:"name"`
-			Owner   string `json:"owner"`
-			Dropped bool   `json:"dropped"`
-		}{name, owner, dropped})
-	} else {
-		_, err = fmt.Fprintf(std.out, what, printable.Text(owner), printable.Text(name))
-	}
-	if err == nil && !dropped {
-		return &exitError{code: exitFailed}
-	}
-	return exit(exitUnavailable, err)
 }

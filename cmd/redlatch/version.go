@@ -31,14 +31,6 @@ func newVersion(std stdio) *cobra.Command {
 	return cmd
 }
 
-// runRoot is what the tool does without a command.
-func runRoot(root *cobra.Command, _ []string) error {
-	if root.Flag("version").Value.String() == "true" {
-		return printVersion(root.OutOrStdout(), thisBuild(), false)
-	}
-	return root.Help()
-}
-
 func thisBuild() build {
 	info, _ := debug.ReadBuildInfo()
 	return buildOf(info)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -94,14 +95,6 @@ func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Lo
 	return exit(r.conflict, fmt.Errorf("%s was not acquired %s: %s", what, tried, who))
 }
 
-// failure adds the exit code to an error of the library.
-func failure(err error) error {
-	if errors.Is(err, redlatch.ErrBadName) {
-		return exit(exitUsage, err)
-	}
-	return exit(exitUnavailable, err)
-}
-
 // holder says in a sentence who keeps run from the lock.
 func (r *taker) holder(ctx context.Context, cfg config.Config, lock redlatch.Locker) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, askBound)
@@ -163,4 +156,65 @@ func clientOf(ctx context.Context, cfg config.Config, key, owner string) string 
 		return " (" + clientText(client) + ")"
 	}
 	return ""
+}
+
+// heldPermits says in a sentence why there is no permit. Redis does not know who has them.
+func heldPermits(ctx context.Context, s *semaphore.Expirable) (string, error) {
+	total, err := s.TotalPermits(ctx)
+	if err != nil {
+		return "", err
+	}
+	held, err := s.AcquiredPermits(ctx)
+	text := fmt.Sprintf("others hold %d of %s", held, printable.Count(total, "permit"))
+	if held < total {
+		text += "; the rest is reserved for an earlier waiter, or was held a moment ago"
+	}
+	return text, err
+}
+
+// Observe reports the first failed renewal, and the first successful one after it.
+func (r *taker) Observe(e redlatch.Event) {
+	switch e.Kind {
+	case redlatch.EventRenewalFailed:
+		if !r.failing.Swap(true) {
+			r.report(fmt.Sprintf("the renewal failed and is tried again: %v", e.Err))
+		}
+	case redlatch.EventRenewed:
+		if r.failing.Swap(false) {
+			r.report("the renewal works again")
+		}
+	}
+}
+
+// report writes one line to stderr.
+func (r *taker) report(text string) {
+	text = withFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
+	if r.notes {
+		_ = printLine(r.std.err, note{At: time.Now(), Lock: r.name, Text: text})
+		return
+	}
+	fmt.Fprintln(r.std.err, printable.Line(fmt.Sprintf("redlatch: %s: %s", r.subject(), text)))
+}
+
+// verbosef reports only with --verbose.
+func (r *taker) verbosef(format string, args ...any) {
+	if r.verbose {
+		r.report(fmt.Sprintf(format, args...))
+	}
+}
+
+// subject names the lock or the semaphore in a message.
+func (r *taker) subject() string {
+	if r.permits > 0 {
+		return fmt.Sprintf("semaphore %q", r.name)
+	}
+	return fmt.Sprintf("lock %q", r.name)
+}
+
+// wanted is the word for what is acquired.
+func (r *taker) wanted() string {
+	if r.permits > 0 {
+		return "permit"
+	}
+	return "lock"
 }

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+)
+
+// detailRows describes a lock.
+func detailRows(d *locks.Details) [][]string {
+	var t details
+	if d.StringLock != "" {
+		t.add("kind", "string lock of "+d.StringLock)
+	} else {
+		t.add("kind", string(d.Kind))
+	}
+	if d.Counter != nil {
+		t.add("count", counterText(d.Lock))
+	}
+	for _, p := range d.Permits {
+		t.add("permit", p.ID+"  "+permitText(p))
+	}
+	if d.Counter != nil {
+		t.addMore("permit", int(d.Counter.Held)-len(d.Permits))
+	}
+	t.addOwners(d)
+	for i, p := range d.Line {
+		t.add("in line "+strconv.Itoa(i+1), placeText(p))
+	}
+	if d.Token != 0 {
+		t.add("token", strconv.FormatInt(d.Token, 10))
+	}
+	server := d.Server
+	if d.Slot != nil {
+		server += fmt.Sprintf(", slot %d", *d.Slot)
+	}
+	t.add("server", server)
+	for _, k := range d.Keys {
+		t.add("key", printable.Text(k.Name), k.Type, "ttl "+ttlOf(k.TTL))
+	}
+	for _, c := range d.Channels {
+		t.add("channel", printable.Text(c.Name), printable.Count(c.Subscribers, "subscriber"))
+	}
+	return t.rows
+}
+
+// details are the rows of a table: what a row is about, and then the facts.
+type details struct {
+	rows [][]string
+	last string
+}
+
+func (t *details) add(what string, facts ...string) {
+	shown := what
+	if what == t.last {
+		shown = "" // as above
+	}
+	t.last = what
+	t.rows = append(t.rows, append([]string{"  " + shown}, facts...))
+}
+
+// addOwner adds an owner, and below it a line of facts about it.
+func (t *details) addOwner(what, owner string, c *locks.Client, facts string) {
+	if c != nil {
+		facts += ", " + clientText(c)
+	}
+	t.add(what, owner)
+	t.rows = append(t.rows, []string{"", "  " + facts})
+}
+
+func (t *details) addMore(what string, n int) {
+	if n > 0 {
+		t.add(what, fmt.Sprintf("and %d more", n))
+	}
+}
+
+// addOwners adds who holds the lock, and who is in its queue.
+func (t *details) addOwners(d *locks.Details) {
+	for _, h := range d.GoneFirst() {
+		what := printable.Count(h.Count, "hold")
+		if d.Kind == locks.Grouped {
+			what = printable.Count(h.Count, "value")
+		}
+		if h.Writer {
+			what += " to write"
+		}
+		if h.Ticket {
+			what += ", by a ticket"
+		}
+		if h.Gone {
+			what += ", not connected"
+		}
+		t.addOwner("holder", h.Owner, h.Client, what)
+		if h.Note != "" {
+			t.add("holder", noteText("  ", h.Note))
+		}
+	}
+	t.addMore("holder", d.Owners-len(d.Holders))
+	if d.TTL != 0 {
+		t.add("ttl", ttlOf(d.TTL))
+	}
+	for i, w := range d.Queue {
+		state := "does not listen"
+		switch {
+		case w.Listening:
+			state = "listens"
+		case d.ExpectsHandOff(w):
+			state = "waits for a hand-off"
+		}
+		t.addOwner("waiter "+strconv.Itoa(i+1), w.Owner, w.Client, state+", "+locks.Short(w.Left)+" left")
+	}
+	t.addMore("waiter", d.Queued-len(d.Queue))
+}
+
+// placeText says who waits, for what, and for how long so far.
+func placeText(p locks.Place) string {
+	who, what := waiterName(p), "the lock"
+	if p.Client != nil {
+		who = clientText(p.Client)
+	}
+	switch {
+	case p.ClientID == "" && p.Others > 0:
+		return fmt.Sprintf("%s (%s), for %s", who, printable.Count(p.Others, "client"), locks.Short(p.Waited))
+	case p.ClientID == "":
+		return who + ", for " + locks.Short(p.Waited)
+	case p.Permits > 0:
+		what = printable.Count(p.Permits, "permit")
+	case p.Kind == "read", p.Kind == "write":
+		what = "to " + p.Kind
+	}
+	return fmt.Sprintf("%s wants %s, for %s", who, what, locks.Short(p.Waited))
+}

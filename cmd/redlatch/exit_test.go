@@ -1,0 +1,14 @@
+package main
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestErrorsAreOneLineUnlessABuildToolWroteThem(t *testing.T) {
+	require.Equal(t, "redlatch: a; b; c", message(exit(1, errors.Join(errors.New("redlatch: a"), errors.New("b"), errors.New("c")))))
+	require.Equal(t, "redlatch: it failed\n1\n2\n3\n4", message(exit(1, errors.New("javaagent: it failed\n1\n2\n3\n4"))))
+	require.Empty(t, message(&exitError{code: 3}))
+}

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+)
+
+func newFair(std stdio) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "fair",
+		Short: "Repair the queue of a fair lock",
+		Args:  noArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newFairDrop(std))
+	return cmd
+}
+
+func newFairDrop(std stdio) *cobra.Command {
+	var v view
+	cmd := &cobra.Command{
+		Use:   "drop NAME OWNER",
+		Short: "Remove a waiter from the queue of a fair lock",
+		Long: `drop removes a waiter from the queue of the fair lock NAME. If the lock is free,
+it wakes the next one. Use it for a waiter that was killed: the others would
+wait for it for up to 5 minutes. "redlatch inspect NAME" shows the queue. A
+waiter that is alive after all joins the queue again, at its end.
+
+The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`,
+		Example: "  redlatch fair drop order:1001 8743c9c0-0795-4907-87fd-6c719a6b4586:47",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return usagef("%s needs the name of a lock and an owner; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+			}
+			return nil
+		},
+		ValidArgsFunction: v.completeName,
+		RunE:              func(cmd *cobra.Command, args []string) error { return drop(cmd.Context(), std, &v, args[0], args[1]) },
+	}
+	v.register(cmd, "print a JSON object")
+	return cmd
+}
+
+func drop(ctx context.Context, std stdio, v *view, name, owner string) error {
+	servers, err := v.open(ctx, std)
+	if err != nil {
+		return err
+	}
+	defer servers.Close()
+	dropped, err := free.DropWaiter(ctx, servers, name, owner)
+	if err != nil {
+		return exit(exitUnavailable, err)
+	}
+	what := "removed %s from the queue of %s\n"
+	if !dropped {
+		what = "%s is not in the queue of %s\n"
+	}
+	if v.asJSON {
+		err = printLine(std.out, struct {
+			Name    string `json:"name"`
+			Owner   string `json:"owner"`
+			Dropped bool   `json:"dropped"`
+		}{name, owner, dropped})
+	} else {
+		_, err = fmt.Fprintf(std.out, what, printable.Text(owner), printable.Text(name))
+	}
+	if err == nil && !dropped {
+		return &exitError{code: exitFailed}
+	}
+	return exit(exitUnavailable, err)
+}

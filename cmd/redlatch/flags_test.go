@@ -1,0 +1,42 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
+	located := func(c connection, env map[string]string) []string {
+		c.locate(func(name string) string { return env[name] })
+		return append(c.redis, c.file)
+	}
+	redis, file := map[string]string{envRedis: "e:1,e:2"}, map[string]string{envRedis: "e:1,e:2", envConfig: "f"}
+	require.Equal(t, []string{"h:1", ""}, located(connection{redis: []string{"h:1"}}, file))
+	require.Equal(t, []string{"g"}, located(connection{file: "g"}, file), "the file has the addresses")
+	require.Equal(t, []string{"f"}, located(connection{}, file))
+	require.Equal(t, []string{"e:1,e:2", ""}, located(connection{cluster: true}, file))
+	require.Equal(t, []string{"e:1,e:2", ""}, located(connection{}, redis))
+	require.Equal(t, []string{defaultRedis, ""}, located(connection{cluster: true}, nil))
+	require.Equal(t, []string{defaultSentinel, ""}, located(connection{sentinel: "m"}, nil))
+}
+
+// Also of addresses that are no URL for other programs.
+func TestShownAddressHasNoPassword(t *testing.T) {
+	t.Parallel()
+	for address, want := range map[string]string{
+		"redis://a:1": "redis://a:1", "a:1": "a:1", "redis://app:s3cret@a:1": "redis://app:xxxxx@a:1",
+		"redis://:s^c{r@et@a:1": "redis://:xxxxx@a:1", "redis://s3cret@a:1": "redis://:xxxxx@a:1", "s3cret@a:1": ":xxxxx@a:1",
+	} {
+		require.Equal(t, want, withoutPassword(address))
+	}
+}
+
+func TestDoctorSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
+	t.Parallel()
+	var f doctorFlags
+	f.register(&cobra.Command{}, "")
+	f.redis, f.guessed = []string{"127.0.0.1:1"}, true
+	require.ErrorContains(t, f.run(t.Context(), stdio{}), "name another server with --redis")
+}

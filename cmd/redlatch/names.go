@@ -1,0 +1,50 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/redlatch/redlatch/config"
+)
+
+// nameFlags say how the name in the Java code becomes the name in Redis.
+type nameFlags struct {
+	prefix   string
+	unmapped bool
+}
+
+// registerNames is for commands that take a name as the Java code writes it. They use mappedConfig.
+func (c *connection) registerNames(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&c.names.prefix, "name-prefix", "", "put this `prefix` before the name, unless it starts with it (default: the name mapper of --config)")
+	flags.BoolVar(&c.names.unmapped, "unmapped-names", false, "the name is the one in Redis, whatever name mapper --config has; with --map, it must have none")
+	cmd.MarkFlagsMutuallyExclusive("name-prefix", "unmapped-names")
+}
+
+// mappedConfig is config with the name mapper of the flags, or else of the file. It fails if only
+// Java can run that one.
+func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
+	switch {
+	case c.names.unmapped && c.ofMap():
+		cfg, err := c.configWith(nil, warn)
+		if err == nil && cfg.NameMapper != nil {
+			return config.Config{}, usagef("%s has a name mapper, so leave out --unmapped-names; %s", c.file, mapperOfMap)
+		}
+		return cfg, err
+	case c.names.unmapped:
+		return c.config(warn)
+	case c.names.prefix != "":
+		return c.configWith(config.PrefixMapper(c.names.prefix), warn)
+	case c.flags.Changed("name-prefix") && c.ofMap():
+		return config.Config{}, usagef("--name-prefix is empty; give a prefix, or leave out the flag")
+	case c.flags.Changed("name-prefix"): // probably a variable of the shell that is not set
+		return config.Config{}, usagef("--name-prefix is empty; give a prefix, or --unmapped-names for none")
+	}
+	return c.configWith(nil, warn)
+}
+
+// mapperOfMap is the advice with --map. Java maps the map's name and then the lock's, so no name of
+// a map gives the right lock without the mapper.
+const mapperOfMap = "--map needs the real mapper, because Java applies it twice: give --name-prefix with the prefix that Java adds; " +
+	"if Java really has no mapper, use --redis, or a copy of the file without that key"
+
+func (c *connection) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }

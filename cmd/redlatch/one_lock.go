@@ -1,0 +1,93 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/ticket"
+)
+
+// target has the flags by which a command that only looks finds the key of a lock.
+type target struct {
+	mapFlags
+	kind string
+}
+
+func (t *target) registerTarget(cmd *cobra.Command, c *connection) {
+	t.registerMap(cmd)
+	c.registerNames(cmd)
+	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or semaphore, latch, or permits for its expirable semaphore")
+	completes(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
+}
+
+// openMapped connects, and returns the key of a lock whose name is as in the code.
+func (t *target) openMapped(ctx context.Context, std stdio, v *view, name string) (servers *locks.Servers, key string, err error) {
+	servers, err = v.openWith(ctx, std, func(warn func(string)) (config.Config, error) {
+		cfg, err := v.mappedConfig(warn)
+		if err == nil {
+			name, err = t.lockName(v.flags, cfg, name, t.kind)
+		}
+		if err == nil {
+			key, err = cfg.MapName(name)
+		}
+		return cfg, exit(exitUsage, err)
+	})
+	return servers, key, err
+}
+
+// oneLock has the flags of the commands that look at one lock.
+type oneLock struct {
+	view
+	target
+}
+
+func (o *oneLock) register(cmd *cobra.Command, jsonUsage string) {
+	o.view.register(cmd, jsonUsage)
+	o.registerTarget(cmd, &o.connection)
+}
+
+// openAt connects, and returns the key of the lock. Without --map, that is NAME itself.
+func (o *oneLock) openAt(ctx context.Context, std stdio, name string) (*locks.Servers, string, error) {
+	if o.flags.Changed("map") {
+		return o.openMapped(ctx, std, &o.view, name)
+	}
+	if flag := given(o.flags, targetFlags); flag != "" {
+		return nil, "", usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
+	}
+	servers, err := o.open(ctx, std)
+	return servers, name, err
+}
+
+// mappedName returns the key that the name mapper of --config makes of NAME, if that is another
+// one. These commands take the name in Redis, but people know the one in their code.
+func (o *oneLock) mappedName(name string) string {
+	if o.file == "" || o.flags.Changed("map") {
+		return ""
+	}
+	cfg, err := o.configWith(nil, func(string) {}) // the warnings were given before
+	if err != nil {
+		return "" // only Java can run this mapper
+	}
+	if key, err := cfg.MapName(name); err == nil && key != name {
+		return key
+	}
+	return ""
+}
+
+func mappedText(name, key string) string {
+	return fmt.Sprintf("The name mapper of --config is not applied here. What the code calls %s is %s in Redis.", printable.Text(name), printable.Text(key))
+}
+
+// mappedHints point to the mapped name, unless the key is a companion or somebody uses it.
+func (o *oneLock) mappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
+	key := o.mappedName(d.Name)
+	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {
+		return nil
+	}
+	return []locks.Hint{{Text: mappedText(d.Name, key), Purpose: "To see that", Command: servers.Command("inspect", key)}}
+}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+)
+
+// progress shows in a terminal how far a search is. clearLine removes that.
+func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
+	if _, interactive := terminal(out); !interactive {
+		return nil, func() {}
+	}
+	const often = 100 * time.Millisecond
+	last := time.Now()
+	return func(p locks.Progress) {
+			if time.Since(last) > often {
+				last = time.Now()
+				fmt.Fprintf(out, "\r\x1b[Klooked at %d of %s, found %s", p.Keys, printable.Count(p.Of, "key"), printable.Count(p.Locks, "lock"))
+			}
+		}, func() {
+			fmt.Fprint(out, "\r\x1b[K")
+		}
+}
+
+// leftOut says that there can be more locks than those that are shown.
+func leftOut(keys int) string {
+	return fmt.Sprintf("keys that this user may not read, and that were left out: %d", keys)
+}

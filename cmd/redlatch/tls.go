@@ -1,0 +1,65 @@
+package main
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/tlsverify"
+)
+
+// encrypt adds the certificates of the flags.
+func (c *connection) encrypt(cfg *config.Config) error {
+	if c.ca == "" && c.cert == "" && c.serverName == "" && !c.insecure {
+		return nil
+	}
+	if cfg.TLS == nil {
+		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	cfg.TLS.ServerName = cmp.Or(c.serverName, cfg.TLS.ServerName)
+	if c.insecure {
+		cfg.TLS.InsecureSkipVerify, cfg.TLS.VerifyConnection = true, nil
+	}
+	if c.cert != "" {
+		pair, err := tls.LoadX509KeyPair(c.cert, c.key)
+		if err != nil {
+			return usagef("--tls-cert and --tls-key can't be used: %w", err)
+		}
+		cfg.TLS.Certificates = []tls.Certificate{pair}
+	}
+	if c.ca == "" {
+		return nil
+	}
+	roots, err := c.authorities()
+	cfg.TLS.RootCAs = roots
+	return err
+}
+
+func (c *connection) authorities() (*x509.CertPool, error) {
+	pem, err := os.ReadFile(c.ca)
+	if err != nil {
+		return nil, usagef("--tls-ca can't be read: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, usagef("--tls-ca is %s, which has no certificate in PEM format", c.ca)
+	}
+	return roots, nil
+}
+
+// warnOfTLS reports a flag that turns the check of certificates off, or fails to turn it on.
+func (c *connection) warnOfTLS(cfg config.Config, warn func(string)) {
+	if c.insecure {
+		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge answers")
+	}
+	if complete, err := cfg.WithDefaults(); err != nil || c.ca == "" || !tlsverify.Skipped(complete.TLS) {
+		return
+	}
+	cause := "skip_verify or ssl_cert_reqs=none from the address"
+	if c.file != "" {
+		cause = "sslVerificationMode: NONE or sslEnableEndpointIdentification: false from " + c.file
+	}
+	warn("--tls-ca has no effect, because the server's certificate is not checked; remove " + cause)
+}

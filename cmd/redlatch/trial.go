@@ -1,0 +1,130 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/reply"
+)
+
+const (
+	trialLease = 10 * time.Second // if the tool is killed, its locks end soon
+	trialWait  = 3 * time.Second
+	// trialPause lets the waiter begin to listen. If it does not, it gets the lock all the same.
+	trialPause = 100 * time.Millisecond
+)
+
+// tryKinds tries a lock of each kind, and deletes what is left of it.
+func tryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []doctor.Finding {
+	findings, tried := tryLocks(ctx, cfg, name+":"+uuid.NewString())
+	for _, lock := range tried {
+		if err := free.Leftovers(ctx, servers, lock); err != nil {
+			text := fmt.Sprintf("Keys of the lock %s may be left behind: %v", lock, err)
+			return append(findings, doctor.Finding{Level: doctor.Warning, Text: text, Advice: "Delete them. Nobody else uses this name."})
+		}
+	}
+	return findings
+}
+
+// tryLocks passes a lock of each kind from one client to another. It returns their names, too.
+func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []doctor.Finding, tried []string) {
+	cfg.FallbackPoll = time.Hour // so that only a message wakes the waiter
+	var clients [2]*redlatch.Client
+	defer func() {
+		for _, client := range clients {
+			if client != nil {
+				_ = client.Close()
+			}
+		}
+	}()
+	for i := range clients {
+		client, err := redlatch.Open(ctx, cfg)
+		if err != nil {
+			return []doctor.Finding{{Level: doctor.Fault, Text: "Locks can't be used: " + err.Error()}}, nil
+		}
+		clients[i] = client
+	}
+	for _, kind := range kinds {
+		if kind.name == "read" { // readers do not wait for each other
+			continue
+		}
+		lock := name + ":" + kind.name
+		found, err := tryLock(ctx, kind.name, kind.lock(clients[0], lock), kind.lock(clients[1], lock))
+		findings, tried = append(findings, found), append(tried, lock)
+		if _, ofServer := whatToDo(err); ofServer {
+			break // the other kinds would fail in the same way
+		}
+	}
+	return findings, tried
+}
+
+// tryLock lets one client hold a lock while another one waits for it. The error is in the finding,
+// too.
+func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (doctor.Finding, error) {
+	failed := func(err error) (doctor.Finding, error) {
+		advice, _ := whatToDo(err)
+		return doctor.Finding{Level: doctor.Fault, Text: fmt.Sprintf("A %s lock does not work: %v", kind, err), Advice: advice}, err
+	}
+	began := time.Now()
+	hold, err := first.TryLock(ctx, redlatch.WithLease(trialLease))
+	if err != nil {
+		return failed(err)
+	}
+	took := time.Since(began)
+	var passed *redlatch.Hold
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		passed, err = second.Lock(ctx, redlatch.WithLease(trialLease), redlatch.WithWait(trialWait))
+		done <- err
+	}()
+	time.Sleep(trialPause)
+	began = time.Now()
+	if err := hold.Unlock(ctx); err != nil {
+		return failed(errors.Join(err, <-done))
+	}
+	err = <-done
+	woke := time.Since(began)
+	if errors.Is(err, redlatch.ErrNotAcquired) {
+		return doctor.Finding{
+			Level: doctor.Fault, Text: fmt.Sprintf("A waiter for a %s lock is not woken: it does not get the message of the release.", kind),
+			Advice: "Allow this user the channels &redisson_* and the commands to publish and to subscribe; see docs/operations.md.",
+		}, err
+	}
+	if err == nil {
+		err = passed.Unlock(ctx)
+	}
+	if err != nil {
+		return failed(err)
+	}
+	return doctor.Finding{Level: doctor.Fine, Text: fmt.Sprintf("A %s lock is acquired in %s, and passed to a waiter in %s.",
+		kind, took.Round(10*time.Microsecond), woke.Round(10*time.Microsecond))}, nil
+}
+
+// whatToDo is the advice about the error of a lock, if the error does not say it itself. ofServer
+// says whether the server refuses all locks.
+func whatToDo(err error) (advice string, ofServer bool) {
+	switch reply.Of(err).Kind {
+	case reply.Forbidden, reply.UnknownCommand:
+		return "See the rule for users in docs/operations.md. --name sets names that this user may use.", false
+	case reply.OutOfMemory:
+		return "The server's memory is full. Give it more.", true
+	case reply.CannotPersist:
+		return "Look at the server's log and at its disk.", true
+	case reply.NoReplicas:
+		return "Look at the replicas, or at min-replicas-to-write.", true
+	case reply.ReadOnly:
+		return "", true
+	default:
+		return "", false
+	}
+}

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/config"
+)
+
+// view has the flags that all commands share which look at locks.
+type view struct {
+	connection
+	asJSON, askpass bool
+	cfg             config.Config // set by open
+}
+
+func (v *view) register(cmd *cobra.Command, jsonUsage string) {
+	v.connection.register(cmd, serverUsage)
+	cmd.Flags().BoolVar(&v.asJSON, "json", false, jsonUsage)
+	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "ask for the password that --redis has as xxxxx, as in the commands that the tool proposes")
+}
+
+// open connects to the servers that the flags or the environment name.
+func (v *view) open(ctx context.Context, std stdio) (*locks.Servers, error) {
+	return v.openWith(ctx, std, v.config)
+}
+
+// openWith is open with another way to the configuration.
+func (v *view) openWith(ctx context.Context, std stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
+	typed := v.typed()
+	v.locate(os.Getenv)
+	if v.askpass {
+		if err := v.askPassword(std); err != nil {
+			return nil, err
+		}
+	}
+	if v.cfg, err = read(std.say); err != nil {
+		return nil, err
+	}
+	servers, err = locks.Open(ctx, v.cfg, typed)
+	if err != nil && v.guessed {
+		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, envRedis)
+	}
+	return servers, exit(exitUnavailable, err)
+}
+
+// completeName lets the shell complete the name of a lock.
+func (v *view) completeName(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	const patience, few = 2 * time.Second, 100
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), patience)
+	defer cancel()
+	servers, err := v.open(ctx, stdio{err: io.Discard})
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	defer servers.Close()
+	var names []string
+	found, _ := servers.Find(ctx, locks.Search{Pattern: locks.Literal(begun) + "*", Limit: few}) // what there is
+	for _, l := range found.Locks {
+		if printable.Text(l.Name) == l.Name {
+			names = append(names, l.Name)
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
