@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
@@ -34,7 +35,7 @@ type issued struct {
 	Token  int64        `json:"token,omitempty"`
 }
 
-func newAcquire(std stdio) *cobra.Command {
+func newAcquire(std cli.Stdio) *cobra.Command {
 	var f acquireFlags
 	cmd := &cobra.Command{
 		Use:   "acquire NAME --lease TIME",
@@ -51,7 +52,7 @@ The exit code is 0 with a ticket, 75 if the lock was not acquired in time, 69 if
 the server or the output fails, 64 for wrong arguments, and 128+n after signal n.`,
 		Example: "  ticket=$(redlatch acquire deploy --lease 10m) || exit\n  redlatch release \"$ticket\"\n" +
 			"  redlatch acquire --kind fenced --json --wait 1m --lease 10m deploy | jq -r '.ticket, .token'",
-		Args: oneName,
+		Args: cli.OneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.typedFlags = f.typed()
 			f.locate(os.Getenv)
@@ -69,21 +70,21 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 func (f *acquireFlags) complete() error {
 	switch {
 	case !f.flags.Changed("lease"):
-		return usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
+		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
 	case f.lease == 0 || !leaseFits(f.lease):
-		return usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
+		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
 	case f.kindName == "read":
-		return usagef("a read lock has no tickets; use redlatch run, or one of these kinds: %s", ticketKinds)
+		return cli.Usagef("a read lock has no tickets; use redlatch run, or one of these kinds: %s", ticketKinds)
 	}
 	return f.takeFlags.complete()
 }
 
-func (f *acquireFlags) run(ctx context.Context, std stdio, name string) error {
-	outliveReaders()
+func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) error {
+	cli.SurviveSIGPIPE()
 	if err := f.complete(); err != nil {
 		return err
 	}
-	cfg, err := f.mappedConfig(std.say)
+	cfg, err := f.mappedConfig(std.Say)
 	if err != nil {
 		return err
 	}
@@ -108,12 +109,12 @@ func (f *acquireFlags) run(ctx context.Context, std stdio, name string) error {
 	out := issued{Kind: f.kindName, Lease: locks.Millis(f.lease), Token: hold.Token()}
 	if out.Ticket, err = hold.Detach(bounded, f.lease); err != nil {
 		_ = r.release(client, hold) // it can have ended already
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	defer client.Close()
 	t, err := ticket.Parse(out.Ticket)
 	if err != nil {
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	out.Name = t.Key
 	if err := r.unlessSignalled(ctx, func() error { return f.print(r, out) }); err != nil {
@@ -124,12 +125,12 @@ func (f *acquireFlags) run(ctx context.Context, std stdio, name string) error {
 
 func (f *acquireFlags) print(r *taker, out issued) error {
 	if f.asJSON {
-		return printLine(r.std.out, out)
+		return cli.PrintJSONLine(r.std.Out, out)
 	}
 	if out.Token != 0 {
 		r.report(fmt.Sprintf("the token is %d", out.Token))
 	}
-	_, err := fmt.Fprintln(r.std.out, out.Ticket)
+	_, err := fmt.Fprintln(r.std.Out, out.Ticket)
 	return err
 }
 
@@ -142,5 +143,5 @@ func (r *taker) takeBack(client *redlatch.Client, out issued, why error) error {
 		return fmt.Errorf("%w; the %s was released", why, r.wanted())
 	}
 	return fmt.Errorf("%w; the %s can stay for %s, because its release failed: %w; try again: %s", why, r.wanted(),
-		locks.Short(out.Lease), trimmed(err), locks.Command("release", r.typedFlags, out.Ticket))
+		locks.Short(out.Lease), cli.Cause(err), locks.Command("release", r.typedFlags, out.Ticket))
 }

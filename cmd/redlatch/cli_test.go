@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/demo"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/lua"
@@ -108,7 +109,7 @@ func TestWrongArgumentsSayWhatToDo(t *testing.T) {
 	for line, want := range wrongArguments {
 		line, want = files.Replace(line), files.Replace(want)
 		code, stdout, stderr := here(t, strings.Fields(line)...)
-		require.Equal(t, exitUsage, code, line)
+		require.Equal(t, cli.ExitUsage, code, line)
 		require.Empty(t, stdout, line)
 		require.Contains(t, stderr, want, line)
 		require.True(t, strings.HasPrefix(stderr, "redlatch: "), line)
@@ -155,7 +156,7 @@ func TestScriptIsPrintedWithItsCommentsAndFiles(t *testing.T) {
 	require.Contains(t, text, "lua/plain/acquire.lua")
 
 	code, _, message := here(t, "scripts", "--annotated", "lock")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, message, "acquire_in_line")
 }
 
@@ -190,7 +191,7 @@ func TestDemoEndsWithAVerdictAndItsExitCode(t *testing.T) {
 func TestAnUnreachableServerIsUnavailable(t *testing.T) {
 	for _, line := range []string{"demo --redis redis://127.0.0.1:1", "run --redis redis://127.0.0.1:1 job -- true"} {
 		code, _, stderr := here(t, strings.Fields(line)...)
-		require.Equal(t, exitUnavailable, code)
+		require.Equal(t, cli.ExitUnavailable, code)
 		require.Contains(t, stderr, "127.0.0.1:1")
 		require.Equal(t, 1, strings.Count(stderr, "\n"))
 	}
@@ -201,7 +202,7 @@ func TestDemoWithJavaSaysWhatToInstall(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	t.Setenv("JAVA_HOME", "")
 	code, _, stderr := here(t, "demo", "--java", "--redis", server.URL())
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Contains(t, stderr, "no java to run the Java agent with")
 	require.Contains(t, stderr, "install a JDK 17 or newer and Maven")
 }
@@ -210,10 +211,10 @@ func TestDemoUsesAnotherLockOnASharedServer(t *testing.T) {
 	var f demoFlags
 	f.connection.register(&cobra.Command{}, "")
 	f.kind, f.options.For, f.options.Hold = "plain", demo.MinFor, demo.MinHold
-	require.NoError(t, f.complete(stdio{}))
+	require.NoError(t, f.complete(cli.Stdio{}))
 	require.Equal(t, demoLock, f.options.Name)
 	f.options.Name, f.redis = "", []string{"redis://127.0.0.1:6379"}
-	require.NoError(t, f.complete(stdio{}))
+	require.NoError(t, f.complete(cli.Stdio{}))
 	require.Equal(t, demoLockShared, f.options.Name)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 )
 
@@ -16,7 +17,7 @@ const (
 	defaultRedis = "redis://127.0.0.1:6379"
 	// defaultSentinel is the default with --sentinel.
 	defaultSentinel = "redis://127.0.0.1:26379"
-	serverUsage     = "`URL` of the server (default $" + envRedis + ", else " + defaultRedis + ")"
+	serverUsage     = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
 )
 
 // connection has the flags for the servers and the log-in. No flag takes a password, because
@@ -49,13 +50,13 @@ func (c *connection) register(cmd *cobra.Command, redisUsage string) {
 	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; locks wait for the replicas")
 	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis")
 	flags.StringVar(&c.username, "username", "", "user `name`; needs a password")
-	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default $"+envPassword+")")
+	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default $"+cli.EnvPassword+")")
 	flags.StringVar(&c.ca, "tls-ca", "", "PEM `file` with the certificate authorities for rediss:// (default: the system's)")
 	flags.StringVar(&c.cert, "tls-cert", "", "PEM `file` with the client's certificate, for servers that demand one")
 	flags.StringVar(&c.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
 	flags.StringVar(&c.serverName, "tls-server-name", "", "the `name` in the server's certificate, if it is not the one in the address")
 	flags.BoolVar(&c.insecure, "tls-insecure", false, "accept any certificate of the server, and warn; prefer --tls-ca")
-	flags.StringVar(&c.file, "config", "", "the redisson.yaml, application.yml or application.properties `file` of a Java service, for every topology; replaces --redis, --cluster, --sentinel and --database (default $"+envConfig+", not for demo)")
+	flags.StringVar(&c.file, "config", "", "the redisson.yaml, application.yml or application.properties `file` of a Java service, for every topology; replaces --redis, --cluster, --sentinel and --database (default $"+cli.EnvConfig+", not for demo)")
 	flags.Var((*commaList)(&c.profiles), "profile", "the active `profiles` of Spring for --config, separated by commas (default $SPRING_PROFILES_ACTIVE, else those of the file)")
 	c.java.register(flags)
 	cmd.MarkFlagsMutuallyExclusive("cluster", "sentinel")
@@ -73,10 +74,10 @@ func (c *connection) named() bool { return len(c.redis) > 0 || c.file != "" }
 func (c *connection) locate(getenv func(string) string) {
 	switch bare := !c.cluster && c.sentinel == "" && c.database == 0 && c.username == "" && c.passwordFile == ""; {
 	case c.named():
-	case bare && getenv(envConfig) != "":
-		c.file = getenv(envConfig)
-	case getenv(envRedis) != "":
-		c.redis = []string{getenv(envRedis)}
+	case bare && getenv(cli.EnvConfig) != "":
+		c.file = getenv(cli.EnvConfig)
+	case getenv(cli.EnvRedis) != "":
+		c.redis = []string{getenv(cli.EnvRedis)}
 	case c.sentinel != "":
 		c.redis, c.guessed = []string{defaultSentinel}, true
 	default:
@@ -96,9 +97,9 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 	if c.file != "" {
 		read = func() (config.Config, error) { return c.fromFile(warn) }
 	} else if len(c.profiles) > 0 {
-		return config.Config{}, usagef("--profile has no effect without --config; add the application.yml of the Java service")
+		return config.Config{}, cli.Usagef("--profile has no effect without --config; add the application.yml of the Java service")
 	} else if flag := c.java.given(); flag != "" {
-		return config.Config{}, usagef("--%s has no effect without --config; add the application.yml of the Java service", flag)
+		return config.Config{}, cli.Usagef("--%s has no effect without --config; add the application.yml of the Java service", flag)
 	}
 	cfg, err := read()
 	if err != nil {
@@ -106,7 +107,7 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 	}
 	if c.primary {
 		if cfg.Servers = cfg.Servers.AsPrimary(); cfg.Servers.Mode() != config.ModeMasterSlave {
-			return config.Config{}, usagef("--primary is for one address that leads to the master; leave it out with a %v topology", cfg.Servers.Mode())
+			return config.Config{}, cli.Usagef("--primary is for one address that leads to the master; leave it out with a %v topology", cfg.Servers.Mode())
 		}
 	}
 	if mapper != nil {
@@ -131,9 +132,9 @@ func (c *connection) fromFlags() (config.Config, error) {
 	case c.cluster:
 		cfg.Servers = config.Cluster(addresses...)
 	case len(addresses) > 1 && c.primary:
-		return config.Config{}, usagef("--redis names %d servers; --primary takes only the address that leads to the master", len(addresses))
+		return config.Config{}, cli.Usagef("--redis names %d servers; --primary takes only the address that leads to the master", len(addresses))
 	case len(addresses) > 1:
-		return config.Config{}, usagef("--redis names %d servers; add --cluster or --sentinel NAME, "+
+		return config.Config{}, cli.Usagef("--redis names %d servers; add --cluster or --sentinel NAME, "+
 			"or use --config FILE for other topologies", len(addresses))
 	default:
 		cfg.Servers = config.Single(addresses[0])
@@ -149,7 +150,7 @@ func (c *connection) addresses() ([]string, error) {
 	for _, value := range c.redis {
 		for i, address := range strings.Split(value, ",") {
 			if i > 0 && (strings.Contains(address, "@") || strings.Contains(value, "?")) && !strings.Contains(address, "://") {
-				return nil, usagef("--redis has a comma in an address; write %%2C for a comma in a password, " +
+				return nil, cli.Usagef("--redis has a comma in an address; write %%2C for a comma in a password, " +
 					"and a scheme before each address")
 			}
 			if address = strings.TrimSpace(address); !slices.Contains(list, address) {
@@ -162,22 +163,22 @@ func (c *connection) addresses() ([]string, error) {
 
 func (c *connection) password() (string, error) {
 	if c.passwordFile == "" {
-		return os.Getenv(envPassword), nil
+		return os.Getenv(cli.EnvPassword), nil
 	}
 	content, err := os.ReadFile(c.passwordFile)
 	if err != nil {
-		return "", usagef("--password-file can't be read: %w", err)
+		return "", cli.Usagef("--password-file can't be read: %w", err)
 	}
 	password := strings.TrimRight(string(content), "\r\n")
 	if password == "" {
-		return "", usagef("--password-file is %s, which is empty", c.passwordFile)
+		return "", cli.Usagef("--password-file is %s, which is empty", c.passwordFile)
 	}
 	return password, nil
 }
 
 // flagOf has the flags for the fields of config.Config.
 var flagOf = map[string]string{ //nolint:gosec // names of flags, and no secrets
-	"Servers": "--redis", "Username": "--username", "Password": "--password-file or " + envPassword, "TLS": "--tls-ca", "OwnerLabel": "--label",
+	"Servers": "--redis", "Username": "--username", "Password": "--password-file or " + cli.EnvPassword, "TLS": "--tls-ca", "OwnerLabel": "--label",
 	"LockWatchdogTimeout": "--watchdog-timeout", "Database": "the database of --redis or --database",
 	"SentinelUsername": "the user in --redis", "SentinelPassword": "the password in --redis",
 	"TokenIdleAfter": "--token-idle-after", "RestartDelay": "--restart-delay",
@@ -193,8 +194,8 @@ func (c *connection) checked(cfg config.Config) error {
 				name = "--tls-insecure"
 			}
 			allowed := strings.Replace(fault.Allowed, "Username and Password", "--username and --password-file", 1)
-			return usagef("%s is %s; allowed is %s", name, fault.Value, allowed)
+			return cli.Usagef("%s is %s; allowed is %s", name, fault.Value, allowed)
 		}
 	}
-	return exit(exitUsage, err)
+	return cli.Exit(cli.ExitUsage, err)
 }

@@ -6,18 +6,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
 func TestTLSInsecureAcceptsAnyCertificateAndWarns(t *testing.T) {
 	server := redistest.Start(t, redistest.WithTLS())
 	code, _, stderr := here(t, "ls", "--redis", server.URL())
-	require.Equal(t, exitUnavailable, code, stderr)
+	require.Equal(t, cli.ExitUnavailable, code, stderr)
 	code, _, stderr = here(t, "ls", "--redis", server.URL(), "--tls-insecure")
 	require.Zero(t, code, stderr)
 	require.Contains(t, stderr, "certificate is not checked")
 	code, _, stderr = here(t, "ls", "--redis", "redis://"+server.Addr(), "--tls-insecure")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "--tls-insecure is set, but the address is redis://")
 }
 
@@ -34,7 +35,7 @@ func TestAPasswordInAQueryIsNeverShown(t *testing.T) {
 		}
 	}
 	c := connection{redis: []string{withoutPassword("unix://app@/s?password=hunter2&db=1")}}
-	require.NoError(t, c.askPassword(stdio{in: strings.NewReader("&\n")}))
+	require.NoError(t, c.askPassword(cli.Stdio{In: strings.NewReader("&\n")}))
 	require.Equal(t, []string{"unix://app@/s?password=%26&db=1"}, c.redis)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/countdown"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
@@ -49,12 +50,12 @@ func TestUnlockFreesOnePermitByTheCommandThatInspectPrints(t *testing.T) {
 	for _, command := range commands {
 		waiter := fixture.Start(t, exports)
 		fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{exports}") > 0 })
-		_, stderr := exits(t, exitUsage, strings.Fields(command[1])...)
+		_, stderr := exits(t, cli.ExitUsage, strings.Fields(command[1])...)
 		require.Contains(t, stderr, "add --force")
 		stdout, _ = exits(t, 0, strings.Fields(command[1]+" --force")...)
 		require.Contains(t, stdout, "freed the permit ")
 		waiter.Succeeds()
-		stdout, _ = exits(t, exitFailed, strings.Fields(command[1]+" --force --json")...)
+		stdout, _ = exits(t, cli.ExitFailed, strings.Fields(command[1]+" --force --json")...)
 		require.Contains(t, stdout, `"freed":false`)
 	}
 	require.Equal(t, "0", server.Do(t, "GET", "exports").Text())
@@ -62,10 +63,10 @@ func TestUnlockFreesOnePermitByTheCommandThatInspectPrints(t *testing.T) {
 	require.NoError(t, live.Unlock(t.Context()))
 
 	fixture.Take(t, rlock.New(c, "lock"))
-	_, stderr := exits(t, exitFailed, on(server, "unlock -f --permit "+oldDigits+" lock")...)
+	_, stderr := exits(t, cli.ExitFailed, on(server, "unlock -f --permit "+oldDigits+" lock")...)
 	require.Contains(t, stderr, "is a lock")
 	for _, id := range []string{"", "12", strings.Repeat("x", 32)} {
-		exits(t, exitUsage, on(server, "unlock -f --permit="+id+" lock")...)
+		exits(t, cli.ExitUsage, on(server, "unlock -f --permit="+id+" lock")...)
 	}
 	require.EqualValues(t, 1, server.Do(t, "EXISTS", "lock").Int())
 }
@@ -83,7 +84,7 @@ func TestDoctorReportsSemaphoresThatAreStuck(t *testing.T) {
 		service(t, server, "SUBSCRIBE redisson_sc:{"+name+"}")
 	}
 	before := server.Snapshot(t).Keys()
-	stdout, _ := exits(t, exitFailed, on(server, "doctor --no-trial")...)
+	stdout, _ := exits(t, cli.ExitFailed, on(server, "doctor --no-trial")...)
 	require.Contains(t, stdout, "locks 0, semaphores 4, latches 0")
 	require.Regexp(t, `warning .* leaky: Permits without a lease: 1 of 2\..*\n.*\n +redlatch inspect leaky `, stdout)
 	require.Regexp(t, `warning .* bare: The semaphore is exhausted`, stdout)
@@ -105,10 +106,10 @@ func TestDoctorRecognisesTheSemaphoreOfJava(t *testing.T) {
 	}{
 		"the same":       {held("exports", javaBytes), 0, "the same semaphore"},
 		"an old release": {held("exports", oldDigits), 0, "the same semaphore"},
-		"a prefix":       {held("shop:exports", javaBytes), exitFaulty, "Use the prefix shop:"},
-		"a database":     {append([]string{"SELECT 3"}, held("exports", javaBytes)...), exitFaulty, "Use database 3"},
+		"a prefix":       {held("shop:exports", javaBytes), cli.ExitFaulty, "Use the prefix shop:"},
+		"a database":     {append([]string{"SELECT 3"}, held("exports", javaBytes)...), cli.ExitFaulty, "Use database 3"},
 		"a waiter":       {[]string{"SET exports 0", "SUBSCRIBE redisson_sc:{exports}"}, 0, "the same semaphore"},
-		"a bare number":  {[]string{"SET exports 2", "SET visits:exports 7"}, exitFailed, "Redis does not say who uses it"},
+		"a bare number":  {[]string{"SET exports 2", "SET visits:exports 7"}, cli.ExitFailed, "Redis does not say who uses it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -120,7 +121,7 @@ func TestDoctorRecognisesTheSemaphoreOfJava(t *testing.T) {
 	server, c := fixture.StartServer(t)
 	service(t, server, "SET exports 3")
 	fixture.Take(t, semaphore.NewExpirable(c, "exports").Permits(3))
-	require.Contains(t, compared(t, exitFailed, "--redis", server.URL(), "--lock", "exports"), "says nothing about Java")
+	require.Contains(t, compared(t, cli.ExitFailed, "--redis", server.URL(), "--lock", "exports"), "says nothing about Java")
 }
 
 // watching starts watch. next requires the next event, apart from messages and renewals.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -32,7 +33,7 @@ func TestHostThatSkipsTheJobPrintsNothingUnlessItIsAsked(t *testing.T) {
 		require.Contains(t, stderr, "was not acquired", line)
 	}
 	server.Do(t, "SET", "other", "data")
-	_, stderr = exits(t, exitUnavailable, on(server, "run -n -E 0 other -- true")...)
+	_, stderr = exits(t, cli.ExitUnavailable, on(server, "run -n -E 0 other -- true")...)
 	require.NotEmpty(t, stderr, "a failure is worth a mail")
 }
 
@@ -46,7 +47,7 @@ func TestScriptWithoutAnInterpreterLineGoesToTheShell(t *testing.T) {
 
 func TestCommandThatCanNotStartLeavesTheJobToTheNextHost(t *testing.T) {
 	server := redistest.Start(t)
-	for text, code := range map[string]int{"#!/no/such/interpreter\n": exitNotFound, "\x7fELF\x02\x01\x01\x00\x00 of another machine": exitNotRunnable} {
+	for text, code := range map[string]int{"#!/no/such/interpreter\n": cli.ExitNotFound, "\x7fELF\x02\x01\x01\x00\x00 of another machine": cli.ExitNotRunnable} {
 		for _, kind := range []string{"plain", "fair", "write", "fenced"} {
 			exits(t, code, with(server, []string{"-n", "--hold-at-least", "1h", "--kind", kind}, []string{"--", executable(t, text)})...)
 			require.False(t, locked(t, server), kind)
@@ -80,7 +81,7 @@ func TestStandbyWaitsThroughEachOutageThatIsShortEnough(t *testing.T) {
 			standby.notesThat("waiting; ")
 			hasty.notesThat("waiting; ")
 			relay.Down()
-			require.Equal(t, exitUnavailable, hasty.ends())
+			require.Equal(t, cli.ExitUnavailable, hasty.ends())
 			require.Contains(t, hasty.errors.String(), "--outage is over")
 			standby.notesThat("until the server works")
 			relay.Up(t)
@@ -94,16 +95,16 @@ func TestStandbyWaitsThroughEachOutageThatIsShortEnough(t *testing.T) {
 func TestOutageCoversAServerThatIsMissingAtTheStartButNoRefusal(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, redistest.WithPassword("word"))
-	_, stderr := exits(t, exitUnavailable, "run", "--redis", "redis://:wrong@"+server.Addr(), "--outage", "1h", "job", "--", "true")
+	_, stderr := exits(t, cli.ExitUnavailable, "run", "--redis", "redis://:wrong@"+server.Addr(), "--outage", "1h", "job", "--", "true")
 	require.Contains(t, stderr, "WRONGPASS")
 
 	relay := redistest.NewRelay(t, redistest.Start(t))
 	relay.Down()
-	exits(t, exitUnavailable, "run", "--redis", relay.URL(), "--wait", "200ms", "--outage", "1h", "job", "--", "true")
+	exits(t, cli.ExitUnavailable, "run", "--redis", relay.URL(), "--wait", "200ms", "--outage", "1h", "job", "--", "true")
 	standby := launch(t, append([]string{"run", "-v", "--redis", relay.URL(), "--outage", "1h", "job"}, child("print")...)...)
 	standby.notesThat("waiting for the server")
 	relay.Up(t)
 	standby.says("job")
-	_, stderr = exits(t, exitUsage, "run", "-n", "--outage", "1h", "job", "--", "true")
+	_, stderr = exits(t, cli.ExitUsage, "run", "-n", "--outage", "1h", "job", "--", "true")
 	require.Contains(t, stderr, "no effect with -n")
 }

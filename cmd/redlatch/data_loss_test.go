@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -45,7 +46,7 @@ func TestDataLossFlags_AreRefusedByName(t *testing.T) {
 		flags += " --redis " + server.URL()
 		for _, line := range []string{"acquire job --lease 1m " + flags, "run job " + flags + " -- true"} {
 			code, _, stderr := here(t, strings.Fields(line)...)
-			require.Equal(t, exitUsage, code, line)
+			require.Equal(t, cli.ExitUsage, code, line)
 			require.Contains(t, stderr, words, line)
 		}
 	}
@@ -54,7 +55,7 @@ func TestDataLossFlags_AreRefusedByName(t *testing.T) {
 func TestRestartDelayFlag_KeepsAJobFromAYoungServer(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	for flags, want := range map[string]int{"1h -n": exitUnavailable, "1h --wait 1s": exitUnavailable, "2s": 0} {
+	for flags, want := range map[string]int{"1h -n": cli.ExitUnavailable, "1h --wait 1s": cli.ExitUnavailable, "2s": 0} {
 		code, _, stderr := here(t, strings.Fields("run job --redis "+server.URL()+" --restart-delay "+flags+" -- true")...)
 		require.Equal(t, want, code, "%s: %s", flags, stderr)
 	}

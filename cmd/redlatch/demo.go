@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/demo"
 )
 
@@ -27,7 +28,7 @@ type demoFlags struct {
 	plain, asJSON bool
 }
 
-func newDemo(std stdio) *cobra.Command {
+func newDemo(std cli.Stdio) *cobra.Command {
 	var f demoFlags
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -65,10 +66,10 @@ worker, in the order in which they became known, and last the verdict.
              p50Ms, p99Ms): from a release until the next waiter has the lock,
              which says little about a real server if it is the embedded one`,
 		Example: "  redlatch demo\n  redlatch demo --workers 8 --for 10s\n  redlatch demo --kind read-write\n  redlatch demo --java\n  redlatch demo --redis redis://127.0.0.1:6379\n  redlatch demo --json | jq 'select(.event == \"verdict\")'",
-		Args:    noArgs,
+		Args:    cli.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), std) },
 	}
-	f.register(cmd, "`URL` of the server (default: an embedded server; $"+envRedis+" has no effect)")
+	f.register(cmd, "`URL` of the server (default: an embedded server; $"+cli.EnvRedis+" has no effect)")
 	o := &f.options
 	cmd.Flags().IntVar(&o.Workers, "workers", 0, "`number` of Go workers (default: 4, with --java 2)")
 	cmd.Flags().DurationVar(&o.For, "for", 5*time.Second, "how long the workers work")
@@ -85,11 +86,11 @@ worker, in the order in which they became known, and last the verdict.
 }
 
 // complete turns the flags into options.
-func (f *demoFlags) complete(std stdio) error {
+func (f *demoFlags) complete(std cli.Stdio) error {
 	o := &f.options
 	var err error
 	if o.Kind, err = demo.KindNamed(f.kind); err != nil {
-		return usagef("--kind: %w", err)
+		return cli.Usagef("--kind: %w", err)
 	}
 	if o.Name == "" {
 		o.Name = demoLock
@@ -107,42 +108,42 @@ func (f *demoFlags) complete(std stdio) error {
 		o.Lease = min(max(o.For/5, demo.MinLease), longestLease)
 	}
 	if f.named() {
-		if o.Servers, err = f.config(std.say); err != nil {
+		if o.Servers, err = f.config(std.Say); err != nil {
 			return err
 		}
 	} else if flags := f.typed(); flags != "" {
-		return usagef("there is no server for %s; name it with --redis", flags)
+		return cli.Usagef("there is no server for %s; name it with --redis", flags)
 	}
-	o.Progress = std.say
-	return exit(exitUsage, o.Check())
+	o.Progress = std.Say
+	return cli.Exit(cli.ExitUsage, o.Check())
 }
 
-func (f *demoFlags) run(ctx context.Context, std stdio) error {
+func (f *demoFlags) run(ctx context.Context, std cli.Stdio) error {
 	if err := f.complete(std); err != nil {
 		return err
 	}
-	outliveReaders() // to remove the demo's keys
-	ctx, finish := interruptible(ctx)
-	viewer, restore := f.viewer(std.out)
+	cli.SurviveSIGPIPE() // to remove the demo's keys
+	ctx, finish := cli.Interruptible(ctx)
+	viewer, restore := f.viewer(std.Out)
 	verdict, err := demo.Run(ctx, f.options, viewer)
 	restore()
 	sig := finish()
 	switch {
 	case err != nil && sig != nil:
-		return exit(sig.code(), errors.New("interrupted before there was a verdict"))
+		return cli.Exit(sig.ExitCode(), errors.New("interrupted before there was a verdict"))
 	case err != nil:
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	case !verdict.OK():
-		return &exitError{code: exitFailed} // the output says why
+		return &cli.ExitError{Code: cli.ExitFailed} // the output says why
 	case sig != nil:
-		return &exitError{code: sig.code()}
+		return &cli.ExitError{Code: sig.ExitCode()}
 	}
 	return nil
 }
 
 // viewer chooses how to show the demo. restore restores the terminal, also after a failure.
 func (f *demoFlags) viewer(out io.Writer) (v demo.Viewer, restore func()) {
-	file, interactive := terminal(out)
+	file, interactive := cli.Terminal(out)
 	switch {
 	case f.asJSON:
 		return demo.NewJSON(out), func() {}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
@@ -63,7 +64,7 @@ meanwhile, the most similar names first.
 - At any other semaphore or a latch, it recognises Java only if Java waits or
   releases while no Go client is connected.`
 
-func newDoctor(std stdio) *cobra.Command {
+func newDoctor(std cli.Stdio) *cobra.Command {
 	var f doctorFlags
 	cmd := &cobra.Command{
 		Use:        "doctor",
@@ -73,13 +74,13 @@ func newDoctor(std stdio) *cobra.Command {
 		Example: "  redlatch doctor\n  redlatch doctor --name app:doctor    # for a user that may only use app:*\n" +
 			"  redlatch doctor --config application.yml --strict --lock order:1 --for 2m\n" +
 			"  redlatch doctor --json | jq 'select(.level != \"ok\")'",
-		Args: noArgs,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("lock") {
 				return f.compare(cmd.Context(), std)
 			}
-			if flag := given(cmd.Flags(), append([]string{"for", "map"}, targetFlags...)); flag != "" {
-				return usagef("--%s needs --lock NAME", flag)
+			if flag := cli.FirstGiven(cmd.Flags(), append([]string{"for", "map"}, targetFlags...)); flag != "" {
+				return cli.Usagef("--%s needs --lock NAME", flag)
 			}
 			return f.run(cmd.Context(), std)
 		},
@@ -96,8 +97,8 @@ func newDoctor(std stdio) *cobra.Command {
 	return cmd
 }
 
-func (f *doctorFlags) run(ctx context.Context, std stdio) error {
-	ctx, finish := interruptible(ctx)
+func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
+	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
 	f.java.ownDoubts = true
 	servers, err := f.open(ctx, std)
@@ -110,11 +111,11 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 		for _, found := range findings {
 			switch found.Level {
 			case doctor.Fault:
-				worst = exitFaulty
+				worst = cli.ExitFaulty
 			case doctor.Warning:
-				worst = max(worst, exitFailed)
+				worst = max(worst, cli.ExitFailed)
 			}
-			if err := f.print(std.out, found); err != nil {
+			if err := f.print(std.Out, found); err != nil {
 				return err
 			}
 		}
@@ -130,17 +131,17 @@ func (f *doctorFlags) run(ctx context.Context, std stdio) error {
 	}
 	search, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	progress, clearLine := progress(std.err)
+	progress, clearLine := progress(std.Err)
 	findings := doctor.CheckLocks(search, servers, locks.Search{Progress: progress, Counters: true})
 	clearLine()
 	if err := show(findings); err != nil {
 		return err
 	}
 	if sig := finish(); sig != nil {
-		return exit(sig.code(), errors.New("interrupted; not all was looked at"))
+		return cli.Exit(sig.ExitCode(), errors.New("interrupted; not all was looked at"))
 	}
 	if worst != 0 {
-		return &exitError{code: worst} // the output says why
+		return &cli.ExitError{Code: worst} // the output says why
 	}
 	return nil
 }
@@ -157,42 +158,42 @@ func doubtsOf(cfg config.Config) (findings []doctor.Finding) {
 }
 
 // compare finds out whether the Java services mean the same lock.
-func (f *doctorFlags) compare(ctx context.Context, std stdio) error {
+func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	switch {
 	case f.length <= 0:
-		return usagef("--for is %v; give a time above 0, such as 30s", f.length)
+		return cli.Usagef("--for is %v; give a time above 0, such as 30s", f.length)
 	case f.flags.Changed("kind") && !f.flags.Changed("map"):
-		return usagef("--kind needs --map NAME; without it, all kinds have the same key")
+		return cli.Usagef("--kind needs --map NAME; without it, all kinds have the same key")
 	}
-	ctx, finish := interruptible(ctx)
+	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
 	servers, key, err := f.openMapped(ctx, std, &f.view, f.lock)
 	if err != nil {
 		return err
 	}
 	defer servers.Close()
-	if _, interactive := terminal(std.err); interactive {
-		std.say(fmt.Sprintf("looking for up to %v; make a Java service lock %s now", f.length, printable.Text(f.lock)))
+	if _, interactive := cli.Terminal(std.Err); interactive {
+		std.Say(fmt.Sprintf("looking for up to %v; make a Java service lock %s now", f.length, printable.Text(f.lock)))
 	}
 	notes, verdict, failure := doctor.Compare(ctx, servers, f.wanted(f.lock, key), f.length)
 	if sig := finish(); sig != nil {
-		return exit(sig.code(), errors.New("interrupted; there is no answer"))
+		return cli.Exit(sig.ExitCode(), errors.New("interrupted; there is no answer"))
 	}
 	if failure != nil {
-		return exit(exitUnavailable, failure)
+		return cli.Exit(cli.ExitUnavailable, failure)
 	}
 	for _, note := range notes {
-		if err := f.print(std.out, note); err != nil {
+		if err := f.print(std.Out, note); err != nil {
 			return err
 		}
 	}
 	if f.asJSON {
-		err = printLine(std.out, verdict)
+		err = cli.PrintJSONLine(std.Out, verdict)
 	} else {
-		err = f.print(std.out, verdict.Finding)
+		err = f.print(std.Out, verdict.Finding)
 	}
-	if code := map[doctor.Result]int{doctor.NotSeen: exitFailed, doctor.Different: exitFaulty}[verdict.Result]; err == nil && code != 0 {
-		return &exitError{code: code} // the output says why
+	if code := map[doctor.Result]int{doctor.NotSeen: cli.ExitFailed, doctor.Different: cli.ExitFaulty}[verdict.Result]; err == nil && code != 0 {
+		return &cli.ExitError{Code: code} // the output says why
 	}
 	return err
 }
@@ -218,7 +219,7 @@ func (t *target) wanted(name, key string) doctor.Wanted {
 
 func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 	if f.asJSON {
-		return printLine(out, found)
+		return cli.PrintJSONLine(out, found)
 	}
 	text := found.Text
 	if found.Server != "" {
@@ -226,7 +227,7 @@ func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 	}
 	const indent = "         "
 	hanging := func(text, indent string) string {
-		return strings.ReplaceAll(wrapped(printable.Line(text), widthOf(out)-len(indent)), "\n", "\n"+indent)
+		return strings.ReplaceAll(wrapped(printable.Line(text), cli.TerminalWidth(out)-len(indent)), "\n", "\n"+indent)
 	}
 	lines := fmt.Sprintf("%-8s %s\n", found.Level, hanging(text, indent))
 	if found.Advice != "" {
@@ -236,5 +237,5 @@ func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 		lines += indent + "  " + printable.Line(found.Command) + "\n"
 	}
 	_, err := io.WriteString(out, lines)
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/codec"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
@@ -39,7 +40,7 @@ func service(t *testing.T, server *redistest.Server, commands ...string) {
 func compared(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	length := patience.String()
-	if want == exitFailed {
+	if want == cli.ExitFailed {
 		length = "300ms"
 	}
 	code, stdout, stderr := here(t, append([]string{"doctor", "--for", length}, args...)...)
@@ -58,18 +59,18 @@ func TestDoctorSaysWhichLockJavaTakes(t *testing.T) {
 		"the same":               {[]string{"HSET order:1 JAVA", "HSET reorder:1 JAVA", "HSET shop:order:1 name x"}, "", 0, "the same lock"},
 		"the same after mapping": {[]string{"SELECT 8", "HSET shop:order:1 JAVA"}, "--database 8 --name-prefix shop:", 0, "the same lock"},
 		"another database and prefix": {
-			[]string{"SELECT 8", "HSET shop:order:1 JAVA"}, "", exitFaulty,
+			[]string{"SELECT 8", "HSET shop:order:1 JAVA"}, "", cli.ExitFaulty,
 			"Java locks shop:order:1 in database 8, and you would lock order:1 in database 0.\n           Use database 8. Use the prefix shop:",
 		},
-		"no prefix in Java":      {[]string{"HSET order:1 mode read JAVA"}, "--name-prefix shop:", exitFaulty, "Java locks order:1 in database 0, and you would lock shop:order:1"},
-		"services that differ":   {[]string{"HSET order:1 JAVA", "SELECT 15", "HSET order:1 JAVA"}, "", exitFaulty, "Java locks order:1 in database 15, and"},
-		"ShedLock":               {[]string{"SET job-lock:default:order:1 ADDED:2026@web-1 EX 3600"}, "", exitFaulty, "another protocol"},
-		"Spring Integration":     {[]string{"SET order:1 " + javaThread[:36] + " EX 3600"}, "", exitFaulty, "as Spring Integration"},
-		"other data":             {[]string{"HSET order:1 name x"}, "", exitFaulty, "that key has other data"},
-		"only other locks":       {[]string{"HSET order:10 JAVA", "HSET order:1:items JAVA"}, "", exitFailed, "Not seen"},
-		"no list of the clients": {[]string{"HSET order:1 JAVA", "ACL SETUSER default -client|list"}, "", exitFailed, "That is no proof"},
+		"no prefix in Java":      {[]string{"HSET order:1 mode read JAVA"}, "--name-prefix shop:", cli.ExitFaulty, "Java locks order:1 in database 0, and you would lock shop:order:1"},
+		"services that differ":   {[]string{"HSET order:1 JAVA", "SELECT 15", "HSET order:1 JAVA"}, "", cli.ExitFaulty, "Java locks order:1 in database 15, and"},
+		"ShedLock":               {[]string{"SET job-lock:default:order:1 ADDED:2026@web-1 EX 3600"}, "", cli.ExitFaulty, "another protocol"},
+		"Spring Integration":     {[]string{"SET order:1 " + javaThread[:36] + " EX 3600"}, "", cli.ExitFaulty, "as Spring Integration"},
+		"other data":             {[]string{"HSET order:1 name x"}, "", cli.ExitFaulty, "that key has other data"},
+		"only other locks":       {[]string{"HSET order:10 JAVA", "HSET order:1:items JAVA"}, "", cli.ExitFailed, "Not seen"},
+		"no list of the clients": {[]string{"HSET order:1 JAVA", "ACL SETUSER default -client|list"}, "", cli.ExitFailed, "That is no proof"},
 		"a key of a map with another codec": {
-			[]string{"HSET {m}:h+SMPiUh63S4kPHUKRHgRg:lock JAVA"}, "--map m --codec kryo5 --lock order:1001", exitFaulty, "--codec string --key-type string",
+			[]string{"HSET {m}:h+SMPiUh63S4kPHUKRHgRg:lock JAVA"}, "--map m --codec kryo5 --lock order:1001", cli.ExitFaulty, "--codec string --key-type string",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,7 +95,7 @@ func TestDoctorShowsWhatJavaHeldInsteadOfTheLock(t *testing.T) {
 	require.NoError(t, err)
 	defer fixture.Release(t, hold)
 
-	said := compared(t, exitFailed, "--for", "2s", "--json", "--redis", server.URL(), "--lock", "lock4j:pay#1001")
+	said := compared(t, cli.ExitFailed, "--for", "2s", "--json", "--redis", server.URL(), "--lock", "lock4j:pay#1001")
 	require.Contains(t, said, "Java held other locks meanwhile, such as 'shop:pay#1001' in database 3, job:")
 	require.Equal(t, 4, strings.Count(said, "job:"), said)
 	require.NotRegexp(t, "(data|go|thread):pay", said)
@@ -137,7 +138,7 @@ func TestLockOfAGoClientIsNoProofOfJavas(t *testing.T) {
 			client := fixture.Client(t, config.Config{Servers: config.Single(server.URL()), ClientName: c.clientName}, nil)
 			hold, err := rlock.New(client, "order:1").Lock(ctx)
 			require.NoError(t, err)
-			require.Regexp(t, "says nothing about Java|no proof", compared(t, exitFailed, "--redis", server.URL(), "--lock", "order:1"))
+			require.Regexp(t, "says nothing about Java|no proof", compared(t, cli.ExitFailed, "--redis", server.URL(), "--lock", "order:1"))
 			fixture.Release(t, hold)
 		})
 	}
@@ -157,7 +158,7 @@ func TestComparisonOnlyReadsAndNeedsOnlyTheToolsRights(t *testing.T) {
 	}
 	before := writes()
 	require.NotEmpty(t, before)
-	lines := strings.Split(strings.TrimSpace(compared(t, exitFaulty, "--json", "--lock", "order:1",
+	lines := strings.Split(strings.TrimSpace(compared(t, cli.ExitFaulty, "--json", "--lock", "order:1",
 		"--redis", server.URL(), "--username", "locks", "--password-file", write(t, "password", "password"))), "\n")
 	var verdict struct {
 		Level, Result, Key string
@@ -178,7 +179,7 @@ func TestComparisonBoundsItsEffort(t *testing.T) {
 	server.Do(t, "EVAL", `for i = 1, 20000 do redis.call('set', 'tenant' .. i .. ':order:1', 'x') end`, "0")
 	server.Do(t, "CONFIG", "RESETSTAT")
 	began := time.Now()
-	said := compared(t, exitFailed, "--redis", server.URL(), "--lock", "order:1")
+	said := compared(t, cli.ExitFailed, "--redis", server.URL(), "--lock", "order:1")
 	require.Contains(t, said, "Too many keys have such a name")
 	require.Contains(t, said, "Not all keys were looked at")
 	count := regexp.MustCompile(`total_commands_processed:(\d+)`).FindStringSubmatch(server.Do(t, "INFO", "stats").Text())
@@ -192,7 +193,7 @@ func TestFailureOfTheServerIsNoAnswerOfTheComparison(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	server.Do(t, "ACL", "SETUSER", "default", "-hrandfield")
-	require.NotContains(t, compared(t, exitUnavailable, "--redis", server.URL(), "--lock", "order:1"), "Not seen")
+	require.NotContains(t, compared(t, cli.ExitUnavailable, "--redis", server.URL(), "--lock", "order:1"), "Not seen")
 }
 
 func TestToolTakesAndFindsTheLocksOfMaplock(t *testing.T) {
@@ -212,7 +213,7 @@ func TestToolTakesAndFindsTheLocksOfMaplock(t *testing.T) {
 		"--codec jackson --key-type long --kind write -- 7": maplock.Of(c, "carts", codec.Jackson, int64(7)).ReadWriteLock().Write(),
 	} {
 		owner := fixture.Take(t, lock).Owner().String()
-		for command, want := range map[string]int{"inspect %s": 0, "watch --for 1ms %s": 0, "run -n %s -- true": exitNotAcquired} {
+		for command, want := range map[string]int{"inspect %s": 0, "watch --for 1ms %s": 0, "run -n %s -- true": cli.ExitNotAcquired} {
 			line := fmt.Sprintf(command, "--redis "+server.URL()+" --name-prefix shop: --map carts "+flags)
 			code, stdout, stderr := here(t, strings.Fields(line)...)
 			require.Equal(t, want, code, "%s: %s", line, stderr)
@@ -245,7 +246,7 @@ func TestFlagsThatDecideWhichLockIsMeantAreNotGuessed(t *testing.T) {
 	} {
 		args := strings.Fields(line)
 		code, _, stderr := here(t, append([]string{args[0], "--redis", server.URL()}, args[1:]...)...)
-		require.Equal(t, exitUsage, code, "%s: %s", line, stderr)
+		require.Equal(t, cli.ExitUsage, code, "%s: %s", line, stderr)
 		require.Contains(t, stderr, words, line)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
@@ -27,7 +28,7 @@ func TestDoctorWarnsOfAServerThatIsBusyWithScripts(t *testing.T) {
 		warned := make(chan bool, 1)
 		go func() {
 			code, stdout, _ := here(t, "doctor", "--no-trial", "--config", file)
-			warned <- code == exitFailed && strings.Contains(stdout, "% of the server's time. The server is overloaded")
+			warned <- code == cli.ExitFailed && strings.Contains(stdout, "% of the server's time. The server is overloaded")
 		}()
 		for len(warned) == 0 {
 			server.Do(t, "EVAL", spin, "0")

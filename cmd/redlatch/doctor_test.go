@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
@@ -36,12 +37,12 @@ func TestDoctorSaysWhatIsWrongAndHowBad(t *testing.T) {
 		options []redistest.Option
 	}{
 		"healthy":        {0, []string{"passed to a waiter", "round trip"}, nil, []redistest.Option{redistest.WithConfig("appendonly", "yes")}},
-		"without a file": {exitFailed, []string{"warning", "no append-only file"}, nil, nil},
-		"evicts": {exitFaulty, []string{"error", "maxmemory-policy allkeys-lru", "Set maxmemory-policy to noeviction"}, nil,
+		"without a file": {cli.ExitFailed, []string{"warning", "no append-only file"}, nil, nil},
+		"evicts": {cli.ExitFaulty, []string{"error", "maxmemory-policy allkeys-lru", "Set maxmemory-policy to noeviction"}, nil,
 			[]redistest.Option{redistest.WithConfig("maxmemory", "100mb"), redistest.WithConfig("maxmemory-policy", "allkeys-lru")}},
-		"deaf": {exitFaulty, []string{"can't use all locks", "&redisson_* +publish +subscribe"}, []string{"--username", "user", "--password-file", write(t, "password", "word")},
+		"deaf": {cli.ExitFaulty, []string{"can't use all locks", "&redisson_* +publish +subscribe"}, []string{"--username", "user", "--password-file", write(t, "password", "word")},
 			[]redistest.Option{redistest.WithUser(user + "resetchannels")}},
-		"without rights": {exitFaulty, []string{" can't use all locks: ", "'hset' command."},
+		"without rights": {cli.ExitFaulty, []string{" can't use all locks: ", "'hset' command."},
 			[]string{"--no-trial", "--username", "user", "--password-file", write(t, "password", "word")},
 			[]redistest.Option{redistest.WithUser(user + "allchannels -hset")}},
 	} {
@@ -80,7 +81,7 @@ func TestDoctorLeavesNothingBehindWhenACommandIsForbidden(t *testing.T) {
 			t.Parallel()
 			server.Do(t, "ACL", "SETUSER", command, "on", ">word", "~*", "&*", "+@all", "-"+command)
 			code, stdout, _ := here(t, "doctor", "--redis", "redis://"+server.Addr(), "--username", command, "--password-file", password, "--name", command)
-			require.Equal(t, exitFaulty, code)
+			require.Equal(t, cli.ExitFaulty, code)
 			require.Contains(t, stdout, "See the rule for users in docs/operations.md")
 			fixture.Until(t, func() bool {
 				return !slices.ContainsFunc(fixture.Locks(server.Snapshot(t).Keys()), func(key string) bool { return strings.Contains(key, command+":") })
@@ -107,7 +108,7 @@ func TestDoctorSaysThatTheMemoryIsFull(t *testing.T) {
 	server := redistest.Start(t, redistest.WithConfig("appendonly", "yes"), redistest.WithConfig("maxmemory", "100kb"))
 	for _, flags := range [][]string{nil, {"--no-trial"}} {
 		code, stdout, stderr := here(t, append([]string{"doctor", "--redis", server.URL()}, flags...)...)
-		require.Equal(t, exitFaulty, code, stderr)
+		require.Equal(t, cli.ExitFaulty, code, stderr)
 		require.Contains(t, stdout, "% of its maxmemory")
 		require.Equal(t, 1-len(flags), strings.Count(stdout, "The server's memory is full"))
 		require.NotContains(t, stdout, "docs/operations.md")
@@ -153,7 +154,7 @@ func TestDoctorFindsOldJavaServicesOnACluster(t *testing.T) {
 	fixture.Start(t, lock) // it listens as Redisson before 3.22 does
 	fixture.AwaitWaiter(t, server, "job")
 	code, stdout, stderr := here(t, "doctor", "--no-trial", "--cluster", "--redis", server.Addr())
-	require.Equal(t, exitFailed, code, stderr)
+	require.Equal(t, cli.ExitFailed, code, stderr)
 	require.Contains(t, stdout, "Some clients listen to plain messages")
 }
 
@@ -161,7 +162,7 @@ func TestDoctorSaysWhichServerIsTheMaster(t *testing.T) {
 	t.Parallel()
 	servers := redistest.StartReplicated(t, 1)
 	code, stdout, stderr := here(t, "doctor", "--redis", servers.Replicas()[0].URL())
-	require.Equal(t, exitFaulty, code, stderr)
+	require.Equal(t, cli.ExitFaulty, code, stderr)
 	require.Contains(t, stdout, "Use its master, which is "+servers.Master().Addr())
 	require.Equal(t, 1, strings.Count(stdout, "lock does not work"))
 	require.NotContains(t, stdout, "docs/operations.md")
@@ -175,7 +176,7 @@ func TestDoctorFindsLocksThatNeedHelp(t *testing.T) {
 	server.Do(t, "RPUSH", "redisson_lock_queue:{stuck}", java)
 	server.Do(t, "ZADD", "redisson_lock_timeout:{stuck}", "99999999999999", java)
 	code, stdout, stderr := here(t, "doctor", "--no-trial", "--json", "--redis", server.URL())
-	require.Equal(t, exitFailed, code, stderr)
+	require.Equal(t, cli.ExitFailed, code, stderr)
 	require.Contains(t, stdout, `"command":"redlatch unlock forever --redis `+server.URL()+`"`)
 	require.Contains(t, stdout, `"command":"redlatch fair drop stuck `+java+` --redis `+server.URL()+`"`)
 	require.NotContains(t, stdout, "passed to a waiter")

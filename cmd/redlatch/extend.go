@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -20,7 +21,7 @@ type extendFlags struct {
 	lease time.Duration
 }
 
-func newExtend(std stdio) *cobra.Command {
+func newExtend(std cli.Stdio) *cobra.Command {
 	var f extendFlags
 	cmd := &cobra.Command{
 		Use:        "extend TICKET --lease TIME",
@@ -50,12 +51,12 @@ type extended struct {
 	TTL      locks.Millis `json:"ttlMs,omitempty"` // what is left now, which can be more
 }
 
-func (f *extendFlags) run(ctx context.Context, std stdio, text string) error {
+func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error {
 	switch {
 	case !f.flags.Changed("lease"):
-		return usagef("extend needs --lease, such as --lease 10m: the lock stays for that long from now on")
+		return cli.Usagef("extend needs --lease, such as --lease 10m: the lock stays for that long from now on")
 	case f.lease == 0 || !leaseFits(f.lease):
-		return usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
+		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
 	}
 	t, client, err := f.open(ctx, std, text)
 	if err != nil {
@@ -65,14 +66,14 @@ func (f *extendFlags) run(ctx context.Context, std stdio, text string) error {
 	err = lockerOf(client, t.Kind, t.Key).ExtendTicket(ctx, t.String(), f.lease)
 	spent := errors.Is(err, redlatch.ErrTicketSpent)
 	if err != nil && !spent {
-		return failure(err)
+		return cli.LibraryError(err)
 	}
 	if f.asJSON {
 		out := extended{Name: t.Key, Kind: t.Kind, Extended: !spent, Lease: locks.Millis(f.lease)}
 		if !spent {
 			out.TTL = locks.Millis(leaseLeft(ctx, client, t))
 		}
-		err = printLine(std.out, out)
+		err = cli.PrintJSONLine(std.Out, out)
 	}
 	if spent {
 		return spentTicket(t)

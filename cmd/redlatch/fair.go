@@ -6,22 +6,23 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-func newFair(std stdio) *cobra.Command {
+func newFair(std cli.Stdio) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fair",
 		Short: "Repair the queue of a fair lock",
-		Args:  noArgs,
+		Args:  cli.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newFairDrop(std))
 	return cmd
 }
 
-func newFairDrop(std stdio) *cobra.Command {
+func newFairDrop(std cli.Stdio) *cobra.Command {
 	var v view
 	cmd := &cobra.Command{
 		Use:   "drop NAME OWNER",
@@ -35,7 +36,7 @@ The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`
 		Example: "  redlatch fair drop order:1001 8743c9c0-0795-4907-87fd-6c719a6b4586:47",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return usagef("%s needs the name of a lock and an owner; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+				return cli.Usagef("%s needs the name of a lock and an owner; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			}
 			return nil
 		},
@@ -46,7 +47,7 @@ The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`
 	return cmd
 }
 
-func drop(ctx context.Context, std stdio, v *view, name, owner string) error {
+func drop(ctx context.Context, std cli.Stdio, v *view, name, owner string) error {
 	servers, err := v.open(ctx, std)
 	if err != nil {
 		return err
@@ -54,23 +55,23 @@ func drop(ctx context.Context, std stdio, v *view, name, owner string) error {
 	defer servers.Close()
 	dropped, err := free.DropWaiter(ctx, servers, name, owner)
 	if err != nil {
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	what := "removed %s from the queue of %s\n"
 	if !dropped {
 		what = "%s is not in the queue of %s\n"
 	}
 	if v.asJSON {
-		err = printLine(std.out, struct {
+		err = cli.PrintJSONLine(std.Out, struct {
 			Name    string `json:"name"`
 			Owner   string `json:"owner"`
 			Dropped bool   `json:"dropped"`
 		}{name, owner, dropped})
 	} else {
-		_, err = fmt.Fprintf(std.out, what, printable.Text(owner), printable.Text(name))
+		_, err = fmt.Fprintf(std.Out, what, printable.Text(owner), printable.Text(name))
 	}
 	if err == nil && !dropped {
-		return &exitError{code: exitFailed}
+		return &cli.ExitError{Code: cli.ExitFailed}
 	}
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }

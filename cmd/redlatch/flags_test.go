@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
 func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
@@ -12,7 +14,7 @@ func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
 		c.locate(func(name string) string { return env[name] })
 		return append(c.redis, c.file)
 	}
-	redis, file := map[string]string{envRedis: "e:1,e:2"}, map[string]string{envRedis: "e:1,e:2", envConfig: "f"}
+	redis, file := map[string]string{cli.EnvRedis: "e:1,e:2"}, map[string]string{cli.EnvRedis: "e:1,e:2", cli.EnvConfig: "f"}
 	require.Equal(t, []string{"h:1", ""}, located(connection{redis: []string{"h:1"}}, file))
 	require.Equal(t, []string{"g"}, located(connection{file: "g"}, file), "the file has the addresses")
 	require.Equal(t, []string{"f"}, located(connection{}, file))
@@ -38,5 +40,5 @@ func TestDoctorSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 	var f doctorFlags
 	f.register(&cobra.Command{}, "")
 	f.redis, f.guessed = []string{"127.0.0.1:1"}, true
-	require.ErrorContains(t, f.run(t.Context(), stdio{}), "name another server with --redis")
+	require.ErrorContains(t, f.run(t.Context(), cli.Stdio{}), "name another server with --redis")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
@@ -27,15 +28,15 @@ func TestTicketIsExtendedAndThenRunsOneCommand(t *testing.T) {
 		require.Greater(t, examine(t, 0, "--redis", server.URL(), "app:"+name).TTLMs, time.Hour.Milliseconds())
 		stdout, _ = exits(t, 0, on(server, "extend --json --lease 1m "+ticket)...)
 		require.Regexp(t, `"leaseMs":60000,"ttlMs":[4-7]\d{6}}`, stdout, "the two hours stay")
-		exits(t, exitNotFound, on(server, "run --ticket "+ticket+" -- no-such-command")...)
+		exits(t, cli.ExitNotFound, on(server, "run --ticket "+ticket+" -- no-such-command")...)
 
 		job := launch(t, append(on(server, "run --name-prefix other: --ticket -"), child("print")...)...)
 		fmt.Fprint(job.in, ticket+"the rest is for the command\n")
 		job.says("app:" + name + map[string]string{"d": "2"}[name])
 		job.says("the rest is for the command")
-		exits(t, exitNotAcquired, on(server, "run -n "+kind+" app:"+name+" -- true")...)
+		exits(t, cli.ExitNotAcquired, on(server, "run -n "+kind+" app:"+name+" -- true")...)
 		for _, line := range []string{"run --ticket " + ticket + " -- echo twice", "extend --lease 1h " + ticket} {
-			stdout, stderr := exits(t, exitLost, on(server, line)...)
+			stdout, stderr := exits(t, cli.ExitLost, on(server, line)...)
 			require.Empty(t, stdout)
 			require.Contains(t, stderr, "holds nothing any more")
 		}
@@ -54,7 +55,7 @@ func TestWrongArgumentsLeaveATicketAsItIs(t *testing.T) {
 		"run --ticket T job -- true": "no NAME", "run --ticket T": "no NAME", "run --ticket= -- true": "is empty",
 		"run --ticket T -n -- true": "leave out --no-wait", "run --ticket T --lease 1ms -- true": "allowed is",
 	} {
-		_, stderr := exits(t, exitUsage, on(server, strings.Replace(line, " T", " "+ticket, 1))...)
+		_, stderr := exits(t, cli.ExitUsage, on(server, strings.Replace(line, " T", " "+ticket, 1))...)
 		require.Contains(t, stderr, words, line)
 	}
 	exits(t, 0, on(server, "release "+ticket)...)
@@ -87,7 +88,7 @@ func TestNotesAreShownAsTextWhateverTheyContain(t *testing.T) {
 	job.says("job")
 	stdout, _ := exits(t, 0, on(server, "inspect job")...)
 	require.Contains(t, stdout, "note: "+longest+"\n")
-	_, stderr := exits(t, exitUsage, with(server, []string{"--note", longest + "x"}, child("print"))...)
+	_, stderr := exits(t, cli.ExitUsage, with(server, []string{"--note", longest + "x"}, child("print"))...)
 	require.Contains(t, stderr, "--note has 1025 bytes")
 }
 

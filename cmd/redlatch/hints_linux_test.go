@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -106,7 +107,7 @@ func TestEachProposedCommandWorksAsPrinted(t *testing.T) {
 func TestNameWithADashIsExplained(t *testing.T) {
 	t.Parallel()
 	code, _, stderr := here(t, "inspect", "-x")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, `put "--" before a name that begins with a dash`)
 }
 
@@ -161,7 +162,7 @@ func TestInspectNamesAnotherProtocol(t *testing.T) {
 		_, stdout, _ := here(t, "inspect", "--redis", server.URL(), key)
 		require.Regexp(t, "as "+library+".* another protocol", stdout)
 		code, _, stderr := here(t, "run", "--redis", server.URL(), key, "--", "true")
-		require.Equal(t, exitUnavailable, code)
+		require.Equal(t, cli.ExitUnavailable, code)
 		require.Regexp(t, library+".* another protocol", stderr)
 		server.Do(t, "ACL", "SETUSER", "default", "-getrange")
 	}
@@ -191,7 +192,7 @@ func TestTablesStayAlignedWithLongAndChineseNames(t *testing.T) {
 	}
 	keyboard, tty := terminalPair(t)
 	require.NoError(t, unix.IoctlSetWinsize(int(tty.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 80, Row: 24}))
-	require.Zero(t, execute(t.Context(), []string{"ls", "--redis", server.URL()}, stdio{out: tty, err: io.Discard}))
+	require.Zero(t, execute(t.Context(), []string{"ls", "--redis", server.URL()}, cli.Stdio{Out: tty, Err: io.Discard}))
 	require.NoError(t, tty.Close())
 	seen, _ := io.ReadAll(keyboard) // it ends with an error
 	requireAligned(string(seen), 80)

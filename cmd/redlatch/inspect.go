@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-func newInspect(std stdio) *cobra.Command {
+func newInspect(std cli.Stdio) *cobra.Command {
 	var v oneLock
 	cmd := &cobra.Command{
 		Use:        "inspect NAME",
@@ -30,7 +31,7 @@ and for any other semaphore: Redis knows no holder of those. With --json,
 		Example: "  redlatch inspect order:1001\n  redlatch inspect --json order:1001 | jq '.holders[].client'\n" +
 			"  redlatch inspect --map carts --codec kryo5 --key-type long 1001\n" +
 			"  redlatch inspect $'name\\nwith a line break'",
-		Args:              oneName,
+		Args:              cli.OneName,
 		ValidArgsFunction: v.completeName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return inspect(cmd.Context(), std, &v, args[0]) },
 	}
@@ -38,7 +39,7 @@ and for any other semaphore: Redis knows no holder of those. With --json,
 	return cmd
 }
 
-func inspect(ctx context.Context, std stdio, v *oneLock, name string) error {
+func inspect(ctx context.Context, std cli.Stdio, v *oneLock, name string) error {
 	servers, name, err := v.openAt(ctx, std, name)
 	if err != nil {
 		return err
@@ -46,28 +47,28 @@ func inspect(ctx context.Context, std stdio, v *oneLock, name string) error {
 	defer servers.Close()
 	d, err := servers.Inspect(ctx, name)
 	if err != nil {
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	d.Hints = slices.Insert(d.Hints, 0, v.mappedHints(servers, &d)...)
 	if v.asJSON {
-		err = printJSON(std.out, d)
+		err = cli.PrintJSON(std.Out, d)
 	} else {
-		err = printDetails(std.out, &d)
+		err = printDetails(std.Out, &d)
 	}
 	if err == nil && !d.Exists() {
-		return &exitError{code: exitFailed} // the output says so
+		return &cli.ExitError{Code: cli.ExitFailed} // the output says so
 	}
 	return err
 }
 
 func printDetails(out io.Writer, d *locks.Details) error {
 	if _, err := fmt.Fprintln(out, printable.Text(d.Name)); err != nil {
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	if err := table(out, detailRows(d)); err != nil {
 		return err
 	}
-	for _, line := range hintLines(d.Hints, widthOf(out)) {
+	for _, line := range hintLines(d.Hints, cli.TerminalWidth(out)) {
 		fmt.Fprintln(out, line)
 	}
 	return nil

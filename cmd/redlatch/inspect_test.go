@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
@@ -100,7 +101,7 @@ func TestInspect_ShowsTheLastTokenOfAFreeLock(t *testing.T) {
 	server := redistest.Start(t)
 	server.Do(t, "SET", "redisson_lock_token:{invoice}", "1798536050123456")
 	code, stdout, stderr := here(t, "inspect", "--redis", server.URL(), "invoice")
-	require.Equal(t, exitFailed, code, stderr)
+	require.Equal(t, cli.ExitFailed, code, stderr)
 	require.Regexp(t, `kind +free\n +token +1798536050123456\n`, stdout)
 	_, stdout, _ = here(t, "inspect", "--json", "--redis", server.URL(), "invoice")
 	require.Regexp(t, `"token": ?1798536050123456`, stdout)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -20,11 +21,11 @@ func TestRunTakesTheLockThatJavaMeansOrNone(t *testing.T) {
 		code int
 		says string
 	}{
-		known + " job":                       {exitNotAcquired, "not acquired"},
+		known + " job":                       {cli.ExitNotAcquired, "not acquired"},
 		known + " --unmapped-names job":      {0, ""},
-		unknown + " job":                     {exitUsage, "give --name-prefix"},
-		unknown + " --name-prefix= job":      {exitUsage, "--name-prefix is empty"},
-		unknown + " --name-prefix shop: job": {exitNotAcquired, "not acquired"},
+		unknown + " job":                     {cli.ExitUsage, "give --name-prefix"},
+		unknown + " --name-prefix= job":      {cli.ExitUsage, "--name-prefix is empty"},
+		unknown + " --name-prefix shop: job": {cli.ExitNotAcquired, "not acquired"},
 		unknown + " --unmapped-names job":    {0, ""},
 	} {
 		code, _, stderr := here(t, strings.Fields("run -n --config "+line+" -- true")...)

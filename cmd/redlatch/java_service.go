@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 )
 
@@ -50,15 +51,15 @@ func (j *javaFlags) options() (config.FileOptions, error) {
 	}
 	file, err := os.Open(j.fetched)
 	if err != nil {
-		return options, usagef("--fetched: %w", err)
+		return options, cli.Usagef("--fetched: %w", err)
 	}
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(file, 1<<20)) // more than LoadFile accepts
 	if err != nil {
-		return options, usagef("--fetched: %w", err)
+		return options, cli.Usagef("--fetched: %w", err)
 	}
 	if len(text) == 0 {
-		return options, usagef("--fetched: %s is empty; fetch it again", j.fetched)
+		return options, cli.Usagef("--fetched: %s is empty; fetch it again", j.fetched)
 	}
 	options.Fetched = string(text)
 	return options, nil
@@ -79,13 +80,13 @@ func (c *connection) fromFile(warn func(string)) (config.Config, error) {
 		}
 	}
 	if err != nil {
-		return config.Config{}, usagef("--config: %w", err)
+		return config.Config{}, cli.Usagef("--config: %w", err)
 	}
 	cfg.Username = cmp.Or(c.username, cfg.Username)
 	needed := c.passwordFile != "" || lacksPassword(cfg, warned)
 	if needed || cfg.Username == "default" && cfg.Password == "" { // that user may have none
 		if cfg.Password, err = c.password(); err == nil && cfg.Password == "" && needed {
-			err = usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, envPassword)
+			err = cli.Usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, cli.EnvPassword)
 		}
 	}
 	return cfg, err
@@ -111,8 +112,8 @@ var adviceInFlags = map[string]string{
 	"PropertyPrefix":   "give --property-prefix",
 	"Fetched":          "save the server's text in a file, and give it by --fetched",
 	"NameMapper":       "give --name-prefix with the prefix that Java adds, or --unmapped-names with the name that the lock has in Redis",
-	"Password":         "give the password by --password-file or $" + envPassword,
-	"Credentials":      "give --username, and the password by --password-file or $" + envPassword,
+	"Password":         "give the password by --password-file or $" + cli.EnvPassword,
+	"Credentials":      "give --username, and the password by --password-file or $" + cli.EnvPassword,
 	"NATMapper":        "the addresses are used as the servers report them",
 	"RetryDelay":       "the default pause is used",
 	"TLS.RootCAs":      "give the certificates as PEM by --tls-ca",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -21,13 +22,13 @@ func TestADoubtfulFileIsShownOrRefusedUntilAFlagSettlesIt(t *testing.T) {
 		says string
 	}{
 		"":                                     {0, `give --property-prefix "app.redis"`},
-		"--strict":                             {exitUsage, "give the release by --spring-boot"},
-		"--strict --spring-boot 3.5":           {exitUsage, "app.redis.address (line 3)"},
-		"--strict --spring-boot three":         {exitUsage, "such as 2.7"},
-		"--strict --property-prefix app.redis": {exitNotAcquired, "not acquired"},
+		"--strict":                             {cli.ExitUsage, "give the release by --spring-boot"},
+		"--strict --spring-boot 3.5":           {cli.ExitUsage, "app.redis.address (line 3)"},
+		"--strict --spring-boot three":         {cli.ExitUsage, "such as 2.7"},
+		"--strict --property-prefix app.redis": {cli.ExitNotAcquired, "not acquired"},
 		"--strict --spring-boot 3.5 --property-prefix spring": {0, ""},
-		"--strict --spring-boot 3.5 --fetched " + fetched:     {exitNotAcquired, "not acquired"},
-		"--fetched " + write(t, "empty.yml", ""):              {exitUsage, "is empty"},
+		"--strict --spring-boot 3.5 --fetched " + fetched:     {cli.ExitNotAcquired, "not acquired"},
+		"--fetched " + write(t, "empty.yml", ""):              {cli.ExitUsage, "is empty"},
 	} {
 		code, _, stderr := here(t, strings.Fields("run -n --config "+own+" "+line+" job -- true")...)
 		require.Equal(t, want.code, code, "%s: %s", line, stderr)
@@ -35,10 +36,10 @@ func TestADoubtfulFileIsShownOrRefusedUntilAFlagSettlesIt(t *testing.T) {
 		require.NotContains(t, stderr, "FileOptions", line)
 	}
 	code, stdout, stderr := here(t, "doctor", "--json", "--no-trial", "--spring-boot", "3.5", "--config", own)
-	require.Equal(t, exitFailed, code, stderr)
+	require.Equal(t, cli.ExitFailed, code, stderr)
 	require.Contains(t, stdout, "Java may mean another lock: line 3: app.redis.address")
 	require.Empty(t, stderr)
 	code, _, stderr = here(t, "ls", "--redis", server.URL(), "--spring-boot", "3.5")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "--spring-boot has no effect without --config")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
@@ -37,7 +38,7 @@ func TestHelpNamesEachFieldOfJSON(t *testing.T) {
 			}
 		}
 	}
-	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, doctor.Verdict{}, unlocked{}, issued{}, extended{}, note{}} {
+	for _, v := range []any{locks.Details{}, locks.Row{}, locks.Event{}, doctor.Verdict{}, unlocked{}, issued{}, extended{}, cli.JSONMessage{}} {
 		check(reflect.TypeOf(v))
 	}
 }
@@ -45,7 +46,7 @@ func TestHelpNamesEachFieldOfJSON(t *testing.T) {
 func TestPackageCommentListsEachCommand(t *testing.T) {
 	source, err := os.ReadFile("main.go")
 	require.NoError(t, err)
-	for _, cmd := range newRoot(stdio{}).Commands() {
+	for _, cmd := range newRoot(cli.Stdio{}).Commands() {
 		if cmd.Runnable() {
 			require.Contains(t, string(source), "//\t"+cmd.CommandPath()+" ")
 		}

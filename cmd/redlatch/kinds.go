@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/rlock"
@@ -46,7 +47,7 @@ func kindNamed(name string) (kind, error) {
 			return k, nil
 		}
 	}
-	return kind{}, usagef("--kind is %q; the kinds are: %s", name, kindNames())
+	return kind{}, cli.Usagef("--kind is %q; the kinds are: %s", name, kindNames())
 }
 
 // lockerOf returns the lock or the semaphore for the kind of a ticket. The client's name mapper

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -33,7 +34,7 @@ func TestInspectAndTopShowWhoWaitsInTheLine(t *testing.T) {
 		stdout, _ = exits(t, 0, on(server, "top --for 1ms")...)
 		require.Regexp(t, `(?m)^job .* 2 in line, \S+s: web-1$`, stdout)
 		for _, key := range []string{lua.LineKey("job", ""), lua.LineKey("job", ":mark"), lua.NotesKey("job")} {
-			stdout, _ = exits(t, exitFailed, on(server, "inspect "+key)...)
+			stdout, _ = exits(t, cli.ExitFailed, on(server, "inspect "+key)...)
 			require.Contains(t, stdout, "redlatch inspect job ", key)
 		}
 

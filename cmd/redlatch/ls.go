@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -21,7 +22,7 @@ type lsFlags struct {
 	timeout time.Duration
 }
 
-func newLs(std stdio) *cobra.Command {
+func newLs(std cli.Stdio) *cobra.Command {
 	var f lsFlags
 	cmd := &cobra.Command{
 		Use:        "ls [PATTERN]",
@@ -53,45 +54,45 @@ channels, ls, top and doctor do not search for these waiters.`,
 	return cmd
 }
 
-func (f *lsFlags) run(ctx context.Context, std stdio, pattern string) error {
+func (f *lsFlags) run(ctx context.Context, std cli.Stdio, pattern string) error {
 	if f.limit < 0 || f.timeout <= 0 {
-		return usagef("--limit is %d and --timeout is %v; allowed are a limit of 0 or more, and a time above 0", f.limit, f.timeout)
+		return cli.Usagef("--limit is %d and --timeout is %v; allowed are a limit of 0 or more, and a time above 0", f.limit, f.timeout)
 	}
-	ctx, finish := interruptible(ctx)
+	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
 	servers, err := f.open(ctx, std)
 	if err != nil {
 		return err
 	}
 	defer servers.Close()
-	ctx, cancel := within(ctx, f.timeout)
+	ctx, cancel := cli.CancelAfter(ctx, f.timeout)
 	defer cancel()
-	show, clearLine := progress(std.err)
+	show, clearLine := progress(std.Err)
 	found, err := servers.Find(ctx, locks.Search{Pattern: pattern, Limit: f.limit, Progress: show, Counters: true})
 	clearLine()
 	if err == nil {
 		err = servers.AddNotes(ctx, found.Locks)
 	}
-	if failed := f.print(std.out, found.Locks, servers.Masters() > 1); failed != nil {
+	if failed := f.print(std.Out, found.Locks, servers.Masters() > 1); failed != nil {
 		return failed
 	}
 	if len(found.Locks) == 0 && err == nil && !f.asJSON {
-		std.say(nothingFound(servers, pattern, int(found.Progress.Of)))
+		std.Say(nothingFound(servers, pattern, int(found.Progress.Of)))
 	}
 	if found.Forbidden > 0 {
-		std.say(leftOut(found.Forbidden))
+		std.Say(leftOut(found.Forbidden))
 	}
 	if !found.Complete {
-		std.say("found more than " + printable.Count(f.limit, "lock") + "; see --limit")
+		std.Say("found more than " + printable.Count(f.limit, "lock") + "; see --limit")
 	}
 	late := ctx.Err() != nil
 	switch sig := finish(); {
 	case sig != nil:
-		return exit(sig.code(), errors.New("interrupted; the list is not complete"))
+		return cli.Exit(sig.ExitCode(), errors.New("interrupted; the list is not complete"))
 	case late:
-		return exit(exitNotAcquired, fmt.Errorf("the list is not complete after %v; see --timeout", f.timeout))
+		return cli.Exit(cli.ExitNotAcquired, fmt.Errorf("the list is not complete after %v; see --timeout", f.timeout))
 	}
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
 // nothingFound helps to find out why.
@@ -105,7 +106,7 @@ func nothingFound(servers *locks.Servers, pattern string, keys int) string {
 
 func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) error {
 	if f.asJSON {
-		return printLines(out, list)
+		return cli.PrintJSONLines(out, list)
 	}
 	if len(list) == 0 {
 		return nil

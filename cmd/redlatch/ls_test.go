@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fairlock"
@@ -185,7 +186,7 @@ func TestProposedCommandsFindTheSameServersAndShowNoPassword(t *testing.T) {
 	} {
 		file := write(t, "password", "secret")
 		code, stdout, stderr := here(t, append([]string{"inspect", "order"}, strings.Fields(strings.ReplaceAll(typed, "FILE", file))...)...)
-		require.Equal(t, exitFailed, code, stderr)
+		require.Equal(t, cli.ExitFailed, code, stderr)
 		require.Contains(t, stdout, "\n    redlatch ls '*order*' "+strings.ReplaceAll(proposed, "FILE", file)+"\n")
 	}
 }
@@ -292,5 +293,5 @@ func TestLsStopsAtItsLimits(t *testing.T) {
 	server.Stop(t)
 	code, _, stderr = here(t, "ls", "--timeout", "1ms", "--redis", server.URL())
 	server.Cont(t)
-	require.Equal(t, exitUnavailable, code, stderr)
+	require.Equal(t, cli.ExitUnavailable, code, stderr)
 }

@@ -22,8 +22,10 @@ package main
 import (
 	"context"
 	"os"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
 func main() {
-	os.Exit(execute(context.Background(), os.Args[1:], ownStdio()))
+	os.Exit(execute(context.Background(), os.Args[1:], cli.ProcessStdio()))
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 )
 
@@ -30,12 +31,12 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
 		case "tool":
-			os.Exit(execute(context.Background(), os.Args[2:], ownStdio()))
+			os.Exit(execute(context.Background(), os.Args[2:], cli.ProcessStdio()))
 		case "child":
 			os.Exit(runChild(os.Args[2:]))
 		}
 	}
-	for _, name := range []string{envRedis, envPassword, envConfig, envLock, envToken} {
+	for _, name := range []string{cli.EnvRedis, cli.EnvPassword, cli.EnvConfig, envLock, envToken} {
 		if err := os.Unsetenv(name); err != nil {
 			panic(err)
 		}
@@ -207,6 +208,6 @@ func (c *tool) ends() int {
 func here(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errors bytes.Buffer
-	code = execute(t.Context(), args, stdio{in: strings.NewReader(""), out: &out, err: &errors})
+	code = execute(t.Context(), args, cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &errors})
 	return code, out.String(), errors.String()
 }

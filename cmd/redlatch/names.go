@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 )
 
@@ -27,7 +28,7 @@ func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
 	case c.names.unmapped && c.ofMap():
 		cfg, err := c.configWith(nil, warn)
 		if err == nil && cfg.NameMapper != nil {
-			return config.Config{}, usagef("%s has a name mapper, so leave out --unmapped-names; %s", c.file, mapperOfMap)
+			return config.Config{}, cli.Usagef("%s has a name mapper, so leave out --unmapped-names; %s", c.file, mapperOfMap)
 		}
 		return cfg, err
 	case c.names.unmapped:
@@ -35,9 +36,9 @@ func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
 	case c.names.prefix != "":
 		return c.configWith(config.PrefixMapper(c.names.prefix), warn)
 	case c.flags.Changed("name-prefix") && c.ofMap():
-		return config.Config{}, usagef("--name-prefix is empty; give a prefix, or leave out the flag")
+		return config.Config{}, cli.Usagef("--name-prefix is empty; give a prefix, or leave out the flag")
 	case c.flags.Changed("name-prefix"): // probably a variable of the shell that is not set
-		return config.Config{}, usagef("--name-prefix is empty; give a prefix, or --unmapped-names for none")
+		return config.Config{}, cli.Usagef("--name-prefix is empty; give a prefix, or --unmapped-names for none")
 	}
 	return c.configWith(nil, warn)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
@@ -22,11 +23,11 @@ func (t *target) registerTarget(cmd *cobra.Command, c *connection) {
 	t.registerMap(cmd)
 	c.registerNames(cmd)
 	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or semaphore, latch, or permits for its expirable semaphore")
-	completes(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
+	cli.CompleteFlag(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 
 // openMapped connects, and returns the key of a lock whose name is as in the code.
-func (t *target) openMapped(ctx context.Context, std stdio, v *view, name string) (servers *locks.Servers, key string, err error) {
+func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *view, name string) (servers *locks.Servers, key string, err error) {
 	servers, err = v.openWith(ctx, std, func(warn func(string)) (config.Config, error) {
 		cfg, err := v.mappedConfig(warn)
 		if err == nil {
@@ -35,7 +36,7 @@ func (t *target) openMapped(ctx context.Context, std stdio, v *view, name string
 		if err == nil {
 			key, err = cfg.MapName(name)
 		}
-		return cfg, exit(exitUsage, err)
+		return cfg, cli.Exit(cli.ExitUsage, err)
 	})
 	return servers, key, err
 }
@@ -52,12 +53,12 @@ func (o *oneLock) register(cmd *cobra.Command, jsonUsage string) {
 }
 
 // openAt connects, and returns the key of the lock. Without --map, that is NAME itself.
-func (o *oneLock) openAt(ctx context.Context, std stdio, name string) (*locks.Servers, string, error) {
+func (o *oneLock) openAt(ctx context.Context, std cli.Stdio, name string) (*locks.Servers, string, error) {
 	if o.flags.Changed("map") {
 		return o.openMapped(ctx, std, &o.view, name)
 	}
-	if flag := given(o.flags, targetFlags); flag != "" {
-		return nil, "", usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
+	if flag := cli.FirstGiven(o.flags, targetFlags); flag != "" {
+		return nil, "", cli.Usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
 	}
 	servers, err := o.open(ctx, std)
 	return servers, name, err

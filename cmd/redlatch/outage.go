@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -46,7 +47,7 @@ func (r *taker) throughOutages(ctx context.Context, try attempt) (*redlatch.Hold
 			return hold, err
 		}
 		if r.watched() {
-			r.report(fmt.Sprintf("waiting for up to %v until the server works: %v", r.outage, trimmed(err)))
+			r.report(fmt.Sprintf("waiting for up to %v until the server works: %v", r.outage, cli.Cause(err)))
 		}
 		if hold, err = r.sitOut(ctx, try, err); !mustWait(err) {
 			return hold, err
@@ -67,7 +68,7 @@ func (r *taker) sitOut(parent context.Context, try attempt, last error) (*redlat
 	for {
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%s is over, and the server does not work: %w", flag, trimmed(last))
+			return nil, fmt.Errorf("%s is over, and the server does not work: %w", flag, cli.Cause(last))
 		case <-time.After(outagePause):
 		}
 		switch hold, err := try(ctx, 0); {
@@ -113,10 +114,10 @@ func (r *taker) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *se
 		r.verbosef("changing the total from %d to %d", total, r.permits)
 		return s.SetPermits(ctx, r.permits)
 	case total < 1:
-		return usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
+		return cli.Usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
 			r.subject(), total, r.permits)
 	default:
-		return usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
+		return cli.Usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
 			r.subject(), total, r.permits, total)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/codec"
 	"github.com/redlatch/redlatch/config"
@@ -29,9 +30,9 @@ func TestNoMoreJobsRunThanThereArePermits(t *testing.T) {
 	first, second := launch(t, job...), launch(t, job...)
 	first.says("job")
 	second.says("job")
-	_, stderr := exits(t, exitNotAcquired, on(server, "run -n --permits 2 job -- true")...)
+	_, stderr := exits(t, cli.ExitNotAcquired, on(server, "run -n --permits 2 job -- true")...)
 	require.Contains(t, stderr, `a permit of the semaphore "job" was not acquired at the first attempt: others hold 2 of 2 permits`)
-	_, stderr = exits(t, exitUnavailable, on(server, "run -n job -- true")...)
+	_, stderr = exits(t, cli.ExitUnavailable, on(server, "run -n job -- true")...)
 	require.Contains(t, stderr, "add --permits")
 	third := launch(t, job...)
 	third.notesThat("waiting; others hold 2 of 2 permits")
@@ -58,7 +59,7 @@ func TestOnlyResizeChangesTheTotalThatOthersHaveSet(t *testing.T) {
 			require.NoError(t, err)
 			return n
 		}
-		_, stderr := exits(t, exitUsage, on(server, "run --permits 4 "+target+" -- true")...)
+		_, stderr := exits(t, cli.ExitUsage, on(server, "run --permits 4 "+target+" -- true")...)
 		require.Contains(t, stderr, "has a total of 5, not 4; use --permits 5, or add --resize")
 		exits(t, 0, on(server, "run --permits 5 "+target+" -- true")...)
 		require.Equal(t, 5, total())
@@ -66,7 +67,7 @@ func TestOnlyResizeChangesTheTotalThatOthersHaveSet(t *testing.T) {
 		require.Equal(t, 2, total())
 	}
 	fixture.Take(t, rlock.New(c, "lock"))
-	exits(t, exitUnavailable, on(server, "run --permits 2 --resize lock -- true")...)
+	exits(t, cli.ExitUnavailable, on(server, "run --permits 2 --resize lock -- true")...)
 	require.Equal(t, "plain", examine(t, 0, "--redis", server.URL(), "lock").Kind)
 }
 
@@ -107,18 +108,18 @@ func TestSemaphoresAreShownAsFarAsRedisTellsThem(t *testing.T) {
 			code    int
 		}{
 			"exports": {"permits", locks.Counter{Value: 1, Held: 2}, 0}, "{a}:many": {"permits", locks.Counter{Value: 50, Held: 150}, 0},
-			"stock": {"semaphore", locks.Counter{Value: 1}, exitFailed}, "loaded": {"latch", locks.Counter{Value: 4}, exitFailed},
+			"stock": {"semaphore", locks.Counter{Value: 1}, cli.ExitFailed}, "loaded": {"latch", locks.Counter{Value: 4}, cli.ExitFailed},
 		} {
-			_, stderr := exits(t, exitFailed, line("unlock --force "+name)...)
+			_, stderr := exits(t, cli.ExitFailed, line("unlock --force "+name)...)
 			require.Contains(t, stderr, "and no lock; nothing was changed")
-			exits(t, exitFailed, line("unlock --force "+config.Suffixed(name, "timeout"))...)
+			exits(t, cli.ExitFailed, line("unlock --force "+config.Suffixed(name, "timeout"))...)
 			for _, l := range []shown{found[name], examine(t, want.code, line(name)...)} {
 				require.Equal(t, want.kind, l.Kind, name)
 				require.Equal(t, &want.counter, l.Counter, name)
 			}
 		}
 		require.Len(t, list(t, line("ex*")...), 1)
-		stdout, _ := exits(t, exitFailed, line("inspect number")...)
+		stdout, _ := exits(t, cli.ExitFailed, line("inspect number")...)
 		require.Contains(t, stdout, "the number 7. That can be the free permits of a semaphore")
 		top := launch(t, line("top --every 100ms")...)
 		for range 2 { // the second look is no scan
@@ -164,7 +165,7 @@ func TestUserWithoutTheCommandsOfSemaphoresSeesLocksAndIsNotAtFault(t *testing.T
 
 	server.Do(t, "ACL", "SETUSER", "tool", "resetkeys", "~lock", "~exports", "~redisson_*")
 	require.Equal(t, "plain", list(t, login...)["lock"].Kind)
-	stdout, _ = exits(t, exitFailed, append([]string{"inspect", "exports"}, login...)...)
+	stdout, _ = exits(t, cli.ExitFailed, append([]string{"inspect", "exports"}, login...)...)
 	require.Contains(t, stdout, "may not read the key that could tell")
 }
 

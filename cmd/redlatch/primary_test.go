@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -15,7 +16,7 @@ func TestPrimaryFlag_WaitsForReplicasAndDoctorAdvisesIt(t *testing.T) {
 	master := redistest.StartReplicated(t, 1, redistest.Steady()).Master()
 	for flag, value := range map[string]string{"--redis": master.URL(), "--config": patientFile(t, master.URL())} {
 		code, stdout, _ := here(t, "doctor", "--no-trial", flag, value)
-		require.Equal(t, exitFailed, code)
+		require.Equal(t, cli.ExitFailed, code)
 		require.Contains(t, stdout, "--primary")
 		_, stdout, stderr := here(t, "doctor", "--no-trial", "--primary", flag, value)
 		require.Contains(t, stdout, "role master", stderr)
@@ -34,7 +35,7 @@ func TestPrimaryFlag_IsRefusedForOtherTopologies(t *testing.T) {
 	file := write(t, "redisson.yaml", "clusterServersConfig: {nodeAddresses: ['"+url+"']}")
 	for _, flags := range [][]string{{"--config", file}, {"--cluster", "--redis", url}, {"--sentinel", "orders", "--redis", url}} {
 		code, _, stderr := here(t, append([]string{"ls", "--primary"}, flags...)...)
-		require.Equal(t, exitUsage, code, stderr)
+		require.Equal(t, cli.ExitUsage, code, stderr)
 		require.Contains(t, stderr, "--primary is for one address")
 	}
 }
@@ -43,7 +44,7 @@ func TestPrimaryFlag_DoctorAdvisesNoReplicaForAReplica(t *testing.T) {
 	t.Parallel()
 	replica := redistest.StartReplicated(t, 1, redistest.Steady()).Replicas()[0]
 	code, stdout, _ := here(t, "doctor", "--no-trial", "--primary", "--redis", replica.URL())
-	require.Equal(t, exitFaulty, code)
+	require.Equal(t, cli.ExitFaulty, code)
 	require.Contains(t, stdout, "is a replica")
 	require.NotContains(t, stdout, "Add a replica")
 }

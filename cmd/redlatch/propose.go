@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
@@ -66,22 +67,22 @@ func flagWords(f *pflag.Flag) (words []string) {
 }
 
 // askPassword puts a password in the place of the hidden one in the addresses.
-func (c *connection) askPassword(std stdio) error {
+func (c *connection) askPassword(std cli.Stdio) error {
 	if all := strings.Join(c.redis, ","); !strings.Contains(all, hidden) && !strings.Contains(all, hiddenInQuery) {
-		return usagef("--askpass asks for the password that an address of --redis has as xxxxx, but none has that; " +
+		return cli.Usagef("--askpass asks for the password that an address of --redis has as xxxxx, but none has that; " +
 			"write it as redis://user:xxxxx@host, or use --password-file")
 	}
 	var password string
-	if f, is := std.in.(*os.File); is && canAnswer(f) {
-		fmt.Fprint(std.err, "Password of --redis: ")
+	if f, is := std.In.(*os.File); is && cli.CanAnswer(f) {
+		fmt.Fprint(std.Err, "Password of --redis: ")
 		typed, _ := term.ReadPassword(int(f.Fd())) // no answer is an empty one
-		fmt.Fprintln(std.err)
+		fmt.Fprintln(std.Err)
 		password = string(typed)
-	} else if std.in != nil {
-		password, _ = bufio.NewReader(std.in).ReadString('\n') // the last line needs no end
+	} else if std.In != nil {
+		password, _ = bufio.NewReader(std.In).ReadString('\n') // the last line needs no end
 	}
 	if password = strings.TrimRight(password, "\r\n"); password == "" {
-		return usagef("--askpass has got no password; type it in a terminal, or give it as the first line of the input")
+		return cli.Usagef("--askpass has got no password; type it in a terminal, or give it as the first line of the input")
 	}
 	var escaped strings.Builder
 	for _, b := range []byte(password) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/fencedlock"
@@ -65,7 +66,7 @@ func TestRefusedCommandNeverLooksLikeAFreeLock(t *testing.T) {
 			if code == 0 {
 				require.Equal(t, all, lasting(t, stdout), "%s without %s", line, command)
 			} else {
-				require.Equal(t, exitUnavailable, code, "%s without %s", line, command)
+				require.Equal(t, cli.ExitUnavailable, code, "%s without %s", line, command)
 				require.Contains(t, stderr, "docs/operations.md", "%s without %s", line, command)
 			}
 			server.Do(t, "ACL", "SETUSER", "tool", "+@all")
@@ -150,7 +151,7 @@ func TestToolNamesTheMasterOfAReplica(t *testing.T) {
 	replica := servers.Replicas()[0].URL()
 	for _, line := range []string{"inspect job", "unlock --force job", "fair drop job a", "ls", "top --for 1s", "watch --for 1s job"} {
 		code, stdout, stderr := here(t, append(strings.Fields(line), "--redis", replica)...)
-		require.Equal(t, exitUnavailable, code, line)
+		require.Equal(t, cli.ExitUnavailable, code, line)
 		require.Empty(t, stdout, line)
 		require.Contains(t, stderr, "use its master, which is "+servers.Master().Addr(), line)
 	}

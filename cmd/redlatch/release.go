@@ -7,11 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
 type releaseFlags struct{ ticketFlags }
 
-func newRelease(std stdio) *cobra.Command {
+func newRelease(std cli.Stdio) *cobra.Command {
 	var f releaseFlags
 	cmd := &cobra.Command{
 		Use:   "release TICKET",
@@ -31,7 +32,7 @@ ticket holds nothing any more. After 69, release can be repeated.`,
 	return cmd
 }
 
-func (f *releaseFlags) run(ctx context.Context, std stdio, text string) error {
+func (f *releaseFlags) run(ctx context.Context, std cli.Stdio, text string) error {
 	t, client, err := f.open(ctx, std, text)
 	if err != nil {
 		return err
@@ -40,10 +41,10 @@ func (f *releaseFlags) run(ctx context.Context, std stdio, text string) error {
 	err = lockerOf(client, t.Kind, t.Key).Release(ctx, t.String())
 	spent := errors.Is(err, redlatch.ErrTicketSpent)
 	if err != nil && !spent {
-		return failure(err)
+		return cli.LibraryError(err)
 	}
 	if f.asJSON {
-		err = printLine(std.out, struct {
+		err = cli.PrintJSONLine(std.Out, struct {
 			Name  string `json:"name"`
 			Kind  string `json:"kind"`
 			Freed bool   `json:"freed"`

@@ -10,27 +10,28 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
 // execute runs one command line and returns the exit code. Tests call it instead of starting a
 // process.
-func execute(ctx context.Context, args []string, std stdio) int {
+func execute(ctx context.Context, args []string, std cli.Stdio) int {
 	root := newRoot(std)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if wantsNotes(cmd, args) {
-		err = asNote(std, "", err)
+		err = cli.ErrorAsJSON(std, "", err)
 	}
 	if err != nil {
-		if text := message(err); text != "" {
-			fmt.Fprintln(std.err, text)
+		if text := cli.Message(err); text != "" {
+			fmt.Fprintln(std.Err, text)
 		}
 	}
-	return codeOf(err)
+	return cli.CodeOf(err)
 }
 
-func newRoot(std stdio) *cobra.Command {
+func newRoot(std cli.Stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "redlatch",
 		Short: "Distributed locks on Redis, shared with Redisson",
@@ -38,11 +39,11 @@ func newRoot(std stdio) *cobra.Command {
 under a lock. Its locks are those of Java services with Redisson.
 
 All commands find the servers by the same flags. Without them, all but demo use
-$` + envConfig + ` (the redisson.yaml of a Java service), or $` + envRedis + ` and
-$` + envPassword + `.
+$` + cli.EnvConfig + ` (the redisson.yaml of a Java service), or $` + cli.EnvRedis + ` and
+$` + cli.EnvPassword + `.
 
-` + exitCodesHelp,
-		Example: "  export " + envRedis + "=redis://cache:6379\n  redlatch ls\n  redlatch inspect order:1001\n" +
+` + cli.ExitCodesHelp,
+		Example: "  export " + cli.EnvRedis + "=redis://cache:6379\n  redlatch ls\n  redlatch inspect order:1001\n" +
 			"  source <(redlatch completion bash)",
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -50,15 +51,15 @@ $` + envPassword + `.
 		RunE:          runRoot,
 	}
 	root.Flags().Bool("version", false, "say what this program was built from")
-	root.SetIn(std.in)
-	root.SetOut(std.out)
-	root.SetErr(std.err)
+	root.SetIn(std.In)
+	root.SetOut(std.Out)
+	root.SetErr(std.Err)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		var unknown *pflag.NotExistError
 		if errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() != "" && strings.Contains(cmd.Use, "NAME") {
 			err = fmt.Errorf(`%w; put "--" before a name that begins with a dash, and all flags before that`, err)
 		}
-		return usagef("%w; see %s --help", err, cmd.CommandPath())
+		return cli.Usagef("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newLs(std), newInspect(std), newTop(std), newWatch(std), newUnlock(std), newFair(std), newDoctor(std), newRun(std),
 		newAcquire(std), newExtend(std), newRelease(std), newDemo(std), newScripts(std), newVersion(std))
@@ -72,9 +73,9 @@ func noCommand(root *cobra.Command, args []string) error {
 		return nil
 	}
 	if similar := root.SuggestionsFor(args[0]); len(similar) > 0 {
-		return usagef("there is no command %q; did you mean %q?", args[0], "redlatch "+similar[0])
+		return cli.Usagef("there is no command %q; did you mean %q?", args[0], "redlatch "+similar[0])
 	}
-	return usagef("there is no command %q; if it is a lock: %s", args[0], locks.Command("inspect", "", args[0]))
+	return cli.Usagef("there is no command %q; if it is a lock: %s", args[0], locks.Command("inspect", "", args[0]))
 }
 
 // runRoot is what the tool does without a command.

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
@@ -79,13 +80,13 @@ write: redlatch run [flags] -- NAME -- CMD
 
 `
 
-func newRun(std stdio) *cobra.Command {
+func newRun(std cli.Stdio) *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
 		Use:        "run NAME [flags] -- CMD [ARG...]",
 		SuggestFor: []string{"lock", "exec"},
 		Short:      "Run a command under a lock",
-		Long:       runHelp + exitCodesHelp,
+		Long:       runHelp + cli.ExitCodesHelp,
 		Example: "  redlatch run nightly-report -- ./report.sh\n" +
 			"  redlatch run -n -E 0 import -- ./import.sh    # if another one runs, that is fine\n" +
 			"  redlatch run -n -E 0 --hold-at-least 10m nightly-report -- ./report.sh    # in the crontab of several hosts\n" +
@@ -105,7 +106,7 @@ func newRun(std stdio) *cobra.Command {
 				err = f.run(cmd.Context(), std, name, command)
 			}
 			if f.asJSON {
-				err = asNote(std, name, err)
+				err = cli.ErrorAsJSON(std, name, err)
 			}
 			return err
 		},
@@ -134,23 +135,23 @@ func runArgs(cmd *cobra.Command, args []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
 	case cmd.Flags().Changed("ticket"):
 		if dash != 0 || len(args) == 0 {
-			return usagef("with a ticket, run needs a command and no NAME: redlatch run --ticket TICKET -- CMD")
+			return cli.Usagef("with a ticket, run needs a command and no NAME: redlatch run --ticket TICKET -- CMD")
 		}
 	case len(args) == 0:
-		return usagef("run needs the name of a lock and a command: redlatch run NAME -- CMD")
+		return cli.Usagef("run needs the name of a lock and a command: redlatch run NAME -- CMD")
 	case dash == 0 && len(args) > 2 && args[1] == "--": // for a name that begins with a dash
 	case dash < 0:
-		return usagef(`put "--" between the lock's name and the command: redlatch run %s -- CMD`, printable.Text(args[0]))
+		return cli.Usagef(`put "--" between the lock's name and the command: redlatch run %s -- CMD`, printable.Text(args[0]))
 	case dash != 1:
-		return usagef(`there must be one name before "--", not %d arguments: redlatch run NAME -- CMD`, dash)
+		return cli.Usagef(`there must be one name before "--", not %d arguments: redlatch run NAME -- CMD`, dash)
 	case len(args) == 1:
-		return usagef(`there is no command after "--": redlatch run %s -- CMD`, printable.Text(args[0]))
+		return cli.Usagef(`there is no command after "--": redlatch run %s -- CMD`, printable.Text(args[0]))
 	}
 	return nil
 }
 
 // split returns the name of the lock and the command. dash is how many arguments are before "--".
-func (f *runFlags) split(std stdio, args []string, dash int) (name string, command []string, err error) {
+func (f *runFlags) split(std cli.Stdio, args []string, dash int) (name string, command []string, err error) {
 	switch {
 	case f.flags.Changed("ticket"):
 		name, err = f.useTicket(std)
@@ -168,11 +169,11 @@ var notWithTicket = []string{
 }
 
 // useTicket reads the ticket of --ticket, and returns the name of its lock in Redis.
-func (f *runFlags) useTicket(std stdio) (key string, err error) {
-	if flag := given(f.flags, notWithTicket); flag != "" {
-		return "", usagef("--ticket names the lock and has it already, so leave out --%s", flag)
+func (f *runFlags) useTicket(std cli.Stdio) (key string, err error) {
+	if flag := cli.FirstGiven(f.flags, notWithTicket); flag != "" {
+		return "", cli.Usagef("--ticket names the lock and has it already, so leave out --%s", flag)
 	}
-	if f.ticket, err = readTicket(std.in, f.ticketText); err != nil {
+	if f.ticket, err = readTicket(std.In, f.ticketText); err != nil {
 		return "", err
 	}
 	f.names = nameFlags{unmapped: true} // the ticket has the result of the name mapper
@@ -191,18 +192,18 @@ func (f *runFlags) complete() error {
 	}
 	switch {
 	case !leaseFits(f.lease):
-		return usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
+		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
 	case !leaseFits(f.maxHold):
-		return usagef("--max-hold is %v; allowed is %v to %v", f.maxHold, shortestLease, config.MaxLease)
+		return cli.Usagef("--max-hold is %v; allowed is %v to %v", f.maxHold, shortestLease, config.MaxLease)
 	case f.grace < 0:
-		return usagef("--grace is %v; allowed is up to a third of the lease", f.grace)
+		return cli.Usagef("--grace is %v; allowed is up to a third of the lease", f.grace)
 	case f.lease > 0 && f.maxHold > 0:
-		return usagef("--lease turns off the renewals that --max-hold limits; use one of them")
+		return cli.Usagef("--lease turns off the renewals that --max-hold limits; use one of them")
 	case f.grace == 0:
 		f.grace = min(f.leaseInForce()/6, longestGrace)
 	case f.grace > f.leaseInForce()/3:
 		// The lock is renewed after a third of the lease. There must be time to try again.
-		return usagef("--grace is %v; allowed is up to a third of the lease of %v", f.grace, f.leaseInForce())
+		return cli.Usagef("--grace is %v; allowed is up to a third of the lease of %v", f.grace, f.leaseInForce())
 	}
 	return nil
 }
@@ -212,13 +213,13 @@ func (f *runFlags) checkHoldAtLeast() error {
 	case least == 0:
 		return nil
 	case f.permits > 0:
-		return usagef("--hold-at-least is not for --permits, because permits have no minimum hold")
+		return cli.Usagef("--hold-at-least is not for --permits, because permits have no minimum hold")
 	case f.kindName == "read":
-		return usagef("--hold-at-least is not for --kind read, which lets other readers in anyway")
+		return cli.Usagef("--hold-at-least is not for --kind read, which lets other readers in anyway")
 	case least < time.Millisecond || least > config.MaxLease:
-		return usagef("--hold-at-least is %v; allowed is %v to %v", least, time.Millisecond, config.MaxLease)
+		return cli.Usagef("--hold-at-least is %v; allowed is %v to %v", least, time.Millisecond, config.MaxLease)
 	case least > cmp.Or(f.lease, f.maxHold, config.MaxLease):
-		return usagef("--hold-at-least is longer than --lease or --max-hold lets the command run; make that longer")
+		return cli.Usagef("--hold-at-least is longer than --lease or --max-hold lets the command run; make that longer")
 	default:
 		return nil
 	}
@@ -237,11 +238,11 @@ func (f *runFlags) leaseInForce() time.Duration {
 }
 
 // run acquires the lock, runs the command and releases the lock.
-func (f *runFlags) run(ctx context.Context, std stdio, name string, argv []string) error {
-	outliveReaders()
+func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []string) error {
+	cli.SurviveSIGPIPE()
 	r := &taker{takeFlags: &f.takeFlags, std: std, name: name, notes: f.asJSON, instead: "the command was started"}
 	r.mute = f.conflict == 0 && !r.watched() && !f.asJSON // it is no failure, and cron would send a mail
-	warn := std.say
+	warn := std.Say
 	if f.asJSON {
 		warn = r.report
 	}
@@ -280,15 +281,15 @@ func (f *runFlags) run(ctx context.Context, std stdio, name string, argv []strin
 	var reports sync.WaitGroup
 	outcome, err := supervise.Run(hold, supervise.Command{
 		Path: path, Args: argv[1:], Env: f.environment(r.name, hold),
-		Stdin: std.in, Stdout: std.out, Stderr: std.err,
+		Stdin: std.In, Stdout: std.Out, Stderr: std.Err,
 	}, supervise.Options{
-		Grace: f.grace, Signals: signals, Alone: std.alone,
+		Grace: f.grace, Signals: signals, Alone: std.Alone,
 		Report: func(text string) { reports.Go(func() { r.report(text) }) },
 	})
 	if err != nil {
 		_ = r.giveBack(client, hold) // that the command has not started matters more
 		if errors.Is(err, redlatch.ErrLost) {
-			return exit(exitLost, err)
+			return cli.Exit(cli.ExitLost, err)
 		}
 		return notStarted(argv[0], err)
 	}
@@ -324,15 +325,15 @@ func (f *runFlags) environment(name string, hold *redlatch.Hold) []string {
 func (r *taker) result(o supervise.Outcome, released error) error {
 	switch {
 	case o.Stopped != nil:
-		return exit(exitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", r.subject(), o.Code, trimmed(o.Stopped)))
+		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", r.subject(), o.Code, cli.Cause(o.Stopped)))
 	case errors.Is(released, redlatch.ErrLost):
-		return exit(exitLost, fmt.Errorf("%s: the command has ended (exit code %d), but the %s had ended before: %w",
-			r.subject(), o.Code, r.wanted(), trimmed(released)))
+		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command has ended (exit code %d), but the %s had ended before: %w",
+			r.subject(), o.Code, r.wanted(), cli.Cause(released)))
 	case released != nil:
 		r.report(fmt.Sprintf("the release failed: %v", released))
 	}
 	if o.Code != 0 {
-		return &exitError{code: o.Code}
+		return &cli.ExitError{Code: o.Code}
 	}
 	return nil
 }
@@ -340,7 +341,7 @@ func (r *taker) result(o supervise.Outcome, released error) error {
 // notStarted returns an error with the exit code that shells use.
 func notStarted(command string, err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-		return exit(exitNotFound, fmt.Errorf("the command %q was not found: %w", command, err))
+		return cli.Exit(cli.ExitNotFound, fmt.Errorf("the command %q was not found: %w", command, err))
 	}
-	return exit(exitNotRunnable, fmt.Errorf("the command %q can't be executed: %w", command, err))
+	return cli.Exit(cli.ExitNotRunnable, fmt.Errorf("the command %q can't be executed: %w", command, err))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -115,7 +116,7 @@ func TestProgramOfADeadScriptGetsSignalsAndEndsWithTheLock(t *testing.T) {
 	}
 	require.NoError(t, run.out.Err(), "the program still has its output open")
 	require.Error(t, run.cmd.Wait())
-	require.Equal(t, exitLost, run.cmd.ProcessState.ExitCode())
+	require.Equal(t, cli.ExitLost, run.cmd.ProcessState.ExitCode())
 }
 
 func TestProgramOfAScriptDoesNotOutliveAKilledTool(t *testing.T) {

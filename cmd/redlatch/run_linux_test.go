@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -94,7 +95,7 @@ func TestDemoDrawsATimelineInATerminal(t *testing.T) {
 	_, err = io.ReadAll(screen)
 	require.ErrorIs(t, err, syscall.EIO, "the last process has closed the terminal")
 	require.Error(t, cmd.Wait())
-	require.Equal(t, exitSignalled+int(syscall.SIGINT), cmd.ProcessState.ExitCode())
+	require.Equal(t, cli.ExitSignalled+int(syscall.SIGINT), cmd.ProcessState.ExitCode())
 	for _, want := range []string{"\x1b[?25l", "\x1b[36mgo-1", "█", "▒", "\x1b[?25h", "\x1b[1;32mOK ", "overlaps 0"} {
 		require.Contains(t, seen.String(), want)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -92,31 +93,31 @@ func TestRunWritesNotesAsJSON(t *testing.T) {
 	all := notes(3) // a slow acquisition adds a line
 	require.Equal(t, line{"job", "released", 0}, all[len(all)-1])
 	fixture.Take(t, other(t, server))
-	refused := notes(exitNotAcquired, "-n")[1]
-	require.Equal(t, exitNotAcquired, refused.ExitCode)
+	refused := notes(cli.ExitNotAcquired, "-n")[1]
+	require.Equal(t, cli.ExitNotAcquired, refused.ExitCode)
 	require.Contains(t, refused.Text, "was not acquired at the first attempt")
 }
 
 func TestAllThatRunWritesWithJSONIsJSON(t *testing.T) {
 	file := write(t, "redisson.yaml", "singleServerConfig:\n  address: "+redistest.Start(t).URL()+"\n  commandMapper: !<com.example.Mapper> {}\n")
-	for line, want := range map[string]note{
+	for line, want := range map[string]cli.JSONMessage{
 		"run --json --config " + file + " job -- true": {Lock: "job", Text: "commandMapper"},
-		"run --json --nonsense job -- true":            {Text: "unknown flag: --nonsense", ExitCode: exitUsage},
-		"run --nonsense --json job -- true":            {Text: "unknown flag: --nonsense", ExitCode: exitUsage},
-		"run --json -n --wait 1s job -- true":          {Text: "[no-wait wait]", ExitCode: exitUsage},
-		"run --json job true":                          {Text: `put "--" between`, ExitCode: exitUsage},
-		"run --json --wait -2s job -- true":            {Lock: "job", Text: "--wait is -2s", ExitCode: exitUsage},
+		"run --json --nonsense job -- true":            {Text: "unknown flag: --nonsense", ExitCode: cli.ExitUsage},
+		"run --nonsense --json job -- true":            {Text: "unknown flag: --nonsense", ExitCode: cli.ExitUsage},
+		"run --json -n --wait 1s job -- true":          {Text: "[no-wait wait]", ExitCode: cli.ExitUsage},
+		"run --json job true":                          {Text: `put "--" between`, ExitCode: cli.ExitUsage},
+		"run --json --wait -2s job -- true":            {Lock: "job", Text: "--wait is -2s", ExitCode: cli.ExitUsage},
 	} {
 		code, _, stderr := here(t, strings.Fields(line)...)
 		require.Equal(t, want.ExitCode, code, line)
-		var said note
+		var said cli.JSONMessage
 		require.NoError(t, json.Unmarshal([]byte(stderr), &said), "one object: %s: %s", line, stderr)
 		require.Contains(t, said.Text, want.Text)
 		want.At, want.Text = said.At, said.Text
 		require.Equal(t, want, said)
 	}
 	code, _, stderr := here(t, "run", "--nonsense", "job", "--", "true", "--json")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "redlatch: unknown flag", "the flag is that of the command")
 }
 
@@ -125,7 +126,7 @@ func TestRunSaysThatALockNeverEnds(t *testing.T) {
 	const java = "8743c9c0-0795-4907-87fd-6c719a6b4586:47"
 	server.Do(t, "HSET", "job", java, "1")
 	code, _, stderr := here(t, with(server, []string{"-n"}, child("print"))...)
-	require.Equal(t, exitNotAcquired, code)
+	require.Equal(t, cli.ExitNotAcquired, code)
 	require.Contains(t, stderr, java+" holds it, and it never ends by itself")
 }
 
@@ -139,7 +140,7 @@ func TestRunWaitsNoLongerForAFrozenServerThanItIsTold(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(settings), 0o600))
 	began := time.Now()
 	code, _, stderr := here(t, append([]string{"run", "--config", file, "--wait", "1s", "job"}, child("print")...)...)
-	require.Equal(t, exitUnavailable, code, stderr)
+	require.Equal(t, cli.ExitUnavailable, code, stderr)
 	require.Less(t, time.Since(began), time.Minute, "it has waited for a timeout of the connection")
 }
 
@@ -149,7 +150,7 @@ func TestLockThatIsHeldIsNotAcquired(t *testing.T) {
 	require.NoError(t, err)
 	for wait, words := range map[string]string{"0": "at the first attempt", "3s": "within 3s"} { // connecting counts, too
 		code, stdout, stderr := here(t, with(server, []string{"--wait", wait}, child("print"))...)
-		require.Equal(t, exitNotAcquired, code)
+		require.Equal(t, cli.ExitNotAcquired, code)
 		require.Empty(t, stdout, "the command must not run")
 		require.Contains(t, stderr, words)
 		require.Contains(t, stderr, hold.Owner().String()+" holds it")
@@ -208,7 +209,7 @@ func TestServerThatStartsLaterIsWaitedFor(t *testing.T) {
 	guarded := redistest.Start(t, redistest.WithPassword("s3cret"))
 	line := []string{"run", "--redis", "redis://" + guarded.Addr(), "--wait", "1h", "job"}
 	code, _, stderr := here(t, append(line, child("exit", "0")...)...)
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Contains(t, stderr, "log-in")
 }
 
@@ -233,7 +234,7 @@ func TestSignalEndsTheWaitForTheLock(t *testing.T) {
 		c.notesThat("waiting for the lock")
 		c.signal(syscall.SIGUSR1) // has no effect before the command starts
 		c.signal(sig)
-		require.Equal(t, exitSignalled+int(sig), c.ends())
+		require.Equal(t, cli.ExitSignalled+int(sig), c.ends())
 		require.Contains(t, c.errors.String(), "before the command was started")
 	}
 	require.NoError(t, hold.Unlock(t.Context()))
@@ -264,7 +265,7 @@ func TestACommandIsStoppedWhenTheLockIsReleasedByForce(t *testing.T) {
 			hold, err := lock.Lock(t.Context())
 			require.NoError(t, err)
 			c.says("terminated")
-			require.Equal(t, exitLost, c.ends(), "and no child is left")
+			require.Equal(t, cli.ExitLost, c.ends(), "and no child is left")
 			require.Contains(t, c.errors.String(), "the command was stopped (exit code "+code+") because lock lost")
 			require.NoError(t, hold.Unlock(t.Context()), "the tool does not release the lock of the next owner")
 		})
@@ -277,7 +278,7 @@ func TestRunGoesOnWhenNobodyReadsItsMessages(t *testing.T) {
 	require.NoError(t, notes.Close())
 	c := launchWith(t, notes, notesEnd, with(server, []string{"-v"}, []string{"--", "sh", "-c", "echo at work; kill -PIPE $$"})...)
 	c.says("at work")
-	require.Equal(t, exitSignalled+int(syscall.SIGPIPE), c.ends(), "the command itself gets the signal")
+	require.Equal(t, cli.ExitSignalled+int(syscall.SIGPIPE), c.ends(), "the command itself gets the signal")
 	require.False(t, locked(t, server))
 }
 
@@ -292,7 +293,7 @@ func TestDemoRemovesItsKeysAlthoughNobodyReadsItsOutput(t *testing.T) {
 	fixture.Until(t, func() bool { return len(server.Do(t, "KEYS", "redlatch-demo:{*}").Texts()) > 0 }, "no section has ended")
 	require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
 	require.Error(t, cmd.Wait())
-	require.Equal(t, exitSignalled+int(syscall.SIGINT), cmd.ProcessState.ExitCode(), "as after a good verdict, and not by SIGPIPE")
+	require.Equal(t, cli.ExitSignalled+int(syscall.SIGINT), cmd.ProcessState.ExitCode(), "as after a good verdict, and not by SIGPIPE")
 	fixture.RequireNothingLeft(t, server)
 }
 
@@ -313,7 +314,7 @@ func TestACommandIsStoppedInTimeAlthoughTheReaderOfStderrHangs(t *testing.T) {
 	c.says("terminated")
 	awaitDeath()
 	c.notesThat("gets SIGKILL") // now somebody reads
-	require.Equal(t, exitLost, c.ends())
+	require.Equal(t, cli.ExitLost, c.ends())
 }
 
 // When the signals come is tested on the virtual clock, in package supervise.
@@ -324,7 +325,7 @@ func TestACommandIsKilledBeforeAFixedLeaseEnds(t *testing.T) {
 	awaitDeath := c.stubborn()
 	c.says("terminated")
 	awaitDeath()
-	require.Equal(t, exitLost, c.ends())
+	require.Equal(t, cli.ExitLost, c.ends())
 }
 
 func TestACommandIsKilledWhenTheServerIsFrozen(t *testing.T) {
@@ -336,7 +337,7 @@ func TestACommandIsKilledWhenTheServerIsFrozen(t *testing.T) {
 	c.says("terminated")
 	awaitDeath()
 	server.Cont(t)
-	require.Equal(t, exitLost, c.ends())
+	require.Equal(t, cli.ExitLost, c.ends())
 	require.Contains(t, c.errors.String(), "about to end")
 }
 
@@ -347,7 +348,7 @@ func TestACommandThatEndsAfterTheLockIsNoSuccess(t *testing.T) {
 	_, err := other(t, server).ForceUnlock(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, c.in.Close())
-	require.Equal(t, exitLost, c.ends())
+	require.Equal(t, cli.ExitLost, c.ends())
 	require.Contains(t, c.errors.String(), "but the lock had ended before")
 }
 
@@ -367,7 +368,7 @@ func TestMaxHoldEndsTheCommand(t *testing.T) {
 	c := launch(t, with(server, []string{"--max-hold", "18s", "--watchdog-timeout", "18s", "--grace", "6s"}, child("obey"))...)
 	c.says("ready")
 	c.says("terminated")
-	require.Equal(t, exitLost, c.ends())
+	require.Equal(t, cli.ExitLost, c.ends())
 	require.False(t, locked(t, server))
 }
 
@@ -375,7 +376,7 @@ func TestKeyThatIsNoLockIsAnError(t *testing.T) {
 	server := redistest.Start(t)
 	server.Do(t, "SET", "job", "x")
 	code, stdout, stderr := here(t, with(server, nil, child("print"))...)
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Empty(t, stdout)
 	require.Contains(t, stderr, "holds something else")
 }
@@ -383,7 +384,7 @@ func TestKeyThatIsNoLockIsAnError(t *testing.T) {
 func TestCommandThatCannotRunHasTheShellsCodesAndTakesNoLock(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "script")
 	require.NoError(t, os.WriteFile(script, []byte("not executable"), 0o600))
-	for command, want := range map[string]int{"no-such-command": exitNotFound, "/no/such/file": exitNotFound, script: exitNotRunnable} {
+	for command, want := range map[string]int{"no-such-command": cli.ExitNotFound, "/no/such/file": cli.ExitNotFound, script: cli.ExitNotRunnable} {
 		code, _, stderr := here(t, "run", "--redis", "redis://127.0.0.1:1", "job", "--", command)
 		require.Equal(t, want, code, stderr)
 		require.Contains(t, stderr, command)
@@ -395,7 +396,7 @@ func TestACommandThatFailsToStartReleasesTheLock(t *testing.T) {
 	garbage := filepath.Join(t.TempDir(), "garbage")
 	require.NoError(t, os.WriteFile(garbage, []byte("\x7fELF garbage"), 0o700))
 	code, _, stderr := here(t, with(server, nil, []string{"--", garbage})...)
-	require.Equal(t, exitNotRunnable, code)
+	require.Equal(t, cli.ExitNotRunnable, code)
 	require.Contains(t, stderr, "can't be executed")
 	require.False(t, locked(t, server))
 }
@@ -404,7 +405,7 @@ func TestPasswordComesFromAFileOrTheEnvironment(t *testing.T) {
 	server := redistest.Start(t, redistest.WithPassword(`p"@:/ w`))
 	bare := []string{"run", "--redis", "redis://" + server.Addr(), "job"}
 	code, _, stderr := here(t, append(bare, child("exit", "0")...)...)
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Contains(t, stderr, "NOAUTH")
 
 	file := filepath.Join(t.TempDir(), "password")
@@ -412,8 +413,8 @@ func TestPasswordComesFromAFileOrTheEnvironment(t *testing.T) {
 	code, _, stderr = here(t, append([]string{"run", "--password-file", file}, append(bare[1:], child("exit", "0")...)...)...)
 	require.Equal(t, 0, code, stderr)
 
-	t.Setenv(envPassword, server.Password())
-	t.Setenv(envRedis, server.Addr())
+	t.Setenv(cli.EnvPassword, server.Password())
+	t.Setenv(cli.EnvRedis, server.Addr())
 	code, _, stderr = here(t, append([]string{"run", "job"}, child("exit", "0")...)...)
 	require.Equal(t, 0, code, stderr)
 }
@@ -425,7 +426,7 @@ func TestTLSTrustsTheAuthorityThatIsNamed(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close()) })
 	code, _, stderr := here(t, with(server, nil, child("exit", "0"))...)
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Contains(t, stderr, "certificate")
 	require.Contains(t, stderr, "--tls-ca")
 	code, _, stderr = here(t, with(server, []string{"--tls-ca", filepath.Join(o.Dir, "ca.pem")}, child("exit", "0"))...)
@@ -447,12 +448,12 @@ func TestClientCertificateAndServerNameAreFlags(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, server.Close()) })
 	flags := []string{"ls", "--redis", server.URL(), "--tls-ca", filepath.Join(o.Dir, "ca.pem")}
 	code, _, stderr := here(t, flags...)
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Contains(t, stderr, "--tls-cert")
 	flags = append(flags, "--tls-cert", certFile, "--tls-key", keyFile)
 	code, _, stderr = here(t, append(flags, "--tls-server-name", "example.com")...) // the certificate also has this name
 	require.Equal(t, 0, code, stderr)
 	code, _, stderr = here(t, append(flags, "--tls-server-name", "other.example.org")...)
-	require.Equal(t, exitUnavailable, code)
+	require.Equal(t, cli.ExitUnavailable, code)
 	require.Contains(t, stderr, "--tls-server-name")
 }

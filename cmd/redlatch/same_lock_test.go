@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -20,10 +21,10 @@ func TestAKeyOfAMapIsNotTakenWithoutTheMapperOfTheFile(t *testing.T) {
 	known := write(t, "known.yaml", servers+"nameMapper: !<org.redisson.config.PrefixNameMapper> {prefix: 'shop:'}\n")
 	unknown := write(t, "unknown.yaml", servers+"nameMapper: !<com.example.Mapper> {}\n")
 	for flags, want := range map[string]int{
-		known + " --unmapped-names":      exitUsage,
-		unknown + " --unmapped-names":    exitUsage,
-		unknown:                          exitUsage,
-		unknown + " --name-prefix=":      exitUsage,
+		known + " --unmapped-names":      cli.ExitUsage,
+		unknown + " --unmapped-names":    cli.ExitUsage,
+		unknown:                          cli.ExitUsage,
+		unknown + " --name-prefix=":      cli.ExitUsage,
 		unknown + " --name-prefix shop:": 0,
 		none + " --unmapped-names":       0,
 		known:                            0,
@@ -32,7 +33,7 @@ func TestAKeyOfAMapIsNotTakenWithoutTheMapperOfTheFile(t *testing.T) {
 			line := fmt.Sprintf(command, "--map carts --codec kryo5 --key-type long --config "+flags)
 			code, _, stderr := here(t, strings.Fields(line)...)
 			require.Equal(t, want, code, "%s: %s", line, stderr)
-			require.Equal(t, want == exitUsage, strings.Contains(stderr, "--name-prefix"), "%s: %s", line, stderr)
+			require.Equal(t, want == cli.ExitUsage, strings.Contains(stderr, "--name-prefix"), "%s: %s", line, stderr)
 			require.NotContains(t, stderr, "or --unmapped-names", line)
 		}
 	}

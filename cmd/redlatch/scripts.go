@@ -6,10 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/lua"
 )
 
-func newScripts(std stdio) *cobra.Command {
+func newScripts(std cli.Stdio) *cobra.Command {
 	var asJSON bool
 	var source, annotated string
 	cmd := &cobra.Command{
@@ -19,17 +20,17 @@ func newScripts(std stdio) *cobra.Command {
 			"Use it to review the scripts, or to allow them one by one.",
 		Example: "  redlatch scripts\n  redlatch scripts --json\n  redlatch scripts --annotated acquire_in_line\n" +
 			"  redlatch scripts --source acquire | sha1sum",
-		Args: noArgs,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case source != "":
-				return printSource(std.out, source)
+				return printSource(std.Out, source)
 			case cmd.Flags().Changed("annotated"):
-				return printAnnotated(std.out, annotated)
+				return printAnnotated(std.Out, annotated)
 			case asJSON:
-				return printScriptsJSON(std.out)
+				return printScriptsJSON(std.Out)
 			default:
-				return printScripts(std.out)
+				return printScripts(std.Out)
 			}
 		},
 	}
@@ -76,7 +77,7 @@ func printScriptsJSON(out io.Writer) error {
 	for _, s := range lua.Catalog() {
 		list = append(list, scriptJSON{s.Name, s.SHA1, s.Purpose, paramsJSON(s.Keys), paramsJSON(s.Args), paramsJSON(s.Replies)})
 	}
-	return printJSON(out, list)
+	return cli.PrintJSON(out, list)
 }
 
 func paramsJSON(params []lua.Param) []paramJSON {
@@ -91,7 +92,7 @@ func printSource(out io.Writer, name string) error {
 	for _, s := range lua.Catalog() {
 		if s.Name == name {
 			_, err := io.WriteString(out, s.Source)
-			return exit(exitUnavailable, err)
+			return cli.Exit(cli.ExitUnavailable, err)
 		}
 	}
 	return unknownScript(name)
@@ -103,7 +104,7 @@ func printAnnotated(out io.Writer, name string) error {
 		return unknownScript(name)
 	}
 	_, err := io.WriteString(out, text)
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
 func unknownScript(name string) error {
@@ -111,5 +112,5 @@ func unknownScript(name string) error {
 	for _, s := range lua.Catalog() {
 		names = append(names, s.Name)
 	}
-	return usagef("there is no script %q; the scripts are: %s", name, strings.Join(names, ", "))
+	return cli.Usagef("there is no script %q; the scripts are: %s", name, strings.Join(names, ", "))
 }

@@ -5,13 +5,14 @@ import (
 	"io"
 	"time"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 // progress shows in a terminal how far a search is. clearLine removes that.
 func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
-	if _, interactive := terminal(out); !interactive {
+	if _, interactive := cli.Terminal(out); !interactive {
 		return nil, func() {}
 	}
 	const often = 100 * time.Millisecond

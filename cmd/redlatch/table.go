@@ -8,6 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
@@ -35,7 +36,7 @@ func table(out io.Writer, rows [][]string) error {
 		text.WriteString(printable.Line(row[last]) + "\n")
 	}
 	_, err := io.WriteString(out, text.String())
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
 // padded fills a column, and the gap after it.
@@ -45,12 +46,12 @@ func padded(cell string, width int) string {
 
 // lockTable writes a table of locks with a head. It fits it into a terminal; a pipe gets all.
 func lockTable(out io.Writer, rows [][]string) error {
-	width := widthOf(out)
+	width := cli.TerminalWidth(out)
 	if width == 0 {
 		return table(out, rows)
 	}
 	_, err := fmt.Fprintln(out, strings.Join(aligned(rows, width), "\n"))
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
 // cuts say which columns get shorter if there is not enough room, in which order, and how far.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
@@ -25,7 +26,7 @@ const (
 // taker acquires one lock or permit, and says what happens to it.
 type taker struct {
 	*takeFlags
-	std     stdio
+	std     cli.Stdio
 	name    string
 	notes   bool   // reports are JSON
 	instead string // what does not happen after a signal
@@ -47,7 +48,7 @@ func (r *taker) acquire(parent context.Context, cfg config.Config, opts ...redla
 	cancel(nil)
 	<-listening
 	// The signal can come together with the lock. Then the lock must not stay.
-	var signalled *ending
+	var signalled *cli.SignalError
 	if !errors.As(context.Cause(ctx), &signalled) {
 		return client, hold, err
 	}
@@ -68,7 +69,7 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 		client, err = r.open(ctx, cfg)
 	}
 	if err != nil {
-		return nil, nil, exit(exitUnavailable, err)
+		return nil, nil, cli.Exit(cli.ExitUnavailable, err)
 	}
 	lock := r.locker(client)
 	opts = append(opts, redlatch.WithNote(r.note))
@@ -153,7 +154,7 @@ func (r *taker) unlessSignalled(ctx context.Context, write func() error) error {
 		return r.endedBy(sig)
 	}
 	if err := <-written; err != nil {
-		return exit(exitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
+		return cli.Exit(cli.ExitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
 	}
 	return nil
 }
@@ -163,7 +164,7 @@ func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFu
 		select {
 		case sig := <-r.signals:
 			if supervise.Ends(sig) {
-				cancel(&ending{sig})
+				cancel(&cli.SignalError{Signal: sig})
 				return
 			}
 		case <-ctx.Done():
@@ -173,15 +174,15 @@ func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFu
 }
 
 // pendingSignal returns a signal that has come to end this program, or nil.
-func (r *taker) pendingSignal() *ending {
+func (r *taker) pendingSignal() *cli.SignalError {
 	for len(r.signals) > 0 {
 		if sig := <-r.signals; supervise.Ends(sig) {
-			return &ending{sig}
+			return &cli.SignalError{Signal: sig}
 		}
 	}
 	return nil
 }
 
-func (r *taker) endedBy(sig *ending) error {
-	return exit(sig.code(), errors.New(sig.Error()+", before "+r.instead))
+func (r *taker) endedBy(sig *cli.SignalError) error {
+	return cli.Exit(sig.ExitCode(), errors.New(sig.Error()+", before "+r.instead))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
@@ -37,14 +38,14 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	flags.DurationVar(&f.wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
 	flags.DurationVar(&f.outage, "outage", 0, "go on waiting for the lock while the server fails, for up to this time at each outage (default: some seconds; then exit code 69)")
 	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "do not wait for the lock, as --wait 0")
-	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exitNotAcquired, "the exit `code` if the lock was not acquired in time")
+	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", cli.ExitNotAcquired, "the exit `code` if the lock was not acquired in time")
 	flags.StringVar(&f.kindName, "kind", "plain", "`kind` of lock: "+kinds)
 	flags.IntVar(&f.permits, "permits", 0, "take one permit of a semaphore that has `N` in all, instead of a lock")
 	flags.BoolVar(&f.resize, "resize", false, "if the semaphore has another total than --permits, change it for all its users")
 	flags.StringVar(&f.note, "note", "", "a `text` of up to 1 KiB that is stored with the hold, for inspect and for programs")
 	flags.Lookup("wait").DefValue = "0s" // the help does not show a default of zero
 	cmd.MarkFlagsMutuallyExclusive("wait", "no-wait")
-	completes(cmd, "kind", strings.Split(kinds, ", ")...)
+	cli.CompleteFlag(cmd, "kind", strings.Split(kinds, ", ")...)
 }
 
 // complete checks the flags, and sets what follows from them.
@@ -57,15 +58,15 @@ func (f *takeFlags) complete() (err error) {
 	}
 	switch {
 	case f.conflict < 0 || f.conflict > 255:
-		return usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.conflict)
+		return cli.Usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.conflict)
 	case f.wait < 0 && f.wait != noWaitLimit:
-		return usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.wait)
+		return cli.Usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.wait)
 	case len(f.note) > redlatch.MaxNoteLength:
-		return usagef("--note has %d bytes; allowed are %d", len(f.note), redlatch.MaxNoteLength)
+		return cli.Usagef("--note has %d bytes; allowed are %d", len(f.note), redlatch.MaxNoteLength)
 	case f.outage < 0:
-		return usagef("--outage is %v; give a time such as 5m, or leave it out", f.outage)
+		return cli.Usagef("--outage is %v; give a time such as 5m, or leave it out", f.outage)
 	case f.outage > 0 && f.wait == 0:
-		return usagef("--outage is a part of the wait for the lock, so it has no effect with -n or --wait 0; leave one of them out")
+		return cli.Usagef("--outage is a part of the wait for the lock, so it has no effect with -n or --wait 0; leave one of them out")
 	}
 	return f.completePermits()
 }
@@ -74,13 +75,13 @@ func (f *takeFlags) complete() (err error) {
 func (f *takeFlags) completePermits() error {
 	switch wanted := f.flags.Changed("permits"); {
 	case !wanted && f.resize:
-		return usagef("--resize needs --permits N")
+		return cli.Usagef("--resize needs --permits N")
 	case !wanted:
 		return nil
 	case f.permits < 1 || f.permits > math.MaxInt32:
-		return usagef("--permits is %d; allowed is 1 to %d", f.permits, math.MaxInt32)
+		return cli.Usagef("--permits is %d; allowed is 1 to %d", f.permits, math.MaxInt32)
 	case f.flags.Changed("kind"):
-		return usagef("--permits takes a permit of a semaphore, and --kind a lock; use one of them")
+		return cli.Usagef("--permits takes a permit of a semaphore, and --kind a lock; use one of them")
 	}
 	f.kindName = ticket.Permits
 	return nil
@@ -113,9 +114,9 @@ func (f *dataLossFlags) register(flags *pflag.FlagSet) {
 func (f *dataLossFlags) apply(cfg *config.Config, kind string) error {
 	switch {
 	case f.clockTokens && kind != "fenced":
-		return usagef("--clock-tokens needs --kind fenced, or a ticket of that kind; other locks have no tokens")
+		return cli.Usagef("--clock-tokens needs --kind fenced, or a ticket of that kind; other locks have no tokens")
 	case f.tokenIdleAfter != 0 && !f.clockTokens:
-		return usagef("--token-idle-after needs --clock-tokens, because counted tokens would begin at 1 again")
+		return cli.Usagef("--token-idle-after needs --clock-tokens, because counted tokens would begin at 1 again")
 	}
 	cfg.ClockTokens, cfg.TokenIdleAfter, cfg.RestartDelay = f.clockTokens, f.tokenIdleAfter, f.restartDelay
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/codec"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -36,28 +37,28 @@ func (m *mapFlags) registerMap(cmd *cobra.Command) {
 	flags.StringVar(&m.collection, "map", "", "NAME is a key of the map, or a value of the set, with this `name`, as in getMap(name).getLock(key)")
 	flags.StringVar(&m.codec, "codec", "", "`codec` of --map in Java: "+strings.Join(codecNames, ", ")+" (default: that of --config)")
 	flags.StringVar(&m.keyType, "key-type", "", "Java `type` of the key of --map: "+strings.Join(keyTypes, ", ")+"; needed unless it is a String")
-	completes(cmd, "codec", codecNames...)
-	completes(cmd, "key-type", keyTypes...)
+	cli.CompleteFlag(cmd, "codec", codecNames...)
+	cli.CompleteFlag(cmd, "key-type", keyTypes...)
 }
 
 // lockName returns the name of the lock that NAME stands for, before the name mapper.
 func (m *mapFlags) lockName(flags *pflag.FlagSet, cfg config.Config, name, kind string) (string, error) {
 	if !flags.Changed("map") {
-		if flag := given(flags, []string{"codec", "key-type"}); flag != "" {
-			return "", usagef("--%s needs --map NAME", flag)
+		if flag := cli.FirstGiven(flags, []string{"codec", "key-type"}); flag != "" {
+			return "", cli.Usagef("--%s needs --map NAME", flag)
 		}
 		return name, nil
 	}
 	collection, err := cfg.MapName(m.collection)
 	if err != nil {
-		return "", usagef("--map: %w", err)
+		return "", cli.Usagef("--map: %w", err)
 	}
 	if mapSuffixes[kind] == "" {
-		return "", usagef("--kind is %q; a key of a map has a plain, a fair, a read and a write lock", kind)
+		return "", cli.Usagef("--kind is %q; a key of a map has a plain, a fair, a read and a write lock", kind)
 	}
 	codecName := cmp.Or(m.codec, cfg.JavaCodec())
 	if codecName == "" {
-		return "", usagef("--map needs --codec, because each codec gives another lock: %s; Redisson's default is kryo5", strings.Join(codecNames, ", "))
+		return "", cli.Usagef("--map needs --codec, because each codec gives another lock: %s; Redisson's default is kryo5", strings.Join(codecNames, ", "))
 	}
 	hash, err := hashOf(name, codecName, cmp.Or(m.keyType, "string"))
 	if err != nil {
@@ -65,7 +66,7 @@ func (m *mapFlags) lockName(flags *pflag.FlagSet, cfg config.Config, name, kind 
 	}
 	// A wrong guess would give another lock than Java's, and no error.
 	if asLong, err := hashOf(name, codecName, "long"); m.keyType == "" && err == nil && asLong != hash {
-		return "", usagef("the key %s can be a String, a Long or an Integer in Java, which are not the same lock; add --key-type string, long or int", name)
+		return "", cli.Usagef("the key %s can be a String, a Long or an Integer in Java, which are not the same lock; add --key-type string, long or int", name)
 	}
 	return config.Suffixed(collection, hash+":"+mapSuffixes[kind]), nil
 }
@@ -74,11 +75,11 @@ func (m *mapFlags) lockName(flags *pflag.FlagSet, cfg config.Config, name, kind 
 func hashOf(key, codecName, keyType string) (string, error) {
 	c, err := codec.Parse(codecName)
 	if err != nil {
-		return "", usagef("--codec: %w", err)
+		return "", cli.Usagef("--codec: %w", err)
 	}
 	encoded, err := encodeKey(c, key, keyType)
 	if err != nil {
-		return "", usagef("the key can't be encoded: %w", err)
+		return "", cli.Usagef("the key can't be encoded: %w", err)
 	}
 	return valuehash.Of(encoded), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -30,7 +31,7 @@ func (f *ticketFlags) register(cmd *cobra.Command) {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return usagef(`%s needs one ticket or "-", not %s; see %s --help`, cmd.Name(), printable.Count(len(args), "argument"), cmd.CommandPath())
+			return cli.Usagef(`%s needs one ticket or "-", not %s; see %s --help`, cmd.Name(), printable.Count(len(args), "argument"), cmd.CommandPath())
 		}
 		return nil
 	}
@@ -43,18 +44,18 @@ func (f *ticketFlags) register(cmd *cobra.Command) {
 }
 
 // open reads the ticket, and connects.
-func (f *ticketFlags) open(ctx context.Context, std stdio, text string) (*ticket.Ticket, *redlatch.Client, error) {
-	t, err := readTicket(std.in, text)
+func (f *ticketFlags) open(ctx context.Context, std cli.Stdio, text string) (*ticket.Ticket, *redlatch.Client, error) {
+	t, err := readTicket(std.In, text)
 	if err != nil {
 		return nil, nil, err
 	}
 	f.locate(os.Getenv)
-	cfg, err := f.config(std.say) // without a name mapper: the ticket has its result
+	cfg, err := f.config(std.Say) // without a name mapper: the ticket has its result
 	if err != nil {
 		return nil, nil, err
 	}
 	client, err := redlatch.Open(ctx, cfg)
-	return t, client, exit(exitUnavailable, err)
+	return t, client, cli.Exit(cli.ExitUnavailable, err)
 }
 
 // readTicket parses the argument, or the first line of the input.
@@ -62,15 +63,15 @@ func readTicket(in io.Reader, text string) (*ticket.Ticket, error) {
 	if text == "-" {
 		var err error
 		if text, err = firstLine(in); err != nil {
-			return nil, usagef("the ticket can't be read: %w", err)
+			return nil, cli.Usagef("the ticket can't be read: %w", err)
 		}
 	}
 	if strings.TrimSpace(text) == "" {
-		return nil, usagef("the ticket is empty; acquire prints none if it does not get the lock")
+		return nil, cli.Usagef("the ticket is empty; acquire prints none if it does not get the lock")
 	}
 	t, err := ticket.Parse(text)
 	if err != nil {
-		return nil, usagef("%s", strings.Replace(err.Error(), "pass what Detach returned",
+		return nil, cli.Usagef("%s", strings.Replace(err.Error(), "pass what Detach returned",
 			`give what "redlatch acquire" has printed, or free a lock by its name with "redlatch unlock"`, 1))
 	}
 	return t, nil
@@ -97,5 +98,5 @@ func spentTicket(t *ticket.Ticket) error {
 		why = fmt.Sprintf("its lease ended %v ago, or later if it was extended, so others may have got in, unless it was used before",
 			over.Round(time.Second/10))
 	}
-	return exit(exitLost, fmt.Errorf("the ticket for %q holds nothing any more: %s; nothing was changed", t.Key, why))
+	return cli.Exit(cli.ExitLost, fmt.Errorf("the ticket for %q holds nothing any more: %s; nothing was changed", t.Key, why))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
@@ -44,19 +45,19 @@ func TestTicketHoldsEachKindUntilItsReleaseAndFreesNobodyElse(t *testing.T) {
 		require.Regexp(t, `^rl1\.\S+\n$`, ticket)
 		require.Equal(t, map[string]string{"d": "redlatch: lock \"d\": the token is 1\n"}[name], stderr)
 		require.InDelta(t, time.Hour.Milliseconds(), examine(t, 0, "--redis", server.URL(), name).TTLMs, float64(patience.Milliseconds()))
-		stdout, _ := exits(t, exitNotAcquired, acquire...)
+		stdout, _ := exits(t, cli.ExitNotAcquired, acquire...)
 		require.Empty(t, stdout)
 
 		var said bytes.Buffer
-		code := execute(t.Context(), on(server, "release -"), stdio{in: strings.NewReader(ticket), out: &said, err: &said})
+		code := execute(t.Context(), on(server, "release -"), cli.Stdio{In: strings.NewReader(ticket), Out: &said, Err: &said})
 		require.Zero(t, code, said.String())
 		require.Empty(t, said.String())
 
 		exits(t, 0, acquire...)
-		stdout, stderr = exits(t, exitLost, on(server, "release --json "+ticket)...)
+		stdout, stderr = exits(t, cli.ExitLost, on(server, "release --json "+ticket)...)
 		require.Contains(t, stdout, `"freed":false`)
 		require.Contains(t, stderr, "holds nothing any more: it was used before")
-		exits(t, exitNotAcquired, acquire...)
+		exits(t, cli.ExitNotAcquired, acquire...)
 	}
 }
 
@@ -90,8 +91,8 @@ func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 func TestTicketThatNobodyGetsLeavesNothingLocked(t *testing.T) {
 	server := redistest.Start(t)
 	for want, output := range map[int]writerFunc{
-		exitUnavailable: func([]byte) (int, error) { return 0, syscall.EPIPE },
-		exitSignalled + int(syscall.SIGHUP): func([]byte) (int, error) { // a reader that hangs
+		cli.ExitUnavailable: func([]byte) (int, error) { return 0, syscall.EPIPE },
+		cli.ExitSignalled + int(syscall.SIGHUP): func([]byte) (int, error) { // a reader that hangs
 			_ = syscall.Kill(os.Getpid(), syscall.SIGHUP)
 			<-t.Context().Done()
 			return 0, io.ErrClosedPipe
@@ -99,7 +100,7 @@ func TestTicketThatNobodyGetsLeavesNothingLocked(t *testing.T) {
 	} {
 		for _, what := range []string{"job", "--permits 1 jobs"} {
 			var said bytes.Buffer
-			code := execute(t.Context(), on(server, "acquire -n --lease 1h --name-prefix a: "+what), stdio{out: output, err: &said})
+			code := execute(t.Context(), on(server, "acquire -n --lease 1h --name-prefix a: "+what), cli.Stdio{Out: output, Err: &said})
 			require.Equal(t, want, code, said.String())
 			require.Contains(t, said.String(), " was released")
 			require.Empty(t, list(t, "--redis", server.URL()))
@@ -123,7 +124,7 @@ func TestTicketIsShownAsATicketAndNotAsAProcess(t *testing.T) {
 			stdout, _ = exits(t, 0, on(server, line+name)...)
 			require.Regexp(t, name+" +plain +a ticket ", stdout)
 		}
-		_, stderr := exits(t, exitNotAcquired, on(server, "run -n "+name+" -- true")...)
+		_, stderr := exits(t, cli.ExitNotAcquired, on(server, "run -n "+name+" -- true")...)
 		require.Contains(t, stderr, "a ticket holds it until its lease ends in ")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"os"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/tlsverify"
 )
@@ -25,7 +26,7 @@ func (c *connection) encrypt(cfg *config.Config) error {
 	if c.cert != "" {
 		pair, err := tls.LoadX509KeyPair(c.cert, c.key)
 		if err != nil {
-			return usagef("--tls-cert and --tls-key can't be used: %w", err)
+			return cli.Usagef("--tls-cert and --tls-key can't be used: %w", err)
 		}
 		cfg.TLS.Certificates = []tls.Certificate{pair}
 	}
@@ -40,11 +41,11 @@ func (c *connection) encrypt(cfg *config.Config) error {
 func (c *connection) authorities() (*x509.CertPool, error) {
 	pem, err := os.ReadFile(c.ca)
 	if err != nil {
-		return nil, usagef("--tls-ca can't be read: %w", err)
+		return nil, cli.Usagef("--tls-ca can't be read: %w", err)
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, usagef("--tls-ca is %s, which has no certificate in PEM format", c.ca)
+		return nil, cli.Usagef("--tls-ca is %s, which has no certificate in PEM format", c.ca)
 	}
 	return roots, nil
 }

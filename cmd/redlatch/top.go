@@ -11,6 +11,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
@@ -20,7 +21,7 @@ type topFlags struct {
 	sort          string
 }
 
-func newTop(std stdio) *cobra.Command {
+func newTop(std cli.Stdio) *cobra.Command {
 	var f topFlags
 	cmd := &cobra.Command{
 		Use:   "top [PATTERN]",
@@ -47,48 +48,48 @@ table even if that takes longer than --for.`,
 	cmd.Flags().DurationVar(&f.every, "every", time.Second, "how often to refresh")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (default: never)")
 	cmd.Flags().StringVar(&f.sort, "sort", "waiting", "`order` of the locks: waiting, rate, held or name")
-	completes(cmd, "sort", "waiting", "rate", "held", "name")
+	cli.CompleteFlag(cmd, "sort", "waiting", "rate", "held", "name")
 	return cmd
 }
 
-func (f *topFlags) run(ctx context.Context, std stdio, pattern string) error {
+func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error {
 	const shortest = 100 * time.Millisecond
 	order := slices.IndexFunc(orders, func(o order) bool { return o.name == f.sort })
 	switch {
 	case order < 0:
-		return usagef("--sort is %q; allowed are waiting, rate, held and name", f.sort)
+		return cli.Usagef("--sort is %q; allowed are waiting, rate, held and name", f.sort)
 	case f.every < shortest || f.length < 0:
-		return usagef("--every is %v and --for is %v; allowed are %v or more, and no negative time", f.every, f.length, shortest)
+		return cli.Usagef("--every is %v and --for is %v; allowed are %v or more, and no negative time", f.every, f.length, shortest)
 	}
-	ctx, finish := interruptible(ctx)
+	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
 	servers, err := f.open(ctx, std)
 	if err != nil {
 		return err
 	}
 	defer servers.Close()
-	limited, cancel := within(ctx, f.length)
+	limited, cancel := cli.CancelAfter(ctx, f.length)
 	defer cancel()
 	survey := servers.Survey(locks.Search{Pattern: pattern, Limit: mostLocks, Counters: true})
 	defer survey.Close()
-	if _, interactive := terminal(std.out); !interactive || f.asJSON || os.Getenv("TERM") == "dumb" {
+	if _, interactive := cli.Terminal(std.Out); !interactive || f.asJSON || os.Getenv("TERM") == "dumb" {
 		err = f.lines(ctx, limited, std, survey, order)
 	} else {
 		screen := &screen{ctx: limited, servers: servers, survey: survey, every: f.every, order: order}
-		_, err = tea.NewProgram(screen, tea.WithContext(limited), tea.WithInput(std.in), tea.WithOutput(std.out)).Run()
+		_, err = tea.NewProgram(screen, tea.WithContext(limited), tea.WithInput(std.In), tea.WithOutput(std.Out)).Run()
 		if limited.Err() != nil {
 			err = nil
 		}
 	}
 	if sig := finish(); sig != nil {
-		return &exitError{code: sig.code()}
+		return &cli.ExitError{Code: sig.ExitCode()}
 	}
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
 // lines prints all locks at each look, until limited ends. But only ctx ends the first look:
 // without any output, there would seem to be no locks.
-func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.Survey, order int) error {
+func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()
 	for first := true; ; first = false {
@@ -100,17 +101,17 @@ func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.
 			return err
 		}
 		if err != nil { // a server can come back
-			fmt.Fprintln(std.err, message(err))
+			fmt.Fprintln(std.Err, cli.Message(err))
 		}
 		orders[order].sort(rows)
-		if err := f.print(std.out, rows); err != nil {
+		if err := f.print(std.Out, rows); err != nil {
 			return err
 		}
 		if survey.Partial() {
-			std.say(onlySome)
+			std.Say(onlySome)
 		}
 		if keys := survey.Forbidden(); keys > 0 {
-			std.say(leftOut(keys))
+			std.Say(leftOut(keys))
 		}
 		ctx = limited
 		select {
@@ -123,7 +124,7 @@ func (f *topFlags) lines(ctx, limited context.Context, std stdio, survey *locks.
 
 func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 	if f.asJSON {
-		return printLines(out, rows)
+		return cli.PrintJSONLines(out, rows)
 	}
 	cells := [][]string{topHead}
 	for _, row := range rows {
@@ -133,5 +134,5 @@ func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 		return err
 	}
 	_, err := fmt.Fprintln(out)
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -93,7 +94,7 @@ func shortDemo(t *testing.T, flags ...string) string {
 	out := &watchedOutput{enough: func(text string) bool { return strings.Count(text, "release") >= 20 }, end: cancel}
 	var stderr strings.Builder
 	line := append([]string{"demo", "--for", "2m", "--hold", "5ms", "--lease", "1m", "--crash=false"}, flags...)
-	code := execute(ctx, line, stdio{in: strings.NewReader(""), out: struct{ io.Writer }{out}, err: &stderr})
+	code := execute(ctx, line, cli.Stdio{In: strings.NewReader(""), Out: struct{ io.Writer }{out}, Err: &stderr})
 	require.Zero(t, code, "%s%s", &stderr, out)
 	return out.String()
 }
@@ -175,7 +176,7 @@ func TestMistakesAreExplainedWithFlags(t *testing.T) {
 		"ls --sentinel x --redis redis://:wrong@" + sentinel: "check the user and the password in --redis or --config",
 	} {
 		code, _, stderr := here(t, strings.Fields(line)...)
-		require.Equal(t, exitUnavailable, code, line)
+		require.Equal(t, cli.ExitUnavailable, code, line)
 		require.Contains(t, stderr, words, line)
 	}
 }
@@ -196,13 +197,13 @@ func TestPasswordCompletesARedissonYAML(t *testing.T) {
 		require.Equal(t, 0, code, "%s: %s", line, stderr)
 	}
 	code, _, stderr := here(t, "ls", "--config", yaml(t, "singleServerConfig", address, "password: ENC(x)"))
-	require.Equal(t, exitUsage, code)
-	require.Contains(t, stderr, "has no password that can be used here; give it by --password-file or $"+envPassword)
-	t.Setenv(envPassword, "secret")
+	require.Equal(t, cli.ExitUsage, code)
+	require.Contains(t, stderr, "has no password that can be used here; give it by --password-file or $"+cli.EnvPassword)
+	t.Setenv(cli.EnvPassword, "secret")
 	code, _, stderr = here(t, "ls", "--config", yaml(t, "singleServerConfig", address, "username: default"))
 	require.Equal(t, 0, code, stderr)
 	code, _, _ = here(t, "ls", "--config", yaml(t, "singleServerConfig", address, "password: wrong"))
-	require.Equal(t, exitUnavailable, code, "the file has a password")
+	require.Equal(t, cli.ExitUnavailable, code, "the file has a password")
 }
 
 // As in Redisson, the server sees the default user.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
@@ -21,7 +22,7 @@ type unlockFlags struct {
 	permit string // its id
 }
 
-func newUnlock(std stdio) *cobra.Command {
+func newUnlock(std cli.Stdio) *cobra.Command {
 	var f unlockFlags
 	cmd := &cobra.Command{
 		Use:        "unlock NAME",
@@ -39,7 +40,7 @@ The exit code is 0 if the lock was freed, and 1 if nobody held it, if it got
 another holder meanwhile, or if the answer was no.`,
 		Example: "  redlatch unlock order:1001\n  redlatch unlock --force --json order:1001\n" +
 			"  redlatch unlock --permit 5f0c1b7e9a3d4c68b2e7d90a41c6f853 exports",
-		Args:              oneName,
+		Args:              cli.OneName,
 		ValidArgsFunction: f.completeName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
@@ -49,12 +50,12 @@ another holder meanwhile, or if the answer was no.`,
 	return cmd
 }
 
-func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
+func (f *unlockFlags) run(ctx context.Context, std cli.Stdio, name string) error {
 	if f.flags.Changed("permit") && !locks.IsPermitID(f.permit) {
-		return usagef("--permit is %q; an id has 32 hexadecimal digits, as redlatch inspect lists them", f.permit)
+		return cli.Usagef("--permit is %q; an id has 32 hexadecimal digits, as redlatch inspect lists them", f.permit)
 	}
-	if !f.force && (f.asJSON || !canAnswer(std.in)) {
-		return usagef("unlock asks before it frees a lock, which needs a terminal and no --json; to free it without a question, add --force")
+	if !f.force && (f.asJSON || !cli.CanAnswer(std.In)) {
+		return cli.Usagef("unlock asks before it frees a lock, which needs a terminal and no --json; to free it without a question, add --force")
 	}
 	servers, name, err := f.openAt(ctx, std, name)
 	if err != nil {
@@ -64,11 +65,11 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 	d, err := servers.Inspect(ctx, name)
 	switch {
 	case err != nil:
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	case f.permit != "":
 		return f.freePermit(ctx, std, servers, &d)
 	case d.Kind == locks.NoLock:
-		return exit(exitFailed, fmt.Errorf("the key %s is no lock; nothing was changed", printable.Text(name)))
+		return cli.Exit(cli.ExitFailed, fmt.Errorf("the key %s is no lock; nothing was changed", printable.Text(name)))
 	case d.Counter != nil:
 		return noLock(servers, &d)
 	case len(d.Holders) > 0 && !f.force:
@@ -79,24 +80,24 @@ func (f *unlockFlags) run(ctx context.Context, std stdio, name string) error {
 	return f.freeLock(ctx, std, servers, name, &d)
 }
 
-func (f *unlockFlags) freeLock(ctx context.Context, std stdio, servers *locks.Servers, name string, d *locks.Details) error {
+func (f *unlockFlags) freeLock(ctx context.Context, std cli.Stdio, servers *locks.Servers, name string, d *locks.Details) error {
 	done, err := free.Lock(ctx, servers, d)
 	if errors.Is(err, free.ErrChanged) {
-		return exit(exitFailed, err)
+		return cli.Exit(cli.ExitFailed, err)
 	}
 	if err != nil {
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	sayUnnotified(std, done)
 	text := "nobody held " + printable.Text(name)
 	if done.Freed {
 		text = fmt.Sprintf("freed %s, which was held by %s", printable.Text(name), holdersOf(d))
 	}
-	return f.report(std.out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, d)...)}, text)
+	return f.report(std.Out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, d)...)}, text)
 }
 
 // freePermit frees the permit of --permit.
-func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.Servers, d *locks.Details) error {
+func (f *unlockFlags) freePermit(ctx context.Context, std cli.Stdio, servers *locks.Servers, d *locks.Details) error {
 	name := printable.Text(d.Name)
 	var p locks.Permit
 	var done free.Result
@@ -104,12 +105,12 @@ func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.
 	var err error
 	switch {
 	case len(d.Holders) > 0 || d.Queued > 0:
-		return exit(exitFailed, fmt.Errorf("the key %s is a lock, and has no permits; nothing was changed", name))
+		return cli.Exit(cli.ExitFailed, fmt.Errorf("the key %s is a lock, and has no permits; nothing was changed", name))
 	case d.Kind == locks.Permits:
 		p, held, err = servers.Permit(ctx, d, f.permit)
 	}
 	if held && !f.force {
-		fmt.Fprintf(std.err, "The permit %s of %s is held: %s.\n", p.ID, name, permitText(p))
+		fmt.Fprintf(std.Err, "The permit %s of %s is held: %s.\n", p.ID, name, permitText(p))
 		if err := agrees(std); err != nil {
 			return err
 		}
@@ -118,7 +119,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.
 		done, err = free.Permit(ctx, servers, d.Name, p)
 	}
 	if err != nil {
-		return exit(exitUnavailable, err)
+		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	sayUnnotified(std, done)
 	done.Hints = f.mappedHints(servers, d)
@@ -126,7 +127,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std stdio, servers *locks.
 	if !done.Freed {
 		what = "nobody held the permit %s of %s"
 	}
-	return f.report(std.out, unlocked{Name: d.Name, Freed: done.Freed, Holders: d.Holders, Hints: done.Hints, Permit: f.permit},
+	return f.report(std.Out, unlocked{Name: d.Name, Freed: done.Freed, Holders: d.Holders, Hints: done.Hints, Permit: f.permit},
 		fmt.Sprintf(what, f.permit, name))
 }
 
@@ -136,25 +137,25 @@ func noLock(servers *locks.Servers, d *locks.Details) error {
 	if len(d.Permits) > 0 {
 		text += "; to free one permit, add --permit with an id from: " + servers.Command("inspect", d.Name)
 	}
-	return exit(exitFailed, errors.New(text))
+	return cli.Exit(cli.ExitFailed, errors.New(text))
 }
 
 // confirm asks whether to free a lock.
-func confirm(std stdio, d *locks.Details) error {
-	fmt.Fprintf(std.err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
+func confirm(std cli.Stdio, d *locks.Details) error {
+	fmt.Fprintf(std.Err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
 	for _, hint := range d.Hints {
 		said := []locks.Hint{{Text: hint.Text}} // without the command, which can be this one
-		fmt.Fprintln(std.err, strings.Join(hintLines(said, widthOf(std.err)), "\n"))
+		fmt.Fprintln(std.Err, strings.Join(hintLines(said, cli.TerminalWidth(std.Err)), "\n"))
 	}
 	return agrees(std)
 }
 
 // agrees asks the question, and returns an error unless the answer is yes.
-func agrees(std stdio) error {
-	fmt.Fprint(std.err, "Free it? The holder is not stopped. [y/N] ")
-	answer, _ := bufio.NewReader(std.in).ReadString('\n') // no answer is no
+func agrees(std cli.Stdio) error {
+	fmt.Fprint(std.Err, "Free it? The holder is not stopped. [y/N] ")
+	answer, _ := bufio.NewReader(std.In).ReadString('\n') // no answer is no
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return exit(exitFailed, errors.New("nothing was changed"))
+		return cli.Exit(cli.ExitFailed, errors.New("nothing was changed"))
 	}
 	return nil
 }
@@ -171,19 +172,19 @@ type unlocked struct {
 // report says what was done: as JSON, or in a text with the hints.
 func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err error) {
 	if f.asJSON {
-		err = printLine(out, done)
+		err = cli.PrintJSONLine(out, done)
 	} else {
-		_, err = fmt.Fprintln(out, strings.Join(append([]string{text}, hintLines(done.Hints, widthOf(out))...), "\n"))
+		_, err = fmt.Fprintln(out, strings.Join(append([]string{text}, hintLines(done.Hints, cli.TerminalWidth(out))...), "\n"))
 	}
 	if err == nil && !done.Freed {
-		return &exitError{code: exitFailed}
+		return &cli.ExitError{Code: cli.ExitFailed}
 	}
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-func sayUnnotified(std stdio, done free.Result) {
+func sayUnnotified(std cli.Stdio, done free.Result) {
 	if done.Unnotified != "" {
-		std.say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
+		std.Say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
 	}
 }
 

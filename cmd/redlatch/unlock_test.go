@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/config"
@@ -51,7 +52,7 @@ func unlocksEveryKind(t *testing.T, url string) {
 		require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrLost)
 
 		code, stdout, _ = here(t, "unlock", "--force", "--json", "--redis", url, name)
-		require.Equal(t, exitFailed, code)
+		require.Equal(t, cli.ExitFailed, code)
 		require.Contains(t, stdout, `"freed":false`)
 	}
 }
@@ -61,12 +62,12 @@ func TestUnlockFreesNothingByMistake(t *testing.T) {
 	server, c := fixture.StartServer(t)
 	server.Do(t, "HSET", "user", "name", "x")
 	code, _, stderr := here(t, "unlock", "--force", "--redis", server.URL(), "user")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "is no lock; nothing was changed")
 
 	hold := fixture.Take(t, rlock.New(c, "job"))
 	code, _, stderr = here(t, "unlock", "--redis", server.URL(), "job")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "add --force")
 
 	servers, err := locks.Open(t.Context(), config.Config{Servers: config.Single(server.URL())}, "")
@@ -76,7 +77,7 @@ func TestUnlockFreesNothingByMistake(t *testing.T) {
 	require.NoError(t, err)
 	for answer, sure := range map[string]bool{"y\n": true, "Yes\n": true, "n\n": false, "\n": false, "": false} {
 		var question bytes.Buffer
-		err := confirm(stdio{in: strings.NewReader(answer), err: &question}, &seen)
+		err := confirm(cli.Stdio{In: strings.NewReader(answer), Err: &question}, &seen)
 		require.Equal(t, sure, err == nil, answer)
 		require.Contains(t, question.String(), hold.Owner().String())
 	}
@@ -99,7 +100,7 @@ func TestUnlockSaysThatADeadWaiterKeepsTheLockFromTheOthers(t *testing.T) {
 		code  int
 		flags []string
 		says  string
-	}{{0, nil, "freed job"}, {exitFailed, nil, "nobody held job"}, {exitFailed, []string{"--json"}, `"freed":false`}} {
+	}{{0, nil, "freed job"}, {cli.ExitFailed, nil, "nobody held job"}, {cli.ExitFailed, []string{"--json"}, `"freed":false`}} {
 		code, stdout, stderr := here(t, append([]string{"unlock", "--force", "--redis", server.URL(), "job"}, want.flags...)...)
 		require.Equal(t, want.code, code, stderr)
 		require.Contains(t, stdout, want.says)
@@ -124,7 +125,7 @@ func TestFairDropLetsTheNextOneIn(t *testing.T) {
 	for _, want := range []struct {
 		code int
 		says string
-	}{{0, "removed " + dead}, {exitFailed, dead + " is not in the queue"}} {
+	}{{0, "removed " + dead}, {cli.ExitFailed, dead + " is not in the queue"}} {
 		code, stdout, stderr := here(t, "fair", "drop", "--redis", server.URL(), "stuck", dead)
 		require.Equal(t, want.code, code, stderr)
 		require.Contains(t, stdout, want.says)

@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
 // build says what a binary was built from.
@@ -19,13 +21,13 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
-func newVersion(std stdio) *cobra.Command {
+func newVersion(std cli.Stdio) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Say what this program was built from",
-		Args:  noArgs,
-		RunE:  func(*cobra.Command, []string) error { return printVersion(std.out, thisBuild(), asJSON) },
+		Args:  cli.NoArgs,
+		RunE:  func(*cobra.Command, []string) error { return printVersion(std.Out, thisBuild(), asJSON) },
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	return cmd
@@ -60,7 +62,7 @@ func buildOf(info *debug.BuildInfo) build {
 
 func printVersion(out io.Writer, b build, asJSON bool) error {
 	if asJSON {
-		return printJSON(out, b)
+		return cli.PrintJSON(out, b)
 	}
 	line := "redlatch " + b.Version
 	if b.Revision != "" {
@@ -74,5 +76,5 @@ func printVersion(out io.Writer, b build, asJSON bool) error {
 		line += ")"
 	}
 	_, err := fmt.Fprintf(out, "%s, %s, %s\n", line, b.Go, b.Platform)
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }

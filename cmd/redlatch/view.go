@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
@@ -28,12 +29,12 @@ func (v *view) register(cmd *cobra.Command, jsonUsage string) {
 }
 
 // open connects to the servers that the flags or the environment name.
-func (v *view) open(ctx context.Context, std stdio) (*locks.Servers, error) {
+func (v *view) open(ctx context.Context, std cli.Stdio) (*locks.Servers, error) {
 	return v.openWith(ctx, std, v.config)
 }
 
 // openWith is open with another way to the configuration.
-func (v *view) openWith(ctx context.Context, std stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
+func (v *view) openWith(ctx context.Context, std cli.Stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
 	typed := v.typed()
 	v.locate(os.Getenv)
 	if v.askpass {
@@ -41,14 +42,14 @@ func (v *view) openWith(ctx context.Context, std stdio, read func(warn func(stri
 			return nil, err
 		}
 	}
-	if v.cfg, err = read(std.say); err != nil {
+	if v.cfg, err = read(std.Say); err != nil {
 		return nil, err
 	}
 	servers, err = locks.Open(ctx, v.cfg, typed)
 	if err != nil && v.guessed {
-		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, envRedis)
+		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, cli.EnvRedis)
 	}
-	return servers, exit(exitUnavailable, err)
+	return servers, cli.Exit(cli.ExitUnavailable, err)
 }
 
 // completeName lets the shell complete the name of a lock.
@@ -59,7 +60,7 @@ func (v *view) completeName(cmd *cobra.Command, args []string, begun string) ([]
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), patience)
 	defer cancel()
-	servers, err := v.open(ctx, stdio{err: io.Discard})
+	servers, err := v.open(ctx, cli.Stdio{Err: io.Discard})
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
@@ -27,7 +28,7 @@ var askBound = time.Second
 // watched says whether somebody wants to know why nothing happens. In a crontab, each line would be
 // a mail.
 func (r *taker) watched() bool {
-	_, interactive := terminal(r.std.err)
+	_, interactive := cli.Terminal(r.std.Err)
 	return interactive || r.verbose
 }
 
@@ -57,7 +58,7 @@ func (r *taker) announce(ctx context.Context, cfg config.Config, client *redlatc
 func (r *taker) whyWaiting(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) string {
 	who, err := r.holder(ctx, cfg, lock)
 	if err != nil {
-		return fmt.Sprintf("the server does not say who holds it: %v", trimmed(err))
+		return fmt.Sprintf("the server does not say who holds it: %v", cli.Cause(err))
 	}
 	// The server has answered, so the name is valid and the client is connected.
 	key, _ := cfg.MapName(r.name)
@@ -76,10 +77,10 @@ func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Lo
 		err = fmt.Errorf("%w; if it is a semaphore, add --permits", err)
 	}
 	if !errors.Is(err, redlatch.ErrNotAcquired) {
-		return failure(err)
+		return cli.LibraryError(err)
 	}
 	if r.mute {
-		return &exitError{code: r.conflict}
+		return &cli.ExitError{Code: r.conflict}
 	}
 	tried := "at the first attempt"
 	if r.wait > 0 {
@@ -92,7 +93,7 @@ func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Lo
 	if said, err := r.holder(ctx, cfg, lock); err == nil {
 		who = said
 	}
-	return exit(r.conflict, fmt.Errorf("%s was not acquired %s: %s", what, tried, who))
+	return cli.Exit(r.conflict, fmt.Errorf("%s was not acquired %s: %s", what, tried, who))
 }
 
 // holder says in a sentence who keeps run from the lock.
@@ -133,7 +134,7 @@ func (r *taker) holderText(ctx context.Context, cfg config.Config, view redlatch
 			locks.Short(locks.Millis(view.TTL)))
 	}
 	who := view.Holders[0].Owner.String()
-	if _, interactive := terminal(r.std.err); interactive {
+	if _, interactive := cli.Terminal(r.std.Err); interactive {
 		who += clientOf(ctx, cfg, view.Key, who)
 	}
 	if others := len(view.Holders) - 1; others > 0 && view.Mode == "read" {
@@ -188,12 +189,12 @@ func (r *taker) Observe(e redlatch.Event) {
 
 // report writes one line to stderr.
 func (r *taker) report(text string) {
-	text = withFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
+	text = cli.FieldsToFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
 	if r.notes {
-		_ = printLine(r.std.err, note{At: time.Now(), Lock: r.name, Text: text})
+		_ = cli.PrintJSONLine(r.std.Err, cli.JSONMessage{At: time.Now(), Lock: r.name, Text: text})
 		return
 	}
-	fmt.Fprintln(r.std.err, printable.Line(fmt.Sprintf("redlatch: %s: %s", r.subject(), text)))
+	fmt.Fprintln(r.std.Err, printable.Line(fmt.Sprintf("redlatch: %s: %s", r.subject(), text)))
 }
 
 // verbosef reports only with --verbose.

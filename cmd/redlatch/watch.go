@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -17,7 +18,7 @@ type watchFlags struct {
 	often, length time.Duration
 }
 
-func newWatch(std stdio) *cobra.Command {
+func newWatch(std cli.Stdio) *cobra.Command {
 	var f watchFlags
 	cmd := &cobra.Command{
 		Use:   "watch NAME",
@@ -52,7 +53,7 @@ with a shorter lease sends one too, so that the waiters learn of the earlier end
 On a cluster with SPUBLISH, watch sees no messages of fair locks, semaphores and
 latches.`,
 		Example:           "  redlatch watch order:1001\n  redlatch watch --json --for 1m order:1001 | jq -r .event | sort | uniq -c",
-		Args:              oneName,
+		Args:              cli.OneName,
 		ValidArgsFunction: f.completeName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
@@ -62,12 +63,12 @@ latches.`,
 	return cmd
 }
 
-func (f *watchFlags) run(ctx context.Context, std stdio, name string) error {
+func (f *watchFlags) run(ctx context.Context, std cli.Stdio, name string) error {
 	const shortest = 10 * time.Millisecond
 	if f.often < shortest || f.length < 0 {
-		return usagef("--every is %v and --for is %v; allowed are %v or more, and no negative time", f.often, f.length, shortest)
+		return cli.Usagef("--every is %v and --for is %v; allowed are %v or more, and no negative time", f.often, f.length, shortest)
 	}
-	ctx, finish := interruptible(ctx)
+	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
 	servers, name, err := f.openAt(ctx, std, name)
 	if err != nil {
@@ -75,21 +76,21 @@ func (f *watchFlags) run(ctx context.Context, std stdio, name string) error {
 	}
 	defer servers.Close()
 	if key := f.mappedName(name); key != "" {
-		std.say(mappedText(name, key) + " To watch that: " + servers.Command("watch", key))
+		std.Say(mappedText(name, key) + " To watch that: " + servers.Command("watch", key))
 	}
-	limited, cancel := within(ctx, f.length)
+	limited, cancel := cli.CancelAfter(ctx, f.length)
 	defer cancel()
 	err = servers.Watch(ctx, limited, name, f.often, func(e locks.Event) {
 		if f.asJSON {
-			_ = printLine(std.out, e) // a closed pipe ends the program
+			_ = cli.PrintJSONLine(std.Out, e) // a closed pipe ends the program
 			return
 		}
-		fmt.Fprintln(std.out, e.At.Format("15:04:05.000")+"  "+printable.Line(eventText(e)))
+		fmt.Fprintln(std.Out, e.At.Format("15:04:05.000")+"  "+printable.Line(eventText(e)))
 	})
 	if sig := finish(); sig != nil {
-		return &exitError{code: sig.code()}
+		return &cli.ExitError{Code: sig.ExitCode()}
 	}
-	return exit(exitUnavailable, err)
+	return cli.Exit(cli.ExitUnavailable, err)
 }
 
 // eventText describes an event in one line.

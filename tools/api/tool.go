@@ -42,7 +42,7 @@ func describeTool(ctx context.Context, m *module) ([]string, error) {
 			switch c, isConst := o.(*types.Const); {
 			case !isConst:
 			case isExitCode(c):
-				lines = append(lines, fmt.Sprintf("exit code %s: %s", c.Val(), strings.TrimPrefix(c.Name(), "exit")))
+				lines = append(lines, fmt.Sprintf("exit code %s: %s", c.Val(), strings.TrimPrefix(c.Name(), "Exit")))
 			case strings.HasPrefix(c.Val().String(), `"REDLATCH_`):
 				lines = append(lines, "variable "+c.Val().String())
 			}
@@ -58,7 +58,7 @@ func describeTool(ctx context.Context, m *module) ([]string, error) {
 }
 
 func isExitCode(c *types.Const) bool {
-	return strings.HasPrefix(c.Name(), "exit") && c.Type().Underlying().(*types.Basic).Info()&types.IsInteger != 0
+	return strings.HasPrefix(c.Name(), "Exit") && c.Type().Underlying().(*types.Basic).Info()&types.IsInteger != 0
 }
 
 func hasJSONTag(s *types.Struct) bool {

@@ -8,11 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
 // This file is compiled into the tool. It prints the commands and flags instead of running one.
 func init() {
-	root := newRoot(stdio{out: io.Discard, err: io.Discard})
+	root := newRoot(cli.Stdio{Out: io.Discard, Err: io.Discard})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	printAPIOf(root)

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -11,18 +11,18 @@ import (
 
 // The program's own exit codes. Most are from sysexits.h, so few commands under "run" use the same.
 const (
-	exitFailed      = 1   // demo: the lock did not work; inspect and others: there is no such lock
-	exitFaulty      = 2   // doctor: locks do not work, or do not protect
-	exitUsage       = 64  // EX_USAGE
-	exitUnavailable = 69  // EX_UNAVAILABLE
-	exitNotAcquired = 75  // EX_TEMPFAIL: trying later can help
-	exitLost        = 76  // EX_PROTOCOL: the lock ended before the command, or before its release
-	exitNotRunnable = 126 // as in shells
-	exitNotFound    = 127 // as in shells
-	exitSignalled   = 128 // plus the number of the signal
+	ExitFailed      = 1   // demo: the lock did not work; inspect and others: there is no such lock
+	ExitFaulty      = 2   // doctor: locks do not work, or do not protect
+	ExitUsage       = 64  // EX_USAGE
+	ExitUnavailable = 69  // EX_UNAVAILABLE
+	ExitNotAcquired = 75  // EX_TEMPFAIL: trying later can help
+	ExitLost        = 76  // EX_PROTOCOL: the lock ended before the command, or before its release
+	ExitNotRunnable = 126 // as in shells
+	ExitNotFound    = 127 // as in shells
+	ExitSignalled   = 128 // plus the number of the signal
 )
 
-const exitCodesHelp = `Exit codes:
+const ExitCodesHelp = `Exit codes:
   0      all is well; for "run": the command's own exit code 0
   1      inspect: no holder, no permit of an expirable semaphore, no fair queue
          unlock, fair drop: nothing was changed
@@ -41,45 +41,45 @@ const exitCodesHelp = `Exit codes:
   128+n  signal n ended the command under "run", or redlatch itself
 All others are the exit code of the command under "run".`
 
-// exitError is an error with an exit code. If err is nil, nothing is written to stderr.
-type exitError struct {
-	code int
+// ExitError is an error with an exit code. If err is nil, nothing is written to stderr.
+type ExitError struct {
+	Code int
 	err  error
 }
 
-func (e *exitError) Error() string {
+func (e *ExitError) Error() string {
 	if e.err == nil {
-		return fmt.Sprintf("exit code %d", e.code)
+		return fmt.Sprintf("exit code %d", e.Code)
 	}
 	return e.err.Error()
 }
 
-func (e *exitError) Unwrap() error { return e.err }
+func (e *ExitError) Unwrap() error { return e.err }
 
-// exit adds an exit code to an error that has none. nil stays nil.
-func exit(code int, err error) error {
-	var coded *exitError
+// Exit adds an exit code to an error that has none. nil stays nil.
+func Exit(code int, err error) error {
+	var coded *ExitError
 	if err == nil || errors.As(err, &coded) {
 		return err
 	}
-	return &exitError{code, err}
+	return &ExitError{code, err}
 }
 
-func usagef(format string, args ...any) error {
-	return &exitError{exitUsage, fmt.Errorf(format, args...)}
+func Usagef(format string, args ...any) error {
+	return &ExitError{ExitUsage, fmt.Errorf(format, args...)}
 }
 
-// codeOf returns the exit code of an error. Those without one come from the parsing of the command
+// CodeOf returns the exit code of an error. Those without one come from the parsing of the command
 // line.
-func codeOf(err error) int {
-	var coded *exitError
+func CodeOf(err error) int {
+	var coded *ExitError
 	switch {
 	case err == nil:
 		return 0
 	case errors.As(err, &coded):
-		return coded.code
+		return coded.Code
 	default:
-		return exitUsage
+		return ExitUsage
 	}
 }
 
@@ -87,14 +87,14 @@ func codeOf(err error) int {
 // longer one is the output of a build tool.
 const joinedLines = 4
 
-// withFlags says in flags what the library says in fields of a configuration. The tests compare
+// FieldsToFlags says in flags what the library says in fields of a configuration. The tests compare
 // each line with an error of the library.
-var withFlags = strings.NewReplacer(
+var FieldsToFlags = strings.NewReplacer(
 	"describe the servers by config.Cluster", "add --cluster, or use clusterServersConfig in the file of --config",
 	"describe the servers by config.Sentinel", "add --sentinel NAME",
 	"describe it by config.Single, or its sentinels by config.Sentinel", "leave out --cluster, or name its sentinels with --sentinel",
-	"set Password, and Username where it knows several", "use --password-file or $"+envPassword+", and --username if it knows several",
-	"check Username and Password", "check --username and --password-file or $"+envPassword,
+	"set Password, and Username where it knows several", "use --password-file or $"+EnvPassword+", and --username if it knows several",
+	"check Username and Password", "check --username and --password-file or $"+EnvPassword,
 	"check SentinelUsername and SentinelPassword", "check the user and the password in --redis or --config",
 	"check TLS.RootCAs", "name its file with --tls-ca",
 	"check TLS.Certificates", "use --tls-cert and --tls-key",
@@ -103,13 +103,13 @@ var withFlags = strings.NewReplacer(
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 )
 
-// message returns the line for stderr; empty means none.
-func message(err error) string {
-	var coded *exitError
+// Message returns the line for stderr; empty means none.
+func Message(err error) string {
+	var coded *ExitError
 	if errors.As(err, &coded) && coded.err == nil {
 		return ""
 	}
-	text := withFlags.Replace(strings.TrimSpace(err.Error()))
+	text := FieldsToFlags.Replace(strings.TrimSpace(err.Error()))
 	if strings.Count(text, "\n") < joinedLines {
 		text = strings.ReplaceAll(text, "\n", "; ")
 	}
@@ -126,16 +126,16 @@ func message(err error) string {
 	return strings.Join(lines, "\n")
 }
 
-// failure adds the exit code to an error of the library.
-func failure(err error) error {
+// LibraryError adds the exit code to an error of the library.
+func LibraryError(err error) error {
 	if errors.Is(err, redlatch.ErrBadName) {
-		return exit(exitUsage, err)
+		return Exit(ExitUsage, err)
 	}
-	return exit(exitUnavailable, err)
+	return Exit(ExitUnavailable, err)
 }
 
-// trimmed removes the operation and the name from an error, for a sentence that already has them.
-func trimmed(err error) error {
+// Cause removes the operation and the name from an error, for a sentence that already has them.
+func Cause(err error) error {
 	var named *redlatch.Error
 	if errors.As(err, &named) {
 		return named.Err

@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"io"
+	"strings"
+	"time"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+)
+
+// PrintJSON writes a value over several lines.
+func PrintJSON(out io.Writer, v any) error { return writeJSON(out, v, "  ") }
+
+// PrintJSONLine writes a value as one line of JSON.
+func PrintJSONLine(out io.Writer, v any) error { return writeJSON(out, v, "") }
+
+// PrintJSONLines writes each value as one line of JSON.
+func PrintJSONLines[T any](out io.Writer, values []T) error {
+	for _, v := range values {
+		if err := PrintJSONLine(out, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func writeJSON(out io.Writer, v any, indent string) error {
+	text, err := printable.JSON(v, indent)
+	if err == nil {
+		_, err = out.Write(text)
+	}
+	return Exit(ExitUnavailable, err)
+}
+
+// JSONMessage is a line on stderr with --json.
+type JSONMessage struct {
+	At       time.Time `json:"at"`
+	Lock     string    `json:"lock,omitempty"` // absent if the arguments are wrong
+	Text     string    `json:"text"`
+	ExitCode int       `json:"exitCode,omitempty"` // of the last line
+}
+
+// ErrorAsJSON writes the error of a run as JSON. The exit code stays.
+func ErrorAsJSON(std Stdio, name string, err error) error {
+	if err == nil || Message(err) == "" {
+		return err
+	}
+	_ = PrintJSONLine(std.Err, JSONMessage{time.Now(), name, strings.TrimPrefix(Message(err), "redlatch: "), CodeOf(err)}) // stderr may be closed
+	return &ExitError{Code: CodeOf(err)}
+}
