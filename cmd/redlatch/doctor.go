@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
@@ -131,7 +132,7 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 	}
 	search, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	progress, clearLine := progress(std.Err)
+	progress, clearLine := render.Progress(std.Err)
 	findings := doctor.CheckLocks(search, servers, locks.Search{Progress: progress, Counters: true})
 	clearLine()
 	if err := show(findings); err != nil {
@@ -227,7 +228,7 @@ func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 	}
 	const indent = "         "
 	hanging := func(text, indent string) string {
-		return strings.ReplaceAll(wrapped(printable.Line(text), cli.TerminalWidth(out)-len(indent)), "\n", "\n"+indent)
+		return strings.ReplaceAll(render.Wrap(printable.Line(text), cli.TerminalWidth(out)-len(indent)), "\n", "\n"+indent)
 	}
 	lines := fmt.Sprintf("%-8s %s\n", found.Level, hanging(text, indent))
 	if found.Advice != "" {

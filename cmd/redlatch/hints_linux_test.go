@@ -19,6 +19,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -94,7 +95,7 @@ func TestEachProposedCommandWorksAsPrinted(t *testing.T) {
 			do("HSET", name, javaOwner, "1")
 			do("PEXPIRE", name, "3600000")
 			pasted(t, proposed(t, "watch", line("inspect", name)...), keys, javaOwner)
-			pasted(t, strings.Join(continued(proposed(t, "unlock", line("inspect", name)...), 150), "\n"), keys+"y\n", "freed ")
+			pasted(t, strings.Join(render.WrapCommand(proposed(t, "unlock", line("inspect", name)...), 150), "\n"), keys+"y\n", "freed ")
 
 			queue := config.Prefixed(config.QueuePrefix, name)
 			do("RPUSH", queue, javaOwner)

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 func newInspect(std cli.Stdio) *cobra.Command {
@@ -65,10 +66,10 @@ func printDetails(out io.Writer, d *locks.Details) error {
 	if _, err := fmt.Fprintln(out, printable.Text(d.Name)); err != nil {
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
-	if err := table(out, detailRows(d)); err != nil {
+	if err := render.Table(out, render.DetailRows(d)); err != nil {
 		return err
 	}
-	for _, line := range hintLines(d.Hints, cli.TerminalWidth(out)) {
+	for _, line := range render.HintLines(d.Hints, cli.TerminalWidth(out)) {
 		fmt.Fprintln(out, line)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 type lsFlags struct {
@@ -67,7 +68,7 @@ func (f *lsFlags) run(ctx context.Context, std cli.Stdio, pattern string) error 
 	defer servers.Close()
 	ctx, cancel := cli.CancelAfter(ctx, f.timeout)
 	defer cancel()
-	show, clearLine := progress(std.Err)
+	show, clearLine := render.Progress(std.Err)
 	found, err := servers.Find(ctx, locks.Search{Pattern: pattern, Limit: f.limit, Progress: show, Counters: true})
 	clearLine()
 	if err == nil {
@@ -80,7 +81,7 @@ func (f *lsFlags) run(ctx context.Context, std cli.Stdio, pattern string) error 
 		std.Say(nothingFound(servers, pattern, int(found.Progress.Of)))
 	}
 	if found.Forbidden > 0 {
-		std.Say(leftOut(found.Forbidden))
+		std.Say(render.ForbiddenKeys(found.Forbidden))
 	}
 	if !found.Complete {
 		std.Say("found more than " + printable.Count(f.limit, "lock") + "; see --limit")
@@ -126,7 +127,7 @@ func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) e
 		rows[0] = append(rows[0], "NOTE")
 	}
 	for _, l := range list {
-		row := append([]string{printable.Text(l.Name)}, stateOf(l)...)
+		row := append([]string{printable.Text(l.Name)}, render.State(l)...)
 		if severalServers {
 			row = append(row, l.Server)
 		}
@@ -135,5 +136,5 @@ func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) e
 		}
 		rows = append(rows, row)
 	}
-	return lockTable(out, rows)
+	return render.LockTable(out, rows)
 }

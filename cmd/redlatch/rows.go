@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 // mostLocks is how many locks are looked at.
@@ -35,7 +36,7 @@ func (o order) sort(rows []locks.Row) { slices.SortStableFunc(rows, o.less) }
 var topHead = []string{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}
 
 func topRow(r locks.Row) []string {
-	state := stateOf(r.Lock) // kind, holder, count, ttl, waiting
+	state := render.State(r.Lock) // kind, holder, count, ttl, waiting
 	held := "-"
 	if len(r.Holders) > 0 {
 		held = locks.Short(locks.Millis(time.Duration(r.Held).Round(100 * time.Millisecond)))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 var (
@@ -193,7 +194,7 @@ func (s *screen) title(rows int) string {
 		text += "; " + onlySome
 	}
 	if keys := s.survey.Forbidden(); keys > 0 {
-		text += "; " + leftOut(keys)
+		text += "; " + render.ForbiddenKeys(keys)
 	}
 	return bold.Render(ansi.Truncate(text, s.width, "…"))
 }
@@ -208,7 +209,7 @@ func (s *screen) table() []string {
 		cells = append(cells, topRow(row))
 	}
 	lines := []string{s.title(len(rows))}
-	for i, line := range aligned(cells, s.width) {
+	for i, line := range render.FitTable(cells, s.width) {
 		switch i {
 		case 0:
 			line = bold.Render(line)
@@ -227,13 +228,13 @@ func (s *screen) page() (lines []string) {
 	}
 	lines = append(lines, bold.Render(ansi.Truncate(printable.Text(s.details.Name), s.width, "…")))
 	var text strings.Builder
-	_ = table(&text, detailRows(s.details)) // a builder does not fail
+	_ = render.Table(&text, render.DetailRows(s.details)) // a builder does not fail
 	for line := range strings.Lines(text.String()) {
 		lines = append(lines, ansi.Truncate(strings.TrimSuffix(line, "\n"), s.width, "…"))
 	}
-	for _, line := range hintLines(s.details.Hints, s.width) {
-		if strings.HasPrefix(line, commandIndent) {
-			lines = append(lines, continued(line, s.width)...)
+	for _, line := range render.HintLines(s.details.Hints, s.width) {
+		if strings.HasPrefix(line, render.CommandIndent) {
+			lines = append(lines, render.WrapCommand(line, s.width)...)
 		} else {
 			lines = append(lines, strings.Split(ansi.Wrap(line, s.width, ""), "\n")...)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -46,7 +47,7 @@ func printScripts(out io.Writer) error {
 	for _, s := range lua.Catalog() {
 		rows = append(rows, []string{s.Name, s.SHA1, firstSentence(s.Purpose)})
 	}
-	return table(out, rows)
+	return render.Table(out, rows)
 }
 
 // firstSentence keeps the table's lines short; --json has it all.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 type topFlags struct {
@@ -111,7 +112,7 @@ func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *lo
 			std.Say(onlySome)
 		}
 		if keys := survey.Forbidden(); keys > 0 {
-			std.Say(leftOut(keys))
+			std.Say(render.ForbiddenKeys(keys))
 		}
 		ctx = limited
 		select {
@@ -130,7 +131,7 @@ func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 	for _, row := range rows {
 		cells = append(cells, topRow(row))
 	}
-	if err := lockTable(out, cells); err != nil {
+	if err := render.LockTable(out, cells); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(out)

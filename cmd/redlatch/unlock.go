@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 type unlockFlags struct {
@@ -110,7 +111,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std cli.Stdio, servers *lo
 		p, held, err = servers.Permit(ctx, d, f.permit)
 	}
 	if held && !f.force {
-		fmt.Fprintf(std.Err, "The permit %s of %s is held: %s.\n", p.ID, name, permitText(p))
+		fmt.Fprintf(std.Err, "The permit %s of %s is held: %s.\n", p.ID, name, render.Permit(p))
 		if err := agrees(std); err != nil {
 			return err
 		}
@@ -145,7 +146,7 @@ func confirm(std cli.Stdio, d *locks.Details) error {
 	fmt.Fprintf(std.Err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
 	for _, hint := range d.Hints {
 		said := []locks.Hint{{Text: hint.Text}} // without the command, which can be this one
-		fmt.Fprintln(std.Err, strings.Join(hintLines(said, cli.TerminalWidth(std.Err)), "\n"))
+		fmt.Fprintln(std.Err, strings.Join(render.HintLines(said, cli.TerminalWidth(std.Err)), "\n"))
 	}
 	return agrees(std)
 }
@@ -174,7 +175,7 @@ func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err err
 	if f.asJSON {
 		err = cli.PrintJSONLine(out, done)
 	} else {
-		_, err = fmt.Fprintln(out, strings.Join(append([]string{text}, hintLines(done.Hints, cli.TerminalWidth(out))...), "\n"))
+		_, err = fmt.Fprintln(out, strings.Join(append([]string{text}, render.HintLines(done.Hints, cli.TerminalWidth(out))...), "\n"))
 	}
 	if err == nil && !done.Freed {
 		return &cli.ExitError{Code: cli.ExitFailed}
@@ -194,12 +195,12 @@ func holdersOf(d *locks.Details) string {
 	for _, h := range d.Holders {
 		text := h.Owner
 		if h.Client != nil {
-			text += " (" + clientText(h.Client) + ")"
+			text += " (" + render.Client(h.Client) + ")"
 		}
 		if h.Ticket {
 			text += " (a ticket)"
 		}
-		list = append(list, text+noteText(", ", h.Note))
+		list = append(list, text+render.Note(", ", h.Note))
 	}
 	const few = 3
 	if more := d.Owners - few; len(list) > few {

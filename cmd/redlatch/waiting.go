@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -117,7 +118,7 @@ func (r *taker) lockHolder(ctx context.Context, cfg config.Config, lock handle) 
 	}
 	text := r.holderText(ctx, cfg, view)
 	if len(view.Holders) > 0 {
-		text += noteText("; its ", view.Holders[0].Note)
+		text += render.Note("; its ", view.Holders[0].Note)
 	}
 	return text, nil
 }
@@ -154,7 +155,7 @@ func clientOf(ctx context.Context, cfg config.Config, key, owner string) string 
 	}
 	defer servers.Close()
 	if client := servers.ClientOf(ctx, key, owner); client != nil {
-		return " (" + clientText(client) + ")"
+		return " (" + render.Client(client) + ")"
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 type watchFlags struct {
@@ -104,13 +105,13 @@ func eventText(e locks.Event) string {
 	}
 	text += e.Owner + e.Permit
 	if e.Client != nil {
-		text += " (" + clientText(e.Client) + ")"
+		text += " (" + render.Client(e.Client) + ")"
 	}
 	switch e.What {
 	case locks.Held, locks.Acquired, locks.Renewed, locks.Detached, locks.Resumed:
-		text += ", ttl " + ttlOf(e.TTL)
+		text += ", ttl " + render.TTL(e.TTL)
 	case locks.Entered:
 		text += ", " + printable.Count(e.Count, "hold")
 	}
-	return text + noteText(", ", e.Note)
+	return text + render.Note(", ", e.Note)
 }

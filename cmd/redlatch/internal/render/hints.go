@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"regexp"
@@ -11,16 +11,16 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// commandIndent stands before a command that the tool proposes.
-const commandIndent = "    "
+// CommandIndent stands before a command that the tool proposes.
+const CommandIndent = "    "
 
-// hintLines are the hints for a terminal of that width; 0 is no limit. A command stays on one line,
+// HintLines are the hints for a terminal of that width; 0 is no limit. A command stays on one line,
 // so that it can be copied.
-func hintLines(hints []locks.Hint, width int) (lines []string) {
+func HintLines(hints []locks.Hint, width int) (lines []string) {
 	for _, h := range hints {
-		lines = append(lines, strings.Split(wrapped("* "+printable.Line(h.Text), width), "\n")...)
+		lines = append(lines, strings.Split(Wrap("* "+printable.Line(h.Text), width), "\n")...)
 		if h.Command != "" {
-			lines = append(lines, "  "+h.Purpose+":", commandIndent+h.Command)
+			lines = append(lines, "  "+h.Purpose+":", CommandIndent+h.Command)
 		}
 	}
 	return lines
@@ -29,11 +29,11 @@ func hintLines(hints []locks.Hint, width int) (lines []string) {
 // shellWord matches a word of a command that the tool proposes.
 var shellWord = regexp.MustCompile(`(?:\$'(?:\\.|[^'\\])*'|'[^']*'|[^ '])+`)
 
-// continued breaks a command into lines that a shell reads as one, for a screen that does not wrap
+// WrapCommand breaks a command into lines that a shell reads as one, for a screen that does not wrap
 // lines by itself. It never shows a part of a command, which could name another lock.
-func continued(command string, width int) (lines []string) {
+func WrapCommand(command string, width int) (lines []string) {
 	const end = ` \`
-	line := commandIndent
+	line := CommandIndent
 	for i, word := range shellWord.FindAllString(command, -1) {
 		switch {
 		case i == 0:
@@ -42,19 +42,19 @@ func continued(command string, width int) (lines []string) {
 			line += " " + word
 		default:
 			lines = append(lines, line+end)
-			line = commandIndent + "  " + word
+			line = CommandIndent + "  " + word
 		}
 	}
 	lines = append(lines, line)
 	if slices.ContainsFunc(lines, func(line string) bool { return ansi.StringWidth(line) > width }) {
-		return []string{ansi.Truncate(commandIndent+"(too long for this screen; redlatch inspect prints it)", width, "…")}
+		return []string{ansi.Truncate(CommandIndent+"(too long for this screen; redlatch inspect prints it)", width, "…")}
 	}
 	return lines
 }
 
-// wrapped breaks a text at spaces only, so that names and owners stay whole. Without a width above
+// Wrap breaks a text at spaces only, so that names and owners stay whole. Without a width above
 // 0, it stays one line.
-func wrapped(text string, width int) string {
+func Wrap(text string, width int) string {
 	if width <= 0 {
 		return text
 	}

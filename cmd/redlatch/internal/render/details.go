@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// detailRows describes a lock.
-func detailRows(d *locks.Details) [][]string {
+// DetailRows describes a lock.
+func DetailRows(d *locks.Details) [][]string {
 	var t details
 	if d.StringLock != "" {
 		t.add("kind", "string lock of "+d.StringLock)
@@ -20,7 +20,7 @@ func detailRows(d *locks.Details) [][]string {
 		t.add("count", counterText(d.Lock))
 	}
 	for _, p := range d.Permits {
-		t.add("permit", p.ID+"  "+permitText(p))
+		t.add("permit", p.ID+"  "+Permit(p))
 	}
 	if d.Counter != nil {
 		t.addMore("permit", int(d.Counter.Held)-len(d.Permits))
@@ -38,7 +38,7 @@ func detailRows(d *locks.Details) [][]string {
 	}
 	t.add("server", server)
 	for _, k := range d.Keys {
-		t.add("key", printable.Text(k.Name), k.Type, "ttl "+ttlOf(k.TTL))
+		t.add("key", printable.Text(k.Name), k.Type, "ttl "+TTL(k.TTL))
 	}
 	for _, c := range d.Channels {
 		t.add("channel", printable.Text(c.Name), printable.Count(c.Subscribers, "subscriber"))
@@ -64,7 +64,7 @@ func (t *details) add(what string, facts ...string) {
 // addOwner adds an owner, and below it a line of facts about it.
 func (t *details) addOwner(what, owner string, c *locks.Client, facts string) {
 	if c != nil {
-		facts += ", " + clientText(c)
+		facts += ", " + Client(c)
 	}
 	t.add(what, owner)
 	t.rows = append(t.rows, []string{"", "  " + facts})
@@ -94,12 +94,12 @@ func (t *details) addOwners(d *locks.Details) {
 		}
 		t.addOwner("holder", h.Owner, h.Client, what)
 		if h.Note != "" {
-			t.add("holder", noteText("  ", h.Note))
+			t.add("holder", Note("  ", h.Note))
 		}
 	}
 	t.addMore("holder", d.Owners-len(d.Holders))
 	if d.TTL != 0 {
-		t.add("ttl", ttlOf(d.TTL))
+		t.add("ttl", TTL(d.TTL))
 	}
 	for i, w := range d.Queue {
 		state := "does not listen"
@@ -118,7 +118,7 @@ func (t *details) addOwners(d *locks.Details) {
 func placeText(p locks.Place) string {
 	who, what := waiterName(p), "the lock"
 	if p.Client != nil {
-		who = clientText(p.Client)
+		who = Client(p.Client)
 	}
 	switch {
 	case p.ClientID == "" && p.Others > 0:

@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"fmt"
@@ -16,8 +16,8 @@ import (
 // character takes two places.
 const gap = 2
 
-// table writes rows with aligned columns. The last cell of a row does not widen its column.
-func table(out io.Writer, rows [][]string) error {
+// Table writes rows with aligned columns. The last cell of a row does not widen its column.
+func Table(out io.Writer, rows [][]string) error {
 	var widths []int
 	for _, row := range rows {
 		for i, cell := range row[:len(row)-1] {
@@ -44,13 +44,13 @@ func padded(cell string, width int) string {
 	return cell + strings.Repeat(" ", max(width-ansi.StringWidth(cell), 0)+gap)
 }
 
-// lockTable writes a table of locks with a head. It fits it into a terminal; a pipe gets all.
-func lockTable(out io.Writer, rows [][]string) error {
+// LockTable writes a table of locks with a head. It fits it into a terminal; a pipe gets all.
+func LockTable(out io.Writer, rows [][]string) error {
 	width := cli.TerminalWidth(out)
 	if width == 0 {
-		return table(out, rows)
+		return Table(out, rows)
 	}
-	_, err := fmt.Fprintln(out, strings.Join(aligned(rows, width), "\n"))
+	_, err := fmt.Fprintln(out, strings.Join(FitTable(rows, width), "\n"))
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
@@ -60,8 +60,8 @@ var cuts = []struct {
 	width int
 }{{"NOTE", 16}, {"WAITING", 10}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"NOTE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
 
-// aligned returns the lines of a table with a head, for a width.
-func aligned(cells [][]string, width int) []string {
+// FitTable returns the lines of a table with a head, for a width.
+func FitTable(cells [][]string, width int) []string {
 	widths := make([]int, len(cells[0]))
 	total := -gap
 	for column := range widths {

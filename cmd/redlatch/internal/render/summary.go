@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// stateOf returns the kind, holder, hold count, TTL and waiters of a lock for a table.
-func stateOf(l locks.Lock) []string {
+// State returns the kind, holder, hold count, TTL and waiters of a lock for a table.
+func State(l locks.Lock) []string {
 	holder, count := "-", "-"
 	if l.Counter != nil {
 		holder = counterText(l)
@@ -27,7 +27,7 @@ func stateOf(l locks.Lock) []string {
 			holder += fmt.Sprintf(" and %d more", l.Owners-1)
 		}
 	}
-	return []string{string(l.Kind), holder, count, ttlOf(l.TTL), waitingOf(l)}
+	return []string{string(l.Kind), holder, count, TTL(l.TTL), waitingOf(l)}
 }
 
 // counterText says in few words how a semaphore or a latch stands.
@@ -46,7 +46,7 @@ func counterText(l locks.Lock) string {
 	}
 }
 
-func ttlOf(ttl locks.Millis) string {
+func TTL(ttl locks.Millis) string {
 	switch ttl {
 	case 0:
 		return "-"
@@ -82,21 +82,21 @@ func waiterName(p locks.Place) string {
 	}
 }
 
-func clientText(c *locks.Client) string {
+func Client(c *locks.Client) string {
 	return printable.Text(c.Label) + " at " + c.Address
 }
 
-// permitText has the facts about a permit.
-func permitText(p locks.Permit) string {
+// Permit has the facts about a permit.
+func Permit(p locks.Permit) string {
 	if p.Lease == locks.NoTTL {
-		return "no lease" + noteText(", ", p.Note)
+		return "no lease" + Note(", ", p.Note)
 	}
-	return "ends in " + locks.Short(p.Lease) + noteText(", ", p.Note)
+	return "ends in " + locks.Short(p.Lease) + Note(", ", p.Note)
 }
 
-// noteText shows the note of a holder on one line, after a separator. It is empty without a note.
+// Note shows the note of a holder on one line, after a separator. It is empty without a note.
 // Anybody who can take a lock can write one, so nothing in it may reach a terminal as it is.
-func noteText(separator, note string) string {
+func Note(separator, note string) string {
 	if note == "" {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// progress shows in a terminal how far a search is. clearLine removes that.
-func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
+// Progress shows in a terminal how far a search is. clearLine removes that.
+func Progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
 	if _, interactive := cli.Terminal(out); !interactive {
 		return nil, func() {}
 	}
@@ -27,7 +27,7 @@ func progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
 		}
 }
 
-// leftOut says that there can be more locks than those that are shown.
-func leftOut(keys int) string {
+// ForbiddenKeys says that there can be more locks than those that are shown.
+func ForbiddenKeys(keys int) string {
 	return fmt.Sprintf("keys that this user may not read, and that were left out: %d", keys)
 }
