@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/top"
 )
 
 type topFlags struct {
@@ -55,7 +56,7 @@ table even if that takes longer than --for.`,
 
 func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error {
 	const shortest = 100 * time.Millisecond
-	order := slices.IndexFunc(orders, func(o order) bool { return o.name == f.sort })
+	order := slices.IndexFunc(top.Orders, func(o top.Order) bool { return o.Name == f.sort })
 	switch {
 	case order < 0:
 		return cli.Usagef("--sort is %q; allowed are waiting, rate, held and name", f.sort)
@@ -71,12 +72,12 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	defer servers.Close()
 	limited, cancel := cli.CancelAfter(ctx, f.length)
 	defer cancel()
-	survey := servers.Survey(locks.Search{Pattern: pattern, Limit: mostLocks, Counters: true})
+	survey := servers.Survey(locks.Search{Pattern: pattern, Limit: top.MaxLocks, Counters: true})
 	defer survey.Close()
 	if _, interactive := cli.Terminal(std.Out); !interactive || f.asJSON || os.Getenv("TERM") == "dumb" {
 		err = f.lines(ctx, limited, std, survey, order)
 	} else {
-		screen := &screen{ctx: limited, servers: servers, survey: survey, every: f.every, order: order}
+		screen := &top.Screen{Ctx: limited, Servers: servers, Survey: survey, Every: f.every, Order: order}
 		_, err = tea.NewProgram(screen, tea.WithContext(limited), tea.WithInput(std.In), tea.WithOutput(std.Out)).Run()
 		if limited.Err() != nil {
 			err = nil
@@ -104,12 +105,12 @@ func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *lo
 		if err != nil { // a server can come back
 			fmt.Fprintln(std.Err, cli.Message(err))
 		}
-		orders[order].sort(rows)
+		top.Orders[order].Sort(rows)
 		if err := f.print(std.Out, rows); err != nil {
 			return err
 		}
 		if survey.Partial() {
-			std.Say(onlySome)
+			std.Say(top.TooManyLocks)
 		}
 		if keys := survey.Forbidden(); keys > 0 {
 			std.Say(render.ForbiddenKeys(keys))
@@ -127,9 +128,9 @@ func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 	if f.asJSON {
 		return cli.PrintJSONLines(out, rows)
 	}
-	cells := [][]string{topHead}
+	cells := [][]string{top.Header}
 	for _, row := range rows {
-		cells = append(cells, topRow(row))
+		cells = append(cells, top.Cells(row))
 	}
 	if err := render.LockTable(out, cells); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package main
+package top
 
 import (
 	"cmp"
@@ -12,30 +12,30 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
-// mostLocks is how many locks are looked at.
-const mostLocks = 1000
+// MaxLocks is how many locks are looked at.
+const MaxLocks = 1000
 
-var onlySome = fmt.Sprintf("there are more than %d locks, and these are some of them; give a pattern for those that matter", mostLocks)
+var TooManyLocks = fmt.Sprintf("there are more than %d locks, and these are some of them; give a pattern for those that matter", MaxLocks)
 
-// order is a way to sort the locks.
-type order struct {
-	name string
-	less func(a, b locks.Row) int
+// Order is a way to sort the locks.
+type Order struct {
+	Name    string
+	compare func(a, b locks.Row) int
 }
 
-var orders = []order{
+var Orders = []Order{
 	{"waiting", func(a, b locks.Row) int { return cmp.Compare(max(b.Queued, b.Waiting), max(a.Queued, a.Waiting)) }},
 	{"rate", func(a, b locks.Row) int { return cmp.Compare(b.Rate, a.Rate) }},
 	{"held", func(a, b locks.Row) int { return cmp.Compare(b.Held, a.Held) }},
 	{"name", func(a, b locks.Row) int { return cmp.Compare(a.Name, b.Name) }},
 }
 
-// sort keeps the order of names where nothing else decides.
-func (o order) sort(rows []locks.Row) { slices.SortStableFunc(rows, o.less) }
+// Sort keeps the order of names where nothing else decides.
+func (o Order) Sort(rows []locks.Row) { slices.SortStableFunc(rows, o.compare) }
 
-var topHead = []string{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}
+var Header = []string{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}
 
-func topRow(r locks.Row) []string {
+func Cells(r locks.Row) []string {
 	state := render.State(r.Lock) // kind, holder, count, ttl, waiting
 	held := "-"
 	if len(r.Holders) > 0 {

@@ -1,4 +1,4 @@
-package main
+package top
 
 import (
 	"context"
@@ -23,14 +23,14 @@ var (
 	alarm  = lipgloss.NewStyle().Foreground(lipgloss.Red)
 )
 
-// screen is the live view of top.
-type screen struct {
-	ctx     context.Context
-	servers *locks.Servers
-	survey  *locks.Survey
-	every   time.Duration
+// Screen is the live view of top.
+type Screen struct {
+	Ctx     context.Context
+	Servers *locks.Servers
+	Survey  *locks.Survey
+	Every   time.Duration
 
-	order         int
+	Order         int
 	filter        string
 	typing        bool // the filter
 	rows          []locks.Row
@@ -51,22 +51,22 @@ type (
 )
 
 // Init begins to look.
-func (s *screen) Init() tea.Cmd { return s.look("") }
+func (s *Screen) Init() tea.Cmd { return s.look("") }
 
 // look reads the locks, and all about one of them if it has a name.
-func (s *screen) look(name string) tea.Cmd {
+func (s *Screen) look(name string) tea.Cmd {
 	return func() tea.Msg {
-		rows, err := s.survey.Next(s.ctx)
+		rows, err := s.Survey.Next(s.Ctx)
 		if name == "" || err != nil {
 			return looked{rows: rows, err: err}
 		}
-		details, err := s.servers.Inspect(s.ctx, name)
+		details, err := s.Servers.Inspect(s.Ctx, name)
 		return looked{rows, &details, err}
 	}
 }
 
 // Update takes in keys and news.
-func (s *screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+func (s *Screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
 		s.width, s.height = msg.Width, msg.Height
@@ -77,7 +77,7 @@ func (s *screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if s.details != nil && msg.details != nil && msg.details.Name == s.details.Name {
 			s.details = msg.details
 		}
-		return s, tea.Tick(s.every, func(time.Time) tea.Msg { return lookAgain{} })
+		return s, tea.Tick(s.Every, func(time.Time) tea.Msg { return lookAgain{} })
 	case lookAgain:
 		name := ""
 		if s.details != nil {
@@ -88,7 +88,7 @@ func (s *screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return s, nil
 }
 
-func (s *screen) press(key tea.KeyPressMsg) tea.Cmd {
+func (s *Screen) press(key tea.KeyPressMsg) tea.Cmd {
 	if s.typing {
 		s.edit(key)
 		return nil
@@ -101,7 +101,7 @@ func (s *screen) press(key tea.KeyPressMsg) tea.Cmd {
 	case "down", "j":
 		s.move(1)
 	case "s":
-		s.order = (s.order + 1) % len(orders)
+		s.Order = (s.Order + 1) % len(Orders)
 	case "/":
 		s.typing, s.details = true, nil
 	case "esc":
@@ -118,7 +118,7 @@ func (s *screen) press(key tea.KeyPressMsg) tea.Cmd {
 }
 
 // edit changes the filter.
-func (s *screen) edit(key tea.KeyPressMsg) {
+func (s *Screen) edit(key tea.KeyPressMsg) {
 	switch key.String() {
 	case "enter":
 		s.typing = false
@@ -134,30 +134,30 @@ func (s *screen) edit(key tea.KeyPressMsg) {
 }
 
 // shown are the rows that pass the filter, in order.
-func (s *screen) shown() []locks.Row {
+func (s *Screen) shown() []locks.Row {
 	var rows []locks.Row
 	for _, row := range s.rows {
 		if strings.Contains(row.Name, s.filter) {
 			rows = append(rows, row)
 		}
 	}
-	orders[s.order].sort(rows)
+	Orders[s.Order].Sort(rows)
 	return rows
 }
 
 // position is that of the chosen lock, or the first.
-func (s *screen) position(rows []locks.Row) int {
+func (s *Screen) position(rows []locks.Row) int {
 	return max(slices.IndexFunc(rows, func(row locks.Row) bool { return row.Name == s.name }), 0)
 }
 
-func (s *screen) move(by int) {
+func (s *Screen) move(by int) {
 	if rows := s.shown(); len(rows) > 0 {
 		s.name = rows[min(max(s.position(rows)+by, 0), len(rows)-1)].Name
 	}
 }
 
 // View draws the screen.
-func (s *screen) View() tea.View {
+func (s *Screen) View() tea.View {
 	var lines []string
 	help := "up/down choose  enter inspect  s sort  / filter  q quit"
 	if s.details != nil {
@@ -176,7 +176,7 @@ func (s *screen) View() tea.View {
 }
 
 // title says what is shown, or what is wrong.
-func (s *screen) title(rows int) string {
+func (s *Screen) title(rows int) string {
 	if s.err != nil {
 		return alarm.Render(ansi.Truncate(printable.Line(s.err.Error()), s.width, "…"))
 	}
@@ -188,25 +188,25 @@ func (s *screen) title(rows int) string {
 		text += fmt.Sprintf(" with %q in the name", filter)
 	}
 	if !s.typing {
-		text += ", sorted by " + orders[s.order].name
+		text += ", sorted by " + Orders[s.Order].Name
 	}
-	if s.survey.Partial() {
-		text += "; " + onlySome
+	if s.Survey.Partial() {
+		text += "; " + TooManyLocks
 	}
-	if keys := s.survey.Forbidden(); keys > 0 {
+	if keys := s.Survey.Forbidden(); keys > 0 {
 		text += "; " + render.ForbiddenKeys(keys)
 	}
 	return bold.Render(ansi.Truncate(text, s.width, "…"))
 }
 
 // table shows the locks, and moves so that the chosen one can be seen.
-func (s *screen) table() []string {
+func (s *Screen) table() []string {
 	rows := s.shown()
 	position := s.position(rows)
 	first := max(position-max(s.height-4, 1)+1, 0) // title, head and help need three lines
-	cells := [][]string{topHead}
+	cells := [][]string{Header}
 	for _, row := range rows[min(first, len(rows)):] {
-		cells = append(cells, topRow(row))
+		cells = append(cells, Cells(row))
 	}
 	lines := []string{s.title(len(rows))}
 	for i, line := range render.FitTable(cells, s.width) {
@@ -222,7 +222,7 @@ func (s *screen) table() []string {
 }
 
 // page shows all about one lock.
-func (s *screen) page() (lines []string) {
+func (s *Screen) page() (lines []string) {
 	if s.err != nil {
 		lines = append(lines, s.title(1))
 	}
