@@ -54,8 +54,7 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 			"  redlatch acquire --kind fenced --json --wait 1m --lease 10m deploy | jq -r '.ticket, .token'",
 		Args: cli.OneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.typedFlags = f.typed()
-			f.locate(os.Getenv)
+			f.typedFlags = f.locate()
 			return f.run(cmd.Context(), std, args[0])
 		},
 	}
@@ -69,7 +68,7 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 
 func (f *acquireFlags) complete() error {
 	switch {
-	case !f.flags.Changed("lease"):
+	case !f.changed("lease"):
 		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
 	case f.lease == 0 || !leaseFits(f.lease):
 		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
@@ -93,7 +92,7 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	}
 	signals := make(chan os.Signal, 16)
 	r := &taker{takeFlags: &f.takeFlags, std: std, signals: signals, instead: "the ticket was handed out"}
-	if r.name, err = f.lockName(f.flags, cfg, name, f.kindName); err != nil {
+	if r.name, err = f.lockName(cfg, name, f.kindName); err != nil {
 		return err
 	}
 	supervise.Notify(signals)

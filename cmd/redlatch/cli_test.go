@@ -209,11 +209,13 @@ func TestDemoWithJavaSaysWhatToInstall(t *testing.T) {
 
 func TestDemoUsesAnotherLockOnASharedServer(t *testing.T) {
 	var f demoFlags
-	f.connection.register(&cobra.Command{}, "")
+	var cmd cobra.Command
+	f.register(&cmd, "")
 	f.kind, f.options.For, f.options.Hold = "plain", demo.MinFor, demo.MinHold
 	require.NoError(t, f.complete(cli.Stdio{}))
 	require.Equal(t, demoLock, f.options.Name)
-	f.options.Name, f.redis = "", []string{"redis://127.0.0.1:6379"}
+	f.options.Name = ""
+	require.NoError(t, cmd.Flags().Set("redis", "redis://127.0.0.1:6379"))
 	require.NoError(t, f.complete(cli.Stdio{}))
 	require.Equal(t, demoLockShared, f.options.Name)
 }

@@ -67,11 +67,29 @@ func (c *connection) register(cmd *cobra.Command, redisUsage string) {
 	}
 }
 
+// changed reports whether the command line has the flag, which can be any flag of the command.
+func (c *connection) changed(name string) bool { return c.flags.Changed(name) }
+
+// firstChanged returns the first of these flags that the command line has, or "".
+func (c *connection) firstChanged(names []string) string {
+	if i := slices.IndexFunc(names, c.changed); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
 // named says whether the flags name a server.
 func (c *connection) named() bool { return len(c.redis) > 0 || c.file != "" }
 
-// locate sets the default addresses if no flag names a server.
-func (c *connection) locate(getenv func(string) string) {
+// locate takes the servers from the environment or the defaults if no flag names a server. It
+// returns the flags as the user typed them, without these additions, for proposed commands.
+func (c *connection) locate() (typed string) {
+	typed = c.typed()
+	c.applyDefaults(os.Getenv)
+	return typed
+}
+
+func (c *connection) applyDefaults(getenv func(string) string) {
 	switch bare := !c.cluster && c.sentinel == "" && c.database == 0 && c.username == "" && c.passwordFile == ""; {
 	case c.named():
 	case bare && getenv(cli.EnvConfig) != "":

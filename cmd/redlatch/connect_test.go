@@ -34,9 +34,6 @@ func TestAPasswordInAQueryIsNeverShown(t *testing.T) {
 			require.NotContains(t, stdout+stderr, "hunter2", "%s %s", command, query)
 		}
 	}
-	c := connection{redis: []string{withoutPassword("unix://app@/s?password=hunter2&db=1")}}
-	require.NoError(t, c.askPassword(cli.Stdio{In: strings.NewReader("&\n")}))
-	require.Equal(t, []string{"unix://app@/s?password=%26&db=1"}, c.redis)
 }
 
 func TestUnverifiedCertificatesAreReported(t *testing.T) {

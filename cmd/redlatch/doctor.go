@@ -16,7 +16,6 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/ticket"
 )
 
 type doctorFlags struct {
@@ -80,7 +79,7 @@ func newDoctor(std cli.Stdio) *cobra.Command {
 			if cmd.Flags().Changed("lock") {
 				return f.compare(cmd.Context(), std)
 			}
-			if flag := cli.FirstGiven(cmd.Flags(), append([]string{"for", "map"}, targetFlags...)); flag != "" {
+			if flag := f.firstChanged(append([]string{"for", "map"}, targetFlags...)); flag != "" {
 				return cli.Usagef("--%s needs --lock NAME", flag)
 			}
 			return f.run(cmd.Context(), std)
@@ -101,7 +100,7 @@ func newDoctor(std cli.Stdio) *cobra.Command {
 func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	f.java.ownDoubts = true
+	f.omitDoubts()
 	servers, err := f.open(ctx, std)
 	if err != nil {
 		return err
@@ -163,7 +162,7 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	switch {
 	case f.length <= 0:
 		return cli.Usagef("--for is %v; give a time above 0, such as 30s", f.length)
-	case f.flags.Changed("kind") && !f.flags.Changed("map"):
+	case f.changed("kind") && !f.changed("map"):
 		return cli.Usagef("--kind needs --map NAME; without it, all kinds have the same key")
 	}
 	ctx, finish := cli.Interruptible(ctx)
@@ -176,7 +175,7 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	if _, interactive := cli.Terminal(std.Err); interactive {
 		std.Say(fmt.Sprintf("looking for up to %v; make a Java service lock %s now", f.length, printable.Text(f.lock)))
 	}
-	notes, verdict, failure := doctor.Compare(ctx, servers, f.wanted(f.lock, key), f.length)
+	notes, verdict, failure := doctor.Compare(ctx, servers, f.wanted(key), f.length)
 	if sig := finish(); sig != nil {
 		return cli.Exit(sig.ExitCode(), errors.New("interrupted; there is no answer"))
 	}
@@ -200,22 +199,11 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 }
 
 // wanted describes the keys by which a Java service can mean the lock.
-func (t *target) wanted(name, key string) doctor.Wanted {
-	if t.collection == "" {
-		return doctor.Named(name, key)
+func (f *doctorFlags) wanted(key string) doctor.Wanted {
+	if f.collection == "" {
+		return doctor.Named(f.lock, key)
 	}
-	endings := make(map[string]string)
-	for _, keyType := range keyTypes {
-		for _, codecName := range codecNames {
-			hash, err := hashOf(name, codecName, keyType)
-			for _, kind := range []string{"plain", "fair", "write", ticket.Permits, "semaphore", "latch"} {
-				if ending := ":" + hash + ":" + mapSuffixes[kind]; err == nil && endings[ending] == "" {
-					endings[ending] = fmt.Sprintf("--codec %s --key-type %s --kind %s", codecName, keyType, kind)
-				}
-			}
-		}
-	}
-	return doctor.OfMap(t.collection, key, endings)
+	return doctor.OfMap(f.collection, key, mapEndings(f.lock))
 }
 
 func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {

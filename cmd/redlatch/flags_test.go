@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -11,7 +12,7 @@ import (
 
 func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
 	located := func(c connection, env map[string]string) []string {
-		c.locate(func(name string) string { return env[name] })
+		c.applyDefaults(func(name string) string { return env[name] })
 		return append(c.redis, c.file)
 	}
 	redis, file := map[string]string{cli.EnvRedis: "e:1,e:2"}, map[string]string{cli.EnvRedis: "e:1,e:2", cli.EnvConfig: "f"}
@@ -35,10 +36,17 @@ func TestShownAddressHasNoPassword(t *testing.T) {
 	}
 }
 
-func TestDoctorSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
+func TestOpenSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 	t.Parallel()
-	var f doctorFlags
+	var f view
 	f.register(&cobra.Command{}, "")
 	f.redis, f.guessed = []string{"127.0.0.1:1"}, true
-	require.ErrorContains(t, f.run(t.Context(), cli.Stdio{}), "name another server with --redis")
+	_, err := f.open(t.Context(), cli.Stdio{})
+	require.ErrorContains(t, err, "name another server with --redis")
+}
+
+func TestAskedPasswordReplacesTheHiddenOneInAQuery(t *testing.T) {
+	c := connection{redis: []string{withoutPassword("unix://app@/s?password=hunter2&db=1")}}
+	require.NoError(t, c.askPassword(cli.Stdio{In: strings.NewReader("&\n")}))
+	require.Equal(t, []string{"unix://app@/s?password=%26&db=1"}, c.redis)
 }

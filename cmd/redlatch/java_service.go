@@ -65,6 +65,10 @@ func (j *javaFlags) options() (config.FileOptions, error) {
 	return options, nil
 }
 
+// omitDoubts leaves [config.Config.Doubts] out of the warnings, for a command that shows the doubts
+// in its own way.
+func (c *connection) omitDoubts() { c.java.ownDoubts = true }
+
 func (c *connection) fromFile(warn func(string)) (config.Config, error) {
 	advice := c.advice()
 	options, err := c.java.options()

@@ -21,6 +21,9 @@ func (c *connection) registerNames(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("name-prefix", "unmapped-names")
 }
 
+// useUnmappedNames acts like --unmapped-names, and overrides --name-prefix.
+func (c *connection) useUnmappedNames() { c.names = nameFlags{unmapped: true} }
+
 // mappedConfig is config with the name mapper of the flags, or else of the file. It fails if only
 // Java can run that one.
 func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
@@ -49,3 +52,19 @@ const mapperOfMap = "--map needs the real mapper, because Java applies it twice:
 	"if Java really has no mapper, use --redis, or a copy of the file without that key"
 
 func (c *connection) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }
+
+// mappedName returns the key that the name mapper of --config makes of NAME, if that is another
+// one. These commands take the name in Redis, but people know the one in their code.
+func (c *connection) mappedName(name string) string {
+	if c.file == "" || c.ofMap() {
+		return ""
+	}
+	cfg, err := c.configWith(nil, func(string) {}) // the warnings were given before
+	if err != nil {
+		return "" // only Java can run this mapper
+	}
+	if key, err := cfg.MapName(name); err == nil && key != name {
+		return key
+	}
+	return ""
+}

@@ -31,7 +31,7 @@ func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *view, name st
 	servers, err = v.openWith(ctx, std, func(warn func(string)) (config.Config, error) {
 		cfg, err := v.mappedConfig(warn)
 		if err == nil {
-			name, err = t.lockName(v.flags, cfg, name, t.kind)
+			name, err = t.lockName(cfg, name, t.kind)
 		}
 		if err == nil {
 			key, err = cfg.MapName(name)
@@ -54,30 +54,14 @@ func (o *oneLock) register(cmd *cobra.Command, jsonUsage string) {
 
 // openAt connects, and returns the key of the lock. Without --map, that is NAME itself.
 func (o *oneLock) openAt(ctx context.Context, std cli.Stdio, name string) (*locks.Servers, string, error) {
-	if o.flags.Changed("map") {
+	if o.changed("map") {
 		return o.openMapped(ctx, std, &o.view, name)
 	}
-	if flag := cli.FirstGiven(o.flags, targetFlags); flag != "" {
+	if flag := o.firstChanged(targetFlags); flag != "" {
 		return nil, "", cli.Usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
 	}
 	servers, err := o.open(ctx, std)
 	return servers, name, err
-}
-
-// mappedName returns the key that the name mapper of --config makes of NAME, if that is another
-// one. These commands take the name in Redis, but people know the one in their code.
-func (o *oneLock) mappedName(name string) string {
-	if o.file == "" || o.flags.Changed("map") {
-		return ""
-	}
-	cfg, err := o.configWith(nil, func(string) {}) // the warnings were given before
-	if err != nil {
-		return "" // only Java can run this mapper
-	}
-	if key, err := cfg.MapName(name); err == nil && key != name {
-		return key
-	}
-	return ""
 }
 
 func mappedText(name, key string) string {

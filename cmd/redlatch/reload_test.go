@@ -3,7 +3,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"os"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/size"
@@ -58,19 +56,4 @@ func TestRunKeepsItsLockWhenPasswordAndCertificateAreReplaced(t *testing.T) {
 	job.signal(syscall.SIGTERM)
 	job.ends()
 	require.False(t, locked(t, server))
-}
-
-func TestReloadTakesOnlyFilesThatAreWhole(t *testing.T) {
-	t.Parallel()
-	first := config.Config{Password: "first", TLS: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}}
-	c := connection{passwordFile: write(t, "password", ""), ca: write(t, "ca.pem", "-----BEGIN")}
-	require.Equal(t, "first", c.reload(first).Password)
-	require.Same(t, first.TLS.RootCAs, c.reload(first).TLS.RootCAs)
-
-	writeCertificate(t, c.ca, write(t, "key.pem", ""))
-	require.False(t, first.TLS.RootCAs.Equal(c.reload(first).TLS.RootCAs))
-
-	c.passwordFile = filepath.Join(t.TempDir(), "pipe")
-	require.NoError(t, syscall.Mkfifo(c.passwordFile, 0o600))
-	require.Equal(t, "first", c.reload(first).Password)
 }

@@ -73,14 +73,14 @@ func (f *takeFlags) complete() (err error) {
 
 // completePermits checks --permits, and makes it the kind.
 func (f *takeFlags) completePermits() error {
-	switch wanted := f.flags.Changed("permits"); {
+	switch wanted := f.changed("permits"); {
 	case !wanted && f.resize:
 		return cli.Usagef("--resize needs --permits N")
 	case !wanted:
 		return nil
 	case f.permits < 1 || f.permits > math.MaxInt32:
 		return cli.Usagef("--permits is %d; allowed is 1 to %d", f.permits, math.MaxInt32)
-	case f.flags.Changed("kind"):
+	case f.changed("kind"):
 		return cli.Usagef("--permits takes a permit of a semaphore, and --kind a lock; use one of them")
 	}
 	f.kindName = ticket.Permits

@@ -30,10 +30,14 @@ var (
 )
 
 // mapFlags make of NAME a key of a map, or a value of a set, as in RMap.getLock(key).
-type mapFlags struct{ collection, codec, keyType string }
+type mapFlags struct {
+	collection, codec, keyType string
+	flags                      *pflag.FlagSet
+}
 
 func (m *mapFlags) registerMap(cmd *cobra.Command) {
 	flags := cmd.Flags()
+	m.flags = flags
 	flags.StringVar(&m.collection, "map", "", "NAME is a key of the map, or a value of the set, with this `name`, as in getMap(name).getLock(key)")
 	flags.StringVar(&m.codec, "codec", "", "`codec` of --map in Java: "+strings.Join(codecNames, ", ")+" (default: that of --config)")
 	flags.StringVar(&m.keyType, "key-type", "", "Java `type` of the key of --map: "+strings.Join(keyTypes, ", ")+"; needed unless it is a String")
@@ -42,10 +46,12 @@ func (m *mapFlags) registerMap(cmd *cobra.Command) {
 }
 
 // lockName returns the name of the lock that NAME stands for, before the name mapper.
-func (m *mapFlags) lockName(flags *pflag.FlagSet, cfg config.Config, name, kind string) (string, error) {
-	if !flags.Changed("map") {
-		if flag := cli.FirstGiven(flags, []string{"codec", "key-type"}); flag != "" {
-			return "", cli.Usagef("--%s needs --map NAME", flag)
+func (m *mapFlags) lockName(cfg config.Config, name, kind string) (string, error) {
+	if !m.flags.Changed("map") {
+		for _, flag := range []string{"codec", "key-type"} {
+			if m.flags.Changed(flag) {
+				return "", cli.Usagef("--%s needs --map NAME", flag)
+			}
 		}
 		return name, nil
 	}
@@ -106,4 +112,21 @@ func encodeKey(c codec.Codec, key, keyType string) ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("--key-type is %q; the types are: %s", keyType, strings.Join(keyTypes, ", "))
 	}
+}
+
+// mapEndings returns each ending that the name of a lock on this map key can have, for all codecs,
+// key types and kinds. The values are the flags that produce the ending.
+func mapEndings(name string) map[string]string {
+	endings := make(map[string]string)
+	for _, keyType := range keyTypes {
+		for _, codecName := range codecNames {
+			hash, err := hashOf(name, codecName, keyType)
+			for _, kind := range []string{"plain", "fair", "write", ticket.Permits, "semaphore", "latch"} {
+				if ending := ":" + hash + ":" + mapSuffixes[kind]; err == nil && endings[ending] == "" {
+					endings[ending] = fmt.Sprintf("--codec %s --key-type %s --kind %s", codecName, keyType, kind)
+				}
+			}
+		}
+	}
+	return endings
 }

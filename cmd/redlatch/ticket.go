@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -49,7 +48,7 @@ func (f *ticketFlags) open(ctx context.Context, std cli.Stdio, text string) (*ti
 	if err != nil {
 		return nil, nil, err
 	}
-	f.locate(os.Getenv)
+	f.locate()
 	cfg, err := f.config(std.Say) // without a name mapper: the ticket has its result
 	if err != nil {
 		return nil, nil, err

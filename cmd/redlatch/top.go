@@ -77,7 +77,7 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	if _, interactive := cli.Terminal(std.Out); !interactive || f.asJSON || os.Getenv("TERM") == "dumb" {
 		err = f.lines(ctx, limited, std, survey, order)
 	} else {
-		screen := &top.Screen{Ctx: limited, Servers: servers, Survey: survey, Every: f.every, Order: order}
+		screen := top.NewScreen(limited, servers, survey, f.every, order)
 		_, err = tea.NewProgram(screen, tea.WithContext(limited), tea.WithInput(std.In), tea.WithOutput(std.Out)).Run()
 		if limited.Err() != nil {
 			err = nil

@@ -52,7 +52,7 @@ another holder meanwhile, or if the answer was no.`,
 }
 
 func (f *unlockFlags) run(ctx context.Context, std cli.Stdio, name string) error {
-	if f.flags.Changed("permit") && !locks.IsPermitID(f.permit) {
+	if f.changed("permit") && !locks.IsPermitID(f.permit) {
 		return cli.Usagef("--permit is %q; an id has 32 hexadecimal digits, as redlatch inspect lists them", f.permit)
 	}
 	if !f.force && (f.asJSON || !cli.CanAnswer(std.In)) {

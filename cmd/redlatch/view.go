@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,8 +34,7 @@ func (v *view) open(ctx context.Context, std cli.Stdio) (*locks.Servers, error) 
 
 // openWith is open with another way to the configuration.
 func (v *view) openWith(ctx context.Context, std cli.Stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
-	typed := v.typed()
-	v.locate(os.Getenv)
+	typed := v.locate()
 	if v.askpass {
 		if err := v.askPassword(std); err != nil {
 			return nil, err

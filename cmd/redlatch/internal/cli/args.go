@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"slices"
-
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -23,14 +20,6 @@ func OneName(cmd *cobra.Command, args []string) error {
 		return Usagef("%s needs the name of one lock, not %s; see %s --help", cmd.CommandPath(), printable.Count(len(args), "argument"), cmd.CommandPath())
 	}
 	return nil
-}
-
-// FirstGiven returns the first of the flags that is on the command line; empty if none is.
-func FirstGiven(flags *pflag.FlagSet, names []string) string {
-	if i := slices.IndexFunc(names, flags.Changed); i >= 0 {
-		return names[i]
-	}
-	return ""
 }
 
 // CompleteFlag lets the shell complete the values of a flag.

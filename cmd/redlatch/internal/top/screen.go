@@ -25,12 +25,12 @@ var (
 
 // Screen is the live view of top.
 type Screen struct {
-	Ctx     context.Context
-	Servers *locks.Servers
-	Survey  *locks.Survey
-	Every   time.Duration
+	ctx     context.Context
+	servers *locks.Servers
+	survey  *locks.Survey
+	every   time.Duration
 
-	Order         int
+	order         int
 	filter        string
 	typing        bool // the filter
 	rows          []locks.Row
@@ -38,6 +38,12 @@ type Screen struct {
 	details       *locks.Details // of the lock that is examined; nil: the table is shown
 	err           error
 	width, height int
+}
+
+// NewScreen returns a screen that refreshes at the interval every. ctx governs its requests, and
+// order is an index into [Orders].
+func NewScreen(ctx context.Context, servers *locks.Servers, survey *locks.Survey, every time.Duration, order int) *Screen {
+	return &Screen{ctx: ctx, servers: servers, survey: survey, every: every, order: order}
 }
 
 // Messages to the screen.
@@ -56,11 +62,11 @@ func (s *Screen) Init() tea.Cmd { return s.look("") }
 // look reads the locks, and all about one of them if it has a name.
 func (s *Screen) look(name string) tea.Cmd {
 	return func() tea.Msg {
-		rows, err := s.Survey.Next(s.Ctx)
+		rows, err := s.survey.Next(s.ctx)
 		if name == "" || err != nil {
 			return looked{rows: rows, err: err}
 		}
-		details, err := s.Servers.Inspect(s.Ctx, name)
+		details, err := s.servers.Inspect(s.ctx, name)
 		return looked{rows, &details, err}
 	}
 }
@@ -77,7 +83,7 @@ func (s *Screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if s.details != nil && msg.details != nil && msg.details.Name == s.details.Name {
 			s.details = msg.details
 		}
-		return s, tea.Tick(s.Every, func(time.Time) tea.Msg { return lookAgain{} })
+		return s, tea.Tick(s.every, func(time.Time) tea.Msg { return lookAgain{} })
 	case lookAgain:
 		name := ""
 		if s.details != nil {
@@ -101,7 +107,7 @@ func (s *Screen) press(key tea.KeyPressMsg) tea.Cmd {
 	case "down", "j":
 		s.move(1)
 	case "s":
-		s.Order = (s.Order + 1) % len(Orders)
+		s.order = (s.order + 1) % len(Orders)
 	case "/":
 		s.typing, s.details = true, nil
 	case "esc":
@@ -141,7 +147,7 @@ func (s *Screen) shown() []locks.Row {
 			rows = append(rows, row)
 		}
 	}
-	Orders[s.Order].Sort(rows)
+	Orders[s.order].Sort(rows)
 	return rows
 }
 
@@ -188,12 +194,12 @@ func (s *Screen) title(rows int) string {
 		text += fmt.Sprintf(" with %q in the name", filter)
 	}
 	if !s.typing {
-		text += ", sorted by " + Orders[s.Order].Name
+		text += ", sorted by " + Orders[s.order].Name
 	}
-	if s.Survey.Partial() {
+	if s.survey.Partial() {
 		text += "; " + TooManyLocks
 	}
-	if keys := s.Survey.Forbidden(); keys > 0 {
+	if keys := s.survey.Forbidden(); keys > 0 {
 		text += "; " + render.ForbiddenKeys(keys)
 	}
 	return bold.Render(ansi.Truncate(text, s.width, "…"))
