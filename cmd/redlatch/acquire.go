@@ -54,7 +54,7 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 			"  redlatch acquire --kind fenced --json --wait 1m --lease 10m deploy | jq -r '.ticket, .token'",
 		Args: cli.OneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.typedFlags = f.locate()
+			f.typedFlags = f.Locate()
 			return f.run(cmd.Context(), std, args[0])
 		},
 	}
@@ -68,7 +68,7 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 
 func (f *acquireFlags) complete() error {
 	switch {
-	case !f.changed("lease"):
+	case !f.Changed("lease"):
 		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
 	case f.lease == 0 || !leaseFits(f.lease):
 		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
@@ -83,7 +83,7 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	if err := f.complete(); err != nil {
 		return err
 	}
-	cfg, err := f.mappedConfig(std.Say)
+	cfg, err := f.MappedConfig(std.Say)
 	if err != nil {
 		return err
 	}

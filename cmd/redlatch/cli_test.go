@@ -210,7 +210,7 @@ func TestDemoWithJavaSaysWhatToInstall(t *testing.T) {
 func TestDemoUsesAnotherLockOnASharedServer(t *testing.T) {
 	var f demoFlags
 	var cmd cobra.Command
-	f.register(&cmd, "")
+	f.Register(&cmd, "")
 	f.kind, f.options.For, f.options.Hold = "plain", demo.MinFor, demo.MinHold
 	require.NoError(t, f.complete(cli.Stdio{}))
 	require.Equal(t, demoLock, f.options.Name)

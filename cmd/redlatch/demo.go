@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/demo"
 )
 
@@ -22,7 +23,7 @@ const (
 )
 
 type demoFlags struct {
-	connection
+	connect.Flags
 	options       demo.Options
 	kind          string
 	plain, asJSON bool
@@ -69,7 +70,7 @@ worker, in the order in which they became known, and last the verdict.
 		Args:    cli.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), std) },
 	}
-	f.register(cmd, "`URL` of the server (default: an embedded server; $"+cli.EnvRedis+" has no effect)")
+	f.Register(cmd, "`URL` of the server (default: an embedded server; $"+cli.EnvRedis+" has no effect)")
 	o := &f.options
 	cmd.Flags().IntVar(&o.Workers, "workers", 0, "`number` of Go workers (default: 4, with --java 2)")
 	cmd.Flags().DurationVar(&o.For, "for", 5*time.Second, "how long the workers work")
@@ -94,7 +95,7 @@ func (f *demoFlags) complete(std cli.Stdio) error {
 	}
 	if o.Name == "" {
 		o.Name = demoLock
-		if f.named() {
+		if f.NamesServer() {
 			o.Name = demoLockShared
 		}
 	}
@@ -107,11 +108,11 @@ func (f *demoFlags) complete(std cli.Stdio) error {
 	if o.Lease == 0 {
 		o.Lease = min(max(o.For/5, demo.MinLease), longestLease)
 	}
-	if f.named() {
-		if o.Servers, err = f.config(std.Say); err != nil {
+	if f.NamesServer() {
+		if o.Servers, err = f.Config(std.Say); err != nil {
 			return err
 		}
-	} else if flags := f.typed(); flags != "" {
+	} else if flags := f.Typed(); flags != "" {
 		return cli.Usagef("there is no server for %s; name it with --redis", flags)
 	}
 	o.Progress = std.Say

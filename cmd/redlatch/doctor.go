@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
@@ -19,7 +20,7 @@ import (
 )
 
 type doctorFlags struct {
-	view
+	connect.View
 	name    string
 	noTrial bool
 	timeout time.Duration
@@ -79,19 +80,19 @@ func newDoctor(std cli.Stdio) *cobra.Command {
 			if cmd.Flags().Changed("lock") {
 				return f.compare(cmd.Context(), std)
 			}
-			if flag := f.firstChanged(append([]string{"for", "map"}, targetFlags...)); flag != "" {
+			if flag := f.FirstChanged(append([]string{"for", "map"}, targetFlags...)); flag != "" {
 				return cli.Usagef("--%s needs --lock NAME", flag)
 			}
 			return f.run(cmd.Context(), std)
 		},
 	}
-	f.register(cmd, "print a JSON object for each finding, one per line")
+	f.Register(cmd, "print a JSON object for each finding, one per line")
 	cmd.Flags().StringVar(&f.name, "name", "redlatch-doctor", "how the `names` of the locks begin that are tried")
 	cmd.Flags().BoolVar(&f.noTrial, "no-trial", false, "try no locks")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "stop looking for locks after this time")
 	cmd.Flags().StringVar(&f.lock, "lock", "", "find out whether Java services mean the same lock by this `name`, as it is in your code")
 	cmd.Flags().DurationVar(&f.length, "for", 30*time.Second, "how long --lock waits for a Java service to take the lock")
-	f.registerTarget(cmd, &f.connection)
+	f.registerTarget(cmd, &f.Flags)
 	cmd.MarkFlagsMutuallyExclusive("lock", "name")
 	cmd.MarkFlagsMutuallyExclusive("lock", "timeout")
 	return cmd
@@ -100,8 +101,8 @@ func newDoctor(std cli.Stdio) *cobra.Command {
 func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	f.omitDoubts()
-	servers, err := f.open(ctx, std)
+	f.OmitDoubts()
+	servers, err := f.Open(ctx, std)
 	if err != nil {
 		return err
 	}
@@ -121,11 +122,11 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 		}
 		return nil
 	}
-	if err := show(append(doubtsOf(f.cfg), doctor.Check(ctx, servers, f.name)...)); err != nil {
+	if err := show(append(doubtsOf(f.OpenedConfig), doctor.Check(ctx, servers, f.name)...)); err != nil {
 		return err
 	}
 	if !f.noTrial {
-		if err := show(tryKinds(ctx, servers, f.cfg, f.name)); err != nil {
+		if err := show(tryKinds(ctx, servers, f.OpenedConfig, f.name)); err != nil {
 			return err
 		}
 	}
@@ -162,12 +163,12 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	switch {
 	case f.length <= 0:
 		return cli.Usagef("--for is %v; give a time above 0, such as 30s", f.length)
-	case f.changed("kind") && !f.changed("map"):
+	case f.Changed("kind") && !f.Changed("map"):
 		return cli.Usagef("--kind needs --map NAME; without it, all kinds have the same key")
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	servers, key, err := f.openMapped(ctx, std, &f.view, f.lock)
+	servers, key, err := f.openMapped(ctx, std, &f.View, f.lock)
 	if err != nil {
 		return err
 	}
@@ -187,7 +188,7 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 			return err
 		}
 	}
-	if f.asJSON {
+	if f.AsJSON {
 		err = cli.PrintJSONLine(std.Out, verdict)
 	} else {
 		err = f.print(std.Out, verdict.Finding)
@@ -207,7 +208,7 @@ func (f *doctorFlags) wanted(key string) doctor.Wanted {
 }
 
 func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
-	if f.asJSON {
+	if f.AsJSON {
 		return cli.PrintJSONLine(out, found)
 	}
 	text := found.Text

@@ -53,7 +53,7 @@ type extended struct {
 
 func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error {
 	switch {
-	case !f.changed("lease"):
+	case !f.Changed("lease"):
 		return cli.Usagef("extend needs --lease, such as --lease 10m: the lock stays for that long from now on")
 	case f.lease == 0 || !leaseFits(f.lease):
 		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)

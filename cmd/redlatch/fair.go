@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
@@ -23,7 +24,7 @@ func newFair(std cli.Stdio) *cobra.Command {
 }
 
 func newFairDrop(std cli.Stdio) *cobra.Command {
-	var v view
+	var v connect.View
 	cmd := &cobra.Command{
 		Use:   "drop NAME OWNER",
 		Short: "Remove a waiter from the queue of a fair lock",
@@ -40,15 +41,15 @@ The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`
 			}
 			return nil
 		},
-		ValidArgsFunction: v.completeName,
+		ValidArgsFunction: v.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return drop(cmd.Context(), std, &v, args[0], args[1]) },
 	}
-	v.register(cmd, "print a JSON object")
+	v.Register(cmd, "print a JSON object")
 	return cmd
 }
 
-func drop(ctx context.Context, std cli.Stdio, v *view, name, owner string) error {
-	servers, err := v.open(ctx, std)
+func drop(ctx context.Context, std cli.Stdio, v *connect.View, name, owner string) error {
+	servers, err := v.Open(ctx, std)
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func drop(ctx context.Context, std cli.Stdio, v *view, name, owner string) error
 	if !dropped {
 		what = "%s is not in the queue of %s\n"
 	}
-	if v.asJSON {
+	if v.AsJSON {
 		err = cli.PrintJSONLine(std.Out, struct {
 			Name    string `json:"name"`
 			Owner   string `json:"owner"`

@@ -33,7 +33,7 @@ and for any other semaphore: Redis knows no holder of those. With --json,
 			"  redlatch inspect --map carts --codec kryo5 --key-type long 1001\n" +
 			"  redlatch inspect $'name\\nwith a line break'",
 		Args:              cli.OneName,
-		ValidArgsFunction: v.completeName,
+		ValidArgsFunction: v.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return inspect(cmd.Context(), std, &v, args[0]) },
 	}
 	v.register(cmd, "print a JSON object")
@@ -51,7 +51,7 @@ func inspect(ctx context.Context, std cli.Stdio, v *oneLock, name string) error 
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	d.Hints = slices.Insert(d.Hints, 0, v.mappedHints(servers, &d)...)
-	if v.asJSON {
+	if v.AsJSON {
 		err = cli.PrintJSON(std.Out, d)
 	} else {
 		err = printDetails(std.Out, &d)

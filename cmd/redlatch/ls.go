@@ -12,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
 type lsFlags struct {
-	view
+	connect.View
 	limit   int
 	timeout time.Duration
 }
@@ -49,7 +50,7 @@ channels, ls, top and doctor do not search for these waiters.`,
 			return f.run(cmd.Context(), std, append(args, "*")[0])
 		},
 	}
-	f.register(cmd, "print a JSON object for each lock, one per line")
+	f.Register(cmd, "print a JSON object for each lock, one per line")
 	cmd.Flags().IntVar(&f.limit, "limit", 1000, "list at most `N` locks; 0 means all")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "stop after this time, and list what was found")
 	return cmd
@@ -61,7 +62,7 @@ func (f *lsFlags) run(ctx context.Context, std cli.Stdio, pattern string) error 
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	servers, err := f.open(ctx, std)
+	servers, err := f.Open(ctx, std)
 	if err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func (f *lsFlags) run(ctx context.Context, std cli.Stdio, pattern string) error 
 	if failed := f.print(std.Out, found.Locks, servers.Masters() > 1); failed != nil {
 		return failed
 	}
-	if len(found.Locks) == 0 && err == nil && !f.asJSON {
+	if len(found.Locks) == 0 && err == nil && !f.AsJSON {
 		std.Say(nothingFound(servers, pattern, int(found.Progress.Of)))
 	}
 	if found.Forbidden > 0 {
@@ -106,7 +107,7 @@ func nothingFound(servers *locks.Servers, pattern string, keys int) string {
 }
 
 func (f *lsFlags) print(out io.Writer, list []locks.Lock, severalServers bool) error {
-	if f.asJSON {
+	if f.AsJSON {
 		return cli.PrintJSONLines(out, list)
 	}
 	if len(list) == 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
@@ -19,17 +20,17 @@ type target struct {
 	kind string
 }
 
-func (t *target) registerTarget(cmd *cobra.Command, c *connection) {
+func (t *target) registerTarget(cmd *cobra.Command, c *connect.Flags) {
 	t.registerMap(cmd)
-	c.registerNames(cmd)
+	c.RegisterNames(cmd)
 	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or semaphore, latch, or permits for its expirable semaphore")
 	cli.CompleteFlag(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 
 // openMapped connects, and returns the key of a lock whose name is as in the code.
-func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *view, name string) (servers *locks.Servers, key string, err error) {
-	servers, err = v.openWith(ctx, std, func(warn func(string)) (config.Config, error) {
-		cfg, err := v.mappedConfig(warn)
+func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *connect.View, name string) (servers *locks.Servers, key string, err error) {
+	servers, err = v.OpenWith(ctx, std, func(warn func(string)) (config.Config, error) {
+		cfg, err := v.MappedConfig(warn)
 		if err == nil {
 			name, err = t.lockName(cfg, name, t.kind)
 		}
@@ -43,24 +44,24 @@ func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *view, name st
 
 // oneLock has the flags of the commands that look at one lock.
 type oneLock struct {
-	view
+	connect.View
 	target
 }
 
 func (o *oneLock) register(cmd *cobra.Command, jsonUsage string) {
-	o.view.register(cmd, jsonUsage)
-	o.registerTarget(cmd, &o.connection)
+	o.View.Register(cmd, jsonUsage)
+	o.registerTarget(cmd, &o.Flags)
 }
 
 // openAt connects, and returns the key of the lock. Without --map, that is NAME itself.
 func (o *oneLock) openAt(ctx context.Context, std cli.Stdio, name string) (*locks.Servers, string, error) {
-	if o.changed("map") {
-		return o.openMapped(ctx, std, &o.view, name)
+	if o.Changed("map") {
+		return o.openMapped(ctx, std, &o.View, name)
 	}
-	if flag := o.firstChanged(targetFlags); flag != "" {
+	if flag := o.FirstChanged(targetFlags); flag != "" {
 		return nil, "", cli.Usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
 	}
-	servers, err := o.open(ctx, std)
+	servers, err := o.Open(ctx, std)
 	return servers, name, err
 }
 
@@ -70,7 +71,7 @@ func mappedText(name, key string) string {
 
 // mappedHints point to the mapped name, unless the key is a companion or somebody uses it.
 func (o *oneLock) mappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
-	key := o.mappedName(d.Name)
+	key := o.MappedName(d.Name)
 	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {
 		return nil
 	}

@@ -99,7 +99,7 @@ func newRun(std cli.Stdio) *cobra.Command {
 			"  redlatch run --config /etc/orders/redisson.yaml nightly-report -- ./report.sh",
 		Args: runArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.typedFlags = f.locate()
+			f.typedFlags = f.Locate()
 			name, command, err := f.split(std, args, cmd.ArgsLenAtDash())
 			if err == nil {
 				err = f.run(cmd.Context(), std, name, command)
@@ -152,7 +152,7 @@ func runArgs(cmd *cobra.Command, args []string) error {
 // split returns the name of the lock and the command. dash is how many arguments are before "--".
 func (f *runFlags) split(std cli.Stdio, args []string, dash int) (name string, command []string, err error) {
 	switch {
-	case f.changed("ticket"):
+	case f.Changed("ticket"):
 		name, err = f.useTicket(std)
 		return name, args, err
 	case dash == 0: // -- NAME -- CMD
@@ -169,13 +169,13 @@ var notWithTicket = []string{
 
 // useTicket reads the ticket of --ticket, and returns the name of its lock in Redis.
 func (f *runFlags) useTicket(std cli.Stdio) (key string, err error) {
-	if flag := f.firstChanged(notWithTicket); flag != "" {
+	if flag := f.FirstChanged(notWithTicket); flag != "" {
 		return "", cli.Usagef("--ticket names the lock and has it already, so leave out --%s", flag)
 	}
 	if f.ticket, err = readTicket(std.In, f.ticketText); err != nil {
 		return "", err
 	}
-	f.useUnmappedNames() // the ticket has the result of the name mapper
+	f.UseUnmappedNames() // the ticket has the result of the name mapper
 	if f.ticket.Kind == ticket.Permits {
 		f.permits = int(f.ticket.Number)
 	} else {
@@ -245,7 +245,7 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	if f.asJSON {
 		warn = r.report
 	}
-	cfg, err := f.mappedConfig(warn)
+	cfg, err := f.MappedConfig(warn)
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (r *taker) open(ctx context.Context, cfg config.Config) (*redlatch.Client, 
 		ctx, cancel = context.WithTimeout(ctx, max(r.wait, time.Second))
 		defer cancel()
 	}
-	return redlatch.Open(conn.WithReload(ctx, r.reload), cfg, redlatch.WithObserver(r))
+	return redlatch.Open(conn.WithReload(ctx, r.Reload), cfg, redlatch.WithObserver(r))
 }
 
 // giveBack is release for work that has not begun. Another host can do it at once then, whatever

@@ -10,13 +10,14 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
 // takeFlags say which lock run and acquire take, and how they wait for it.
 type takeFlags struct {
-	connection
+	connect.Flags
 	mapFlags
 	dataLoss                dataLossFlags
 	wait, outage, watchdog  time.Duration
@@ -30,9 +31,9 @@ type takeFlags struct {
 }
 
 func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
-	f.connection.register(cmd, serverUsage)
+	f.Flags.Register(cmd, connect.ServerUsage)
 	f.registerMap(cmd)
-	f.registerNames(cmd)
+	f.RegisterNames(cmd)
 	flags := cmd.Flags()
 	f.dataLoss.register(flags)
 	flags.DurationVar(&f.wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
@@ -73,14 +74,14 @@ func (f *takeFlags) complete() (err error) {
 
 // completePermits checks --permits, and makes it the kind.
 func (f *takeFlags) completePermits() error {
-	switch wanted := f.changed("permits"); {
+	switch wanted := f.Changed("permits"); {
 	case !wanted && f.resize:
 		return cli.Usagef("--resize needs --permits N")
 	case !wanted:
 		return nil
 	case f.permits < 1 || f.permits > math.MaxInt32:
 		return cli.Usagef("--permits is %d; allowed is 1 to %d", f.permits, math.MaxInt32)
-	case f.changed("kind"):
+	case f.Changed("kind"):
 		return cli.Usagef("--permits takes a permit of a semaphore, and --kind a lock; use one of them")
 	}
 	f.kindName = ticket.Permits
@@ -92,7 +93,7 @@ func (f *takeFlags) completeConfig(cfg *config.Config) error {
 	if err := f.dataLoss.apply(cfg, f.kindName); err != nil {
 		return err
 	}
-	return f.checked(*cfg)
+	return f.Validate(*cfg)
 }
 
 // dataLossFlags are the settings of run and acquire that protect work when Redis loses data.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -22,7 +23,7 @@ const longestTicket = 2 * config.MaxNameLength
 
 // ticketFlags are those of the commands whose argument is a ticket.
 type ticketFlags struct {
-	connection
+	connect.Flags
 	asJSON bool
 }
 
@@ -34,8 +35,8 @@ func (f *ticketFlags) register(cmd *cobra.Command) {
 		}
 		return nil
 	}
-	f.connection.register(cmd, serverUsage)
-	f.registerNames(cmd)
+	f.Flags.Register(cmd, connect.ServerUsage)
+	f.RegisterNames(cmd)
 	for _, name := range []string{"name-prefix", "unmapped-names"} {
 		cmd.Flags().Lookup(name).Usage = "has no effect; it lets acquire and " + cmd.Name() + " have the same flags"
 	}
@@ -48,8 +49,8 @@ func (f *ticketFlags) open(ctx context.Context, std cli.Stdio, text string) (*ti
 	if err != nil {
 		return nil, nil, err
 	}
-	f.locate()
-	cfg, err := f.config(std.Say) // without a name mapper: the ticket has its result
+	f.Locate()
+	cfg, err := f.Config(std.Say) // without a name mapper: the ticket has its result
 	if err != nil {
 		return nil, nil, err
 	}

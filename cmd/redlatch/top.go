@@ -12,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/top"
 )
 
 type topFlags struct {
-	view
+	connect.View
 	every, length time.Duration
 	sort          string
 }
@@ -46,7 +47,7 @@ table even if that takes longer than --for.`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, append(args, "*")[0]) },
 	}
-	f.register(cmd, "print a JSON object for each lock at each refresh, one per line")
+	f.Register(cmd, "print a JSON object for each lock at each refresh, one per line")
 	cmd.Flags().DurationVar(&f.every, "every", time.Second, "how often to refresh")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (default: never)")
 	cmd.Flags().StringVar(&f.sort, "sort", "waiting", "`order` of the locks: waiting, rate, held or name")
@@ -65,7 +66,7 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	servers, err := f.open(ctx, std)
+	servers, err := f.Open(ctx, std)
 	if err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	defer cancel()
 	survey := servers.Survey(locks.Search{Pattern: pattern, Limit: top.MaxLocks, Counters: true})
 	defer survey.Close()
-	if _, interactive := cli.Terminal(std.Out); !interactive || f.asJSON || os.Getenv("TERM") == "dumb" {
+	if _, interactive := cli.Terminal(std.Out); !interactive || f.AsJSON || os.Getenv("TERM") == "dumb" {
 		err = f.lines(ctx, limited, std, survey, order)
 	} else {
 		screen := top.NewScreen(limited, servers, survey, f.every, order)
@@ -125,7 +126,7 @@ func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *lo
 }
 
 func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
-	if f.asJSON {
+	if f.AsJSON {
 		return cli.PrintJSONLines(out, rows)
 	}
 	cells := [][]string{top.Header}

@@ -42,7 +42,7 @@ another holder meanwhile, or if the answer was no.`,
 		Example: "  redlatch unlock order:1001\n  redlatch unlock --force --json order:1001\n" +
 			"  redlatch unlock --permit 5f0c1b7e9a3d4c68b2e7d90a41c6f853 exports",
 		Args:              cli.OneName,
-		ValidArgsFunction: f.completeName,
+		ValidArgsFunction: f.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
 	f.register(cmd, "print a JSON object")
@@ -52,10 +52,10 @@ another holder meanwhile, or if the answer was no.`,
 }
 
 func (f *unlockFlags) run(ctx context.Context, std cli.Stdio, name string) error {
-	if f.changed("permit") && !locks.IsPermitID(f.permit) {
+	if f.Changed("permit") && !locks.IsPermitID(f.permit) {
 		return cli.Usagef("--permit is %q; an id has 32 hexadecimal digits, as redlatch inspect lists them", f.permit)
 	}
-	if !f.force && (f.asJSON || !cli.CanAnswer(std.In)) {
+	if !f.force && (f.AsJSON || !cli.CanAnswer(std.In)) {
 		return cli.Usagef("unlock asks before it frees a lock, which needs a terminal and no --json; to free it without a question, add --force")
 	}
 	servers, name, err := f.openAt(ctx, std, name)
@@ -172,7 +172,7 @@ type unlocked struct {
 
 // report says what was done: as JSON, or in a text with the hints.
 func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err error) {
-	if f.asJSON {
+	if f.AsJSON {
 		err = cli.PrintJSONLine(out, done)
 	} else {
 		_, err = fmt.Fprintln(out, strings.Join(append([]string{text}, render.HintLines(done.Hints, cli.TerminalWidth(out))...), "\n"))

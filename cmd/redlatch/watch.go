@@ -55,7 +55,7 @@ On a cluster with SPUBLISH, watch sees no messages of fair locks, semaphores and
 latches.`,
 		Example:           "  redlatch watch order:1001\n  redlatch watch --json --for 1m order:1001 | jq -r .event | sort | uniq -c",
 		Args:              cli.OneName,
-		ValidArgsFunction: f.completeName,
+		ValidArgsFunction: f.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
 	f.register(cmd, "print a JSON object for each event, one per line")
@@ -76,13 +76,13 @@ func (f *watchFlags) run(ctx context.Context, std cli.Stdio, name string) error 
 		return err
 	}
 	defer servers.Close()
-	if key := f.mappedName(name); key != "" {
+	if key := f.MappedName(name); key != "" {
 		std.Say(mappedText(name, key) + " To watch that: " + servers.Command("watch", key))
 	}
 	limited, cancel := cli.CancelAfter(ctx, f.length)
 	defer cancel()
 	err = servers.Watch(ctx, limited, name, f.often, func(e locks.Event) {
-		if f.asJSON {
+		if f.AsJSON {
 			_ = cli.PrintJSONLine(std.Out, e) // a closed pipe ends the program
 			return
 		}

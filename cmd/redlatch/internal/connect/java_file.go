@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"cmp"
@@ -65,11 +65,11 @@ func (j *javaFlags) options() (config.FileOptions, error) {
 	return options, nil
 }
 
-// omitDoubts leaves [config.Config.Doubts] out of the warnings, for a command that shows the doubts
+// OmitDoubts leaves [config.Config.Doubts] out of the warnings, for a command that shows the doubts
 // in its own way.
-func (c *connection) omitDoubts() { c.java.ownDoubts = true }
+func (c *Flags) OmitDoubts() { c.java.ownDoubts = true }
 
-func (c *connection) fromFile(warn func(string)) (config.Config, error) {
+func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	advice := c.advice()
 	options, err := c.java.options()
 	if err != nil {
@@ -126,7 +126,7 @@ var adviceInFlags = map[string]string{
 }
 
 // advice is adviceInFlags for this command line.
-func (c *connection) advice() map[string]string {
+func (c *Flags) advice() map[string]string {
 	advice := maps.Clone(adviceInFlags)
 	if c.ofMap() {
 		advice["NameMapper"] = mapperOfMap

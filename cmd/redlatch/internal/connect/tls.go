@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 )
 
 // encrypt adds the certificates of the flags.
-func (c *connection) encrypt(cfg *config.Config) error {
+func (c *Flags) encrypt(cfg *config.Config) error {
 	if c.ca == "" && c.cert == "" && c.serverName == "" && !c.insecure {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (c *connection) encrypt(cfg *config.Config) error {
 	return err
 }
 
-func (c *connection) authorities() (*x509.CertPool, error) {
+func (c *Flags) authorities() (*x509.CertPool, error) {
 	pem, err := os.ReadFile(c.ca)
 	if err != nil {
 		return nil, cli.Usagef("--tls-ca can't be read: %w", err)
@@ -51,7 +51,7 @@ func (c *connection) authorities() (*x509.CertPool, error) {
 }
 
 // warnOfTLS reports a flag that turns the check of certificates off, or fails to turn it on.
-func (c *connection) warnOfTLS(cfg config.Config, warn func(string)) {
+func (c *Flags) warnOfTLS(cfg config.Config, warn func(string)) {
 	if c.insecure {
 		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge answers")
 	}

@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"strings"
@@ -11,18 +11,18 @@ import (
 )
 
 func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
-	located := func(c connection, env map[string]string) []string {
+	located := func(c Flags, env map[string]string) []string {
 		c.applyDefaults(func(name string) string { return env[name] })
 		return append(c.redis, c.file)
 	}
 	redis, file := map[string]string{cli.EnvRedis: "e:1,e:2"}, map[string]string{cli.EnvRedis: "e:1,e:2", cli.EnvConfig: "f"}
-	require.Equal(t, []string{"h:1", ""}, located(connection{redis: []string{"h:1"}}, file))
-	require.Equal(t, []string{"g"}, located(connection{file: "g"}, file), "the file has the addresses")
-	require.Equal(t, []string{"f"}, located(connection{}, file))
-	require.Equal(t, []string{"e:1,e:2", ""}, located(connection{cluster: true}, file))
-	require.Equal(t, []string{"e:1,e:2", ""}, located(connection{}, redis))
-	require.Equal(t, []string{defaultRedis, ""}, located(connection{cluster: true}, nil))
-	require.Equal(t, []string{defaultSentinel, ""}, located(connection{sentinel: "m"}, nil))
+	require.Equal(t, []string{"h:1", ""}, located(Flags{redis: []string{"h:1"}}, file))
+	require.Equal(t, []string{"g"}, located(Flags{file: "g"}, file), "the file has the addresses")
+	require.Equal(t, []string{"f"}, located(Flags{}, file))
+	require.Equal(t, []string{"e:1,e:2", ""}, located(Flags{cluster: true}, file))
+	require.Equal(t, []string{"e:1,e:2", ""}, located(Flags{}, redis))
+	require.Equal(t, []string{defaultRedis, ""}, located(Flags{cluster: true}, nil))
+	require.Equal(t, []string{defaultSentinel, ""}, located(Flags{sentinel: "m"}, nil))
 }
 
 // Also of addresses that are no URL for other programs.
@@ -38,15 +38,15 @@ func TestShownAddressHasNoPassword(t *testing.T) {
 
 func TestOpenSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 	t.Parallel()
-	var f view
-	f.register(&cobra.Command{}, "")
+	var f View
+	f.Register(&cobra.Command{}, "")
 	f.redis, f.guessed = []string{"127.0.0.1:1"}, true
-	_, err := f.open(t.Context(), cli.Stdio{})
+	_, err := f.Open(t.Context(), cli.Stdio{})
 	require.ErrorContains(t, err, "name another server with --redis")
 }
 
 func TestAskedPasswordReplacesTheHiddenOneInAQuery(t *testing.T) {
-	c := connection{redis: []string{withoutPassword("unix://app@/s?password=hunter2&db=1")}}
+	c := Flags{redis: []string{withoutPassword("unix://app@/s?password=hunter2&db=1")}}
 	require.NoError(t, c.askPassword(cli.Stdio{In: strings.NewReader("&\n")}))
 	require.Equal(t, []string{"unix://app@/s?password=%26&db=1"}, c.redis)
 }

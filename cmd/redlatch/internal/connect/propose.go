@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"bufio"
@@ -21,10 +21,10 @@ const (
 	hiddenInQuery = "password=xxxxx"
 )
 
-// typed are the flags for the servers that were given, for commands that the tool proposes. They
+// Typed are the flags for the servers that were given, for commands that the tool proposes. They
 // show no passwords, because people paste the output into tickets: such a command asks for it.
 // It must be called before locate.
-func (c *connection) typed() string {
+func (c *Flags) Typed() string {
 	var words []string
 	asks := false
 	for _, value := range c.redis {
@@ -37,7 +37,7 @@ func (c *connection) typed() string {
 		words = append(words, "--askpass")
 	}
 	var all cobra.Command
-	new(connection).register(&all, "")
+	new(Flags).Register(&all, "")
 	all.Flags().SortFlags = false
 	all.Flags().VisitAll(func(known *pflag.Flag) {
 		if f := c.flags.Lookup(known.Name); f.Changed && f.Name != "redis" {
@@ -67,7 +67,7 @@ func flagWords(f *pflag.Flag) (words []string) {
 }
 
 // askPassword puts a password in the place of the hidden one in the addresses.
-func (c *connection) askPassword(std cli.Stdio) error {
+func (c *Flags) askPassword(std cli.Stdio) error {
 	if all := strings.Join(c.redis, ","); !strings.Contains(all, hidden) && !strings.Contains(all, hiddenInQuery) {
 		return cli.Usagef("--askpass asks for the password that an address of --redis has as xxxxx, but none has that; " +
 			"write it as redis://user:xxxxx@host, or use --password-file")

@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"crypto/tls"
@@ -7,9 +7,9 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// reload is a conn.Reload that reads the files of the flags again. A file can be missing or half
+// Reload is a conn.Reload that reads the files of the flags again. A file can be missing or half
 // written while it is replaced. What it had at the start is tried then.
-func (c *connection) reload(cfg config.Config) config.Config {
+func (c *Flags) Reload(cfg config.Config) config.Config {
 	if rereadable(c.passwordFile) {
 		if password, err := c.password(); err == nil {
 			cfg.Password = password
@@ -19,7 +19,7 @@ func (c *connection) reload(cfg config.Config) config.Config {
 	return cfg
 }
 
-func (c *connection) reloadTLS(first *tls.Config) *tls.Config {
+func (c *Flags) reloadTLS(first *tls.Config) *tls.Config {
 	if first == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"context"
@@ -14,51 +14,51 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// view has the flags that all commands share which look at locks.
-type view struct {
-	connection
-	asJSON, askpass bool
-	cfg             config.Config // set by open
+// View has the flags that all commands share which look at locks.
+type View struct {
+	Flags
+	AsJSON, askpass bool
+	OpenedConfig    config.Config // set by open
 }
 
-func (v *view) register(cmd *cobra.Command, jsonUsage string) {
-	v.connection.register(cmd, serverUsage)
-	cmd.Flags().BoolVar(&v.asJSON, "json", false, jsonUsage)
+func (v *View) Register(cmd *cobra.Command, jsonUsage string) {
+	v.Flags.Register(cmd, ServerUsage)
+	cmd.Flags().BoolVar(&v.AsJSON, "json", false, jsonUsage)
 	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "ask for the password that --redis has as xxxxx, as in the commands that the tool proposes")
 }
 
-// open connects to the servers that the flags or the environment name.
-func (v *view) open(ctx context.Context, std cli.Stdio) (*locks.Servers, error) {
-	return v.openWith(ctx, std, v.config)
+// Open connects to the servers that the flags or the environment name.
+func (v *View) Open(ctx context.Context, std cli.Stdio) (*locks.Servers, error) {
+	return v.OpenWith(ctx, std, v.Config)
 }
 
-// openWith is open with another way to the configuration.
-func (v *view) openWith(ctx context.Context, std cli.Stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
-	typed := v.locate()
+// OpenWith is open with another way to the configuration.
+func (v *View) OpenWith(ctx context.Context, std cli.Stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
+	typed := v.Locate()
 	if v.askpass {
 		if err := v.askPassword(std); err != nil {
 			return nil, err
 		}
 	}
-	if v.cfg, err = read(std.Say); err != nil {
+	if v.OpenedConfig, err = read(std.Say); err != nil {
 		return nil, err
 	}
-	servers, err = locks.Open(ctx, v.cfg, typed)
+	servers, err = locks.Open(ctx, v.OpenedConfig, typed)
 	if err != nil && v.guessed {
 		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, cli.EnvRedis)
 	}
 	return servers, cli.Exit(cli.ExitUnavailable, err)
 }
 
-// completeName lets the shell complete the name of a lock.
-func (v *view) completeName(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+// CompleteName lets the shell complete the name of a lock.
+func (v *View) CompleteName(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 	const patience, few = 2 * time.Second, 100
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), patience)
 	defer cancel()
-	servers, err := v.open(ctx, cli.Stdio{Err: io.Discard})
+	servers, err := v.Open(ctx, cli.Stdio{Err: io.Discard})
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"github.com/spf13/cobra"
@@ -13,20 +13,20 @@ type nameFlags struct {
 	unmapped bool
 }
 
-// registerNames is for commands that take a name as the Java code writes it. They use mappedConfig.
-func (c *connection) registerNames(cmd *cobra.Command) {
+// RegisterNames is for commands that take a name as the Java code writes it. They use mappedConfig.
+func (c *Flags) RegisterNames(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&c.names.prefix, "name-prefix", "", "put this `prefix` before the name, unless it starts with it (default: the name mapper of --config)")
 	flags.BoolVar(&c.names.unmapped, "unmapped-names", false, "the name is the one in Redis, whatever name mapper --config has; with --map, it must have none")
 	cmd.MarkFlagsMutuallyExclusive("name-prefix", "unmapped-names")
 }
 
-// useUnmappedNames acts like --unmapped-names, and overrides --name-prefix.
-func (c *connection) useUnmappedNames() { c.names = nameFlags{unmapped: true} }
+// UseUnmappedNames acts like --unmapped-names, and overrides --name-prefix.
+func (c *Flags) UseUnmappedNames() { c.names = nameFlags{unmapped: true} }
 
-// mappedConfig is config with the name mapper of the flags, or else of the file. It fails if only
+// MappedConfig is config with the name mapper of the flags, or else of the file. It fails if only
 // Java can run that one.
-func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
+func (c *Flags) MappedConfig(warn func(string)) (config.Config, error) {
 	switch {
 	case c.names.unmapped && c.ofMap():
 		cfg, err := c.configWith(nil, warn)
@@ -35,7 +35,7 @@ func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
 		}
 		return cfg, err
 	case c.names.unmapped:
-		return c.config(warn)
+		return c.Config(warn)
 	case c.names.prefix != "":
 		return c.configWith(config.PrefixMapper(c.names.prefix), warn)
 	case c.flags.Changed("name-prefix") && c.ofMap():
@@ -51,11 +51,11 @@ func (c *connection) mappedConfig(warn func(string)) (config.Config, error) {
 const mapperOfMap = "--map needs the real mapper, because Java applies it twice: give --name-prefix with the prefix that Java adds; " +
 	"if Java really has no mapper, use --redis, or a copy of the file without that key"
 
-func (c *connection) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }
+func (c *Flags) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }
 
-// mappedName returns the key that the name mapper of --config makes of NAME, if that is another
+// MappedName returns the key that the name mapper of --config makes of NAME, if that is another
 // one. These commands take the name in Redis, but people know the one in their code.
-func (c *connection) mappedName(name string) string {
+func (c *Flags) MappedName(name string) string {
 	if c.file == "" || c.ofMap() {
 		return ""
 	}

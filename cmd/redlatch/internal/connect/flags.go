@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"errors"
@@ -17,12 +17,12 @@ const (
 	defaultRedis = "redis://127.0.0.1:6379"
 	// defaultSentinel is the default with --sentinel.
 	defaultSentinel = "redis://127.0.0.1:26379"
-	serverUsage     = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
+	ServerUsage     = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
 )
 
-// connection has the flags for the servers and the log-in. No flag takes a password, because
+// Flags has the flags for the servers and the log-in. No flag takes a password, because
 // everybody on the machine can read a command line.
-type connection struct {
+type Flags struct {
 	redis                            []string // each element has one or more addresses, separated by commas
 	cluster, primary                 bool
 	sentinel                         string // the name of the master
@@ -41,7 +41,7 @@ type connection struct {
 // topologyFlags can't be combined with --config, which replaces them.
 var topologyFlags = []string{"redis", "cluster", "sentinel", "database"}
 
-func (c *connection) register(cmd *cobra.Command, redisUsage string) {
+func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags := cmd.Flags()
 	c.flags = flags
 	flags.StringArrayVar(&c.redis, "redis", nil, redisUsage+"; for --cluster or --sentinel several, separated by commas")
@@ -67,31 +67,31 @@ func (c *connection) register(cmd *cobra.Command, redisUsage string) {
 	}
 }
 
-// changed reports whether the command line has the flag, which can be any flag of the command.
-func (c *connection) changed(name string) bool { return c.flags.Changed(name) }
+// Changed reports whether the command line has the flag, which can be any flag of the command.
+func (c *Flags) Changed(name string) bool { return c.flags.Changed(name) }
 
-// firstChanged returns the first of these flags that the command line has, or "".
-func (c *connection) firstChanged(names []string) string {
-	if i := slices.IndexFunc(names, c.changed); i >= 0 {
+// FirstChanged returns the first of these flags that the command line has, or "".
+func (c *Flags) FirstChanged(names []string) string {
+	if i := slices.IndexFunc(names, c.Changed); i >= 0 {
 		return names[i]
 	}
 	return ""
 }
 
-// named says whether the flags name a server.
-func (c *connection) named() bool { return len(c.redis) > 0 || c.file != "" }
+// NamesServer says whether the flags name a server.
+func (c *Flags) NamesServer() bool { return len(c.redis) > 0 || c.file != "" }
 
-// locate takes the servers from the environment or the defaults if no flag names a server. It
+// Locate takes the servers from the environment or the defaults if no flag names a server. It
 // returns the flags as the user typed them, without these additions, for proposed commands.
-func (c *connection) locate() (typed string) {
-	typed = c.typed()
+func (c *Flags) Locate() (typed string) {
+	typed = c.Typed()
 	c.applyDefaults(os.Getenv)
 	return typed
 }
 
-func (c *connection) applyDefaults(getenv func(string) string) {
+func (c *Flags) applyDefaults(getenv func(string) string) {
 	switch bare := !c.cluster && c.sentinel == "" && c.database == 0 && c.username == "" && c.passwordFile == ""; {
-	case c.named():
+	case c.NamesServer():
 	case bare && getenv(cli.EnvConfig) != "":
 		c.file = getenv(cli.EnvConfig)
 	case getenv(cli.EnvRedis) != "":
@@ -103,14 +103,14 @@ func (c *connection) applyDefaults(getenv func(string) string) {
 	}
 }
 
-// config makes the configuration from the flags and the environment. warn gets a line for each
+// Config makes the configuration from the flags and the environment. warn gets a line for each
 // setting of a redisson.yaml that has no effect. Names are those in Redis: see mappedConfig.
-func (c *connection) config(warn func(string)) (config.Config, error) {
+func (c *Flags) Config(warn func(string)) (config.Config, error) {
 	return c.configWith(config.Unmapped, warn)
 }
 
 // configWith puts a mapper in the place of the file's, unless it is nil.
-func (c *connection) configWith(mapper func(string) string, warn func(string)) (config.Config, error) {
+func (c *Flags) configWith(mapper func(string) string, warn func(string)) (config.Config, error) {
 	read := c.fromFlags
 	if c.file != "" {
 		read = func() (config.Config, error) { return c.fromFile(warn) }
@@ -135,10 +135,10 @@ func (c *connection) configWith(mapper func(string) string, warn func(string)) (
 		return config.Config{}, err
 	}
 	c.warnOfTLS(cfg, warn)
-	return cfg, c.checked(cfg)
+	return cfg, c.Validate(cfg)
 }
 
-func (c *connection) fromFlags() (config.Config, error) {
+func (c *Flags) fromFlags() (config.Config, error) {
 	addresses, err := c.addresses()
 	if err != nil {
 		return config.Config{}, err
@@ -163,7 +163,7 @@ func (c *connection) fromFlags() (config.Config, error) {
 
 // addresses splits the values of --redis at the commas. It refuses a comma in a password, because a
 // later error could show a part of it. An address that comes twice is one server.
-func (c *connection) addresses() ([]string, error) {
+func (c *Flags) addresses() ([]string, error) {
 	var list []string
 	for _, value := range c.redis {
 		for i, address := range strings.Split(value, ",") {
@@ -179,7 +179,7 @@ func (c *connection) addresses() ([]string, error) {
 	return list, nil
 }
 
-func (c *connection) password() (string, error) {
+func (c *Flags) password() (string, error) {
 	if c.passwordFile == "" {
 		return os.Getenv(cli.EnvPassword), nil
 	}
@@ -202,8 +202,8 @@ var flagOf = map[string]string{ //nolint:gosec // names of flags, and no secrets
 	"TokenIdleAfter": "--token-idle-after", "RestartDelay": "--restart-delay",
 }
 
-// checked validates a configuration. Its errors name the flags instead of the fields.
-func (c *connection) checked(cfg config.Config) error {
+// Validate validates a configuration. Its errors name the flags instead of the fields.
+func (c *Flags) Validate(cfg config.Config) error {
 	_, err := cfg.WithDefaults()
 	var fault *config.FieldError
 	if errors.As(err, &fault) {
