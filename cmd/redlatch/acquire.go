@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
@@ -92,7 +93,7 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	}
 	signals := make(chan os.Signal, 16)
 	r := &taker{takeFlags: &f.takeFlags, std: std, signals: signals, instead: "the ticket was handed out"}
-	if r.name, err = f.lockName(cfg, name, f.kindName); err != nil {
+	if r.name, err = f.LockName(cfg, name, f.kindName); err != nil {
 		return err
 	}
 	supervise.Notify(signals)
@@ -137,7 +138,7 @@ func (f *acquireFlags) print(r *taker, out issued) error {
 func (r *taker) takeBack(client *redlatch.Client, out issued, why error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)
 	defer cancel()
-	err := lockerOf(client, out.Kind, r.name).Release(ctx, out.Ticket)
+	err := target.LockerOf(client, out.Kind, r.name).Release(ctx, out.Ticket)
 	if err == nil || errors.Is(err, redlatch.ErrTicketSpent) {
 		return fmt.Errorf("%w; the %s was released", why, r.wanted())
 	}

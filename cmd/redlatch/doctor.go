@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 )
 
@@ -26,7 +27,7 @@ type doctorFlags struct {
 	timeout time.Duration
 	lock    string
 	length  time.Duration
-	target
+	target.KeyFlags
 }
 
 const doctorHelp = `doctor looks at the settings and the state of all masters, at the way to them,
@@ -80,7 +81,7 @@ func newDoctor(std cli.Stdio) *cobra.Command {
 			if cmd.Flags().Changed("lock") {
 				return f.compare(cmd.Context(), std)
 			}
-			if flag := f.FirstChanged(append([]string{"for", "map"}, targetFlags...)); flag != "" {
+			if flag := f.FirstChanged(append([]string{"for", "map"}, target.MappingFlags...)); flag != "" {
 				return cli.Usagef("--%s needs --lock NAME", flag)
 			}
 			return f.run(cmd.Context(), std)
@@ -92,7 +93,7 @@ func newDoctor(std cli.Stdio) *cobra.Command {
 	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "stop looking for locks after this time")
 	cmd.Flags().StringVar(&f.lock, "lock", "", "find out whether Java services mean the same lock by this `name`, as it is in your code")
 	cmd.Flags().DurationVar(&f.length, "for", 30*time.Second, "how long --lock waits for a Java service to take the lock")
-	f.registerTarget(cmd, &f.Flags)
+	f.RegisterKey(cmd, &f.Flags)
 	cmd.MarkFlagsMutuallyExclusive("lock", "name")
 	cmd.MarkFlagsMutuallyExclusive("lock", "timeout")
 	return cmd
@@ -168,7 +169,7 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	servers, key, err := f.openMapped(ctx, std, &f.View, f.lock)
+	servers, key, err := f.OpenMapped(ctx, std, &f.View, f.lock)
 	if err != nil {
 		return err
 	}
@@ -201,10 +202,10 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 
 // wanted describes the keys by which a Java service can mean the lock.
 func (f *doctorFlags) wanted(key string) doctor.Wanted {
-	if f.collection == "" {
+	if f.Collection == "" {
 		return doctor.Named(f.lock, key)
 	}
-	return doctor.OfMap(f.collection, key, mapEndings(f.lock))
+	return doctor.OfMap(f.Collection, key, target.MapEndings(f.lock))
 }
 
 func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {

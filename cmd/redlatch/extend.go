@@ -11,13 +11,14 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
 type extendFlags struct {
-	ticketFlags
+	target.TicketFlags
 	lease time.Duration
 }
 
@@ -37,7 +38,7 @@ and 76 if it holds nothing any more. After 69, extend can be repeated.`,
 		Example: `  redlatch extend "$ticket" --lease 10m && ./next-step.sh`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
-	f.register(cmd)
+	f.Register(cmd)
 	cmd.Flags().DurationVar(&f.lease, "lease", 0, "how long the lock stays from now on, at least (required)")
 	return cmd
 }
@@ -58,17 +59,17 @@ func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error
 	case f.lease == 0 || !leaseFits(f.lease):
 		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
 	}
-	t, client, err := f.open(ctx, std, text)
+	t, client, err := f.Open(ctx, std, text)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	err = lockerOf(client, t.Kind, t.Key).ExtendTicket(ctx, t.String(), f.lease)
+	err = target.LockerOf(client, t.Kind, t.Key).ExtendTicket(ctx, t.String(), f.lease)
 	spent := errors.Is(err, redlatch.ErrTicketSpent)
 	if err != nil && !spent {
 		return cli.LibraryError(err)
 	}
-	if f.asJSON {
+	if f.AsJSON {
 		out := extended{Name: t.Key, Kind: t.Kind, Extended: !spent, Lease: locks.Millis(f.lease)}
 		if !spent {
 			out.TTL = locks.Millis(leaseLeft(ctx, client, t))
@@ -76,7 +77,7 @@ func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error
 		err = cli.PrintJSONLine(std.Out, out)
 	}
 	if spent {
-		return spentTicket(t)
+		return target.SpentTicket(t)
 	}
 	return err
 }
@@ -84,8 +85,8 @@ func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error
 // leaseLeft is how long a ticket still holds, or 0 if the server does not say it. That is no error:
 // the lease has been extended.
 func leaseLeft(ctx context.Context, client *redlatch.Client, t *ticket.Ticket) time.Duration {
-	if k, err := kindNamed(t.Kind); err == nil {
-		seen, _ := k.lock(client, t.Key).Inspect(ctx)
+	if k, err := target.KindNamed(t.Kind); err == nil {
+		seen, _ := k.Lock(client, t.Key).Inspect(ctx)
 		return seen.TTL
 	}
 	left, _ := semaphore.NewExpirable(client, t.Key).RemainingLease(ctx, hex.EncodeToString(t.ID[:]))

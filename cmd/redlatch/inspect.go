@@ -12,10 +12,11 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 )
 
 func newInspect(std cli.Stdio) *cobra.Command {
-	var v oneLock
+	var v target.OneLock
 	cmd := &cobra.Command{
 		Use:        "inspect NAME",
 		SuggestFor: []string{"show", "status", "info", "get", "who"},
@@ -36,12 +37,12 @@ and for any other semaphore: Redis knows no holder of those. With --json,
 		ValidArgsFunction: v.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return inspect(cmd.Context(), std, &v, args[0]) },
 	}
-	v.register(cmd, "print a JSON object")
+	v.Register(cmd, "print a JSON object")
 	return cmd
 }
 
-func inspect(ctx context.Context, std cli.Stdio, v *oneLock, name string) error {
-	servers, name, err := v.openAt(ctx, std, name)
+func inspect(ctx context.Context, std cli.Stdio, v *target.OneLock, name string) error {
+	servers, name, err := v.OpenAt(ctx, std, name)
 	if err != nil {
 		return err
 	}
@@ -50,7 +51,7 @@ func inspect(ctx context.Context, std cli.Stdio, v *oneLock, name string) error 
 	if err != nil {
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
-	d.Hints = slices.Insert(d.Hints, 0, v.mappedHints(servers, &d)...)
+	d.Hints = slices.Insert(d.Hints, 0, v.MappedHints(servers, &d)...)
 	if v.AsJSON {
 		err = cli.PrintJSON(std.Out, d)
 	} else {

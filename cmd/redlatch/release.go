@@ -8,9 +8,10 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 )
 
-type releaseFlags struct{ ticketFlags }
+type releaseFlags struct{ target.TicketFlags }
 
 func newRelease(std cli.Stdio) *cobra.Command {
 	var f releaseFlags
@@ -28,22 +29,22 @@ ticket holds nothing any more. After 69, release can be repeated.`,
 		Example: "  redlatch release \"$ticket\"\n  redlatch release - < ticket.txt",
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
-	f.register(cmd)
+	f.Register(cmd)
 	return cmd
 }
 
 func (f *releaseFlags) run(ctx context.Context, std cli.Stdio, text string) error {
-	t, client, err := f.open(ctx, std, text)
+	t, client, err := f.Open(ctx, std, text)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	err = lockerOf(client, t.Kind, t.Key).Release(ctx, t.String())
+	err = target.LockerOf(client, t.Kind, t.Key).Release(ctx, t.String())
 	spent := errors.Is(err, redlatch.ErrTicketSpent)
 	if err != nil && !spent {
 		return cli.LibraryError(err)
 	}
-	if f.asJSON {
+	if f.AsJSON {
 		err = cli.PrintJSONLine(std.Out, struct {
 			Name  string `json:"name"`
 			Kind  string `json:"kind"`
@@ -51,7 +52,7 @@ func (f *releaseFlags) run(ctx context.Context, std cli.Stdio, text string) erro
 		}{t.Key, t.Kind, !spent})
 	}
 	if spent {
-		return spentTicket(t)
+		return target.SpentTicket(t)
 	}
 	return err
 }

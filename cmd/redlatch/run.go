@@ -19,6 +19,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
@@ -115,7 +116,7 @@ func newRun(std cli.Stdio) *cobra.Command {
 }
 
 func (f *runFlags) register(cmd *cobra.Command) {
-	f.takeFlags.register(cmd, kindNames())
+	f.takeFlags.register(cmd, target.KindNames())
 	flags := cmd.Flags()
 	flags.StringVar(&f.label, "label", "", "`text` that says who holds the lock, for inspect and top (default: host and process)")
 	flags.StringVar(&f.ticketText, "ticket", "", "take the lock over from this `ticket`, in place of NAME; \"-\" is the first line of the input")
@@ -172,7 +173,7 @@ func (f *runFlags) useTicket(std cli.Stdio) (key string, err error) {
 	if flag := f.FirstChanged(notWithTicket); flag != "" {
 		return "", cli.Usagef("--ticket names the lock and has it already, so leave out --%s", flag)
 	}
-	if f.ticket, err = readTicket(std.In, f.ticketText); err != nil {
+	if f.ticket, err = target.ReadTicket(std.In, f.ticketText); err != nil {
 		return "", err
 	}
 	f.UseUnmappedNames() // the ticket has the result of the name mapper
@@ -260,7 +261,7 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	if err := f.completeConfig(&cfg); err != nil {
 		return err
 	}
-	if r.name, err = f.lockName(cfg, name, f.kindName); err != nil {
+	if r.name, err = f.LockName(cfg, name, f.kindName); err != nil {
 		return err
 	}
 	path, err := exec.LookPath(argv[0])

@@ -21,6 +21,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -162,20 +163,20 @@ func TestLockThatIsHeldIsNotAcquired(t *testing.T) {
 func TestRunTakesTheKindOfLockThatIsNamed(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	for _, kind := range kinds {
-		c := launch(t, with(server, []string{"--kind", kind.name, "--label", "cron"}, child("print"))...)
-		if kind.name == "fenced" {
+	for _, kind := range target.Kinds {
+		c := launch(t, with(server, []string{"--kind", kind.Name, "--label", "cron"}, child("print"))...)
+		if kind.Name == "fenced" {
 			c.says("job1") // with its token
 		} else {
 			c.says("job")
 		}
 		l := examine(t, 0, "--redis", server.URL(), "job")
 		require.Equal(t, "cron", l.Holders[0].Client.Label)
-		if kind.name != "fair" { // it looks plain
-			require.Equal(t, kind.name, l.Kind)
+		if kind.Name != "fair" { // it looks plain
+			require.Equal(t, kind.Name, l.Kind)
 		}
-		code, _, stderr := here(t, with(server, []string{"--kind", kind.name, "-n", "-E", "3"}, child("exit", "0"))...)
-		if kind.name == "read" {
+		code, _, stderr := here(t, with(server, []string{"--kind", kind.Name, "-n", "-E", "3"}, child("exit", "0"))...)
+		if kind.Name == "read" {
 			require.Equal(t, 0, code, "readers enter together")
 		} else {
 			require.Equal(t, 3, code)

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -97,11 +98,11 @@ func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.Acq
 func (r *taker) locker(client *redlatch.Client) redlatch.Locker {
 	switch {
 	case r.ticket != nil:
-		return lockerOf(client, r.ticket.Kind, r.name).Ticket(r.ticket.String())
+		return target.LockerOf(client, r.ticket.Kind, r.name).Ticket(r.ticket.String())
 	case r.permits > 0: // with its total, in case Redis loses that during the wait
 		return semaphore.NewExpirable(client, r.name, semaphore.Total(r.permits))
 	default:
-		return r.kind.lock(client, r.name)
+		return r.kind.Lock(client, r.name)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
@@ -18,21 +19,21 @@ import (
 // takeFlags say which lock run and acquire take, and how they wait for it.
 type takeFlags struct {
 	connect.Flags
-	mapFlags
+	target.MapFlags
 	dataLoss                dataLossFlags
 	wait, outage, watchdog  time.Duration
 	kindName, label, note   string
 	noWait, verbose, resize bool
 	permits                 int // of the semaphore in all; 0: it is a lock
 	conflict                int // the exit code if the lock is not acquired
-	kind                    kind
+	kind                    target.Kind
 	ticket                  *ticket.Ticket // that has the lock already; nil: it must be acquired
 	typedFlags              string         // for proposed commands
 }
 
 func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	f.Flags.Register(cmd, connect.ServerUsage)
-	f.registerMap(cmd)
+	f.RegisterMap(cmd)
 	f.RegisterNames(cmd)
 	flags := cmd.Flags()
 	f.dataLoss.register(flags)
@@ -51,7 +52,7 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 
 // complete checks the flags, and sets what follows from them.
 func (f *takeFlags) complete() (err error) {
-	if f.kind, err = kindNamed(f.kindName); err != nil {
+	if f.kind, err = target.KindNamed(f.kindName); err != nil {
 		return err
 	}
 	if f.noWait {

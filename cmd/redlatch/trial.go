@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -53,12 +54,12 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []d
 		}
 		clients[i] = client
 	}
-	for _, kind := range kinds {
-		if kind.name == "read" { // readers do not wait for each other
+	for _, kind := range target.Kinds {
+		if kind.Name == "read" { // readers do not wait for each other
 			continue
 		}
-		lock := name + ":" + kind.name
-		found, err := tryLock(ctx, kind.name, kind.lock(clients[0], lock), kind.lock(clients[1], lock))
+		lock := name + ":" + kind.Name
+		found, err := tryLock(ctx, kind.Name, kind.Lock(clients[0], lock), kind.Lock(clients[1], lock))
 		findings, tried = append(findings, found), append(tried, lock)
 		if _, ofServer := whatToDo(err); ofServer {
 			break // the other kinds would fail in the same way

@@ -15,10 +15,11 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 )
 
 type unlockFlags struct {
-	oneLock
+	target.OneLock
 	force  bool
 	permit string // its id
 }
@@ -45,7 +46,7 @@ another holder meanwhile, or if the answer was no.`,
 		ValidArgsFunction: f.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
-	f.register(cmd, "print a JSON object")
+	f.Register(cmd, "print a JSON object")
 	cmd.Flags().BoolVarP(&f.force, "force", "f", false, "do not ask")
 	cmd.Flags().StringVar(&f.permit, "permit", "", "free the permit with this `id` of the semaphore NAME, instead of a lock")
 	return cmd
@@ -58,7 +59,7 @@ func (f *unlockFlags) run(ctx context.Context, std cli.Stdio, name string) error
 	if !f.force && (f.AsJSON || !cli.CanAnswer(std.In)) {
 		return cli.Usagef("unlock asks before it frees a lock, which needs a terminal and no --json; to free it without a question, add --force")
 	}
-	servers, name, err := f.openAt(ctx, std, name)
+	servers, name, err := f.OpenAt(ctx, std, name)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (f *unlockFlags) freeLock(ctx context.Context, std cli.Stdio, servers *lock
 	if done.Freed {
 		text = fmt.Sprintf("freed %s, which was held by %s", printable.Text(name), holdersOf(d))
 	}
-	return f.report(std.Out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.mappedHints(servers, d)...)}, text)
+	return f.report(std.Out, unlocked{Name: name, Freed: done.Freed, Holders: d.Holders, Hints: append(done.Hints, f.MappedHints(servers, d)...)}, text)
 }
 
 // freePermit frees the permit of --permit.
@@ -123,7 +124,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std cli.Stdio, servers *lo
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	sayUnnotified(std, done)
-	done.Hints = f.mappedHints(servers, d)
+	done.Hints = f.MappedHints(servers, d)
 	what := "freed the permit %s of %s"
 	if !done.Freed {
 		what = "nobody held the permit %s of %s"

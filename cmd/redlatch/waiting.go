@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/ref"
@@ -72,7 +73,7 @@ func (r *taker) whyWaiting(ctx context.Context, cfg config.Config, client *redla
 // explain adds the exit code to an error of Lock, and says who holds the lock.
 func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Locker, err error) error {
 	if errors.Is(err, redlatch.ErrTicketSpent) {
-		return spentTicket(r.ticket)
+		return target.SpentTicket(r.ticket)
 	}
 	if errors.Is(err, redlatch.ErrWrongType) && r.permits == 0 && reply.Of(err).Kind == reply.WrongType {
 		err = fmt.Errorf("%w; if it is a semaphore, add --permits", err)
@@ -104,14 +105,14 @@ func (r *taker) holder(ctx context.Context, cfg config.Config, lock redlatch.Loc
 	switch lock := lock.(type) {
 	case *semaphore.Expirable:
 		return heldPermits(ctx, lock)
-	case handle:
+	case target.Handle:
 		return r.lockHolder(ctx, cfg, lock)
 	default:
 		return "", errors.ErrUnsupported
 	}
 }
 
-func (r *taker) lockHolder(ctx context.Context, cfg config.Config, lock handle) (string, error) {
+func (r *taker) lockHolder(ctx context.Context, cfg config.Config, lock target.Handle) (string, error) {
 	view, err := lock.Inspect(ctx)
 	if err != nil {
 		return "", err

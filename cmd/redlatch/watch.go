@@ -12,10 +12,11 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 )
 
 type watchFlags struct {
-	oneLock
+	target.OneLock
 	often, length time.Duration
 }
 
@@ -58,7 +59,7 @@ latches.`,
 		ValidArgsFunction: f.CompleteName,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
-	f.register(cmd, "print a JSON object for each event, one per line")
+	f.Register(cmd, "print a JSON object for each event, one per line")
 	cmd.Flags().DurationVar(&f.often, "every", 200*time.Millisecond, "how often to look at the lock")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (default: never)")
 	return cmd
@@ -71,13 +72,13 @@ func (f *watchFlags) run(ctx context.Context, std cli.Stdio, name string) error 
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
-	servers, name, err := f.openAt(ctx, std, name)
+	servers, name, err := f.OpenAt(ctx, std, name)
 	if err != nil {
 		return err
 	}
 	defer servers.Close()
 	if key := f.MappedName(name); key != "" {
-		std.Say(mappedText(name, key) + " To watch that: " + servers.Command("watch", key))
+		std.Say(target.MappedText(name, key) + " To watch that: " + servers.Command("watch", key))
 	}
 	limited, cancel := cli.CancelAfter(ctx, f.length)
 	defer cancel()

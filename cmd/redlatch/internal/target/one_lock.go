@@ -1,4 +1,4 @@
-package main
+package target
 
 import (
 	"context"
@@ -14,25 +14,25 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// target has the flags by which a command that only looks finds the key of a lock.
-type target struct {
-	mapFlags
+// KeyFlags has the flags by which a command that only looks finds the key of a lock.
+type KeyFlags struct {
+	MapFlags
 	kind string
 }
 
-func (t *target) registerTarget(cmd *cobra.Command, c *connect.Flags) {
-	t.registerMap(cmd)
+func (t *KeyFlags) RegisterKey(cmd *cobra.Command, c *connect.Flags) {
+	t.RegisterMap(cmd)
 	c.RegisterNames(cmd)
 	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or semaphore, latch, or permits for its expirable semaphore")
 	cli.CompleteFlag(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 
-// openMapped connects, and returns the key of a lock whose name is as in the code.
-func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *connect.View, name string) (servers *locks.Servers, key string, err error) {
+// OpenMapped connects, and returns the key of a lock whose name is as in the code.
+func (t *KeyFlags) OpenMapped(ctx context.Context, std cli.Stdio, v *connect.View, name string) (servers *locks.Servers, key string, err error) {
 	servers, err = v.OpenWith(ctx, std, func(warn func(string)) (config.Config, error) {
 		cfg, err := v.MappedConfig(warn)
 		if err == nil {
-			name, err = t.lockName(cfg, name, t.kind)
+			name, err = t.LockName(cfg, name, t.kind)
 		}
 		if err == nil {
 			key, err = cfg.MapName(name)
@@ -42,38 +42,38 @@ func (t *target) openMapped(ctx context.Context, std cli.Stdio, v *connect.View,
 	return servers, key, err
 }
 
-// oneLock has the flags of the commands that look at one lock.
-type oneLock struct {
+// OneLock has the flags of the commands that look at one lock.
+type OneLock struct {
 	connect.View
-	target
+	KeyFlags
 }
 
-func (o *oneLock) register(cmd *cobra.Command, jsonUsage string) {
+func (o *OneLock) Register(cmd *cobra.Command, jsonUsage string) {
 	o.View.Register(cmd, jsonUsage)
-	o.registerTarget(cmd, &o.Flags)
+	o.RegisterKey(cmd, &o.Flags)
 }
 
-// openAt connects, and returns the key of the lock. Without --map, that is NAME itself.
-func (o *oneLock) openAt(ctx context.Context, std cli.Stdio, name string) (*locks.Servers, string, error) {
+// OpenAt connects, and returns the key of the lock. Without --map, that is NAME itself.
+func (o *OneLock) OpenAt(ctx context.Context, std cli.Stdio, name string) (*locks.Servers, string, error) {
 	if o.Changed("map") {
-		return o.openMapped(ctx, std, &o.View, name)
+		return o.OpenMapped(ctx, std, &o.View, name)
 	}
-	if flag := o.FirstChanged(targetFlags); flag != "" {
+	if flag := o.FirstChanged(MappingFlags); flag != "" {
 		return nil, "", cli.Usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
 	}
 	servers, err := o.Open(ctx, std)
 	return servers, name, err
 }
 
-func mappedText(name, key string) string {
+func MappedText(name, key string) string {
 	return fmt.Sprintf("The name mapper of --config is not applied here. What the code calls %s is %s in Redis.", printable.Text(name), printable.Text(key))
 }
 
-// mappedHints point to the mapped name, unless the key is a companion or somebody uses it.
-func (o *oneLock) mappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
+// MappedHints point to the mapped name, unless the key is a companion or somebody uses it.
+func (o *OneLock) MappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
 	key := o.MappedName(d.Name)
 	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {
 		return nil
 	}
-	return []locks.Hint{{Text: mappedText(d.Name, key), Purpose: "To see that", Command: servers.Command("inspect", key)}}
+	return []locks.Hint{{Text: MappedText(d.Name, key), Purpose: "To see that", Command: servers.Command("inspect", key)}}
 }

@@ -1,4 +1,4 @@
-package main
+package target
 
 import (
 	"cmp"
@@ -25,28 +25,28 @@ var (
 		"plain": "lock", "fair": "fairlock", "read": "rw_lock", "write": "rw_lock",
 		ticket.Permits: "permitexpirablesemaphore", "semaphore": "semaphore", "latch": "countdownlatch",
 	}
-	// targetFlags mean nothing for a name as it is in Redis.
-	targetFlags = []string{"codec", "key-type", "kind", "name-prefix", "unmapped-names"}
+	// MappingFlags mean nothing for a name as it is in Redis.
+	MappingFlags = []string{"codec", "key-type", "kind", "name-prefix", "unmapped-names"}
 )
 
-// mapFlags make of NAME a key of a map, or a value of a set, as in RMap.getLock(key).
-type mapFlags struct {
-	collection, codec, keyType string
+// MapFlags make of NAME a key of a map, or a value of a set, as in RMap.getLock(key).
+type MapFlags struct {
+	Collection, codec, keyType string
 	flags                      *pflag.FlagSet
 }
 
-func (m *mapFlags) registerMap(cmd *cobra.Command) {
+func (m *MapFlags) RegisterMap(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	m.flags = flags
-	flags.StringVar(&m.collection, "map", "", "NAME is a key of the map, or a value of the set, with this `name`, as in getMap(name).getLock(key)")
+	flags.StringVar(&m.Collection, "map", "", "NAME is a key of the map, or a value of the set, with this `name`, as in getMap(name).getLock(key)")
 	flags.StringVar(&m.codec, "codec", "", "`codec` of --map in Java: "+strings.Join(codecNames, ", ")+" (default: that of --config)")
 	flags.StringVar(&m.keyType, "key-type", "", "Java `type` of the key of --map: "+strings.Join(keyTypes, ", ")+"; needed unless it is a String")
 	cli.CompleteFlag(cmd, "codec", codecNames...)
 	cli.CompleteFlag(cmd, "key-type", keyTypes...)
 }
 
-// lockName returns the name of the lock that NAME stands for, before the name mapper.
-func (m *mapFlags) lockName(cfg config.Config, name, kind string) (string, error) {
+// LockName returns the name of the lock that NAME stands for, before the name mapper.
+func (m *MapFlags) LockName(cfg config.Config, name, kind string) (string, error) {
 	if !m.flags.Changed("map") {
 		for _, flag := range []string{"codec", "key-type"} {
 			if m.flags.Changed(flag) {
@@ -55,7 +55,7 @@ func (m *mapFlags) lockName(cfg config.Config, name, kind string) (string, error
 		}
 		return name, nil
 	}
-	collection, err := cfg.MapName(m.collection)
+	collection, err := cfg.MapName(m.Collection)
 	if err != nil {
 		return "", cli.Usagef("--map: %w", err)
 	}
@@ -114,9 +114,9 @@ func encodeKey(c codec.Codec, key, keyType string) ([]byte, error) {
 	}
 }
 
-// mapEndings returns each ending that the name of a lock on this map key can have, for all codecs,
+// MapEndings returns each ending that the name of a lock on this map key can have, for all codecs,
 // key types and kinds. The values are the flags that produce the ending.
-func mapEndings(name string) map[string]string {
+func MapEndings(name string) map[string]string {
 	endings := make(map[string]string)
 	for _, keyType := range keyTypes {
 		for _, codecName := range codecNames {

@@ -1,4 +1,4 @@
-package main
+package target
 
 import (
 	"context"
@@ -21,13 +21,13 @@ import (
 // longestTicket is more than a ticket with the longest name has.
 const longestTicket = 2 * config.MaxNameLength
 
-// ticketFlags are those of the commands whose argument is a ticket.
-type ticketFlags struct {
+// TicketFlags are those of the commands whose argument is a ticket.
+type TicketFlags struct {
 	connect.Flags
-	asJSON bool
+	AsJSON bool
 }
 
-func (f *ticketFlags) register(cmd *cobra.Command) {
+func (f *TicketFlags) Register(cmd *cobra.Command) {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
@@ -40,12 +40,12 @@ func (f *ticketFlags) register(cmd *cobra.Command) {
 	for _, name := range []string{"name-prefix", "unmapped-names"} {
 		cmd.Flags().Lookup(name).Usage = "has no effect; it lets acquire and " + cmd.Name() + " have the same flags"
 	}
-	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print a JSON object")
+	cmd.Flags().BoolVar(&f.AsJSON, "json", false, "print a JSON object")
 }
 
-// open reads the ticket, and connects.
-func (f *ticketFlags) open(ctx context.Context, std cli.Stdio, text string) (*ticket.Ticket, *redlatch.Client, error) {
-	t, err := readTicket(std.In, text)
+// Open reads the ticket, and connects.
+func (f *TicketFlags) Open(ctx context.Context, std cli.Stdio, text string) (*ticket.Ticket, *redlatch.Client, error) {
+	t, err := ReadTicket(std.In, text)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -58,8 +58,8 @@ func (f *ticketFlags) open(ctx context.Context, std cli.Stdio, text string) (*ti
 	return t, client, cli.Exit(cli.ExitUnavailable, err)
 }
 
-// readTicket parses the argument, or the first line of the input.
-func readTicket(in io.Reader, text string) (*ticket.Ticket, error) {
+// ReadTicket parses the argument, or the first line of the input.
+func ReadTicket(in io.Reader, text string) (*ticket.Ticket, error) {
 	if text == "-" {
 		var err error
 		if text, err = firstLine(in); err != nil {
@@ -90,9 +90,9 @@ func firstLine(in io.Reader) (string, error) {
 	return string(line), nil
 }
 
-// spentTicket is the error for a ticket that holds nothing. It names the reasons that are possible,
+// SpentTicket is the error for a ticket that holds nothing. It names the reasons that are possible,
 // since Redis keeps none.
-func spentTicket(t *ticket.Ticket) error {
+func SpentTicket(t *ticket.Ticket) error {
 	why := "it was used before, somebody has ended its hold by force, or it is from other servers"
 	if over := time.Since(t.Ends); over > 0 {
 		why = fmt.Sprintf("its lease ended %v ago, or later if it was extended, so others may have got in, unless it was used before",

@@ -1,0 +1,60 @@
+package target
+
+import (
+	"context"
+	"strings"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/fairlock"
+	"github.com/redlatch/redlatch/fencedlock"
+	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/rwlock"
+	"github.com/redlatch/redlatch/semaphore"
+)
+
+// Handle is a lock of any kind.
+type Handle interface {
+	redlatch.TicketLocker
+	Inspect(ctx context.Context) (redlatch.Inspection, error)
+}
+
+// Kind is a kind of lock that the tool can acquire.
+type Kind struct {
+	Name string
+	Lock func(c *redlatch.Client, name string) Handle
+}
+
+var Kinds = []Kind{
+	{"plain", func(c *redlatch.Client, name string) Handle { return rlock.New(c, name) }},
+	{"fair", func(c *redlatch.Client, name string) Handle { return fairlock.New(c, name) }},
+	{"read", func(c *redlatch.Client, name string) Handle { return rwlock.New(c, name).Read() }},
+	{"write", func(c *redlatch.Client, name string) Handle { return rwlock.New(c, name).Write() }},
+	{"fenced", func(c *redlatch.Client, name string) Handle { return fencedlock.New(c, name) }},
+}
+
+func KindNames() string {
+	names := make([]string, len(Kinds))
+	for i, k := range Kinds {
+		names[i] = k.Name
+	}
+	return strings.Join(names, ", ")
+}
+
+func KindNamed(name string) (Kind, error) {
+	for _, k := range Kinds {
+		if k.Name == name {
+			return k, nil
+		}
+	}
+	return Kind{}, cli.Usagef("--kind is %q; the kinds are: %s", name, KindNames())
+}
+
+// LockerOf returns the lock or the semaphore for the kind of a ticket. The client's name mapper
+// applies to name.
+func LockerOf(client *redlatch.Client, kindName, name string) redlatch.TicketLocker {
+	if k, err := KindNamed(kindName); err == nil {
+		return k.Lock(client, name)
+	}
+	return semaphore.NewExpirable(client, name)
+}
