@@ -127,7 +127,7 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 		return err
 	}
 	if !f.noTrial {
-		if err := show(tryKinds(ctx, servers, f.OpenedConfig, f.name)); err != nil {
+		if err := show(doctor.TryKinds(ctx, servers, f.OpenedConfig, f.name)); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/doctor"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
@@ -24,20 +23,20 @@ const (
 	trialPause = 100 * time.Millisecond
 )
 
-// tryKinds tries a lock of each kind, and deletes what is left of it.
-func tryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []doctor.Finding {
+// TryKinds tries a lock of each kind, and deletes what is left of it.
+func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []Finding {
 	findings, tried := tryLocks(ctx, cfg, name+":"+uuid.NewString())
 	for _, lock := range tried {
 		if err := free.Leftovers(ctx, servers, lock); err != nil {
 			text := fmt.Sprintf("Keys of the lock %s may be left behind: %v", lock, err)
-			return append(findings, doctor.Finding{Level: doctor.Warning, Text: text, Advice: "Delete them. Nobody else uses this name."})
+			return append(findings, Finding{Level: Warning, Text: text, Advice: "Delete them. Nobody else uses this name."})
 		}
 	}
 	return findings
 }
 
 // tryLocks passes a lock of each kind from one client to another. It returns their names, too.
-func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []doctor.Finding, tried []string) {
+func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []Finding, tried []string) {
 	cfg.FallbackPoll = time.Hour // so that only a message wakes the waiter
 	var clients [2]*redlatch.Client
 	defer func() {
@@ -50,7 +49,7 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []d
 	for i := range clients {
 		client, err := redlatch.Open(ctx, cfg)
 		if err != nil {
-			return []doctor.Finding{{Level: doctor.Fault, Text: "Locks can't be used: " + err.Error()}}, nil
+			return []Finding{{Level: Fault, Text: "Locks can't be used: " + err.Error()}}, nil
 		}
 		clients[i] = client
 	}
@@ -70,10 +69,10 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []d
 
 // tryLock lets one client hold a lock while another one waits for it. The error is in the finding,
 // too.
-func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (doctor.Finding, error) {
-	failed := func(err error) (doctor.Finding, error) {
+func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (Finding, error) {
+	failed := func(err error) (Finding, error) {
 		advice, _ := whatToDo(err)
-		return doctor.Finding{Level: doctor.Fault, Text: fmt.Sprintf("A %s lock does not work: %v", kind, err), Advice: advice}, err
+		return Finding{Level: Fault, Text: fmt.Sprintf("A %s lock does not work: %v", kind, err), Advice: advice}, err
 	}
 	began := time.Now()
 	hold, err := first.TryLock(ctx, redlatch.WithLease(trialLease))
@@ -96,8 +95,8 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (d
 	err = <-done
 	woke := time.Since(began)
 	if errors.Is(err, redlatch.ErrNotAcquired) {
-		return doctor.Finding{
-			Level: doctor.Fault, Text: fmt.Sprintf("A waiter for a %s lock is not woken: it does not get the message of the release.", kind),
+		return Finding{
+			Level: Fault, Text: fmt.Sprintf("A waiter for a %s lock is not woken: it does not get the message of the release.", kind),
 			Advice: "Allow this user the channels &redisson_* and the commands to publish and to subscribe; see docs/operations.md.",
 		}, err
 	}
@@ -107,7 +106,7 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (d
 	if err != nil {
 		return failed(err)
 	}
-	return doctor.Finding{Level: doctor.Fine, Text: fmt.Sprintf("A %s lock is acquired in %s, and passed to a waiter in %s.",
+	return Finding{Level: Fine, Text: fmt.Sprintf("A %s lock is acquired in %s, and passed to a waiter in %s.",
 		kind, took.Round(10*time.Microsecond), woke.Round(10*time.Microsecond))}, nil
 }
 
