@@ -15,7 +15,6 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
@@ -55,25 +54,26 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 			"  redlatch acquire --kind fenced --json --wait 1m --lease 10m deploy | jq -r '.ticket, .token'",
 		Args: cli.OneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.typedFlags = f.Locate()
+			f.Options.ServerFlags = f.Locate()
 			return f.run(cmd.Context(), std, args[0])
 		},
 	}
 	f.register(cmd, ticketKinds)
 	flags := cmd.Flags()
 	flags.DurationVar(&f.lease, "lease", 0, "how long the lock stays if nobody releases it (required)")
-	flags.BoolVarP(&f.verbose, "verbose", "v", false, "say on stderr when acquire waits for the lock, and acquires it")
+	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "say on stderr when acquire waits for the lock, and acquires it")
 	flags.BoolVar(&f.asJSON, "json", false, "print a JSON object with the ticket")
 	return cmd
 }
 
 func (f *acquireFlags) complete() error {
-	switch {
-	case !f.Changed("lease"):
+	if !f.Changed("lease") {
 		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
-	case f.lease == 0 || !leaseFits(f.lease):
-		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
-	case f.kindName == "read":
+	}
+	if err := checkLease("--lease", f.lease); err != nil {
+		return err
+	}
+	if f.Options.Kind == "read" {
 		return cli.Usagef("a read lock has no tickets; use redlatch run, or one of these kinds: %s", ticketKinds)
 	}
 	return f.takeFlags.complete()
@@ -91,24 +91,29 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	if err := f.completeConfig(&cfg); err != nil {
 		return err
 	}
-	signals := make(chan os.Signal, 16)
-	r := &taker{takeFlags: &f.takeFlags, std: std, signals: signals, instead: "the ticket was handed out"}
-	if r.name, err = f.LockName(cfg, name, f.kindName); err != nil {
+	if name, err = f.LockName(cfg, name, f.Options.Kind); err != nil {
 		return err
 	}
+	signals := make(chan os.Signal, 16)
 	supervise.Notify(signals)
 	defer signal.Stop(signals)
+
+	opts := f.Options
+	opts.Name = name
+	opts.Signals = signals
+	opts.NextStep = "the ticket was handed out"
+	acquirer := NewAcquirer(std, opts)
 	// Without the lease so far: if this process is killed before it detaches, the lock ends soon.
-	client, hold, err := r.acquire(ctx, cfg)
+	client, hold, err := acquirer.acquire(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	// A signal does not end this request: only with its answer can the lock be freed at once.
 	bounded, cancel := context.WithTimeout(ctx, releaseBound)
 	defer cancel()
-	out := issued{Kind: f.kindName, Lease: locks.Millis(f.lease), Token: hold.Token()}
+	out := issued{Kind: f.Options.Kind, Lease: locks.Millis(f.lease), Token: hold.Token()}
 	if out.Ticket, err = hold.Detach(bounded, f.lease); err != nil {
-		_ = r.release(client, hold) // it can have ended already
+		_ = acquirer.release(client, hold) // it can have ended already
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	defer client.Close()
@@ -117,31 +122,35 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	out.Name = t.Key
-	if err := r.unlessSignalled(ctx, func() error { return f.print(r, out) }); err != nil {
-		return r.takeBack(client, out, err)
+	if err := acquirer.unlessSignalled(ctx, func() error { return f.print(std, acquirer, out) }); err != nil {
+		return f.takeBack(acquirer, target.LockerOf(client, out.Kind, name), out, err)
 	}
 	return nil
 }
 
-func (f *acquireFlags) print(r *taker, out issued) error {
+func (f *acquireFlags) print(std cli.Stdio, acquirer *Acquirer, out issued) (err error) {
 	if f.asJSON {
-		return cli.PrintJSONLine(r.std.Out, out)
+		err = cli.PrintJSONLine(std.Out, out)
+	} else {
+		if out.Token != 0 {
+			acquirer.report(fmt.Sprintf("the token is %d", out.Token))
+		}
+		_, err = fmt.Fprintln(std.Out, out.Ticket)
 	}
-	if out.Token != 0 {
-		r.report(fmt.Sprintf("the token is %d", out.Token))
+	if err != nil {
+		return cli.Exit(cli.ExitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
 	}
-	_, err := fmt.Fprintln(r.std.Out, out.Ticket)
-	return err
+	return nil
 }
 
 // takeBack frees the lock of a ticket that nobody has got, and adds to the reason how that went.
-func (r *taker) takeBack(client *redlatch.Client, out issued, why error) error {
+func (f *acquireFlags) takeBack(acquirer *Acquirer, lock redlatch.TicketLocker, out issued, why error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)
 	defer cancel()
-	err := target.LockerOf(client, out.Kind, r.name).Release(ctx, out.Ticket)
+	err := lock.Release(ctx, out.Ticket)
 	if err == nil || errors.Is(err, redlatch.ErrTicketSpent) {
-		return fmt.Errorf("%w; the %s was released", why, r.wanted())
+		return fmt.Errorf("%w; the %s was released", why, acquirer.wanted())
 	}
-	return fmt.Errorf("%w; the %s can stay for %s, because its release failed: %w; try again: %s", why, r.wanted(),
-		locks.Short(out.Lease), cli.Cause(err), locks.Command("release", r.typedFlags, out.Ticket))
+	return fmt.Errorf("%w; the %s can stay for %s, because its release failed: %w; try again: %s", why, acquirer.wanted(),
+		locks.Short(out.Lease), cli.Cause(err), locks.Command("release", f.Options.ServerFlags, out.Ticket))
 }

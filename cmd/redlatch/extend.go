@@ -12,7 +12,6 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
 )
@@ -53,11 +52,11 @@ type extended struct {
 }
 
 func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error {
-	switch {
-	case !f.Changed("lease"):
+	if !f.Changed("lease") {
 		return cli.Usagef("extend needs --lease, such as --lease 10m: the lock stays for that long from now on")
-	case f.lease == 0 || !leaseFits(f.lease):
-		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
+	}
+	if err := checkLease("--lease", f.lease); err != nil {
+		return err
 	}
 	t, client, err := f.Open(ctx, std, text)
 	if err != nil {

@@ -32,35 +32,35 @@ func isOutage(err error) bool {
 }
 
 // waitLeft is the rest of --wait.
-func (r *taker) waitLeft() time.Duration {
-	if r.wait == noWaitLimit {
+func (a *Acquirer) waitLeft() time.Duration {
+	if a.opts.Wait == noWaitLimit {
 		return noWaitLimit
 	}
-	return max(r.wait-time.Since(r.began), 0)
+	return max(a.opts.Wait-time.Since(a.began), 0)
 }
 
 // throughOutages waits for the lock, also through each outage that is not longer than --outage.
-func (r *taker) throughOutages(ctx context.Context, try attempt) (*redlatch.Hold, error) {
+func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.Hold, error) {
 	for {
-		hold, err := try(ctx, r.waitLeft())
-		if r.outage == 0 || !isOutage(err) || r.waitLeft() == 0 || ctx.Err() != nil {
+		hold, err := try(ctx, a.waitLeft())
+		if a.opts.Outage == 0 || !isOutage(err) || a.waitLeft() == 0 || ctx.Err() != nil {
 			return hold, err
 		}
-		if r.watched() {
-			r.report(fmt.Sprintf("waiting for up to %v until the server works: %v", r.outage, cli.Cause(err)))
+		if a.watched() {
+			a.report(fmt.Sprintf("waiting for up to %v until the server works: %v", a.opts.Outage, cli.Cause(err)))
 		}
-		if hold, err = r.sitOut(ctx, try, err); !mustWait(err) {
+		if hold, err = a.waitOutOutage(ctx, try, err); !mustWait(err) {
 			return hold, err
 		}
-		r.verbosef("the server works again")
+		a.verbosef("the server works again")
 	}
 }
 
-// sitOut makes single attempts until one has an answer. Only that ends an outage: a server that
+// waitOutOutage makes single attempts until one has an answer. Only that ends an outage: a server that
 // answers a ping can still refuse locks. last is the error that has begun it.
-func (r *taker) sitOut(parent context.Context, try attempt, last error) (*redlatch.Hold, error) {
-	limit, flag := r.outage, "--outage"
-	if left := r.waitLeft(); left != noWaitLimit && left < limit {
+func (a *Acquirer) waitOutOutage(parent context.Context, try attempt, last error) (*redlatch.Hold, error) {
+	limit, flag := a.opts.Outage, "--outage"
+	if left := a.waitLeft(); left != noWaitLimit && left < limit {
 		limit, flag = left, "--wait"
 	}
 	ctx, cancel := context.WithTimeout(parent, limit)
@@ -82,11 +82,11 @@ func (r *taker) sitOut(parent context.Context, try attempt, last error) (*redlat
 }
 
 // attempt is a call of Lock. Before it, a semaphore must have the total of --permits.
-func (r *taker) attempt(client *redlatch.Client, lock redlatch.Locker, opts []redlatch.AcquireOption) attempt {
+func (a *Acquirer) attempt(client *redlatch.Client, lock redlatch.Locker, opts []redlatch.AcquireOption) attempt {
 	return func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error) {
 		began := time.Now()
 		if s, is := lock.(*semaphore.Expirable); is {
-			if err := r.agreeOnTotal(ctx, client, s, wait); err != nil {
+			if err := a.agreeOnTotal(ctx, client, s, wait); err != nil {
 				return nil, err
 			}
 		}
@@ -99,25 +99,25 @@ func (r *taker) attempt(client *redlatch.Client, lock redlatch.Locker, opts []re
 
 // agreeOnTotal makes sure that the semaphore has the total of --permits. Others rely on the total
 // that it has, so only --resize changes that. wait is how long the server may be missing.
-func (r *taker) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
+func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
 	// Unlike Lock, TrySetPermits has no option to wait for a server that is not there yet.
 	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {
-		return fmt.Errorf("%s: %w", r.subject(), err)
+		return fmt.Errorf("%s: %w", a.subject(), err)
 	}
-	if isNew, err := s.TrySetPermits(ctx, r.permits); err != nil || isNew {
+	if isNew, err := s.TrySetPermits(ctx, a.opts.Permits); err != nil || isNew {
 		return err
 	}
 	switch total, err := s.TotalPermits(ctx); {
-	case err != nil || total == r.permits:
+	case err != nil || total == a.opts.Permits:
 		return err
-	case r.resize:
-		r.verbosef("changing the total from %d to %d", total, r.permits)
-		return s.SetPermits(ctx, r.permits)
+	case a.opts.Resize:
+		a.verbosef("changing the total from %d to %d", total, a.opts.Permits)
+		return s.SetPermits(ctx, a.opts.Permits)
 	case total < 1:
 		return cli.Usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
-			r.subject(), total, r.permits)
+			a.subject(), total, a.opts.Permits)
 	default:
 		return cli.Usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
-			r.subject(), total, r.permits, total)
+			a.subject(), total, a.opts.Permits, total)
 	}
 }

@@ -20,7 +20,7 @@ func execute(ctx context.Context, args []string, std cli.Stdio) int {
 	root := newRoot(std)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
-	if wantsNotes(cmd, args) {
+	if isRunWithJSON(cmd, args) {
 		err = cli.ErrorAsJSON(std, "", err)
 	}
 	if err != nil {
@@ -86,9 +86,9 @@ func runRoot(root *cobra.Command, _ []string) error {
 	return root.Help()
 }
 
-// wantsNotes says whether a command line is one of run with --json. It looks at the arguments
+// isRunWithJSON says whether a command line is one of run with --json. It looks at the arguments
 // because the parsing ends at the first wrong flag.
-func wantsNotes(cmd *cobra.Command, args []string) bool {
+func isRunWithJSON(cmd *cobra.Command, args []string) bool {
 	if end := slices.Index(args, "--"); end >= 0 {
 		args = args[:end]
 	}

@@ -28,15 +28,13 @@ const (
 	envLock      = "REDLATCH_LOCK"  // has the lock's name, for the command
 	envToken     = "REDLATCH_TOKEN" //nolint:gosec // has the fencing token, for the command; it is no secret
 	longestGrace = 5 * time.Second
-	// shortestLease leaves a busy machine enough time to end the command.
-	shortestLease = 100 * time.Millisecond
 )
 
 type runFlags struct {
 	takeFlags
-	lease, maxHold, grace, holdAtLeast time.Duration
-	asJSON                             bool
-	ticketText                         string
+	lease, maxHold, grace, holdAtLeast, watchdog time.Duration
+	asJSON                                       bool
+	label, ticketText                            string
 }
 
 const runHelp = `run acquires the lock NAME, runs the command, releases the lock, and exits with
@@ -100,7 +98,7 @@ func newRun(std cli.Stdio) *cobra.Command {
 			"  redlatch run --config /etc/orders/redisson.yaml nightly-report -- ./report.sh",
 		Args: runArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.typedFlags = f.Locate()
+			f.Options.ServerFlags = f.Locate()
 			name, command, err := f.split(std, args, cmd.ArgsLenAtDash())
 			if err == nil {
 				err = f.run(cmd.Context(), std, name, command)
@@ -127,7 +125,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.grace, "grace", 0, "time between SIGTERM and the end of the lock (default: a sixth of the lease, at most 5s)")
 	flags.DurationVar(&f.watchdog, "watchdog-timeout", 0,
 		"how long the lock stays if this program is killed (default: that of --config, or 30s)")
-	flags.BoolVarP(&f.verbose, "verbose", "v", false, "say on stderr when run waits for the lock, acquires it and releases it")
+	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "say on stderr when run waits for the lock, acquires it and releases it")
 	flags.BoolVar(&f.asJSON, "json", false, "write what run says to stderr as JSON objects, one per line")
 }
 
@@ -173,28 +171,49 @@ func (f *runFlags) useTicket(std cli.Stdio) (key string, err error) {
 	if flag := f.FirstChanged(notWithTicket); flag != "" {
 		return "", cli.Usagef("--ticket names the lock and has it already, so leave out --%s", flag)
 	}
-	if f.ticket, err = target.ReadTicket(std.In, f.ticketText); err != nil {
+	if f.Options.Ticket, err = target.ReadTicket(std.In, f.ticketText); err != nil {
 		return "", err
 	}
 	f.UseUnmappedNames() // the ticket has the result of the name mapper
-	if f.ticket.Kind == ticket.Permits {
-		f.permits = int(f.ticket.Number)
+	if f.Options.Ticket.Kind == ticket.Permits {
+		f.Options.Permits = int(f.Options.Ticket.Number)
 	} else {
-		f.kindName = f.ticket.Kind
+		f.Options.Kind = f.Options.Ticket.Kind
 	}
-	return f.ticket.Key, nil
+	return f.Options.Ticket.Key, nil
+}
+
+// configure checks the flags, and returns the client's configuration. It reads --config first,
+// because the allowed --grace depends on the watchdog timeout in that file.
+func (f *runFlags) configure(std cli.Stdio, name string) (config.Config, error) {
+	warn := std.Say
+	if f.asJSON {
+		warn = func(text string) { std.SayJSON(name, text) }
+	}
+	cfg, err := f.MappedConfig(warn)
+	if err != nil {
+		return config.Config{}, err
+	}
+	f.watchdog = cmp.Or(f.watchdog, cfg.LockWatchdogTimeout, config.DefaultLockWatchdogTimeout)
+	cfg.LockWatchdogTimeout = f.watchdog
+	if f.label != "" {
+		cfg.OwnerLabel, cfg.ClientName = f.label, ""
+	}
+	if err := f.complete(); err != nil {
+		return config.Config{}, err
+	}
+	if err := f.completeConfig(&cfg); err != nil {
+		return config.Config{}, err
+	}
+	return cfg, nil
 }
 
 // complete checks the flags that are not checked elsewhere, and sets the default grace.
 func (f *runFlags) complete() error {
-	if err := cmp.Or(f.takeFlags.complete(), f.checkHoldAtLeast()); err != nil {
+	if err := cmp.Or(f.takeFlags.complete(), f.checkHoldAtLeast(), checkOptionalLease("--lease", f.lease), checkOptionalLease("--max-hold", f.maxHold)); err != nil {
 		return err
 	}
 	switch {
-	case !leaseFits(f.lease):
-		return cli.Usagef("--lease is %v; allowed is %v to %v", f.lease, shortestLease, config.MaxLease)
-	case !leaseFits(f.maxHold):
-		return cli.Usagef("--max-hold is %v; allowed is %v to %v", f.maxHold, shortestLease, config.MaxLease)
 	case f.grace < 0:
 		return cli.Usagef("--grace is %v; allowed is up to a third of the lease", f.grace)
 	case f.lease > 0 && f.maxHold > 0:
@@ -208,13 +227,20 @@ func (f *runFlags) complete() error {
 	return nil
 }
 
+func checkOptionalLease(flag string, lease time.Duration) error {
+	if lease == 0 {
+		return nil
+	}
+	return checkLease(flag, lease)
+}
+
 func (f *runFlags) checkHoldAtLeast() error {
 	switch least := f.holdAtLeast; {
 	case least == 0:
 		return nil
-	case f.permits > 0:
+	case f.Options.Permits > 0:
 		return cli.Usagef("--hold-at-least is not for --permits, because permits have no minimum hold")
-	case f.kindName == "read":
+	case f.Options.Kind == "read":
 		return cli.Usagef("--hold-at-least is not for --kind read, which lets other readers in anyway")
 	case least < time.Millisecond || least > config.MaxLease:
 		return cli.Usagef("--hold-at-least is %v; allowed is %v to %v", least, time.Millisecond, config.MaxLease)
@@ -240,28 +266,11 @@ func (f *runFlags) leaseInForce() time.Duration {
 // run acquires the lock, runs the command and releases the lock.
 func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []string) error {
 	cli.SurviveSIGPIPE()
-	r := &taker{takeFlags: &f.takeFlags, std: std, name: name, notes: f.asJSON, instead: "the command was started"}
-	r.mute = f.conflict == 0 && !r.watched() && !f.asJSON // it is no failure, and cron would send a mail
-	warn := std.Say
-	if f.asJSON {
-		warn = r.report
-	}
-	cfg, err := f.MappedConfig(warn)
+	cfg, err := f.configure(std, name)
 	if err != nil {
 		return err
 	}
-	f.watchdog = cmp.Or(f.watchdog, cfg.LockWatchdogTimeout, config.DefaultLockWatchdogTimeout)
-	cfg.LockWatchdogTimeout = f.watchdog
-	if f.label != "" {
-		cfg.OwnerLabel, cfg.ClientName = f.label, ""
-	}
-	if err := f.complete(); err != nil {
-		return err
-	}
-	if err := f.completeConfig(&cfg); err != nil {
-		return err
-	}
-	if r.name, err = f.LockName(cfg, name, f.kindName); err != nil {
+	if name, err = f.LockName(cfg, name, f.Options.Kind); err != nil {
 		return err
 	}
 	path, err := exec.LookPath(argv[0])
@@ -272,30 +281,38 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	supervise.Notify(signals)
 	defer signal.Stop(signals)
 
-	r.signals = signals
-	client, hold, err := r.acquire(ctx, cfg, f.holdOptions()...)
+	opts := f.Options
+	opts.Name = name
+	opts.Signals = signals
+	opts.JSON = f.asJSON
+	opts.QuietConflict = opts.ConflictCode == 0 && !f.asJSON // not a failure, and cron would mail the message
+	opts.NextStep = "the command was started"
+	acquirer := NewAcquirer(std, opts)
+	client, hold, err := acquirer.acquire(ctx, cfg, f.holdOptions()...)
 	if err != nil {
 		return err
 	}
+
 	// A reader that hangs must hold up neither the signals for the command nor the release.
 	var reports sync.WaitGroup
 	outcome, err := supervise.Run(hold, supervise.Command{
-		Path: path, Args: argv[1:], Env: f.environment(r.name, hold),
+		Path: path, Args: argv[1:], Env: commandEnv(name, hold),
 		Stdin: std.In, Stdout: std.Out, Stderr: std.Err,
 	}, supervise.Options{
 		Grace: f.grace, Signals: signals, Alone: std.Alone,
-		Report: func(text string) { reports.Go(func() { r.report(text) }) },
+		Report: func(text string) { reports.Go(func() { acquirer.report(text) }) },
 	})
 	if err != nil {
-		_ = r.giveBack(client, hold) // that the command has not started matters more
+		_ = acquirer.giveBack(client, hold) // that the command has not started matters more
 		if errors.Is(err, redlatch.ErrLost) {
 			return cli.Exit(cli.ExitLost, err)
 		}
 		return notStarted(argv[0], err)
 	}
-	released := r.release(client, hold)
+
+	releaseErr := acquirer.release(client, hold)
 	reports.Wait()
-	return r.result(outcome, released)
+	return runResult(acquirer, outcome, releaseErr)
 }
 
 // holdOptions say for how long the lock is held.
@@ -312,8 +329,8 @@ func (f *runFlags) holdOptions() (opts []redlatch.AcquireOption) {
 	return opts
 }
 
-// environment is that of the command.
-func (f *runFlags) environment(name string, hold *redlatch.Hold) []string {
+// commandEnv returns this process's environment plus the lock's name and fencing token.
+func commandEnv(name string, hold *redlatch.Hold) []string {
 	env := append(os.Environ(), envLock+"="+name)
 	if token := hold.Token(); token != 0 {
 		env = append(env, envToken+"="+strconv.FormatInt(token, 10))
@@ -321,16 +338,16 @@ func (f *runFlags) environment(name string, hold *redlatch.Hold) []string {
 	return env
 }
 
-// result makes the exit code from the command's end and the error of the release.
-func (r *taker) result(o supervise.Outcome, released error) error {
+// runResult makes the exit code from the command's end and the error of the release.
+func runResult(acquirer *Acquirer, o supervise.Outcome, releaseErr error) error {
 	switch {
 	case o.Stopped != nil:
-		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", r.subject(), o.Code, cli.Cause(o.Stopped)))
-	case errors.Is(released, redlatch.ErrLost):
+		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", acquirer.subject(), o.Code, cli.Cause(o.Stopped)))
+	case errors.Is(releaseErr, redlatch.ErrLost):
 		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command has ended (exit code %d), but the %s had ended before: %w",
-			r.subject(), o.Code, r.wanted(), cli.Cause(released)))
-	case released != nil:
-		r.report(fmt.Sprintf("the release failed: %v", released))
+			acquirer.subject(), o.Code, acquirer.wanted(), cli.Cause(releaseErr)))
+	case releaseErr != nil:
+		acquirer.report(fmt.Sprintf("the release failed: %v", releaseErr))
 	}
 	if o.Code != 0 {
 		return &cli.ExitError{Code: o.Code}

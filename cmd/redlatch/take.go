@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -24,28 +25,53 @@ const (
 	releaseBound = 5 * time.Second
 )
 
-// taker acquires one lock or permit, and says what happens to it.
-type taker struct {
-	*takeFlags
+// Options say what an [Acquirer] acquires, how it waits, and what it reports.
+type Options struct {
+	Name    string         // before the name mapper
+	Kind    string         // a name in [target.Kinds], or [ticket.Permits]
+	Permits int            // the semaphore's total; 0 for a lock
+	Resize  bool           // change the semaphore's total if it differs from Permits
+	Ticket  *ticket.Ticket // if not nil, take the lock over from this ticket
+	Note    string         // stored with the hold
+
+	Wait    time.Duration    // 0 means one attempt, and noWaitLimit means no limit
+	Outage  time.Duration    // how long to keep waiting during each outage of the server
+	Reload  conn.Reload      // refreshes the credentials for each new connection
+	Signals <-chan os.Signal // a terminating signal cancels the acquisition
+
+	ConflictCode  int    // the exit code if the lock stays busy
+	QuietConflict bool   // report a busy lock only on a terminal or with Verbose
+	Verbose       bool   // report each step
+	JSON          bool   // write reports as JSON
+	ServerFlags   string // repeated in the commands that reports propose
+	NextStep      string // completes the message "ended by signal, before …"
+}
+
+// Acquirer acquires and releases one lock or permit, and reports its progress on stderr.
+type Acquirer struct {
+	opts    Options
 	std     cli.Stdio
-	name    string
-	notes   bool   // reports are JSON
-	instead string // what does not happen after a signal
-	mute    bool   // a lock that is not acquired is worth no message
-	signals <-chan os.Signal
-	began   time.Time   // the wait
+	silent  bool        // a busy lock gives an exit code, but no message
+	began   time.Time   // when the wait began
 	failing atomic.Bool // the last renewal failed
 }
 
+// NewAcquirer returns an Acquirer. It does not connect yet.
+func NewAcquirer(std cli.Stdio, opts Options) *Acquirer {
+	a := &Acquirer{opts: opts, std: std}
+	a.silent = opts.QuietConflict && !a.watched()
+	return a
+}
+
 // acquire connects and acquires the lock, until a signal comes.
-func (r *taker) acquire(parent context.Context, cfg config.Config, opts ...redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
+func (a *Acquirer) acquire(parent context.Context, cfg config.Config, opts ...redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
 	ctx, cancel := context.WithCancelCause(parent)
 	listening := make(chan struct{})
 	go func() {
 		defer close(listening)
-		r.cancelOnSignal(ctx, cancel)
+		a.cancelOnSignal(ctx, cancel)
 	}()
-	client, hold, err := r.lock(ctx, cfg, opts)
+	client, hold, err := a.lock(ctx, cfg, opts)
 	cancel(nil)
 	<-listening
 	// The signal can come together with the lock. Then the lock must not stay.
@@ -54,93 +80,93 @@ func (r *taker) acquire(parent context.Context, cfg config.Config, opts ...redla
 		return client, hold, err
 	}
 	if err == nil {
-		_ = r.giveBack(client, hold) // the exit code is that of the signal in any case
+		_ = a.giveBack(client, hold) // the exit code is that of the signal in any case
 	}
-	return nil, nil, r.endedBy(signalled)
+	return nil, nil, a.endedBy(signalled)
 }
 
-func (r *taker) lock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
-	r.began = time.Now()
-	client, err := r.open(ctx, cfg)
-	if err != nil && (r.waitLeft() > 0 || r.outage > 0) { // wait for the server, too, unless it refuses
-		if r.watched() {
-			r.report(fmt.Sprintf("waiting for the server: %v", err))
+func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
+	a.began = time.Now()
+	client, err := a.open(ctx, cfg)
+	if err != nil && (a.waitLeft() > 0 || a.opts.Outage > 0) { // wait for the server, too, unless it refuses
+		if a.watched() {
+			a.report(fmt.Sprintf("waiting for the server: %v", err))
 		}
 		cfg.LazyOpen = true
-		client, err = r.open(ctx, cfg)
+		client, err = a.open(ctx, cfg)
 	}
 	if err != nil {
 		return nil, nil, cli.Exit(cli.ExitUnavailable, err)
 	}
-	lock := r.locker(client)
-	opts = append(opts, redlatch.WithNote(r.note))
-	r.verbosef("waiting for the %s", r.wanted())
+	lock := a.locker(client)
+	opts = append(opts, redlatch.WithNote(a.opts.Note))
+	a.verbosef("waiting for the %s", a.wanted())
 	began := time.Now()
-	stopAnnouncing := r.announce(ctx, cfg, client, lock)
-	hold, err := r.throughOutages(ctx, r.attempt(client, lock, opts))
+	stopAnnouncing := a.announce(ctx, cfg, client, lock)
+	hold, err := a.throughOutages(ctx, a.attempt(client, lock, opts))
 	announced := stopAnnouncing()
 	if err != nil {
-		err = r.explain(ctx, cfg, lock, err)
+		err = a.explain(ctx, cfg, lock, err)
 		_ = client.Close() // always nil
 		return nil, nil, err
 	}
-	if announced || r.verbose {
+	if announced || a.opts.Verbose {
 		text := fmt.Sprintf("acquired after %v", time.Since(began).Round(time.Millisecond))
-		if r.permits == 0 { // Redis has no owner of a permit
+		if a.opts.Permits == 0 { // Redis has no owner of a permit
 			text += " as " + hold.Owner().String()
 		}
-		r.report(text)
+		a.report(text)
 	}
 	return client, hold, nil
 }
 
 // locker returns the lock, the semaphore or the ticket.
-func (r *taker) locker(client *redlatch.Client) redlatch.Locker {
+func (a *Acquirer) locker(client *redlatch.Client) redlatch.Locker {
 	switch {
-	case r.ticket != nil:
-		return target.LockerOf(client, r.ticket.Kind, r.name).Ticket(r.ticket.String())
-	case r.permits > 0: // with its total, in case Redis loses that during the wait
-		return semaphore.NewExpirable(client, r.name, semaphore.Total(r.permits))
+	case a.opts.Ticket != nil:
+		return target.LockerOf(client, a.opts.Ticket.Kind, a.opts.Name).Ticket(a.opts.Ticket.String())
+	case a.opts.Permits > 0: // with its total, in case Redis loses that during the wait
+		return semaphore.NewExpirable(client, a.opts.Name, semaphore.Total(a.opts.Permits))
 	default:
-		return r.kind.Lock(client, r.name)
+		return target.LockerOf(client, a.opts.Kind, a.opts.Name)
 	}
 }
 
 // open connects within the time of --wait, or a second if that is shorter: a server that works can
 // need some time for it.
-func (r *taker) open(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
-	if r.wait > 0 {
+func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
+	if a.opts.Wait > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, max(r.wait, time.Second))
+		ctx, cancel = context.WithTimeout(ctx, max(a.opts.Wait, time.Second))
 		defer cancel()
 	}
-	return redlatch.Open(conn.WithReload(ctx, r.Reload), cfg, redlatch.WithObserver(r))
+	return redlatch.Open(conn.WithReload(ctx, a.opts.Reload), cfg, redlatch.WithObserver(a))
 }
 
 // giveBack is release for work that has not begun. Another host can do it at once then, whatever
 // --hold-at-least says.
-func (r *taker) giveBack(client *redlatch.Client, hold *redlatch.Hold) error {
+func (a *Acquirer) giveBack(client *redlatch.Client, hold *redlatch.Hold) error {
 	ref.DropMinHold(ref.Get(hold))
-	return r.release(client, hold)
+	return a.release(client, hold)
 }
 
 // release releases the lock and closes the client, within releaseBound.
-func (r *taker) release(client *redlatch.Client, hold *redlatch.Hold) error {
+func (a *Acquirer) release(client *redlatch.Client, hold *redlatch.Hold) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)
 	defer cancel()
 	err := hold.Unlock(ctx)
 	// If the Unlock is still in doubt, the client tries to settle it until ctx ends.
 	_ = client.Shutdown(ctx)
 	if err == nil {
-		r.verbosef("released")
+		a.verbosef("released")
 	}
 	return err
 }
 
 // unlessSignalled prints, but does not wait for a reader that hangs when a signal comes.
-func (r *taker) unlessSignalled(ctx context.Context, write func() error) error {
-	if sig := r.pendingSignal(); sig != nil {
-		return r.endedBy(sig)
+func (a *Acquirer) unlessSignalled(ctx context.Context, write func() error) error {
+	if sig := a.pendingSignal(); sig != nil {
+		return a.endedBy(sig)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -149,21 +175,18 @@ func (r *taker) unlessSignalled(ctx context.Context, write func() error) error {
 		written <- write()
 		cancel(nil)
 	}()
-	r.cancelOnSignal(ctx, cancel)
-	sig := r.pendingSignal() // it has probably ended the reader, too
+	a.cancelOnSignal(ctx, cancel)
+	sig := a.pendingSignal() // it has probably ended the reader, too
 	if sig != nil || errors.As(context.Cause(ctx), &sig) {
-		return r.endedBy(sig)
+		return a.endedBy(sig)
 	}
-	if err := <-written; err != nil {
-		return cli.Exit(cli.ExitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
-	}
-	return nil
+	return <-written
 }
 
-func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFunc) {
+func (a *Acquirer) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFunc) {
 	for {
 		select {
-		case sig := <-r.signals:
+		case sig := <-a.opts.Signals:
 			if supervise.Ends(sig) {
 				cancel(&cli.SignalError{Signal: sig})
 				return
@@ -175,15 +198,15 @@ func (r *taker) cancelOnSignal(ctx context.Context, cancel context.CancelCauseFu
 }
 
 // pendingSignal returns a signal that has come to end this program, or nil.
-func (r *taker) pendingSignal() *cli.SignalError {
-	for len(r.signals) > 0 {
-		if sig := <-r.signals; supervise.Ends(sig) {
+func (a *Acquirer) pendingSignal() *cli.SignalError {
+	for len(a.opts.Signals) > 0 {
+		if sig := <-a.opts.Signals; supervise.Ends(sig) {
 			return &cli.SignalError{Signal: sig}
 		}
 	}
 	return nil
 }
 
-func (r *taker) endedBy(sig *cli.SignalError) error {
-	return cli.Exit(sig.ExitCode(), errors.New(sig.Error()+", before "+r.instead))
+func (a *Acquirer) endedBy(sig *cli.SignalError) error {
+	return cli.Exit(sig.ExitCode(), errors.New(sig.Error()+", before "+a.opts.NextStep))
 }

@@ -16,19 +16,19 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// takeFlags say which lock run and acquire take, and how they wait for it.
+// shortestLease leaves a busy machine enough time to stop the command of "run".
+const shortestLease = 100 * time.Millisecond
+
+// takeFlags are the flags that run and acquire share: which lock to take, and how to wait for it.
 type takeFlags struct {
 	connect.Flags
 	target.MapFlags
-	dataLoss                dataLossFlags
-	wait, outage, watchdog  time.Duration
-	kindName, label, note   string
-	noWait, verbose, resize bool
-	permits                 int // of the semaphore in all; 0: it is a lock
-	conflict                int // the exit code if the lock is not acquired
-	kind                    target.Kind
-	ticket                  *ticket.Ticket // that has the lock already; nil: it must be acquired
-	typedFlags              string         // for proposed commands
+	// Options receives the values of the flags. A command adds its own values, and passes the
+	// result to [NewAcquirer].
+	Options Options
+
+	dataLoss dataLossFlags
+	noWait   bool
 }
 
 func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
@@ -37,37 +37,38 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	f.RegisterNames(cmd)
 	flags := cmd.Flags()
 	f.dataLoss.register(flags)
-	flags.DurationVar(&f.wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
-	flags.DurationVar(&f.outage, "outage", 0, "go on waiting for the lock while the server fails, for up to this time at each outage (default: some seconds; then exit code 69)")
+	flags.DurationVar(&f.Options.Wait, "wait", noWaitLimit, "how long to wait for the lock (then exit code 75), and for a server that is not there yet (then 69); 0 means one attempt (default: no limit for the lock, but the server must be there)")
+	flags.DurationVar(&f.Options.Outage, "outage", 0, "go on waiting for the lock while the server fails, for up to this time at each outage (default: some seconds; then exit code 69)")
 	flags.BoolVarP(&f.noWait, "no-wait", "n", false, "do not wait for the lock, as --wait 0")
-	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", cli.ExitNotAcquired, "the exit `code` if the lock was not acquired in time")
-	flags.StringVar(&f.kindName, "kind", "plain", "`kind` of lock: "+kinds)
-	flags.IntVar(&f.permits, "permits", 0, "take one permit of a semaphore that has `N` in all, instead of a lock")
-	flags.BoolVar(&f.resize, "resize", false, "if the semaphore has another total than --permits, change it for all its users")
-	flags.StringVar(&f.note, "note", "", "a `text` of up to 1 KiB that is stored with the hold, for inspect and for programs")
+	flags.IntVarP(&f.Options.ConflictCode, "conflict-exit-code", "E", cli.ExitNotAcquired, "the exit `code` if the lock was not acquired in time")
+	flags.StringVar(&f.Options.Kind, "kind", "plain", "`kind` of lock: "+kinds)
+	flags.IntVar(&f.Options.Permits, "permits", 0, "take one permit of a semaphore that has `N` in all, instead of a lock")
+	flags.BoolVar(&f.Options.Resize, "resize", false, "if the semaphore has another total than --permits, change it for all its users")
+	flags.StringVar(&f.Options.Note, "note", "", "a `text` of up to 1 KiB that is stored with the hold, for inspect and for programs")
 	flags.Lookup("wait").DefValue = "0s" // the help does not show a default of zero
 	cmd.MarkFlagsMutuallyExclusive("wait", "no-wait")
 	cli.CompleteFlag(cmd, "kind", strings.Split(kinds, ", ")...)
 }
 
 // complete checks the flags, and sets what follows from them.
-func (f *takeFlags) complete() (err error) {
-	if f.kind, err = target.KindNamed(f.kindName); err != nil {
+func (f *takeFlags) complete() error {
+	if _, err := target.KindNamed(f.Options.Kind); err != nil {
 		return err
 	}
+	f.Options.Reload = f.Reload
 	if f.noWait {
-		f.wait = 0
+		f.Options.Wait = 0
 	}
 	switch {
-	case f.conflict < 0 || f.conflict > 255:
-		return cli.Usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.conflict)
-	case f.wait < 0 && f.wait != noWaitLimit:
-		return cli.Usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.wait)
-	case len(f.note) > redlatch.MaxNoteLength:
-		return cli.Usagef("--note has %d bytes; allowed are %d", len(f.note), redlatch.MaxNoteLength)
-	case f.outage < 0:
-		return cli.Usagef("--outage is %v; give a time such as 5m, or leave it out", f.outage)
-	case f.outage > 0 && f.wait == 0:
+	case f.Options.ConflictCode < 0 || f.Options.ConflictCode > 255:
+		return cli.Usagef("--conflict-exit-code is %d; allowed is 0 to 255", f.Options.ConflictCode)
+	case f.Options.Wait < 0 && f.Options.Wait != noWaitLimit:
+		return cli.Usagef("--wait is %v; use 0 for one attempt, or leave it out to wait without limit", f.Options.Wait)
+	case len(f.Options.Note) > redlatch.MaxNoteLength:
+		return cli.Usagef("--note has %d bytes; allowed are %d", len(f.Options.Note), redlatch.MaxNoteLength)
+	case f.Options.Outage < 0:
+		return cli.Usagef("--outage is %v; give a time such as 5m, or leave it out", f.Options.Outage)
+	case f.Options.Outage > 0 && f.Options.Wait == 0:
 		return cli.Usagef("--outage is a part of the wait for the lock, so it has no effect with -n or --wait 0; leave one of them out")
 	}
 	return f.completePermits()
@@ -76,22 +77,22 @@ func (f *takeFlags) complete() (err error) {
 // completePermits checks --permits, and makes it the kind.
 func (f *takeFlags) completePermits() error {
 	switch wanted := f.Changed("permits"); {
-	case !wanted && f.resize:
+	case !wanted && f.Options.Resize:
 		return cli.Usagef("--resize needs --permits N")
 	case !wanted:
 		return nil
-	case f.permits < 1 || f.permits > math.MaxInt32:
-		return cli.Usagef("--permits is %d; allowed is 1 to %d", f.permits, math.MaxInt32)
+	case f.Options.Permits < 1 || f.Options.Permits > math.MaxInt32:
+		return cli.Usagef("--permits is %d; allowed is 1 to %d", f.Options.Permits, math.MaxInt32)
 	case f.Changed("kind"):
 		return cli.Usagef("--permits takes a permit of a semaphore, and --kind a lock; use one of them")
 	}
-	f.kindName = ticket.Permits
+	f.Options.Kind = ticket.Permits
 	return nil
 }
 
 // completeConfig adds the flags for lost data to cfg, and checks the result.
 func (f *takeFlags) completeConfig(cfg *config.Config) error {
-	if err := f.dataLoss.apply(cfg, f.kindName); err != nil {
+	if err := f.dataLoss.apply(cfg, f.Options.Kind); err != nil {
 		return err
 	}
 	return f.Validate(*cfg)
@@ -124,6 +125,10 @@ func (f *dataLossFlags) apply(cfg *config.Config, kind string) error {
 	return nil
 }
 
-// leaseFits says whether a lease is long enough to stop a command. 0 means that the flag is not
-// set.
-func leaseFits(d time.Duration) bool { return d == 0 || d >= shortestLease && d <= config.MaxLease }
+// checkLease returns a usage error if the flag's value is too short or too long for a lease.
+func checkLease(flag string, lease time.Duration) error {
+	if lease < shortestLease || lease > config.MaxLease {
+		return cli.Usagef("%s is %v; allowed is %v to %v", flag, lease, shortestLease, config.MaxLease)
+	}
+	return nil
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -29,14 +28,14 @@ var askBound = time.Second
 
 // watched says whether somebody wants to know why nothing happens. In a crontab, each line would be
 // a mail.
-func (r *taker) watched() bool {
-	_, interactive := cli.Terminal(r.std.Err)
-	return interactive || r.verbose
+func (a *Acquirer) watched() bool {
+	_, interactive := cli.Terminal(a.std.Err)
+	return interactive || a.opts.Verbose
 }
 
 // announce says for whom run waits, if that takes a while. stop returns whether it has said it.
-func (r *taker) announce(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) (stop func() bool) {
-	if !r.watched() || r.wait == 0 || r.ticket != nil {
+func (a *Acquirer) announce(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) (stop func() bool) {
+	if !a.watched() || a.opts.Wait == 0 || a.opts.Ticket != nil {
 		return func() bool { return false }
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -48,22 +47,22 @@ func (r *taker) announce(ctx context.Context, cfg config.Config, client *redlatc
 			return
 		case <-time.After(quietWait):
 		}
-		why := r.whyWaiting(ctx, cfg, client, lock)
+		why := a.whyWaiting(ctx, cfg, client, lock)
 		if said = ctx.Err() == nil; said {
-			r.report("waiting; " + why)
+			a.report("waiting; " + why)
 		}
 	})
 	return func() bool { cancel(); announcer.Wait(); return said }
 }
 
 // whyWaiting names the holder, or the rest of --restart-delay.
-func (r *taker) whyWaiting(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) string {
-	who, err := r.holder(ctx, cfg, lock)
+func (a *Acquirer) whyWaiting(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) string {
+	who, err := a.holder(ctx, cfg, lock)
 	if err != nil {
 		return fmt.Sprintf("the server does not say who holds it: %v", cli.Cause(err))
 	}
 	// The server has answered, so the name is valid and the client is connected.
-	key, _ := cfg.MapName(r.name)
+	key, _ := cfg.MapName(a.opts.Name)
 	if young := ref.SessionOf(client).Servers.RestartDelayAt(key); young != nil {
 		return young.Error()
 	}
@@ -71,61 +70,61 @@ func (r *taker) whyWaiting(ctx context.Context, cfg config.Config, client *redla
 }
 
 // explain adds the exit code to an error of Lock, and says who holds the lock.
-func (r *taker) explain(ctx context.Context, cfg config.Config, lock redlatch.Locker, err error) error {
+func (a *Acquirer) explain(ctx context.Context, cfg config.Config, lock redlatch.Locker, err error) error {
 	if errors.Is(err, redlatch.ErrTicketSpent) {
-		return target.SpentTicket(r.ticket)
+		return target.SpentTicket(a.opts.Ticket)
 	}
-	if errors.Is(err, redlatch.ErrWrongType) && r.permits == 0 && reply.Of(err).Kind == reply.WrongType {
+	if errors.Is(err, redlatch.ErrWrongType) && a.opts.Permits == 0 && reply.Of(err).Kind == reply.WrongType {
 		err = fmt.Errorf("%w; if it is a semaphore, add --permits", err)
 	}
 	if !errors.Is(err, redlatch.ErrNotAcquired) {
 		return cli.LibraryError(err)
 	}
-	if r.mute {
-		return &cli.ExitError{Code: r.conflict}
+	if a.silent {
+		return &cli.ExitError{Code: a.opts.ConflictCode}
 	}
 	tried := "at the first attempt"
-	if r.wait > 0 {
-		tried = fmt.Sprintf("within %v", r.wait)
+	if a.opts.Wait > 0 {
+		tried = fmt.Sprintf("within %v", a.opts.Wait)
 	}
-	what, who := r.subject(), "another owner held it"
-	if r.permits > 0 {
+	what, who := a.subject(), "another owner held it"
+	if a.opts.Permits > 0 {
 		what, who = "a permit of the "+what, "none was free"
 	}
-	if said, err := r.holder(ctx, cfg, lock); err == nil {
+	if said, err := a.holder(ctx, cfg, lock); err == nil {
 		who = said
 	}
-	return cli.Exit(r.conflict, fmt.Errorf("%s was not acquired %s: %s", what, tried, who))
+	return cli.Exit(a.opts.ConflictCode, fmt.Errorf("%s was not acquired %s: %s", what, tried, who))
 }
 
 // holder says in a sentence who keeps run from the lock.
-func (r *taker) holder(ctx context.Context, cfg config.Config, lock redlatch.Locker) (string, error) {
+func (a *Acquirer) holder(ctx context.Context, cfg config.Config, lock redlatch.Locker) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, askBound)
 	defer cancel()
 	switch lock := lock.(type) {
 	case *semaphore.Expirable:
 		return heldPermits(ctx, lock)
 	case target.Handle:
-		return r.lockHolder(ctx, cfg, lock)
+		return a.lockHolder(ctx, cfg, lock)
 	default:
 		return "", errors.ErrUnsupported
 	}
 }
 
-func (r *taker) lockHolder(ctx context.Context, cfg config.Config, lock target.Handle) (string, error) {
+func (a *Acquirer) lockHolder(ctx context.Context, cfg config.Config, lock target.Handle) (string, error) {
 	view, err := lock.Inspect(ctx)
 	if err != nil {
 		return "", err
 	}
-	text := r.holderText(ctx, cfg, view)
+	text := a.holderText(ctx, cfg, view)
 	if len(view.Holders) > 0 {
 		text += render.Note("; its ", view.Holders[0].Note)
 	}
 	return text, nil
 }
 
-func (r *taker) holderText(ctx context.Context, cfg config.Config, view redlatch.Inspection) string {
-	see := "; see: " + locks.Command("inspect", r.typedFlags, view.Key)
+func (a *Acquirer) holderText(ctx context.Context, cfg config.Config, view redlatch.Inspection) string {
+	see := "; see: " + locks.Command("inspect", a.opts.ServerFlags, view.Key)
 	switch {
 	case len(view.Holders) == 0 && len(view.Queue) > 0:
 		return fmt.Sprintf("nobody holds it now, and %s is the next in its queue%s", view.Queue[0], see)
@@ -136,7 +135,7 @@ func (r *taker) holderText(ctx context.Context, cfg config.Config, view redlatch
 			locks.Short(locks.Millis(view.TTL)))
 	}
 	who := view.Holders[0].Owner.String()
-	if _, interactive := cli.Terminal(r.std.Err); interactive {
+	if _, interactive := cli.Terminal(a.std.Err); interactive {
 		who += clientOf(ctx, cfg, view.Key, who)
 	}
 	if others := len(view.Holders) - 1; others > 0 && view.Mode == "read" {
@@ -176,47 +175,46 @@ func heldPermits(ctx context.Context, s *semaphore.Expirable) (string, error) {
 }
 
 // Observe reports the first failed renewal, and the first successful one after it.
-func (r *taker) Observe(e redlatch.Event) {
+func (a *Acquirer) Observe(e redlatch.Event) {
 	switch e.Kind {
 	case redlatch.EventRenewalFailed:
-		if !r.failing.Swap(true) {
-			r.report(fmt.Sprintf("the renewal failed and is tried again: %v", e.Err))
+		if !a.failing.Swap(true) {
+			a.report(fmt.Sprintf("the renewal failed and is tried again: %v", e.Err))
 		}
 	case redlatch.EventRenewed:
-		if r.failing.Swap(false) {
-			r.report("the renewal works again")
+		if a.failing.Swap(false) {
+			a.report("the renewal works again")
 		}
 	}
 }
 
-// report writes one line to stderr.
-func (r *taker) report(text string) {
-	text = cli.FieldsToFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
-	if r.notes {
-		_ = cli.PrintJSONLine(r.std.Err, cli.JSONMessage{At: time.Now(), Lock: r.name, Text: text})
+// report writes one line about the lock to stderr.
+func (a *Acquirer) report(text string) {
+	if a.opts.JSON {
+		a.std.SayJSON(a.opts.Name, text)
 		return
 	}
-	fmt.Fprintln(r.std.Err, printable.Line(fmt.Sprintf("redlatch: %s: %s", r.subject(), text)))
+	a.std.Say(a.subject() + ": " + cli.Reword(text))
 }
 
 // verbosef reports only with --verbose.
-func (r *taker) verbosef(format string, args ...any) {
-	if r.verbose {
-		r.report(fmt.Sprintf(format, args...))
+func (a *Acquirer) verbosef(format string, args ...any) {
+	if a.opts.Verbose {
+		a.report(fmt.Sprintf(format, args...))
 	}
 }
 
 // subject names the lock or the semaphore in a message.
-func (r *taker) subject() string {
-	if r.permits > 0 {
-		return fmt.Sprintf("semaphore %q", r.name)
+func (a *Acquirer) subject() string {
+	if a.opts.Permits > 0 {
+		return fmt.Sprintf("semaphore %q", a.opts.Name)
 	}
-	return fmt.Sprintf("lock %q", r.name)
+	return fmt.Sprintf("lock %q", a.opts.Name)
 }
 
 // wanted is the word for what is acquired.
-func (r *taker) wanted() string {
-	if r.permits > 0 {
+func (a *Acquirer) wanted() string {
+	if a.opts.Permits > 0 {
 		return "permit"
 	}
 	return "lock"

@@ -87,9 +87,9 @@ func CodeOf(err error) int {
 // longer one is the output of a build tool.
 const joinedLines = 4
 
-// FieldsToFlags says in flags what the library says in fields of a configuration. The tests compare
+// fieldsToFlags says in flags what the library says in fields of a configuration. The tests compare
 // each line with an error of the library.
-var FieldsToFlags = strings.NewReplacer(
+var fieldsToFlags = strings.NewReplacer(
 	"describe the servers by config.Cluster", "add --cluster, or use clusterServersConfig in the file of --config",
 	"describe the servers by config.Sentinel", "add --sentinel NAME",
 	"describe it by config.Single, or its sentinels by config.Sentinel", "leave out --cluster, or name its sentinels with --sentinel",
@@ -103,13 +103,19 @@ var FieldsToFlags = strings.NewReplacer(
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 )
 
+// Reword adapts a message of the library to the tool: it drops the prefix "redlatch: ", and names
+// flags in place of configuration fields.
+func Reword(text string) string {
+	return fieldsToFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
+}
+
 // Message returns the line for stderr; empty means none.
 func Message(err error) string {
 	var coded *ExitError
 	if errors.As(err, &coded) && coded.err == nil {
 		return ""
 	}
-	text := FieldsToFlags.Replace(strings.TrimSpace(err.Error()))
+	text := fieldsToFlags.Replace(strings.TrimSpace(err.Error()))
 	if strings.Count(text, "\n") < joinedLines {
 		text = strings.ReplaceAll(text, "\n", "; ")
 	}

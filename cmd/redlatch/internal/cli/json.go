@@ -40,6 +40,11 @@ type JSONMessage struct {
 	ExitCode int       `json:"exitCode,omitempty"` // of the last line
 }
 
+// SayJSON writes a [JSONMessage] about a lock to stderr.
+func (s Stdio) SayJSON(lock, text string) {
+	_ = PrintJSONLine(s.Err, JSONMessage{At: time.Now(), Lock: lock, Text: Reword(text)}) // stderr may be closed
+}
+
 // ErrorAsJSON writes the error of a run as JSON. The exit code stays.
 func ErrorAsJSON(std Stdio, name string, err error) error {
 	if err == nil || Message(err) == "" {
