@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locking"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
@@ -21,7 +22,7 @@ import (
 const ticketKinds = "plain, fair, write, fenced"
 
 type acquireFlags struct {
-	takeFlags
+	locking.Flags
 	lease  time.Duration
 	asJSON bool
 }
@@ -58,7 +59,7 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 			return f.run(cmd.Context(), std, args[0])
 		},
 	}
-	f.register(cmd, ticketKinds)
+	f.Register(cmd, ticketKinds)
 	flags := cmd.Flags()
 	flags.DurationVar(&f.lease, "lease", 0, "how long the lock stays if nobody releases it (required)")
 	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "say on stderr when acquire waits for the lock, and acquires it")
@@ -70,13 +71,13 @@ func (f *acquireFlags) complete() error {
 	if !f.Changed("lease") {
 		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
 	}
-	if err := checkLease("--lease", f.lease); err != nil {
+	if err := locking.CheckLease("--lease", f.lease); err != nil {
 		return err
 	}
 	if f.Options.Kind == "read" {
 		return cli.Usagef("a read lock has no tickets; use redlatch run, or one of these kinds: %s", ticketKinds)
 	}
-	return f.takeFlags.complete()
+	return f.Flags.Complete()
 }
 
 func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) error {
@@ -88,7 +89,7 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	if err != nil {
 		return err
 	}
-	if err := f.completeConfig(&cfg); err != nil {
+	if err := f.CompleteConfig(&cfg); err != nil {
 		return err
 	}
 	if name, err = f.LockName(cfg, name, f.Options.Kind); err != nil {
@@ -102,18 +103,18 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	opts.Name = name
 	opts.Signals = signals
 	opts.NextStep = "the ticket was handed out"
-	acquirer := NewAcquirer(std, opts)
+	acquirer := locking.NewAcquirer(std, opts)
 	// Without the lease so far: if this process is killed before it detaches, the lock ends soon.
-	client, hold, err := acquirer.acquire(ctx, cfg)
+	client, hold, err := acquirer.Acquire(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	// A signal does not end this request: only with its answer can the lock be freed at once.
-	bounded, cancel := context.WithTimeout(ctx, releaseBound)
+	bounded, cancel := context.WithTimeout(ctx, locking.ReleaseTimeout)
 	defer cancel()
 	out := issued{Kind: f.Options.Kind, Lease: locks.Millis(f.lease), Token: hold.Token()}
 	if out.Ticket, err = hold.Detach(bounded, f.lease); err != nil {
-		_ = acquirer.release(client, hold) // it can have ended already
+		_ = acquirer.Release(client, hold) // it can have ended already
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	defer client.Close()
@@ -122,18 +123,18 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	out.Name = t.Key
-	if err := acquirer.unlessSignalled(ctx, func() error { return f.print(std, acquirer, out) }); err != nil {
+	if err := acquirer.UnlessSignalled(ctx, func() error { return f.print(std, acquirer, out) }); err != nil {
 		return f.takeBack(acquirer, target.LockerOf(client, out.Kind, name), out, err)
 	}
 	return nil
 }
 
-func (f *acquireFlags) print(std cli.Stdio, acquirer *Acquirer, out issued) (err error) {
+func (f *acquireFlags) print(std cli.Stdio, acquirer *locking.Acquirer, out issued) (err error) {
 	if f.asJSON {
 		err = cli.PrintJSONLine(std.Out, out)
 	} else {
 		if out.Token != 0 {
-			acquirer.report(fmt.Sprintf("the token is %d", out.Token))
+			acquirer.Report(fmt.Sprintf("the token is %d", out.Token))
 		}
 		_, err = fmt.Fprintln(std.Out, out.Ticket)
 	}
@@ -144,13 +145,13 @@ func (f *acquireFlags) print(std cli.Stdio, acquirer *Acquirer, out issued) (err
 }
 
 // takeBack frees the lock of a ticket that nobody has got, and adds to the reason how that went.
-func (f *acquireFlags) takeBack(acquirer *Acquirer, lock redlatch.TicketLocker, out issued, why error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)
+func (f *acquireFlags) takeBack(acquirer *locking.Acquirer, lock redlatch.TicketLocker, out issued, why error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), locking.ReleaseTimeout)
 	defer cancel()
 	err := lock.Release(ctx, out.Ticket)
 	if err == nil || errors.Is(err, redlatch.ErrTicketSpent) {
-		return fmt.Errorf("%w; the %s was released", why, acquirer.wanted())
+		return fmt.Errorf("%w; the %s was released", why, acquirer.Noun())
 	}
-	return fmt.Errorf("%w; the %s can stay for %s, because its release failed: %w; try again: %s", why, acquirer.wanted(),
+	return fmt.Errorf("%w; the %s can stay for %s, because its release failed: %w; try again: %s", why, acquirer.Noun(),
 		locks.Short(out.Lease), cli.Cause(err), locks.Command("release", f.Options.ServerFlags, out.Ticket))
 }

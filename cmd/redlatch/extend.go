@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locking"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/internal/ticket"
@@ -55,7 +56,7 @@ func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error
 	if !f.Changed("lease") {
 		return cli.Usagef("extend needs --lease, such as --lease 10m: the lock stays for that long from now on")
 	}
-	if err := checkLease("--lease", f.lease); err != nil {
+	if err := locking.CheckLease("--lease", f.lease); err != nil {
 		return err
 	}
 	t, client, err := f.Open(ctx, std, text)

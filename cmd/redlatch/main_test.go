@@ -21,13 +21,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locking"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 )
 
 // The test binary is also the tool ("<binary> tool ARG…") and the commands that the tool runs
 // ("<binary> child NAME …").
 func TestMain(m *testing.M) {
-	askBound = patience
+	locking.InspectTimeout = patience
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
 		case "tool":

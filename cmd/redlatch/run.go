@@ -17,6 +17,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locking"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
@@ -31,7 +32,7 @@ const (
 )
 
 type runFlags struct {
-	takeFlags
+	locking.Flags
 	lease, maxHold, grace, holdAtLeast, watchdog time.Duration
 	asJSON                                       bool
 	label, ticketText                            string
@@ -114,7 +115,7 @@ func newRun(std cli.Stdio) *cobra.Command {
 }
 
 func (f *runFlags) register(cmd *cobra.Command) {
-	f.takeFlags.register(cmd, target.KindNames())
+	f.Flags.Register(cmd, target.KindNames())
 	flags := cmd.Flags()
 	flags.StringVar(&f.label, "label", "", "`text` that says who holds the lock, for inspect and top (default: host and process)")
 	flags.StringVar(&f.ticketText, "ticket", "", "take the lock over from this `ticket`, in place of NAME; \"-\" is the first line of the input")
@@ -202,7 +203,7 @@ func (f *runFlags) configure(std cli.Stdio, name string) (config.Config, error) 
 	if err := f.complete(); err != nil {
 		return config.Config{}, err
 	}
-	if err := f.completeConfig(&cfg); err != nil {
+	if err := f.CompleteConfig(&cfg); err != nil {
 		return config.Config{}, err
 	}
 	return cfg, nil
@@ -210,7 +211,7 @@ func (f *runFlags) configure(std cli.Stdio, name string) (config.Config, error) 
 
 // complete checks the flags that are not checked elsewhere, and sets the default grace.
 func (f *runFlags) complete() error {
-	if err := cmp.Or(f.takeFlags.complete(), f.checkHoldAtLeast(), checkOptionalLease("--lease", f.lease), checkOptionalLease("--max-hold", f.maxHold)); err != nil {
+	if err := cmp.Or(f.Flags.Complete(), f.checkHoldAtLeast(), checkOptionalLease("--lease", f.lease), checkOptionalLease("--max-hold", f.maxHold)); err != nil {
 		return err
 	}
 	switch {
@@ -231,7 +232,7 @@ func checkOptionalLease(flag string, lease time.Duration) error {
 	if lease == 0 {
 		return nil
 	}
-	return checkLease(flag, lease)
+	return locking.CheckLease(flag, lease)
 }
 
 func (f *runFlags) checkHoldAtLeast() error {
@@ -287,8 +288,8 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	opts.JSON = f.asJSON
 	opts.QuietConflict = opts.ConflictCode == 0 && !f.asJSON // not a failure, and cron would mail the message
 	opts.NextStep = "the command was started"
-	acquirer := NewAcquirer(std, opts)
-	client, hold, err := acquirer.acquire(ctx, cfg, f.holdOptions()...)
+	acquirer := locking.NewAcquirer(std, opts)
+	client, hold, err := acquirer.Acquire(ctx, cfg, f.holdOptions()...)
 	if err != nil {
 		return err
 	}
@@ -300,17 +301,17 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 		Stdin: std.In, Stdout: std.Out, Stderr: std.Err,
 	}, supervise.Options{
 		Grace: f.grace, Signals: signals, Alone: std.Alone,
-		Report: func(text string) { reports.Go(func() { acquirer.report(text) }) },
+		Report: func(text string) { reports.Go(func() { acquirer.Report(text) }) },
 	})
 	if err != nil {
-		_ = acquirer.giveBack(client, hold) // that the command has not started matters more
+		_ = acquirer.GiveBack(client, hold) // that the command has not started matters more
 		if errors.Is(err, redlatch.ErrLost) {
 			return cli.Exit(cli.ExitLost, err)
 		}
 		return notStarted(argv[0], err)
 	}
 
-	releaseErr := acquirer.release(client, hold)
+	releaseErr := acquirer.Release(client, hold)
 	reports.Wait()
 	return runResult(acquirer, outcome, releaseErr)
 }
@@ -339,15 +340,15 @@ func commandEnv(name string, hold *redlatch.Hold) []string {
 }
 
 // runResult makes the exit code from the command's end and the error of the release.
-func runResult(acquirer *Acquirer, o supervise.Outcome, releaseErr error) error {
+func runResult(acquirer *locking.Acquirer, o supervise.Outcome, releaseErr error) error {
 	switch {
 	case o.Stopped != nil:
-		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", acquirer.subject(), o.Code, cli.Cause(o.Stopped)))
+		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", acquirer.Subject(), o.Code, cli.Cause(o.Stopped)))
 	case errors.Is(releaseErr, redlatch.ErrLost):
 		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command has ended (exit code %d), but the %s had ended before: %w",
-			acquirer.subject(), o.Code, acquirer.wanted(), cli.Cause(releaseErr)))
+			acquirer.Subject(), o.Code, acquirer.Noun(), cli.Cause(releaseErr)))
 	case releaseErr != nil:
-		acquirer.report(fmt.Sprintf("the release failed: %v", releaseErr))
+		acquirer.Report(fmt.Sprintf("the release failed: %v", releaseErr))
 	}
 	if o.Code != 0 {
 		return &cli.ExitError{Code: o.Code}

@@ -1,4 +1,4 @@
-package main
+package locking
 
 import (
 	"context"
@@ -21,8 +21,8 @@ import (
 
 const (
 	noWaitLimit = time.Duration(-1)
-	// releaseBound is how long a release may take.
-	releaseBound = 5 * time.Second
+	// ReleaseTimeout is how long a release may take.
+	ReleaseTimeout = 5 * time.Second
 )
 
 // Options say what an [Acquirer] acquires, how it waits, and what it reports.
@@ -63,8 +63,8 @@ func NewAcquirer(std cli.Stdio, opts Options) *Acquirer {
 	return a
 }
 
-// acquire connects and acquires the lock, until a signal comes.
-func (a *Acquirer) acquire(parent context.Context, cfg config.Config, opts ...redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
+// Acquire connects and acquires the lock, until a signal comes.
+func (a *Acquirer) Acquire(parent context.Context, cfg config.Config, opts ...redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
 	ctx, cancel := context.WithCancelCause(parent)
 	listening := make(chan struct{})
 	go func() {
@@ -80,7 +80,7 @@ func (a *Acquirer) acquire(parent context.Context, cfg config.Config, opts ...re
 		return client, hold, err
 	}
 	if err == nil {
-		_ = a.giveBack(client, hold) // the exit code is that of the signal in any case
+		_ = a.GiveBack(client, hold) // the exit code is that of the signal in any case
 	}
 	return nil, nil, a.endedBy(signalled)
 }
@@ -90,7 +90,7 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 	client, err := a.open(ctx, cfg)
 	if err != nil && (a.waitLeft() > 0 || a.opts.Outage > 0) { // wait for the server, too, unless it refuses
 		if a.watched() {
-			a.report(fmt.Sprintf("waiting for the server: %v", err))
+			a.Report(fmt.Sprintf("waiting for the server: %v", err))
 		}
 		cfg.LazyOpen = true
 		client, err = a.open(ctx, cfg)
@@ -100,7 +100,7 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 	}
 	lock := a.locker(client)
 	opts = append(opts, redlatch.WithNote(a.opts.Note))
-	a.verbosef("waiting for the %s", a.wanted())
+	a.verbosef("waiting for the %s", a.Noun())
 	began := time.Now()
 	stopAnnouncing := a.announce(ctx, cfg, client, lock)
 	hold, err := a.throughOutages(ctx, a.attempt(client, lock, opts))
@@ -115,7 +115,7 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 		if a.opts.Permits == 0 { // Redis has no owner of a permit
 			text += " as " + hold.Owner().String()
 		}
-		a.report(text)
+		a.Report(text)
 	}
 	return client, hold, nil
 }
@@ -143,16 +143,16 @@ func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Clien
 	return redlatch.Open(conn.WithReload(ctx, a.opts.Reload), cfg, redlatch.WithObserver(a))
 }
 
-// giveBack is release for work that has not begun. Another host can do it at once then, whatever
+// GiveBack is release for work that has not begun. Another host can do it at once then, whatever
 // --hold-at-least says.
-func (a *Acquirer) giveBack(client *redlatch.Client, hold *redlatch.Hold) error {
+func (a *Acquirer) GiveBack(client *redlatch.Client, hold *redlatch.Hold) error {
 	ref.DropMinHold(ref.Get(hold))
-	return a.release(client, hold)
+	return a.Release(client, hold)
 }
 
-// release releases the lock and closes the client, within releaseBound.
-func (a *Acquirer) release(client *redlatch.Client, hold *redlatch.Hold) error {
-	ctx, cancel := context.WithTimeout(context.Background(), releaseBound)
+// Release releases the lock and closes the client, within releaseBound.
+func (a *Acquirer) Release(client *redlatch.Client, hold *redlatch.Hold) error {
+	ctx, cancel := context.WithTimeout(context.Background(), ReleaseTimeout)
 	defer cancel()
 	err := hold.Unlock(ctx)
 	// If the Unlock is still in doubt, the client tries to settle it until ctx ends.
@@ -163,8 +163,8 @@ func (a *Acquirer) release(client *redlatch.Client, hold *redlatch.Hold) error {
 	return err
 }
 
-// unlessSignalled prints, but does not wait for a reader that hangs when a signal comes.
-func (a *Acquirer) unlessSignalled(ctx context.Context, write func() error) error {
+// UnlessSignalled prints, but does not wait for a reader that hangs when a signal comes.
+func (a *Acquirer) UnlessSignalled(ctx context.Context, write func() error) error {
 	if sig := a.pendingSignal(); sig != nil {
 		return a.endedBy(sig)
 	}

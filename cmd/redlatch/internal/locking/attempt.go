@@ -1,4 +1,4 @@
-package main
+package locking
 
 import (
 	"context"
@@ -47,7 +47,7 @@ func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.H
 			return hold, err
 		}
 		if a.watched() {
-			a.report(fmt.Sprintf("waiting for up to %v until the server works: %v", a.opts.Outage, cli.Cause(err)))
+			a.Report(fmt.Sprintf("waiting for up to %v until the server works: %v", a.opts.Outage, cli.Cause(err)))
 		}
 		if hold, err = a.waitOutOutage(ctx, try, err); !mustWait(err) {
 			return hold, err
@@ -102,7 +102,7 @@ func (a *Acquirer) attempt(client *redlatch.Client, lock redlatch.Locker, opts [
 func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
 	// Unlike Lock, TrySetPermits has no option to wait for a server that is not there yet.
 	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {
-		return fmt.Errorf("%s: %w", a.subject(), err)
+		return fmt.Errorf("%s: %w", a.Subject(), err)
 	}
 	if isNew, err := s.TrySetPermits(ctx, a.opts.Permits); err != nil || isNew {
 		return err
@@ -115,9 +115,9 @@ func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s 
 		return s.SetPermits(ctx, a.opts.Permits)
 	case total < 1:
 		return cli.Usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
-			a.subject(), total, a.opts.Permits)
+			a.Subject(), total, a.opts.Permits)
 	default:
 		return cli.Usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",
-			a.subject(), total, a.opts.Permits, total)
+			a.Subject(), total, a.opts.Permits, total)
 	}
 }

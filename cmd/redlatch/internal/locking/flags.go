@@ -1,4 +1,4 @@
-package main
+package locking
 
 import (
 	"math"
@@ -19,8 +19,8 @@ import (
 // shortestLease leaves a busy machine enough time to stop the command of "run".
 const shortestLease = 100 * time.Millisecond
 
-// takeFlags are the flags that run and acquire share: which lock to take, and how to wait for it.
-type takeFlags struct {
+// Flags are the flags that run and acquire share: which lock to take, and how to wait for it.
+type Flags struct {
 	connect.Flags
 	target.MapFlags
 	// Options receives the values of the flags. A command adds its own values, and passes the
@@ -31,7 +31,7 @@ type takeFlags struct {
 	noWait   bool
 }
 
-func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
+func (f *Flags) Register(cmd *cobra.Command, kinds string) {
 	f.Flags.Register(cmd, connect.ServerUsage)
 	f.RegisterMap(cmd)
 	f.RegisterNames(cmd)
@@ -50,8 +50,8 @@ func (f *takeFlags) register(cmd *cobra.Command, kinds string) {
 	cli.CompleteFlag(cmd, "kind", strings.Split(kinds, ", ")...)
 }
 
-// complete checks the flags, and sets what follows from them.
-func (f *takeFlags) complete() error {
+// Complete checks the flags, and sets what follows from them.
+func (f *Flags) Complete() error {
 	if _, err := target.KindNamed(f.Options.Kind); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (f *takeFlags) complete() error {
 }
 
 // completePermits checks --permits, and makes it the kind.
-func (f *takeFlags) completePermits() error {
+func (f *Flags) completePermits() error {
 	switch wanted := f.Changed("permits"); {
 	case !wanted && f.Options.Resize:
 		return cli.Usagef("--resize needs --permits N")
@@ -90,8 +90,8 @@ func (f *takeFlags) completePermits() error {
 	return nil
 }
 
-// completeConfig adds the flags for lost data to cfg, and checks the result.
-func (f *takeFlags) completeConfig(cfg *config.Config) error {
+// CompleteConfig adds the flags for lost data to cfg, and checks the result.
+func (f *Flags) CompleteConfig(cfg *config.Config) error {
 	if err := f.dataLoss.apply(cfg, f.Options.Kind); err != nil {
 		return err
 	}
@@ -125,8 +125,8 @@ func (f *dataLossFlags) apply(cfg *config.Config, kind string) error {
 	return nil
 }
 
-// checkLease returns a usage error if the flag's value is too short or too long for a lease.
-func checkLease(flag string, lease time.Duration) error {
+// CheckLease returns a usage error if the flag's value is too short or too long for a lease.
+func CheckLease(flag string, lease time.Duration) error {
 	if lease < shortestLease || lease > config.MaxLease {
 		return cli.Usagef("%s is %v; allowed is %v to %v", flag, lease, shortestLease, config.MaxLease)
 	}

@@ -1,4 +1,4 @@
-package main
+package locking
 
 import (
 	"context"
@@ -23,8 +23,8 @@ import (
 // quietWait is how long run waits for a lock before it says so.
 const quietWait = 500 * time.Millisecond
 
-// askBound is how long run tries to find out who holds a lock. Tests give it longer.
-var askBound = time.Second
+// InspectTimeout is how long run tries to find out who holds a lock. Tests give it longer.
+var InspectTimeout = time.Second
 
 // watched says whether somebody wants to know why nothing happens. In a crontab, each line would be
 // a mail.
@@ -49,7 +49,7 @@ func (a *Acquirer) announce(ctx context.Context, cfg config.Config, client *redl
 		}
 		why := a.whyWaiting(ctx, cfg, client, lock)
 		if said = ctx.Err() == nil; said {
-			a.report("waiting; " + why)
+			a.Report("waiting; " + why)
 		}
 	})
 	return func() bool { cancel(); announcer.Wait(); return said }
@@ -87,7 +87,7 @@ func (a *Acquirer) explain(ctx context.Context, cfg config.Config, lock redlatch
 	if a.opts.Wait > 0 {
 		tried = fmt.Sprintf("within %v", a.opts.Wait)
 	}
-	what, who := a.subject(), "another owner held it"
+	what, who := a.Subject(), "another owner held it"
 	if a.opts.Permits > 0 {
 		what, who = "a permit of the "+what, "none was free"
 	}
@@ -99,7 +99,7 @@ func (a *Acquirer) explain(ctx context.Context, cfg config.Config, lock redlatch
 
 // holder says in a sentence who keeps run from the lock.
 func (a *Acquirer) holder(ctx context.Context, cfg config.Config, lock redlatch.Locker) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, InspectTimeout)
 	defer cancel()
 	switch lock := lock.(type) {
 	case *semaphore.Expirable:
@@ -179,41 +179,41 @@ func (a *Acquirer) Observe(e redlatch.Event) {
 	switch e.Kind {
 	case redlatch.EventRenewalFailed:
 		if !a.failing.Swap(true) {
-			a.report(fmt.Sprintf("the renewal failed and is tried again: %v", e.Err))
+			a.Report(fmt.Sprintf("the renewal failed and is tried again: %v", e.Err))
 		}
 	case redlatch.EventRenewed:
 		if a.failing.Swap(false) {
-			a.report("the renewal works again")
+			a.Report("the renewal works again")
 		}
 	}
 }
 
-// report writes one line about the lock to stderr.
-func (a *Acquirer) report(text string) {
+// Report writes one line about the lock to stderr.
+func (a *Acquirer) Report(text string) {
 	if a.opts.JSON {
 		a.std.SayJSON(a.opts.Name, text)
 		return
 	}
-	a.std.Say(a.subject() + ": " + cli.Reword(text))
+	a.std.Say(a.Subject() + ": " + cli.Reword(text))
 }
 
 // verbosef reports only with --verbose.
 func (a *Acquirer) verbosef(format string, args ...any) {
 	if a.opts.Verbose {
-		a.report(fmt.Sprintf(format, args...))
+		a.Report(fmt.Sprintf(format, args...))
 	}
 }
 
-// subject names the lock or the semaphore in a message.
-func (a *Acquirer) subject() string {
+// Subject names the lock or the semaphore in a message.
+func (a *Acquirer) Subject() string {
 	if a.opts.Permits > 0 {
 		return fmt.Sprintf("semaphore %q", a.opts.Name)
 	}
 	return fmt.Sprintf("lock %q", a.opts.Name)
 }
 
-// wanted is the word for what is acquired.
-func (a *Acquirer) wanted() string {
+// Noun is the word for what is acquired.
+func (a *Acquirer) Noun() string {
 	if a.opts.Permits > 0 {
 		return "permit"
 	}
