@@ -30,7 +30,7 @@ type acquireFlags struct {
 // issued is what acquire prints with --json.
 type issued struct {
 	Ticket string       `json:"ticket"`
-	Name   string       `json:"name"` // in Redis
+	Name   string       `json:"name"` // the lock's key in Redis
 	Kind   string       `json:"kind"`
 	Lease  locks.Millis `json:"leaseMs"`
 	Token  int64        `json:"token,omitempty"`
@@ -104,17 +104,18 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	opts.Signals = signals
 	opts.NextStep = "the ticket was handed out"
 	acquirer := locking.NewAcquirer(std, opts)
-	// Without the lease so far: if this process is killed before it detaches, the lock ends soon.
+	// --lease applies only from Detach on. If this process is killed before that, the lock expires
+	// after the watchdog timeout.
 	client, hold, err := acquirer.Acquire(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	// A signal does not end this request: only with its answer can the lock be freed at once.
+	// Signals do not cancel Detach, because the ticket in its reply is needed to release the lock.
 	bounded, cancel := context.WithTimeout(ctx, locking.ReleaseTimeout)
 	defer cancel()
 	out := issued{Kind: f.Options.Kind, Lease: locks.Millis(f.lease), Token: hold.Token()}
 	if out.Ticket, err = hold.Detach(bounded, f.lease); err != nil {
-		_ = acquirer.Release(client, hold) // it can have ended already
+		_ = acquirer.Release(client, hold) // fails if the hold has already ended
 		return cli.Exit(cli.ExitUnavailable, err)
 	}
 	defer client.Close()
@@ -144,7 +145,8 @@ func (f *acquireFlags) print(std cli.Stdio, acquirer *locking.Acquirer, out issu
 	return nil
 }
 
-// takeBack frees the lock of a ticket that nobody has got, and adds to the reason how that went.
+// takeBack releases the lock after the ticket could not be handed out. It returns the error why,
+// extended by the result of the release.
 func (f *acquireFlags) takeBack(acquirer *locking.Acquirer, lock redlatch.TicketLocker, out issued, why error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), locking.ReleaseTimeout)
 	defer cancel()

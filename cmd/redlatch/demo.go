@@ -18,7 +18,7 @@ import (
 
 const (
 	demoLock       = "order:1001"
-	demoLockShared = "redlatch-demo:order:1001" // on a server that may already use the other name
+	demoLockShared = "redlatch-demo:order:1001" // for the user's server, where demoLock may be a real lock
 	longestLease   = time.Second
 )
 
@@ -123,7 +123,7 @@ func (f *demoFlags) run(ctx context.Context, std cli.Stdio) error {
 	if err := f.complete(std); err != nil {
 		return err
 	}
-	cli.SurviveSIGPIPE() // to remove the demo's keys
+	cli.SurviveSIGPIPE() // the demo must get to delete its keys
 	ctx, finish := cli.Interruptible(ctx)
 	viewer, restore := f.viewer(std.Out)
 	verdict, err := demo.Run(ctx, f.options, viewer)

@@ -148,7 +148,7 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 	return nil
 }
 
-// doubtsOf returns the doubts about the file of a configuration.
+// doubtsOf returns a warning for each setting in --config by which Java may mean another lock.
 func doubtsOf(cfg config.Config) (findings []doctor.Finding) {
 	for _, doubt := range cfg.Doubts() {
 		findings = append(findings, doctor.Finding{
@@ -159,7 +159,7 @@ func doubtsOf(cfg config.Config) (findings []doctor.Finding) {
 	return findings
 }
 
-// compare finds out whether the Java services mean the same lock.
+// compare implements --lock: it checks whether Java services use the same key for the name.
 func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	switch {
 	case f.length <= 0:
@@ -224,7 +224,7 @@ func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 	if found.Advice != "" {
 		lines += indent + "  " + hanging(found.Advice, indent+"  ") + "\n"
 	}
-	if found.Command != "" { // on one line, so that it can be copied
+	if found.Command != "" { // not wrapped, so that the command can be copied
 		lines += indent + "  " + printable.Line(found.Command) + "\n"
 	}
 	_, err := io.WriteString(out, lines)

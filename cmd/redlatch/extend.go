@@ -48,8 +48,8 @@ type extended struct {
 	Name     string       `json:"name"`
 	Kind     string       `json:"kind"`
 	Extended bool         `json:"extended"`
-	Lease    locks.Millis `json:"leaseMs"`         // as asked for
-	TTL      locks.Millis `json:"ttlMs,omitempty"` // what is left now, which can be more
+	Lease    locks.Millis `json:"leaseMs"`         // the value of --lease
+	TTL      locks.Millis `json:"ttlMs,omitempty"` // the remaining lease, which can be longer
 }
 
 func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error {
@@ -82,8 +82,8 @@ func (f *extendFlags) run(ctx context.Context, std cli.Stdio, text string) error
 	return err
 }
 
-// leaseLeft is how long a ticket still holds, or 0 if the server does not say it. That is no error:
-// the lease has been extended.
+// leaseLeft returns the remaining lease of a ticket, or 0 if the request fails. It ignores the
+// error, because the extension has already succeeded.
 func leaseLeft(ctx context.Context, client *redlatch.Client, t *ticket.Ticket) time.Duration {
 	if k, err := target.KindNamed(t.Kind); err == nil {
 		seen, _ := k.Lock(client, t.Key).Inspect(ctx)

@@ -58,7 +58,7 @@ func inspect(ctx context.Context, std cli.Stdio, v *target.OneLock, name string)
 		err = printDetails(std.Out, &d)
 	}
 	if err == nil && !d.Exists() {
-		return &cli.ExitError{Code: cli.ExitFailed} // the output says so
+		return &cli.ExitError{Code: cli.ExitFailed} // the output already says that nobody holds the lock
 	}
 	return err
 }

@@ -97,7 +97,8 @@ func (f *lsFlags) run(ctx context.Context, std cli.Stdio, pattern string) error 
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// nothingFound helps to find out why.
+// nothingFound returns the message for an empty list. If the pattern has no wildcard, the message
+// proposes a wider pattern.
 func nothingFound(servers *locks.Servers, pattern string, keys int) string {
 	text := "found no locks among " + printable.Count(keys, "key")
 	if pattern == locks.Literal(pattern) {

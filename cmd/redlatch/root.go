@@ -67,7 +67,8 @@ $` + cli.EnvPassword + `.
 	return root
 }
 
-// noCommand explains a word that is no command. Mostly it is one of another tool, or a lock.
+// noCommand rejects an unknown command. It suggests a similar command, or inspect in case the word
+// is the name of a lock.
 func noCommand(root *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -86,8 +87,8 @@ func runRoot(root *cobra.Command, _ []string) error {
 	return root.Help()
 }
 
-// isRunWithJSON says whether a command line is one of run with --json. It looks at the arguments
-// because the parsing ends at the first wrong flag.
+// isRunWithJSON reports whether the command line is "run" with --json. It checks the raw arguments,
+// because cobra stops parsing at the first bad flag.
 func isRunWithJSON(cmd *cobra.Command, args []string) bool {
 	if end := slices.Index(args, "--"); end >= 0 {
 		args = args[:end]

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	envLock      = "REDLATCH_LOCK"  // has the lock's name, for the command
-	envToken     = "REDLATCH_TOKEN" //nolint:gosec // has the fencing token, for the command; it is no secret
+	envLock      = "REDLATCH_LOCK"  // passes the lock's name to the command
+	envToken     = "REDLATCH_TOKEN" //nolint:gosec // passes the fencing token, which is not a secret
 	longestGrace = 5 * time.Second
 )
 
@@ -162,7 +162,8 @@ func (f *runFlags) split(std cli.Stdio, args []string, dash int) (name string, c
 	}
 }
 
-// notWithTicket are the flags of run that choose a lock or wait for it. A ticket has its lock.
+// notWithTicket lists the flags that choose a lock or wait for it. They conflict with --ticket,
+// because a ticket already holds its lock.
 var notWithTicket = []string{
 	"kind", "permits", "resize", "map", "codec", "key-type", "wait", "no-wait", "outage", "conflict-exit-code", "hold-at-least",
 }
@@ -175,7 +176,7 @@ func (f *runFlags) useTicket(std cli.Stdio) (key string, err error) {
 	if f.Options.Ticket, err = target.ReadTicket(std.In, f.ticketText); err != nil {
 		return "", err
 	}
-	f.UseUnmappedNames() // the ticket has the result of the name mapper
+	f.UseUnmappedNames() // the ticket's key is already mapped
 	if f.Options.Ticket.Kind == ticket.Permits {
 		f.Options.Permits = int(f.Options.Ticket.Number)
 	} else {
@@ -209,7 +210,7 @@ func (f *runFlags) configure(std cli.Stdio, name string) (config.Config, error) 
 	return cfg, nil
 }
 
-// complete checks the flags that are not checked elsewhere, and sets the default grace.
+// complete checks the values of the flags and their combinations, and sets the default of --grace.
 func (f *runFlags) complete() error {
 	if err := cmp.Or(f.Flags.Complete(), f.checkHoldAtLeast(), checkOptionalLease("--lease", f.lease), checkOptionalLease("--max-hold", f.maxHold)); err != nil {
 		return err
@@ -222,7 +223,8 @@ func (f *runFlags) complete() error {
 	case f.grace == 0:
 		f.grace = min(f.leaseInForce()/6, longestGrace)
 	case f.grace > f.leaseInForce()/3:
-		// The lock is renewed after a third of the lease. There must be time to try again.
+		// The lock is renewed after a third of the lease. A longer grace would leave too little
+		// time to retry a failed renewal.
 		return cli.Usagef("--grace is %v; allowed is up to a third of the lease of %v", f.grace, f.leaseInForce())
 	}
 	return nil
@@ -294,7 +296,9 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 		return err
 	}
 
-	// A reader that hangs must hold up neither the signals for the command nor the release.
+	// supervise.Run forwards signals to the command, and stops the command if the lock is lost or
+	// about to expire. Its reports are written in goroutines, so that a blocked stderr delays
+	// neither signals nor the release.
 	var reports sync.WaitGroup
 	outcome, err := supervise.Run(hold, supervise.Command{
 		Path: path, Args: argv[1:], Env: commandEnv(name, hold),
@@ -304,7 +308,7 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 		Report: func(text string) { reports.Go(func() { acquirer.Report(text) }) },
 	})
 	if err != nil {
-		_ = acquirer.GiveBack(client, hold) // that the command has not started matters more
+		_ = acquirer.GiveBack(client, hold) // the failure to start is the error to report
 		if errors.Is(err, redlatch.ErrLost) {
 			return cli.Exit(cli.ExitLost, err)
 		}
@@ -316,7 +320,7 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	return runResult(acquirer, outcome, releaseErr)
 }
 
-// holdOptions say for how long the lock is held.
+// holdOptions turns --lease, --max-hold and --hold-at-least into options for Lock.
 func (f *runFlags) holdOptions() (opts []redlatch.AcquireOption) {
 	if f.lease > 0 {
 		opts = append(opts, redlatch.WithLease(f.lease))
@@ -339,7 +343,8 @@ func commandEnv(name string, hold *redlatch.Hold) []string {
 	return env
 }
 
-// runResult makes the exit code from the command's end and the error of the release.
+// runResult chooses the exit code: ExitLost if the lock ended before the command, and otherwise the
+// command's own code. Any other failure of the release is only reported.
 func runResult(acquirer *locking.Acquirer, o supervise.Outcome, releaseErr error) error {
 	switch {
 	case o.Stopped != nil:
@@ -356,7 +361,8 @@ func runResult(acquirer *locking.Acquirer, o supervise.Outcome, releaseErr error
 	return nil
 }
 
-// notStarted returns an error with the exit code that shells use.
+// notStarted returns the error for a command that could not start, with exit code 126 or 127 as in
+// shells.
 func notStarted(command string, err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		return cli.Exit(cli.ExitNotFound, fmt.Errorf("the command %q was not found: %w", command, err))

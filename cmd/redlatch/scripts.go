@@ -50,7 +50,7 @@ func printScripts(out io.Writer) error {
 	return render.Table(out, rows)
 }
 
-// firstSentence keeps the table's lines short; --json has it all.
+// firstSentence shortens a script's purpose for the table. --json prints the whole text.
 func firstSentence(text string) string {
 	if end := strings.Index(text, ". "); end >= 0 {
 		return text[:end+1]

@@ -90,8 +90,8 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// lines prints all locks at each look, until limited ends. But only ctx ends the first look:
-// without any output, there would seem to be no locks.
+// lines prints all locks at each refresh, until limited ends. The first refresh runs under ctx, so
+// that a short --for can't make it seem that there are no locks.
 func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()
@@ -103,7 +103,7 @@ func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *lo
 		if err != nil && first {
 			return err
 		}
-		if err != nil { // a server can come back
+		if err != nil { // keep going, because the server may recover
 			fmt.Fprintln(std.Err, cli.Message(err))
 		}
 		top.Orders[order].Sort(rows)

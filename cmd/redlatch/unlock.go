@@ -21,7 +21,7 @@ import (
 type unlockFlags struct {
 	target.OneLock
 	force  bool
-	permit string // its id
+	permit string // the id of the permit to free
 }
 
 func newUnlock(std cli.Stdio) *cobra.Command {
@@ -146,7 +146,7 @@ func noLock(servers *locks.Servers, d *locks.Details) error {
 func confirm(std cli.Stdio, d *locks.Details) error {
 	fmt.Fprintf(std.Err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
 	for _, hint := range d.Hints {
-		said := []locks.Hint{{Text: hint.Text}} // without the command, which can be this one
+		said := []locks.Hint{{Text: hint.Text}} // omit the proposed command, which may be this unlock
 		fmt.Fprintln(std.Err, strings.Join(render.HintLines(said, cli.TerminalWidth(std.Err)), "\n"))
 	}
 	return agrees(std)
@@ -155,7 +155,7 @@ func confirm(std cli.Stdio, d *locks.Details) error {
 // agrees asks the question, and returns an error unless the answer is yes.
 func agrees(std cli.Stdio) error {
 	fmt.Fprint(std.Err, "Free it? The holder is not stopped. [y/N] ")
-	answer, _ := bufio.NewReader(std.In).ReadString('\n') // no answer is no
+	answer, _ := bufio.NewReader(std.In).ReadString('\n') // EOF counts as "no"
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return cli.Exit(cli.ExitFailed, errors.New("nothing was changed"))
 	}
@@ -166,7 +166,7 @@ func agrees(std cli.Stdio) error {
 type unlocked struct {
 	Name    string         `json:"name"`
 	Freed   bool           `json:"freed"`
-	Holders []locks.Holder `json:"holders"` // before
+	Holders []locks.Holder `json:"holders"` // the holders before the unlock
 	Permit  string         `json:"permit,omitempty"`
 	Hints   []locks.Hint   `json:"hints,omitempty"`
 }

@@ -13,9 +13,9 @@ import (
 
 // build says what a binary was built from.
 type build struct {
-	Version  string `json:"version"` // of the module; "(devel)" if it has none
+	Version  string `json:"version"` // the module's version, or "(devel)"
 	Revision string `json:"revision,omitempty"`
-	Time     string `json:"time,omitempty"` // of the revision
+	Time     string `json:"time,omitempty"` // the commit time
 	Modified bool   `json:"modified"`       // the working tree had changes
 	Go       string `json:"go"`
 	Platform string `json:"platform"`

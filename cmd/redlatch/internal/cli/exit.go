@@ -9,7 +9,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// The program's own exit codes. Most are from sysexits.h, so few commands under "run" use the same.
+// The tool's own exit codes. Most come from sysexits.h, so that they rarely collide with the exit
+// code of the command under "run".
 const (
 	ExitFailed      = 1   // demo: the lock did not work; inspect and others: there is no such lock
 	ExitFaulty      = 2   // doctor: locks do not work, or do not protect
@@ -22,6 +23,7 @@ const (
 	ExitSignalled   = 128 // plus the number of the signal
 )
 
+// ExitCodesHelp is the list of exit codes in the help texts.
 const ExitCodesHelp = `Exit codes:
   0      all is well; for "run": the command's own exit code 0
   1      inspect: no holder, no permit of an expirable semaphore, no fair queue
@@ -65,12 +67,13 @@ func Exit(code int, err error) error {
 	return &ExitError{code, err}
 }
 
+// Usagef formats an error with the exit code [ExitUsage].
 func Usagef(format string, args ...any) error {
 	return &ExitError{ExitUsage, fmt.Errorf(format, args...)}
 }
 
-// CodeOf returns the exit code of an error. Those without one come from the parsing of the command
-// line.
+// CodeOf returns the exit code for an error. An error without a code comes from cobra's parser, and
+// so is a usage error.
 func CodeOf(err error) int {
 	var coded *ExitError
 	switch {
@@ -83,12 +86,12 @@ func CodeOf(err error) int {
 	}
 }
 
-// joinedLines is the length up to which a text counts as joined errors and becomes one line. A
-// longer one is the output of a build tool.
+// Message joins an error of up to joinedLines lines into one line. A longer error contains the
+// output of a build tool, and keeps its line breaks.
 const joinedLines = 4
 
-// fieldsToFlags says in flags what the library says in fields of a configuration. The tests compare
-// each line with an error of the library.
+// fieldsToFlags rewrites the library's advice about configuration fields as advice about flags. The
+// tests check each pair against a real error of the library.
 var fieldsToFlags = strings.NewReplacer(
 	"describe the servers by config.Cluster", "add --cluster, or use clusterServersConfig in the file of --config",
 	"describe the servers by config.Sentinel", "add --sentinel NAME",
@@ -109,7 +112,7 @@ func Reword(text string) string {
 	return fieldsToFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
 }
 
-// Message returns the line for stderr; empty means none.
+// Message formats an error for stderr. It returns "" if the error is only an exit code.
 func Message(err error) string {
 	var coded *ExitError
 	if errors.As(err, &coded) && coded.err == nil {
@@ -122,7 +125,7 @@ func Message(err error) string {
 	for _, prefix := range []string{"redlatch: ", "javaagent: "} {
 		text = strings.TrimPrefix(text, prefix)
 	}
-	if coded == nil { // an error of cobra
+	if coded == nil { // the error comes from cobra's parser
 		text += "; see redlatch --help"
 	}
 	lines := strings.Split("redlatch: "+text, "\n")
@@ -132,7 +135,8 @@ func Message(err error) string {
 	return strings.Join(lines, "\n")
 }
 
-// LibraryError adds the exit code to an error of the library.
+// LibraryError adds an exit code to an error of the library: ExitUsage for a bad name, and
+// ExitUnavailable otherwise.
 func LibraryError(err error) error {
 	if errors.Is(err, redlatch.ErrBadName) {
 		return Exit(ExitUsage, err)
@@ -140,7 +144,8 @@ func LibraryError(err error) error {
 	return Exit(ExitUnavailable, err)
 }
 
-// Cause removes the operation and the name from an error, for a sentence that already has them.
+// Cause strips the operation and the lock's name from an error, for messages that already state
+// both.
 func Cause(err error) error {
 	var named *redlatch.Error
 	if errors.As(err, &named) {

@@ -8,7 +8,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// PrintJSON writes a value over several lines.
+// PrintJSON writes a value as indented JSON.
 func PrintJSON(out io.Writer, v any) error { return writeJSON(out, v, "  ") }
 
 // PrintJSONLine writes a value as one line of JSON.
@@ -32,12 +32,12 @@ func writeJSON(out io.Writer, v any, indent string) error {
 	return Exit(ExitUnavailable, err)
 }
 
-// JSONMessage is a line on stderr with --json.
+// JSONMessage is one line that "run --json" writes to stderr.
 type JSONMessage struct {
 	At       time.Time `json:"at"`
 	Lock     string    `json:"lock,omitempty"` // absent if the arguments are wrong
 	Text     string    `json:"text"`
-	ExitCode int       `json:"exitCode,omitempty"` // of the last line
+	ExitCode int       `json:"exitCode,omitempty"` // only in the final message
 }
 
 // SayJSON writes a [JSONMessage] about a lock to stderr.
@@ -45,7 +45,8 @@ func (s Stdio) SayJSON(lock, text string) {
 	_ = PrintJSONLine(s.Err, JSONMessage{At: time.Now(), Lock: lock, Text: Reword(text)}) // stderr may be closed
 }
 
-// ErrorAsJSON writes the error of a run as JSON. The exit code stays.
+// ErrorAsJSON writes err to stderr as a [JSONMessage]. It returns an error with only the exit code,
+// so that the message is not printed twice.
 func ErrorAsJSON(std Stdio, name string, err error) error {
 	if err == nil || Message(err) == "" {
 		return err

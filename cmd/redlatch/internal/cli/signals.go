@@ -21,13 +21,12 @@ func (e *SignalError) ExitCode() int {
 	return ExitSignalled
 }
 
-// SurviveSIGPIPE keeps this program at work when nobody reads its output any more. Otherwise its
-// next line there ends it (SIGPIPE), and nobody cleans up. The commands that it starts get the
-// signal as usual. After signal.Ignore they would not.
+// SurviveSIGPIPE keeps a write to a closed pipe from killing the process before it has cleaned up.
+// It does not use signal.Ignore, because child processes would inherit that setting.
 func SurviveSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
-// CancelAfter cancels a context after some time; 0 is no limit. With a deadline, a request could report
-// its end before the context does, and look like a failure.
+// CancelAfter returns a context that is cancelled after d, or never if d is 0. It sets no deadline:
+// a request could time out just before ctx.Err is set, which would look like a server failure.
 func CancelAfter(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	if d == 0 {
@@ -37,9 +36,9 @@ func CancelAfter(ctx context.Context, d time.Duration) (context.Context, context
 	return ctx, func() { timer.Stop(); cancel() }
 }
 
-// Interruptible returns a context that the first SIGINT or SIGTERM cancels. A second one ends the
-// program at once. finish stops listening and returns the signal that came, or nil. It can be
-// called again.
+// Interruptible returns a context that the first SIGINT or SIGTERM cancels. A second signal kills
+// the process. finish stops listening, and returns the received signal or nil. finish may be called
+// more than once.
 func Interruptible(parent context.Context) (ctx context.Context, finish func() *SignalError) {
 	ctx, cancel := context.WithCancelCause(parent)
 	signals := make(chan os.Signal, 1)

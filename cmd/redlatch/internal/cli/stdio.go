@@ -1,3 +1,5 @@
+// Package cli has what every command needs: standard streams, errors with exit codes, JSON output,
+// checks of arguments, and signals.
 package cli
 
 import (
@@ -10,14 +12,15 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// Stdio is where a command reads and writes. The command of "run" inherits those that are files.
+// Stdio holds the standard streams of a command. The child process of "run" inherits the streams
+// that are files.
 type Stdio struct {
 	In       io.Reader
 	Out, Err io.Writer
-	Alone    bool // the process does nothing but this command line, unlike that of a test
+	Alone    bool // the command has the process to itself; false when a test calls it directly
 }
 
-// ProcessStdio is that of this process.
+// ProcessStdio returns the standard streams of this process.
 func ProcessStdio() Stdio { return Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Alone: true} }
 
 // Say writes one line to stderr.
@@ -29,7 +32,7 @@ func Terminal(w io.Writer) (*os.File, bool) {
 	return f, ok && term.IsTerminal(int(f.Fd()))
 }
 
-// TerminalWidth is that of a terminal, and 0 if there is none.
+// TerminalWidth returns the number of columns of w, or 0 if w is not a terminal.
 func TerminalWidth(w io.Writer) int {
 	f, interactive := Terminal(w)
 	if !interactive {
@@ -39,7 +42,7 @@ func TerminalWidth(w io.Writer) int {
 	return width
 }
 
-// CanAnswer says whether somebody can answer questions.
+// CanAnswer reports whether r is a terminal, at which a user can answer prompts.
 func CanAnswer(r io.Reader) bool {
 	f, ok := r.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

@@ -1,3 +1,6 @@
+// Package connect turns flags, environment variables and a Java service's file into the
+// configuration of a client. A command registers [Flags], and after parsing calls [Flags.Locate]
+// and then [Flags.Config]. [View.Open] makes both calls, and connects.
 package connect
 
 import (
@@ -17,30 +20,32 @@ const (
 	defaultRedis = "redis://127.0.0.1:6379"
 	// defaultSentinel is the default with --sentinel.
 	defaultSentinel = "redis://127.0.0.1:26379"
-	ServerUsage     = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
+	// ServerUsage is the usual help text of --redis.
+	ServerUsage = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
 )
 
-// Flags has the flags for the servers and the log-in. No flag takes a password, because
-// everybody on the machine can read a command line.
+// Flags say how to reach the servers and how to log in. No flag takes a password, because everybody
+// on the machine can read a command line.
 type Flags struct {
 	redis                            []string // each element has one or more addresses, separated by commas
 	cluster, primary                 bool
 	sentinel                         string // the name of the master
 	database                         int
 	username, passwordFile, ca, file string
-	cert, key                        string   // of the client
-	serverName                       string   // in the servers' certificate
+	cert, key                        string   // files with the client's certificate and private key
+	serverName                       string   // the name expected in the server's certificate
 	insecure                         bool     // any certificate is accepted
-	profiles                         []string // of Spring
+	profiles                         []string // the active Spring profiles
 	java                             javaFlags
 	names                            nameFlags
 	flags                            *pflag.FlagSet
-	guessed                          bool // nobody has named a server
+	guessed                          bool // no flag or variable names a server, so redis is the default
 }
 
 // topologyFlags can't be combined with --config, which replaces them.
 var topologyFlags = []string{"redis", "cluster", "sentinel", "database"}
 
+// Register adds the flags to cmd. redisUsage begins the help text of --redis.
 func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags := cmd.Flags()
 	c.flags = flags
@@ -103,13 +108,15 @@ func (c *Flags) applyDefaults(getenv func(string) string) {
 	}
 }
 
-// Config makes the configuration from the flags and the environment. warn gets a line for each
-// setting of a redisson.yaml that has no effect. Names are those in Redis: see mappedConfig.
+// Config builds the configuration from the flags and the environment, and calls warn for each
+// warning. It turns the name mapper off, so lock names are Redis keys. [Flags.MappedConfig] keeps
+// the mapper.
 func (c *Flags) Config(warn func(string)) (config.Config, error) {
 	return c.configWith(config.Unmapped, warn)
 }
 
-// configWith puts a mapper in the place of the file's, unless it is nil.
+// configWith builds the configuration. If mapper is not nil, it replaces the name mapper of
+// --config.
 func (c *Flags) configWith(mapper func(string) string, warn func(string)) (config.Config, error) {
 	read := c.fromFlags
 	if c.file != "" {
@@ -161,8 +168,8 @@ func (c *Flags) fromFlags() (config.Config, error) {
 	return cfg, err
 }
 
-// addresses splits the values of --redis at the commas. It refuses a comma in a password, because a
-// later error could show a part of it. An address that comes twice is one server.
+// addresses splits the values of --redis at commas, and drops duplicates. It rejects a comma in a
+// password, because a later error message could reveal a part of that password.
 func (c *Flags) addresses() ([]string, error) {
 	var list []string
 	for _, value := range c.redis {
@@ -194,7 +201,7 @@ func (c *Flags) password() (string, error) {
 	return password, nil
 }
 
-// flagOf has the flags for the fields of config.Config.
+// flagOf maps a field of config.Config to the flag that sets the field.
 var flagOf = map[string]string{ //nolint:gosec // names of flags, and no secrets
 	"Servers": "--redis", "Username": "--username", "Password": "--password-file or " + cli.EnvPassword, "TLS": "--tls-ca", "OwnerLabel": "--label",
 	"LockWatchdogTimeout": "--watchdog-timeout", "Database": "the database of --redis or --database",

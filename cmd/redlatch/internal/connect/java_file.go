@@ -16,12 +16,12 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// javaFlags say about the Java service what the file of --config does not.
+// javaFlags supply facts about the Java service that the file of --config lacks.
 type javaFlags struct {
 	strict                bool
 	boot, prefix, fetched string
 
-	ownDoubts bool // the command shows the doubts about the file itself
+	ownDoubts bool // set by OmitDoubts
 }
 
 func (j *javaFlags) register(flags *pflag.FlagSet) {
@@ -31,7 +31,8 @@ func (j *javaFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&j.fetched, "fetched", "", "`file` with the text that the service of --config gets from its config server")
 }
 
-// given returns a flag that needs --config, if there is one. --strict holds without a file, too.
+// given returns the name of a flag that is set and needs --config, or "". --strict is allowed
+// without --config.
 func (j *javaFlags) given() string {
 	switch {
 	case j.boot != "":
@@ -78,7 +79,8 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	options.Profiles, options.Advice = c.profiles, advice
 	cfg, warned, err := config.LoadFile(c.file, options)
 	for _, w := range warned {
-		// An unknown mapper is an error where it matters, and of no interest elsewhere.
+		// Skip the warning about an unknown name mapper: commands that need the mapper fail later,
+		// and the other commands do not use it.
 		if !strings.HasSuffix(w.Text, advice["NameMapper"]) && (!c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)) {
 			warn(fmt.Sprintf("%s: %s", c.file, w))
 		}
@@ -88,7 +90,7 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	}
 	cfg.Username = cmp.Or(c.username, cfg.Username)
 	needed := c.passwordFile != "" || lacksPassword(cfg, warned)
-	if needed || cfg.Username == "default" && cfg.Password == "" { // that user may have none
+	if needed || cfg.Username == "default" && cfg.Password == "" { // the default user may have no password
 		if cfg.Password, err = c.password(); err == nil && cfg.Password == "" && needed {
 			err = cli.Usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, cli.EnvPassword)
 		}
@@ -96,9 +98,9 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	return cfg, err
 }
 
-// lacksPassword says whether a redisson.yaml has a password that can't be used here: it can be
-// encrypted, or come from a Java class. A user without any password is none of these: as in
-// Redisson, the servers see the default user.
+// lacksPassword reports whether the file's password is unusable in Go, because it is encrypted or
+// comes from a Java class. It returns false if the file names a user and no password at all:
+// Redisson then connects as the default user.
 func lacksPassword(cfg config.Config, warned []config.Warning) bool {
 	var fault *config.FieldError
 	if _, err := cfg.WithDefaults(); errors.As(err, &fault) && fault.Field == "Username" {
@@ -109,7 +111,8 @@ func lacksPassword(cfg config.Config, warned []config.Warning) bool {
 	})
 }
 
-// adviceInFlags replaces what package config says about Go code.
+// adviceInFlags replaces the advice in the messages of package config, which is about Go code, with
+// advice about flags.
 var adviceInFlags = map[string]string{
 	"Profiles":         "give --profile",
 	"SpringBoot":       "give the release by --spring-boot",
@@ -134,7 +137,7 @@ func (c *Flags) advice() map[string]string {
 	return advice
 }
 
-// commaList is a flag that prints as it is typed, so that proposed commands can repeat it.
+// commaList is a flag value that prints as "a,b", so that a proposed command can repeat the flag.
 type commaList []string
 
 func (l *commaList) String() string { return strings.Join(*l, ",") }

@@ -13,7 +13,8 @@ type nameFlags struct {
 	unmapped bool
 }
 
-// RegisterNames is for commands that take a name as the Java code writes it. They use mappedConfig.
+// RegisterNames adds --name-prefix and --unmapped-names, for commands that take a lock's name as
+// the Java code has it. [Flags.MappedConfig] applies these flags.
 func (c *Flags) RegisterNames(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&c.names.prefix, "name-prefix", "", "put this `prefix` before the name, unless it starts with it (default: the name mapper of --config)")
@@ -24,8 +25,8 @@ func (c *Flags) RegisterNames(cmd *cobra.Command) {
 // UseUnmappedNames acts like --unmapped-names, and overrides --name-prefix.
 func (c *Flags) UseUnmappedNames() { c.names = nameFlags{unmapped: true} }
 
-// MappedConfig is config with the name mapper of the flags, or else of the file. It fails if only
-// Java can run that one.
+// MappedConfig is like [Flags.Config], but uses the name mapper from the flags or else from
+// --config. It fails if the file's mapper is a Java class that Go can't reproduce.
 func (c *Flags) MappedConfig(warn func(string)) (config.Config, error) {
 	switch {
 	case c.names.unmapped && c.ofMap():
@@ -46,15 +47,16 @@ func (c *Flags) MappedConfig(warn func(string)) (config.Config, error) {
 	return c.configWith(nil, warn)
 }
 
-// mapperOfMap is the advice with --map. Java maps the map's name and then the lock's, so no name of
-// a map gives the right lock without the mapper.
+// mapperOfMap is the advice for an unknown name mapper with --map. Java applies the mapper to the
+// map's name and again to the lock's name, so --unmapped-names can't produce the right key.
 const mapperOfMap = "--map needs the real mapper, because Java applies it twice: give --name-prefix with the prefix that Java adds; " +
 	"if Java really has no mapper, use --redis, or a copy of the file without that key"
 
 func (c *Flags) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }
 
-// MappedName returns the key that the name mapper of --config makes of NAME, if that is another
-// one. These commands take the name in Redis, but people know the one in their code.
+// MappedName returns the key to which the name mapper of --config maps name, or "" if the name
+// stays the same. Commands that expect a Redis key use the result as a hint, because users often
+// type the name from their code.
 func (c *Flags) MappedName(name string) string {
 	if c.file == "" || c.ofMap() {
 		return ""

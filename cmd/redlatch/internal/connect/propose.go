@@ -21,9 +21,10 @@ const (
 	hiddenInQuery = "password=xxxxx"
 )
 
-// Typed are the flags for the servers that were given, for commands that the tool proposes. They
-// show no passwords, because people paste the output into tickets: such a command asks for it.
-// It must be called before locate.
+// Typed returns the server flags of the command line, quoted for a shell, so that proposed commands
+// can repeat them. It masks passwords and adds --askpass, because people paste the output into bug
+// reports. After [Flags.Locate], use the result of Locate: Typed would then include the default
+// address.
 func (c *Flags) Typed() string {
 	var words []string
 	asks := false
@@ -47,7 +48,7 @@ func (c *Flags) Typed() string {
 	return strings.Join(words, " ")
 }
 
-// flagWords is a flag with its value, for a shell.
+// flagWords returns a flag and its value as quoted shell words.
 func flagWords(f *pflag.Flag) (words []string) {
 	values := []string{f.Value.String()}
 	if list, is := f.Value.(pflag.SliceValue); is {
@@ -66,7 +67,7 @@ func flagWords(f *pflag.Flag) (words []string) {
 	return words
 }
 
-// askPassword puts a password in the place of the hidden one in the addresses.
+// askPassword reads a password from stdin, and substitutes it for "xxxxx" in the addresses.
 func (c *Flags) askPassword(std cli.Stdio) error {
 	if all := strings.Join(c.redis, ","); !strings.Contains(all, hidden) && !strings.Contains(all, hiddenInQuery) {
 		return cli.Usagef("--askpass asks for the password that an address of --redis has as xxxxx, but none has that; " +
@@ -75,11 +76,11 @@ func (c *Flags) askPassword(std cli.Stdio) error {
 	var password string
 	if f, is := std.In.(*os.File); is && cli.CanAnswer(f) {
 		fmt.Fprint(std.Err, "Password of --redis: ")
-		typed, _ := term.ReadPassword(int(f.Fd())) // no answer is an empty one
+		typed, _ := term.ReadPassword(int(f.Fd())) // an error leaves the password empty
 		fmt.Fprintln(std.Err)
 		password = string(typed)
 	} else if std.In != nil {
-		password, _ = bufio.NewReader(std.In).ReadString('\n') // the last line needs no end
+		password, _ = bufio.NewReader(std.In).ReadString('\n') // EOF without a newline is fine
 	}
 	if password = strings.TrimRight(password, "\r\n"); password == "" {
 		return cli.Usagef("--askpass has got no password; type it in a terminal, or give it as the first line of the input")
@@ -109,9 +110,9 @@ func withoutPassword(address string) string {
 	switch {
 	case !isURL:
 		return ":xxxxx" + address[at:]
-	case !both && strings.Contains(address[at:], hiddenInQuery): // so the word is the user
+	case !both && strings.Contains(address[at:], hiddenInQuery): // the query has the password, so logIn is a user name
 		return address
-	case !both: // a single word can be a password
+	case !both: // a single word before "@" may be a password
 		user = ""
 	}
 	return scheme + "://" + user + ":xxxxx" + address[at:]

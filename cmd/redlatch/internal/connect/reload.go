@@ -7,8 +7,8 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// Reload is a conn.Reload that reads the files of the flags again. A file can be missing or half
-// written while it is replaced. What it had at the start is tried then.
+// Reload implements conn.Reload: it reads the password and TLS files again. If a file is missing or
+// half written, as during a rotation, Reload keeps the value in cfg.
 func (c *Flags) Reload(cfg config.Config) config.Config {
 	if rereadable(c.passwordFile) {
 		if password, err := c.password(); err == nil {
@@ -37,13 +37,14 @@ func (c *Flags) reloadTLS(first *tls.Config) *tls.Config {
 			if request.SupportsCertificate(&first.Certificates[0]) == nil {
 				return &first.Certificates[0], nil
 			}
-			return new(tls.Certificate), nil // none, as crypto/tls does by itself
+			return new(tls.Certificate), nil // send no certificate, as crypto/tls would
 		}
 	}
 	return next
 }
 
-// rereadable is false for a pipe: a second read would block, or take the input of the command.
+// rereadable reports whether path is a regular file. Reading a pipe again would block, or consume
+// the input of the child process.
 func rereadable(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()

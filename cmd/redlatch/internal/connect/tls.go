@@ -11,7 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
-// encrypt adds the certificates of the flags.
+// encrypt applies the --tls-* flags to cfg.
 func (c *Flags) encrypt(cfg *config.Config) error {
 	if c.ca == "" && c.cert == "" && c.serverName == "" && !c.insecure {
 		return nil

@@ -14,13 +14,15 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// View has the flags that all commands share which look at locks.
+// View has the flags of the commands that examine locks without acquiring them, such as ls and
+// unlock: the server flags, --json and --askpass.
 type View struct {
 	Flags
 	AsJSON, askpass bool
-	OpenedConfig    config.Config // set by open
+	OpenedConfig    config.Config // the configuration that Open has used
 }
 
+// Register adds the flags to cmd. jsonUsage is the help text of --json.
 func (v *View) Register(cmd *cobra.Command, jsonUsage string) {
 	v.Flags.Register(cmd, ServerUsage)
 	cmd.Flags().BoolVar(&v.AsJSON, "json", false, jsonUsage)
@@ -32,7 +34,7 @@ func (v *View) Open(ctx context.Context, std cli.Stdio) (*locks.Servers, error) 
 	return v.OpenWith(ctx, std, v.Config)
 }
 
-// OpenWith is open with another way to the configuration.
+// OpenWith is like [View.Open], but gets the configuration from read.
 func (v *View) OpenWith(ctx context.Context, std cli.Stdio, read func(warn func(string)) (config.Config, error)) (servers *locks.Servers, err error) {
 	typed := v.Locate()
 	if v.askpass {
@@ -64,7 +66,7 @@ func (v *View) CompleteName(cmd *cobra.Command, args []string, begun string) ([]
 	}
 	defer servers.Close()
 	var names []string
-	found, _ := servers.Find(ctx, locks.Search{Pattern: locks.Literal(begun) + "*", Limit: few}) // what there is
+	found, _ := servers.Find(ctx, locks.Search{Pattern: locks.Literal(begun) + "*", Limit: few}) // a partial result will do
 	for _, l := range found.Locks {
 		if printable.Text(l.Name) == l.Name {
 			names = append(names, l.Name)

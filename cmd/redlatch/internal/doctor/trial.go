@@ -19,11 +19,11 @@ import (
 const (
 	trialLease = 10 * time.Second // if the tool is killed, its locks end soon
 	trialWait  = 3 * time.Second
-	// trialPause lets the waiter begin to listen. If it does not, it gets the lock all the same.
+	// trialPause gives the waiter time to subscribe. A slower waiter still gets the lock.
 	trialPause = 100 * time.Millisecond
 )
 
-// TryKinds tries a lock of each kind, and deletes what is left of it.
+// TryKinds tests a lock of each exclusive kind on the servers, and then deletes the leftover keys.
 func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []Finding {
 	findings, tried := tryLocks(ctx, cfg, name+":"+uuid.NewString())
 	for _, lock := range tried {
@@ -35,7 +35,8 @@ func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, na
 	return findings
 }
 
-// tryLocks passes a lock of each kind from one client to another. It returns their names, too.
+// tryLocks passes a lock of each kind from one client to another. It returns the findings, and the
+// names of the locks.
 func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []Finding, tried []string) {
 	cfg.FallbackPoll = time.Hour // so that only a message wakes the waiter
 	var clients [2]*redlatch.Client
@@ -67,8 +68,8 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []F
 	return findings, tried
 }
 
-// tryLock lets one client hold a lock while another one waits for it. The error is in the finding,
-// too.
+// tryLock holds a lock with first, and checks that the release wakes second. A failure is returned
+// both as a finding and as an error.
 func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (Finding, error) {
 	failed := func(err error) (Finding, error) {
 		advice, _ := whatToDo(err)
@@ -110,8 +111,8 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (F
 		kind, took.Round(10*time.Microsecond), woke.Round(10*time.Microsecond))}, nil
 }
 
-// whatToDo is the advice about the error of a lock, if the error does not say it itself. ofServer
-// says whether the server refuses all locks.
+// whatToDo returns advice for a failed trial, or "" if the error speaks for itself. ofServer
+// reports whether the server would refuse every other lock too.
 func whatToDo(err error) (advice string, ofServer bool) {
 	switch reply.Of(err).Kind {
 	case reply.Forbidden, reply.UnknownCommand:

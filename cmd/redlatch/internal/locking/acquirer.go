@@ -1,3 +1,6 @@
+// Package locking acquires a lock or a permit for "redlatch run" and "redlatch acquire". [Flags]
+// fill in [Options]. With these, an [Acquirer] connects, waits through contention and outages, and
+// tells the user why it waits.
 package locking
 
 import (
@@ -27,7 +30,7 @@ const (
 
 // Options say what an [Acquirer] acquires, how it waits, and what it reports.
 type Options struct {
-	Name    string         // before the name mapper
+	Name    string         // the lock's name, before the name mapper is applied
 	Kind    string         // a name in [target.Kinds], or [ticket.Permits]
 	Permits int            // the semaphore's total; 0 for a lock
 	Resize  bool           // change the semaphore's total if it differs from Permits
@@ -63,7 +66,9 @@ func NewAcquirer(std cli.Stdio, opts Options) *Acquirer {
 	return a
 }
 
-// Acquire connects and acquires the lock, until a signal comes.
+// Acquire connects, and waits for the lock or permit. A terminating signal cancels the wait. On
+// success, the caller must end the hold and close the client, as [Acquirer.Release] does. On
+// failure, the client is closed, and the error has an exit code.
 func (a *Acquirer) Acquire(parent context.Context, cfg config.Config, opts ...redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
 	ctx, cancel := context.WithCancelCause(parent)
 	listening := make(chan struct{})
@@ -74,13 +79,13 @@ func (a *Acquirer) Acquire(parent context.Context, cfg config.Config, opts ...re
 	client, hold, err := a.lock(ctx, cfg, opts)
 	cancel(nil)
 	<-listening
-	// The signal can come together with the lock. Then the lock must not stay.
+	// A signal can arrive just as the lock is granted. The lock is then released.
 	var signalled *cli.SignalError
 	if !errors.As(context.Cause(ctx), &signalled) {
 		return client, hold, err
 	}
 	if err == nil {
-		_ = a.GiveBack(client, hold) // the exit code is that of the signal in any case
+		_ = a.GiveBack(client, hold) // the signal decides the exit code, even if the release fails
 	}
 	return nil, nil, a.endedBy(signalled)
 }
@@ -88,7 +93,7 @@ func (a *Acquirer) Acquire(parent context.Context, cfg config.Config, opts ...re
 func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
 	a.began = time.Now()
 	client, err := a.open(ctx, cfg)
-	if err != nil && (a.waitLeft() > 0 || a.opts.Outage > 0) { // wait for the server, too, unless it refuses
+	if err != nil && (a.waitLeft() > 0 || a.opts.Outage > 0) { // these flags also allow waiting for the server
 		if a.watched() {
 			a.Report(fmt.Sprintf("waiting for the server: %v", err))
 		}
@@ -112,7 +117,7 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 	}
 	if announced || a.opts.Verbose {
 		text := fmt.Sprintf("acquired after %v", time.Since(began).Round(time.Millisecond))
-		if a.opts.Permits == 0 { // Redis has no owner of a permit
+		if a.opts.Permits == 0 { // Redis stores no owner for a permit
 			text += " as " + hold.Owner().String()
 		}
 		a.Report(text)
@@ -125,15 +130,15 @@ func (a *Acquirer) locker(client *redlatch.Client) redlatch.Locker {
 	switch {
 	case a.opts.Ticket != nil:
 		return target.LockerOf(client, a.opts.Ticket.Kind, a.opts.Name).Ticket(a.opts.Ticket.String())
-	case a.opts.Permits > 0: // with its total, in case Redis loses that during the wait
+	case a.opts.Permits > 0: // Total restores the semaphore if Redis loses it during the wait
 		return semaphore.NewExpirable(client, a.opts.Name, semaphore.Total(a.opts.Permits))
 	default:
 		return target.LockerOf(client, a.opts.Kind, a.opts.Name)
 	}
 }
 
-// open connects within the time of --wait, or a second if that is shorter: a server that works can
-// need some time for it.
+// open connects. A positive --wait limits the time, but open allows at least a second, which even a
+// healthy server can need.
 func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
 	if a.opts.Wait > 0 {
 		var cancel context.CancelFunc
@@ -143,19 +148,19 @@ func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Clien
 	return redlatch.Open(conn.WithReload(ctx, a.opts.Reload), cfg, redlatch.WithObserver(a))
 }
 
-// GiveBack is release for work that has not begun. Another host can do it at once then, whatever
-// --hold-at-least says.
+// GiveBack is like [Acquirer.Release], but ignores --hold-at-least. Use it when the work has not
+// started, so that another host can do the work at once.
 func (a *Acquirer) GiveBack(client *redlatch.Client, hold *redlatch.Hold) error {
 	ref.DropMinHold(ref.Get(hold))
 	return a.Release(client, hold)
 }
 
-// Release releases the lock and closes the client, within releaseBound.
+// Release releases the lock and closes the client, within [ReleaseTimeout].
 func (a *Acquirer) Release(client *redlatch.Client, hold *redlatch.Hold) error {
 	ctx, cancel := context.WithTimeout(context.Background(), ReleaseTimeout)
 	defer cancel()
 	err := hold.Unlock(ctx)
-	// If the Unlock is still in doubt, the client tries to settle it until ctx ends.
+	// If the reply to Unlock was lost, Shutdown keeps trying to release the lock until ctx ends.
 	_ = client.Shutdown(ctx)
 	if err == nil {
 		a.verbosef("released")
@@ -163,7 +168,8 @@ func (a *Acquirer) Release(client *redlatch.Client, hold *redlatch.Hold) error {
 	return err
 }
 
-// UnlessSignalled prints, but does not wait for a reader that hangs when a signal comes.
+// UnlessSignalled calls write, and returns its error. If a terminating signal arrives,
+// UnlessSignalled fails at once, even while write is blocked on a full pipe.
 func (a *Acquirer) UnlessSignalled(ctx context.Context, write func() error) error {
 	if sig := a.pendingSignal(); sig != nil {
 		return a.endedBy(sig)
@@ -176,7 +182,7 @@ func (a *Acquirer) UnlessSignalled(ctx context.Context, write func() error) erro
 		cancel(nil)
 	}()
 	a.cancelOnSignal(ctx, cancel)
-	sig := a.pendingSignal() // it has probably ended the reader, too
+	sig := a.pendingSignal() // a signal right after the write has probably killed the reader too
 	if sig != nil || errors.As(context.Cause(ctx), &sig) {
 		return a.endedBy(sig)
 	}
@@ -197,7 +203,7 @@ func (a *Acquirer) cancelOnSignal(ctx context.Context, cancel context.CancelCaus
 	}
 }
 
-// pendingSignal returns a signal that has come to end this program, or nil.
+// pendingSignal returns a terminating signal that has already arrived, or nil. It does not block.
 func (a *Acquirer) pendingSignal() *cli.SignalError {
 	for len(a.opts.Signals) > 0 {
 		if sig := <-a.opts.Signals; supervise.Ends(sig) {

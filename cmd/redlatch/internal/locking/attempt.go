@@ -18,7 +18,7 @@ import (
 // outagePause is the time between two attempts during an outage.
 const outagePause = 500 * time.Millisecond
 
-// attempt asks for the lock, and waits for it that long, or with noWaitLimit until ctx ends.
+// attempt requests the lock, and waits for at most wait. With noWaitLimit, it waits until ctx ends.
 type attempt func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error)
 
 // mustWait reports whether the server works, and has only turned an attempt away for now.
@@ -26,12 +26,12 @@ func mustWait(err error) bool {
 	return errors.Is(err, redlatch.ErrNotAcquired) || conn.AsRestartDelay(err) != nil
 }
 
-// isOutage says whether an attempt has failed because of a state of the servers that can pass.
+// isOutage reports whether err is a temporary failure of the servers.
 func isOutage(err error) bool {
 	return fault.WaitingHelps(err) && !mustWait(err)
 }
 
-// waitLeft is the rest of --wait.
+// waitLeft returns how much of --wait remains, or noWaitLimit.
 func (a *Acquirer) waitLeft() time.Duration {
 	if a.opts.Wait == noWaitLimit {
 		return noWaitLimit
@@ -56,8 +56,9 @@ func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.H
 	}
 }
 
-// waitOutOutage makes single attempts until one has an answer. Only that ends an outage: a server that
-// answers a ping can still refuse locks. last is the error that has begun it.
+// waitOutOutage repeats single attempts until the server grants the lock or reports it as busy. A
+// ping would not do, because a server that answers pings can still fail lock requests. last is the
+// error that began the outage.
 func (a *Acquirer) waitOutOutage(parent context.Context, try attempt, last error) (*redlatch.Hold, error) {
 	limit, flag := a.opts.Outage, "--outage"
 	if left := a.waitLeft(); left != noWaitLimit && left < limit {
@@ -72,7 +73,7 @@ func (a *Acquirer) waitOutOutage(parent context.Context, try attempt, last error
 		case <-time.After(outagePause):
 		}
 		switch hold, err := try(ctx, 0); {
-		case err != nil && ctx.Err() != nil: // it says less than the last one
+		case err != nil && ctx.Err() != nil: // keep last, which says more than a cancellation
 		case isOutage(err):
 			last = err
 		default:
@@ -81,7 +82,8 @@ func (a *Acquirer) waitOutOutage(parent context.Context, try attempt, last error
 	}
 }
 
-// attempt is a call of Lock. Before it, a semaphore must have the total of --permits.
+// attempt returns a function that calls Lock. For a semaphore, the function first checks the total
+// against --permits.
 func (a *Acquirer) attempt(client *redlatch.Client, lock redlatch.Locker, opts []redlatch.AcquireOption) attempt {
 	return func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error) {
 		began := time.Now()
@@ -97,8 +99,9 @@ func (a *Acquirer) attempt(client *redlatch.Client, lock redlatch.Locker, opts [
 	}
 }
 
-// agreeOnTotal makes sure that the semaphore has the total of --permits. Others rely on the total
-// that it has, so only --resize changes that. wait is how long the server may be missing.
+// agreeOnTotal gives a new semaphore the total of --permits. An existing semaphore with another
+// total is an error without --resize, because other clients rely on that total. wait limits the
+// wait for an unreachable server.
 func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
 	// Unlike Lock, TrySetPermits has no option to wait for a server that is not there yet.
 	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {

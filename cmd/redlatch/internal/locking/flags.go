@@ -31,6 +31,7 @@ type Flags struct {
 	noWait   bool
 }
 
+// Register adds the flags to cmd. kinds lists the values of --kind, separated by ", ".
 func (f *Flags) Register(cmd *cobra.Command, kinds string) {
 	f.Flags.Register(cmd, connect.ServerUsage)
 	f.RegisterMap(cmd)
@@ -45,12 +46,12 @@ func (f *Flags) Register(cmd *cobra.Command, kinds string) {
 	flags.IntVar(&f.Options.Permits, "permits", 0, "take one permit of a semaphore that has `N` in all, instead of a lock")
 	flags.BoolVar(&f.Options.Resize, "resize", false, "if the semaphore has another total than --permits, change it for all its users")
 	flags.StringVar(&f.Options.Note, "note", "", "a `text` of up to 1 KiB that is stored with the hold, for inspect and for programs")
-	flags.Lookup("wait").DefValue = "0s" // the help does not show a default of zero
+	flags.Lookup("wait").DefValue = "0s" // keeps "(default -1ns)" out of the help
 	cmd.MarkFlagsMutuallyExclusive("wait", "no-wait")
 	cli.CompleteFlag(cmd, "kind", strings.Split(kinds, ", ")...)
 }
 
-// Complete checks the flags, and sets what follows from them.
+// Complete checks the flags, and fills in the options that derive from them.
 func (f *Flags) Complete() error {
 	if _, err := target.KindNamed(f.Options.Kind); err != nil {
 		return err
@@ -74,7 +75,7 @@ func (f *Flags) Complete() error {
 	return f.completePermits()
 }
 
-// completePermits checks --permits, and makes it the kind.
+// completePermits checks --permits and --resize. With --permits, it sets the kind to permits.
 func (f *Flags) completePermits() error {
 	switch wanted := f.Changed("permits"); {
 	case !wanted && f.Options.Resize:
@@ -90,7 +91,8 @@ func (f *Flags) completePermits() error {
 	return nil
 }
 
-// CompleteConfig adds the flags for lost data to cfg, and checks the result.
+// CompleteConfig applies --clock-tokens, --token-idle-after and --restart-delay to cfg, and
+// validates the result.
 func (f *Flags) CompleteConfig(cfg *config.Config) error {
 	if err := f.dataLoss.apply(cfg, f.Options.Kind); err != nil {
 		return err

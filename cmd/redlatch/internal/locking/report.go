@@ -20,20 +20,21 @@ import (
 	"github.com/redlatch/redlatch/semaphore"
 )
 
-// quietWait is how long run waits for a lock before it says so.
+// quietWait is how long a wait must last before it is reported.
 const quietWait = 500 * time.Millisecond
 
-// InspectTimeout is how long run tries to find out who holds a lock. Tests give it longer.
+// InspectTimeout limits the requests that find a lock's holder for a message. Tests raise it.
 var InspectTimeout = time.Second
 
-// watched says whether somebody wants to know why nothing happens. In a crontab, each line would be
-// a mail.
+// watched reports whether progress messages are wanted: on a terminal, or with --verbose. Otherwise
+// the tool stays quiet, because cron mails all output.
 func (a *Acquirer) watched() bool {
 	_, interactive := cli.Terminal(a.std.Err)
 	return interactive || a.opts.Verbose
 }
 
-// announce says for whom run waits, if that takes a while. stop returns whether it has said it.
+// announce reports the lock's holder once the wait has lasted for quietWait. stop cancels the
+// report, and returns whether the report was written.
 func (a *Acquirer) announce(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) (stop func() bool) {
 	if !a.watched() || a.opts.Wait == 0 || a.opts.Ticket != nil {
 		return func() bool { return false }
@@ -55,7 +56,7 @@ func (a *Acquirer) announce(ctx context.Context, cfg config.Config, client *redl
 	return func() bool { cancel(); announcer.Wait(); return said }
 }
 
-// whyWaiting names the holder, or the rest of --restart-delay.
+// whyWaiting describes the cause of the wait: the lock's holder, or the remaining --restart-delay.
 func (a *Acquirer) whyWaiting(ctx context.Context, cfg config.Config, client *redlatch.Client, lock redlatch.Locker) string {
 	who, err := a.holder(ctx, cfg, lock)
 	if err != nil {
@@ -97,7 +98,7 @@ func (a *Acquirer) explain(ctx context.Context, cfg config.Config, lock redlatch
 	return cli.Exit(a.opts.ConflictCode, fmt.Errorf("%s was not acquired %s: %s", what, tried, who))
 }
 
-// holder says in a sentence who keeps run from the lock.
+// holder returns a sentence about who holds the lock or the permits.
 func (a *Acquirer) holder(ctx context.Context, cfg config.Config, lock redlatch.Locker) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, InspectTimeout)
 	defer cancel()
@@ -147,7 +148,8 @@ func (a *Acquirer) holderText(ctx context.Context, cfg config.Config, view redla
 	return fmt.Sprintf("%s holds it, for %s more unless it is renewed", who, locks.Short(locks.Millis(view.TTL)))
 }
 
-// clientOf names the process of an owner, in parentheses. It is empty if that is not known.
+// clientOf returns the label and address of an owner's client in parentheses, or "" if they are
+// unknown.
 func clientOf(ctx context.Context, cfg config.Config, key, owner string) string {
 	servers, err := locks.Open(ctx, cfg, "")
 	if err != nil {
@@ -160,7 +162,8 @@ func clientOf(ctx context.Context, cfg config.Config, key, owner string) string 
 	return ""
 }
 
-// heldPermits says in a sentence why there is no permit. Redis does not know who has them.
+// heldPermits returns a sentence about how many permits are held. Redis does not store their
+// holders.
 func heldPermits(ctx context.Context, s *semaphore.Expirable) (string, error) {
 	total, err := s.TotalPermits(ctx)
 	if err != nil {
@@ -212,7 +215,7 @@ func (a *Acquirer) Subject() string {
 	return fmt.Sprintf("lock %q", a.opts.Name)
 }
 
-// Noun is the word for what is acquired.
+// Noun returns "lock" or "permit", for messages.
 func (a *Acquirer) Noun() string {
 	if a.opts.Permits > 0 {
 		return "permit"

@@ -8,7 +8,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// DetailRows describes a lock.
+// DetailRows returns the table that inspect and top show for one lock.
 func DetailRows(d *locks.Details) [][]string {
 	var t details
 	if d.StringLock != "" {
@@ -46,7 +46,7 @@ func DetailRows(d *locks.Details) [][]string {
 	return t.rows
 }
 
-// details are the rows of a table: what a row is about, and then the facts.
+// details builds a table in which each row has a label and then values.
 type details struct {
 	rows [][]string
 	last string
@@ -55,7 +55,7 @@ type details struct {
 func (t *details) add(what string, facts ...string) {
 	shown := what
 	if what == t.last {
-		shown = "" // as above
+		shown = "" // do not repeat the label of the previous row
 	}
 	t.last = what
 	t.rows = append(t.rows, append([]string{"  " + shown}, facts...))

@@ -11,11 +11,11 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// CommandIndent stands before a command that the tool proposes.
+// CommandIndent is the indentation of a command that the tool proposes.
 const CommandIndent = "    "
 
-// HintLines are the hints for a terminal of that width; 0 is no limit. A command stays on one line,
-// so that it can be copied.
+// HintLines formats hints, and wraps their text at width unless width is 0. Commands are not
+// wrapped, so that they can be copied.
 func HintLines(hints []locks.Hint, width int) (lines []string) {
 	for _, h := range hints {
 		lines = append(lines, strings.Split(Wrap("* "+printable.Line(h.Text), width), "\n")...)
@@ -29,8 +29,8 @@ func HintLines(hints []locks.Hint, width int) (lines []string) {
 // shellWord matches a word of a command that the tool proposes.
 var shellWord = regexp.MustCompile(`(?:\$'(?:\\.|[^'\\])*'|'[^']*'|[^ '])+`)
 
-// WrapCommand breaks a command into lines that a shell reads as one, for a screen that does not wrap
-// lines by itself. It never shows a part of a command, which could name another lock.
+// WrapCommand breaks a shell command into lines that end in a backslash. If a word does not fit, it
+// returns a notice in place of the command, because a truncated command could name another lock.
 func WrapCommand(command string, width int) (lines []string) {
 	const end = ` \`
 	line := CommandIndent
@@ -52,8 +52,8 @@ func WrapCommand(command string, width int) (lines []string) {
 	return lines
 }
 
-// Wrap breaks a text at spaces only, so that names and owners stay whole. Without a width above
-// 0, it stays one line.
+// Wrap breaks text at spaces only, so that names and owners stay whole. A width of 0 or less turns
+// wrapping off.
 func Wrap(text string, width int) string {
 	if width <= 0 {
 		return text

@@ -10,7 +10,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// Progress shows in a terminal how far a search is. clearLine removes that.
+// Progress returns functions that draw and erase the progress line of a search. show is nil if out
+// is not a terminal.
 func Progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
 	if _, interactive := cli.Terminal(out); !interactive {
 		return nil, func() {}
@@ -27,7 +28,7 @@ func Progress(out io.Writer) (show func(locks.Progress), clearLine func()) {
 		}
 }
 
-// ForbiddenKeys says that there can be more locks than those that are shown.
+// ForbiddenKeys returns the warning that a search skipped keys which the user may not read.
 func ForbiddenKeys(keys int) string {
 	return fmt.Sprintf("keys that this user may not read, and that were left out: %d", keys)
 }

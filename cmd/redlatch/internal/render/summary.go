@@ -30,7 +30,7 @@ func State(l locks.Lock) []string {
 	return []string{string(l.Kind), holder, count, TTL(l.TTL), waitingOf(l)}
 }
 
-// counterText says in few words how a semaphore or a latch stands.
+// counterText summarises the state of a semaphore or a latch, such as "2 of 3".
 func counterText(l locks.Lock) string {
 	switch c := l.Counter; {
 	case l.Kind == locks.Latch:
@@ -46,6 +46,7 @@ func counterText(l locks.Lock) string {
 	}
 }
 
+// TTL formats a time to live: "-" for a missing key, and "none" for a key that never expires.
 func TTL(ttl locks.Millis) string {
 	switch ttl {
 	case 0:
@@ -70,7 +71,7 @@ func waitingOf(l locks.Lock) string {
 	}
 }
 
-// waiterName is the shortest text that says who has a place.
+// waiterName returns a short name for the client at a place in the wait list.
 func waiterName(p locks.Place) string {
 	switch {
 	case p.Client != nil:
@@ -82,11 +83,12 @@ func waiterName(p locks.Place) string {
 	}
 }
 
+// Client returns the label and the address of a client.
 func Client(c *locks.Client) string {
 	return printable.Text(c.Label) + " at " + c.Address
 }
 
-// Permit has the facts about a permit.
+// Permit describes the lease and the note of a permit.
 func Permit(p locks.Permit) string {
 	if p.Lease == locks.NoTTL {
 		return "no lease" + Note(", ", p.Note)
@@ -94,8 +96,8 @@ func Permit(p locks.Permit) string {
 	return "ends in " + locks.Short(p.Lease) + Note(", ", p.Note)
 }
 
-// Note shows the note of a holder on one line, after a separator. It is empty without a note.
-// Anybody who can take a lock can write one, so nothing in it may reach a terminal as it is.
+// Note returns separator and a holder's note, or "" without a note. It escapes control characters,
+// because anybody who can take a lock can write a note.
 func Note(separator, note string) string {
 	if note == "" {
 		return ""

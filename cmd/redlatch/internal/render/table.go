@@ -1,3 +1,5 @@
+// Package render formats locks for people: tables that fit the terminal, the details of one lock,
+// and hints.
 package render
 
 import (
@@ -12,8 +14,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// gap is the room between two columns. All widths here are those in a terminal, where a Chinese
-// character takes two places.
+// gap is the space between two columns. Widths in this package count terminal cells, of which a
+// Chinese character takes two.
 const gap = 2
 
 // Table writes rows with aligned columns. The last cell of a row does not widen its column.
@@ -39,12 +41,13 @@ func Table(out io.Writer, rows [][]string) error {
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// padded fills a column, and the gap after it.
+// padded pads a cell to the column's width plus the gap.
 func padded(cell string, width int) string {
 	return cell + strings.Repeat(" ", max(width-ansi.StringWidth(cell), 0)+gap)
 }
 
-// LockTable writes a table of locks with a head. It fits it into a terminal; a pipe gets all.
+// LockTable writes a table whose first row is the header. It shortens cells to fit a terminal, but
+// never for a pipe.
 func LockTable(out io.Writer, rows [][]string) error {
 	width := cli.TerminalWidth(out)
 	if width == 0 {
@@ -54,13 +57,14 @@ func LockTable(out io.Writer, rows [][]string) error {
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// cuts say which columns get shorter if there is not enough room, in which order, and how far.
+// cuts lists the columns to shorten when a table is too wide, in order, each with its minimum
+// width.
 var cuts = []struct {
 	head  string
 	width int
 }{{"NOTE", 16}, {"WAITING", 10}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"NOTE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
 
-// FitTable returns the lines of a table with a head, for a width.
+// FitTable returns the lines of a table, shortened to width. The first row is the header.
 func FitTable(cells [][]string, width int) []string {
 	widths := make([]int, len(cells[0]))
 	total := -gap
@@ -81,7 +85,7 @@ func FitTable(cells [][]string, width int) []string {
 	for i, row := range cells {
 		var line strings.Builder
 		for column, text := range row {
-			if text = printable.Line(text); cells[0][column] == "WAITING" { // it begins with what matters most
+			if text = printable.Line(text); cells[0][column] == "WAITING" { // keep the start, which has the count
 				text = ansi.Truncate(text, widths[column], "…")
 			}
 			line.WriteString(padded(shortened(text, widths[column]), widths[column]))

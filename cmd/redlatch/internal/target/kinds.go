@@ -1,3 +1,5 @@
+// Package target works out which lock a command means, from a name and a kind, from the key of a
+// Java map ([MapFlags]), or from a ticket ([TicketFlags]).
 package target
 
 import (
@@ -25,6 +27,7 @@ type Kind struct {
 	Lock func(c *redlatch.Client, name string) Handle
 }
 
+// Kinds lists the values of --kind for run.
 var Kinds = []Kind{
 	{"plain", func(c *redlatch.Client, name string) Handle { return rlock.New(c, name) }},
 	{"fair", func(c *redlatch.Client, name string) Handle { return fairlock.New(c, name) }},
@@ -33,6 +36,7 @@ var Kinds = []Kind{
 	{"fenced", func(c *redlatch.Client, name string) Handle { return fencedlock.New(c, name) }},
 }
 
+// KindNames returns the names of all kinds, separated by commas.
 func KindNames() string {
 	names := make([]string, len(Kinds))
 	for i, k := range Kinds {
@@ -41,6 +45,7 @@ func KindNames() string {
 	return strings.Join(names, ", ")
 }
 
+// KindNamed returns the kind with that name, or a usage error.
 func KindNamed(name string) (Kind, error) {
 	for _, k := range Kinds {
 		if k.Name == name {
@@ -50,8 +55,8 @@ func KindNamed(name string) (Kind, error) {
 	return Kind{}, cli.Usagef("--kind is %q; the kinds are: %s", name, KindNames())
 }
 
-// LockerOf returns the lock or the semaphore for the kind of a ticket. The client's name mapper
-// applies to name.
+// LockerOf returns the lock of that kind, or a semaphore if kindName is not in [Kinds]. The
+// client's name mapper applies to name.
 func LockerOf(client *redlatch.Client, kindName, name string) redlatch.TicketLocker {
 	if k, err := KindNamed(kindName); err == nil {
 		return k.Lock(client, name)

@@ -20,21 +20,24 @@ import (
 var (
 	codecNames = []string{"kryo5", "string", "jackson", "jackson3"}
 	keyTypes   = []string{"string", "long", "int", "uuid", "uuid-before-4.2", "uuid-since-4.2"}
-	// mapSuffixes are how the names of the locks on a key of a map end, by kind.
+	// mapSuffixes has, for each kind, the suffix that Redisson gives the lock on a map key.
 	mapSuffixes = map[string]string{
 		"plain": "lock", "fair": "fairlock", "read": "rw_lock", "write": "rw_lock",
 		ticket.Permits: "permitexpirablesemaphore", "semaphore": "semaphore", "latch": "countdownlatch",
 	}
-	// MappingFlags mean nothing for a name as it is in Redis.
+	// MappingFlags are the flags that turn a name into a key. Commands reject them where NAME is
+	// already the key.
 	MappingFlags = []string{"codec", "key-type", "kind", "name-prefix", "unmapped-names"}
 )
 
-// MapFlags make of NAME a key of a map, or a value of a set, as in RMap.getLock(key).
+// MapFlags select the lock on a map key or set value, as Java's RMap.getLock(key) does. With --map,
+// the argument NAME is that key or value.
 type MapFlags struct {
 	Collection, codec, keyType string
 	flags                      *pflag.FlagSet
 }
 
+// RegisterMap adds --map, --codec and --key-type to cmd.
 func (m *MapFlags) RegisterMap(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	m.flags = flags
@@ -70,14 +73,15 @@ func (m *MapFlags) LockName(cfg config.Config, name, kind string) (string, error
 	if err != nil {
 		return "", err
 	}
-	// A wrong guess would give another lock than Java's, and no error.
+	// Do not guess the type of a numeric key: a wrong guess would silently take another lock than
+	// Java's.
 	if asLong, err := hashOf(name, codecName, "long"); m.keyType == "" && err == nil && asLong != hash {
 		return "", cli.Usagef("the key %s can be a String, a Long or an Integer in Java, which are not the same lock; add --key-type string, long or int", name)
 	}
 	return config.Suffixed(collection, hash+":"+mapSuffixes[kind]), nil
 }
 
-// hashOf is the part of a lock's name that stands for the key.
+// hashOf returns the hash of a map key that Redisson puts into the lock's name.
 func hashOf(key, codecName, keyType string) (string, error) {
 	c, err := codec.Parse(codecName)
 	if err != nil {

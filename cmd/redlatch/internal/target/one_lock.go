@@ -14,12 +14,13 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// KeyFlags has the flags by which a command that only looks finds the key of a lock.
+// KeyFlags turn a name from the user's code into a Redis key, for commands that examine a lock.
 type KeyFlags struct {
 	MapFlags
 	kind string
 }
 
+// RegisterKey adds --kind, the map flags and the name flags of c to cmd.
 func (t *KeyFlags) RegisterKey(cmd *cobra.Command, c *connect.Flags) {
 	t.RegisterMap(cmd)
 	c.RegisterNames(cmd)
@@ -27,7 +28,7 @@ func (t *KeyFlags) RegisterKey(cmd *cobra.Command, c *connect.Flags) {
 	cli.CompleteFlag(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 
-// OpenMapped connects, and returns the key of a lock whose name is as in the code.
+// OpenMapped connects, and returns the Redis key for name after --map and the name mapper.
 func (t *KeyFlags) OpenMapped(ctx context.Context, std cli.Stdio, v *connect.View, name string) (servers *locks.Servers, key string, err error) {
 	servers, err = v.OpenWith(ctx, std, func(warn func(string)) (config.Config, error) {
 		cfg, err := v.MappedConfig(warn)
@@ -48,6 +49,7 @@ type OneLock struct {
 	KeyFlags
 }
 
+// Register adds the flags to cmd. jsonUsage is the help text of --json.
 func (o *OneLock) Register(cmd *cobra.Command, jsonUsage string) {
 	o.View.Register(cmd, jsonUsage)
 	o.RegisterKey(cmd, &o.Flags)
@@ -65,11 +67,13 @@ func (o *OneLock) OpenAt(ctx context.Context, std cli.Stdio, name string) (*lock
 	return servers, name, err
 }
 
+// MappedText tells the user that the name mapper would turn name into key.
 func MappedText(name, key string) string {
 	return fmt.Sprintf("The name mapper of --config is not applied here. What the code calls %s is %s in Redis.", printable.Text(name), printable.Text(key))
 }
 
-// MappedHints point to the mapped name, unless the key is a companion or somebody uses it.
+// MappedHints suggests the key that the name mapper makes of d.Name, in case the user meant that
+// key. It returns nil if d.Name is in use, or is an auxiliary key of another lock.
 func (o *OneLock) MappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
 	key := o.MappedName(d.Name)
 	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {

@@ -18,15 +18,16 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// longestTicket is more than a ticket with the longest name has.
+// longestTicket limits how much input is read as a ticket. Every valid ticket is shorter.
 const longestTicket = 2 * config.MaxNameLength
 
-// TicketFlags are those of the commands whose argument is a ticket.
+// TicketFlags are the flags that release and extend share.
 type TicketFlags struct {
 	connect.Flags
 	AsJSON bool
 }
 
+// Register adds the flags to cmd, and makes cmd require one argument.
 func (f *TicketFlags) Register(cmd *cobra.Command) {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -50,7 +51,7 @@ func (f *TicketFlags) Open(ctx context.Context, std cli.Stdio, text string) (*ti
 		return nil, nil, err
 	}
 	f.Locate()
-	cfg, err := f.Config(std.Say) // without a name mapper: the ticket has its result
+	cfg, err := f.Config(std.Say) // no name mapper, because the ticket has the mapped key
 	if err != nil {
 		return nil, nil, err
 	}
@@ -58,7 +59,7 @@ func (f *TicketFlags) Open(ctx context.Context, std cli.Stdio, text string) (*ti
 	return t, client, cli.Exit(cli.ExitUnavailable, err)
 }
 
-// ReadTicket parses the argument, or the first line of the input.
+// ReadTicket parses text as a ticket. If text is "-", it parses the first line of in.
 func ReadTicket(in io.Reader, text string) (*ticket.Ticket, error) {
 	if text == "-" {
 		var err error
@@ -77,7 +78,7 @@ func ReadTicket(in io.Reader, text string) (*ticket.Ticket, error) {
 	return t, nil
 }
 
-// firstLine reads byte by byte, because the rest of the input can be for a command.
+// firstLine reads one line without buffering, so that the child process of "run" gets the rest.
 func firstLine(in io.Reader) (string, error) {
 	var line []byte
 	for b := make([]byte, 1); len(line) < longestTicket; line = append(line, b[0]) {
@@ -90,8 +91,8 @@ func firstLine(in io.Reader) (string, error) {
 	return string(line), nil
 }
 
-// SpentTicket is the error for a ticket that holds nothing. It names the reasons that are possible,
-// since Redis keeps none.
+// SpentTicket returns the error for a ticket that no longer holds its lock. Redis does not record
+// the cause, so the message lists the possible causes.
 func SpentTicket(t *ticket.Ticket) error {
 	why := "it was used before, somebody has ended its hold by force, or it is from other servers"
 	if over := time.Since(t.Ends); over > 0 {

@@ -12,9 +12,10 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/render"
 )
 
-// MaxLocks is how many locks are looked at.
+// MaxLocks is the largest number of locks that top shows.
 const MaxLocks = 1000
 
+// TooManyLocks is the warning that there are more than [MaxLocks] locks.
 var TooManyLocks = fmt.Sprintf("there are more than %d locks, and these are some of them; give a pattern for those that matter", MaxLocks)
 
 // Order is a way to sort the locks.
@@ -23,6 +24,7 @@ type Order struct {
 	compare func(a, b locks.Row) int
 }
 
+// Orders lists the values of --sort. The key "s" cycles through them.
 var Orders = []Order{
 	{"waiting", func(a, b locks.Row) int { return cmp.Compare(max(b.Queued, b.Waiting), max(a.Queued, a.Waiting)) }},
 	{"rate", func(a, b locks.Row) int { return cmp.Compare(b.Rate, a.Rate) }},
@@ -30,11 +32,13 @@ var Orders = []Order{
 	{"name", func(a, b locks.Row) int { return cmp.Compare(a.Name, b.Name) }},
 }
 
-// Sort keeps the order of names where nothing else decides.
+// Sort sorts rows in place. Equal rows keep their order, which is by name.
 func (o Order) Sort(rows []locks.Row) { slices.SortStableFunc(rows, o.compare) }
 
+// Header is the first row of the table.
 var Header = []string{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}
 
+// Cells returns the table row of one lock, with the columns of [Header].
 func Cells(r locks.Row) []string {
 	state := render.State(r.Lock) // kind, holder, count, ttl, waiting
 	held := "-"
@@ -45,7 +49,7 @@ func Cells(r locks.Row) []string {
 		}
 	}
 	renewals, rate := strconv.Itoa(r.Renewals), strconv.FormatFloat(r.Rate, 'f', 1, 64)
-	if r.Counter != nil { // top follows no single permit
+	if r.Counter != nil { // top does not track individual permits
 		renewals, rate = "-", "-"
 	}
 	return []string{printable.Text(r.Name), state[0], state[1], held, state[3], renewals, rate, state[4]}

@@ -1,3 +1,4 @@
+// Package top has the table and the interactive screen of "redlatch top".
 package top
 
 import (
@@ -32,10 +33,10 @@ type Screen struct {
 
 	order         int
 	filter        string
-	typing        bool // the filter
+	typing        bool // the user is editing the filter
 	rows          []locks.Row
-	name          string         // of the chosen lock
-	details       *locks.Details // of the lock that is examined; nil: the table is shown
+	name          string         // the name of the selected lock
+	details       *locks.Details // the lock whose page is open; nil while the table is shown
 	err           error
 	width, height int
 }
@@ -56,10 +57,11 @@ type (
 	lookAgain struct{}
 )
 
-// Init begins to look.
+// Init starts the first refresh.
 func (s *Screen) Init() tea.Cmd { return s.look("") }
 
-// look reads the locks, and all about one of them if it has a name.
+// look returns a command that reads all locks. Unless name is "", the command also inspects that
+// lock.
 func (s *Screen) look(name string) tea.Cmd {
 	return func() tea.Msg {
 		rows, err := s.survey.Next(s.ctx)
@@ -71,7 +73,7 @@ func (s *Screen) look(name string) tea.Cmd {
 	}
 }
 
-// Update takes in keys and news.
+// Update handles key presses, resizes and the results of refreshes.
 func (s *Screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
@@ -117,7 +119,7 @@ func (s *Screen) press(key tea.KeyPressMsg) tea.Cmd {
 		s.details = nil
 	case "enter":
 		if rows := s.shown(); len(rows) > 0 {
-			s.details = &locks.Details{Lock: rows[s.position(rows)].Lock} // the next look says more
+			s.details = &locks.Details{Lock: rows[s.position(rows)].Lock} // the next refresh fills in the rest
 		}
 	}
 	return nil
@@ -139,7 +141,7 @@ func (s *Screen) edit(key tea.KeyPressMsg) {
 	}
 }
 
-// shown are the rows that pass the filter, in order.
+// shown returns the rows that match the filter, sorted.
 func (s *Screen) shown() []locks.Row {
 	var rows []locks.Row
 	for _, row := range s.rows {
@@ -151,7 +153,7 @@ func (s *Screen) shown() []locks.Row {
 	return rows
 }
 
-// position is that of the chosen lock, or the first.
+// position returns the index of the selected lock, or 0 if that lock is gone.
 func (s *Screen) position(rows []locks.Row) int {
 	return max(slices.IndexFunc(rows, func(row locks.Row) bool { return row.Name == s.name }), 0)
 }
@@ -181,7 +183,7 @@ func (s *Screen) View() tea.View {
 	return view
 }
 
-// title says what is shown, or what is wrong.
+// title returns the top line: a summary of the table, or the error of the last refresh.
 func (s *Screen) title(rows int) string {
 	if s.err != nil {
 		return alarm.Render(ansi.Truncate(printable.Line(s.err.Error()), s.width, "…"))
@@ -205,7 +207,7 @@ func (s *Screen) title(rows int) string {
 	return bold.Render(ansi.Truncate(text, s.width, "…"))
 }
 
-// table shows the locks, and moves so that the chosen one can be seen.
+// table returns the list of locks, scrolled so that the selected lock is visible.
 func (s *Screen) table() []string {
 	rows := s.shown()
 	position := s.position(rows)
@@ -227,7 +229,7 @@ func (s *Screen) table() []string {
 	return lines
 }
 
-// page shows all about one lock.
+// page returns the details and hints of the selected lock.
 func (s *Screen) page() (lines []string) {
 	if s.err != nil {
 		lines = append(lines, s.title(1))
