@@ -22,10 +22,10 @@ const (
 	examplesShown  = 5
 )
 
-// comparison collects what the lookouts of all masters see of one lock.
+// comparison collects what the scanners of all masters see of one lock.
 //
 // Only a holder in a key proves something. A message of a release names neither its database nor
-// its sender, and SCAN misses short holds. So both only bring up candidates, which the lookouts
+// its sender, and SCAN misses short holds. So both only bring up candidates, which the scanners
 // then read in all databases, many times a second. MONITOR would see more, but slows a server down.
 type comparison struct {
 	*locks.Servers
@@ -59,7 +59,7 @@ func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.D
 		}
 		stop := c.listen(ctx, n)
 		defer stop()
-		return (&lookout{comparison: c, node: n}).run(ctx, length)
+		return (&keyScanner{comparison: c, node: n}).run(ctx, length)
 	})
 	if s.Masters() == 0 {
 		err = conn.ErrNoMaster

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// commandPause is the pause for each command that a lookout has sent. So a master gets at most
+	// commandPause is the pause for each command that a scanner has sent. So a master gets at most
 	// 2000 in a second.
 	commandPause = 500 * time.Microsecond
 	// pagePause is the pause for a page of SCAN.
@@ -32,9 +32,9 @@ const (
 	fieldsRead = "8"
 )
 
-// lookout reads the candidates of a comparison in all databases of one master, and scans for more.
+// keyScanner reads a comparison's candidates in all databases of one master, and scans for more.
 // It has a connection of its own, because it changes the database.
-type lookout struct {
+type keyScanner struct {
 	*comparison
 	node *topology.Node
 	conn rueidis.DedicatedClient
@@ -60,120 +60,120 @@ type lookout struct {
 }
 
 // run looks for that long, or until the answer is known. It finishes one round in any case.
-func (l *lookout) run(ctx context.Context, length time.Duration) error {
-	conn, release, err := l.node.Dedicate(ctx)
+func (k *keyScanner) run(ctx context.Context, length time.Duration) error {
+	conn, release, err := k.node.Dedicate(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
 	defer conn.Close() // nobody else may get it in another database
-	l.conn, l.selected, l.databases = conn, l.Config.Database, []int{l.Config.Database}
-	l.tried, l.muted = map[int]bool{l.Config.Database: true}, make(map[place]bool)
-	l.unknown, l.told, l.numbers = make(map[place]Sighting), make(map[string]bool), make(map[place]bool)
-	l.others.noLock = make(map[place]bool)
-	l.listClients(ctx)
-	defer l.finish(ctx)
+	k.conn, k.selected, k.databases = conn, k.Config.Database, []int{k.Config.Database}
+	k.tried, k.muted = map[int]bool{k.Config.Database: true}, make(map[place]bool)
+	k.unknown, k.told, k.numbers = make(map[place]Sighting), make(map[string]bool), make(map[place]bool)
+	k.others.noLock = make(map[place]bool)
+	k.listClients(ctx)
+	defer k.finish(ctx)
 	for began := time.Now(); ; {
-		candidates, released, known := l.progress()
+		candidates, released, known := k.progress()
 		if known && time.Since(began) >= shortestLook {
 			return nil
 		}
-		if (len(l.unknown) > 0 || released > l.released) && time.Now().After(l.nextList) {
-			l.released = released // its service can have connected since the last list
-			l.listClients(ctx)
+		if (len(k.unknown) > 0 || released > k.released) && time.Now().After(k.nextList) {
+			k.released = released // its service can have connected since the last list
+			k.listClients(ctx)
 		}
-		if err := l.round(ctx, candidates); err != nil || time.Since(began) >= length {
+		if err := k.round(ctx, candidates); err != nil || time.Since(began) >= length {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(pagePause + time.Duration(l.sent)*commandPause):
-			l.sent = 0
+		case <-time.After(pagePause + time.Duration(k.sent)*commandPause):
+			k.sent = 0
 		}
 	}
 }
 
 // finish tells about the last holders, and about what was left out.
-func (l *lookout) finish(ctx context.Context) {
-	if len(l.unknown) > 0 || len(l.others.held) > 0 {
-		l.listClients(ctx)
+func (k *keyScanner) finish(ctx context.Context) {
+	if len(k.unknown) > 0 || len(k.others.held) > 0 {
+		k.listClients(ctx)
 	}
-	l.reportOthers()
-	if !l.passed {
-		l.gap(l.node.Address(), "Not all keys were looked at in this time, so a lock under a prefix can be missed. Give a longer --for.")
+	k.reportOthers()
+	if !k.passed {
+		k.gap(k.node.Address(), "Not all keys were looked at in this time, so a lock under a prefix can be missed. Give a longer --for.")
 	}
 }
 
 // round reads the candidates in each database, one page of keys, and some other locks.
-func (l *lookout) round(ctx context.Context, candidates []string) error {
-	if err := l.findDatabases(ctx); err != nil {
+func (k *keyScanner) round(ctx context.Context, candidates []string) error {
+	if err := k.findDatabases(ctx); err != nil {
 		return err
 	}
-	candidates = slices.DeleteFunc(candidates, func(key string) bool { return l.Topology.Master(key) != l.node })
-	for _, db := range l.databases {
-		if err := l.read(ctx, db, candidates); err != nil {
+	candidates = slices.DeleteFunc(candidates, func(key string) bool { return k.Topology.Master(key) != k.node })
+	for _, db := range k.databases {
+		if err := k.read(ctx, db, candidates); err != nil {
 			return err
 		}
 	}
 	var next rueidis.ScanEntry
-	if err := l.one(ctx, l.databases[l.scanAt], locks.ScanPage(&next, l.cursor, "MATCH", "*"+locks.Literal(l.wanted.part)+"*")); err != nil {
+	if err := k.one(ctx, k.databases[k.scanAt], locks.ScanPage(&next, k.cursor, "MATCH", "*"+locks.Literal(k.wanted.part)+"*")); err != nil {
 		return locks.Explained(err)
 	}
 	for _, key := range next.Elements {
-		l.consider(key)
+		k.consider(key)
 	}
-	if l.cursor = next.Cursor; l.cursor == 0 {
-		l.scanAt = (l.scanAt + 1) % len(l.databases)
+	if k.cursor = next.Cursor; k.cursor == 0 {
+		k.scanAt = (k.scanAt + 1) % len(k.databases)
 	}
-	if l.cursor == 0 && l.scanAt == 0 && !l.passed {
-		l.passed = true
-		l.scanned()
+	if k.cursor == 0 && k.scanAt == 0 && !k.passed {
+		k.passed = true
+		k.scanned()
 	}
-	return l.sampleOthers(ctx)
+	return k.sampleOthers(ctx)
 }
 
 // findDatabases adds those that have keys, once a second.
-func (l *lookout) findDatabases(ctx context.Context) error {
-	if time.Now().Before(l.nextSpaces) {
+func (k *keyScanner) findDatabases(ctx context.Context) error {
+	if time.Now().Before(k.nextSpaces) {
 		return nil
 	}
-	l.nextSpaces = time.Now().Add(time.Second)
+	k.nextSpaces = time.Now().Add(time.Second)
 	var spaces layout.Info
-	if err := l.Ask(ctx, l.node, locks.Into(&spaces, locks.AsInfo, "INFO", "keyspace")); err != nil {
+	if err := k.Ask(ctx, k.node, locks.Into(&spaces, locks.AsInfo, "INFO", "keyspace")); err != nil {
 		return err
 	}
 	for name := range spaces.Fields {
 		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
-			l.admit(ctx, db)
+			k.admit(ctx, db)
 		}
 	}
 	return nil
 }
 
 // admit adds a database, if it can be selected.
-func (l *lookout) admit(ctx context.Context, db int) {
-	if l.tried[db] {
+func (k *keyScanner) admit(ctx context.Context, db int) {
+	if k.tried[db] {
 		return
 	}
-	l.tried[db] = true
-	if _, err := l.in(ctx, db); err != nil {
-		l.gap(l.node.Address(), fmt.Sprintf("Database %d could not be looked at: %v", db, err))
+	k.tried[db] = true
+	if _, err := k.in(ctx, db); err != nil {
+		k.gap(k.node.Address(), fmt.Sprintf("Database %d could not be looked at: %v", db, err))
 		return
 	}
-	l.databases = append(l.databases, db)
+	k.databases = append(k.databases, db)
 }
 
 // read looks who holds the keys in a database.
-func (l *lookout) read(ctx context.Context, db int, keys []string) error {
-	if err := l.readCounters(ctx, db, keys); err != nil {
+func (k *keyScanner) read(ctx context.Context, db int, keys []string) error {
+	if err := k.readCounters(ctx, db, keys); err != nil {
 		return err
 	}
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return l.muted[place{key, db}] || l.numbers[place{key, db}] })
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return k.muted[place{key, db}] || k.numbers[place{key, db}] })
 	if len(keys) == 0 {
 		return nil
 	}
-	results, err := l.someFields(ctx, db, keys)
+	results, err := k.someFields(ctx, db, keys)
 	if err != nil {
 		return err
 	}
@@ -182,12 +182,12 @@ func (l *lookout) read(ctx context.Context, db int, keys []string) error {
 		some, err := result.AsStrSlice()
 		switch said := reply.Of(err); {
 		case err == nil && locks.FieldsOfLock(some):
-			l.holders(at, some)
+			k.holders(at, some)
 		case err == nil || said.Kind == reply.WrongType:
-			l.otherData(ctx, at)
+			k.otherData(ctx, at)
 		case said.KeyForbidden():
-			l.muted[at] = true
-			l.gap("", "This user may not read all keys with such a name, so a lock under another prefix can be missed.")
+			k.muted[at] = true
+			k.gap("", "This user may not read all keys with such a name, so a lock under another prefix can be missed.")
 		case !isRedirect(err):
 			return locks.Explained(err)
 		}
@@ -196,19 +196,19 @@ func (l *lookout) read(ctx context.Context, db int, keys []string) error {
 }
 
 // someFields reads some fields of each hash.
-func (l *lookout) someFields(ctx context.Context, db int, keys []string) ([]rueidis.RedisResult, error) {
+func (k *keyScanner) someFields(ctx context.Context, db int, keys []string) ([]rueidis.RedisResult, error) {
 	commands := make([][]string, len(keys))
 	for i, key := range keys {
 		commands[i] = []string{"HRANDFIELD", key, fieldsRead}
 	}
-	return l.in(ctx, db, commands...)
+	return k.in(ctx, db, commands...)
 }
 
 // readCounters looks at those of the keys that are known to be numbers.
-func (l *lookout) readCounters(ctx context.Context, db int, keys []string) error {
+func (k *keyScanner) readCounters(ctx context.Context, db int, keys []string) error {
 	for _, key := range keys {
-		if at := (place{key, db}); l.numbers[at] && !l.muted[at] {
-			if err := l.readCounter(ctx, at); err != nil && !isRedirect(err) {
+		if at := (place{key, db}); k.numbers[at] && !k.muted[at] {
+			if err := k.readCounter(ctx, at); err != nil && !isRedirect(err) {
 				return locks.Explained(err)
 			}
 		}
@@ -216,59 +216,59 @@ func (l *lookout) readCounters(ctx context.Context, db int, keys []string) error
 	return nil
 }
 
-// isRedirect says that the slot of a key is on the way to another lookout.
+// isRedirect says that the slot of a key is on the way to another scanner.
 func isRedirect(err error) bool {
 	kind := reply.Of(err).Kind
 	return kind == reply.Moved || kind == reply.Ask
 }
 
 // holders notes the owners in the fields of a lock.
-func (l *lookout) holders(at place, fields []string) {
+func (k *keyScanner) holders(at place, fields []string) {
 	for _, field := range fields {
 		switch owner, grouped := locks.OwnerIn(field); {
 		case owner == "":
 		case locks.OfRedlatch(owner):
-			l.see(Sighting{place: at, By: ByGo, Owner: owner})
-		case !l.told[fmt.Sprint(at, locks.ClientID(owner))]:
-			l.unknown[at] = Sighting{place: at, Owner: owner, grouped: grouped}
+			k.see(Sighting{place: at, By: ByGo, Owner: owner})
+		case !k.told[fmt.Sprint(at, locks.ClientID(owner))]:
+			k.unknown[at] = Sighting{place: at, Owner: owner, grouped: grouped}
 		}
 	}
 }
 
 // otherData notes a key that is no lock of Redisson.
-func (l *lookout) otherData(ctx context.Context, at place) {
-	ask := func(q locks.Query) error { return l.one(ctx, at.Database, q) }
+func (k *keyScanner) otherData(ctx context.Context, at place) {
+	ask := func(q locks.Query) error { return k.one(ctx, at.Database, q) }
 	value := locks.BeginningOf(at.Key, ask)
 	var left locks.Millis
 	if ask(locks.Into(&left, locks.AsTTL, "PTTL", at.Key)) != nil || left == 0 { // it has gone, and can come again
 		return
 	}
-	if _, l.numbers[at] = locks.CounterValue(value); l.numbers[at] {
-		_ = l.readCounter(ctx, at) // this can be the only round; a later one reports an error
+	if _, k.numbers[at] = locks.CounterValue(value); k.numbers[at] {
+		_ = k.readCounter(ctx, at) // this can be the only round; a later one reports an error
 		return
 	}
-	l.muted[at] = true
+	k.muted[at] = true
 	switch protocol := locks.ProtocolOf(value, left); {
 	case protocol != "": // other data can be a UUID, too
-		l.see(Sighting{place: at, By: ByOtherProtocol, Protocol: protocol, weak: protocol == locks.SpringIntegration && at != l.own()})
-	case at == l.own():
-		l.see(Sighting{place: at, By: ByData})
+		k.see(Sighting{place: at, By: ByOtherProtocol, Protocol: protocol, weak: protocol == locks.SpringIntegration && at != k.own()})
+	case at == k.own():
+		k.see(Sighting{place: at, By: ByData})
 	}
 }
 
 // listClients finds the databases that clients have selected, which can be empty between two short
 // locks. It also tells about the unknown holders: a Go client can choose a thread id like Java's.
-func (l *lookout) listClients(ctx context.Context) {
+func (k *keyScanner) listClients(ctx context.Context) {
 	began := time.Now()
-	clients, err := l.ClientsOf(ctx, l.node, 0)
-	l.nextList = time.Now().Add(max(time.Second/2, min(time.Since(began)*listShare, 10*time.Second)))
+	clients, err := k.ClientsOf(ctx, k.node, 0)
+	k.nextList = time.Now().Add(max(time.Second/2, min(time.Since(began)*listShare, 10*time.Second)))
 	if err != nil {
-		l.gap(l.node.Address(), "The clients are not known, because the server refuses CLIENT LIST: "+err.Error())
+		k.gap(k.node.Address(), "The clients are not known, because the server refuses CLIENT LIST: "+err.Error())
 	}
 	for db := range clients.Uses {
-		l.admit(ctx, db)
+		k.admit(ctx, db)
 	}
-	for at, s := range l.unknown {
+	for at, s := range k.unknown {
 		_, named := clients.Named[locks.ClientID(s.Owner)]
 		switch use := clients.Uses[at.Database]; {
 		case named:
@@ -280,16 +280,16 @@ func (l *lookout) listClients(ctx context.Context) {
 		default:
 			s.By = ByUnknown
 		}
-		l.told[fmt.Sprint(at, locks.ClientID(s.Owner))] = true
-		l.see(s)
+		k.told[fmt.Sprint(at, locks.ClientID(s.Owner))] = true
+		k.see(s)
 	}
-	clear(l.unknown)
-	l.others.clients = clients
+	clear(k.unknown)
+	k.others.clients = clients
 }
 
 // one sends a query in a database.
-func (l *lookout) one(ctx context.Context, db int, q locks.Query) error {
-	results, err := l.in(ctx, db, q.Words)
+func (k *keyScanner) one(ctx context.Context, db int, q locks.Query) error {
+	results, err := k.in(ctx, db, q.Words)
 	if err != nil {
 		return err
 	}
@@ -297,21 +297,21 @@ func (l *lookout) one(ctx context.Context, db int, q locks.Query) error {
 }
 
 // in sends commands in a database, as one pipeline.
-func (l *lookout) in(ctx context.Context, db int, commands ...[]string) ([]rueidis.RedisResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.Config.Timeout)
+func (k *keyScanner) in(ctx context.Context, db int, commands ...[]string) ([]rueidis.RedisResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, k.Config.Timeout)
 	defer cancel()
-	changes := db != l.selected
+	changes := db != k.selected
 	if changes {
 		commands = append([][]string{{"SELECT", strconv.Itoa(db)}}, commands...)
 	}
 	pipeline := make([]rueidis.Completed, len(commands))
 	for i, words := range commands {
-		pipeline[i] = l.conn.B().Arbitrary(words...).Build()
+		pipeline[i] = k.conn.B().Arbitrary(words...).Build()
 	}
-	l.sent += len(pipeline)
-	results := l.conn.DoMulti(ctx, pipeline...)
+	k.sent += len(pipeline)
+	results := k.conn.DoMulti(ctx, pipeline...)
 	if len(results) > 0 && conn.IsTimeout(results[0].Error()) {
-		return nil, fmt.Errorf("no answer within %v: %w", l.Config.Timeout, results[0].Error())
+		return nil, fmt.Errorf("no answer within %v: %w", k.Config.Timeout, results[0].Error())
 	}
 	if !changes {
 		return results, nil
@@ -319,6 +319,6 @@ func (l *lookout) in(ctx context.Context, db int, commands ...[]string) ([]rueid
 	if err := results[0].Error(); err != nil { // the other answers are about another database
 		return nil, err
 	}
-	l.selected = db
+	k.selected = db
 	return results[1:], nil
 }

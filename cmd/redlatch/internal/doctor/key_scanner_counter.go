@@ -19,21 +19,21 @@ const permitsRead = "-8"
 // The id of a permit tells who has made it. Without such permits there are only waiters and
 // messages, which name neither a database nor a client. They count for Java where the number is in
 // a database that Java uses, and no Go client is connected.
-func (l *lookout) readCounter(ctx context.Context, at place) error {
+func (k *keyScanner) readCounter(ctx context.Context, at place) error {
 	var members []rueidis.ZScore
 	var waiters int
 	var refused bool
 	for _, q := range slices.Concat(
 		[]locks.Query{locks.IfAny(&members, (*rueidis.RedisMessage).AsZScores, "ZRANGE", counter.PermitsKey(at.Key), permitsRead, "-1", "WITHSCORES")},
-		l.Subscribers(&waiters, at.Key, counter.SemaphoreChannel(at.Key)), l.LatchWaiters(&waiters, at.Key),
+		k.Subscribers(&waiters, at.Key, counter.SemaphoreChannel(at.Key)), k.LatchWaiters(&waiters, at.Key),
 	) {
-		if err := l.one(ctx, at.Database, q.IfAllowed(&refused)); err != nil {
+		if err := k.one(ctx, at.Database, q.IfAllowed(&refused)); err != nil {
 			return err
 		}
 	}
 	if refused {
-		l.muted[at] = true
-		l.gap("", "This user may not read the keys or channels of semaphores, so one can be missed.")
+		k.muted[at] = true
+		k.gap("", "This user may not read the keys or channels of semaphores, so one can be missed.")
 	}
 	members = slices.DeleteFunc(members, func(m rueidis.ZScore) bool { return !locks.IsPermit(m) })
 	for _, m := range members {
@@ -41,13 +41,13 @@ func (l *lookout) readCounter(ctx context.Context, at place) error {
 		if locks.MayBeOfRedlatch(m.Member) {
 			s.By = ByGo
 		}
-		l.see(s)
+		k.see(s)
 	}
-	if len(members) == 0 && at == l.own() {
-		l.see(Sighting{place: at, By: ByNumber})
+	if len(members) == 0 && at == k.own() {
+		k.see(Sighting{place: at, By: ByNumber})
 	}
-	if len(members) == 0 && (waiters > 0 || l.wasCounted(at.Key)) {
-		l.unknown[at] = Sighting{place: at, Counter: true}
+	if len(members) == 0 && (waiters > 0 || k.wasCounted(at.Key)) {
+		k.unknown[at] = Sighting{place: at, Counter: true}
 	}
 	return nil
 }

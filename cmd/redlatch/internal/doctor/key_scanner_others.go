@@ -14,10 +14,10 @@ import (
 // candidates, and only those decide.
 const othersRead = 8
 
-// otherLocks is a lookout's search for the locks that Java holds under any name. If the wanted lock
+// otherLocks is a scanner's search for the locks that Java holds under any name. If the wanted lock
 // is not seen, their names show how Java builds its own. They prove nothing.
 type otherLocks struct {
-	scanAt int // in the lookout's databases
+	scanAt int // in the scanner's databases
 	cursor uint64
 
 	database int            // of unread
@@ -28,16 +28,16 @@ type otherLocks struct {
 }
 
 // sampleOthers reads some hashes of the current page, and gets the next page if none is left.
-func (l *lookout) sampleOthers(ctx context.Context) error {
-	o := &l.others
+func (k *keyScanner) sampleOthers(ctx context.Context) error {
+	o := &k.others
 	if len(o.unread) == 0 {
 		var page rueidis.ScanEntry
-		o.database = l.databases[o.scanAt]
-		if err := l.one(ctx, o.database, locks.ScanPage(&page, o.cursor, "TYPE", "hash")); err != nil {
+		o.database = k.databases[o.scanAt]
+		if err := k.one(ctx, o.database, locks.ScanPage(&page, o.cursor, "TYPE", "hash")); err != nil {
 			return locks.Explained(err)
 		}
 		if o.cursor = page.Cursor; o.cursor == 0 {
-			o.scanAt = (o.scanAt + 1) % len(l.databases)
+			o.scanAt = (o.scanAt + 1) % len(k.databases)
 		}
 		o.unread = slices.DeleteFunc(page.Elements, func(key string) bool { return o.noLock[place{key, o.database}] })
 	}
@@ -45,11 +45,11 @@ func (l *lookout) sampleOthers(ctx context.Context) error {
 	if o.unread = o.unread[len(keys):]; len(keys) == 0 {
 		return nil
 	}
-	results, err := l.someFields(ctx, o.database, keys)
+	results, err := k.someFields(ctx, o.database, keys)
 	for i, result := range results {
 		at := place{keys[i], o.database}
 		if fields, err := result.AsStrSlice(); err == nil && locks.FieldsOfLock(fields) {
-			l.noteOther(at, fields)
+			k.noteOther(at, fields)
 		} else {
 			o.noLock[at] = true
 		}
@@ -58,12 +58,12 @@ func (l *lookout) sampleOthers(ctx context.Context) error {
 }
 
 // noteOther keeps a lock if one of its owners looks like Java's.
-func (l *lookout) noteOther(at place, fields []string) {
-	o := &l.others
+func (k *keyScanner) noteOther(at place, fields []string) {
+	o := &k.others
 	for _, field := range fields {
 		owner, _ := locks.OwnerIn(field)
 		if o.ofJava(owner, at.Database) && !slices.ContainsFunc(o.held, func(s Sighting) bool { return s.place == at }) {
-			o.held = closest(l.wanted, append(o.held, Sighting{place: at, Owner: owner}), keyOf)
+			o.held = closest(k.wanted, append(o.held, Sighting{place: at, Owner: owner}), keyOf)
 		}
 	}
 }
@@ -76,12 +76,12 @@ func (o *otherLocks) ofJava(owner string, db int) bool {
 }
 
 // reportOthers passes on the locks that are still Java's by the newest list of clients.
-func (l *lookout) reportOthers() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range l.others.held {
-		if l.others.ofJava(s.Owner, s.Database) && s.place != l.own() {
-			l.heldByJava = closest(l.wanted, append(l.heldByJava, s), keyOf)
+func (k *keyScanner) reportOthers() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, s := range k.others.held {
+		if k.others.ofJava(s.Owner, s.Database) && s.place != k.own() {
+			k.heldByJava = closest(k.wanted, append(k.heldByJava, s), keyOf)
 		}
 	}
 }
