@@ -26,7 +26,7 @@ import (
 	"github.com/redlatch/redlatch/semaphore"
 )
 
-// Permits as Java leaves them.
+// Permits in the forms that Java stores.
 const (
 	noLease   = "922337203685477"
 	javaBytes = "sixteen.bytes.id"

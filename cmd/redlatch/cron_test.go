@@ -57,7 +57,7 @@ func TestCommandThatCanNotStartLeavesTheJobToTheNextHost(t *testing.T) {
 	require.True(t, locked(t, server), "this one has started")
 }
 
-// quickFile names a server in a file whose calls give up at once.
+// quickFile writes a configuration for the server with which calls give up at once.
 func quickFile(t *testing.T, url string) []string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "redisson.yaml")

@@ -36,7 +36,7 @@ func service(t *testing.T, server *redistest.Server, commands ...string) {
 	}
 }
 
-// compared runs doctor --lock. Where it finds nothing, it takes all its time.
+// compared runs doctor --lock. If doctor finds nothing, the call lasts for all of --for.
 func compared(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	length := patience.String()

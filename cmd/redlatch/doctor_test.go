@@ -124,7 +124,7 @@ func TestDoctorTriesTheRightsForAllCommandsOfTheScripts(t *testing.T) {
 	calls := regexp.MustCompile(`redis\.p?call\('(\w+)'`)
 	for _, script := range lua.Catalog() {
 		allowed := tried
-		if ofCounters.MatchString(script.Name) { // a user of locks alone is not at fault without them
+		if ofCounters.MatchString(script.Name) { // a user who only takes locks does not need these scripts
 			allowed = append([]string{"incrby", "persist", "zcard", "zcount"}, tried...)
 		}
 		for _, call := range calls.FindAllStringSubmatch(script.Source, -1) {

@@ -250,7 +250,7 @@ func keysToScan(t *testing.T) int {
 	return keys
 }
 
-// The server does nothing else during a command.
+// Redis blocks during each command, so every command of a scan must be short.
 func TestLsOfManyKeysSendsNoSlowCommand(t *testing.T) {
 	t.Parallel()
 	const part = 10_000 // a script that runs for long would be an error for the tool

@@ -122,7 +122,7 @@ func TestSemaphoresAreShownAsFarAsRedisTellsThem(t *testing.T) {
 		stdout, _ := exits(t, cli.ExitFailed, line("inspect number")...)
 		require.Contains(t, stdout, "the number 7. That can be the free permits of a semaphore")
 		top := launch(t, line("top --every 100ms")...)
-		for range 2 { // the second look is no scan
+		for range 2 { // the second refresh reads only the known locks
 			require.Regexp(t, "^exports +permits +2 of 3 ", top.lineWith("exports"))
 		}
 	}

@@ -21,7 +21,8 @@ import (
 	"github.com/redlatch/redlatch/rwlock"
 )
 
-// commandsOf are those that clients have sent since the last CONFIG RESETSTAT, as in an ACL.
+// commandsOf returns the commands that clients have sent since CONFIG RESETSTAT, named as in an ACL
+// rule.
 func commandsOf(t *testing.T, server *redistest.Server) (names []string) {
 	t.Helper()
 	for _, found := range regexp.MustCompile(`cmdstat_([^:]+):`).FindAllStringSubmatch(server.Do(t, "INFO", "commandstats").Text(), -1) {
@@ -30,8 +31,8 @@ func commandsOf(t *testing.T, server *redistest.Server) (names []string) {
 	return names
 }
 
-// Somebody who reads that nobody holds a lock frees it, or lets another one work. So whichever
-// command the server refuses, the tool says the same as before, or that it can't.
+// An operator who reads that nobody holds a lock acts on that. So whichever command the server
+// refuses, the tool must either give the same answer or report the failure.
 func TestRefusedCommandNeverLooksLikeAFreeLock(t *testing.T) {
 	t.Parallel()
 	const dead = "8743c9c0-0795-4907-87fd-6c719a6b4586:47"
@@ -74,8 +75,8 @@ func TestRefusedCommandNeverLooksLikeAFreeLock(t *testing.T) {
 	}
 }
 
-// lasting is what JSON lines say of locks, but for what changes with the time, and for the names of
-// clients, which are an extra.
+// lasting returns the JSON output without the fields that change over time, and without the
+// optional names of clients.
 func lasting(t *testing.T, stdout string) (all []shown) {
 	t.Helper()
 	decoder := json.NewDecoder(strings.NewReader(stdout))
@@ -95,7 +96,7 @@ func lasting(t *testing.T, stdout string) (all []shown) {
 	return all
 }
 
-// A user may see its own locks only. Then it must know that there can be others.
+// An ACL may hide other locks from a user. The tool must then say that its list is incomplete.
 func TestKeysThatTheUserMayNotReadAreCounted(t *testing.T) {
 	t.Parallel()
 	server, c := fixture.StartServer(t)
@@ -144,7 +145,7 @@ func TestLocksAreFoundWhileTheirSlotMoves(t *testing.T) {
 	look()
 }
 
-// What a replica has of a lock is not enough to judge it: nobody listens there.
+// A replica does not know a lock's subscribers, so the tool must not judge the lock there.
 func TestToolNamesTheMasterOfAReplica(t *testing.T) {
 	t.Parallel()
 	servers := redistest.StartReplicated(t, 1)

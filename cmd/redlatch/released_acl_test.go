@@ -35,7 +35,7 @@ func TestToolWorksWithTheRulesOfEachRelease(t *testing.T) {
 		require.NoError(t, exports.SetPermits(t.Context(), 200))
 		fixture.Take(t, exports.Permits(150)) // more than the tool can count without ZCOUNT
 		commands := [][]string{{"run", "app:2", "--", "true"}, {"acquire", "app:3", "--lease", "1h"}}
-		if len(rules) > 1 { // the second one came with these commands
+		if len(rules) > 1 { // the second ACL rule was added for these commands
 			commands = append(commands, []string{"ls"}, []string{"inspect", "app:1"}, []string{"inspect", "app:exports"},
 				[]string{"unlock", "--force", "app:1"})
 		}

@@ -33,7 +33,7 @@ func TestRunKeepsItsLockWhenPasswordAndCertificateAreReplaced(t *testing.T) {
 	writeCertificate(t, cert, key)
 	o := redistest.Options{Dir: t.TempDir(), TLS: true}
 	redistest.WithConfig("tls-ca-cert-file", cert)(&o)
-	redistest.WithConfig("tls-auth-clients", "optional")(&o) // the test itself has none
+	redistest.WithConfig("tls-auth-clients", "optional")(&o) // the test's own connection has no certificate
 	size.NotShort(t)
 	server, err := redistest.Launch(t.Context(), o)
 	require.NoError(t, err)

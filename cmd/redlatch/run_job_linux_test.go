@@ -32,7 +32,7 @@ func (c *tool) job() (shell, program int) {
 	require.NoError(c.t, err)
 	program, err = strconv.Atoi(c.line())
 	require.NoError(c.t, err)
-	process, err := os.FindProcess(program) // it stays this process, also if its number is used again
+	process, err := os.FindProcess(program) // the handle stays valid even if the pid is reused
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() { _ = process.Kill() })
 	c.says("ready")
@@ -100,7 +100,7 @@ func TestLockIsKeptAfterCtrlCUntilTheProgramHasEnded(t *testing.T) {
 func TestProgramOfADeadScriptGetsSignalsAndEndsWithTheLock(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	_, tty := terminalPair(t) // where it has no process group of its own
+	_, tty := terminalPair(t) // in a terminal, the command has no process group of its own
 	out, outEnd := pipe(t)
 	run := &tool{t: t, cmd: launchIn(t, tty, outEnd, with(server, impatient, script(""))...), out: bufio.NewScanner(out)}
 	shell, _ := run.job()

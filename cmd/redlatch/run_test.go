@@ -172,7 +172,7 @@ func TestRunTakesTheKindOfLockThatIsNamed(t *testing.T) {
 		}
 		l := examine(t, 0, "--redis", server.URL(), "job")
 		require.Equal(t, "cron", l.Holders[0].Client.Label)
-		if kind.Name != "fair" { // it looks plain
+		if kind.Name != "fair" { // a fair lock without waiters looks plain
 			require.Equal(t, kind.Name, l.Kind)
 		}
 		code, _, stderr := here(t, with(server, []string{"--kind", kind.Name, "-n", "-E", "3"}, child("exit", "0"))...)
@@ -318,7 +318,7 @@ func TestACommandIsStoppedInTimeAlthoughTheReaderOfStderrHangs(t *testing.T) {
 	require.Equal(t, cli.ExitLost, c.ends())
 }
 
-// When the signals come is tested on the virtual clock, in package supervise.
+// Package supervise tests the timing of the signals, on the virtual clock.
 func TestACommandIsKilledBeforeAFixedLeaseEnds(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)

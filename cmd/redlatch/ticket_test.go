@@ -87,7 +87,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// It is not parallel, because the signal goes to this process.
+// This test is not parallel, because it signals its own process.
 func TestTicketThatNobodyGetsLeavesNothingLocked(t *testing.T) {
 	server := redistest.Start(t)
 	for want, output := range map[int]writerFunc{

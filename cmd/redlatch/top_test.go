@@ -140,7 +140,7 @@ func TestWatchListensBeforeItLooks(t *testing.T) {
 	})
 }
 
-// Messages have a connection of their own, so a look can see a release before its message is there.
+// Messages use their own connection, so a poll can see a release before its message arrives.
 func TestWatchShowsALateMessageBeforeItsRelease(t *testing.T) {
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, hold *redlatch.Hold, relay *redistest.Relay, onRequest func(hook)) {
@@ -161,7 +161,8 @@ func TestWatchShowsALateMessageBeforeItsRelease(t *testing.T) {
 		})
 		w := launch(t, "watch", "--every", "50ms", "--redis", relay.URL(), "job")
 		require.Contains(t, w.line(), "held ")
-		// While a look stands still, no PSUBSCRIBE is under way that would wait behind the message.
+		// While the poll is held back, no PSUBSCRIBE is in flight that would wait behind the
+		// message.
 		goOn := make(chan struct{})
 		relay.Next(beginsLook, redistest.HoldRequest(goOn)).AwaitRequest(t)
 		fixture.Release(t, hold)
@@ -172,8 +173,7 @@ func TestWatchShowsALateMessageBeforeItsRelease(t *testing.T) {
 	})
 }
 
-// The looks go on without messages. A subscription that the server can't take for a moment, or
-// only somewhere else, is tried again.
+// Polling goes on without a subscription. A subscription that fails or is redirected is retried.
 func TestWatchSubscribesAgain(t *testing.T) {
 	t.Parallel()
 	for name, failure := range map[string]redistest.Action{

@@ -25,7 +25,7 @@ func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
 	require.Equal(t, []string{defaultSentinel, ""}, located(Flags{sentinel: "m"}, nil))
 }
 
-// Also of addresses that are no URL for other programs.
+// This includes addresses that are not valid URLs.
 func TestShownAddressHasNoPassword(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{

@@ -49,7 +49,7 @@ const (
 	idle state = iota
 	waits
 	holds
-	reads // holds it as a reader
+	reads // holds the lock as a reader
 	dead  // crashed, and its lease is not over
 	ended // left, failed, or crashed and its lease is over
 )
@@ -69,7 +69,7 @@ type segment struct {
 // span is the time during which a worker held the lock.
 type span struct {
 	worker           string
-	waiting          time.Duration // when it began to wait
+	waiting          time.Duration // when the worker began to wait
 	from, to         time.Duration
 	reading          bool // other readers may be inside
 	crashed, expired bool // the worker crashed or lost the lock instead of releasing it
@@ -80,14 +80,14 @@ type span struct {
 type row struct {
 	name     string
 	segments []segment // by time; the first one starts at 0
-	sections int       // that ended with a release
-	read     int       // those of them that only read
-	done     Share     // as the worker counts it
-	span     span      // the present or last one
+	sections int       // sections that ended with a release
+	read     int       // how many of those sections only read
+	done     Share     // the worker's own count of its sections
+	span     span      // the current or most recent hold
 }
 
-// enter begins a new state, unless a later one is known already: a crash also sets the state after
-// the end of the lease.
+// enter appends a state, unless the row already has a later state. That happens after a crash,
+// which also records the state at the end of the lease.
 func (r *row) enter(s state, from time.Duration) {
 	if from >= r.segments[len(r.segments)-1].from {
 		r.segments = append(r.segments, segment{s, from})
@@ -109,8 +109,8 @@ type Board struct {
 	// right.
 	mu       sync.Mutex
 	rows     []*row
-	spans    []span // that have ended
-	overlaps int    // as the workers counted them
+	spans    []span // the holds that have ended
+	overlaps int    // overlaps that the workers reported
 	lost     int
 }
 
@@ -128,7 +128,7 @@ func newBoard(workers []string, wallClock bool, v Viewer) *Board {
 // Now returns the time since the start of the demo.
 func (b *Board) Now() time.Duration { return time.Since(b.start) }
 
-// since converts a time that another process measured.
+// since converts a wall-clock time from the JVM to the time since the start of the demo.
 func (b *Board) since(at time.Time) time.Duration { return at.Sub(b.start) }
 
 // report records an event that happens now.
@@ -196,7 +196,7 @@ func (b *Board) rowLocked(name string) *row {
 	panic("demo: no worker " + name)
 }
 
-// setShare sets what a worker has done, as it counts it.
+// setShare stores a worker's own count of its sections.
 func (b *Board) setShare(worker string, done Share) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -71,7 +71,7 @@ var kinds = []Kind{
 		JavaReader: javaagent.Read,
 	},
 	{
-		Name: "multi", // of three plain ones
+		Name: "multi", // a multi-lock of three plain locks
 		New: func(c *redlatch.Client, name string) redlatch.Locker {
 			return multilock.New(rlock.New(c, name+":a"), rlock.New(c, name+":b"), rlock.New(c, name+":c"))
 		},
@@ -106,14 +106,14 @@ const (
 	MinFor     = 500 * time.Millisecond
 	MaxFor     = 10 * time.Minute
 	MinHold    = time.Millisecond
-	MinLease   = 100 * time.Millisecond // that of config.Config.LockWatchdogTimeout
+	MinLease   = 100 * time.Millisecond // the minimum of config.Config.LockWatchdogTimeout
 )
 
 // Options says what to show. Servers, Java, Crash and Progress are optional.
 type Options struct {
 	Kind    Kind
 	Name    string        // of the lock
-	Workers int           // in Go: 1 to MaxWorkers
+	Workers int           // the number of Go workers: 1 to MaxWorkers
 	Java    bool          // add a worker in a JVM
 	For     time.Duration // how long the workers work: MinFor to MaxFor
 	Hold    time.Duration // how long a section takes on average: MinHold to For
@@ -152,7 +152,7 @@ func (o Options) Check() error {
 type Info struct {
 	Lock    string
 	Kind    string
-	Server  string // in words
+	Server  string // a description for display
 	Java    string // the releases of Redisson and Java; empty without a JVM
 	Workers []string
 	For     time.Duration
@@ -207,8 +207,8 @@ func newKeys() keys {
 	return keys{number, number + ":inside", number + ":reading"}
 }
 
-// counters returns the counter for workers in this mode, and the one of those that must not be
-// inside at the same time. other is empty if the lock has only one mode.
+// counters returns the key that counts the workers inside in this mode, and the key for the
+// conflicting mode. other is empty if the lock has only one mode.
 func (k keys) counters(m Mode) (own, other string) {
 	switch m {
 	case Reads:

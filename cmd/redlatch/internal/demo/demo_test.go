@@ -141,7 +141,7 @@ func TestAWorkerInAJVMTakesPart(t *testing.T) {
 			o := options(t, name)
 			o.Workers, o.Java, o.Hold = 1, true, 20*time.Millisecond
 			var w watcher
-			sections := make(map[string]int) // of three, one writes
+			sections := make(map[string]int) // one section in three writes
 			v, err := runUntil(t, o, &w, func(e Event) bool {
 				if e.Kind == Released {
 					sections[e.Worker]++
@@ -168,7 +168,7 @@ func TestABrokenLockIsFound(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind    string
 		broken  func(*Kind)
-		updates bool // are lost
+		updates bool // updates are expected to be lost
 	}{
 		"no exclusion":                  {"plain", func(k *Kind) { k.New = none }, true},
 		"readers don't exclude writers": {"read-write", func(k *Kind) { k.Reader = none }, false},

@@ -16,7 +16,7 @@ import (
 // server is the Redis that the demo uses.
 type server struct {
 	cfg   config.Config
-	about string             // in words
+	about string             // a description for display
 	data  *topology.Topology // for the keys that the lock protects
 	stop  func()
 }

@@ -15,9 +15,9 @@ type Verdict struct {
 	Problems []string // empty if all is well
 	Took     time.Duration
 	Workers  []Share
-	Sections int64 // as the workers counted them
-	Reads    int64 // those of them that only read
-	Counter  int64 // the number in Redis: one for each other section
+	Sections int64 // completed sections, as the workers counted them
+	Reads    int64 // sections that only read
+	Counter  int64 // the number in Redis, which each writing section increments
 	Overlaps int   // sections that found a worker inside who should not be there
 	Together int   // the most readers at the same time
 	Lost     int   // locks that ended before their section
@@ -31,7 +31,7 @@ type Verdict struct {
 type Share struct {
 	Worker   string
 	Sections int64
-	Reads    int64 // those of them that only read
+	Reads    int64 // sections that only read
 }
 
 func (s *Share) add(m Mode) {
@@ -47,7 +47,7 @@ type Crash struct {
 	At     time.Duration
 	Lease  time.Duration // how long the lock stayed valid
 	Next   string        // the next worker with the lock; empty if there was none
-	After  time.Duration // from the crash until then
+	After  time.Duration // from the crash until Next had the lock
 }
 
 // OK says whether there are no problems.
@@ -81,8 +81,8 @@ func (b *Board) verdict() Verdict {
 	}
 	spans := slices.Clone(b.spans)
 	slices.SortStableFunc(spans, func(x, y span) int { return cmp.Compare(x.from, y.from) })
-	// The workers count those that they see in Redis. The spans also show a lock that passed on
-	// before the lease of a crashed worker was over.
+	// The workers report the overlaps that they see in Redis. The spans also reveal a lock that was
+	// granted before a crashed worker's lease was over.
 	v.Overlaps = max(b.overlaps, overlaps(spans))
 	v.Together = together(spans)
 	v.HandOffs, v.P50, v.P99 = handOffs(spans)
@@ -146,7 +146,7 @@ func together(spans []span) int {
 // reader waits for the last writer, and all others for the last worker of any kind.
 func handOffs(spans []span) (n int, p50, p99 time.Duration) {
 	var took []time.Duration
-	var last, lastWriter *span // those with the latest end so far
+	var last, lastWriter *span // the spans that end latest so far
 	for i := range spans {
 		to, from := &spans[i], last
 		if to.reading {

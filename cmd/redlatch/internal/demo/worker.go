@@ -17,7 +17,7 @@ import (
 // commandTimeout bounds the demo's own requests to the server.
 const commandTimeout = 5 * time.Second
 
-// worker acts like one process.
+// worker simulates one process, with a client of its own.
 type worker struct {
 	*session
 	name    string
@@ -199,7 +199,7 @@ func (w *worker) compare(hold *redlatch.Hold, before int64, first bool) error {
 	return nil
 }
 
-// do runs a command with a number as its reply. No reply counts as 0.
+// do runs a command that returns an integer. A nil reply counts as 0.
 func (s *session) do(command, key string) (int64, error) {
 	n, err := s.request(command, key).AsInt64()
 	if rueidis.IsRedisNil(err) {

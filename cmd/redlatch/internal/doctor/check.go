@@ -27,20 +27,20 @@ const (
 	Fault   Level = "error"   // locks do not work, or do not protect
 )
 
-// Finding is one thing that matters for locks.
+// Finding is the result of one check, with advice if something is wrong.
 type Finding struct {
 	Level   Level  `json:"level"`
-	Server  string `json:"server,omitempty"` // empty: all
+	Server  string `json:"server,omitempty"` // empty if the finding applies to all servers
 	Text    string `json:"text"`
 	Advice  string `json:"advice,omitempty"`
-	Command string `json:"command,omitempty"` // for a shell
+	Command string `json:"command,omitempty"` // a shell command that follows the advice
 }
 
-// vitals are what a server says about itself.
+// vitals holds a server's replies to INFO and CLUSTER INFO.
 type vitals struct {
 	layout.Info
 	cluster    layout.Info
-	replicated bool // there should be replicas
+	replicated bool // the configured topology expects replicas
 }
 
 // Check looks at the settings and the state of each master, and whether its user may use a lock of
@@ -56,7 +56,7 @@ func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 		}
 		all = append(all, f...)
 	}
-	_, _ = s.EachMaster(func(n *topology.Node) error { // an error is reported
+	_, _ = s.EachMaster(func(n *topology.Node) error { // errors become findings
 		found, err := checkMaster(ctx, s, n, name)
 		if err != nil {
 			found = append(found, Finding{Level: Fault, Text: "The server can't be asked: " + err.Error()})
@@ -67,7 +67,7 @@ func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 	if s.Config.Servers.Mode() == config.ModeSentinel {
 		all = append(all, checkSentinels(ctx, s))
 	}
-	topology.Probe(ctx, s.Topology) // what fails there, the checks above or a lock that is tried say better
+	topology.Probe(ctx, s.Topology) // the other checks and the trial explain any failure
 	if s.Topology.Literal() {
 		all = append(all, Finding{Level: Fine, Text: "The service looks at scripts before it runs them, as managed clusters do. Redlatch has found that out, " +
 			"and each lock is renewed by a script of its own."})
@@ -94,7 +94,7 @@ func checkMaster(ctx context.Context, s *locks.Servers, n *topology.Node, name s
 	return slices.Concat(found, speed, messages, checkRights(ctx, s, n, name)), err
 }
 
-// common keeps one of the findings that are the same on all masters.
+// common merges a finding that every master has into one finding without a server.
 func common(all []Finding, masters int) (merged []Finding) {
 	servers := make(map[Finding]int)
 	everywhere := func(f Finding) Finding { f.Server = ""; return f }
@@ -122,7 +122,7 @@ func vitalsOf(ctx context.Context, s *locks.Servers, n *topology.Node) (vitals, 
 	return v, s.Ask(ctx, n, queries...)
 }
 
-// checks are about one server each. The result is false if there is nothing to say.
+// checks each judge one server. A check returns false if it has nothing to report.
 var checks = []func(v vitals) (Finding, bool){checkVersion, checkMemory, checkEviction, checkDisk, checkReplicas, checkCutOff, checkClients, checkCluster}
 
 func checkVersion(v vitals) (Finding, bool) {
@@ -228,7 +228,8 @@ func checkCluster(v vitals) (Finding, bool) {
 	}, true
 }
 
-// fewChannels is up to how many channels a server lists in a small part of a millisecond.
+// fewChannels is the most channels for which doctor sends PUBSUB CHANNELS. Listing that many takes
+// a fraction of a millisecond.
 const fewChannels = 1000
 
 // checkMessages looks for old Java services on a cluster with sharded messages.

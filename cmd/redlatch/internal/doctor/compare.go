@@ -17,8 +17,8 @@ import (
 
 // The bounds of a comparison.
 const (
-	mostCandidates = 64      // keys that are looked at again and again
-	mostMessages   = 100_000 // then it stops listening
+	mostCandidates = 64      // keys that are polled
+	mostMessages   = 100_000 // after this many messages, the comparison unsubscribes
 	examplesShown  = 5
 )
 
@@ -40,13 +40,13 @@ type comparison struct {
 	heldByJava []Sighting       // other locks that Java held
 	messages   int
 	seen       []Sighting
-	gaps       []Finding // what could not be looked at
+	gaps       []Finding // warnings about what could not be checked
 	scanning   int       // masters that have not been through all their keys yet
 }
 
-// Compare looks for the lock that Java services take, for that long at most, and only reads. It
-// ends early when it has seen them, and has been through all keys. The notes say what else it has
-// found. It fails if a master does and Java was not seen.
+// Compare watches for up to length which key Java services lock, and only reads. It returns early
+// once it has an answer and has scanned all keys. notes are the findings beside the verdict. If a
+// master fails, Compare returns an error only when the result is [NotSeen].
 func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.Duration) (notes []Finding, v Verdict, err error) {
 	c := &comparison{Servers: s, wanted: wanted, matches: make(map[string]match), heard: make(map[string]bool), scanning: s.Masters()}
 	c.counted = make(map[string]bool)
@@ -71,7 +71,8 @@ func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.D
 	return notes, v, err
 }
 
-// addLocked makes a key a candidate, if there is room. Half of it is kept for strong matches.
+// addLocked adds a candidate, up to mostCandidates. Half of that limit is reserved for strong
+// matches.
 func (c *comparison) addLocked(key string, m match) {
 	switch _, known := c.matches[key]; {
 	case known:
@@ -82,7 +83,8 @@ func (c *comparison) addLocked(key string, m match) {
 	}
 }
 
-// consider makes a candidate of a key, or of the lock that it is a part of, if it can be the one.
+// consider adds a key as a candidate if it matches the wanted name. A companion key counts as its
+// lock.
 func (c *comparison) consider(key string) {
 	if lock, is := locks.PartOf(key); is {
 		key = lock
@@ -94,15 +96,15 @@ func (c *comparison) consider(key string) {
 	}
 }
 
-// listen hears the releases of similar locks on a master, until stop is called. On a cluster with
-// sharded messages it hears nothing, because these have no patterns.
+// listen subscribes to the release messages of similar locks on a master, until stop is called. It
+// misses a cluster's sharded messages, which can't be subscribed to by pattern.
 func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	similar := locks.AllChannels + locks.Literal(c.wanted.family) + "*"
 	var listening sync.WaitGroup
 	listening.Go(func() {
 		var err error
-		for _, pattern := range []string{similar, locks.AllChannels} { // an ACL allows only the second
+		for _, pattern := range []string{similar, locks.AllChannels} { // the documented ACL allows only AllChannels
 			err = c.Listen(ctx, n, pattern, func(m rueidis.PubSubMessage) {
 				if enough := c.hear(m.Channel); enough {
 					cancel()
@@ -119,18 +121,18 @@ func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func())
 	return func() { cancel(); listening.Wait() }
 }
 
-// wasCounted says whether there was a message for a key as for a semaphore or a latch.
+// wasCounted reports whether a message arrived on the key's semaphore or latch channel.
 func (c *comparison) wasCounted(key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.counted[key]
 }
 
-// hear notes a release. It is true after too many.
+// hear records a release message. It returns true once mostMessages have arrived.
 func (c *comparison) hear(channel string) (enough bool) {
 	key, counters := locks.LockOfChannel(channel), locks.CountersOf([]string{channel})
 	if len(counters) > 0 {
-		key = counters[len(counters)-1] // the one without braces
+		key = counters[len(counters)-1] // the name without braces comes last
 	}
 	c.consider(key)
 	c.mu.Lock()
@@ -159,7 +161,7 @@ func (c *comparison) gapLocked(server, text string) {
 	}
 }
 
-// see notes a sighting, once for each place and kind of holder.
+// see records a sighting, unless the same place and kind of holder is already recorded.
 func (c *comparison) see(s Sighting) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -18,17 +18,18 @@ import (
 )
 
 const (
-	// commandPause is the pause for each command that a scanner has sent. So a master gets at most
-	// 2000 in a second.
+	// commandPause is how long a scanner pauses per command sent, which limits the load on a master
+	// to 2000 commands a second.
 	commandPause = 500 * time.Microsecond
 	// pagePause is the pause for a page of SCAN.
 	pagePause = 5 * time.Millisecond
-	// shortestLook lets all masters show what they have, and lets two services that disagree both
-	// be seen.
+	// shortestLook is the minimum length of a comparison. It gives all masters time to reply, and
+	// two services with different keys a chance to both be seen.
 	shortestLook = time.Second
-	// listShare limits the part of the time that a server spends on CLIENT LIST.
+	// listShare makes the pause after CLIENT LIST this many times as long as the command took.
 	listShare = 100
-	// fieldsRead is how many fields of a hash are read. It can be a large one with other data.
+	// fieldsRead limits how many fields of a hash are read, because the hash may be large
+	// application data.
 	fieldsRead = "8"
 )
 
@@ -40,33 +41,33 @@ type keyScanner struct {
 	conn rueidis.DedicatedClient
 
 	selected  int
-	databases []int          // those in use, the own one first
-	tried     map[int]bool   // databases, also those that can't be selected
-	muted     map[place]bool // keys that are no lock, or can't be read: each error counts in the server's statistics
+	databases []int          // the databases to scan, the configured one first
+	tried     map[int]bool   // databases for which SELECT was tried
+	muted     map[place]bool // unreadable keys and other data; skipped, to keep errors out of the server's statistics
 	numbers   map[place]bool // keys that can be a semaphore or a latch
 	sent      int            // commands since the last pause
 
-	scanAt int // in databases
+	scanAt int // the index in databases that SCAN has reached
 	cursor uint64
-	passed bool // it has been through all keys once
+	passed bool // all keys have been scanned at least once
 
-	unknown    map[place]Sighting // holders that the next list of clients must tell about
-	told       map[string]bool    // for places and clients that a list has told about
-	released   int                // candidates that were released before the last list
+	unknown    map[place]Sighting // holders to classify with the next CLIENT LIST
+	told       map[string]bool    // pairs of place and client that are already classified
+	released   int                // how many candidates had been released at the last CLIENT LIST
 	nextList   time.Time
 	nextSpaces time.Time
 
 	others otherLocks
 }
 
-// run looks for that long, or until the answer is known. It finishes one round in any case.
+// run scans for length, or until the answer is known. It always completes one round.
 func (k *keyScanner) run(ctx context.Context, length time.Duration) error {
 	conn, release, err := k.node.Dedicate(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
-	defer conn.Close() // nobody else may get it in another database
+	defer conn.Close() // after SELECT, the connection must not return to the pool
 	k.conn, k.selected, k.databases = conn, k.Config.Database, []int{k.Config.Database}
 	k.tried, k.muted = map[int]bool{k.Config.Database: true}, make(map[place]bool)
 	k.unknown, k.told, k.numbers = make(map[place]Sighting), make(map[string]bool), make(map[place]bool)
@@ -79,7 +80,7 @@ func (k *keyScanner) run(ctx context.Context, length time.Duration) error {
 			return nil
 		}
 		if (len(k.unknown) > 0 || released > k.released) && time.Now().After(k.nextList) {
-			k.released = released // its service can have connected since the last list
+			k.released = released // the releasing service may have connected since the last CLIENT LIST
 			k.listClients(ctx)
 		}
 		if err := k.round(ctx, candidates); err != nil || time.Since(began) >= length {
@@ -94,7 +95,7 @@ func (k *keyScanner) run(ctx context.Context, length time.Duration) error {
 	}
 }
 
-// finish tells about the last holders, and about what was left out.
+// finish classifies the remaining holders, and warns if the scan did not reach all keys.
 func (k *keyScanner) finish(ctx context.Context) {
 	if len(k.unknown) > 0 || len(k.others.held) > 0 {
 		k.listClients(ctx)
@@ -133,7 +134,7 @@ func (k *keyScanner) round(ctx context.Context, candidates []string) error {
 	return k.sampleOthers(ctx)
 }
 
-// findDatabases adds those that have keys, once a second.
+// findDatabases adds the databases that INFO keyspace lists. It asks at most once a second.
 func (k *keyScanner) findDatabases(ctx context.Context) error {
 	if time.Now().Before(k.nextSpaces) {
 		return nil
@@ -164,7 +165,7 @@ func (k *keyScanner) admit(ctx context.Context, db int) {
 	k.databases = append(k.databases, db)
 }
 
-// read looks who holds the keys in a database.
+// read records the holders of the keys in one database.
 func (k *keyScanner) read(ctx context.Context, db int, keys []string) error {
 	if err := k.readCounters(ctx, db, keys); err != nil {
 		return err
@@ -204,7 +205,7 @@ func (k *keyScanner) someFields(ctx context.Context, db int, keys []string) ([]r
 	return k.in(ctx, db, commands...)
 }
 
-// readCounters looks at those of the keys that are known to be numbers.
+// readCounters calls readCounter for each key that is known to hold an integer.
 func (k *keyScanner) readCounters(ctx context.Context, db int, keys []string) error {
 	for _, key := range keys {
 		if at := (place{key, db}); k.numbers[at] && !k.muted[at] {
@@ -216,7 +217,8 @@ func (k *keyScanner) readCounters(ctx context.Context, db int, keys []string) er
 	return nil
 }
 
-// isRedirect says that the slot of a key is on the way to another scanner.
+// isRedirect reports whether err is MOVED or ASK. The scanner of another master covers the key
+// then.
 func isRedirect(err error) bool {
 	kind := reply.Of(err).Kind
 	return kind == reply.Moved || kind == reply.Ask
@@ -235,16 +237,17 @@ func (k *keyScanner) holders(at place, fields []string) {
 	}
 }
 
-// otherData notes a key that is no lock of Redisson.
+// otherData classifies a key that is not a Redisson lock: an integer, another library's lock, or
+// application data.
 func (k *keyScanner) otherData(ctx context.Context, at place) {
 	ask := func(q locks.Query) error { return k.one(ctx, at.Database, q) }
 	value := locks.BeginningOf(at.Key, ask)
 	var left locks.Millis
-	if ask(locks.Into(&left, locks.AsTTL, "PTTL", at.Key)) != nil || left == 0 { // it has gone, and can come again
+	if ask(locks.Into(&left, locks.AsTTL, "PTTL", at.Key)) != nil || left == 0 { // the key is gone, but may come back as a lock
 		return
 	}
 	if _, k.numbers[at] = locks.CounterValue(value); k.numbers[at] {
-		_ = k.readCounter(ctx, at) // this can be the only round; a later one reports an error
+		_ = k.readCounter(ctx, at) // read now, in case this is the last round; the next round reports errors
 		return
 	}
 	k.muted[at] = true
@@ -256,8 +259,9 @@ func (k *keyScanner) otherData(ctx context.Context, at place) {
 	}
 }
 
-// listClients finds the databases that clients have selected, which can be empty between two short
-// locks. It also tells about the unknown holders: a Go client can choose a thread id like Java's.
+// listClients reads CLIENT LIST for two purposes. It finds the databases that clients have
+// selected, which may be empty between two short locks. And it classifies unknown holders as Go or
+// Java, which a thread id alone can't prove.
 func (k *keyScanner) listClients(ctx context.Context) {
 	began := time.Now()
 	clients, err := k.ClientsOf(ctx, k.node, 0)
@@ -316,7 +320,7 @@ func (k *keyScanner) in(ctx context.Context, db int, commands ...[]string) ([]ru
 	if !changes {
 		return results, nil
 	}
-	if err := results[0].Error(); err != nil { // the other answers are about another database
+	if err := results[0].Error(); err != nil { // SELECT failed, so the other replies are from the wrong database
 		return nil, err
 	}
 	k.selected = db

@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/internal/counter"
 )
 
-// permitsRead is how many permits of a semaphore are read, from its end: those without a lease, and
-// those that were taken or renewed last.
+// permitsRead is the ZRANGE index that selects a semaphore's last permits. These have no lease, or
+// were taken or renewed most recently.
 const permitsRead = "-8"
 
 // readCounter looks who uses a number as a semaphore or a latch.

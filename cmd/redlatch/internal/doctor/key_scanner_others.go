@@ -10,21 +10,21 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
-// othersRead is how many other hashes a round reads. Each one delays the next look at the
-// candidates, and only those decide.
+// othersRead limits how many other hashes a round reads. These reads delay the polling of the
+// candidates, which alone decide the verdict.
 const othersRead = 8
 
 // otherLocks is a scanner's search for the locks that Java holds under any name. If the wanted lock
 // is not seen, their names show how Java builds its own. They prove nothing.
 type otherLocks struct {
-	scanAt int // in the scanner's databases
+	scanAt int // the index in the scanner's databases that SCAN has reached
 	cursor uint64
 
-	database int            // of unread
+	database int            // the database of the keys in unread
 	unread   []string       // hashes of the last page
 	noLock   map[place]bool // hashes with other data, and those that this user may not read
-	held     []Sighting     // the closest to the wanted lock
-	clients  locks.Clients  // of the last list
+	held     []Sighting     // Java's locks with the names most similar to the wanted one
+	clients  locks.Clients  // from the last CLIENT LIST
 }
 
 // sampleOthers reads some hashes of the current page, and gets the next page if none is left.
@@ -75,7 +75,8 @@ func (o *otherLocks) ofJava(owner string, db int) bool {
 	return owner != "" && !locks.OfRedlatch(owner) && !named && !o.clients.Uses[db].DisguisedGo
 }
 
-// reportOthers passes on the locks that are still Java's by the newest list of clients.
+// reportOthers adds the sampled locks to the comparison, unless the latest CLIENT LIST shows that
+// their owner may be a Go client.
 func (k *keyScanner) reportOthers() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -88,7 +89,7 @@ func (k *keyScanner) reportOthers() {
 
 func keyOf(s Sighting) string { return s.Key }
 
-// otherLocksOfJava is the note that names them.
+// otherLocksOfJava returns a finding that lists the other locks which Java held.
 func (c *comparison) otherLocksOfJava() Finding {
 	places := make([]string, len(c.heldByJava))
 	for i, s := range c.heldByJava {

@@ -12,7 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// silentReplica is the lag in seconds from which a client takes a replica for missing.
+// silentReplica is the lag, in seconds, at which a client treats a replica as missing.
 const silentReplica = 2
 
 func checkReplicas(v vitals) (Finding, bool) {
@@ -85,8 +85,8 @@ func checkAliases(peers []layout.Peer) (found []Finding) {
 	return found
 }
 
-// checkCutOff uses that INFO has the field only if min-replicas-to-write is on. After a failover,
-// the new master has one replica less.
+// checkCutOff judges min-replicas-to-write, which needs two replicas because a failover uses one
+// up. INFO has min_slaves_good_slaves only if that setting is on.
 func checkCutOff(v vitals) (Finding, bool) {
 	on := v.Field("min_slaves_good_slaves") != ""
 	switch replicas := v.Number("connected_slaves"); {
@@ -107,8 +107,9 @@ func checkCutOff(v vitals) (Finding, bool) {
 	}
 }
 
-// checkSentinels finds what nobody notices while all replicas answer: sentinels never forget one
-// that was removed, and without a replica a write needs half of all that they remember.
+// checkSentinels warns if too few sentinels are alive. Sentinels never forget a removed peer, and
+// while a replica is missing, a write needs half of all remembered sentinels. So the problem stays
+// hidden until a replica fails.
 func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 	alive, voters, err := s.Topology.CountSentinels(ctx)
 	if err != nil {
@@ -117,7 +118,8 @@ func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 	return judgeSentinels(alive, voters)
 }
 
-// judgeSentinels also warns at exactly half. That is enough for a write, but not for a failover.
+// judgeSentinels warns unless a majority is alive. Exactly half is enough for a write, but not for
+// a failover.
 func judgeSentinels(alive, voters int) Finding {
 	text := fmt.Sprintf("Sentinels that are alive: %d of the %d that are remembered or configured.", alive, voters)
 	switch {

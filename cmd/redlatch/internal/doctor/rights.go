@@ -20,8 +20,8 @@ var Needed = []string{
 	"pexpireat NAME 1", "persist NAME",
 }
 
-// excuseClock takes back refusals of the commands that read the clock, where the user has another
-// way: scripts need either TIME, or PEXPIREAT and PERSIST. answers are in the order of Needed.
+// excuseClock clears harmless refusals from answers, which are in the order of Needed. To read the
+// clock, scripts need either TIME, or both PEXPIREAT and PERSIST.
 func excuseClock(answers []string) {
 	answer := func(command string) *string { return &answers[slices.Index(Needed, command)] }
 	expire, persist := answer("pexpireat NAME 1"), answer("persist NAME")
@@ -31,12 +31,12 @@ func excuseClock(answers []string) {
 	*expire, *persist = "OK", "OK"
 }
 
-// checkRights asks a server whether its user may run the needed commands (ACL DRYRUN, since Redis
-// 7.0). If the server does not say that, only trying a lock can tell.
+// checkRights uses ACL DRYRUN (Redis 7.0) to check that the user may run the needed commands. It
+// returns nothing if the server refuses DRYRUN; only [TryKinds] can find missing rights then.
 func checkRights(ctx context.Context, s *locks.Servers, n *topology.Node, name string) []Finding {
 	var user string
 	if s.Ask(ctx, n, locks.Into(&user, locks.AsText, "ACL", "WHOAMI")) != nil {
-		return nil // see above
+		return nil
 	}
 	messages := []string{"publish CHANNEL 0", "subscribe CHANNEL"}
 	if s.Topology.Sharded(name) {
@@ -55,7 +55,7 @@ func checkRights(ctx context.Context, s *locks.Servers, n *topology.Node, name s
 		trials = append(trials, locks.Into(&answers[i], locks.AsText, trial...))
 	}
 	if s.Ask(ctx, n, trials...) != nil {
-		return nil // see above
+		return nil
 	}
 	excuseClock(answers)
 	var refused []string

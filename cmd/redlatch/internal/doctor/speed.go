@@ -41,7 +41,7 @@ type speed struct {
 	// connect is the time to open a TCP connection, or 0 if it was not measured. The kernel accepts a
 	// connection however busy Redis is, so this time is the distance alone.
 	connect    time.Duration
-	share      float64 // of the server's time that went to scripts during the round trips
+	share      float64 // the fraction of the server's time spent in scripts
 	shareKnown bool
 	stall      time.Duration // how late this process wakes from a sleep, on average
 }
@@ -56,7 +56,7 @@ func checkSpeed(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Find
 		return nil, err
 	}
 	measured := speed{trips: trips}
-	if trips.percentile(50) > queueDelay { // only then, because a port with TLS logs each bare connection
+	if trips.percentile(50) > queueDelay { // dial only if needed: a TLS port logs each connection without a handshake
 		measured.connect = timeConnect(ctx, n, s.Config.ConnectTimeout)
 		measured.stall = timeStall()
 	}

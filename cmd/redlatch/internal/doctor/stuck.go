@@ -8,7 +8,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// stuckShown is how many locks are examined.
+// stuckShown limits how many suspicious locks CheckLocks inspects.
 const stuckShown = 100
 
 // CheckLocks looks for locks and permits that never end, for queues whose first waiter is dead, and
@@ -38,7 +38,7 @@ func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Fi
 			break
 		}
 		troubles, err := s.Troubles(ctx, l.Name)
-		if err != nil { // the next one would fail in the same way
+		if err != nil { // the remaining locks would fail in the same way
 			return append(findings, Finding{Level: Warning, Server: l.Server, Text: printable.Text(l.Name) + " could not be looked at: " + err.Error()})
 		}
 		for _, trouble := range troubles {
@@ -77,8 +77,8 @@ func areCounted(n int64, noun string) string {
 	return fmt.Sprintf("%d %ss are", n, noun)
 }
 
-// checkCounter says what keeps waiters from a semaphore, or can do so. Permits that are all held
-// with a lease are no fault: they come back.
+// checkCounter reports why a semaphore blocks its waiters, or may do so later. An exhausted
+// semaphore is fine if all its permits have a lease.
 func checkCounter(s *locks.Servers, l locks.Lock) (findings []Finding) {
 	add := func(level Level, text string) {
 		findings = append(findings, Finding{

@@ -7,7 +7,8 @@ import (
 	"github.com/redlatch/redlatch/internal/tlsverify"
 )
 
-// checkTLS warns where TLS protects less than it seems to. cfg has its defaults.
+// checkTLS warns of unverified certificates, and of a password sent to sentinels without TLS. The
+// defaults must already be applied to cfg.
 func checkTLS(cfg config.Config) (found []Finding) {
 	if tlsverify.Skipped(cfg.TLS) || tlsverify.Skipped(cfg.SentinelTLS) {
 		found = append(found, Finding{

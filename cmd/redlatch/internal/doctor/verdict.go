@@ -30,7 +30,7 @@ type Verdict struct {
 	Seen []Sighting `json:"seen"`
 }
 
-// place is where a lock is.
+// place identifies a lock by its key and database.
 type place struct {
 	Key      string `json:"key"`
 	Database int    `json:"database"`
@@ -61,24 +61,24 @@ type Sighting struct {
 	Protocol string `json:"protocol,omitempty"`
 	Counter  bool   `json:"counter,omitempty"` // it is used as a semaphore or a latch
 
-	flags   string // as in match
+	flags   string // copied from the key's match
 	weak    bool
 	grouped bool
 }
 
-// own is what a Go service would lock.
+// own returns the key and database that a Go service would lock.
 func (c *comparison) own() place { return place{c.wanted.key, c.Config.Database} }
 
-// proves says that Java takes the same lock.
+// proves reports whether the sighting shows that Java takes the same lock.
 func (c *comparison) proves(s Sighting) bool { return s.By == ByJava && s.place == c.own() }
 
-// refutes says that a Go service would not exclude this user of the lock.
+// refutes reports whether the sighting shows a user whom a Go service would not exclude.
 func (c *comparison) refutes(s Sighting) bool {
 	return s.By == ByOtherProtocol || s.By == ByData || s.By != ByGo && s.place != c.own()
 }
 
-// verdict says what the sightings mean. One service on another lock is enough for Different,
-// because a Go service would not exclude that one.
+// verdict draws the conclusion from the sightings. A single service that uses another key makes the
+// result Different, because a Go service would not exclude that service.
 func (c *comparison) verdict(length time.Duration) ([]Finding, Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,7 +171,7 @@ func (s Sighting) sentence() string {
 	}
 }
 
-// note is about a sighting that does not decide.
+// note describes a sighting that did not decide the verdict.
 func (c *comparison) note(s Sighting) Finding {
 	f := Finding{Level: Warning, Text: s.sentence() + "."}
 	if s.place == c.own() && (s.By == ByJava || s.By == ByGo) {
@@ -188,7 +188,8 @@ func (c *comparison) note(s Sighting) Finding {
 	return f
 }
 
-// releases says what was heard, where no holder was seen.
+// releases returns findings about locks whose release message arrived, but whose holder was never
+// seen.
 func (c *comparison) releases() (notes []Finding) {
 	for _, key := range slices.Sorted(maps.Keys(c.heard)) {
 		if !slices.ContainsFunc(c.seen, func(s Sighting) bool { return s.Key == key }) {

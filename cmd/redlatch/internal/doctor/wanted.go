@@ -7,25 +7,25 @@ import (
 	"unicode/utf8"
 )
 
-// Wanted says by which keys a Java service can mean a lock.
+// Wanted describes the keys that a Java service might use for a given lock.
 type Wanted struct {
-	key    string   // the one that a Go service would lock
-	likely []string // others that are looked at from the start
-	part   string   // all further ones contain it
-	family string   // the names of similar locks contain it
+	key    string   // the key that a Go service would lock
+	likely []string // other keys to poll from the start
+	part   string   // a substring of every further candidate, for SCAN
+	family string   // a substring of the names of similar locks
 	match  func(key string) (match, bool)
 }
 
-// match says how a key can mean the wanted lock.
+// match describes how a key resembles the wanted lock.
 type match struct {
-	flags string // with which the tool arrives at such a key; may be empty
-	weak  bool   // it can be chance, so it counts only if nothing else is seen
+	flags string // the flags that would make the tool use this key; may be empty
+	weak  bool   // possibly a coincidence, so it counts only if nothing else is seen
 }
 
 func inWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// Named is the lock with a name in the code, and a key after the name mapper. Java can have any
-// prefix before the name, or lack one that the name has.
+// Named returns the Wanted for an ordinary lock. name is as in the code, and key is the result of
+// the name mapper. Java's key may add any prefix to the name, or lack a prefix of the name.
 func Named(name, key string) Wanted {
 	w := Wanted{key: key, part: name, family: name, likely: []string{name}}
 	const mostPrefixes = 3
@@ -41,10 +41,10 @@ func Named(name, key string) Wanted {
 		w.family = rest // Java can have another first part, as with lock4j.lock-key-prefix
 	}
 	w.match = func(other string) (match, bool) {
-		for _, end := range []string{"", "#", "}"} { // of lock4j, and of a prefix with a hash tag
+		for _, end := range []string{"", "#", "}"} { // lock4j appends "#", and a hash tag ends in "}"
 			if prefix, is := strings.CutSuffix(other, name+end); is {
 				last, _ := utf8.DecodeLastRuneInString(prefix)
-				return match{weak: inWord(last)}, true // reorder:1 for order:1
+				return match{weak: inWord(last)}, true // "reorder:1" is a weak match for "order:1"
 			}
 		}
 		return match{}, false
@@ -52,8 +52,8 @@ func Named(name, key string) Wanted {
 	return w
 }
 
-// OfMap is a lock on a key of a map. endings are how its name ends with other codecs, types and
-// kinds, each with the flags for that.
+// OfMap returns the Wanted for the lock on a map key. endings maps each possible ending of the
+// lock's name to the flags that produce that ending.
 func OfMap(collection, key string, endings map[string]string) Wanted {
 	return Wanted{key: key, part: collection, family: collection, match: func(other string) (match, bool) {
 		for ending, flags := range endings {

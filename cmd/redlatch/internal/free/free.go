@@ -15,14 +15,14 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// ErrChanged says that others hold the lock than before.
+// ErrChanged means that the lock's holders have changed since it was inspected.
 var ErrChanged = errors.New("the lock has other holders now; look at it again")
 
 // Result says what Lock or Permit has done.
 type Result struct {
 	Freed      bool         // false: nobody held the lock any more
 	Unnotified string       // what the server said when it refused to wake the waiters
-	Hints      []locks.Hint // what still keeps others from the lock
+	Hints      []locks.Hint // why waiters may still not get the lock
 }
 
 // Lock frees a lock that was inspected, and wakes its waiters. The error is ErrChanged, and
@@ -69,14 +69,14 @@ func DropWaiter(ctx context.Context, s *locks.Servers, name, owner string) (bool
 	if _, err := s.CheckedMaster(ctx, name); err != nil {
 		return false, err
 	}
-	latch := config.Prefixed(config.UnlockLatchPrefix, name) + ":drop" // nobody sets it: this is not sent again
+	latch := config.Prefixed(config.UnlockLatchPrefix, name) + ":drop" // the script needs a tombstone key, but this request is never resent
 	answer, err := topology.Run(ctx, s.Topology,
 		lua.FairLeave(locks.CompanionsOf(name).FairKeys, latch, s.Topology.PublishCommands(name), lua.Waiter{Owner: owner, Wait: s.Config.FairLockWaitTimeout}))
 	return answer.Left > 0, locks.Explained(err)
 }
 
-// Leftovers deletes what is left of a lock that nobody else uses, such as the counter of a fenced
-// lock. A user who may not delete keys can perhaps let them expire.
+// Leftovers deletes all keys of a lock that nobody else uses, including a fenced lock's counter. If
+// DEL fails, as for a user who lacks that right, Leftovers tries PEXPIRE.
 func Leftovers(ctx context.Context, s *locks.Servers, name string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Config.Timeout)
 	defer cancel()
@@ -92,14 +92,14 @@ func Leftovers(ctx context.Context, s *locks.Servers, name string) error {
 		ends = append(ends, locks.Into(&count, locks.AsNumber, "PEXPIRE", key, "1"))
 	}
 	err = s.Ask(ctx, n, deletions...)
-	if err == nil || reply.Of(err).Kind == reply.ReadOnly { // a replica, where nobody can have made a key
+	if err == nil || reply.Of(err).Kind == reply.ReadOnly { // on a replica, no key was created
 		return nil
 	}
 	return s.Ask(ctx, n, ends...)
 }
 
-// Permit frees a permit, and wakes the waiters. Nobody else ever has its id, so a request that
-// comes late does no harm.
+// Permit frees a permit, and wakes the waiters. Permit ids are never reused, so a delayed request
+// is harmless.
 func Permit(ctx context.Context, s *locks.Servers, name string, p locks.Permit) (Result, error) {
 	keys := counter.ExpirableKeys(name)
 	answer, err := topology.Run(ctx, s.Topology, lua.PermitFree(keys, p.Member, s.Topology.PublishCommands(name)))

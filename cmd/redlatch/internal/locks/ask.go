@@ -17,19 +17,21 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// Query is a command with the place for its answer. It is made by Into or IfAny.
+// Query is a command together with the variable that receives its reply. [Into] and [IfAny] make
+// queries.
 type Query struct {
 	Words []string
 	store func(m *rueidis.RedisMessage) error
-	// optional: the key can be missing, or have another type. Then the place stays as it is.
+	// optional means that a missing key or a wrong type is not an error, and leaves the variable
+	// unchanged.
 	optional bool
-	// forbidden: where to note that the user may not read this key; nil: that is an error.
+	// forbidden, if not nil, is set in place of an error when the ACL denies the key.
 	forbidden *bool
-	// refused: the same for the key and for the command.
+	// refused, if not nil, is set in place of an error when the key or the command is denied.
 	refused *bool
 }
 
-// Into is a command that always has an answer.
+// Into returns a query that decodes its reply with read, and stores the result in *to.
 func Into[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...string) Query {
 	return Query{Words: words, store: func(m *rueidis.RedisMessage) (err error) {
 		*to, err = read(m)
@@ -37,20 +39,21 @@ func Into[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...st
 	}}
 }
 
-// IfAny is a command about a key that can be missing, or have another type.
+// IfAny is like [Into], but leaves *to unchanged if the key is missing or has another type.
 func IfAny[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...string) Query {
 	q := Into(to, read, words...)
 	q.optional = true
 	return q
 }
 
-// IfAllowed is for what only semaphores need: the rules of earlier releases must stay enough.
+// IfAllowed makes the query set *refused, and not fail, if the server denies it. Use it for
+// commands that the ACL rules of earlier releases do not allow, so that those rules keep working.
 func (q Query) IfAllowed(refused *bool) Query {
 	q.refused = refused
 	return q
 }
 
-// What Into and IfAny can read.
+// Decoders for [Into] and [IfAny].
 var (
 	AsText  = (*rueidis.RedisMessage).ToString
 	AsTexts = (*rueidis.RedisMessage).AsStrSlice
@@ -93,13 +96,14 @@ func AsInfo(m *rueidis.RedisMessage) (layout.Info, error) {
 	return layout.Info(told), err
 }
 
-// ScanPage asks for one page of keys. filter has the words of SCAN that choose them.
+// ScanPage returns a query for one page of SCAN. filter has further arguments, such as MATCH and
+// TYPE.
 func ScanPage(to *rueidis.ScanEntry, cursor uint64, filter ...string) Query {
 	return Into(to, asPage, append([]string{"SCAN", strconv.FormatUint(cursor, 10), "COUNT", strconv.Itoa(pageSize)}, filter...)...)
 }
 
-// Subscribers are the commands that add to a number how many clients listen to the channels.
-// Messages of a cluster can use both ways (wire-protocol.md §2).
+// Subscribers returns queries that add the channels' subscribers to *sum. In a cluster, they count
+// both plain and sharded subscriptions (wire-protocol.md §2).
 func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query {
 	count := func(m *rueidis.RedisMessage) (int, error) {
 		list, err := m.ToArray()
@@ -118,13 +122,13 @@ func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query
 	return queries
 }
 
-// Ask sends queries to a server in one pipeline. It fails if one of them has no answer, such as a
-// command that the user may not run. It must never look as if there was nothing: people free a lock
-// that nobody seems to hold.
+// Ask sends queries to a server in one pipeline, and follows redirects. It fails if any query
+// fails. A denied command must never look like an empty result, because operators free a lock that
+// nobody seems to hold.
 func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) error {
 	moved, moving, err := s.send(ctx, n, queries, false)
 	masters := s.Topology.Masters()
-	for _, other := range masters { // one of them has the slot, or knows that the key is on its way
+	for _, other := range masters { // after MOVED, try each other master
 		if err == nil && len(moved) > 0 && other != n {
 			var more []Query
 			moved, more, err = s.send(ctx, other, moved, false)
@@ -144,9 +148,8 @@ func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) e
 	return err
 }
 
-// send returns the queries that another server must answer, because it has the slot (MOVED), or
-// because the slot is moving there (ASK). With asking, a server answers for a slot that it is about
-// to get.
+// send runs the queries, and returns those that were redirected: moved after MOVED, and moving
+// after ASK. If asking is set, it sends ASKING before each query.
 func (s *Servers) send(ctx context.Context, n *topology.Node, queries []Query, asking bool) (moved, moving []Query, err error) {
 	if len(queries) == 0 {
 		return nil, nil, nil
@@ -181,7 +184,8 @@ func (s *Servers) send(ctx context.Context, n *topology.Node, queries []Query, a
 	return moved, moving, nil
 }
 
-// Take stores an answer. All that is no answer is an error.
+// Take stores a reply in the query's variable. It returns any error that the query does not
+// tolerate.
 func (q Query) Take(r rueidis.RedisResult) error {
 	m, err := r.ToMessage()
 	said := reply.Of(err)
@@ -201,7 +205,7 @@ func (q Query) Take(r rueidis.RedisResult) error {
 	}
 }
 
-// Explained adds to an error of a server what to do.
+// Explained adds advice to a server's error about missing rights or a read-only replica.
 func Explained(err error) error {
 	switch reply.Of(err).Kind {
 	case reply.Forbidden:
@@ -213,8 +217,8 @@ func Explained(err error) error {
 	}
 }
 
-// RequireMaster fails on a replica. No lock can be freed there. Nobody listens there either, so
-// living clients would look dead.
+// RequireMaster fails if n is a replica. A replica can't free a lock, and does not know the
+// master's subscribers, so live waiters would look dead.
 func (s *Servers) RequireMaster(ctx context.Context, n *topology.Node) error {
 	var i layout.Info
 	if err := s.Ask(ctx, n, Into(&i, AsInfo, "INFO", "replication")); err != nil {

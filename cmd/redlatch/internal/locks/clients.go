@@ -22,23 +22,24 @@ type Client struct {
 
 // Clients are the clients that are connected to a server.
 type Clients struct {
-	Named  map[string]*Client // by the id in the owner fields; only those that say it
+	Named  map[string]*Client // clients whose connection name contains their client id, by that id
 	Others []Client           // the others, once for each name and host; the label is the connection's name
 
-	// Complete says that the list shows the clients by their names. A proxy shows its own connections.
+	// Complete means that the list includes the tool's own connection name, and so can be trusted.
+	// Behind a proxy, the list has only the proxy's connections.
 	Complete bool
 	Uses     map[int]Use // by database
 }
 
-// Use says which connections a database has, apart from those that name their client.
+// Use summarises the connections to one database whose names contain no client id.
 type Use struct {
-	Java        bool // one can be of a Java service
-	DisguisedGo bool // one can be of Redlatch with a ClientName of its own
+	Java        bool // some connection may belong to a Java service
+	DisguisedGo bool // some connection may belong to Redlatch with a custom ClientName
 }
 
-// note adds a line of CLIENT LIST that names no client. Redlatch speaks RESP3, and Redisson RESP2
-// unless it is told otherwise. The server knows the library only since Redis 7.2, and only if the
-// user may say it.
+// note classifies a line of CLIENT LIST without a client id. It relies on lib-name, which needs
+// Redis 7.2 and the right to CLIENT SETINFO. Otherwise it goes by the protocol: Redlatch speaks
+// RESP3, and Redisson RESP2 by default.
 func (u Use) note(line string) Use {
 	if library := wordOf(line, "lib-name="); library == "rueidis" || library == "" && wordOf(line, "resp=") == "3" {
 		u.DisguisedGo = u.DisguisedGo || wordOf(line, "name=") != ""
@@ -51,8 +52,8 @@ func (u Use) note(line string) Use {
 // ofServer matches the connections of replicas and sentinels.
 var ofServer = regexp.MustCompile(` name=sentinel-[0-9a-f]+-(?:cmd|pubsub) | flags=[SM]`)
 
-// ClientsOf reads CLIENT LIST of a server. With limit above 0 it does so only if there are not more
-// connections, because the server needs some microseconds for each.
+// ClientsOf reads a server's CLIENT LIST, which costs some microseconds per connection. If limit is
+// positive and the server has more connections, ClientsOf returns an empty result.
 func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) (Clients, error) {
 	clients := Clients{Named: make(map[string]*Client), Uses: make(map[int]Use)}
 	if limit > 0 {
@@ -88,7 +89,8 @@ func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) 
 	return clients, nil
 }
 
-// ClientOf returns the client of an owner of a lock, if the server tells it at little cost.
+// ClientOf returns the client of a lock's owner, or nil if the client is unknown or the server has
+// too many connections to list.
 func (s *Servers) ClientOf(ctx context.Context, name, owner string) *Client {
 	n, err := s.Master(name)
 	if err != nil {
@@ -98,14 +100,15 @@ func (s *Servers) ClientOf(ctx context.Context, name, owner string) *Client {
 	return clients.Named[ClientID(owner)]
 }
 
-// AnyOfRedlatch says whether a client is connected that can take locks. The tool's own can't.
+// AnyOfRedlatch reports whether a Redlatch client is connected, apart from the tool's inspecting
+// connections.
 func (c Clients) AnyOfRedlatch() bool {
 	_, tool := c.Named[toolID]
 	return len(c.Named) > 1 || len(c.Named) == 1 && !tool
 }
 
-// markGone notes which holders have no connection. The connections of Java services do not say
-// whose they are, so their owners are gone only if there is none.
+// markGone marks the holders that have no connection. Java's connections carry no client id, so a
+// Java owner counts as gone only if no unidentified connection exists.
 func (c Clients) markGone(l *Lock) {
 	for i, h := range l.Holders {
 		l.Holders[i].Gone = c.Complete && !h.Ticket && h.Client == nil && (OfRedlatch(h.Owner) || len(c.Others) == 0)
@@ -122,15 +125,15 @@ func wordOf(line, field string) string {
 	return ""
 }
 
-// fewConnections is up to how many connections CLIENT LIST is sent only to show names.
+// fewConnections is the most connections for which the tool sends CLIENT LIST just to show names.
 const fewConnections = 250
 
-// nameHolders adds to the locks which clients hold them. Servers that do not say it, or have too
-// many connections for it, are left out.
+// nameHolders fills in the clients of the locks' holders and waiters. It skips servers that refuse
+// CLIENT LIST or have too many connections.
 func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 	var mu sync.Mutex
 	all := make(map[string]*Client)
-	_, _ = s.EachMaster(func(n *topology.Node) error { // the names are an extra
+	_, _ = s.EachMaster(func(n *topology.Node) error { // names are optional, so errors are ignored
 		clients, err := s.ClientsOf(ctx, n, fewConnections)
 		mu.Lock()
 		defer mu.Unlock()
@@ -142,8 +145,8 @@ func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 	}
 }
 
-// name adds to the holders and the line which clients they are. A ticket has the id of the client
-// that made it, but that one has the lock no more.
+// name fills in the clients of a lock's holders and waiters. It skips tickets, because the client
+// that made a ticket no longer holds the lock.
 func (c Clients) name(l *Lock) {
 	for i := range l.Line {
 		l.Line[i].Client = c.Named[l.Line[i].ClientID]

@@ -17,16 +17,17 @@ import (
 // Counter is the state of a semaphore or a countdown latch.
 type Counter struct {
 	Value int64 `json:"value"` // the free permits, or the count of a latch
-	Held  int64 `json:"held"`  // permits that expire, and whose lease is not over
-	// Partial says that both can be higher: the user may not count more than 100 permits.
+	Held  int64 `json:"held"`  // the held permits of an expirable semaphore
+	// Partial means that Value and Held are lower bounds, because the user lacks the rights to
+	// count more than 100 permits.
 	Partial bool `json:"partial,omitempty"`
-	// Unleased are those of the held permits that never end by themselves.
+	// Unleased is the number of held permits that have no lease.
 	Unleased int64 `json:"withoutLease,omitempty"`
 	// Unset says that somebody waits for a semaphore that has no key.
 	Unset bool `json:"unset,omitempty"`
 }
 
-// Noun names a kind with a Counter in a sentence.
+// Noun returns "a countdown latch" or "a semaphore", for messages about a [Counter].
 func (k Kind) Noun() string {
 	if k == Latch {
 		return "a countdown latch"
@@ -40,19 +41,20 @@ func CounterValue(text string) (value int64, is bool) {
 	return value, err == nil && strconv.FormatInt(value, 10) == text
 }
 
-// counterState is what the server says of a key that can be a counter.
+// counterState collects the replies about a key that may be a semaphore or a latch.
 type counterState struct {
 	name                 string
-	first, last          []rueidis.ZScore // of the permits, by the end of their leases
-	forPermits, forLatch int              // clients that listen
+	first, last          []rueidis.ZScore // the permits whose leases end first and last
+	forPermits, forLatch int              // subscribers of the semaphore's and the latch's channel
 	value                string
 	left                 Millis // the TTL of the key
-	out, over            int    // all permits, and those whose lease is over; only if first has not all
-	endless, overflowed  int    // those without a lease, see permitOf; the same
+	out, over            int    // all permits, and expired permits; counted only if first is full
+	endless, overflowed  int    // permits without a lease (see permitOf); counted only if first is full
 	unread, uncounted    bool   // the user may not read the keys, or count the permits
 }
 
-// kind is what the companions say. The key itself is a number for all kinds.
+// kind infers the kind from the permits and subscribers, because the key itself is an integer for
+// every kind.
 func (c *counterState) kind() Kind {
 	foreign := func(permit rueidis.ZScore) bool { return !IsPermit(permit) }
 	switch {
@@ -67,8 +69,9 @@ func (c *counterState) kind() Kind {
 	}
 }
 
-// counters returns those of the keys that are a semaphore or a latch, and of how many the user may
-// not find that out. It reads the companions first, because a string can be very long.
+// counters returns the keys that are semaphores or latches. unread counts the keys that the user
+// lacks the rights to classify. counters checks the companions before GET, because an unrelated
+// string can be very long.
 func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string) (found []Lock, unread int, err error) {
 	if len(names) == 0 {
 		return nil, 0, nil
@@ -102,7 +105,8 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 	return found, unread, nil
 }
 
-// LatchWaiters leaves out a name with a hash tag on a cluster, where no latch can have it.
+// LatchWaiters returns queries that add a latch's subscribers to *sum. It returns none for a name
+// with a hash tag in a cluster, which no latch can have.
 func (s *Servers) LatchWaiters(sum *int, name string) []Query {
 	if s.Topology.Clustered() && config.Slot(counter.LatchChannel(name)) != config.Slot(name) {
 		return nil
@@ -115,8 +119,8 @@ func (c *counterState) permits(to *[]rueidis.ZScore, from, until int) Query {
 		"ZRANGE", counter.PermitsKey(c.name), strconv.Itoa(from), strconv.Itoa(until), "WITHSCORES").IfAllowed(&c.unread)
 }
 
-// numbers are the queries for the rest, if the companions are those of a counter. They read the
-// permits again, right after the number, so that the two fit together.
+// numbers returns the queries for a counter's value, TTL and permits, or nil if the key is not a
+// counter. The permits are read again right after the value, so that both are consistent.
 func (c *counterState) numbers(now time.Time) []Query {
 	if c.kind() == NoLock {
 		return nil
@@ -174,7 +178,7 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 		return nil
 	}
 	found, unread, err := s.counters(ctx, n, []string{d.Name})
-	if d.unread = unread > 0; len(found) == 0 { // the last waiter or permit can have changed the number
+	if d.unread = unread > 0; len(found) == 0 { // read the value again: the last waiter or holder may have changed it
 		return cmp.Or(err, s.readValue(ctx, n, d))
 	}
 	d.Lock, d.Permits = found[0], found[0].permits[:min(len(found[0].permits), holdersShown)]

@@ -56,8 +56,8 @@ func (s *Servers) permitHints(d *Details) (hints []Hint) {
 	return hints
 }
 
-// noJavaHint says that permits without a lease have probably lost their holder. Go gives each one a
-// lease.
+// noJavaHint warns if there are permits without a lease while no Java service is connected. Only
+// Java takes such permits, so their holder has probably died.
 func noJavaHint(d *Details) []Hint {
 	if d.Counter == nil || d.Counter.Unleased == 0 || len(d.others) > 0 {
 		return nil

@@ -12,12 +12,12 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// manyChannels is up to how many channels a server is asked for their names. It looks at all of
-// them in one step.
+// manyChannels is the most channels for which a search sends PUBSUB CHANNELS, which blocks the
+// server while it goes through all of them.
 const manyChannels = 10_000
 
-// findCounters finds semaphores and latches on one master, if the search wants them. A number can
-// be anything, so it looks for their companions.
+// findCounters finds semaphores and latches on one master, if the search asks for them. Their keys
+// are plain integers, so it searches for their permit sets and channels.
 func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 	if !sc.Counters {
 		return nil
@@ -44,8 +44,8 @@ func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 	return err
 }
 
-// withoutTwins leaves out an unset semaphore whose waiters are those of another one: the names a
-// and {a} have the same channel.
+// withoutTwins drops an unset semaphore that was found only because it shares its channel with
+// another semaphore, as the names "a" and "{a}" do.
 func withoutTwins(all []Lock) []Lock {
 	return slices.DeleteFunc(slices.Clone(all), func(l Lock) bool {
 		return l.Counter.Unset && slices.ContainsFunc(all, func(other Lock) bool {
@@ -58,7 +58,7 @@ func withoutTwins(all []Lock) []Lock {
 // counterChannels lists the channels on which somebody waits for a semaphore or a latch.
 func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string, error) {
 	var stats layout.Info
-	var refused bool // then only the keys tell
+	var refused bool // if so, counters are found only by their keys
 	err := sc.Ask(ctx, n, Into(&stats, AsInfo, "INFO", "stats").IfAllowed(&refused))
 	if err != nil || refused || stats.Number("pubsub_channels")+stats.Number("pubsubshard_channels") > manyChannels {
 		return nil, err
@@ -79,8 +79,8 @@ func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string
 	return all, err
 }
 
-// CountersOf returns the names that keys and channels can belong to. The names a and {a} have the
-// same ones.
+// CountersOf returns the names of the semaphores and latches to which these keys and channels may
+// belong. It returns both "{a}" and "a", which have the same companions.
 func CountersOf(companions []string) (names []string) {
 	for _, c := range companions {
 		for _, name := range []string{

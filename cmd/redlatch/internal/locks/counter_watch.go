@@ -6,8 +6,8 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// number is the value of a key that can be a counter. With permits that expire, it is their total:
-// each of those has events of its own.
+// number returns the value that watch reports for a counter. For an expirable semaphore that is the
+// total, because each permit has its own events.
 func (d *Details) number() (value int64, is bool) {
 	if c := d.Counter; c != nil {
 		return c.Value + c.Held, !c.Unset
@@ -15,7 +15,7 @@ func (d *Details) number() (value int64, is bool) {
 	return CounterValue(d.value)
 }
 
-// counterChanges are what happened to a semaphore or a latch between two looks.
+// counterChanges returns the events between two states of a semaphore or a latch.
 func counterChanges(before, now *Details) (events []Event) {
 	old, was := before.number()
 	value, is := now.number()
@@ -52,7 +52,8 @@ func (d *Details) heldPermits() int64 {
 	return d.Counter.Held
 }
 
-// permitChanges follow each permit, if both looks have listed them all. Else they give the number.
+// permitChanges returns an event for each permit that has changed. If there are too many permits to
+// list, it reports only their number.
 func permitChanges(before, now *Details) (events []Event) {
 	if held := now.heldPermits(); max(held, before.heldPermits()) >= holdersShown {
 		if held != before.heldPermits() {

@@ -7,7 +7,7 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// OtherProtocol says what a lock in a string means for Redlatch.
+// OtherProtocol is the advice for a lock that another Java library stores as a string.
 const OtherProtocol = "That is another protocol, which Redlatch and Redisson can't share. Move all users of this lock to Redisson's getLock first."
 
 // SpringIntegration is the protocol whose lock is a bare UUID.
@@ -27,13 +27,14 @@ func ProtocolOf(value string, ttl Millis) string {
 	}
 }
 
-// Both libraries write 16 random bytes in base64, and redislock adds the caller's metadata.
+// redsync and redislock both store 16 random bytes in base64. redislock appends the caller's
+// metadata.
 var (
 	ofRedsync   = regexp.MustCompile(`^[A-Za-z0-9+/]{21}[AQgw]==$`)
 	ofRedislock = regexp.MustCompile(`^[\w-]{21}[AQgw]`)
 )
 
-// stringLockOf names the library for Go whose lock a string looks like; empty: none.
+// stringLockOf returns the Go library whose lock the value looks like, or "".
 func stringLockOf(value string, ttl Millis) string {
 	switch {
 	case ttl <= 0:
@@ -47,7 +48,7 @@ func stringLockOf(value string, ttl Millis) string {
 	}
 }
 
-// stringLockHint is for a string with a TTL.
+// stringLockHint explains a string key with a TTL, which may be another library's lock.
 func stringLockHint(d *Details) Hint {
 	what := "The key is no lock of Redisson: it is a string. It can be other data, or a lock of redsync or redislock with a value of its own."
 	if d.StringLock != "" {
@@ -60,7 +61,7 @@ func stringLockHint(d *Details) Hint {
 // BeginningOf reads the first bytes of a string, which can be very long. It is empty if that fails.
 func BeginningOf(key string, ask func(Query) error) (value string) {
 	if err := ask(IfAny(&value, AsText, "GETRANGE", key, "0", "99")); reply.Of(err).CommandRefused() {
-		_ = ask(IfAny(&value, AsText, "GET", key)) // the documented ACL allows only this one
+		_ = ask(IfAny(&value, AsText, "GET", key)) // the documented ACL allows GET, but not GETRANGE
 	}
 	return value
 }

@@ -11,20 +11,21 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// hintsShown is how many owners or connections hints are about.
+// hintsShown limits how many owners, permits or connections the hints list.
 const hintsShown = 5
 
 // Hint says in words what the state of a lock means, and how to change it.
 type Hint struct {
 	Text    string `json:"text"`
-	Purpose string `json:"purpose,omitempty"` // of the command, such as "To remove it"
-	Command string `json:"command,omitempty"` // for a shell
+	Purpose string `json:"purpose,omitempty"` // introduces the command, such as "To remove it"
+	Command string `json:"command,omitempty"` // quoted for a shell
 }
 
-// Command is a command line of this program for the same servers.
+// Command returns a redlatch command line to propose to the user, with the flags for these servers.
 func (s *Servers) Command(verb string, args ...string) string { return Command(verb, s.flags, args...) }
 
-// Command is a command line of this program for a shell. verb and flags are quoted already.
+// Command returns a redlatch command line for a shell. It quotes args; verb and flags must already
+// be quoted.
 func Command(verb, flags string, args ...string) string {
 	words := make([]string, len(args))
 	for i, arg := range args {
@@ -39,7 +40,7 @@ func Command(verb, flags string, args ...string) string {
 
 func hintf(format string, args ...any) Hint { return Hint{Text: fmt.Sprintf(format, args...)} }
 
-// Short rounds a time for people.
+// Short formats a duration, rounded for display.
 func Short(m Millis) string {
 	d := time.Duration(m)
 	switch {
@@ -64,13 +65,15 @@ func (s *Servers) hints(d *Details) []Hint {
 	return hints
 }
 
-// Troubles inspects a lock at little cost, and says what keeps it from ending soon.
+// Troubles inspects a lock, and returns hints if it is stuck. It skips CLIENT LIST on a server with
+// many connections.
 func (s *Servers) Troubles(ctx context.Context, name string) ([]Hint, error) {
 	d, err := s.inspect(ctx, name, fewConnections)
 	return s.troubles(&d), err
 }
 
-// troubles are what does not end by itself, or not soon.
+// troubles returns hints about a lock without a TTL, and about a dead waiter that blocks a fair
+// lock.
 func (s *Servers) troubles(d *Details) (hints []Hint) {
 	if d.held && d.Kind != NoLock && d.TTL == NoTTL {
 		hints = append(hints, Hint{
@@ -81,7 +84,7 @@ func (s *Servers) troubles(d *Details) (hints []Hint) {
 	return append(hints, s.QueueHints(d)...)
 }
 
-// QueueHints say that a dead waiter keeps the others from a fair lock.
+// QueueHints returns a hint if a dead waiter is first in a fair lock's queue.
 func (s *Servers) QueueHints(d *Details) []Hint {
 	if !d.headIsDead() {
 		return nil
@@ -93,8 +96,8 @@ func (s *Servers) QueueHints(d *Details) []Hint {
 	return []Hint{h}
 }
 
-// stateHints say only what one look shows. A TTL does not tell when it was set, or by which lease,
-// so it says nothing of renewals.
+// stateHints describes the lock's current state. A single reading of the TTL can't show whether the
+// lock is being renewed, so the hints propose watch for that.
 func (s *Servers) stateHints(d *Details) []Hint {
 	if !d.held || d.Kind == NoLock || d.TTL == NoTTL {
 		return []Hint{s.stateHint(d)}
@@ -108,7 +111,7 @@ func (s *Servers) stateHints(d *Details) []Hint {
 			Purpose: "To free it now", Command: s.Command("unlock", d.Name),
 		}}
 	}
-	round := (s.Config.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // a watchdog renews after a third
+	round := (s.Config.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // long enough to see a renewal, which comes after a third of the timeout
 	return []Hint{{
 		Text:    "The lock ends in " + Short(d.TTL) + ", unless it is renewed.",
 		Purpose: "To see whether it is renewed", Command: s.Command("watch --for "+round.String(), d.Name),
@@ -118,7 +121,7 @@ func (s *Servers) stateHints(d *Details) []Hint {
 	}}
 }
 
-// otherDataHint says what a key is that is no lock.
+// otherDataHint describes a key that is not a lock.
 func (s *Servers) otherDataHint(d *Details) Hint {
 	whole, isPart := PartOf(d.Name)
 	semaphore, hasPermits := semaphoreOf(d.Name)
@@ -169,7 +172,7 @@ func (s *Servers) stateHint(d *Details) Hint {
 	}
 }
 
-// goneHints are about the holders that have no connection. That matters most, so they come first.
+// goneHints returns a hint for each holder that is no longer connected.
 func goneHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
 		switch {
@@ -188,7 +191,7 @@ func goneHints(d *Details) (hints []Hint) {
 	return hints
 }
 
-// javaHints say which process an owner can be, where the name of its connections does not.
+// javaHints lists the possible processes for each holder whose client is unknown.
 func javaHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
 		if h.Client == nil && !h.Gone && !h.Ticket && len(hints) < hintsShown {

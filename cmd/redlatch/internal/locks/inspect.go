@@ -13,18 +13,18 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// queueShown is how many waiters and read holds are looked at.
+// queueShown limits how many waiters and read holds are read for one lock.
 const queueShown = 100
 
-// Details is all that Redis has of one lock.
+// Details is everything that Redis stores about one lock.
 type Details struct {
 	Lock
-	Slot     *int      `json:"slot,omitempty"` // on a cluster
+	Slot     *int      `json:"slot,omitempty"` // the hash slot; nil outside a cluster
 	Keys     []Key     `json:"keys"`
 	Queue    []Waiter  `json:"queue"`             // of a fair lock, the next one first; at most 100
-	Permits  []Permit  `json:"permits,omitempty"` // that are held, first those without a lease; at most 100
+	Permits  []Permit  `json:"permits,omitempty"` // up to 100 held permits, those without a lease first
 	Channels []Channel `json:"channels"`
-	Hints    []Hint    `json:"hints"` // what that means
+	Hints    []Hint    `json:"hints"` // explanations and advice
 
 	StringLock string `json:"stringLock,omitempty"` // "redsync" or "redislock", if the key looks like a lock of that library
 
@@ -32,7 +32,7 @@ type Details struct {
 
 	value  string   // how the key begins, if it is a string
 	unread bool     // the user may not read whether the key is a semaphore
-	others []Client // connections that do not say which client they are
+	others []Client // connections whose names contain no client id
 }
 
 // Key is a key that belongs to the lock.
@@ -45,8 +45,8 @@ type Key struct {
 // Waiter is an owner in the queue of a fair lock.
 type Waiter struct {
 	Owner     string  `json:"owner"`
-	Left      Millis  `json:"leftMs"`    // until it loses its place, unless it asks again
-	Listening bool    `json:"listening"` // false: it is probably dead, or it ExpectsHandOff
+	Left      Millis  `json:"leftMs"`    // the time until the waiter loses its place, unless it retries
+	Listening bool    `json:"listening"` // if false, the waiter is probably dead, unless ExpectsHandOff is true
 	Client    *Client `json:"client,omitempty"`
 }
 
@@ -61,7 +61,7 @@ func (d *Details) Exists() bool {
 	return len(d.Holders) > 0 || d.Queued > 0 || d.Counter != nil && d.Counter.Held > 0
 }
 
-// GoneFirst are the holders, and those without a connection first.
+// GoneFirst returns the holders, with the disconnected holders first.
 func (d *Details) GoneFirst() []Holder {
 	var gone, others []Holder
 	for _, h := range d.Holders {
@@ -74,12 +74,13 @@ func (d *Details) GoneFirst() []Holder {
 	return append(gone, others...)
 }
 
-// Inspect reads all about one lock. The name is that in Redis.
+// Inspect reads the details of one lock. name is the key in Redis.
 func (s *Servers) Inspect(ctx context.Context, name string) (Details, error) {
 	return s.inspect(ctx, name, 0)
 }
 
-// inspect leaves out the clients if there are more connections than limit; 0: no limit.
+// inspect is like Inspect, but skips CLIENT LIST if the server has more than limit connections. 0
+// means no limit.
 func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Details, error) {
 	n, err := s.CheckedMaster(ctx, name)
 	if err != nil {
@@ -105,7 +106,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	clients, err := s.ClientsOf(ctx, n, limit)
 	if err != nil {
 		d.Hints = append(d.Hints, Hint{Text: "The clients are not known, because the server refuses CLIENT LIST: " + err.Error()})
-		return d, nil //nolint:nilerr // it is a hint
+		return d, nil //nolint:nilerr // the error is reported as a hint
 	}
 	clients.name(&d.Lock)
 	for i := range d.Queue {
@@ -169,10 +170,11 @@ func (s *Servers) readKeys(ctx context.Context, n *topology.Node, d *Details) er
 	return nil
 }
 
-// readParts reads the line, and which of the keys are there that only Redlatch has.
+// readParts reads the wait list, and adds the keys of the wait list and the notes, which only
+// Redlatch creates.
 func (s *Servers) readParts(ctx context.Context, n *topology.Node, d *Details) error {
 	keys := []Key{{Name: lineOf(d.Name), Type: "zset"}, {Name: lua.NotesKey(d.Name), Type: "hash"}}
-	var refused bool // then they seem to be missing
+	var refused bool // a denied key counts as missing
 	err := s.Ask(ctx, n,
 		Into(&keys[0].TTL, AsTTL, "PTTL", keys[0].Name).IfAllowed(&refused), Into(&keys[1].TTL, AsTTL, "PTTL", keys[1].Name).IfAllowed(&refused))
 	if err == nil && keys[0].TTL != 0 {
@@ -182,7 +184,7 @@ func (s *Servers) readParts(ctx context.Context, n *topology.Node, d *Details) e
 	return err
 }
 
-// readValue reads how a string begins. It can be a lock of another protocol.
+// readValue reads the start of a string key, to recognise the lock of another library.
 func (s *Servers) readValue(ctx context.Context, n *topology.Node, d *Details) error {
 	if d.Kind == NoLock && len(d.Keys) > 0 && d.Keys[0].Type == "string" {
 		d.value = BeginningOf(d.Name, func(q Query) error { return s.Ask(ctx, n, q) })
@@ -191,7 +193,7 @@ func (s *Servers) readValue(ctx context.Context, n *topology.Node, d *Details) e
 	return nil
 }
 
-// markersOf are the keys that live as long as the read holds.
+// markersOf returns the timeout keys of the lock's read holds, one for each hold.
 func markersOf(d *Details) (markers []string) {
 	for _, h := range d.Holders {
 		for i := 1; !h.Writer && i <= h.Count && len(markers) < queueShown; i++ {
@@ -201,7 +203,7 @@ func markersOf(d *Details) (markers []string) {
 	return markers
 }
 
-// readChannels reads who listens.
+// readChannels counts the subscribers of the lock's channels.
 func (s *Servers) readChannels(ctx context.Context, n *topology.Node, d *Details) error {
 	for _, name := range []string{channelOf(d.Name), rwChannelOf(d.Name)} {
 		c := Channel{Name: name}
@@ -215,13 +217,14 @@ func (s *Servers) readChannels(ctx context.Context, n *topology.Node, d *Details
 	return nil
 }
 
-// headIsDead says whether the lock waits for somebody who does not listen any more.
+// headIsDead reports whether the first waiter of a fair lock is no longer subscribed, and so is
+// probably dead.
 func (d *Details) headIsDead() bool {
 	return len(d.Queue) > 0 && !d.Queue[0].Listening && !d.ExpectsHandOff(d.Queue[0])
 }
 
-// ExpectsHandOff says whether the holder is of the waiter's own client. Then it hands the lock to
-// the waiter, which need not listen for that.
+// ExpectsHandOff reports whether the waiter belongs to the same client as a holder. Such a waiter
+// gets the lock by a hand-off, and need not subscribe.
 func (d *Details) ExpectsHandOff(w Waiter) bool {
 	return slices.ContainsFunc(d.Holders, func(h Holder) bool { return !h.Ticket && ClientID(h.Owner) == ClientID(w.Owner) })
 }

@@ -14,23 +14,23 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Place is an entry in the line of those who wait for a lock or a semaphore. A Go process has one,
-// however many of its calls wait. All other waiters have one together.
+// Place is an entry in the wait list of a lock or a semaphore. Each Go client has one entry,
+// however many of its calls wait. Java and older releases share one entry.
 type Place struct {
-	ClientID string  `json:"clientId,omitempty"` // empty for the others
+	ClientID string  `json:"clientId,omitempty"` // empty for the shared entry
 	Client   *Client `json:"client,omitempty"`
-	Kind     string  `json:"kind,omitempty"`    // of the lock or semaphore that it asks for
-	Permits  int64   `json:"permits,omitempty"` // how many it wants
-	Others   int     `json:"others,omitempty"`  // Java's processes and older releases, if they could be counted
+	Kind     string  `json:"kind,omitempty"`    // the kind of lock or semaphore that the client waits for
+	Permits  int64   `json:"permits,omitempty"` // how many permits the client wants
+	Others   int     `json:"others,omitempty"`  // how many clients share the entry, if known
 	Waited   Millis  `json:"waitedMs"`
 }
 
-// linesRead is of how many locks a search reads the line. Each is a request of its own.
+// linesRead limits how many wait lists a search reads, because each takes a request.
 const linesRead = 100
 
 func lineOf(name string) string { return lua.LineKey(name, "") }
 
-// readLine reads who waits in the line of a lock. A user who may not run scripts sees none.
+// readLine reads a lock's wait list. The list stays empty if the user may not run scripts.
 func (s *Servers) readLine(ctx context.Context, l *Lock) error {
 	entries, err := topology.Run(ctx, s.Topology, lua.LineRead(lineOf(l.Name)))
 	if reply.Of(err).CommandRefused() {
@@ -46,11 +46,12 @@ func (s *Servers) readLine(ctx context.Context, l *Lock) error {
 	return err
 }
 
-// readLines adds the lines to the first locks for which somebody waits. They are an extra.
+// readLines reads the wait lists of up to linesRead locks. The lists are optional, so it ignores
+// errors.
 func (s *Servers) readLines(ctx context.Context, locks []Lock) {
 	var all sync.WaitGroup
 	for i, read := 0, 0; i < len(locks) && read < linesRead; i++ {
-		if locks[i].Waiting > 0 { // whoever is in the line also listens
+		if locks[i].Waiting > 0 { // every client in the wait list is also a subscriber
 			read++
 			all.Go(func() { _ = s.readLine(ctx, &locks[i]) })
 		}
@@ -58,8 +59,8 @@ func (s *Servers) readLines(ctx context.Context, locks []Lock) {
 	all.Wait()
 }
 
-// ofLine says whether a message only keeps a line in order: it calls a waiter by name, or counts
-// who listens. Nothing has happened to the lock then.
+// ofLine reports whether a message only serves the wait list, by waking one waiter or counting
+// subscribers. Such a message does not mean that the lock has changed.
 func ofLine(m rueidis.PubSubMessage) bool {
 	switch prefix, _, _ := strings.Cut(m.Channel, ":"); prefix {
 	case config.UnlockLatchPrefix:

@@ -14,9 +14,9 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// subscription subscribes to the channels of a lock. Sharded messages have no patterns, so the
-// channels of single waiters are left out there. So are those of semaphores and latches, where a
-// subscriber would be taken for a waiter.
+// subscription builds the commands that subscribe to a lock's messages. Sharded pub/sub has no
+// patterns, so there it omits the channels of individual waiters. It also omits the channels of
+// semaphores and latches, where the tool would count as a waiter.
 type subscription func(b rueidis.Builder) []rueidis.Completed
 
 func (s *Servers) subscription(name string) subscription {
@@ -25,14 +25,14 @@ func (s *Servers) subscription(name string) subscription {
 	}
 	return func(b rueidis.Builder) []rueidis.Completed { // the topology expects one confirmation for each command
 		return []rueidis.Completed{
-			b.Ssubscribe().Channel(lineOf(name)).Build(), // or the line would keep a place for this listener
+			b.Ssubscribe().Channel(lineOf(name)).Build(), // without this, the wait list would keep a place for the tool
 			b.Ssubscribe().Channel(channelOf(name)).Build(), b.Ssubscribe().Channel(rwChannelOf(name)).Build(),
 		}
 	}
 }
 
-// AllChannels is the pattern for the messages of all locks. An ACL allows a pattern only if its
-// rule has the same one, and this is the one of docs/operations.md.
+// AllChannels is the pattern for the messages of all locks. An ACL allows PSUBSCRIBE only for
+// exactly the pattern in its rule, so this must match docs/operations.md.
 const AllChannels = "redisson_*"
 
 func matching(pattern string) subscription {
@@ -49,7 +49,7 @@ func (s *Servers) Listen(ctx context.Context, n *topology.Node, pattern string, 
 const (
 	// listenAgain is the pause before a new subscription.
 	listenAgain = time.Second
-	// longestCatchUp is how long slow messages may delay a look.
+	// longestCatchUp limits how long catchUp waits for delayed messages.
 	longestCatchUp = time.Second
 )
 
@@ -59,10 +59,11 @@ type listener struct {
 	to        subscription
 	timeout   time.Duration
 	onMessage func(rueidis.PubSubMessage)
-	// onChange gets why there are no more messages, and nil when there are some again.
+	// onChange is called with the error when the subscription fails, and with nil when it is
+	// restored.
 	onChange func(error)
 
-	catchUps chan chan struct{} // each is closed when the earlier messages were passed on
+	catchUps chan chan struct{} // requests of catchUp; each is closed once earlier messages are delivered
 	down     atomic.Bool        // the subscription has failed, and there is no new one yet
 }
 
@@ -118,7 +119,7 @@ func (l *listener) catchUp(ctx context.Context) {
 	}
 }
 
-// listen passes on the messages of one connection, until that ends or ctx does.
+// listen delivers the messages of one connection, until the connection or ctx ends.
 func (l *listener) listen(ctx context.Context) error {
 	n, err := l.master()
 	if err != nil {

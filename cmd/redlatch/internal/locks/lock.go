@@ -20,8 +20,8 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Kind says how a lock looks in Redis. A fair or fenced lock that has left nothing beside its hash
-// looks plain.
+// Kind is the kind of a lock, as inferred from its keys. A fair lock without a queue, or a fenced
+// lock without a counter, looks plain.
 type Kind string
 
 // The kinds.
@@ -33,10 +33,10 @@ const (
 	Write   Kind = "write"
 	Grouped Kind = "grouped"
 	Free    Kind = "free"    // there is no key
-	NoLock  Kind = "no lock" // the key has something else
+	NoLock  Kind = "no lock" // the key holds other data
 
-	Permits   Kind = "permits"   // a semaphore of which permits that expire are out
-	Semaphore Kind = "semaphore" // one of either kind, for which somebody waits
+	Permits   Kind = "permits"   // an expirable semaphore with acquired permits
+	Semaphore Kind = "semaphore" // any other semaphore that has waiters
 	Latch     Kind = "latch"     // a countdown latch for which somebody waits
 )
 
@@ -51,23 +51,23 @@ func (m Millis) MarshalJSON() ([]byte, error) {
 // NoTTL is the TTL of a key that never expires.
 const NoTTL = Millis(-time.Millisecond)
 
-// Lock is one lock at one moment.
+// Lock is a snapshot of one lock, semaphore or latch.
 type Lock struct {
 	Name    string   `json:"name"`
-	Bytes   []byte   `json:"nameBase64,omitempty"` // the name, if it is no UTF-8
+	Bytes   []byte   `json:"nameBase64,omitempty"` // the name, if it is not valid UTF-8
 	Kind    Kind     `json:"kind"`
-	Owners  int      `json:"owners"`         // how many hold it
-	Holders []Holder `json:"holders"`        // the owners, but not many more than 100
+	Owners  int      `json:"owners"`         // the number of holders
+	Holders []Holder `json:"holders"`        // cut off at about 100
 	TTL     Millis   `json:"ttlMs"`          // 0 if nobody holds it, -1 if it never ends
 	Queued  int      `json:"queued"`         // waiters in the queue of a fair lock
 	Waiting int      `json:"listening"`      // other clients that wait, or have waited a moment ago
-	Line    []Place  `json:"line,omitempty"` // of those, who comes next; at most 100
+	Line    []Place  `json:"line,omitempty"` // the wait list, the next client first; at most 100
 	Token   int64    `json:"token,omitempty"`
-	Counter *Counter `json:"counter,omitempty"` // of a semaphore or a latch, which have no owners
+	Counter *Counter `json:"counter,omitempty"` // set only for a semaphore or a latch
 	Server  string   `json:"server"`
 
 	held    bool     // the key exists
-	permits []Permit // some of those that are held
+	permits []Permit // a sample of the held permits
 }
 
 // Holder is an owner of a lock.
@@ -75,11 +75,10 @@ type Holder struct {
 	Owner  string  `json:"owner"` // <client id>:<thread id>
 	Count  int     `json:"count"`
 	Writer bool    `json:"writer,omitempty"`
-	Ticket bool    `json:"ticket,omitempty"` // no process has the lock, but a ticket
+	Ticket bool    `json:"ticket,omitempty"` // the holder is a ticket, not a process
 	Note   string  `json:"note,omitempty"`
 	Client *Client `json:"client,omitempty"` // nil: not known
-	// Gone says that the server has no connection that is known to be its client's. Only Inspect
-	// sets it.
+	// Gone means that no connection of the holder's client was found. Only Inspect sets it.
 	Gone bool `json:"notConnected,omitempty"`
 }
 
@@ -89,7 +88,7 @@ func ClientID(owner string) string {
 	return id
 }
 
-// OfRedlatch says whether a client of Redlatch has made an owner. Its thread ids are reserved.
+// OfRedlatch reports whether an owner's thread id is in the range that Redlatch reserves.
 func OfRedlatch(owner string) bool {
 	return isTicket(owner) || ownership.CheckThread(threadOf(owner)) != nil
 }
@@ -111,10 +110,10 @@ var (
 	groupField   = regexp.MustCompile(`:(expire_time|lock_count)$`)
 	groupOwner   = regexp.MustCompile(`^` + anOwner)
 	ownerIn      = regexp.MustCompile(anOwner)
-	waiterSuffix = regexp.MustCompile(`:` + anOwner + `$`) // of a channel
+	waiterSuffix = regexp.MustCompile(`:` + anOwner + `$`) // ends the channel of a fair lock's waiter
 )
 
-// FieldsOfLock says whether a lock can have all these fields.
+// FieldsOfLock reports whether all these hash fields look like the fields of a lock.
 func FieldsOfLock(fields []string) bool {
 	return !slices.ContainsFunc(fields, func(field string) bool {
 		return field != "mode" && !ownerField.MatchString(field) && !groupField.MatchString(field) && len(field) != groupValue
@@ -177,7 +176,7 @@ func groupOwners(fields map[string]string) []Holder {
 	return holders
 }
 
-// newLock describes a lock without its state.
+// newLock returns a Lock with only its name and server set.
 func newLock(name, server string) Lock {
 	l := Lock{Name: name, Server: server, Holders: []Holder{}}
 	if !utf8.ValidString(name) {
@@ -212,11 +211,12 @@ func lockOf(prefix, companion string) string {
 // readMarker matches the key of a read hold.
 var readMarker = regexp.MustCompile(`^(.+):` + anOwner + `:` + config.ReadTimeoutSuffix + `:[0-9]+$`)
 
-// noteEnd matches what follows the lock's name in a latch or a note: a number or a word, and
-// before that a client id in the receipt of a semaphore, or "line" for a grouped lock.
+// noteEnd matches what follows the lock's name in a key with config.UnlockLatchPrefix. That is a
+// number or a word. A semaphore's receipt has a client id before it, and a grouped lock's wait list
+// has "line".
 var noteEnd = regexp.MustCompile(`:(` + anOwner + `|(line:)?[^:]*)$`)
 
-// PartOf returns the name of the lock that a key is a part of, if it is one.
+// PartOf returns the name of the lock to which a companion key belongs, or false for other keys.
 func PartOf(key string) (lock string, is bool) {
 	for _, prefix := range []string{config.QueuePrefix, config.TimeoutPrefix, config.TokenPrefix} {
 		if strings.HasPrefix(key, prefix+":") {
@@ -232,7 +232,7 @@ func PartOf(key string) (lock string, is bool) {
 	return "", false
 }
 
-// semaphoreOf returns the name of the semaphore whose permits a key can have.
+// semaphoreOf returns the semaphore's name if key is named like a semaphore's set of permits.
 func semaphoreOf(key string) (semaphore string, is bool) {
 	semaphore = withoutBraces(strings.TrimSuffix(key, ":"+counter.PermitsSuffix))
 	return semaphore, counter.PermitsKey(semaphore) == key

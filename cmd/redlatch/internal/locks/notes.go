@@ -10,12 +10,13 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// sharedBytes is how much the ids of the permits of one hold have in common. That is the field of
-// their note, and the rest of the first id stands before its text.
+// sharedBytes is the length of the prefix that all permit ids of one hold share. The prefix is the
+// hash field of the hold's note. The field's value is the rest of the first id, followed by the
+// note.
 const sharedBytes = 12
 
-// noteQueries read the notes of the holders or permits of a lock. Notes are an extra, so a user who
-// may not read them sees none.
+// noteQueries returns queries for the notes of a lock's holders or permits. The notes stay empty if
+// the user may not read them.
 func noteQueries(l *Lock) (queries []Query) {
 	ask := func(to *string, field string, skip int) {
 		read := func(m *rueidis.RedisMessage) (string, error) {
@@ -43,7 +44,7 @@ func (s *Servers) readNotes(ctx context.Context, n *topology.Node, d *Details) e
 	return s.Ask(ctx, n, noteQueries(&d.Lock)...)
 }
 
-// AddNotes adds the notes of their holders to locks that were found.
+// AddNotes fills in the holders' notes in the result of [Servers.Find].
 func (s *Servers) AddNotes(ctx context.Context, locks []Lock) error {
 	_, err := s.EachMaster(func(n *topology.Node) error {
 		var queries []Query

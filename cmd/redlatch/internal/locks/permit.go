@@ -18,11 +18,11 @@ import (
 // Permit is one permit of a semaphore whose permits expire.
 type Permit struct {
 	ID    string `json:"id"`      // 32 hexadecimal digits, as in Java
-	Lease Millis `json:"leaseMs"` // what is left of it; -1 if it never ends
+	Lease Millis `json:"leaseMs"` // the remaining lease; -1 if the permit never expires
 	Note  string `json:"note,omitempty"`
 
-	Member string  `json:"-"` // of the sorted set
-	ends   float64 // its score
+	Member string  `json:"-"` // the permit's member in the sorted set
+	ends   float64 // the member's score, which is when the lease ends
 }
 
 // never is the end of a permit without a lease, in milliseconds since the epoch.
@@ -40,8 +40,8 @@ func IsPermit(member rueidis.ZScore) bool {
 	return len(member.Member) == lua.PermitIDLength || IsPermitID(member.Member)
 }
 
-// permitOf describes a member of the sorted set. held is false if its lease is over. A score below
-// 0 is a lease that has overflowed in Java, and nobody ends that.
+// permitOf decodes a member of the sorted set. held is false if its lease is over. A negative score
+// comes from an overflow in Java, and such a permit never expires.
 func permitOf(member rueidis.ZScore, now time.Time) (p Permit, held bool) {
 	p = Permit{ID: member.Member, Lease: NoTTL, Member: member.Member, ends: member.Score}
 	if len(p.Member) == lua.PermitIDLength {
@@ -68,17 +68,17 @@ func heldOf(members []rueidis.ZScore, now time.Time) (permits []Permit) {
 	return slices.CompactFunc(permits, func(a, b Permit) bool { return a.ID == b.ID })
 }
 
-// Permit looks for a held permit of a semaphore that was inspected, also among those that were not
-// listed. id is one for which IsPermitID is true.
+// Permit looks up a held permit by its id, even if the inspection did not list that permit. id must
+// satisfy [IsPermitID].
 func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit, held bool, err error) {
 	n, err := s.Master(of.Name)
 	if err != nil {
 		return p, false, err
 	}
-	bytes, _ := hex.DecodeString(id) // see above
+	bytes, _ := hex.DecodeString(id) // the caller has checked id
 	forms := []rueidis.ZScore{{Member: string(bytes)}, {Member: strings.ToLower(id)}}
 	var queries []Query
-	for i := range forms { // the score of a missing one stays 0, as if its lease was over
+	for i := range forms { // a missing member keeps the score 0, and so counts as expired
 		queries = append(queries, IfAny(&forms[i].Score, (*rueidis.RedisMessage).AsFloat64, "ZSCORE", counter.PermitsKey(of.Name), forms[i].Member))
 	}
 	err = s.Ask(ctx, n, queries...)
@@ -91,8 +91,8 @@ func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit,
 	return found[0], err == nil, err
 }
 
-// MayBeOfRedlatch says whether the id of a permit is a random UUID, as all of Redlatch are. Java's
-// are random in all bits, so one in 64 looks like that, too.
+// MayBeOfRedlatch reports whether a permit's id is a version 4 UUID, as all of Redlatch's ids are.
+// Java's ids are random in all bits, so one in 64 also passes.
 func MayBeOfRedlatch(member string) bool {
 	if len(member) != lua.PermitIDLength {
 		return false

@@ -24,7 +24,7 @@ const (
 
 // Progress is how far a scan is.
 type Progress struct {
-	Keys, Of int64 // looked at, and all keys of the masters at the beginning
+	Keys, Of int64 // keys scanned so far, and the total when the scan began
 	Locks    int
 }
 
@@ -38,14 +38,14 @@ type Search struct {
 
 // Found is the result of a search.
 type Found struct {
-	Locks     []Lock // by name
+	Locks     []Lock // sorted by name
 	Progress  Progress
 	Complete  bool            // false: there may be more than Limit
 	Forbidden int             // keys that fit the pattern, but that the user may not read
-	Failed    map[string]bool // servers that have not told all
+	Failed    map[string]bool // the addresses of masters whose scan failed
 }
 
-// scan is one search on its way.
+// scan is a search in progress.
 type scan struct {
 	*Servers
 	Search
@@ -54,8 +54,8 @@ type scan struct {
 	found Found
 }
 
-// Find looks for the locks on all masters, with SCAN. It returns what it has found, also together
-// with an error. That is the case if one server fails, or if ctx ends.
+// Find searches all masters for locks, with SCAN. If a server fails or ctx ends, it returns the
+// locks found so far together with the error.
 func (s *Servers) Find(ctx context.Context, search Search) (Found, error) {
 	if search.Pattern == "" {
 		search.Pattern = "*"
@@ -79,12 +79,12 @@ func (s *Servers) Find(ctx context.Context, search Search) (Found, error) {
 type walk struct {
 	pattern, what string
 	lockOf        func(key string) string              // the name of the lock that a key belongs to
-	probe         func(key string, likely *bool) Query // tells most other keys apart, and is cheap
-	counted       bool                                 // for the progress
+	probe         func(key string, likely *bool) Query // a cheap query that rules out most unrelated keys
+	counted       bool                                 // this pass counts towards Progress
 }
 
-// hashes finds the locks that somebody holds. It looks at two fields of each hash first, because
-// one can be "mode" by chance.
+// hashes returns the walk that finds held locks. Its probe samples two fields, because an unrelated
+// hash can also have a field "mode".
 func (sc *scan) hashes() walk {
 	return walk{
 		pattern: sc.Pattern, what: "hash", counted: true,
@@ -126,11 +126,11 @@ func (sc *scan) server(ctx context.Context, n *topology.Node) error {
 	go func() { counters <- sc.findCounters(ctx, n) }()
 	go func() { queues <- sc.pages(ctx, n, sc.queues()) }()
 	err := sc.pages(ctx, n, sc.hashes())
-	return cmp.Or(err, <-queues, <-counters) // mostly the same
+	return cmp.Or(err, <-queues, <-counters) // the three errors usually have one cause
 }
 
-// pages reads all keys of a walk. The server may be far away. So one request asks for the next
-// page, probes the keys of the page before, and reads the locks that the last probes have found.
+// pages runs a walk over all keys. To save round trips, each pipeline fetches the next page, probes
+// the keys of the previous page, and reads the locks that the previous probes found.
 func (sc *scan) pages(ctx context.Context, n *topology.Node, w walk) error {
 	var keys, names []string
 	for cursor, last := uint64(0), false; !last || len(keys)+len(names) > 0; {
@@ -162,7 +162,7 @@ func (sc *scan) pages(ctx context.Context, n *topology.Node, w walk) error {
 			found.Progress.Keys = pageSize
 		}
 		keys, cursor, last = next.Elements, next.Cursor, next.Cursor == 0
-		if !w.counted { // the pattern of that walk is not the one of the search
+		if !w.counted { // SCAN matched queue keys, so the user's pattern is applied here
 			keys = slices.DeleteFunc(keys, func(key string) bool { return !matches(sc.Pattern, w.lockOf(key)) })
 		}
 		found.Locks = existing(locks)
@@ -173,7 +173,7 @@ func (sc *scan) pages(ctx context.Context, n *topology.Node, w walk) error {
 	return nil
 }
 
-// existing are the locks that somebody holds or waits for.
+// existing returns the locks that somebody holds or waits for.
 func existing(states []*state) (locks []Lock) {
 	for _, s := range states {
 		if l := s.lock(); l.Kind != NoLock && l.Kind != Free {
@@ -183,7 +183,7 @@ func existing(states []*state) (locks []Lock) {
 	return locks
 }
 
-// add notes what one page had. It is true if that is enough.
+// add merges one page into the result. It returns true once the limit is exceeded.
 func (sc *scan) add(more Found) (enough bool) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
@@ -202,12 +202,13 @@ func (sc *scan) add(more Found) (enough bool) {
 	return !f.Complete
 }
 
-// Literal returns the pattern that stands for a text itself.
+// Literal escapes text, so that as a SCAN pattern it matches only itself.
 func Literal(text string) string {
 	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(text)
 }
 
-// matches is the pattern of SCAN. For path.Match, a star does not stand for a slash.
+// matches reports whether name matches a SCAN pattern. It masks slashes, which "*" does not match
+// in path.Match.
 func matches(pattern, name string) bool {
 	noSlash := strings.NewReplacer("/", "\x00")
 	ok, err := path.Match(noSlash.Replace(pattern), noSlash.Replace(name))

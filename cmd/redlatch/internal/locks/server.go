@@ -19,9 +19,9 @@ const toolID = "tool"
 
 // Servers reads the locks of a deployment.
 type Servers struct {
-	Config   config.Config // with its defaults
+	Config   config.Config // with the defaults applied
 	Topology *topology.Topology
-	flags    string // with which the program finds the same servers
+	flags    string // the server flags to repeat in proposed commands
 }
 
 // Open connects to the masters. The hints propose commands with these flags.
@@ -45,7 +45,7 @@ func Open(ctx context.Context, cfg config.Config, flags string) (*Servers, error
 // Close ends the connections.
 func (s *Servers) Close() { s.Topology.Close() }
 
-// Masters is how many servers have locks.
+// Masters returns the number of masters.
 func (s *Servers) Masters() int { return len(s.Topology.Masters()) }
 
 // Master returns the server that has a key.

@@ -9,15 +9,15 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// state is what the server says of one lock.
+// state collects the server's replies about one lock.
 type state struct {
-	Lock        // its name, server, TTL and waiters; lock has the rest
+	Lock        // only name, server, TTL and waiters; the method lock fills in the rest
 	size        int
 	mode, token string
 	hash        rueidis.ScanEntry
 }
 
-// states are the queries that read locks from one server.
+// states returns an empty state for each name, and the queries that fill these states.
 func (s *Servers) states(n *topology.Node, names []string) (all []*state, queries []Query) {
 	for _, name := range names {
 		l := &state{Lock: newLock(name, n.Address())}
@@ -25,7 +25,7 @@ func (s *Servers) states(n *topology.Node, names []string) (all []*state, querie
 		queries = append(queries,
 			Into(&l.TTL, AsTTL, "PTTL", name),
 			IfAny(&l.size, AsNumber, "HLEN", name),
-			IfAny(&l.mode, AsText, "HGET", name, "mode"), // of very many fields, only some are read
+			IfAny(&l.mode, AsText, "HGET", name, "mode"), // HSCAN may miss this field in a large hash
 			IfAny(&l.hash, asPage, "HSCAN", name, "0", "COUNT", strconv.Itoa(holdersShown)),
 			IfAny(&l.Queued, AsNumber, "LLEN", queueOf(name)),
 			IfAny(&l.token, AsText, "GET", tokenOf(name)),
@@ -41,7 +41,7 @@ func (s *Servers) read(ctx context.Context, n *topology.Node, names []string) ([
 	return all, s.Ask(ctx, n, queries...)
 }
 
-// lock describes the lock after the queries.
+// lock builds the Lock from the replies.
 func (s *state) lock() Lock {
 	l := s.Lock
 	fields := make(map[string]string)

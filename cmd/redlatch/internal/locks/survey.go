@@ -19,40 +19,41 @@ import (
 type Row struct {
 	Lock
 	Held     Millis  `json:"heldMs"`               // for how long the present holder was seen
-	Longer   bool    `json:"heldLonger,omitempty"` // it was there at the first look
-	Renewals int     `json:"renewals"`             // seen since then
-	Rate     float64 `json:"rate"`                 // releases per second; more than one look can see, if there are messages
+	Longer   bool    `json:"heldLonger,omitempty"` // the holder already had the lock when the survey began
+	Renewals int     `json:"renewals"`             // renewals seen for the present holder
+	Rate     float64 `json:"rate"`                 // releases per second, from messages or else from changes of holder
 
 	since    time.Time
-	released int // messages since the last look
+	released int // changes of holder seen in this refresh
 }
 
-// Survey looks at all locks again and again.
+// Survey tracks all locks over repeated refreshes, for top.
 type Survey struct {
 	servers *Servers
 	search  Search
 	rows    map[string]*Row
 	looked  time.Time
-	scanned time.Time     // when all keys were looked at last
-	took    time.Duration // how long that was
+	scanned time.Time     // when the last full scan ended
+	took    time.Duration // how long the last full scan took
 
 	partial   atomic.Bool  // there are more locks than the search allows
 	forbidden atomic.Int64 // keys that the user may not read
 
 	mu       sync.Mutex     // guards releases
-	releases map[string]int // messages since the last look, by lock
+	releases map[string]int // messages since the last refresh, by lock
 
 	stop    context.CancelFunc
 	workers sync.WaitGroup
 }
 
-// Survey begins to count the messages of all locks. The caller must Close it.
+// Survey starts a survey, which subscribes to the messages of all locks. The caller must close the
+// survey.
 func (s *Servers) Survey(search Search) *Survey {
 	ctx, cancel := context.WithCancel(context.Background())
 	v := &Survey{servers: s, search: search, rows: make(map[string]*Row), releases: make(map[string]int), stop: cancel}
 	for _, n := range s.Topology.Masters() {
-		// Without messages, looks alone must do: the server can refuse them, and sharded ones of a
-		// cluster have no pattern.
+		// If the server refuses the subscription, or uses sharded messages, the rates come from
+		// polling alone.
 		l := s.newListener(func() (*topology.Node, error) { return n, nil }, matching(AllChannels), v.count)
 		v.workers.Go(func() { l.run(ctx) })
 	}
@@ -88,17 +89,17 @@ func LockOfChannel(channel string) string {
 }
 
 const (
-	// scanOften is how often all keys are looked at, if that is quick. Between that, only the locks
-	// that are known are.
+	// scanOften is the shortest interval between full scans. Refreshes in between read only the
+	// known locks.
 	scanOften = 3 * time.Second
-	// scanShare limits the part of the time in which keys are looked at.
+	// scanShare makes the pause after a full scan at least this many times as long as the scan.
 	scanShare = 10
 	// quiet is the rate below which a free lock is left out.
 	quiet = 0.1
 )
 
-// Next looks at the locks again. The rows are in the order of their names. If a server has failed,
-// there is an error, and the rows of that server are as they were.
+// Next refreshes the survey, and returns its rows sorted by name. If a server fails, Next returns
+// that server's previous rows, and an error.
 func (v *Survey) Next(ctx context.Context) ([]Row, error) {
 	began := time.Now()
 	var found Found
@@ -121,8 +122,7 @@ func (v *Survey) Next(ctx context.Context) ([]Row, error) {
 	return rows, err
 }
 
-// update compares what was found with what was there before. Of the locks of a server that has
-// failed, nothing new is known.
+// update merges a refresh into the rows. The rows of a failed server stay unchanged.
 func (v *Survey) update(found Found, now time.Time) {
 	elapsed := now.Sub(v.looked).Seconds()
 	first := v.looked.IsZero()
@@ -146,7 +146,7 @@ func (v *Survey) update(found Found, now time.Time) {
 		if !seen[name] && found.Failed[row.Server] {
 			continue
 		}
-		if !seen[name] && !found.Complete { // it is one of those above the limit, or free
+		if !seen[name] && !found.Complete { // the lock is free, or was cut off by the limit
 			delete(v.rows, name)
 			continue
 		}
@@ -154,7 +154,7 @@ func (v *Survey) update(found Found, now time.Time) {
 			row.follow(newLock(name, row.Server), now)
 		}
 		if !first && elapsed > 0 {
-			row.Rate = (row.Rate + float64(max(releases[name], row.released))/elapsed) / 2 // so that it does not jump
+			row.Rate = (row.Rate + float64(max(releases[name], row.released))/elapsed) / 2 // a moving average
 		}
 		row.released = 0
 		if len(row.Holders) == 0 && row.Queued == 0 && row.Counter == nil && row.Rate < quiet {
@@ -163,7 +163,7 @@ func (v *Survey) update(found Found, now time.Time) {
 	}
 }
 
-// follow takes over the new state of the lock.
+// follow updates the row with the lock's new state, and counts releases and renewals.
 func (r *Row) follow(l Lock, now time.Time) {
 	same := slices.EqualFunc(r.Holders, l.Holders, func(a, b Holder) bool { return a.Owner == b.Owner })
 	switch {
@@ -184,7 +184,7 @@ func (r *Row) follow(l Lock, now time.Time) {
 	}
 }
 
-// again reads locks that are known.
+// again reads the named locks without a scan.
 func (s *Servers) again(ctx context.Context, names []string) (found Found, err error) {
 	byServer := make(map[*topology.Node][]string)
 	for _, name := range names {

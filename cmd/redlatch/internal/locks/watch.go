@@ -18,68 +18,68 @@ type Event struct {
 	At     time.Time `json:"at"`
 	What   What      `json:"event"`
 	Owner  string    `json:"owner,omitempty"`
-	Permit string    `json:"permit,omitempty"` // its id, in place of an owner
+	Permit string    `json:"permit,omitempty"` // the permit's id, in place of an owner
 	Value  *int64    `json:"value,omitempty"`  // of a semaphore or a latch
 	Count  int       `json:"count,omitempty"`  // holds of the owner
 	TTL    Millis    `json:"ttlMs,omitempty"`
 	Client *Client   `json:"client,omitempty"`
 	Note   string    `json:"note,omitempty"` // of the owner or the permit
-	Text   string    `json:"text,omitempty"` // of a message or a failure
+	Text   string    `json:"text,omitempty"` // the published message, or the error
 }
 
-// What says what has changed.
+// What is the type of an [Event].
 type What string
 
-// The changes.
+// The types of events.
 const (
-	Held     What = "held" // since before the watch began
+	Held     What = "held" // the holder was there when the watch began
 	Acquired What = "acquired"
 	Entered  What = "count"    // the owner has another hold count
-	Released What = "released" // or lost
+	Released What = "released" // the hold was released or lost
 	Renewed  What = "renewed"
 	Detached What = "detached" // a ticket has taken over from the holder
 	Resumed  What = "resumed"  // the owner or the permit has taken over from a ticket
 	Queued   What = "queued"   // a waiter joined the queue of a fair lock
-	Left     What = "left"     // a waiter left it
+	Left     What = "left"     // a waiter left that queue
 	Message  What = "message"
-	Failed   What = "failed"   // the server does not say the state any more; Text says why
-	Answered What = "answered" // it does so again
+	Failed   What = "failed"   // the lock can't be read any more; Text says why
+	Answered What = "answered" // the lock can be read again
 
 	Value       What = "value"   // the free permits of a semaphore, or the count of a latch
-	Total       What = "total"   // of a semaphore of which permits that expire are out
-	HeldPermits What = "permits" // how many are held, if they are too many to follow each
+	Total       What = "total"   // the total of an expirable semaphore
+	HeldPermits What = "permits" // the number of held permits, if there are too many to list
 	Waiting     What = "waiting" // how many clients wait for a semaphore or a latch
-	Opened      What = "opened"  // a latch for which somebody has waited
+	Opened      What = "opened"  // a latch with waiters has opened
 	Deleted     What = "deleted" // a number is gone; for a latch, that means open
 
-	Unsubscribed What = "unsubscribed" // there are no messages any more; Text says why
-	Subscribed   What = "subscribed"   // there are some again
+	Unsubscribed What = "unsubscribed" // the subscription has failed; Text says why
+	Subscribed   What = "subscribed"   // the subscription is restored
 )
 
 // messageBuffer is how many messages can wait for their report. With more, the subscription stalls.
 const messageBuffer = 4096
 
-// watch is what Watch has seen.
+// watch is the state of one call of Watch.
 type watch struct {
 	servers  *Servers
 	listener *listener
 	heard    chan Event // from the listener
 	last     Details
-	silent   bool // the server does not say the state
+	silent   bool // the last read failed
 	onEvent  func(Event)
 }
 
-// Watch reports the changes of a lock. It looks at the lock at the interval often, and after each
-// message. It reports the message of a release first, unless that is later than longestCatchUp. If
-// the server fails, Watch goes on, unless that is so at the first look.
+// Watch reports the changes of a lock. It reads the lock at the interval often, and after each
+// message. It reports a release's message before the release, unless the message lags by more than
+// longestCatchUp. Watch fails only if its first read fails.
 //
-// Watch ends with limited, which is a child of ctx. But only ctx ends the first look: without any
-// report, the lock would seem to be free.
+// Watch ends with limited, which is a child of ctx. The first read runs under ctx, so that a short
+// limit can't make a held lock seem free.
 func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Duration, report func(Event)) error {
 	w := watch{servers: s, heard: make(chan Event, messageBuffer), onEvent: report}
 	stop := w.listen(ctx, name)
 	defer stop()
-	w.listener.catchUp(ctx) // before the first look, so that no later message is missing
+	w.listener.catchUp(ctx) // subscribe before the first read, so that no later message is missed
 	var err error
 	if w.last, err = s.inspect(ctx, name, fewConnections); err != nil {
 		return unlessEnded(ctx, err)
@@ -133,8 +133,8 @@ func (w *watch) listen(ctx context.Context, name string) (stop func()) {
 	return func() { cancel(); running.Wait() }
 }
 
-// look reports what has changed since the last look. It returns true if a message came meanwhile:
-// that can be about a later change.
+// look reads the lock, and reports its changes. It returns true if a message arrived meanwhile,
+// because the lock may then have changed again.
 func (w *watch) look(ctx context.Context) (again bool) {
 	now, err := w.servers.inspect(ctx, w.last.Name, fewConnections)
 	if ctx.Err() != nil {
@@ -151,7 +151,7 @@ func (w *watch) look(ctx context.Context) (again bool) {
 	}
 	changed := changes(&w.last, &now)
 	if len(changed) > 0 {
-		w.listener.catchUp(ctx) // messages have a connection of their own, which can be the slower one
+		w.listener.catchUp(ctx) // messages use another connection, and may lag behind
 	}
 	heard := len(w.heard)
 	for range heard {
@@ -177,7 +177,7 @@ func unlessEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// changes are what happened between two looks at a lock.
+// changes returns the events between two states of a lock.
 func changes(before, now *Details) (events []Event) {
 	add := func(what What, owner string, count int, client *Client) {
 		events = append(events, Event{What: what, Owner: owner, Count: count, TTL: now.TTL, Client: client})
@@ -216,8 +216,8 @@ func changes(before, now *Details) (events []Event) {
 	return append(events, counterChanges(before, now)...)
 }
 
-// handOver says how a new holder has got the lock. It was never free in between, unless that is
-// Acquired. A ticket has the id of the client that has made it.
+// handOver returns how a new holder got the lock: Resumed from a ticket, Detached into a ticket, or
+// else Acquired. It recognises a Detach because a ticket keeps the id of the client that made it.
 func handOver(before, now *Details) What {
 	if len(before.Holders) != 1 || len(now.Holders) != 1 {
 		return Acquired
@@ -232,7 +232,7 @@ func handOver(before, now *Details) What {
 	}
 }
 
-// holds says whether an owner holds the lock in the same way.
+// holds reports whether h's owner holds the lock in the same mode, read or write.
 func (d *Details) holds(h Holder) bool {
 	return slices.ContainsFunc(d.Holders, func(other Holder) bool { return other.Owner == h.Owner && other.Writer == h.Writer })
 }

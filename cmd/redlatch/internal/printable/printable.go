@@ -13,8 +13,8 @@ import (
 	"unicode/utf8"
 )
 
-// Text returns a text as a word for a shell: as it is, in quotes, or if it is not printable in the
-// form $'…', which bash and zsh read back.
+// Text quotes text as one shell word, if it needs quotes. Unprintable text gets the form $'…',
+// which bash and zsh understand.
 func Text(s string) string {
 	if s != "" && strings.IndexFunc(s, special) < 0 && utf8.ValidString(s) && !expands(s) {
 		return s
@@ -36,7 +36,8 @@ func special(r rune) bool {
 	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(":/._-{}@%+=", r)
 }
 
-// Line returns a text for people that stays on one line: its words, with everything else escaped.
+// Line escapes unprintable characters, including line breaks, so that text is safe to show on one
+// line.
 func Line(s string) string {
 	if strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 && utf8.ValidString(s) {
 		return s

@@ -23,7 +23,7 @@ type Command struct {
 // child is the running command, from its start to its reaping.
 type child struct {
 	cmd    *exec.Cmd
-	shared bool          // it is in this program's process group
+	shared bool          // the command shares this program's process group
 	exited chan struct{} // closed after the end, when state is set
 	state  *os.ProcessState
 
@@ -46,7 +46,8 @@ func start(c Command, shared, alone bool) (*child, error) {
 	return ch, err
 }
 
-// isText tells a script from a program for another machine, which a shell would try to read, too.
+// isText reports whether a file looks like a script. A binary for another platform must not be
+// passed to the shell.
 func isText(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -92,8 +93,8 @@ func (c *child) own(started chan<- error) {
 
 func (c *child) done() <-chan struct{} { return c.exited }
 
-// signalled says whether a signal has ended the command, or the last program of its shell. It may
-// be called after the end only.
+// signalled reports whether a signal ended the command, or the last program that its shell ran.
+// Call it only after the command has exited.
 func (c *child) signalled() bool {
 	const shells, signals = 128, 64
 	code := exitCode(c.state)

@@ -49,8 +49,8 @@ func inForeground() bool {
 // fromTerminal says whether the terminal sends a signal to the whole foreground group.
 func fromTerminal(sig os.Signal) bool { return sig == syscall.SIGINT || sig == syscall.SIGQUIT }
 
-// send signals the command, and its group if it has its own. The other processes of the job get
-// the signals that must end it, and all signals when no command is left to pass them on.
+// send signals the command, or its process group if it has its own. The job's other processes get
+// the signals that must end the job, and every signal once the command has exited.
 func (c *child) send(sig os.Signal) error {
 	number, ok := sig.(syscall.Signal)
 	if !ok {
@@ -88,7 +88,8 @@ func killIfAny(pid int, sig syscall.Signal) error {
 	return nil
 }
 
-// groupLeft is left without a list of processes. Of a shared group, nothing is known then.
+// groupLeft is the fallback for left where processes can't be listed. It can't see into a shared
+// process group.
 func (c *child) groupLeft() []string {
 	if c.shared || errors.Is(syscall.Kill(-c.cmd.Process.Pid, 0), syscall.ESRCH) {
 		return nil

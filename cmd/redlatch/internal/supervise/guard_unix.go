@@ -9,14 +9,14 @@ import (
 )
 
 // guard starts a shell that kills the command's process group if this program dies before stop is
-// called: nobody would renew the lock then. The shell notices it by the end of its input. Where
-// there is no shell, there is no guard.
+// called, because nobody would renew the lock then. The shell detects the death as EOF on its
+// stdin. Without /bin/sh, guard does nothing.
 func (c *child) guard() (stop func()) {
-	if c.shared { // the group can have other programs
+	if c.shared { // a shared group may contain unrelated programs
 		return func() {}
 	}
 	const script = `read -r line || kill -s KILL -- "-$1"`
-	shell := exec.Command("/bin/sh", "-c", script, "redlatch-guard", strconv.Itoa(c.cmd.Process.Pid)) //nolint:gosec,noctx // a number; it must outlive this program
+	shell := exec.Command("/bin/sh", "-c", script, "redlatch-guard", strconv.Itoa(c.cmd.Process.Pid)) //nolint:gosec,noctx // the argument is a number, and the shell must outlive this program
 	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true}                                            // away from the signals for this program's group
 	input, err := shell.StdinPipe()
 	if err != nil || shell.Start() != nil {

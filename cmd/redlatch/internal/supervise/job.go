@@ -10,7 +10,7 @@ import (
 type proc struct {
 	pid, parent, group, session int
 	name                        string
-	ended                       bool // it only waits for its parent to take its exit code
+	ended                       bool // the process is a zombie
 }
 
 func (p proc) String() string { return fmt.Sprintf("%s (%d)", p.name, p.pid) }
@@ -52,14 +52,14 @@ func (c *child) members(all []proc) (job []proc) {
 	return slices.DeleteFunc(next, func(p proc) bool { return p.ended })
 }
 
-// left names what is still at work of the job.
+// left returns the names of the job's processes that are still running.
 func (c *child) left() (names []string) {
 	all := processes()
 	if len(all) == 0 {
 		return c.groupLeft()
 	}
 	job := c.members(all)
-	if len(job) == 0 { // one can have started another one and ended, while the list was read
+	if len(job) == 0 { // look again: a process may have forked and exited while /proc was read
 		job = c.members(processes())
 	}
 	for _, p := range job {

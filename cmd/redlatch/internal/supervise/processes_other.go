@@ -2,7 +2,7 @@
 
 package supervise
 
-// processes is empty: only Linux has a list that needs no other program.
+// processes returns nothing: outside Linux, listing processes would need another program.
 func processes() []proc { return nil }
 
 func adoptOrphans() bool { return false }

@@ -23,10 +23,10 @@ type Options struct {
 	Grace time.Duration
 	// Signals are forwarded to the command.
 	Signals <-chan os.Signal
-	// Report gets a message for each step against the command. It must return at once.
+	// Report is called with a message for each step taken to stop the command. It must not block.
 	Report func(string)
-	// Alone says that this program starts no other processes. Only then can it take each orphan that
-	// it gets for a part of the job.
+	// Alone means that this program starts no other processes, so every orphan that it adopts
+	// belongs to the job.
 	Alone bool
 }
 
@@ -124,13 +124,15 @@ func (w *watch) await(done <-chan struct{}, pause <-chan time.Time) {
 	}
 }
 
-// The pause between two looks at the rest of a job grows. The kernel does not report its end.
+// The kernel does not report when a job's remaining processes end, so they are polled with a
+// growing pause.
 const (
 	firstPause   = 10 * time.Millisecond
 	longestPause = 320 * time.Millisecond
 )
 
-// awaitRest waits until nothing is left of the job. If that takes long, it says once for whom.
+// awaitRest waits until all processes of the job have ended. If that takes long, it reports their
+// names once.
 func (w *watch) awaitRest() {
 	said := false
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
@@ -138,7 +140,7 @@ func (w *watch) awaitRest() {
 		switch {
 		case len(left) == 0:
 			return
-		case w.killed: // also those that were started just before the last one
+		case w.killed: // kill again, for processes that were forked just before the last SIGKILL
 			_ = w.process.signal(syscall.SIGKILL) // the first failure was reported
 		case pause == longestPause && !said && w.stopped == nil:
 			said = true
@@ -148,7 +150,7 @@ func (w *watch) awaitRest() {
 	}
 }
 
-// some lists the first names.
+// some joins the first few names for a message.
 func some(names []string) string {
 	const few = 5
 	if len(names) > few {
