@@ -97,8 +97,8 @@ test-last-release:
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
 # are left out have little else, or have a target of their own.
-QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd|interop|test/(docs|maintenance|sim|smoke|soak|upgrade))(/|$$)')
-test-quick: ## the library's tests that need only Go; a few minutes
+QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd/redlatch$$|interop|test/(docs|maintenance|sim|smoke|soak|upgrade))(/|$$)')
+test-quick: ## the tests that need only Go; a few minutes
 	@go test -short $(NORACE) $(if $(EVERYTHING),$(QUICK),$(PKGS))
 
 # The longest packages begin first, or one of them would run alone in the end. make test has run
