@@ -130,7 +130,7 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 //   - a condition after a query on another model, as above. This includes the keys in a slice of
 //     models, and a key in a model that has no column id;
 //   - Joins with more than an association's name or "JOIN t ON t.a = u.b";
-//   - a Select or Omit that leaves out a column of set;
+//   - a Select or Omit that leaves out a column of set, or a Model that tags it <-:create;
 //   - an unsent Raw, Offset, Limit(0), or one of the clauses From, Returning, Set and Update.
 func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, set sqlgate.Values) error {
 	if err := checkUsable(db); err != nil {

@@ -52,6 +52,7 @@ func leaveOtherTable(db *gorm.DB) *gorm.DB {
 		delete(s.Clauses, "LIMIT")
 	}
 	delete(s.Clauses, "RETURNING")
+	delete(s.Clauses, "soft_delete_enabled")
 	if model := (&gorm.Statement{DB: db}); model.Parse(s.Model) != nil || model.Table == s.Table {
 		s.Model = nil
 	}

@@ -106,8 +106,19 @@ func completeStatement(db *gorm.DB) {
 	}
 	if db.Error == nil && db.Statement.Schema != nil {
 		db.Statement.SkipHooks = true // or GORM would set the model's UpdatedAt
+		bracketConditions(db.Statement)
 		callbacks.SetupUpdateReflectValue(db)
 		callbacks.ConvertToAssignments(db.Statement) // without values, it only adds the key
+	}
+}
+
+// bracketConditions makes the model's key bind all alternatives of an Or. GORM does that only as a
+// side effect of adding the condition for soft deletion.
+func bracketConditions(s *gorm.Statement) {
+	where, _ := s.Clauses["WHERE"].Expression.(clause.Where)
+	if len(where.Exprs) > 0 && len(s.Schema.UpdateClauses) > 0 && !s.Unscoped && !hasClause(s, "soft_delete_enabled") {
+		delete(s.Clauses, "WHERE")
+		s.AddClause(clause.Where{Exprs: []clause.Expression{clause.And(slices.Clone(where.Exprs)...)}})
 	}
 }
 
@@ -116,11 +127,16 @@ func unsupported(what string) error {
 		errors.ErrUnsupported, what, newSession)
 }
 
-// checkColumns refuses a column that GORM would not write.
+// checkColumns refuses a column that the handle leaves out, or that only Create may write.
 func (t target) checkColumns(set sqlgate.Values) error {
 	selection, onlySelected := t.statement.SelectAndOmitColumns(false, false)
 	prefix := t.statement.Table + "."
 	for column := range set {
+		if model := t.statement.Schema; model != nil {
+			if field := model.LookUpField(column); field != nil && field.Creatable && !field.Updatable {
+				return fmt.Errorf("%w: the model tags the column %q with <-:create", errors.ErrUnsupported, column)
+			}
+		}
 		selected, listed := selection[column]
 		if !listed { // GORM resolves these forms only with a model
 			selected = !onlySelected || selection["*"] || selection[prefix+"*"] || selection[prefix+column]

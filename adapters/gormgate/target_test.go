@@ -72,6 +72,7 @@ func TestUpdateAddsTheConditionsOfItsHandleAndNothingElse(t *testing.T) {
 	}{
 		"none":           {db, ""},
 		"Or":             {db.Where("a = ?", 1).Or("b = ?", 2), " AND (a = 1 OR b = 2)"},
+		"key and Or":     {db.Model(&model).Where("a = ?", 1).Or("b = ?", 2), " AND ((a = 1 OR b = 2) AND `id` = 8)"},
 		"scope":          {db.Scopes(scope), " AND (a = 1)"},
 		"nested scope":   {db.Scopes(func(db *gorm.DB) *gorm.DB { return db.Scopes(scope) }), " AND (a = 1)"},
 		"scoped session": {db.Scopes(func(db *gorm.DB) *gorm.DB { return scope(db).WithContext(t.Context()) }), " AND (a = 1)"},
@@ -125,6 +126,29 @@ func TestUpdateRefusesWhatItCannotApply(t *testing.T) {
 	}
 	require.Empty(t, sent.statements)
 	require.NoError(t, ship(t, db))
+}
+
+// A program may make a field read-only so that only the gate writes its column.
+func TestUpdateRefusesOnlyTheTagForCreation(t *testing.T) {
+	type order struct {
+		Number   string `gorm:"<-:create"`
+		ReadOnly string `gorm:"->"`
+		Never    string `gorm:"<-:false"`
+		Ignored  string `gorm:"-"`
+		Both     string `gorm:"<-:create,update"`
+	}
+	db, sent := openRecorder(t)
+	orders, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "orders"})
+	require.NoError(t, err)
+	write := func(column string) error {
+		return orders.Update(t.Context(), db.Model(&order{}), 7, 34, sqlgate.Values{column: "a"})
+	}
+	require.ErrorIs(t, write("number"), errors.ErrUnsupported)
+	require.ErrorIs(t, write("Number"), errors.ErrUnsupported)
+	require.Empty(t, sent.statements)
+	for _, column := range []string{"read_only", "never", "ignored", "both", "unknown"} {
+		require.NoError(t, write(column), column)
+	}
 }
 
 func TestUpdateTellsAnotherModelsKeyFromACondition(t *testing.T) {
