@@ -1,5 +1,6 @@
 // Package gormgate is the gate of package sqlgate for programs that use gorm.io/gorm. It refuses
-// the transaction of a holder whose fencing token is older than the row's fence:
+// the transaction of a holder whose fencing token is older than the row's fence. Call Admit in a
+// transaction, and then read and write with GORM:
 //
 //	stock, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "stock", Key: "item"})
 //	…
@@ -7,7 +8,7 @@
 //		if err := stock.Admit(ctx, tx, "lamp", hold.Token()); err != nil {
 //			return err // gate.ErrStale: the lock has passed to another holder
 //		}
-//		// Read and write with tx here.
+//		return tx.Model(&Stock{Item: "lamp"}).Update("pieces", gorm.Expr("pieces - 1")).Error
 //	})
 //
 // Package sqlgate describes the tables, the guarantees and the errors.
@@ -27,14 +28,11 @@
 //
 // # What applies to the gate's statements
 //
-// Hooks, callbacks, soft deletion and the logger do not apply. So Update sets no UpdatedAt, finds
-// soft-deleted rows, and takes no gorm.Expr. For these, write with GORM after Admit. The Key must
-// be unique among soft-deleted rows too; otherwise use a table of fences.
-//
-// [Gate.Update] follows the conditions of its *gorm.DB and the routing of dbresolver and
-// gorm.io/sharding. Admit, AdmitOrInsert and AdmitAll use only its transaction, and ignore its
-// conditions and shards. So protect a sharded table either with Update alone, or with a table of
-// fences that is not sharded.
+// Admit, AdmitOrInsert and AdmitAll use only the transaction of their *gorm.DB. Conditions, hooks,
+// plugins, soft deletion and the logger apply to your own statements, but not to the gate's. So the
+// Key must be unique across tenants, and among soft-deleted rows too. If it is not, or if the table
+// is sharded, use AdmitOrInsert with a table of fences that is not sharded. With dbresolver, begin
+// the transaction on the database that has the table.
 package gormgate
 
 import (
@@ -111,7 +109,9 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 // key of a Model. Otherwise the error is sqlgate.ErrNoRow, whatever the token is. Group, Having and
 // a join that only links two tables have no effect, as in GORM's updates. The statements go where
 // dbresolver and gorm.io/sharding send updates. No other update callback runs, so a plugin's
-// conditions, such as a tenant filter, do not apply: add them with Where.
+// conditions, such as a tenant filter, do not apply: add them with Where. Hooks, soft deletion and
+// the logger do not apply either, so Update sets no UpdatedAt, finds soft-deleted rows, and takes
+// no gorm.Expr.
 //
 // Some handles, such as those of Connection and Where, keep the parts of a finished query. After a
 // query on another model, Update ignores Select, Offset, and the conditions that GORM adds for that
@@ -129,9 +129,15 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 //     checks that this is the default schema; a Name with the schema saves that query;
 //   - a condition after a query on another model, as above. This includes the keys in a slice of
 //     models, and a key in a model that has no column id;
-//   - Joins with more than an association's name or "JOIN t ON t.a = u.b";
+//   - Joins with more than an association's name or "JOIN t ON t.a = u.b"; use a subquery in Where;
 //   - a Select or Omit that leaves out a column of set, or a Model that tags it <-:create;
 //   - an unsent Raw, Offset, Limit(0), or one of the clauses From, Returning, Set and Update.
+//
+// Deprecated: Update only imitates GORM's update, and skips its hooks and tenant plugins, so it can
+// write a row that GORM would not. Call [Gate.Admit] in a transaction, and then write with GORM.
+// Admit and Update share the row's fence, so writers can switch one by one. A sharded table needs
+// [Gate.AdmitOrInsert] and a table of fences instead. There, keep Update until all writers switch
+// together, because the two ways do not see each other's tokens.
 func (g *Gate) Update(ctx context.Context, db *gorm.DB, key any, token int64, set sqlgate.Values) error {
 	if err := checkUsable(db); err != nil {
 		return err
