@@ -2,18 +2,19 @@
 -- wait for the lock without using the wait list. So the script adds one entry that represents them
 -- all. When that entry is first, they get a "turn": the clients in the list leave the lock to them.
 --
--- Two fields have a special meaning in that entry. `want` is the number of unlisted clients, or 0
+-- Three fields have a special meaning in that entry. `want` is the number of unlisted clients, or 0
 -- if they can't be counted because they poll or subscribe at another server. notifiedAt is the time
--- since which the lock has been left free for them.
+-- since which the lock has been left free for them, and roundTrip is the limit of that "pause".
 
 -- Returns the state of the unlisted clients. The state advances in the order below, and goes back
 -- to absent whenever their entry is removed.
 --
 --   absent   They have no entry. A waiter that enters the list counts them, and adds the entry.
 --   queued   Their entry waits until it is first and the lock is released.
---   offered  Their turn has begun. If the lock stays free for a grace period, they lose the entry.
+--   offered  Their turn has begun. If the lock stays free for a whole pause (see advancePause),
+--            they lose the entry, and count as idle.
 --   using    They have taken the lock. The entry stays until their turn is over, or until the lock
---            stays free for a grace period.
+--            stays free for a whole pause.
 local function unlistedState(header)
     if header.hasEntry == 0 then
         return 'absent'
@@ -158,6 +159,21 @@ local function markBlocking(entry, now)
     end
 end
 
+-- Records that count unlisted clients did not take the lock, although the clients in the list
+-- waited cost ms for them. Idle clients get no turn for ten times that cost. The time has a cap,
+-- because subscribers are only counted: a client that really waits can be mistaken for an idle one.
+local function markIdle(list, waiter, count, cost)
+    local header = list.header
+    header.idleCount = header.idleCount + count
+    header.hasUncounted = 0
+    -- Set no time if the waiter is the lock's only known user: idleUntil keeps the list in Redis,
+    -- and attempts are slower while a list exists.
+    local isAlone = count == 0 and #list <= 2 and placeOf(list, waiter.id)
+    if not isAlone then
+        header.idleUntil = waiter.now + math.min(math.max(10 * cost, 450), 5000)
+    end
+end
+
 -- Returns how many ms a new reader must wait for an unlisted writer (such as Java's). Returns nil
 -- if the writer has left, or has already blocked readers for 2 s (patience). The function is called
 -- while readers hold the lock, so a waiting unlisted client is taken for a writer.
@@ -170,25 +186,52 @@ local function waitForUnlistedWriter(list, waiter, entry)
     elseif waited < patience then
         return math.min(math.max(grace, waited / 2), patience - waited)
     end
-    -- The supposed writer may be a subscriber that never takes the lock. It has blocked readers for
-    -- long enough, so ignore it for the next five seconds.
-    list.header.idleCount = list.unlistedCount
-    list.header.idleUntil = waiter.now + 5000
+    -- The supposed writer may be a subscriber that never takes the lock.
+    markIdle(list, waiter, countUnlisted(list, waiter), waited)
     return nil
 end
 
--- Records that unlisted clients did not take the lock while it was left free for them. count is the
--- number of these clients.
-local function markIdle(list, waiter, count)
-    local header = list.header
-    header.idleCount = header.idleCount + count
-    header.hasUncounted = 0
-    -- Give the idle clients no turn until idleUntil. Skip this if the waiter is the lock's only
-    -- known user: idleUntil keeps the list in Redis, and attempts are slower while a list exists.
-    local isAlone = count == 0 and #list <= 2 and placeOf(list, waiter.id)
-    if not isAlone then
-        header.idleUntil = waiter.now + 15 * grace -- so unused turns waste at most 1/16 of the time
+-- Returns for how many ms at most the waiter leaves a free lock to count unlisted clients.
+local function longestPause(waiter, lock, count)
+    if count == 0 then
+        return grace / 2 -- no subscriber was counted, so maybe no client waits
+    elseif waiter.units ~= wholeLock or lock.sharesChannel then
+        return grace
     end
+    -- Hand-offs never free the lock, so the pause is a distant or throttled client's only chance.
+    -- A waiter with short turns frees the lock often, and would lose too much by a long pause.
+    return math.min(math.max(2 * waiter.turnLength, grace), 100)
+end
+
+-- Begins or continues the pause in which the lock stays free for the unlisted clients. Returns the
+-- ms until the pause must be checked again, or 0 if it is over.
+local function advancePause(list, waiter, lock, entry)
+    local count = unitsOf(entry.want)
+    if entry.notifiedAt == 0 then
+        entry.notifiedAt = waiter.now
+    end
+    -- The longest pause of any waiter applies. Otherwise a waiter with short turns would end the
+    -- pause that a busy waiter owes.
+    local pause = math.max(entry.roundTrip, longestPause(waiter, lock, count))
+    entry.roundTrip = pause
+
+    -- Beyond the grace period, the pause needs a subscriber, and a waiter that has time left.
+    local shortest = math.min(pause, grace)
+    local freeFor = math.abs(waiter.now - entry.notifiedAt)
+    if freeFor < shortest then
+        return shortest - freeFor
+    elseif freeFor < pause and not waiter.isLastTry and countUnlisted(list, waiter) > 0 then
+        return pause - freeFor
+    end
+
+    if unlistedState(list.header) == 'offered' then
+        local cost = math.min(freeFor, pause) -- a waiter that checks late has caused the excess
+        if entry.blocksSince > 0 then -- readers were held back before the lock became free
+            cost = cost + entry.notifiedAt - entry.blocksSince
+        end
+        markIdle(list, waiter, count, cost)
+    end
+    return 0
 end
 
 -- Begins, continues or finishes the turn of the unlisted clients (see unlistedState). entry is
@@ -225,21 +268,13 @@ local function advanceUnlisted(list, waiter, lock, entry, free)
 
     local left = math.huge
     if isFree then
-        if entry.notifiedAt == 0 then
-            entry.notifiedAt = now
-        end
-        left = grace - math.abs(now - entry.notifiedAt)
-        if count == 0 then -- no subscriber was counted, so maybe no client waits: allow only half the time
-            left = left - grace / 2
-        end
+        left = advancePause(list, waiter, lock, entry)
     end
     if unlistedState(header) == 'using' then
         if now < header.turnBegan then -- the server's clock has gone back
             return nil
         end
         left = math.min(left, header.turnEnds - now)
-    elseif left <= 0 then
-        markIdle(list, waiter, count)
     end
 
     if left <= 0 then
