@@ -146,7 +146,7 @@ bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.m
 	@scripts/setup.sh go redis
 	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
 
-bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 7 minutes
+bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 8 minutes
 	@scripts/setup.sh go redis java maven
 	@status=0; go -C bench run ./fleet $(or $(ARGS),-write ../docs) || status=$$?; \
 	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write ../docs || status=$$?;) \

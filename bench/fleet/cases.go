@@ -16,6 +16,7 @@ const (
 	migrationGroup = "migration"
 	randomGroup    = "random"
 	manyGroup      = "many"
+	distantGroup   = "distant"
 	readersGroup   = "readers"
 	workloadGroup  = "workload"
 	kindsGroup     = "kinds"
@@ -25,14 +26,14 @@ const (
 )
 
 // The groups of cases, in the order in which they run.
-var groups = []string{migrationGroup, randomGroup, manyGroup, readersGroup, workloadGroup, kindsGroup, permitsGroup, timingGroup}
+var groups = []string{migrationGroup, randomGroup, manyGroup, distantGroup, readersGroup, workloadGroup, kindsGroup, permitsGroup, timingGroup}
 
 // lengthOf is how long the fleets of a group run.
 func lengthOf(group string, length time.Duration) time.Duration {
 	switch group {
 	case migrationGroup, manyGroup, argumentsGroup:
 		return length
-	case randomGroup: // few requests come, and a p99 needs hundreds
+	case randomGroup, distantGroup: // few requests come, and long waits are rare among them
 		return length * 3 / 2
 	default:
 		return length / 2
@@ -75,6 +76,9 @@ func allCases() (cases []benchCase) {
 	}
 	compared(manyGroup, "30 services in a loop", usual("30xgo:plain:1"))
 	alone(manyGroup, "100 services in a loop", usual("100xgo:plain:1"))
+	for _, trip := range []string{"40ms", "80ms"} {
+		compared(distantGroup, "Java is "+trip+" away", usual("go:plain:8 java:plain:1:200ms:"+trip))
+	}
 	// Long reads overlap, so that the lock is hardly ever free by chance.
 	const longRead = 100 * time.Millisecond
 	for _, language := range []string{golang, java} {

@@ -95,6 +95,8 @@ func TestPageHasEachCase(t *testing.T) {
 		require.Equal(t, 1, strings.Count(all.summary(), "| "+c.title()+"  ")+strings.Count(all.summary(), "| "+c.title()+" |"), c.title())
 	}
 
+	require.Contains(t, all.pageTable(), "in Java 40ms away")
+
 	require.Empty(t, all.warning())
 	all[0].services[0].measured = 2 * usualRoundTrip
 	require.Contains(t, all.warning(), "in 1 of")

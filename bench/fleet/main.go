@@ -64,7 +64,7 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 	words := flags.String("cases", "", "only cases with one of these words in their titles, such as migration,spin; "+
 		"the groups are "+strings.Join(groups, ", "))
 	flags.DurationVar(&p.length, "length", 7*time.Second,
-		"how long a fleet of the groups migration and many runs; random runs 1.5 times as long, the others half as long")
+		"how long a fleet of the groups migration and many runs; random and distant run 1.5 times as long, the others half as long")
 	flags.DurationVar(&p.warmUp, "warm-up", 10*time.Second, "how long a new JVM works before it is measured")
 	flags.StringVar(&p.cluster, "cluster", "", "use three masters, whose messages are `sharded` (SPUBLISH) or plain (PUBLISH)")
 	flags.StringVar(&p.write, "write", "", "write the raw results, their section of the page and its plot into the `folder`")

@@ -18,17 +18,19 @@ var sectionTemplate string
 var titles = map[string]string{
 	"many/30 services in a loop":                         "30 services, all in Go, rate of all",
 	"readers/one service with 8 callers, writer in Java": "8 readers in Go, a writer in Java",
-	"kinds/fair":         "fair lock, all in Go",
-	"kinds/spin":         "spin lock",
-	"kinds/write":        "write lock",
-	"permits/expirable4": "expirable semaphore, 4 permits",
-	"permits/semaphore4": "semaphore, 4 permits",
+	"distant/Java is 40ms away":                          "8 callers in Go, an occasional one in Java 40ms away",
+	"kinds/fair":                                         "fair lock, all in Go",
+	"kinds/spin":                                         "spin lock",
+	"kinds/write":                                        "write lock",
+	"permits/expirable4":                                 "expirable semaphore, 4 permits",
+	"permits/semaphore4":                                 "semaphore, 4 permits",
 }
 
 // otherTitles are for cases that the page shows when they are the worst.
 var otherTitles = strings.NewReplacer(
 	"kinds/fenced", "fenced lock", "kinds/multi", "multi-lock",
 	"permits/expirable1", "expirable semaphore, 1 permit", "permits/semaphore1", "semaphore, 1 permit",
+	"distant/Java is", "8 callers in Go, an occasional one in Java",
 	"readers/", "readers: ", "random/", "at random, ", "migration/", "", "workload/", "", "timing/", "",
 	"sections", "of work", "section", "work",
 )
