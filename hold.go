@@ -46,6 +46,8 @@ func (h *Hold) held() ref.Holder {
 // still be on the server is released. If the server refuses to notify the waiters, the lock is
 // free, and the error says so. When a reply was lost, nil can also mean that the lock was already
 // gone.
+//
+// After [Client.Close], Unlock returns ErrClosed, and the lock may stay until its lease ends.
 func (h *Hold) Unlock(ctx context.Context) error {
 	defer runtime.KeepAlive(h) // until the hold has ended, or the log could call it forgotten
 	hold, asked := h.held(), false

@@ -217,7 +217,7 @@ var differences = []*difference{
 	},
 	{
 		name: "several wake-ups", untried: true, from: "3.23.4", before: "3.51.0",
-		what:       "A thread that waits for n expiring permits asks again only after n messages. Go wakes it for up to 16, within 0.25 s.",
+		what:       "A thread that waits for n expiring permits asks again only after n messages. If n is at most 16, Go sends them within 0.25 s.",
 		workaround: "For more, give permits a lease that Java can wait for, or upgrade Java.",
 	},
 }
