@@ -152,6 +152,10 @@ func (r commandKind) accepts(kind byte, head []byte, confirmed bool) bool {
 	switch r {
 	case subscribe:
 		return confirmed || kind == '-'
+	case unsubscribe:
+		// A busy server refuses both UNSUBSCRIBE and the PING. rueidis would take the first error for the
+		// PING's reply, and give each later reply to the wrong request.
+		return !confirmed && (kind != '-' || !bytes.HasPrefix(head, []byte("BUSY")))
 	case pong:
 		return !confirmed && isPong(kind, head)
 	default:
