@@ -76,28 +76,33 @@ func (s *Session) warnOfReplicas(servers *topology.Topology) {
 	}
 }
 
-// connectAwake makes one connection attempt of a client with LazyOpen. It starts over once if the
-// process was frozen meanwhile, because the attempt's timeouts then say nothing about the servers.
-func (s *Session) connectAwake(o topology.Options) (*topology.Topology, error) {
-	endWatch := s.watchForFreeze()
-	servers, reports, err := s.connectOnce(s.Life, o)
-	if frozen := endWatch(); frozen {
+// maxFreezes limits how often an attempt starts over, so that a process that is starved of CPU
+// time still connects.
+const maxFreezes = 5
+
+// connectAwake is like connectOnce, for a client with LazyOpen. It starts over if the process was
+// frozen meanwhile, because the attempt's timeouts then say nothing about the servers.
+func (s *Session) connectAwake(o topology.Options) (servers *topology.Topology, reports []topology.Report, err error) {
+	for range maxFreezes {
+		frozen := s.runAwake(func(ctx context.Context) { servers, reports, err = s.connectOnce(ctx, o) })
+		if !frozen {
+			return servers, reports, err
+		}
 		if err == nil {
 			servers.Close()
 		}
-		servers, reports, err = s.connectOnce(s.Life, o)
 	}
-	if err == nil {
-		s.followUp(servers, reports)
-	}
-	return servers, err
+	return s.connectOnce(s.Life, o)
 }
 
 // connectLazily repeats connectAwake until it succeeds. It returns nil if
 // the client closes first.
 func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 	for try := 0; ; try++ {
-		servers, err := s.connectAwake(o)
+		servers, reports, err := s.connectAwake(o)
+		if err == nil {
+			s.followUp(servers, reports)
+		}
 		if err == nil && try > 0 {
 			o.Log.Info("connected", "attempts", try+1)
 		}

@@ -1,32 +1,34 @@
 package session
 
 import (
+	"context"
 	"time"
 )
 
-// watchForFreeze starts to watch whether this process stops running for long enough that requests
-// to a healthy server can time out. Serverless platforms freeze a process between two invocations.
-// The returned function ends the watch, and reports whether the process was frozen.
-func (s *Session) watchForFreeze() (end func() (frozen bool)) {
+// runAwake runs work, and reports whether this process has meanwhile stopped running for so long
+// that requests to a healthy server can time out. Serverless platforms freeze a process between two
+// invocations. The context of work is cancelled at the thaw, and when work has returned.
+func (s *Session) runAwake(work func(context.Context)) (frozen bool) {
+	ctx, cancel := context.WithCancel(s.Life)
 	limit := min(s.Config.Timeout, s.Config.ConnectTimeout) / 3
-	stop, result := make(chan struct{}), make(chan bool)
+	result := make(chan bool)
 	last := s.Now()
 	go func() {
-		frozen := false
-		for stopped := false; !stopped; {
+		var gap time.Duration
+		for ended := false; !ended && gap <= limit; {
 			select {
-			case <-time.After(limit / 4):
-			case <-stop:
-				stopped = true
+			case <-time.After(min(limit/4, minConnectDelay)):
+			case <-ctx.Done():
+				ended = true
 			}
 			now := s.Now()
-			frozen = frozen || now.Sub(last) > limit
+			gap = now.Sub(last)
 			last = now
 		}
-		result <- frozen
+		cancel()
+		result <- gap > limit
 	}()
-	return func() bool {
-		close(stop)
-		return <-result
-	}
+	work(ctx)
+	cancel()
+	return <-result
 }

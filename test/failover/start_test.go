@@ -108,18 +108,21 @@ func TestPermanentErrorOfAMasterThatIsAwaitedFailsOpen(t *testing.T) {
 	}
 }
 
-// The clock jumps, and a request of the attempt then fails as if its deadline had passed.
+// The clock jumps twice, each time while a connection of the attempt is silently gone.
 func TestLazyClientThatWasFrozenServesItsFirstCall(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"HELLO", "INFO", "SUBSCRIBE"} {
 		virtually(t, command, func(t *testing.T) {
 			p := newTapped(t, "Primary")
-			p.Relay.Next(redistest.Sends(command), redistest.SwallowRequest())
 			p.cfg.LazyOpen = true
-			p.open()
-			time.Sleep(2900 * time.Millisecond)
-			ref.SessionOf(p.Client).Clock.Suspended(12 * time.Second)
-			require.NoError(t, p.section(p.Lock()))
+			p.Relay.Next(redistest.Sends(command), redistest.SwallowRequest())
+			clock := ref.SessionOf(p.open()).Clock
+			time.Sleep(200 * time.Millisecond)
+			p.Relay.Next(redistest.Sends(command), redistest.SwallowRequest())
+			clock.Suspended(12 * time.Second)
+			time.Sleep(500 * time.Millisecond)
+			clock.Suspended(24 * time.Second)
+			require.Less(t, took(func() { require.NoError(t, p.section(p.Lock())) }), 500*time.Millisecond)
 			require.NoError(t, p.Client.Close())
 			require.Zero(t, p.logs.Count("level=WARN"), p.logs.String())
 		})
