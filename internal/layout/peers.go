@@ -26,7 +26,7 @@ type Peer struct {
 // with adds another server's word on the same peer.
 func (p Peer) with(other Peer) Peer {
 	p.Down, p.CutOff = p.Down && other.Down, p.CutOff || other.CutOff
-	if p.RunID != other.RunID {
+	if p.RunID = cmp.Or(p.RunID, other.RunID); other.RunID != "" && p.RunID != other.RunID {
 		p.RunID = ""
 	}
 	switch {
