@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch/internal/counter"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -28,6 +29,9 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 		return err
 	}
 	change := counter.Change{Call: h.semaphore.setLease(lua.Move{From: h.ids, To: h.ids, Lease: lease}, h.noted), Settled: h.endExtend}
+	if !detach {
+		change.Write = session.Extension
+	}
 	answer, err := h.semaphore.counter().Apply(ctx, change, func() error {
 		h.session().Mu.Lock()
 		defer h.session().Mu.Unlock()

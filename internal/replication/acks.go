@@ -203,10 +203,19 @@ func (m *Master) resendRefusedWait(p plan, replies []rueidis.RedisResult) []ruei
 		return replies
 	}
 	_, err := p.acks(replies)
-	if resend := m.noteResult(&m.wait, err); resend {
-		return m.sendAlone(p)
+	if resend := m.noteResult(&m.wait, err); !resend || m.sender.conn.Ended() {
+		return replies
 	}
-	return replies
+	repeated := m.sendAlone(p)
+	// A proxy may have failed WAIT because its server died. The next server's replicas then
+	// acknowledge without having the batch.
+	text, _ := m.queryInfo(plan{info: true}).ToString()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if layout.ReadReplication(text).History != m.tracker.info.History {
+		return replies
+	}
+	return repeated
 }
 
 // readIdleWait is like readAcks, for a batch that has written nothing, as when each lock was busy.

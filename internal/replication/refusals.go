@@ -1,11 +1,11 @@
 package replication
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
-
-	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/refusal"
@@ -15,6 +15,9 @@ import (
 // refusalPatience is how long refusals of a command that has worked count as a passing error.
 // Meanwhile nothing is granted, and the voters confirm the renewals.
 const refusalPatience = 10 * time.Second
+
+// ErrRefusalDoubted is the [ErrNotReplicated] of a write while the client doubts a refusal.
+var ErrRefusalDoubted error = &unreplicatedError{why: "the server refuses"}
 
 // check is one of the two commands that confirm writes, WAIT or INFO, with its refusals. Only the
 // goroutine that runs drain records and clears refusals.
@@ -27,7 +30,7 @@ type check struct {
 
 // refused returns the error of a write that can't be confirmed while the refusal is doubted.
 func (c *check) refused() error {
-	return &unreplicatedError{why: "the server refuses " + c.test[0] + ": " + c.answer}
+	return fmt.Errorf("%w %s: %s", ErrRefusalDoubted, c.test[0], c.answer)
 }
 
 func (m *Master) checks() [2]*check { return [...]*check{&m.wait, &m.info} }
@@ -78,6 +81,9 @@ func (m *Master) noteAllowed(c *check) {
 	if c.Clear() == refusal.Believed {
 		m.sender.listUntil = time.Time{}
 		m.log.Info("the server allows "+c.test[0]+" again", "server", m.server.Address())
+		if m.deployment.Membership().Size == 0 {
+			m.deployment.RequestRefresh() // the check of the address reads an identity that was hidden
+		}
 	}
 }
 
@@ -127,8 +133,8 @@ func (m *Master) test(c *check) (works bool) {
 	return err == nil
 }
 
-// sendTest sends a command and a dummy write between two batches. If a proxy closes the connection
-// after its refusal, the dummy write finds that out, and no lock's request is lost.
+// sendTest sends a command between two batches, and a dummy write if the command is refused. If a
+// proxy closes the connection after its refusal, that write finds out, and no lock's request fails.
 func (m *Master) sendTest(c *check) (err, writeErr error) {
 	ctx, cancel := context.WithTimeout(m.server.Life(), m.cfg.Timeout)
 	defer cancel()
@@ -142,9 +148,17 @@ func (m *Master) sendTest(c *check) (err, writeErr error) {
 	if key == "" {
 		key = m.deployment.UnusedNames()(0)
 	}
-	b := link.B()
-	replies := link.Exchange(ctx, []rueidis.Completed{b.Arbitrary(c.test...).Build(), dummyWrite(b, dummyKeyOf(key))})
-	return replies[0].Error(), replies[1].Error()
+	// A pipeline that breaks loses all its replies. Conn.Do would also make the client replace its
+	// other connections, and that reconnect would cause the next test.
+	client := link.Client
+	err = client.Do(ctx, client.B().Arbitrary(c.test...).Build()).Error()
+	if refusal.Is(err) {
+		writeErr = client.Do(ctx, dummyWrite(client.B(), dummyKeyOf(key))).Error()
+	}
+	if last := cmp.Or(writeErr, err); last != nil && !reply.Of(last).Is() {
+		link.Close()
+	}
+	return err, writeErr
 }
 
 func (m *Master) runDueTests() {

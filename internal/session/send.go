@@ -45,7 +45,7 @@ func (s *Session) Ping(ctx context.Context) error {
 	})
 }
 
-// Write classifies a request for Commit, and so decides whether Config.RestartDelay applies to it.
+// Write classifies a request for Commit, and so decides which conditions the request must meet.
 type Write uint8
 
 const (
@@ -54,6 +54,8 @@ const (
 	// NewGrant acquires a lock or permits anew. It is not sent to a server that has been running for
 	// less than Config.RestartDelay, because the restart may have erased another owner's hold.
 	NewGrant
+	// Extension only sets a new lease; see [topology.Extension].
+	Extension
 )
 
 // Commit sends a script that may grant a lock, and waits until replicas confirm the write, if there
@@ -63,7 +65,10 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 	reqCtx := WithTimeout(ctx, timeout)
 	defer reqCtx.End()
 	send := topology.Replicated
-	if w == NewGrant && s.Config.RestartDelay > 0 {
+	switch {
+	case w == Extension:
+		send = topology.Extension
+	case w == NewGrant && s.Config.RestartDelay > 0:
 		send = topology.NewGrant
 	}
 	sendOnce := func(reqCtx context.Context, to topology.Route, c lua.Call[lua.Grant]) (lua.Grant, error) {

@@ -31,6 +31,7 @@ type Node struct {
 	membership    atomic.Pointer[membership] // the node's replicas and voters; set only for masters
 	shardedReply  atomic.Pointer[bool]       // the result of probeSharded, until a scan reads it
 	shardedStale  atomic.Bool                // probeSharded must query the node again
+	shardedAside  atomic.Bool                // see askSharded
 	monitor       *addressMonitor
 	warnedRestart sync.Once      // logs the warning about RestartDelay only once
 	replaced      chan struct{}  // closed when another node has replaced this node

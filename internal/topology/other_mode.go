@@ -23,6 +23,7 @@ type otherMode struct {
 	requested chan struct{} // holds at most one pending request for a test
 	refusals  refusal.Record
 	allowed   atomic.Bool
+	awaitsUse atomic.Bool  // the pause is over, so the next message causes a test
 	passed    atomic.Int64 // counts the successful tests
 }
 
@@ -55,20 +56,33 @@ func (o *otherMode) requestTest() {
 	}
 }
 
-// run tests the mode on request, and after each pause while the mode is refused.
+// noteUse says that the client may publish a message now. It never blocks.
+func (o *otherMode) noteUse() {
+	if o.awaitsUse.Load() {
+		o.requestTest()
+	}
+}
+
+// run tests the mode on request, and at once after a first refusal. A believed refusal is tested
+// only along with real work, because each test opens a connection.
 func (o *otherMode) run() {
 	life := o.topology.life
 	for {
 		var due <-chan time.Time
-		if in, refused := o.refusals.NextTest(); refused {
+		if in, refused := o.refusals.NextTest(); refused && !o.awaitsUse.Load() {
 			due = time.After(in)
 		}
 		select {
 		case <-due:
+			if o.refusals.State() == refusal.Believed {
+				o.awaitsUse.Store(true)
+				continue
+			}
 		case <-o.requested:
 		case <-life.Done():
 			return
 		}
+		o.awaitsUse.Store(false)
 		o.test(life, true)
 		if o.refusals.State() != refusal.Doubted { // bounds the tests, however many waiters are refused
 			conn.Sleep(life, refusal.MinPause)
@@ -136,6 +150,6 @@ func (o *otherMode) try(ctx context.Context, n *Node, aside bool) error {
 		}
 	}
 	channel := config.Prefixed(config.ChannelPrefix, t.probeNameAt(n))
-	_, err = tryChannel(ctx, client, channel, !t.Sharded(channel))
+	_, err = t.tryChannel(ctx, client, channel, !t.Sharded(channel))
 	return err
 }

@@ -128,7 +128,7 @@ func (t *Topology) probeAtOnce(ctx context.Context, n *Node, name string) (Repor
 		r.Memory, _ = t.readMemory(ctx, n)
 	}
 	if !link.SpeaksRESP3() || failures != nil && ctx.Err() == nil {
-		failures = t.probeChannel(ctx, link, channel, tryChannel)
+		failures = t.probeChannel(ctx, link, channel, t.tryChannel)
 	}
 	r.Channels = failures
 	return r, nil
@@ -184,9 +184,11 @@ func (t *Topology) probeScripts(ctx context.Context, n *Node, name string) error
 	if err := n.renewNothing(ctx, probeKey(name)); err != nil {
 		return err
 	}
-	// The first error may have had a passing cause.
-	if err := n.renewNothing(ctx, probeKey(name), probeKey(name)+":2"); !reply.Of(err).KeysRefused() {
-		return err
+	if kind := reply.Of(err).Kind; kind != reply.ScriptText && kind != reply.CrossSlot {
+		// The first error may have had a passing cause.
+		if err := n.renewNothing(ctx, probeKey(name), probeKey(name)+":2"); !reply.Of(err).KeysRefused() {
+			return err
+		}
 	}
 	t.literal.Store(true)
 	t.log.Info("the server reads scripts before they run; each lock is renewed by a script of its own", "server", n.address)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -42,7 +43,14 @@ func channelCommands(b rueidis.Builder, channel string, sharded bool) []rueidis.
 }
 
 // tryChannel is the [channelTest] that sends each command only if the previous command has worked.
-func tryChannel(ctx context.Context, c rueidis.CommandClient, channel string, sharded bool) (failed string, err error) {
+func (t *Topology) tryChannel(ctx context.Context, c rueidis.CommandClient, channel string, sharded bool) (failed string, err error) {
+	// rueidis follows UNSUBSCRIBE with PING, and panics if a server with a full disk refuses PING.
+	// Package conn guards all connections against that, except those of the user's own client.
+	if t.cfg.Servers.Mode() == config.ModeExternal {
+		if err := c.Do(ctx, c.B().Ping().Build()).Error(); reply.Of(err).Temporary() {
+			return "PING", err
+		}
+	}
 	for _, command := range channelCommands(c.B(), channel, sharded) {
 		name := command.Commands()[0]
 		if err := c.Do(context.WithValue(ctx, conn.MayConnect{}, true), command).Error(); err != nil {

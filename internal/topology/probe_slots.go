@@ -20,8 +20,7 @@ var (
 	errSentinel      = errors.New("is a sentinel; describe the servers by config.Sentinel")
 )
 
-// openSlots connects to the only master, and runs probeSlots. It leaves a passing error to Check,
-// because the tool must be able to inspect a server that runs no scripts at present.
+// openSlots connects to the only master, and runs probeSlots.
 func (t *Topology) openSlots(ctx context.Context, n *Node) error {
 	if _, err := n.Server.Conn(ctx); err != nil {
 		return err
@@ -29,15 +28,15 @@ func (t *Topology) openSlots(ctx context.Context, n *Node) error {
 	if t.Replicates() {
 		n.Writes.Survey() // connects for grants during the probes
 	}
-	if err := t.probeSlots(ctx, n); errors.Is(err, errPartOfCluster) || errors.Is(err, errSentinel) {
-		return err
-	}
-	return nil
+	return t.probeSlots(ctx, n)
 }
 
 // probeSlots detects whether a single address leads to a cluster. A proxy that serves all slots is
 // accepted, and each script must then stay within one slot. A cluster node that serves only some
 // slots is an error, because the locks in the other slots would fail.
+//
+// After any other failure, Check runs the probe once more. A second failure is no error either,
+// because a proxy can fail this script for good and still serve locks.
 func (t *Topology) probeSlots(ctx context.Context, n *Node) error {
 	proxied, err := t.servesAllSlots(ctx, n)
 	t.slotsUnknown.Store(err != nil)
@@ -46,7 +45,10 @@ func (t *Topology) probeSlots(ctx context.Context, n *Node) error {
 		t.log.Info("the server keeps its keys in the slots of a cluster; renewals are grouped by these", "server", n.address)
 		t.otherMode.start(ctx)
 	}
-	return err
+	if errors.Is(err, errPartOfCluster) || errors.Is(err, errSentinel) {
+		return err
+	}
+	return nil
 }
 
 // servesAllSlots reports whether the server has hash slots and serves all of them. Such a server
@@ -60,11 +62,8 @@ func (t *Topology) servesAllSlots(ctx context.Context, n *Node) (bool, error) {
 		keys[i] = probeKey(names(i))
 	}
 	err := n.renewNothing(ctx, keys...)
-	if conn.ClosedByServer(err) || reply.Of(err).KeyForbidden() {
+	if conn.ClosedByServer(err) { // a closed connection says nothing about slots
 		err = n.renewNothing(ctx, keys...)
-	}
-	if reply.Of(err).KeyForbidden() {
-		return false, nil // the ACL may allow only one hash tag, and Check tests that slot
 	}
 	if reply.Of(err).CommandRefused() {
 		if known := n.monitoredMasters(ctx); known != "" {
@@ -97,7 +96,8 @@ func (n *Node) tryEachKey(ctx context.Context, keys []string) error {
 	for i, key := range keys {
 		calls[i] = renewalOfNothing(key)
 	}
-	results := lua.RunAll(ctx, link, calls)
+	results := lua.RunAll(ctx, link, calls[:1]) // alone, so that the server learns the script only once
+	results = append(results, lua.RunAll(ctx, link, calls[1:])...)
 	for _, result := range results {
 		switch r := reply.Of(result.Err); {
 		case r.Kind == reply.Moved:

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/refusal"
 )
 
@@ -55,7 +56,7 @@ func (p *pubSubSupport) probeSharded(ctx context.Context, masters []*Node) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, _ = gather(ctx, timeout, due, func(ctx context.Context, n *Node) (bool, error) {
-		_, err := p.topology.command(ctx, n, shardedQuery...)
+		err := n.askSharded(ctx)
 		if err != nil && !refusal.Is(err) {
 			return false, err
 		}
@@ -74,4 +75,31 @@ func (p *pubSubSupport) probeSharded(ctx context.Context, masters []*Node) {
 	if slices.ContainsFunc(masters, func(n *Node) bool { _, replied := p.shards[n]; return replied }) {
 		maps.DeleteFunc(p.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
 	}
+}
+
+// askSharded sends shardedQuery. Once that query has cost the shared connection, as with a proxy
+// that closes at an unknown command, it uses a connection that carries no lock meanwhile.
+func (n *Node) askSharded(ctx context.Context) error {
+	if n.shardedAside.Load() {
+		ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
+		defer cancel()
+		results, err := n.Server.AskAside(ctx, shardedQuery)
+		if err != nil {
+			return err
+		}
+		if doubted := n.noteResults([][]string{shardedQuery}, results); doubted {
+			return n.askSharded(ctx)
+		}
+		return results[0].Error()
+	}
+	link, err := n.Server.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = n.topology.command(ctx, n, shardedQuery...)
+	if refused := n.refusalsOf(shardedQuery).State() != refusal.None; refused && (conn.Broke(err) || link.Ended()) {
+		n.shardedAside.Store(true)
+		return n.askSharded(ctx)
+	}
+	return err
 }

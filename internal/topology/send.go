@@ -97,6 +97,23 @@ func Replicated(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Gr
 	return to.node.Writes.Commit(ctx, call, to.master.Writes, to.asking)
 }
 
+// Extension is the [Sender] for a call that gives a hold a new lease. It works like [Replicated].
+// But while the client doubts a refusal of WAIT or INFO, the voters confirm the call like
+// a renewal, because the hold could expire before the doubt ends.
+func Extension(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Grant, error) {
+	grant, err := Replicated(ctx, to, call)
+	if !errors.Is(err, replication.ErrRefusalDoubted) || to.topology.cfg.CheckLockSyncedSlaves.Count() > 0 {
+		return grant, err
+	}
+	if conn.NotSent(err) {
+		if grant, err = Direct(ctx, to, call); err != nil || !grant.Acquired {
+			return grant, err
+		}
+	}
+	const anyLease = time.Hour // only a lease of a few seconds could do with older votes
+	return grant, to.node.Writes.Confirm(ctx, call.Keys[0], anyLease, 0)
+}
+
 // Direct is the [Sender] that does not wait for replicas.
 func Direct[T any](ctx context.Context, to Route, call lua.Call[T]) (T, error) {
 	link, err := to.node.Server.Conn(ctx)

@@ -12,6 +12,7 @@ import (
 // PublishCommands returns the commands with which a script must publish a lock's messages, joined
 // into one script argument (wire-protocol.md §2). They depend on what the lock's master supports.
 func (t *Topology) PublishCommands(key string) string {
+	t.otherMode.noteUse()
 	return [...]string{plainMode: "PUBLISH", shardedMode: "SPUBLISH", bothModes: "SPUBLISH PUBLISH"}[t.modeOf(t.layout.Load(), key)]
 }
 

@@ -1,6 +1,7 @@
 package failover_test
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"strings"
@@ -97,6 +98,51 @@ func TestLastingRefusalShowsUntilItEnds(t *testing.T) {
 	})
 }
 
+func TestExtendedHoldsSurviveARefusalWhileTheVotersBackTheMaster(t *testing.T) {
+	t.Parallel()
+	for name, kind := range lockAndPermit {
+		virtually(t, name, func(t *testing.T) {
+			p := newTapped(t, "Sentinel")
+			lock := kind(p.open())
+			hold := p.Take(lock, redlatch.WithLease(4*time.Second))
+			extendThroughRefusal := func(extend func() error) {
+				p.refuseAll("WAIT", forbidden)
+				for range 4 {
+					require.NoError(t, extend())
+					time.Sleep(time.Second)
+				}
+				p.allow()
+			}
+			extendThroughRefusal(func() error { return hold.Extend(t.Context(), 4*time.Second) })
+			ticket, err := hold.Detach(t.Context(), 4*time.Second)
+			require.NoError(t, err)
+			extendThroughRefusal(func() error { return lock.ExtendTicket(t.Context(), ticket, 4*time.Second) })
+			hold, err = lock.Resume(t.Context(), ticket)
+			require.NoError(t, err)
+
+			w := p.sentinels
+			w.change(func() { w.sentinels[1].unreachable, w.sentinels[2].unreachable = true, true })
+			p.refuseAll("WAIT", forbidden)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			require.ErrorIs(t, hold.Extend(ctx, time.Hour), redlatch.ErrNotReplicated)
+		})
+	}
+}
+
+func TestIdentityComesBackWithINFO(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newTapped(t, "Primary")
+		p.refuseAll("INFO", forbidden)
+		servers := ref.SessionOf(p.open()).Servers
+		time.Sleep(3 * time.Second)
+		p.allow()
+		time.Sleep(3 * time.Second)
+		require.NotEmpty(t, servers.Master("").Identity().RunID)
+	})
+}
+
 func TestQuietClientGetsPastARefusal(t *testing.T) {
 	t.Parallel()
 	eachCheck(t, withVoters, func(p *tapped, command, words string) {
@@ -141,49 +187,6 @@ func TestClientThatAsksForNoReplicaReportsNothing(t *testing.T) {
 	})
 }
 
-func TestOutageBehindAProxyIsNoRefusal(t *testing.T) {
-	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		p := newTapped(t, "Primary")
-		p.open()
-		p.setRefusal(func(name string) string {
-			if name == "PING" || name == "HELLO" {
-				return ""
-			}
-			return unknownWords
-		})
-		for range 30 {
-			require.ErrorIs(t, p.section(p.Lock()), redlatch.ErrUnavailable)
-			time.Sleep(time.Second)
-		}
-		p.allow()
-		require.True(t, p.waitsForReplica())
-	})
-}
-
-func TestProxyThatClosesAtAnUnknownCommandFailsNoCall(t *testing.T) {
-	t.Parallel()
-	for _, command := range []string{"INFO", "CLUSTER", "SPUBLISH", "PUBLISH"} {
-		virtually(t, command, func(t *testing.T) {
-			p := newTapped(t, "OneShardAsSingle")
-			p.Relay.OnRequest(func(cmd []string) redistest.Action {
-				if cmd[0] == command {
-					return redistest.CutRequest()
-				}
-				return redistest.Pass()
-			})
-			server := ref.SessionOf(p.open()).Servers.Master("").Server
-			require.NoError(t, p.section(p.Lock()))
-			connections := server.Connections()
-			for range 70 {
-				require.NoError(t, p.section(p.Lock()))
-				time.Sleep(time.Second)
-			}
-			require.Equal(t, connections, server.Connections())
-		})
-	}
-}
-
 func TestRestoredRightRestoresTheModesOfMessages(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ topology, command, without, with string }{
@@ -198,10 +201,11 @@ func TestRestoredRightRestoresTheModesOfMessages(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			require.Equal(t, c.without, servers.PublishCommands(fixture.LockName))
 			p.allow()
-			time.Sleep(6 * time.Second)
+			p.work()
+			time.Sleep(time.Second)
 			require.Equal(t, c.with, servers.PublishCommands(fixture.LockName))
 			for name := range p.during(func() { time.Sleep(2 * time.Minute) }) {
-				require.NotContains(t, name, c.command, "nothing polls for a command that works")
+				require.False(t, strings.HasPrefix(name, c.command), "nothing polls for a command that works")
 			}
 		})
 	}
@@ -219,7 +223,8 @@ func TestLossOfTheOptionalModeFailsNoWait(t *testing.T) {
 				require.NoError(t, p.waitOnce(name))
 				require.False(t, servers.BothWays(name))
 				p.allow()
-				time.Sleep(5 * time.Second)
+				p.work()
+				time.Sleep(2 * time.Second)
 			}
 		})
 	}

@@ -29,3 +29,13 @@ func TestExternalServersNeedAConnection(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, fixture.OpenRefused(t, config.Config{Servers: config.External()}), "WithRedis")
 }
+
+func TestBorrowedConnectionOpensAtAServerWithAFullDisk(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	borrowed := server.Client(t)
+	mend := server.FailToSave(t)
+	client := fixture.Client(t, config.Config{}, nil, redlatch.WithRedis(borrowed))
+	mend()
+	require.NoError(t, client.Ping(t.Context()))
+}

@@ -139,3 +139,8 @@ func awaitTrap(t testing.TB, c <-chan struct{}, complaint string) {
 		t.Fatalf("redistest: %s within %v", complaint, ioTimeout)
 	}
 }
+
+// AnswerErrorAndCut is like AnswerError, and then closes the connection.
+func AnswerErrorAndCut(message string) Action {
+	return Action{kind: cutRequestKind, answer: "-" + message + "\r\n"}
+}

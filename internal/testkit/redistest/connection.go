@@ -195,6 +195,9 @@ func (c *Connection) answerOwnLocked() {
 		case answerKind:
 			c.giveLocked(delivery{raw: []byte(action.answer)})
 		case cutRequestKind:
+			if action.answer != "" {
+				c.giveLocked(delivery{raw: []byte(action.answer)})
+			}
 			c.giveLocked(delivery{cut: true})
 		default:
 			return
