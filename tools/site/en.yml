@@ -46,6 +46,7 @@ nav:
       - guarantees.md
       - how-it-works.md
       - benchmarks.md
+      - older-releases.md
   - For contributors:
       - contributing/packages.md
       - contributing/testing.md
