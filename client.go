@@ -58,6 +58,7 @@ func WithObserver(v Observer) Option {
 // DisableRetry on and one connection per node (PipelineMultiplex -1), or the requests of one lock
 // can overtake each other. It can't be one of a cluster, because rueidis does not tell which node
 // has a slot: use config.Cluster, which has Credentials, TLS and the other options of connections.
+// The client waits for no replica, whatever config.Config.CheckLockSyncedSlaves says.
 func WithRedis(r rueidis.Client) Option {
 	return func(o *options) {
 		o.Redis = r

@@ -78,6 +78,7 @@ func WithWait(d time.Duration) AcquireOption {
 // WithMaxHold stops the watchdog d after the acquisition, so that a stuck holder does not hold for
 // ever. The lock then expires with its running lease, at most one LockWatchdogTimeout later. d is
 // 1 ms or more. It can't be combined with WithLease, which has no watchdog.
+// [Hold.Extend] can still set a longer lease.
 func WithMaxHold(d time.Duration) AcquireOption {
 	return func(o *acquireOptions) {
 		if err := acquire.CheckLease(d); err != nil {

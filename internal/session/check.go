@@ -52,7 +52,9 @@ func failureIn(reports []topology.Report) (err error) {
 			return r.Err
 		}
 		passed = passed || r.Err == nil
-		err = r.Err
+		if !reply.Of(err).Is() { // a reply such as CLUSTERDOWN says more than another master's silence
+			err = r.Err
+		}
 	}
 	if passed {
 		return nil

@@ -222,3 +222,13 @@ func TestReplicaThatSentinelsListTwiceCountsOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestOpenSaysThatTheClusterIsDownBesideASilentMaster(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newTapped(t, "Cluster")
+		p.refuseAll("EVAL", "CLUSTERDOWN The cluster is down")
+		p.unrelated().OnRequest(func([]string) redistest.Action { return redistest.SwallowRequest() })
+		require.ErrorContains(t, fixture.OpenRefused(t, p.cfg), "The cluster is down")
+	})
+}

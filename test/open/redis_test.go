@@ -39,3 +39,14 @@ func TestBorrowedConnectionOpensAtAServerWithAFullDisk(t *testing.T) {
 	mend()
 	require.NoError(t, client.Ping(t.Context()))
 }
+
+func TestBorrowedConnectionWarnsOfADemandForReplicas(t *testing.T) {
+	t.Parallel()
+	borrowed := redistest.Start(t).Client(t)
+	for warnings, setting := range []config.SyncedSlaves{config.SyncedSlavesAny, config.SyncedSlavesAtLeast(1)} {
+		logs := &fixture.LogBuffer{}
+		client := fixture.Client(t, config.Config{CheckLockSyncedSlaves: setting}, nil, redlatch.WithRedis(borrowed), logs.Option())
+		require.NoError(t, client.Close())
+		require.Equal(t, warnings, logs.Count("SyncedSlavesAtLeast has no effect"))
+	}
+}
