@@ -52,6 +52,14 @@ end
 local ttl = 0 -- a list without waiters is deleted
 if wanted > 0 then
     ttl = math.max(redis.call('pttl', KEYS[1]), 1)
+elseif not list[1] and list.header.idleCount > 0 then
+    -- Keep the header while subscribers count as idle (see unlisted.lua). Otherwise each waiter
+    -- that gives up would cause another pause for them, in which the next waiter runs out of time.
+    local time = redis.pcall('time')
+    if time[2] then
+        ttl = list.header.idleUntil - (time[1] * 1000 + math.floor(time[2] / 1000))
+        list.header.losingSince = 0 -- no waiter is left that could lose
+    end
 end
 writeList(list, ttl)
 -- A message normally begins with a waiter's id and three numbers about the lock. This script does

@@ -104,3 +104,29 @@ func TestTimeForWhichReadersWereHeldBackLengthensTheRest(t *testing.T) {
 		require.Greater(t, waitBesideLongRead(), 300*ms, "the rest is over")
 	})
 }
+
+func TestRestOutlastsAWaiterThatGivesUp(t *testing.T) {
+	t.Parallel()
+	virtual(t, func(t *testing.T, n *network) {
+		busy, hurried := n.start(service{trip: usual}), rlock.New(n.open(config.Config{}, usual), name)
+		defer n.subscribe(lockChannel, func() {})()
+		release := busy()
+		time.Sleep(100 * ms)
+		release()
+		release = busy() // the subscriber leaves this pause unused
+		giveUp := func() {
+			_, err := hurried.Lock(t.Context(), redlatch.WithWait(50*ms))
+			require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+			time.Sleep(50 * ms)
+		}
+		giveUp()
+		release()
+		began := time.Now()
+		defer busy()()
+		require.Less(t, time.Since(began), 15*ms, "the subscriber still counts as idle")
+
+		giveUp()
+		time.Sleep(time.Second)
+		require.Zero(t, n.lines(), "the list ends with the rest")
+	})
+}
