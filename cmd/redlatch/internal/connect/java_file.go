@@ -98,9 +98,9 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	return cfg, err
 }
 
-// lacksPassword reports whether the file's password is unusable in Go, because it is encrypted or
-// comes from a Java class. It returns false if the file names a user and no password at all:
-// Redisson then connects as the default user.
+// lacksPassword reports whether the tool needs a password from outside the file, for example
+// because the file's password is encrypted or comes from a Java class. A file with only a user name
+// needs no password, because Redisson then connects as the default user.
 func lacksPassword(cfg config.Config, warned []config.Warning) bool {
 	var fault *config.FieldError
 	if _, err := cfg.WithDefaults(); errors.As(err, &fault) && fault.Field == "Username" {

@@ -50,7 +50,8 @@ func (c *Flags) authorities() (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// warnOfTLS reports a flag that turns the check of certificates off, or fails to turn it on.
+// warnOfTLS warns if --tls-insecure is set. It also warns if --tls-ca has no effect, because
+// another setting turns off the verification of certificates.
 func (c *Flags) warnOfTLS(cfg config.Config, warn func(string)) {
 	if c.insecure {
 		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge answers")

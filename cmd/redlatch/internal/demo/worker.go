@@ -176,7 +176,7 @@ func (w *worker) countIn(mode Mode, own, other string) (overlap string, err erro
 	}
 }
 
-// write ends a section that updates the number.
+// write stores the new value of the shared number, and counts the critical section as a write.
 func (w *worker) write(number int64) error {
 	if err := w.request("SET", w.keys.number, strconv.FormatInt(number, 10)).Error(); err != nil {
 		return err

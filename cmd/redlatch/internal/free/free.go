@@ -25,8 +25,8 @@ type Result struct {
 	Hints      []locks.Hint // why waiters may still not get the lock
 }
 
-// Lock frees a lock that was inspected, and wakes its waiters. The error is ErrChanged, and
-// nothing was done, if others hold it now.
+// Lock frees a lock and wakes its waiters. seen is the result of an earlier inspection. If the lock
+// has different holders now, Lock changes nothing and returns ErrChanged.
 func Lock(ctx context.Context, s *locks.Servers, seen *locks.Details) (Result, error) {
 	now, err := s.Inspect(ctx, seen.Name)
 	if err != nil {

@@ -169,7 +169,8 @@ func (c *counterState) lock(server string, now time.Time) (l Lock, is bool) {
 	return l, true
 }
 
-// readCounter finds out whether a number is a semaphore or a latch.
+// readCounter checks whether the key d.Name is a semaphore or a latch, and if so adds its state to
+// d. Redis stores both as plain integers, so the value alone does not show the kind.
 func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details) error {
 	if len(d.Keys) == 0 && d.Waiting == 0 {
 		return s.readUnset(ctx, n, d)

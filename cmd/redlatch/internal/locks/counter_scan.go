@@ -79,8 +79,8 @@ func (sc *scan) counterChannels(ctx context.Context, n *topology.Node) ([]string
 	return all, err
 }
 
-// CountersOf returns the names of the semaphores and latches to which these keys and channels may
-// belong. It returns both "{a}" and "a", which have the same companions.
+// CountersOf returns the names of the semaphores and latches that may use the given keys and
+// channels. The names "{a}" and "a" use the same extra keys and channels, so it returns both.
 func CountersOf(companions []string) (names []string) {
 	for _, c := range companions {
 		for _, name := range []string{

@@ -49,8 +49,11 @@ func inForeground() bool {
 // fromTerminal says whether the terminal sends a signal to the whole foreground group.
 func fromTerminal(sig os.Signal) bool { return sig == syscall.SIGINT || sig == syscall.SIGQUIT }
 
-// send signals the command, or its process group if it has its own. The job's other processes get
-// the signals that must end the job, and every signal once the command has exited.
+// send sends sig to the command. If the command has its own process group, the whole group gets
+// sig. All other processes of the job also get sig in these cases:
+//   - sig is SIGTERM or SIGKILL.
+//   - sig is another terminating signal, and the command has its own process group.
+//   - The command has already exited.
 func (c *child) send(sig os.Signal) error {
 	number, ok := sig.(syscall.Signal)
 	if !ok {
