@@ -31,13 +31,15 @@ type Config struct {
 	Username string
 	Password string
 
-	// Credentials returns the log-in for one server, for passwords that change and for tokens that
-	// expire. The client calls it for each new connection, with every topology. Username and
-	// Password are used for what it leaves empty. Nil, the default: they are used alone.
+	// Credentials returns the user and password for one server. Use it for passwords that change
+	// and for tokens that expire. The client calls the function for each new connection, with every
+	// topology. Empty fields of the result default to Username and Password. Nil, the default: the
+	// client uses only Username and Password.
 	//
-	// If it returns an error, or the server refuses the log-in, the client calls it again at the
-	// next attempt to connect. Holds stay valid meanwhile, as in any outage. So it may return the
-	// old password for a while during a rotation. But Open fails at once, unless LazyOpen is set.
+	// If the function fails, or the server refuses the log-in, the client calls the function again
+	// at the next attempt to connect. Holds stay valid meanwhile, as in any outage. So the function
+	// may return the old password for a while during a rotation. But Open fails at once, unless
+	// LazyOpen is set.
 	//
 	// It must cache what it fetches, because a client has several connections to each server. It is
 	// called for sentinels too, so look at server.Sentinel before you return the servers' token.
@@ -47,11 +49,14 @@ type Config struct {
 	// YAML: credentialsResolver, a Java class.
 	Credentials func(ctx context.Context, server CredentialsContext) (Credentials, error)
 
-	// SentinelUsername and SentinelPassword log in to the sentinels, which have their own users. If
-	// the sentinels demand a log-in and SentinelPassword is empty, the client sends them
-	// SentinelUsername and Password, as Redisson does, but never Username. Sentinels that refuse
-	// the log-in are asked without one. Both may be in the addresses of the sentinels instead. They
-	// are errors with other topologies than Sentinel. YAML: sentinelUsername, sentinelPassword.
+	// SentinelUsername and SentinelPassword log in to the sentinels, which have their own users.
+	// You may put both values in the sentinels' addresses instead. Setting either field is an error
+	// unless the topology is Sentinel.
+	//
+	// If the sentinels require a log-in and SentinelPassword is empty, the client sends
+	// SentinelUsername and Password, as Redisson does. It never sends Username to a sentinel. If a
+	// sentinel refuses the log-in, the client tries without a log-in.
+	// YAML: sentinelUsername, sentinelPassword.
 	SentinelUsername string
 	SentinelPassword string
 
@@ -76,15 +81,19 @@ type Config struct {
 	// the system. TLS with a redis:// or valkey:// address is an error, except with Sentinel, where
 	// it means that only the sentinels are without TLS. The client uses a clone.
 	//
-	// Without ServerName, a node that is dialled by IP address may also have a certificate for its
-	// announced host name, or for a host name in Servers. RootCAs, Time and the two callbacks work as
-	// in crypto/tls there, and with ssl_check_hostname=false or a file's CA_ONLY. But in these three
-	// cases, FIPS mode does not filter the chains.
+	// The check of the certificate's name is relaxed in three cases:
+	//   - ServerName is empty, and the client dials a node by IP address. The certificate may then
+	//     also be for the node's announced host name, or for a host name in Servers.
+	//   - The address has ssl_check_hostname=false. The certificate may be for any name.
+	//   - A Java file has sslVerificationMode: CA_ONLY. The certificate may be for any name.
 	//
-	// CA_ONLY is loaded as InsecureSkipVerify with a VerifyConnection that checks the chain. If you
-	// replace that callback in the loaded tls.Config, Redlatch still checks the chain first; other
-	// clients do not. If you replace it in a clone, such as that of WithDefaults, or set it to nil,
-	// only your own checks remain.
+	// In these cases, RootCAs, Time, VerifyPeerCertificate and VerifyConnection work as in
+	// crypto/tls, but FIPS mode does not filter the certificate chains.
+	//
+	// For CA_ONLY, LoadFile sets InsecureSkipVerify and a VerifyConnection that checks the chain.
+	// If you replace that callback in the loaded tls.Config, Redlatch still checks the chain first,
+	// but other libraries that use this tls.Config do not. Only your own checks remain if you set
+	// the callback to nil, or replace it in a clone. Note that WithDefaults returns a clone.
 	//
 	// YAML: sslTruststore, sslKeystore, sslVerificationMode and the other ssl keys.
 	TLS *tls.Config
@@ -396,9 +405,10 @@ const (
 	NoRetry = -1
 	// NoLinger as SubscriptionLinger: a channel is unsubscribed as soon as its last waiter left.
 	NoLinger time.Duration = -1
-	// NoDNSMonitoring as DNSMonitoringInterval: a name is looked up for each new connection, and
-	// not again until that connection breaks or its server refuses to write. Nor is an address checked
-	// once a minute. Use it for a name that alternates between servers.
+	// NoDNSMonitoring as DNSMonitoringInterval turns off the periodic lookups, and the check of
+	// each address once a minute. The client still looks up the host name for each new connection,
+	// such as after a connection breaks or its server refuses writes. Use NoDNSMonitoring for a
+	// name that alternates between servers.
 	NoDNSMonitoring time.Duration = -1
 	// NoHandOff as HandOffLimit: every release goes through Redis, so all processes have the same
 	// chance.

@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// Credentials are a log-in that Config.Credentials returns. String, GoString and LogValue do not
-// show the password. Package encoding/json does, also for a logged struct that has Credentials.
+// Credentials are the user and password that Config.Credentials returns. String, GoString and
+// LogValue hide the password. Package encoding/json shows the password, so a JSON log shows it too
+// if you log a struct that contains Credentials.
 type Credentials struct {
-	// Username is the user. Empty means the one in Config, or if that is empty too, the default
-	// user of Redis.
+	// Username is the user. Empty means Config.Username, or the default user of Redis if
+	// Config.Username is empty too.
 	Username string
-	// Password is the password or token. Empty means the one in Config.
+	// Password is the password or token. Empty means Config.Password.
 	Password string
-	// Expires is when the server closes connections that logged in with these credentials. The
-	// client asks for new ones before that, after three quarters of the time, and logs in again on
-	// the connections that it has. Zero means that they last: new ones are needed for new
-	// connections only.
+	// Expires is when the server closes connections that logged in with these credentials. After
+	// three quarters of the time until then, the client asks for new credentials, and logs in again
+	// on its open connections. Zero means no expiry: the client asks again only for a new
+	// connection.
 	Expires time.Time
 }
 
@@ -31,11 +32,11 @@ func (c Credentials) LogValue() slog.Value {
 	return slog.GroupValue(slog.String("username", c.Username), slog.String("password", redacted(c.Password)), slog.Time("expires", c.Expires))
 }
 
-// CredentialsContext says what a log-in is for.
+// CredentialsContext describes the server for which the client needs credentials.
 type CredentialsContext struct {
 	// Address is the server's host:port, as the client dials it, or the path of its socket.
 	Address string
-	// Sentinel says that the server is a sentinel. Empty Credentials mean SentinelUsername and
-	// SentinelPassword then.
+	// Sentinel is true if the server is a sentinel. Empty Credentials then default to
+	// Config.SentinelUsername and Config.SentinelPassword.
 	Sentinel bool
 }

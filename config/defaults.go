@@ -90,8 +90,9 @@ func (c *Config) completeServers(f *faults) {
 // defaultUser is the user of a connection without a log-in.
 const defaultUser = "default"
 
-// completeLogIns refuses a user without a password, unless it needs none. Credentials may add the
-// password. The user of the sentinels may have the Password, as in Redisson.
+// completeLogIns adds a fault for a user name without a password. For the default user, or with
+// userMayBeAlone, it clears the name instead. It checks nothing if Credentials is set, because that
+// function may supply the password. SentinelPassword defaults to Password, as in Redisson.
 func (c *Config) completeLogIns(f *faults) {
 	if c.Credentials != nil {
 		return
@@ -183,8 +184,8 @@ func (c *Config) mergeAddresses(f *faults, said endpoint) {
 	c.mergeTLS(f, said)
 }
 
-// mergeTLS finds out which connections are encrypted. The scheme of a sentinel's address is about
-// the sentinels. But one with TLS is about the servers too, as in Redisson, unless SentinelTLS is
+// mergeTLS decides which connections use TLS. The scheme of a sentinel's address applies to the
+// sentinels. A TLS scheme there also applies to the servers, as in Redisson, unless SentinelTLS is
 // set.
 func (c *Config) mergeTLS(f *faults, said endpoint) {
 	sentinels, plain := c.Servers.Mode() == ModeSentinel, said.scheme != "" && !said.encrypted()

@@ -98,8 +98,8 @@ func bracketed(hostPort string) string {
 	return hostPort
 }
 
-// readLogIns prefers the user and the password in the addresses to those of the keys, as Redisson
-// does. own has the log-ins of replicated servers.
+// readLogIns sets the user and password. Values in an address override the YAML keys, as in
+// Redisson. own has the credentials from the addresses of replicated servers.
 func (r *redissonReader) readLogIns(t *topology, own logIns) {
 	if own.differ() {
 		r.cfg.Credentials = own.resolve
@@ -133,8 +133,9 @@ func (r *redissonReader) readLogIns(t *topology, own logIns) {
 	r.readUsersAlone(t, emptyPassword && t.mode != ModeSentinel || r.file.EmptyPassword)
 }
 
-// readUsersAlone is about users without a password. An empty password is one too: a user with
-// "nopass" accepts it. Without any, Redisson logs in nobody.
+// readUsersAlone handles a user name without a password. If the password is given but empty, the
+// client logs in, because a user with "nopass" accepts any password. If the password is missing,
+// the client ignores the user name, as Redisson does.
 func (r *redissonReader) readUsersAlone(t *topology, emptyPassword bool) {
 	f, cfg := &r.file, &r.cfg
 	if cfg.Password != "" || cfg.Credentials != nil || f.HiddenLogIn {
@@ -164,11 +165,11 @@ func (r *redissonReader) warnAlone(user javafile.Position, missing string) {
 	})
 }
 
-// logIns are those of replicated servers, where each address has its own. The key is the address to
-// dial.
+// logIns maps the address of each replicated server to that server's credentials.
 type logIns map[string]Credentials
 
-// resolve is a Config.Credentials. Where an address has no log-in, that of the Config counts.
+// resolve implements Config.Credentials. For an address without credentials, the result is empty,
+// so the client uses Config.Username and Config.Password.
 func (l logIns) resolve(_ context.Context, server CredentialsContext) (Credentials, error) {
 	return l[server.Address], nil
 }

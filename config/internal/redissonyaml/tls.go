@@ -9,7 +9,8 @@ import (
 	"github.com/redlatch/redlatch/config/internal/yamltree"
 )
 
-// tlsOnly warns of a key that Go cannot follow, if TLS is used.
+// tlsOnly returns the handler for a TLS key that Go cannot apply. The handler records a warning,
+// which is shown only if the connections use TLS.
 func tlsOnly(what, field, inGo string) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) {
 		if v.Absent() {
@@ -32,7 +33,7 @@ func (r *Reader) readVerificationMode(v yamltree.Value) {
 }
 
 // readEndpointIdentification reads the older form of sslVerificationMode. Redisson 4 reads false as
-// NONE. Of the two keys, the later one counts.
+// NONE. If a file has both keys, the later key wins.
 func (r *Reader) readEndpointIdentification(v yamltree.Value) {
 	switch check, ok := r.truth(v); {
 	case ok && check:

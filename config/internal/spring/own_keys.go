@@ -32,8 +32,8 @@ var (
 	sectionEnd = regexp.MustCompile(`[a-z-]*servers?-?config\.$`)
 )
 
-// stemOf returns the stem of a Redis key, which is the prefix before a common name: "app.redis."
-// for app.redis.host, or "app.redis-" for app.redis-host.
+// stemOf returns the prefix of a property key that ends in one of placeNames: "app.redis." for
+// app.redis.host, or "app.redis-" for app.redis-host. It reports whether the key is about Redis.
 func stemOf(key string) (string, bool) {
 	for _, name := range placeNames {
 		stem, ok := strings.CutSuffix(key, name)
