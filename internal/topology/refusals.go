@@ -33,8 +33,8 @@ func (n *Node) query(ctx context.Context, c rueidis.CommandClient, queries ...[]
 }
 
 func (n *Node) noteResults(queries [][]string, results []rueidis.RedisResult) (doubted bool) {
-	for i, result := range results {
-		switch record, err := n.refusalsOf(queries[i]), result.Error(); {
+	for i, query := range queries {
+		switch record, err := n.refusalsOf(query), results[i].Error(); {
 		case err == nil:
 			record.Clear()
 		case refusal.Is(err):

@@ -146,7 +146,8 @@ func (p *tapped) refuseOnce(command string, skip int, words string) {
 		if name != command {
 			return ""
 		}
-		if skip--; skip != -1 {
+		skip--
+		if skip != -1 {
 			return ""
 		}
 		return words
