@@ -111,7 +111,8 @@ func (g *Gate) AdmitAll(ctx context.Context, tx *gorm.DB, tokens map[string]int6
 // dbresolver and gorm.io/sharding send updates. No other update callback runs, so a plugin's
 // conditions, such as a tenant filter, do not apply: add them with Where. Hooks, soft deletion and
 // the logger do not apply either, so Update sets no UpdatedAt, finds soft-deleted rows, and takes
-// no gorm.Expr.
+// no gorm.Expr. Do not begin a chain with Or: with a soft-deleting model that has no key, Update
+// can then match a row that GORM would not.
 //
 // Some handles, such as those of Connection and Where, keep the parts of a finished query. After a
 // query on another model, Update ignores Select, Offset, and the conditions that GORM adds for that
