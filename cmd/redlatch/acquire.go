@@ -27,7 +27,7 @@ type acquireFlags struct {
 	asJSON bool
 }
 
-// issued is what acquire prints with --json.
+// issued is the output of "redlatch acquire --json".
 type issued struct {
 	Ticket string       `json:"ticket"`
 	Name   string       `json:"name"` // the lock's key in Redis
@@ -104,8 +104,8 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	opts.Signals = signals
 	opts.NextStep = "the ticket was handed out"
 	acquirer := locking.NewAcquirer(std, opts)
-	// --lease applies only from Detach on. If this process is killed before that, the lock expires
-	// after the watchdog timeout.
+	// The lease from --lease starts only when Detach turns the hold into a ticket. If this process
+	// is killed before that, the lock expires after the watchdog timeout.
 	client, hold, err := acquirer.Acquire(ctx, cfg)
 	if err != nil {
 		return err
@@ -145,8 +145,8 @@ func (f *acquireFlags) print(std cli.Stdio, acquirer *locking.Acquirer, out issu
 	return nil
 }
 
-// takeBack releases the lock after the ticket could not be handed out. It returns the error why,
-// extended by the result of the release.
+// takeBack releases the lock when the ticket could not be delivered to the user. why is the cause
+// of that failure. The returned error wraps why, and says whether the release succeeded.
 func (f *acquireFlags) takeBack(acquirer *locking.Acquirer, lock redlatch.TicketLocker, out issued, why error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), locking.ReleaseTimeout)
 	defer cancel()

@@ -86,7 +86,7 @@ worker, in the order in which they became known, and last the verdict.
 	return cmd
 }
 
-// complete turns the flags into options.
+// complete fills in f.options from the flags and the defaults.
 func (f *demoFlags) complete(std cli.Stdio) error {
 	o := &f.options
 	var err error
@@ -142,7 +142,8 @@ func (f *demoFlags) run(ctx context.Context, std cli.Stdio) error {
 	return nil
 }
 
-// viewer chooses how to show the demo. restore restores the terminal, also after a failure.
+// viewer returns the viewer that suits the flags and the output: JSON, plain lines or a live
+// screen. Call restore to reset the terminal, even after a failure.
 func (f *demoFlags) viewer(out io.Writer) (v demo.Viewer, restore func()) {
 	file, interactive := cli.Terminal(out)
 	switch {
@@ -161,7 +162,7 @@ func (f *demoFlags) viewer(out io.Writer) (v demo.Viewer, restore func()) {
 	return screen, screen.Close
 }
 
-// styleOf finds out from the environment what the terminal can show. NO_COLOR turns colours off
+// styleOf returns the terminal's style, based on environment variables. NO_COLOR turns colours off
 // (see no-color.org), and a locale without UTF-8 means ASCII only.
 func styleOf(getenv func(string) string) demo.Style {
 	s := demo.Style{Colour: getenv("NO_COLOR") == "", Unicode: true}

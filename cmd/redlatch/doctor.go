@@ -148,7 +148,8 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 	return nil
 }
 
-// doubtsOf returns a warning for each setting in --config by which Java may mean another lock.
+// doubtsOf returns a warning for each setting in the --config file that may make Java use a
+// different lock than Go.
 func doubtsOf(cfg config.Config) (findings []doctor.Finding) {
 	for _, doubt := range cfg.Doubts() {
 		findings = append(findings, doctor.Finding{
@@ -200,7 +201,7 @@ func (f *doctorFlags) compare(ctx context.Context, std cli.Stdio) error {
 	return err
 }
 
-// wanted describes the keys by which a Java service can mean the lock.
+// wanted returns a description of the keys that a Java service might use for the lock.
 func (f *doctorFlags) wanted(key string) doctor.Wanted {
 	if f.Collection == "" {
 		return doctor.Named(f.lock, key)

@@ -43,7 +43,7 @@ and 76 if it holds nothing any more. After 69, extend can be repeated.`,
 	return cmd
 }
 
-// extended is what extend prints with --json.
+// extended is the output of "redlatch extend --json".
 type extended struct {
 	Name     string       `json:"name"`
 	Kind     string       `json:"kind"`

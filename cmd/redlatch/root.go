@@ -79,7 +79,7 @@ func noCommand(root *cobra.Command, args []string) error {
 	return cli.Usagef("there is no command %q; if it is a lock: %s", args[0], locks.Command("inspect", "", args[0]))
 }
 
-// runRoot is what the tool does without a command.
+// runRoot runs when the user gives no subcommand. It prints the version or the help.
 func runRoot(root *cobra.Command, _ []string) error {
 	if root.Flag("version").Value.String() == "true" {
 		return printVersion(root.OutOrStdout(), thisBuild(), false)

@@ -90,8 +90,9 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// lines prints all locks at each refresh, until limited ends. The first refresh runs under ctx, so
-// that a short --for can't make it seem that there are no locks.
+// lines prints all locks at each refresh, until the context limited is done. The first refresh uses
+// ctx instead. Otherwise a short --for could cancel that refresh, and the output would wrongly show
+// no locks.
 func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()

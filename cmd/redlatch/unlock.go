@@ -133,7 +133,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std cli.Stdio, servers *lo
 		fmt.Sprintf(what, f.permit, name))
 }
 
-// noLock says why unlock leaves a semaphore or a latch alone.
+// noLock returns the error for an attempt to unlock a semaphore or a latch.
 func noLock(servers *locks.Servers, d *locks.Details) error {
 	text := fmt.Sprintf("the key %s is %s, and no lock; nothing was changed", printable.Text(d.Name), d.Kind.Noun())
 	if len(d.Permits) > 0 {
@@ -142,7 +142,8 @@ func noLock(servers *locks.Servers, d *locks.Details) error {
 	return cli.Exit(cli.ExitFailed, errors.New(text))
 }
 
-// confirm asks whether to free a lock.
+// confirm shows the lock's holders, and asks the user whether to free the lock. It returns an error
+// unless the user agrees.
 func confirm(std cli.Stdio, d *locks.Details) error {
 	fmt.Fprintf(std.Err, "%s is held by %s.\n", printable.Text(d.Name), holdersOf(d))
 	for _, hint := range d.Hints {
@@ -152,7 +153,8 @@ func confirm(std cli.Stdio, d *locks.Details) error {
 	return agrees(std)
 }
 
-// agrees asks the question, and returns an error unless the answer is yes.
+// agrees asks the user whether to free the lock or permit, and returns an error unless the answer
+// is yes.
 func agrees(std cli.Stdio) error {
 	fmt.Fprint(std.Err, "Free it? The holder is not stopped. [y/N] ")
 	answer, _ := bufio.NewReader(std.In).ReadString('\n') // EOF counts as "no"
@@ -162,7 +164,7 @@ func agrees(std cli.Stdio) error {
 	return nil
 }
 
-// unlocked is what unlock prints with --json.
+// unlocked is the output of "redlatch unlock --json".
 type unlocked struct {
 	Name    string         `json:"name"`
 	Freed   bool           `json:"freed"`
@@ -171,7 +173,8 @@ type unlocked struct {
 	Hints   []locks.Hint   `json:"hints,omitempty"`
 }
 
-// report says what was done: as JSON, or in a text with the hints.
+// report prints the result of the unlock, as JSON or as text with hints. It returns an error with
+// ExitFailed if nothing was freed.
 func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err error) {
 	if f.AsJSON {
 		err = cli.PrintJSONLine(out, done)

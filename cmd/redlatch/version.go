@@ -11,7 +11,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
-// build says what a binary was built from.
+// build holds the version and the build details of this binary.
 type build struct {
 	Version  string `json:"version"` // the module's version, or "(devel)"
 	Revision string `json:"revision,omitempty"`
@@ -38,7 +38,7 @@ func thisBuild() build {
 	return buildOf(info)
 }
 
-// buildOf reads what the Go tool has written into the binary. info is nil if there is nothing.
+// buildOf returns the build details from info. info is nil if the binary has no build information.
 func buildOf(info *debug.BuildInfo) build {
 	b := build{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if info == nil {

@@ -58,7 +58,8 @@ func (e *ExitError) Error() string {
 
 func (e *ExitError) Unwrap() error { return e.err }
 
-// Exit adds an exit code to an error that has none. nil stays nil.
+// Exit returns err with the given exit code. If err is nil or already has an exit code, Exit
+// returns err unchanged.
 func Exit(code int, err error) error {
 	var coded *ExitError
 	if err == nil || errors.As(err, &coded) {

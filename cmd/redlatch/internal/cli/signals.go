@@ -25,8 +25,9 @@ func (e *SignalError) ExitCode() int {
 // It does not use signal.Ignore, because child processes would inherit that setting.
 func SurviveSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
-// CancelAfter returns a context that is cancelled after d, or never if d is 0. It sets no deadline:
-// a request could time out just before ctx.Err is set, which would look like a server failure.
+// CancelAfter returns a context that is cancelled after d, or never if d is 0. The context has no
+// deadline on purpose. With a deadline, a request could time out just before ctx.Err is set, which
+// would look like a server failure.
 func CancelAfter(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	if d == 0 {

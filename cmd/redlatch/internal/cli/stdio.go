@@ -26,7 +26,7 @@ func ProcessStdio() Stdio { return Stdio{In: os.Stdin, Out: os.Stdout, Err: os.S
 // Say writes one line to stderr.
 func (s Stdio) Say(text string) { fmt.Fprintln(s.Err, printable.Line("redlatch: "+text)) }
 
-// Terminal returns the file behind a writer if it is a terminal.
+// Terminal returns w as a file, and reports whether w is a terminal.
 func Terminal(w io.Writer) (*os.File, bool) {
 	f, ok := w.(*os.File)
 	return f, ok && term.IsTerminal(int(f.Fd()))

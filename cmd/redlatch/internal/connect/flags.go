@@ -18,7 +18,7 @@ import (
 
 const (
 	defaultRedis = "redis://127.0.0.1:6379"
-	// defaultSentinel is the default with --sentinel.
+	// defaultSentinel is the default address if --sentinel is set.
 	defaultSentinel = "redis://127.0.0.1:26379"
 	// ServerUsage is the usual help text of --redis.
 	ServerUsage = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
@@ -72,10 +72,12 @@ func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	}
 }
 
-// Changed reports whether the command line has the flag, which can be any flag of the command.
+// Changed reports whether the user set the named flag. It works for every flag of the command, not
+// only for the connection flags.
 func (c *Flags) Changed(name string) bool { return c.flags.Changed(name) }
 
-// FirstChanged returns the first of these flags that the command line has, or "".
+// FirstChanged returns the name of the first listed flag that the user set, or "" if the user set
+// none.
 func (c *Flags) FirstChanged(names []string) string {
 	if i := slices.IndexFunc(names, c.Changed); i >= 0 {
 		return names[i]
@@ -83,11 +85,12 @@ func (c *Flags) FirstChanged(names []string) string {
 	return ""
 }
 
-// NamesServer says whether the flags name a server.
+// NamesServer reports whether the flags name a server.
 func (c *Flags) NamesServer() bool { return len(c.redis) > 0 || c.file != "" }
 
 // Locate takes the servers from the environment or the defaults if no flag names a server. It
-// returns the flags as the user typed them, without these additions, for proposed commands.
+// returns the server flags as the user typed them, without these defaults. The tool repeats those
+// flags when it proposes a command.
 func (c *Flags) Locate() (typed string) {
 	typed = c.Typed()
 	c.applyDefaults(os.Getenv)

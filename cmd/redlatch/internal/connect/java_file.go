@@ -79,7 +79,7 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	options.Profiles, options.Advice = c.profiles, advice
 	cfg, warned, err := config.LoadFile(c.file, options)
 	for _, w := range warned {
-		// Skip the warning about an unknown name mapper: commands that need the mapper fail later,
+		// Skip the warning about an unknown name mapper. Commands that need the mapper fail later,
 		// and the other commands do not use it.
 		if !strings.HasSuffix(w.Text, advice["NameMapper"]) && (!c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)) {
 			warn(fmt.Sprintf("%s: %s", c.file, w))
@@ -128,7 +128,8 @@ var adviceInFlags = map[string]string{
 	"TLS.CipherSuites": "the ciphers of Go are used",
 }
 
-// advice is adviceInFlags for this command line.
+// advice returns a copy of adviceInFlags. With --map, the copy has different advice about the name
+// mapper.
 func (c *Flags) advice() map[string]string {
 	advice := maps.Clone(adviceInFlags)
 	if c.ofMap() {

@@ -54,9 +54,9 @@ const mapperOfMap = "--map needs the real mapper, because Java applies it twice:
 
 func (c *Flags) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }
 
-// MappedName returns the key to which the name mapper of --config maps name, or "" if the name
-// stays the same. Commands that expect a Redis key use the result as a hint, because users often
-// type the name from their code.
+// MappedName applies the name mapper of --config to name, and returns the resulting key. It returns
+// "" if the name stays the same. Commands that expect a Redis key show the result as a hint,
+// because users often type the unmapped name from their code.
 func (c *Flags) MappedName(name string) string {
 	if c.file == "" || c.ofMap() {
 		return ""

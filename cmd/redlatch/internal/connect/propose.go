@@ -15,7 +15,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// These stand for a password in an address that the tool shows.
+// These placeholders replace the password when the tool prints an address.
 const (
 	hidden        = ":xxxxx@"
 	hiddenInQuery = "password=xxxxx"
@@ -98,7 +98,8 @@ func (c *Flags) askPassword(std cli.Stdio) error {
 
 var queryPassword = regexp.MustCompile(`([?&])password=[^&]*`)
 
-// withoutPassword hides the password of an address, also of one that is no URL.
+// withoutPassword returns address with "xxxxx" in place of the password. It also works if address
+// is not a valid URL.
 func withoutPassword(address string) string {
 	address = queryPassword.ReplaceAllString(address, "${1}"+hiddenInQuery)
 	at := strings.LastIndexByte(address, '@')

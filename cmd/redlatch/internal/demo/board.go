@@ -9,7 +9,7 @@ import (
 // EventKind says what a worker did.
 type EventKind string
 
-// The kinds of events. Took is explained where an event has one.
+// The kinds of events. If a kind sets Event.Took, its comment says what Took measures.
 const (
 	Waiting   EventKind = "waiting"   // asks for the lock
 	Acquired  EventKind = "acquired"  // has the lock after waiting for Took
@@ -22,7 +22,8 @@ const (
 	Failed    EventKind = "failed"    // ended because of the error in Detail
 )
 
-// Mode is what a section does under a read/write lock. It is empty for other locks.
+// Mode says whether a critical section reads or writes under a read/write lock. Mode is empty for
+// other locks.
 type Mode string
 
 // The modes.
@@ -42,7 +43,7 @@ type Event struct {
 	Detail  string
 }
 
-// state is what a worker does with the lock.
+// state is a worker's current activity, such as waiting for the lock or holding the lock.
 type state int
 
 const (
@@ -54,13 +55,13 @@ const (
 	ended // left, failed, or crashed and its lease is over
 )
 
-// stateAfter is the state after an event. A reader is in state reads after Acquired. An Overlap
-// changes no state.
+// stateAfter maps each kind of event to the worker's next state. Readers are an exception: after
+// Acquired, their state is reads. Overlap has no entry, because it does not change the state.
 var stateAfter = map[EventKind]state{
 	Waiting: waits, Acquired: holds, Released: idle, Lost: idle, Crashed: dead, Restarted: idle, Left: ended, Failed: ended,
 }
 
-// segment is a state and when it began.
+// segment is a part of a worker's timeline: a state, and the time at which that state began.
 type segment struct {
 	state state
 	from  time.Duration
@@ -76,7 +77,7 @@ type span struct {
 	crashedAt        time.Duration
 }
 
-// row is what the board knows of one worker.
+// row holds the timeline and the counts of one worker.
 type row struct {
 	name     string
 	segments []segment // by time; the first one starts at 0
@@ -86,15 +87,16 @@ type row struct {
 	span     span      // the current or most recent hold
 }
 
-// enter appends a state, unless the row already has a later state. That happens after a crash,
-// which also records the state at the end of the lease.
+// enter adds the state s to the worker's timeline. It does nothing if the timeline already has a
+// state that begins after from. This can happen after a crash, because the board records the end of
+// the crashed worker's lease in advance.
 func (r *row) enter(s state, from time.Duration) {
 	if from >= r.segments[len(r.segments)-1].from {
 		r.segments = append(r.segments, segment{s, from})
 	}
 }
 
-// at returns the segment at a time.
+// at returns the segment of the timeline that contains the time t.
 func (r *row) at(t time.Duration) segment {
 	next := sort.Search(len(r.segments), func(i int) bool { return r.segments[i].from > t })
 	return r.segments[max(next, 1)-1]
@@ -105,8 +107,8 @@ type Board struct {
 	start  time.Time
 	viewer Viewer
 
-	// mu guards the fields below. It is held while the viewer gets an event, so that the order is
-	// right.
+	// mu guards the fields below. The board holds mu while it calls the viewer, so that the viewer
+	// gets the events in order.
 	mu       sync.Mutex
 	rows     []*row
 	spans    []span // the holds that have ended
@@ -196,7 +198,7 @@ func (b *Board) rowLocked(name string) *row {
 	panic("demo: no worker " + name)
 }
 
-// setShare stores a worker's own count of its sections.
+// setShare stores how many critical sections a worker has completed, as counted by that worker.
 func (b *Board) setShare(worker string, done Share) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

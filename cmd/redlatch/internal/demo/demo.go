@@ -33,9 +33,10 @@ type Kind struct {
 	JavaReader func(name string) javaagent.Lock
 }
 
-// mode is what a worker does in one of its sections. With a read/write lock, two of three sections
-// read, and the workers write at different times. A worker that waits to write does not read, so
-// the readers can't keep out the writers forever.
+// mode returns whether a worker reads or writes in the given critical section. It returns "" unless
+// the lock is a read/write lock. Each worker writes in every third section, and the workers start
+// at different points of this cycle. So readers cannot starve writers: each reader soon waits to
+// write, too.
 func (k Kind) mode(worker, section int) Mode {
 	switch {
 	case k.Reader == nil:
@@ -90,7 +91,8 @@ func KindNames() string {
 	return strings.Join(names, ", ")
 }
 
-// KindNamed returns a kind. The error lists all kinds.
+// KindNamed returns the kind of lock with the given name. For an unknown name, it returns an error
+// that lists the valid names.
 func KindNamed(name string) (Kind, error) {
 	for _, k := range kinds {
 		if k.Name == name {
@@ -109,7 +111,7 @@ const (
 	MinLease   = 100 * time.Millisecond // the minimum of config.Config.LockWatchdogTimeout
 )
 
-// Options says what to show. Servers, Java, Crash and Progress are optional.
+// Options configures a run of the demo. Servers, Java, Crash and Progress are optional.
 type Options struct {
 	Kind    Kind
 	Name    string        // of the lock
@@ -120,7 +122,7 @@ type Options struct {
 	Lease   time.Duration // the watchdog timeout: MinLease to For
 	Crash   bool          // one worker crashes with the lock after 30 % of the time
 	Servers config.Config // the servers and the log-in; if Servers is not set, the demo starts a server
-	// Progress gets a message before a step that takes long.
+	// Progress is called with a message for the user before each slow step.
 	Progress func(string)
 }
 
@@ -148,7 +150,7 @@ func (o Options) Check() error {
 	return nil
 }
 
-// Info is what the viewer gets before the first event.
+// Info describes a run of the demo. The viewer gets the Info before the first event.
 type Info struct {
 	Lock    string
 	Kind    string
@@ -169,10 +171,12 @@ type Viewer interface {
 	End(Verdict)
 }
 
-// Run runs the demo and returns its verdict. If ctx ends, the demo ends early, with a verdict on
-// what has run. The error says why there is no verdict: the server or the JVM did not start or did
-// not reply. Nothing keeps running. The demo removes its keys; the lock of a crashed worker
-// expires.
+// Run runs the demo and returns its verdict. If ctx ends, the demo stops early, and the verdict
+// covers the work done so far. Run returns an error if the server or the JVM does not start or does
+// not reply.
+//
+// Before it returns, Run stops everything that it started, and deletes the demo's keys. The lock of
+// a crashed worker stays until its lease expires.
 func Run(ctx context.Context, o Options, v Viewer) (verdict Verdict, err error) {
 	if err := o.Check(); err != nil {
 		return Verdict{}, err
@@ -198,8 +202,9 @@ func Run(ctx context.Context, o Options, v Viewer) (verdict Verdict, err error) 
 	return s.run(ctx, srv.about, v)
 }
 
-// keys are the number that the lock protects, and the counters of the workers inside. Each run has
-// its own, so that two demos on one server can share a lock. On a cluster they are in one slot.
+// keys holds the Redis keys of one run. number stores the value that the lock protects. writers and
+// readers count the workers inside the critical section. Each run has unique keys, so that two
+// demos on one server can share a lock. On a cluster, the three keys are in the same hash slot.
 type keys struct{ number, writers, readers string }
 
 func newKeys() keys {
@@ -207,8 +212,9 @@ func newKeys() keys {
 	return keys{number, number + ":inside", number + ":reading"}
 }
 
-// counters returns the key that counts the workers inside in this mode, and the key for the
-// conflicting mode. other is empty if the lock has only one mode.
+// counters returns two keys that count the workers inside the critical section. own counts the
+// workers in mode m, and other counts the workers in the opposite mode. other is empty unless the
+// lock is a read/write lock.
 func (k keys) counters(m Mode) (own, other string) {
 	switch m {
 	case Reads:
@@ -220,7 +226,7 @@ func (k keys) counters(m Mode) (own, other string) {
 	}
 }
 
-// session is what all workers of a run share.
+// session holds the state that all workers of a run share.
 type session struct {
 	Options
 	cfg   config.Config

@@ -52,7 +52,8 @@ func (j *jvm) close() error {
 	return nil
 }
 
-// contend runs the same sections as the Go workers, until stop ends.
+// contend makes the JVM run the same critical sections as the Go workers, until the context stop is
+// done.
 func (j *jvm) contend(stop context.Context, s *session) error {
 	var done Share
 	var err error
@@ -76,7 +77,8 @@ func (j *jvm) contend(stop context.Context, s *session) error {
 	return nil
 }
 
-// section runs one section and the pause after it. It ends without a section if stop ends first.
+// section makes the JVM run one critical section and then pause. If the context stop is done before
+// the JVM gets the lock, the JVM skips the section.
 func (j *jvm) section(stop context.Context, s *session, number int, mode Mode) (javaagent.SectionResult, error) {
 	work := javaagent.Section{
 		Lock: s.Kind.Java(s.Name), CounterKey: s.keys.number, Hold: s.Hold, Pause: s.Hold / 4, Shared: mode == Reads,
@@ -157,7 +159,8 @@ func redissonAddresses(cfg config.Config) ([]string, error) {
 	return list, nil
 }
 
-// redissonSection returns the section for the servers, with few connections.
+// redissonSection returns the name and the content of the servers' section in Redisson's
+// configuration, such as "clusterServersConfig". It keeps the connection pools small.
 func redissonSection(servers config.Servers, addresses []string) (name string, section map[string]any) {
 	section = map[string]any{
 		"masterConnectionPoolSize": 4, "masterConnectionMinimumIdleSize": 1, "slaveConnectionPoolSize": 4, "slaveConnectionMinimumIdleSize": 1,

@@ -18,7 +18,7 @@ func NewLines(out io.Writer) *Lines { return &Lines{out} }
 
 var _ Viewer = (*Lines)(nil)
 
-// Begin writes what the demo does.
+// Begin writes a headline that describes the run.
 func (l *Lines) Begin(i Info, _ *Board) { fmt.Fprintln(l.out, headline(i)) }
 
 // Event writes one line.
@@ -46,7 +46,7 @@ func headline(i Info) string {
 	return fmt.Sprintf("%s %s the %s lock %q for %v, on %s, lease %v", workers, contend, i.Kind, i.Lock, i.For, i.Server, i.Lease)
 }
 
-// words describes an event.
+// words returns the text that describes an event to the user.
 func words(e Event) string {
 	switch e.Kind {
 	case Waiting:
@@ -73,7 +73,7 @@ func words(e Event) string {
 	}
 }
 
-// verdictLines describes the verdict. The first line is a summary.
+// verdictLines returns the verdict as lines of text. The first line is a summary.
 func verdictLines(v Verdict) []string {
 	var lines []string
 	if v.OK() {
@@ -101,7 +101,7 @@ func verdictLines(v Verdict) []string {
 	return lines
 }
 
-// maxShares is how many workers fit a line.
+// maxShares is the maximum number of workers whose section counts fit on one line of the verdict.
 const maxShares = 8
 
 func shares(workers []Share) string {
@@ -157,7 +157,7 @@ type jsonStart struct {
 	LeaseMs float64  `json:"leaseMs"`
 }
 
-// Begin writes the start.
+// Begin writes the "start" event.
 func (j *JSON) Begin(i Info, _ *Board) {
 	j.write(jsonStart{"start", i.Lock, i.Kind, i.Server, i.Java, i.Workers, millis(i.For), millis(i.Lease)})
 }
@@ -239,7 +239,8 @@ func (j *JSON) End(v Verdict) {
 	j.write(out)
 }
 
-// write ignores errors. If nobody reads the output, the exit code still gives the verdict.
+// write writes v as one line of JSON. It ignores write errors, because the exit code also gives the
+// verdict.
 func (j *JSON) write(v any) { _ = j.enc.Encode(v) }
 
 // millis returns milliseconds, with three decimal places.

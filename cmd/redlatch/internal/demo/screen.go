@@ -10,7 +10,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
-// framePause is how often the screen is drawn.
+// framePause is the time between two redraws of the screen.
 const framePause = 50 * time.Millisecond
 
 // Screen shows the demo as a live timeline, with a row for each worker and a column for each
@@ -27,7 +27,7 @@ type Screen struct {
 	drawing sync.WaitGroup
 }
 
-// Style is what the terminal can show.
+// Style says whether the terminal supports colours and Unicode.
 type Style struct {
 	Colour  bool
 	Unicode bool
@@ -40,8 +40,9 @@ func NewScreen(out io.Writer, size func() (width, height int), style Style) *Scr
 
 var _ Viewer = (*Screen)(nil)
 
-// Control codes. The cursor is hidden while the rows move. Lines don't wrap, because the next frame
-// must go back by the right number of lines, also when the window has become narrower.
+// Terminal control codes. enterLive hides the cursor and turns off line wrapping, and leaveLive
+// restores both. Wrapping must be off because each redraw moves the cursor up by the number of
+// lines written. A wrapped line would make that number wrong.
 const (
 	enterLive = "\x1b[?25l\x1b[?7l"
 	leaveLive = "\x1b[?7h\x1b[?25h"
@@ -71,7 +72,8 @@ func (s *Screen) End(v Verdict) {
 	}
 }
 
-// Close restores the terminal if there was no verdict. It is idempotent.
+// Close stops drawing and restores the terminal, unless End has already done so. Close is
+// idempotent.
 func (s *Screen) Close() {
 	if s.board != nil {
 		s.close(s.board.Now())
@@ -103,7 +105,7 @@ func (s *Screen) draw() {
 	}
 }
 
-// frame draws over the last frame, in one write.
+// frame redraws the screen. It replaces the previous frame with a single write.
 func (s *Screen) frame(now time.Duration) {
 	width, height := s.size()
 	lines := s.render(now, width, height)
@@ -127,7 +129,9 @@ const (
 	statusWidth = 26
 	minCells    = 16
 	aroundRows  = 12 // lines of a frame and the verdict that are not rows
-	// longestCell keeps short sections visible. A longer timeline scrolls.
+	// longestCell is the maximum time that one column of the timeline covers, so that short
+	// critical sections stay visible. If the run then needs more columns than the screen has, the
+	// timeline scrolls.
 	longestCell = 100 * time.Millisecond
 )
 
@@ -139,7 +143,7 @@ func (s *Screen) render(now time.Duration, width, height int) []string {
 	if height <= 0 {
 		height = 24
 	}
-	// The last column stays free. A cursor there would delete its character with clearLine.
+	// Leave the terminal's last column empty, because clearLine would erase a character there.
 	cells := max(width-1-marginWidth-nameWidth-statusWidth, minCells)
 	cell := min(s.info.For/time.Duration(cells), longestCell)
 	from := max(0, now-cell*time.Duration(cells))
@@ -216,7 +220,7 @@ func (s *Screen) word(is state) string {
 	return stateWords[is]
 }
 
-// holderLine says who has the lock and how many wait.
+// holderLine returns the line that shows the lock's holders and the number of waiters.
 func (s *Screen) holderLine(now time.Duration) string {
 	who, waiting := "free", 0
 	var readers []string
@@ -289,7 +293,7 @@ const (
 	boldGreen = "1;32"
 )
 
-// colourOf gives each language a colour.
+// colourOf returns the colour of a worker's row: yellow for Java, and cyan for Go.
 func (s *Screen) colourOf(r *row) string {
 	if r.name == javaName {
 		return yellow

@@ -21,8 +21,9 @@ type server struct {
 	stop  func()
 }
 
-// openServer connects to the server that the options name, or starts one. That is memredis in this
-// process, or a real redis-server if there is a JVM, because Redisson needs more than memredis has.
+// openServer connects to the server in the options. If the options have no server, it starts
+// memredis in this process. With a Java worker it starts a real redis-server instead, because
+// memredis lacks features that Redisson needs.
 func openServer(ctx context.Context, o *Options) (*server, error) {
 	s := &server{cfg: o.Servers, stop: func() {}}
 	var err error
@@ -59,7 +60,8 @@ func (s *server) connect(ctx context.Context) (*topology.Topology, error) {
 	return topology.Open(ctx, cfg, topology.Options{Log: slog.New(slog.DiscardHandler)})
 }
 
-// probe checks that a client can use the server. Its errors say what to do.
+// probe checks that a client can use the server. It uses redlatch.Open, whose errors include advice
+// for the user.
 func (s *server) probe(ctx context.Context) error {
 	client, err := redlatch.Open(ctx, s.cfg)
 	if err != nil {
@@ -88,7 +90,7 @@ func (s *server) launch(ctx context.Context) error {
 	return nil
 }
 
-// describe returns the servers in words.
+// describe returns a short description of the servers for display.
 func describe(s config.Servers) string {
 	addresses := s.Addresses()
 	if len(addresses) == 0 {

@@ -22,12 +22,13 @@ type Verdict struct {
 	Together int   // the most readers at the same time
 	Lost     int   // locks that ended before their section
 	HandOffs int   // releases while somebody waited
-	// P50 and P99 are the times from just before such a release until the next worker had the lock.
+	// P50 and P99 are percentiles of the hand-off time. That time runs from just before a release
+	// until a waiting worker has the lock.
 	P50, P99 time.Duration
 	Crash    *Crash // nil if there was none
 }
 
-// Share is what one worker did.
+// Share counts the critical sections that one worker completed.
 type Share struct {
 	Worker   string
 	Sections int64
@@ -50,10 +51,11 @@ type Crash struct {
 	After  time.Duration // from the crash until Next had the lock
 }
 
-// OK says whether there are no problems.
+// OK reports whether there are no problems.
 func (v Verdict) OK() bool { return len(v.Problems) == 0 }
 
-// judge makes the verdict after all workers have ended. It fails if it can't read the number.
+// judge returns the verdict after all workers have ended. It returns an error if it can't read the
+// shared number from Redis.
 func (s *session) judge(failures []error) (Verdict, error) {
 	number, err := s.do("GET", s.keys.number)
 	if err != nil {
@@ -81,8 +83,8 @@ func (b *Board) verdict() Verdict {
 	}
 	spans := slices.Clone(b.spans)
 	slices.SortStableFunc(spans, func(x, y span) int { return cmp.Compare(x.from, y.from) })
-	// The workers report the overlaps that they see in Redis. The spans also reveal a lock that was
-	// granted before a crashed worker's lease was over.
+	// Overlaps have two sources: the workers' reports, and the recorded hold times (spans). Only
+	// the spans show a lock that was granted before a crashed worker's lease expired.
 	v.Overlaps = max(b.overlaps, overlaps(spans))
 	v.Together = together(spans)
 	v.HandOffs, v.P50, v.P99 = handOffs(spans)
@@ -112,11 +114,11 @@ func (v *Verdict) problems(lease time.Duration) []string {
 	return found
 }
 
-// overlaps counts the spans that begin before an earlier one has ended, unless both only read. The
-// spans are sorted by their start.
+// overlaps returns the number of holds that began before an earlier hold ended. Two readers do not
+// count as an overlap. spans must be sorted by start time.
 func overlaps(spans []span) int {
 	n := 0
-	var anyEnd, writerEnd time.Duration // the latest end so far, of all and of the writers
+	var anyEnd, writerEnd time.Duration // the latest end so far of any hold, and of a writer's hold
 	for _, s := range spans {
 		if s.from < writerEnd || !s.reading && s.from < anyEnd {
 			n++
@@ -129,7 +131,8 @@ func overlaps(spans []span) int {
 	return n
 }
 
-// together returns the most readers at the same time. The spans are sorted by their start.
+// together returns the largest number of readers that held the lock at the same time. spans must be
+// sorted by start time.
 func together(spans []span) int {
 	most := 0
 	var inside []span
@@ -142,8 +145,9 @@ func together(spans []span) int {
 	return most
 }
 
-// handOffs measures how long a lock took from one worker to the next, if that one was waiting. A
-// reader waits for the last writer, and all others for the last worker of any kind.
+// handOffs returns how often the lock passed to a waiting worker, and two percentiles of the time
+// that this took. For a reader, the time starts at the last release by a writer. For other workers,
+// the time starts at the last release by any worker.
 func handOffs(spans []span) (n int, p50, p99 time.Duration) {
 	var took []time.Duration
 	var last, lastWriter *span // the spans that end latest so far

@@ -26,7 +26,8 @@ type worker struct {
 	done    Share
 }
 
-// run works until stop ends. After a crash it starts again.
+// run runs the worker until the context stop is done. It restarts the worker after a simulated
+// crash.
 func (w *worker) run(stop context.Context) error {
 	for {
 		crashed, err := w.live(stop)
@@ -44,7 +45,8 @@ func (w *worker) run(stop context.Context) error {
 	}
 }
 
-// live opens a client and works until stop ends or the worker crashes.
+// live opens a client and runs critical sections, until the context stop is done or the worker
+// simulates a crash.
 func (w *worker) live(stop context.Context) (crashed bool, err error) {
 	client, err := redlatch.Open(context.WithoutCancel(stop), w.cfg)
 	if err != nil {
@@ -82,15 +84,15 @@ func (w *worker) lock(client *redlatch.Client, mode Mode) redlatch.Locker {
 	return w.Kind.New(client, w.Name)
 }
 
-// report adds the present section to an event.
+// report records e on the board, with the worker's name, current section number and mode.
 func (w *worker) report(mode Mode, e Event) {
 	e.Worker, e.Section, e.Mode = w.name, w.section, mode
 	w.board.report(e)
 }
 
-// rest is the pause between two sections. It is short, so that somebody always waits. With a JVM it
-// is longer: a plain lock goes to the first request after the release, and a JVM that has just
-// started is slower than Go.
+// rest returns a random pause between two critical sections. The pause is short, so that the lock
+// always has a waiter. With a Java worker, the pause is longer to give Java a chance. A plain lock
+// goes to the fastest request, and a JVM that has just started is slower than Go.
 func (w *worker) rest() time.Duration {
 	if w.jvm != nil {
 		return rand.N(4*w.Hold + 1)
@@ -98,8 +100,9 @@ func (w *worker) rest() time.Duration {
 	return rand.N(w.Hold/2 + 1)
 }
 
-// mustCrash says whether this worker crashes now. That is before the section's first write, so the
-// counters stay right. A reader does not crash, because the other readers would go on as before.
+// mustCrash reports whether this worker should simulate a crash now. The crash comes before the
+// worker writes to the counters, so they stay correct. Readers never crash, because a crashed
+// reader would not block the other readers.
 func (w *worker) mustCrash(mode Mode) bool {
 	return w.Crash && mode != Reads && w.board.Now() > w.For*3/10 && w.crashed.CompareAndSwap(false, true)
 }
@@ -119,7 +122,8 @@ func (w *worker) work(hold *redlatch.Hold, mode Mode) error {
 	return err
 }
 
-// enter counts the worker in, reads or updates the number, and counts the worker out.
+// enter runs one critical section. It increments the counter of workers inside, reads or updates
+// the shared number, and decrements the counter again.
 func (w *worker) enter(hold *redlatch.Hold, mode Mode) error {
 	own, other := w.keys.counters(mode)
 	overlap, err := w.countIn(mode, own, other)
@@ -133,7 +137,7 @@ func (w *worker) enter(hold *redlatch.Hold, mode Mode) error {
 	if err != nil {
 		return err
 	}
-	// A section goes on after the end of the demo, but not after the loss of the lock.
+	// Simulate work. The loss of the lock interrupts the work, but the end of the demo does not.
 	select {
 	case <-time.After(w.Hold/2 + rand.N(w.Hold+1)):
 	case <-hold.Lost():
@@ -151,9 +155,9 @@ func (w *worker) enter(hold *redlatch.Hold, mode Mode) error {
 	return err
 }
 
-// countIn increments the worker's own counter and then reads both. So, if two workers enter
-// together, at least one sees the other. overlap says who should not be inside; it is empty if all
-// is well.
+// countIn records that the worker enters the critical section. It returns a description of any
+// conflicting workers inside, or "" if there are none. It increments the counter own before it
+// reads the counter other. So if two workers enter together, at least one worker sees the conflict.
 func (w *worker) countIn(mode Mode, own, other string) (overlap string, err error) {
 	inside, err := w.do("INCR", own)
 	if err != nil {
@@ -185,8 +189,9 @@ func (w *worker) write(number int64) error {
 	return nil
 }
 
-// compare ends a section that only reads. If the number has changed, a writer was inside. first
-// says that the section has not reported an overlap yet.
+// compare reads the shared number again at the end of a read-only section. If the number has
+// changed, a writer was inside, and compare reports an overlap. first is false if this section has
+// already reported an overlap, which prevents a second report.
 func (w *worker) compare(hold *redlatch.Hold, before int64, first bool) error {
 	now, err := w.do("GET", w.keys.number)
 	if err != nil || hold.Err() != nil {
@@ -218,7 +223,7 @@ func (s *session) request(command, key string, args ...string) rueidis.RedisResu
 	return client.Do(ctx, client.B().Arbitrary(command).Keys(key).Args(args...).Build())
 }
 
-// pause sleeps. It is false if ctx ended first.
+// pause sleeps for d and returns true. If ctx ends first, pause returns false at once.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -1,5 +1,5 @@
-// Package doctor finds what makes locks unsafe or slow. [Check] judges the servers, [CheckLocks]
-// finds locks that are stuck, and [Compare] finds out whether Java takes the same lock as Go would.
+// Package doctor finds problems that make locks unsafe or slow. [Check] checks the servers.
+// [CheckLocks] finds stuck locks. [Compare] checks whether Java and Go use the same key for a lock.
 package doctor
 
 import (
@@ -43,8 +43,9 @@ type vitals struct {
 	replicated bool // the configured topology expects replicas
 }
 
-// Check looks at the settings and the state of each master, and whether its user may use a lock of
-// that name. It also counts the sentinels.
+// Check returns findings about the settings and the state of each master. It checks that the Redis
+// user has the permissions for a lock with the given name. With Sentinel, it also checks that
+// enough sentinels are alive.
 func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 	var mu sync.Mutex
 	all := checkTLS(s.Config)
@@ -94,7 +95,8 @@ func checkMaster(ctx context.Context, s *locks.Servers, n *topology.Node, name s
 	return slices.Concat(found, speed, messages, checkRights(ctx, s, n, name)), err
 }
 
-// common merges a finding that every master has into one finding without a server.
+// common returns the findings without duplicates. If several masters exist and all have the same
+// finding, the result has that finding once, with an empty Server.
 func common(all []Finding, masters int) (merged []Finding) {
 	servers := make(map[Finding]int)
 	everywhere := func(f Finding) Finding { f.Server = ""; return f }
@@ -122,7 +124,7 @@ func vitalsOf(ctx context.Context, s *locks.Servers, n *topology.Node) (vitals, 
 	return v, s.Ask(ctx, n, queries...)
 }
 
-// checks each judge one server. A check returns false if it has nothing to report.
+// checks lists the checks to run on each master. A check returns false if it has nothing to report.
 var checks = []func(v vitals) (Finding, bool){checkVersion, checkMemory, checkEviction, checkDisk, checkReplicas, checkCutOff, checkClients, checkCluster}
 
 func checkVersion(v vitals) (Finding, bool) {
@@ -143,8 +145,9 @@ func checkVersion(v vitals) (Finding, bool) {
 	return f, true
 }
 
-// product names the server and its version. Servers that come from Redis, or imitate it, have a
-// redis_version too, which only says what they are compatible with.
+// product returns the server's product name and version, such as "Valkey 8.0.1". Other products
+// also report a redis_version, but that field only gives the Redis version that they are compatible
+// with.
 func (v vitals) product() string {
 	switch {
 	case v.Field("valkey_version") != "":
@@ -228,11 +231,12 @@ func checkCluster(v vitals) (Finding, bool) {
 	}, true
 }
 
-// fewChannels is the most channels for which doctor sends PUBSUB CHANNELS. Listing that many takes
-// a fraction of a millisecond.
+// fewChannels limits the cost of PUBSUB CHANNELS: doctor skips the command if the server has more
+// channels than this. Listing this many channels takes less than a millisecond.
 const fewChannels = 1000
 
-// checkMessages looks for old Java services on a cluster with sharded messages.
+// checkMessages returns a warning if the cluster uses sharded pub/sub, but some clients wait for
+// locks with plain SUBSCRIBE, as Redisson before 3.22 does. Such clients miss sharded messages.
 func checkMessages(ctx context.Context, s *locks.Servers, n *topology.Node, v vitals) ([]Finding, error) {
 	if !s.Topology.Sharded("") || s.Topology.BothWays("") || v.Number("pubsub_channels") > fewChannels {
 		return nil, nil

@@ -22,11 +22,13 @@ const (
 	examplesShown  = 5
 )
 
-// comparison collects what the scanners of all masters see of one lock.
+// comparison holds the state of one call of [Compare]. Each master has a keyScanner, which adds its
+// observations here.
 //
-// Only a holder in a key proves something. A message of a release names neither its database nor
-// its sender, and SCAN misses short holds. So both only bring up candidates, which the scanners
-// then read in all databases, many times a second. MONITOR would see more, but slows a server down.
+// The only proof that Java uses a key is a Java owner stored in that key. A release message is no
+// proof, because it names neither its database nor its sender. SCAN is too slow to see short holds.
+// So messages and SCAN only supply candidate keys. The scanners read each candidate in all
+// databases, many times a second. MONITOR would see more, but slows the server down.
 type comparison struct {
 	*locks.Servers
 	wanted Wanted
@@ -41,12 +43,15 @@ type comparison struct {
 	messages   int
 	seen       []Sighting
 	gaps       []Finding // warnings about what could not be checked
-	scanning   int       // masters that have not been through all their keys yet
+	scanning   int       // masters whose first full SCAN is not complete
 }
 
-// Compare watches for up to length which key Java services lock, and only reads. It returns early
-// once it has an answer and has scanned all keys. notes are the findings beside the verdict. If a
-// master fails, Compare returns an error only when the result is [NotSeen].
+// Compare checks whether Java services lock the same key as a Go service would. It watches the
+// servers for at most length, and writes nothing. It returns early once it has a verdict and has
+// scanned all keys. notes are additional findings.
+//
+// If a master fails and the result is [NotSeen], Compare returns an error. With any other result,
+// the failure becomes a warning in notes.
 func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.Duration) (notes []Finding, v Verdict, err error) {
 	c := &comparison{Servers: s, wanted: wanted, matches: make(map[string]match), heard: make(map[string]bool), scanning: s.Masters()}
 	c.counted = make(map[string]bool)
@@ -71,8 +76,8 @@ func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.D
 	return notes, v, err
 }
 
-// addLocked adds a candidate, up to mostCandidates. Half of that limit is reserved for strong
-// matches.
+// addLocked adds key to the candidates, unless the list already has mostCandidates keys. A weak
+// match is added only while the list is less than half full, which leaves room for better matches.
 func (c *comparison) addLocked(key string, m match) {
 	switch _, known := c.matches[key]; {
 	case known:
@@ -83,8 +88,8 @@ func (c *comparison) addLocked(key string, m match) {
 	}
 }
 
-// consider adds a key as a candidate if it matches the wanted name. A companion key counts as its
-// lock.
+// consider adds a key as a candidate if it matches the wanted name. For a lock's extra key, such as
+// a fair lock's queue, consider uses the name of the lock instead.
 func (c *comparison) consider(key string) {
 	if lock, is := locks.PartOf(key); is {
 		key = lock
@@ -96,8 +101,9 @@ func (c *comparison) consider(key string) {
 	}
 }
 
-// listen subscribes to the release messages of similar locks on a master, until stop is called. It
-// misses a cluster's sharded messages, which can't be subscribed to by pattern.
+// listen subscribes on master n to the release messages of locks whose names resemble the wanted
+// name. Call stop to unsubscribe. listen gets no sharded messages, because sharded pub/sub does not
+// support patterns.
 func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	similar := locks.AllChannels + locks.Literal(c.wanted.family) + "*"
@@ -161,7 +167,8 @@ func (c *comparison) gapLocked(server, text string) {
 	}
 }
 
-// see records a sighting, unless the same place and kind of holder is already recorded.
+// see records the sighting s, unless an earlier sighting has the same key, database and kind of
+// user.
 func (c *comparison) see(s Sighting) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,7 +178,8 @@ func (c *comparison) see(s Sighting) {
 	}
 }
 
-// progress returns the candidates, how many of them were released, and whether the answer is known.
+// progress returns the candidate keys, and the number of candidates for which a release message
+// arrived. known is true once all keys were scanned and a sighting decides the verdict.
 func (c *comparison) progress() (candidates []string, released int, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +187,7 @@ func (c *comparison) progress() (candidates []string, released int, known bool) 
 	return slices.Clone(c.candidates), len(c.heard), c.scanning == 0 && slices.ContainsFunc(c.seen, decides)
 }
 
-// scanned notes that a master has been through all its keys for the first time.
+// scanned records that the first full SCAN of one master is complete.
 func (c *comparison) scanned() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,20 +21,21 @@ const (
 	// commandPause is how long a scanner pauses per command sent, which limits the load on a master
 	// to 2000 commands a second.
 	commandPause = 500 * time.Microsecond
-	// pagePause is the pause for a page of SCAN.
+	// pagePause is how long a scanner pauses after each page of SCAN.
 	pagePause = 5 * time.Millisecond
-	// shortestLook is the minimum length of a comparison. It gives all masters time to reply, and
-	// two services with different keys a chance to both be seen.
+	// shortestLook is how long a comparison runs before it may end early. All masters need time to
+	// reply. Also, two services may use different keys, and the comparison should see both keys.
 	shortestLook = time.Second
-	// listShare makes the pause after CLIENT LIST this many times as long as the command took.
+	// listShare limits the load from CLIENT LIST. The pause before the next CLIENT LIST is the
+	// duration of the last call multiplied by listShare.
 	listShare = 100
 	// fieldsRead limits how many fields of a hash are read, because the hash may be large
 	// application data.
 	fieldsRead = "8"
 )
 
-// keyScanner reads a comparison's candidates in all databases of one master, and scans for more.
-// It has a connection of its own, because it changes the database.
+// keyScanner polls the candidate keys in all databases of one master, and uses SCAN to find more
+// candidates. It needs a dedicated connection, because it sends SELECT.
 type keyScanner struct {
 	*comparison
 	node *topology.Node
@@ -52,7 +53,7 @@ type keyScanner struct {
 	passed bool // all keys have been scanned at least once
 
 	unknown    map[place]Sighting // holders to classify with the next CLIENT LIST
-	told       map[string]bool    // pairs of place and client that are already classified
+	told       map[string]bool    // holders already classified as Go or Java, by key, database and client id
 	released   int                // how many candidates had been released at the last CLIENT LIST
 	nextList   time.Time
 	nextSpaces time.Time
@@ -60,7 +61,8 @@ type keyScanner struct {
 	others otherLocks
 }
 
-// run scans for length, or until the answer is known. It always completes one round.
+// run calls round repeatedly, until length has passed or the verdict is known. It completes at
+// least one round.
 func (k *keyScanner) run(ctx context.Context, length time.Duration) error {
 	conn, release, err := k.node.Dedicate(ctx)
 	if err != nil {
@@ -106,7 +108,8 @@ func (k *keyScanner) finish(ctx context.Context) {
 	}
 }
 
-// round reads the candidates in each database, one page of keys, and some other locks.
+// round does one step of the search. It reads the candidate keys in each database, scans one page
+// of keys for new candidates, and samples a few locks with other names.
 func (k *keyScanner) round(ctx context.Context, candidates []string) error {
 	if err := k.findDatabases(ctx); err != nil {
 		return err
@@ -152,7 +155,7 @@ func (k *keyScanner) findDatabases(ctx context.Context) error {
 	return nil
 }
 
-// admit adds a database, if it can be selected.
+// admit adds db to the databases to scan. If SELECT fails for db, admit records a warning instead.
 func (k *keyScanner) admit(ctx context.Context, db int) {
 	if k.tried[db] {
 		return
@@ -196,7 +199,8 @@ func (k *keyScanner) read(ctx context.Context, db int, keys []string) error {
 	return nil
 }
 
-// someFields reads some fields of each hash.
+// someFields sends HRANDFIELD for each key, and returns the replies. Each reply has up to
+// fieldsRead field names.
 func (k *keyScanner) someFields(ctx context.Context, db int, keys []string) ([]rueidis.RedisResult, error) {
 	commands := make([][]string, len(keys))
 	for i, key := range keys {
@@ -224,7 +228,8 @@ func isRedirect(err error) bool {
 	return kind == reply.Moved || kind == reply.Ask
 }
 
-// holders notes the owners in the fields of a lock.
+// holders records the owners that a lock's hash fields name. An owner with a Redlatch thread id
+// counts as Go. listClients classifies the other owners later.
 func (k *keyScanner) holders(at place, fields []string) {
 	for _, field := range fields {
 		switch owner, grouped := locks.OwnerIn(field); {
@@ -252,16 +257,17 @@ func (k *keyScanner) otherData(ctx context.Context, at place) {
 	}
 	k.muted[at] = true
 	switch protocol := locks.ProtocolOf(value, left); {
-	case protocol != "": // other data can be a UUID, too
+	case protocol != "": // a UUID may also be application data, so the match can be weak
 		k.see(Sighting{place: at, By: ByOtherProtocol, Protocol: protocol, weak: protocol == locks.SpringIntegration && at != k.own()})
 	case at == k.own():
 		k.see(Sighting{place: at, By: ByData})
 	}
 }
 
-// listClients reads CLIENT LIST for two purposes. It finds the databases that clients have
-// selected, which may be empty between two short locks. And it classifies unknown holders as Go or
-// Java, which a thread id alone can't prove.
+// listClients reads CLIENT LIST for two purposes. First, it finds the databases that clients use.
+// INFO keyspace can miss such a database, because the database may be empty between two short
+// holds. Second, it decides whether each unknown holder is a Go or a Java client. The thread id
+// alone does not show that.
 func (k *keyScanner) listClients(ctx context.Context) {
 	began := time.Now()
 	clients, err := k.ClientsOf(ctx, k.node, 0)
@@ -291,7 +297,7 @@ func (k *keyScanner) listClients(ctx context.Context) {
 	k.others.clients = clients
 }
 
-// one sends a query in a database.
+// one runs a single query in database db, and stores the reply in the query's variable.
 func (k *keyScanner) one(ctx context.Context, db int, q locks.Query) error {
 	results, err := k.in(ctx, db, q.Words)
 	if err != nil {
@@ -300,7 +306,7 @@ func (k *keyScanner) one(ctx context.Context, db int, q locks.Query) error {
 	return q.Take(results[0])
 }
 
-// in sends commands in a database, as one pipeline.
+// in sends the commands to database db in one pipeline, and returns their replies.
 func (k *keyScanner) in(ctx context.Context, db int, commands ...[]string) ([]rueidis.RedisResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, k.Config.Timeout)
 	defer cancel()

@@ -10,15 +10,16 @@ import (
 	"github.com/redlatch/redlatch/internal/counter"
 )
 
-// permitsRead is the ZRANGE index that selects a semaphore's last permits. These have no lease, or
-// were taken or renewed most recently.
+// permitsRead is the start index for ZRANGE that selects the 8 permits that expire last. These
+// permits have no lease, or were acquired or renewed most recently.
 const permitsRead = "-8"
 
-// readCounter looks who uses a number as a semaphore or a latch.
+// readCounter records whether Go or Java uses an integer key as a semaphore or a latch.
 //
-// The id of a permit tells who has made it. Without such permits there are only waiters and
-// messages, which name neither a database nor a client. They count for Java where the number is in
-// a database that Java uses, and no Go client is connected.
+// The format of a permit's id shows which library created the permit. Without permit ids, the only
+// evidence is subscribers and messages, which identify neither a database nor a client. listClients
+// attributes such evidence to Java only if Java uses the key's database and no Go client is
+// connected.
 func (k *keyScanner) readCounter(ctx context.Context, at place) error {
 	var members []rueidis.ZScore
 	var waiters int

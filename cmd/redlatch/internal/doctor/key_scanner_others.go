@@ -10,12 +10,13 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
-// othersRead limits how many other hashes a round reads. These reads delay the polling of the
-// candidates, which alone decide the verdict.
+// othersRead limits how many hashes sampleOthers reads in one round. The limit is low because these
+// reads delay the polling of the candidate keys, and the verdict depends only on the candidates.
 const othersRead = 8
 
-// otherLocks is a scanner's search for the locks that Java holds under any name. If the wanted lock
-// is not seen, their names show how Java builds its own. They prove nothing.
+// otherLocks holds the state of the search for any locks that Java holds. If the wanted lock is not
+// found, the report lists these locks as examples of Java's lock names. They do not affect the
+// result.
 type otherLocks struct {
 	scanAt int // the index in the scanner's databases that SCAN has reached
 	cursor uint64
@@ -27,7 +28,8 @@ type otherLocks struct {
 	clients  locks.Clients  // from the last CLIENT LIST
 }
 
-// sampleOthers reads some hashes of the current page, and gets the next page if none is left.
+// sampleOthers reads the next few hashes of the current SCAN page, to find locks that Java holds.
+// If the page has no unread hashes, sampleOthers first fetches the next page.
 func (k *keyScanner) sampleOthers(ctx context.Context) error {
 	o := &k.others
 	if len(o.unread) == 0 {
@@ -57,7 +59,8 @@ func (k *keyScanner) sampleOthers(ctx context.Context) error {
 	return err
 }
 
-// noteOther keeps a lock if one of its owners looks like Java's.
+// noteOther records a lock as an example for the report, if an owner of the lock seems to be a Java
+// thread.
 func (k *keyScanner) noteOther(at place, fields []string) {
 	o := &k.others
 	for _, field := range fields {
@@ -68,8 +71,8 @@ func (k *keyScanner) noteOther(at place, fields []string) {
 	}
 }
 
-// ofJava says whether an owner looks like Java's. A Go client can choose such a thread id too, and
-// only the list of clients shows that.
+// ofJava reports whether owner seems to be a Java thread. A Go client can use the same thread ids
+// as Java, so ofJava also checks the result of CLIENT LIST.
 func (o *otherLocks) ofJava(owner string, db int) bool {
 	_, named := o.clients.Named[locks.ClientID(owner)]
 	return owner != "" && !locks.OfRedlatch(owner) && !named && !o.clients.Uses[db].DisguisedGo

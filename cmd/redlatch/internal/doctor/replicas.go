@@ -44,8 +44,9 @@ func checkReplicas(v vitals) (Finding, bool) {
 	return Finding{Level: Fine, Text: fmt.Sprintf("Replicas that are up to date: %d.", len(replicas))}, true
 }
 
-// checkRefusals sends the two commands that confirm locks at replicas. ACL DRYRUN would miss a
-// proxy's refusal, and few users may run that command.
+// checkRefusals returns warnings if the server refuses INFO replication or WAIT. Clients need both
+// commands to confirm that the replicas have a lock. The check sends the real commands, because ACL
+// DRYRUN would miss a proxy's refusal, and few users may run ACL DRYRUN.
 func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (found []Finding) {
 	if !s.Topology.Replicates() {
 		return nil
@@ -69,7 +70,7 @@ func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (fou
 	return found
 }
 
-// checkAliases finds the replicas that the sentinels list twice.
+// checkAliases returns a warning for each replica that the sentinels list under two addresses.
 func checkAliases(peers []layout.Peer) (found []Finding) {
 	for _, p := range peers {
 		if p.Alias != "" {
@@ -85,8 +86,9 @@ func checkAliases(peers []layout.Peer) (found []Finding) {
 	return found
 }
 
-// checkCutOff judges min-replicas-to-write, which needs two replicas because a failover uses one
-// up. INFO has min_slaves_good_slaves only if that setting is on.
+// checkCutOff warns if min-replicas-to-write is off although the master has two or more replicas.
+// It also warns if the setting is on with fewer replicas, because a failover then leaves no
+// replica. INFO has the field min_slaves_good_slaves only if the setting is on.
 func checkCutOff(v vitals) (Finding, bool) {
 	on := v.Field("min_slaves_good_slaves") != ""
 	switch replicas := v.Number("connected_slaves"); {
@@ -107,9 +109,10 @@ func checkCutOff(v vitals) (Finding, bool) {
 	}
 }
 
-// checkSentinels warns if too few sentinels are alive. Sentinels never forget a removed peer, and
-// while a replica is missing, a write needs half of all remembered sentinels. So the problem stays
-// hidden until a replica fails.
+// checkSentinels warns if too few sentinels are alive. While a replica is missing, a client needs
+// half of all known sentinels to confirm a write. Removed sentinels still count as known, because
+// the other sentinels never forget them. Without this check, the problem stays hidden until a
+// replica fails.
 func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 	alive, voters, err := s.Topology.CountSentinels(ctx)
 	if err != nil {
@@ -118,8 +121,8 @@ func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 	return judgeSentinels(alive, voters)
 }
 
-// judgeSentinels warns unless a majority is alive. Exactly half is enough for a write, but not for
-// a failover.
+// judgeSentinels returns a warning unless more than half of the sentinels are alive. Exactly half
+// is enough to confirm a write, but not enough for a failover.
 func judgeSentinels(alive, voters int) Finding {
 	text := fmt.Sprintf("Sentinels that are alive: %d of the %d that are remembered or configured.", alive, voters)
 	switch {

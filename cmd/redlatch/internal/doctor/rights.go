@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// Needed are the commands that locks use, also in scripts. NAME stands for the lock, and QUEUE,
-// TIMES and CHANNEL for what belongs to it.
+// Needed lists the Redis commands that locks use, including the commands inside scripts. NAME,
+// QUEUE, TIMES and CHANNEL are placeholders for a lock's key, queue, timeout set and channel.
 var Needed = []string{
 	"evalsha x 1 NAME", "exists NAME", "del NAME", "type NAME", "pttl NAME", "pexpire NAME 1", "time", "get NAME", "set NAME 1", "incr NAME",
 	"hget NAME f", "hset NAME f 1", "hdel NAME f", "hlen NAME", "hexists NAME f", "hmget NAME f", "hkeys NAME", "hgetall NAME",
@@ -20,8 +20,9 @@ var Needed = []string{
 	"pexpireat NAME 1", "persist NAME",
 }
 
-// excuseClock clears harmless refusals from answers, which are in the order of Needed. To read the
-// clock, scripts need either TIME, or both PEXPIREAT and PERSIST.
+// excuseClock changes harmless refusals in answers to "OK". answers has the reply of ACL DRYRUN for
+// each command in Needed. Scripts can read the clock in two ways: with TIME, or with PEXPIREAT and
+// PERSIST. The user needs permission for only one way.
 func excuseClock(answers []string) {
 	answer := func(command string) *string { return &answers[slices.Index(Needed, command)] }
 	expire, persist := answer("pexpireat NAME 1"), answer("persist NAME")

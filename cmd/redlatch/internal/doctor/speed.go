@@ -15,39 +15,42 @@ import (
 const (
 	pings = 50
 	dials = 5
-	// loadPeriod is the shortest time over which the load is measured. In the milliseconds that the
-	// pings of a near server take, a single script would look like an overload.
+	// loadPeriod is the minimum time over which the server's load is measured. The pings alone may
+	// take only milliseconds, and in so short a time a single script would look like an overload.
 	loadPeriod = time.Second
-	// queueDelay is how much longer than opening a connection the median round trip may take.
+	// queueDelay is the threshold for suspecting that requests wait in a queue. It is compared with
+	// the median round trip minus the time to open a TCP connection.
 	queueDelay = 100 * time.Millisecond
-	// maxStall is how late this process may wake before its own delays could pass for a queue. A
-	// round trip needs several wake-ups.
+	// maxStall is the largest acceptable scheduling delay of this process. With a larger delay, the
+	// cause of slow round trips may be this machine and not the server. maxStall is a fraction of
+	// queueDelay, because the process must wake several times in one round trip.
 	maxStall = queueDelay / 5
-	// skew is how much clocks may differ before Java's fair locks suffer.
+	// skew is the largest acceptable difference between the server's clock and this machine's
+	// clock. A larger difference can disturb Java's fair locks.
 	skew = time.Second
 )
 
-// timings are sorted, and not empty.
+// timings is a list of measured durations. The list must be sorted and not empty.
 type timings []time.Duration
 
 func (t timings) percentile(p int) time.Duration { return t[min(len(t)*p/100, len(t)-1)] }
 
-// steady reports whether nearly all times are within a quarter of the shortest time.
+// steady reports whether the 90th percentile is at most 25 % above the shortest time.
 func (t timings) steady() bool { return t.percentile(90)-t[0] <= t[0]/4 }
 
 // speed holds the measurements of one server.
 type speed struct {
 	trips timings
-	// connect is the time to open a TCP connection, or 0 if it was not measured. The kernel accepts a
-	// connection however busy Redis is, so this time is the distance alone.
+	// connect is the time to open a TCP connection, or 0 if it was not measured. The kernel accepts
+	// a connection even while Redis is busy, so this time shows only the network latency.
 	connect    time.Duration
 	share      float64 // the fraction of the server's time spent in scripts
 	shareKnown bool
 	stall      time.Duration // how late this process wakes from a sleep, on average
 }
 
-// checkSpeed says how fast a server answers, how busy the server is, and whether its clock is
-// right.
+// checkSpeed returns findings about a server's latency and load. It adds a warning if the server's
+// clock differs from this machine's clock.
 func checkSpeed(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Finding, error) {
 	before, tellsLoad := n.ReadLoad(ctx)
 	period := time.After(loadPeriod)
@@ -80,7 +83,8 @@ func checkSpeed(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Find
 	return findings, nil
 }
 
-// timeRoundTrips also returns how far the server's clock is ahead of this machine's.
+// timeRoundTrips sends TIME repeatedly, and returns the sorted round-trip times. offset is how far
+// the server's clock is ahead of this machine's clock.
 func timeRoundTrips(ctx context.Context, s *locks.Servers, n *topology.Node) (trips timings, offset time.Duration, err error) {
 	for range pings {
 		began := time.Now()
@@ -121,8 +125,8 @@ func timeConnect(ctx context.Context, n *topology.Node, timeout time.Duration) t
 	return times.percentile(50)
 }
 
-// timeStall measures how long this process waits for a processor after a sleep. Opening a near
-// connection needs no wake-up, and so does not show that delay.
+// timeStall returns the average time that this process waits for a CPU after a sleep. timeConnect
+// does not show this delay, because a connection to a nearby server opens without a sleep.
 func timeStall() time.Duration {
 	began := time.Now()
 	for range pings {
@@ -138,8 +142,9 @@ func (s speed) judgeRoundTrips(timeout time.Duration) Finding {
 	if s.connect > 0 {
 		f.Text += fmt.Sprintf(" Opening a TCP connection takes %s.", exact(s.connect))
 	}
-	// A tunnel accepts connections at its near end, so its delay is unexplained too. But a queue
-	// grows and shrinks, and a server that has run no script has no queue of locks.
+	// Round trips that are much slower than a TCP connect suggest a queue. But a tunnel has the
+	// same effect, because its local end accepts the connection. So warn of a queue only if the
+	// delay varies, and the server is not known to be idle.
 	idle := s.shareKnown && s.share == 0
 	unexplained := s.connect > 0 && median-s.connect > queueDelay && !idle
 	starved := s.stall > maxStall
@@ -172,5 +177,5 @@ func (s speed) judgeLoad() Finding {
 	return f
 }
 
-// exact rounds the time of a round trip.
+// exact formats a round-trip time, rounded to 10 microseconds.
 func exact(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }

@@ -11,8 +11,8 @@ import (
 // stuckShown limits how many suspicious locks CheckLocks inspects.
 const stuckShown = 100
 
-// CheckLocks looks for locks and permits that never end, for queues whose first waiter is dead, and
-// for semaphores that let nobody in.
+// CheckLocks returns findings about stuck locks. It looks for locks and permits that never expire,
+// fair queues whose first waiter is dead, and semaphores that block all their waiters.
 func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Finding {
 	found, err := s.Find(ctx, search)
 	findings := []Finding{{Level: Fine, Text: inUse(found.Locks)}}
@@ -50,7 +50,7 @@ func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Fi
 	return findings
 }
 
-// inUse says how many locks, semaphores and latches there are.
+// inUse returns a sentence with the numbers of locks, semaphores and latches.
 func inUse(all []locks.Lock) string {
 	var lockCount, semaphores, latches int
 	for _, l := range all {
@@ -69,7 +69,7 @@ func inUse(all []locks.Lock) string {
 	return fmt.Sprintf("Held or waited for: locks %d, semaphores %d, latches %d.", lockCount, semaphores, latches)
 }
 
-// areCounted begins a sentence with a number: "1 lock is", "2 locks are".
+// areCounted returns the start of a sentence, such as "1 lock is" or "2 locks are".
 func areCounted(n int64, noun string) string {
 	if n == 1 {
 		return "1 " + noun + " is"
@@ -77,8 +77,8 @@ func areCounted(n int64, noun string) string {
 	return fmt.Sprintf("%d %ss are", n, noun)
 }
 
-// checkCounter reports why a semaphore blocks its waiters, or may do so later. An exhausted
-// semaphore is fine if all its permits have a lease.
+// checkCounter returns findings that explain why a semaphore blocks its waiters, or may block them
+// later. A semaphore without free permits causes no warning if all held permits have a lease.
 func checkCounter(s *locks.Servers, l locks.Lock) (findings []Finding) {
 	add := func(level Level, text string) {
 		findings = append(findings, Finding{

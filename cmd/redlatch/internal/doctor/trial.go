@@ -68,8 +68,9 @@ func tryLocks(ctx context.Context, cfg config.Config, name string) (findings []F
 	return findings, tried
 }
 
-// tryLock holds a lock with first, and checks that the release wakes second. A failure is returned
-// both as a finding and as an error.
+// tryLock acquires a lock through the locker first, while the locker second waits. It then releases
+// the lock, and checks that second acquires it. It returns a failure both as a finding and as an
+// error.
 func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (Finding, error) {
 	failed := func(err error) (Finding, error) {
 		advice, _ := whatToDo(err)
@@ -111,7 +112,7 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (F
 		kind, took.Round(10*time.Microsecond), woke.Round(10*time.Microsecond))}, nil
 }
 
-// whatToDo returns advice for a failed trial, or "" if the error speaks for itself. ofServer
+// whatToDo returns advice for a failed trial, or "" if the error message needs no advice. ofServer
 // reports whether the server would refuse every other lock too.
 func whatToDo(err error) (advice string, ofServer bool) {
 	switch reply.Of(err).Kind {

@@ -21,7 +21,7 @@ const (
 	NotSeen   Result = "not seen"
 )
 
-// Verdict is the last finding of a comparison, with the key and the database that a Go service
+// Verdict is the conclusion of [Compare]. It includes the key and the database that a Go service
 // would lock.
 type Verdict struct {
 	Finding
@@ -53,7 +53,7 @@ const (
 	ByNumber        By = "number" // a semaphore or a latch whose user is not known, or other data
 )
 
-// Sighting is a key that was in use.
+// Sighting records that a scanner saw a key in use, and who used the key.
 type Sighting struct {
 	place
 	By       By     `json:"by"`
@@ -72,13 +72,16 @@ func (c *comparison) own() place { return place{c.wanted.key, c.Config.Database}
 // proves reports whether the sighting shows that Java takes the same lock.
 func (c *comparison) proves(s Sighting) bool { return s.By == ByJava && s.place == c.own() }
 
-// refutes reports whether the sighting shows a user whom a Go service would not exclude.
+// refutes reports whether the sighting shows that Go would not share the lock. That is the case if
+// the key holds other data or another library's lock. It is also the case if a client that is not
+// known as Go uses a different key or database.
 func (c *comparison) refutes(s Sighting) bool {
 	return s.By == ByOtherProtocol || s.By == ByData || s.By != ByGo && s.place != c.own()
 }
 
-// verdict draws the conclusion from the sightings. A single service that uses another key makes the
-// result Different, because a Go service would not exclude that service.
+// verdict evaluates the sightings, and returns additional findings and the verdict. A single
+// service that uses another key makes the result Different, because a Go service would not share
+// the lock with that service.
 func (c *comparison) verdict(length time.Duration) ([]Finding, Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,7 +125,8 @@ func (c *comparison) verdict(length time.Duration) ([]Finding, Verdict) {
 	return notes, v
 }
 
-// difference says why a sighting is not the lock that a Go service would take, and what to do.
+// difference returns a finding that explains how the key in s differs from the lock that a Go
+// service would take. The finding includes advice.
 func (c *comparison) difference(s Sighting) Finding {
 	own := c.own()
 	switch s.By {
@@ -147,7 +151,7 @@ func (c *comparison) difference(s Sighting) Finding {
 	return Finding{Level: Fault, Text: fmt.Sprintf("%s, and you would lock %s.", s.sentence(), own.text()), Advice: strings.Join(steps, " ")}
 }
 
-// sentence says who uses the key.
+// sentence returns a sentence for the report that says who uses the key.
 func (s Sighting) sentence() string {
 	switch {
 	case s.Counter && s.By == ByJava:
@@ -171,7 +175,7 @@ func (s Sighting) sentence() string {
 	}
 }
 
-// note describes a sighting that did not decide the verdict.
+// note returns the finding for a sighting that did not decide the verdict.
 func (c *comparison) note(s Sighting) Finding {
 	f := Finding{Level: Warning, Text: s.sentence() + "."}
 	if s.place == c.own() && (s.By == ByJava || s.By == ByGo) {

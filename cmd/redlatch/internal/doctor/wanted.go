@@ -24,8 +24,9 @@ type match struct {
 
 func inWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// Named returns the Wanted for an ordinary lock. name is as in the code, and key is the result of
-// the name mapper. Java's key may add any prefix to the name, or lack a prefix of the name.
+// Named returns the Wanted for an ordinary lock. name is the lock's name in the application, and
+// key is that name after the name mapper. The search also covers keys with an extra prefix
+// ("app:order:1" for "order:1"), and keys with a missing prefix ("order:1" for "app:order:1").
 func Named(name, key string) Wanted {
 	w := Wanted{key: key, part: name, family: name, likely: []string{name}}
 	const mostPrefixes = 3
@@ -52,8 +53,8 @@ func Named(name, key string) Wanted {
 	return w
 }
 
-// OfMap returns the Wanted for the lock on a map key. endings maps each possible ending of the
-// lock's name to the flags that produce that ending.
+// OfMap returns the Wanted for the lock on one key of a Redisson map. Such a lock's name can have
+// several suffixes. endings maps each suffix to the command-line flags that produce it.
 func OfMap(collection, key string, endings map[string]string) Wanted {
 	return Wanted{key: key, part: collection, family: collection, match: func(other string) (match, bool) {
 		for ending, flags := range endings {
@@ -68,7 +69,8 @@ func OfMap(collection, key string, endings map[string]string) Wanted {
 	}}
 }
 
-// likeness counts the bytes that a key shares with the wanted one, at its start and at its end.
+// likeness returns how similar key is to the wanted key: the length of their common prefix plus the
+// length of their common suffix.
 func (w Wanted) likeness(key string) int {
 	start, end, most := 0, 0, min(len(key), len(w.key))
 	for start < most && key[start] == w.key[start] {
@@ -80,7 +82,8 @@ func (w Wanted) likeness(key string) int {
 	return start + end
 }
 
-// closest sorts a list by the likeness of its keys, and returns as many as a finding shows.
+// closest returns up to examplesShown items whose keys are most similar to the wanted key. It sorts
+// list in place.
 func closest[T any](w Wanted, list []T, keyOf func(T) string) []T {
 	slices.SortStableFunc(list, func(a, b T) int { return w.likeness(keyOf(b)) - w.likeness(keyOf(a)) })
 	return list[:min(len(list), examplesShown)]

@@ -1,5 +1,5 @@
-// Package free has the changes that an operator makes by force: it frees locks and permits, no
-// matter who holds them, and removes waiters and leftover keys.
+// Package free implements the operator's forced changes. It frees locks and permits, no matter who
+// holds them. It also removes waiters and leftover keys.
 package free
 
 import (
@@ -20,8 +20,8 @@ var ErrChanged = errors.New("the lock has other holders now; look at it again")
 
 // Result says what Lock or Permit has done.
 type Result struct {
-	Freed      bool         // false: nobody held the lock any more
-	Unnotified string       // what the server said when it refused to wake the waiters
+	Freed      bool         // false if the lock was already free
+	Unnotified string       // the error text, if the server refused to publish the release message
 	Hints      []locks.Hint // why waiters may still not get the lock
 }
 
@@ -47,10 +47,10 @@ func Lock(ctx context.Context, s *locks.Servers, seen *locks.Details) (Result, e
 	return done, locks.Explained(err)
 }
 
-// release is the script that frees a lock of this kind, no matter who holds it.
+// release returns the script call that frees the lock d, no matter who holds the lock.
 func release(s *locks.Servers, d *locks.Details) lua.Call[lua.Release] {
 	keys, publish := locks.CompanionsOf(d.Name), s.Topology.PublishCommands(d.Name)
-	latest := d.At.Add(s.Config.Timeout).UnixMilli() // a request that arrives much later could free the next holder
+	latest := d.At.Add(s.Config.Timeout).UnixMilli() // a deadline, so that a late request cannot free the next holder's lock
 	switch d.Kind {
 	case locks.Fair:
 		return lua.FairForceRelease(keys.FairKeys, latest, publish, false)
@@ -63,8 +63,8 @@ func release(s *locks.Servers, d *locks.Details) lua.Call[lua.Release] {
 	}
 }
 
-// DropWaiter takes a waiter out of the queue of a fair lock, and wakes the next one if the lock is
-// free. It returns false if the waiter was not in the queue.
+// DropWaiter takes a waiter out of the queue of a fair lock, and wakes the next waiter if the lock
+// is free. It returns false if the waiter was not in the queue.
 func DropWaiter(ctx context.Context, s *locks.Servers, name, owner string) (bool, error) {
 	if _, err := s.CheckedMaster(ctx, name); err != nil {
 		return false, err
@@ -75,8 +75,9 @@ func DropWaiter(ctx context.Context, s *locks.Servers, name, owner string) (bool
 	return answer.Left > 0, locks.Explained(err)
 }
 
-// Leftovers deletes all keys of a lock that nobody else uses, including a fenced lock's counter. If
-// DEL fails, as for a user who lacks that right, Leftovers tries PEXPIRE.
+// Leftovers deletes all keys of a lock, including a fenced lock's counter. Call it only for a lock
+// that nobody else uses. If DEL fails, for example because the ACL denies it, Leftovers makes the
+// keys expire with PEXPIRE.
 func Leftovers(ctx context.Context, s *locks.Servers, name string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Config.Timeout)
 	defer cancel()

@@ -125,7 +125,8 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 	return client, hold, nil
 }
 
-// locker returns the lock, the semaphore or the ticket.
+// locker returns the Locker to acquire. Depending on the options, the Locker resumes a ticket,
+// takes a permit of a semaphore, or takes a lock.
 func (a *Acquirer) locker(client *redlatch.Client) redlatch.Locker {
 	switch {
 	case a.opts.Ticket != nil:
@@ -137,8 +138,8 @@ func (a *Acquirer) locker(client *redlatch.Client) redlatch.Locker {
 	}
 }
 
-// open connects. A positive --wait limits the time, but open allows at least a second, which even a
-// healthy server can need.
+// open returns a new client. A positive --wait limits the time to connect. The limit is at least
+// one second, because even a healthy server can need that long.
 func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
 	if a.opts.Wait > 0 {
 		var cancel context.CancelFunc

@@ -21,7 +21,8 @@ const outagePause = 500 * time.Millisecond
 // attempt requests the lock, and waits for at most wait. With noWaitLimit, it waits until ctx ends.
 type attempt func(ctx context.Context, wait time.Duration) (*redlatch.Hold, error)
 
-// mustWait reports whether the server works, and has only turned an attempt away for now.
+// mustWait reports whether err means that the lock is busy, or that the server's restart delay is
+// not over. In both cases the server works, and a later attempt can succeed.
 func mustWait(err error) bool {
 	return errors.Is(err, redlatch.ErrNotAcquired) || conn.AsRestartDelay(err) != nil
 }
@@ -39,7 +40,8 @@ func (a *Acquirer) waitLeft() time.Duration {
 	return max(a.opts.Wait-time.Since(a.began), 0)
 }
 
-// throughOutages waits for the lock, also through each outage that is not longer than --outage.
+// throughOutages waits for the lock. If the server fails meanwhile, throughOutages keeps trying,
+// unless a single outage lasts longer than --outage.
 func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.Hold, error) {
 	for {
 		hold, err := try(ctx, a.waitLeft())
@@ -57,7 +59,7 @@ func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.H
 }
 
 // waitOutOutage repeats single attempts until the server grants the lock or reports it as busy. A
-// ping would not do, because a server that answers pings can still fail lock requests. last is the
+// ping is not enough, because a server that answers pings can still fail lock requests. last is the
 // error that began the outage.
 func (a *Acquirer) waitOutOutage(parent context.Context, try attempt, last error) (*redlatch.Hold, error) {
 	limit, flag := a.opts.Outage, "--outage"
@@ -99,11 +101,12 @@ func (a *Acquirer) attempt(client *redlatch.Client, lock redlatch.Locker, opts [
 	}
 }
 
-// agreeOnTotal gives a new semaphore the total of --permits. An existing semaphore with another
-// total is an error without --resize, because other clients rely on that total. wait limits the
-// wait for an unreachable server.
+// agreeOnTotal makes sure that the semaphore has as many permits in total as --permits says. It
+// creates the semaphore if necessary. If the existing total differs, it changes the total only with
+// --resize, because other clients rely on that total. Without --resize, it returns an error. wait
+// limits the time spent waiting for an unreachable server.
 func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
-	// Unlike Lock, TrySetPermits has no option to wait for a server that is not there yet.
+	// Unlike Lock, TrySetPermits has no option to wait for a server that is not reachable yet.
 	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {
 		return fmt.Errorf("%s: %w", a.Subject(), err)
 	}

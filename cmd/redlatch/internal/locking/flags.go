@@ -16,7 +16,8 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// shortestLease leaves a busy machine enough time to stop the command of "run".
+// shortestLease is the minimum lease that the flags accept. With a shorter lease, "redlatch run"
+// might not stop its command in time on a busy machine.
 const shortestLease = 100 * time.Millisecond
 
 // Flags are the flags that run and acquire share: which lock to take, and how to wait for it.
@@ -115,7 +116,8 @@ func (f *dataLossFlags) register(flags *pflag.FlagSet) {
 		"take no lock or permit on a server that has run for less than this time; choose at least the longest lease")
 }
 
-// apply sets the flags in cfg, for a lock of that kind. The caller must check the ranges.
+// apply copies the flags to cfg. It returns a usage error if they conflict with each other or with
+// the kind of lock. The caller must check the ranges.
 func (f *dataLossFlags) apply(cfg *config.Config, kind string) error {
 	switch {
 	case f.clockTokens && kind != "fenced":

@@ -23,7 +23,8 @@ import (
 // quietWait is how long a wait must last before it is reported.
 const quietWait = 500 * time.Millisecond
 
-// InspectTimeout limits the requests that find a lock's holder for a message. Tests raise it.
+// InspectTimeout is the time limit for looking up a lock's holder, whom the tool names in its
+// messages. Tests raise the limit.
 var InspectTimeout = time.Second
 
 // watched reports whether progress messages are wanted: on a terminal, or with --verbose. Otherwise
@@ -70,7 +71,8 @@ func (a *Acquirer) whyWaiting(ctx context.Context, cfg config.Config, client *re
 	return who
 }
 
-// explain adds the exit code to an error of Lock, and says who holds the lock.
+// explain returns an error of Lock with an exit code added. If the lock was busy, the message also
+// names the holder.
 func (a *Acquirer) explain(ctx context.Context, cfg config.Config, lock redlatch.Locker, err error) error {
 	if errors.Is(err, redlatch.ErrTicketSpent) {
 		return target.SpentTicket(a.opts.Ticket)
@@ -177,7 +179,8 @@ func heldPermits(ctx context.Context, s *semaphore.Expirable) (string, error) {
 	return text, err
 }
 
-// Observe reports the first failed renewal, and the first successful one after it.
+// Observe prints a message when renewals start to fail, and another message when they succeed
+// again.
 func (a *Acquirer) Observe(e redlatch.Event) {
 	switch e.Kind {
 	case redlatch.EventRenewalFailed:
@@ -200,14 +203,14 @@ func (a *Acquirer) Report(text string) {
 	a.std.Say(a.Subject() + ": " + cli.Reword(text))
 }
 
-// verbosef reports only with --verbose.
+// verbosef formats and prints a message if --verbose is set.
 func (a *Acquirer) verbosef(format string, args ...any) {
 	if a.opts.Verbose {
 		a.Report(fmt.Sprintf(format, args...))
 	}
 }
 
-// Subject names the lock or the semaphore in a message.
+// Subject returns the name of the lock or semaphore for messages, such as `lock "a"`.
 func (a *Acquirer) Subject() string {
 	if a.opts.Permits > 0 {
 		return fmt.Sprintf("semaphore %q", a.opts.Name)

@@ -25,9 +25,11 @@ type Query struct {
 	// optional means that a missing key or a wrong type is not an error, and leaves the variable
 	// unchanged.
 	optional bool
-	// forbidden, if not nil, is set in place of an error when the ACL denies the key.
+	// If forbidden is not nil and the ACL denies access to the key, the query sets *forbidden to
+	// true and does not fail.
 	forbidden *bool
-	// refused, if not nil, is set in place of an error when the key or the command is denied.
+	// If refused is not nil and the server denies the key or the command, the query sets *refused
+	// to true and does not fail.
 	refused *bool
 }
 
@@ -46,8 +48,9 @@ func IfAny[T any](to *T, read func(*rueidis.RedisMessage) (T, error), words ...s
 	return q
 }
 
-// IfAllowed makes the query set *refused, and not fail, if the server denies it. Use it for
-// commands that the ACL rules of earlier releases do not allow, so that those rules keep working.
+// IfAllowed returns a copy of q that does not fail if the server denies the command. The copy sets
+// *refused to true instead. Use IfAllowed for commands that are missing from the ACL rules of
+// earlier releases, so that those rules keep working.
 func (q Query) IfAllowed(refused *bool) Query {
 	q.refused = refused
 	return q
@@ -60,13 +63,14 @@ var (
 	asPage  = (*rueidis.RedisMessage).AsScanEntry
 )
 
-// AsNumber reads an integer.
+// AsNumber decodes an integer reply.
 func AsNumber(m *rueidis.RedisMessage) (int, error) {
 	n, err := m.AsInt64()
 	return int(n), err
 }
 
-// AsTTL reads an answer of PTTL.
+// AsTTL decodes the reply to PTTL. It returns 0 for a missing key, and NoTTL for a key that never
+// expires.
 func AsTTL(m *rueidis.RedisMessage) (Millis, error) {
 	switch left, err := m.AsInt64(); left {
 	case -2:
@@ -78,7 +82,7 @@ func AsTTL(m *rueidis.RedisMessage) (Millis, error) {
 	}
 }
 
-// AsTime reads an answer of TIME.
+// AsTime decodes the reply to TIME.
 func AsTime(m *rueidis.RedisMessage) (time.Time, error) {
 	parts, err := m.AsIntSlice()
 	if err == nil && len(parts) != 2 {
@@ -90,7 +94,7 @@ func AsTime(m *rueidis.RedisMessage) (time.Time, error) {
 	return time.Unix(parts[0], parts[1]*1000), nil
 }
 
-// AsInfo reads an answer of INFO.
+// AsInfo decodes the reply to INFO.
 func AsInfo(m *rueidis.RedisMessage) (layout.Info, error) {
 	told, err := m.ToString()
 	return layout.Info(told), err
@@ -102,8 +106,8 @@ func ScanPage(to *rueidis.ScanEntry, cursor uint64, filter ...string) Query {
 	return Into(to, asPage, append([]string{"SCAN", strconv.FormatUint(cursor, 10), "COUNT", strconv.Itoa(pageSize)}, filter...)...)
 }
 
-// Subscribers returns queries that add the channels' subscribers to *sum. In a cluster, they count
-// both plain and sharded subscriptions (wire-protocol.md §2).
+// Subscribers returns queries that add the number of the channels' subscribers to *sum. In a
+// cluster, they count both plain and sharded subscriptions (wire-protocol.md §2).
 func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query {
 	count := func(m *rueidis.RedisMessage) (int, error) {
 		list, err := m.ToArray()
@@ -123,8 +127,8 @@ func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query
 }
 
 // Ask sends queries to a server in one pipeline, and follows redirects. It fails if any query
-// fails. A denied command must never look like an empty result, because operators free a lock that
-// nobody seems to hold.
+// fails. A denied command must never look like an empty result, because an operator might then free
+// a lock that is still in use.
 func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) error {
 	moved, moving, err := s.send(ctx, n, queries, false)
 	masters := s.Topology.Masters()
@@ -148,8 +152,9 @@ func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) e
 	return err
 }
 
-// send runs the queries, and returns those that were redirected: moved after MOVED, and moving
-// after ASK. If asking is set, it sends ASKING before each query.
+// send runs the queries on n, and returns the queries that the server redirected. moved has the
+// queries that got a MOVED reply, and moving has the queries that got an ASK reply. If asking is
+// true, send puts ASKING before each query.
 func (s *Servers) send(ctx context.Context, n *topology.Node, queries []Query, asking bool) (moved, moving []Query, err error) {
 	if len(queries) == 0 {
 		return nil, nil, nil

@@ -23,23 +23,25 @@ type Client struct {
 // Clients are the clients that are connected to a server.
 type Clients struct {
 	Named  map[string]*Client // clients whose connection name contains their client id, by that id
-	Others []Client           // the others, once for each name and host; the label is the connection's name
+	Others []Client           // clients without an id, one per name and host; Label is the connection's name
 
-	// Complete means that the list includes the tool's own connection name, and so can be trusted.
-	// Behind a proxy, the list has only the proxy's connections.
+	// Complete is true if CLIENT LIST showed the tool's own connection, so the list can be trusted.
+	// Behind a proxy, CLIENT LIST shows only the proxy's connections.
 	Complete bool
 	Uses     map[int]Use // by database
 }
 
-// Use summarises the connections to one database whose names contain no client id.
+// Use says which kinds of clients may be using one database. It covers only connections that have
+// no client id in their name.
 type Use struct {
 	Java        bool // some connection may belong to a Java service
 	DisguisedGo bool // some connection may belong to Redlatch with a custom ClientName
 }
 
-// note classifies a line of CLIENT LIST without a client id. It relies on lib-name, which needs
-// Redis 7.2 and the right to CLIENT SETINFO. Otherwise it goes by the protocol: Redlatch speaks
-// RESP3, and Redisson RESP2 by default.
+// note returns u updated with one line of CLIENT LIST, for a connection without a client id. The
+// field lib-name shows whether the client is Go or Java. That field needs Redis 7.2 and permission
+// for CLIENT SETINFO. Without the field, note uses the protocol version: Redlatch uses RESP3, and
+// Redisson uses RESP2 by default.
 func (u Use) note(line string) Use {
 	if library := wordOf(line, "lib-name="); library == "rueidis" || library == "" && wordOf(line, "resp=") == "3" {
 		u.DisguisedGo = u.DisguisedGo || wordOf(line, "name=") != ""
@@ -100,15 +102,16 @@ func (s *Servers) ClientOf(ctx context.Context, name, owner string) *Client {
 	return clients.Named[ClientID(owner)]
 }
 
-// AnyOfRedlatch reports whether a Redlatch client is connected, apart from the tool's inspecting
-// connections.
+// AnyOfRedlatch reports whether a Redlatch client is connected. The connections that this tool uses
+// to inspect locks do not count.
 func (c Clients) AnyOfRedlatch() bool {
 	_, tool := c.Named[toolID]
 	return len(c.Named) > 1 || len(c.Named) == 1 && !tool
 }
 
-// markGone marks the holders that have no connection. Java's connections carry no client id, so a
-// Java owner counts as gone only if no unidentified connection exists.
+// markGone sets Gone for each holder whose client is not connected. Java's connections have no
+// client id, so any connection without an id could belong to a Java holder. A Java holder is
+// therefore marked only if there is no such connection.
 func (c Clients) markGone(l *Lock) {
 	for i, h := range l.Holders {
 		l.Holders[i].Gone = c.Complete && !h.Ticket && h.Client == nil && (OfRedlatch(h.Owner) || len(c.Others) == 0)
@@ -125,7 +128,8 @@ func wordOf(line, field string) string {
 	return ""
 }
 
-// fewConnections is the most connections for which the tool sends CLIENT LIST just to show names.
+// fewConnections limits the cost of CLIENT LIST. If a server has more connections than this, the
+// tool skips the command where it only needs client names for display.
 const fewConnections = 250
 
 // nameHolders fills in the clients of the locks' holders and waiters. It skips servers that refuse

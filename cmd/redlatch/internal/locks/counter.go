@@ -23,7 +23,7 @@ type Counter struct {
 	Partial bool `json:"partial,omitempty"`
 	// Unleased is the number of held permits that have no lease.
 	Unleased int64 `json:"withoutLease,omitempty"`
-	// Unset says that somebody waits for a semaphore that has no key.
+	// Unset is true if the semaphore has waiters, but its key does not exist.
 	Unset bool `json:"unset,omitempty"`
 }
 
@@ -35,7 +35,8 @@ func (k Kind) Noun() string {
 	return "a semaphore"
 }
 
-// CounterValue reads an integer as Redis writes it.
+// CounterValue parses text as an integer. It reports whether text has exactly the form that Redis
+// writes, without a plus sign or leading zeros.
 func CounterValue(text string) (value int64, is bool) {
 	value, err := strconv.ParseInt(text, 10, 64)
 	return value, err == nil && strconv.FormatInt(value, 10) == text
@@ -53,8 +54,8 @@ type counterState struct {
 	unread, uncounted    bool   // the user may not read the keys, or count the permits
 }
 
-// kind infers the kind from the permits and subscribers, because the key itself is an integer for
-// every kind.
+// kind returns the kind of semaphore or latch, or NoLock if the key seems to be neither. It decides
+// by the permits and the subscribers, because every kind stores a plain integer in the key.
 func (c *counterState) kind() Kind {
 	foreign := func(permit rueidis.ZScore) bool { return !IsPermit(permit) }
 	switch {
@@ -69,9 +70,11 @@ func (c *counterState) kind() Kind {
 	}
 }
 
-// counters returns the keys that are semaphores or latches. unread counts the keys that the user
-// lacks the rights to classify. counters checks the companions before GET, because an unrelated
-// string can be very long.
+// counters returns the state of each named key that is a semaphore or a latch. unread is the number
+// of keys that the user may not read.
+//
+// counters sends GET only for keys that have permits or subscribers, because an unrelated string
+// can be very long.
 func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string) (found []Lock, unread int, err error) {
 	if len(names) == 0 {
 		return nil, 0, nil
@@ -105,8 +108,8 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 	return found, unread, nil
 }
 
-// LatchWaiters returns queries that add a latch's subscribers to *sum. It returns none for a name
-// with a hash tag in a cluster, which no latch can have.
+// LatchWaiters returns queries that add the number of a latch's subscribers to *sum. In a cluster,
+// a latch's name cannot have a hash tag, so LatchWaiters returns nil for such a name.
 func (s *Servers) LatchWaiters(sum *int, name string) []Query {
 	if s.Topology.Clustered() && config.Slot(counter.LatchChannel(name)) != config.Slot(name) {
 		return nil
@@ -140,7 +143,8 @@ func (c *counterState) numbers(now time.Time) []Query {
 		IfAny(&c.over, AsNumber, "ZCOUNT", key, "0", strconv.FormatInt(now.UnixMilli(), 10)).IfAllowed(&c.uncounted))
 }
 
-// lock describes the counter after the queries. Its TTL is that of the permit that ends last.
+// lock builds a Lock from the collected replies, and reports whether the key is a semaphore or a
+// latch. The TTL of the result is the longest remaining lease of any permit.
 func (c *counterState) lock(server string, now time.Time) (l Lock, is bool) {
 	value, is := CounterValue(c.value)
 	l = newLock(c.name, server)
@@ -199,7 +203,8 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 	return err
 }
 
-// readUnset finds the waiters of a semaphore that has no key: it was never set, or Redis lost it.
+// readUnset checks whether clients wait for a semaphore whose key does not exist, and if so records
+// that in d. The key is missing if nobody has set the permits, or if Redis lost the key.
 func (s *Servers) readUnset(ctx context.Context, n *topology.Node, d *Details) error {
 	channel := counter.SemaphoreChannel(d.Name)
 	err := s.Ask(ctx, n, s.Subscribers(&d.Waiting, d.Name, channel)...)

@@ -4,14 +4,15 @@ import (
 	"fmt"
 )
 
-// What inspect and doctor say of a semaphore without a key, and of one without expiring permits.
+// Messages that inspect and doctor share. UnsetText is for a semaphore whose key does not exist.
+// BareText is for a semaphore without expiring permits.
 const (
 	UnsetText = "Somebody waits for a semaphore of this name, but it was never set in this database, or Redis has lost it. " +
 		"The wait goes on until a service sets its permits."
 	BareText = "Unless it is an expirable one, Redis does not know how many are held, and those of a process that has crashed never come back."
 )
 
-// counterHints say what the state of a semaphore or a latch means.
+// counterHints returns hints that explain the state of a semaphore or a latch.
 func (s *Servers) counterHints(d *Details) []Hint {
 	const expirable = "It is an expirable semaphore. "
 	switch c := d.Counter; {
@@ -33,13 +34,14 @@ func (s *Servers) counterHints(d *Details) []Hint {
 	}
 }
 
-// UnleasedText says why permits without a lease are a risk.
+// UnleasedText returns a message that explains the risk of permits without a lease.
 func UnleasedText(c *Counter) string {
 	return fmt.Sprintf("Permits without a lease: %d of %d. Such a permit stays for ever if its holder crashes, "+
 		"and Redis does not know whether that one lives.", c.Unleased, c.Value+c.Held)
 }
 
-// permitHints say how to free the permits without a lease, or else the first one.
+// permitHints returns hints with the command that frees each permit without a lease. If all permits
+// have a lease, it returns a hint for the first permit only.
 func (s *Servers) permitHints(d *Details) (hints []Hint) {
 	for i, p := range d.Permits[:min(len(d.Permits), hintsShown)] {
 		h := Hint{Purpose: "To free it", Command: s.Command("unlock --permit "+p.ID, d.Name)}
@@ -65,7 +67,8 @@ func noJavaHint(d *Details) []Hint {
 	return []Hint{hintf("No Java service is connected. So one that has taken a permit has ended, or can't reach the server.")}
 }
 
-// numberHint says what a bare integer can be.
+// numberHint returns the hint for an integer key of unknown kind, which may be a semaphore, a latch
+// or other data.
 func numberHint(value int64, unread bool) Hint {
 	why := "Redis does not tell these apart while nobody waits and no permit of an expirable semaphore is held."
 	if unread {

@@ -12,8 +12,8 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// manyChannels is the most channels for which a search sends PUBSUB CHANNELS, which blocks the
-// server while it goes through all of them.
+// manyChannels limits the cost of PUBSUB CHANNELS, which blocks the server while it lists the
+// channels. A search skips the command if the server has more channels than this.
 const manyChannels = 10_000
 
 // findCounters finds semaphores and latches on one master, if the search asks for them. Their keys
@@ -44,8 +44,9 @@ func (sc *scan) findCounters(ctx context.Context, n *topology.Node) error {
 	return err
 }
 
-// withoutTwins drops an unset semaphore that was found only because it shares its channel with
-// another semaphore, as the names "a" and "{a}" do.
+// withoutTwins returns the list without false duplicates. The semaphores "a" and "{a}" use the same
+// channel, so a waiter on that channel makes the search find both names. withoutTwins removes the
+// name whose key does not exist. If neither key exists, it keeps the shorter name.
 func withoutTwins(all []Lock) []Lock {
 	return slices.DeleteFunc(slices.Clone(all), func(l Lock) bool {
 		return l.Counter.Unset && slices.ContainsFunc(all, func(other Lock) bool {

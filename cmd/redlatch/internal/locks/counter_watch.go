@@ -6,8 +6,9 @@ import (
 	"github.com/redlatch/redlatch/internal/ticket"
 )
 
-// number returns the value that watch reports for a counter. For an expirable semaphore that is the
-// total, because each permit has its own events.
+// number returns the value that Watch reports for a semaphore or a latch, and whether there is such
+// a value. For an expirable semaphore, the value is the sum of free and held permits, because Watch
+// reports each acquisition and release separately.
 func (d *Details) number() (value int64, is bool) {
 	if c := d.Counter; c != nil {
 		return c.Value + c.Held, !c.Unset

@@ -10,12 +10,14 @@ import (
 // OtherProtocol is the advice for a lock that another Java library stores as a string.
 const OtherProtocol = "That is another protocol, which Redlatch and Redisson can't share. Move all users of this lock to Redisson's getLock first."
 
-// SpringIntegration is the protocol whose lock is a bare UUID.
+// SpringIntegration is the display name of Spring Integration's lock, which stores a UUID in a
+// string key.
 const SpringIntegration = "Spring Integration's RedisLockRegistry"
 
 var aUUID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// ProtocolOf names the library that writes such a string as its lock. It is empty for other data.
+// ProtocolOf returns the name of the Java library that stores its locks as strings like value. It
+// returns "" if value and ttl match no known library.
 func ProtocolOf(value string, ttl Millis) string {
 	switch {
 	case strings.HasPrefix(value, "ADDED:") && strings.Contains(value, "@"):
@@ -34,7 +36,8 @@ var (
 	ofRedislock = regexp.MustCompile(`^[\w-]{21}[AQgw]`)
 )
 
-// stringLockOf returns the Go library whose lock the value looks like, or "".
+// stringLockOf returns "redsync" or "redislock" if value looks like a lock of that Go library.
+// Otherwise it returns "".
 func stringLockOf(value string, ttl Millis) string {
 	switch {
 	case ttl <= 0:
@@ -48,7 +51,7 @@ func stringLockOf(value string, ttl Millis) string {
 	}
 }
 
-// stringLockHint explains a string key with a TTL, which may be another library's lock.
+// stringLockHint returns the hint for a string key with a TTL, which may be another library's lock.
 func stringLockHint(d *Details) Hint {
 	what := "The key is no lock of Redisson: it is a string. It can be other data, or a lock of redsync or redislock with a value of its own."
 	if d.StringLock != "" {
@@ -58,7 +61,9 @@ func stringLockHint(d *Details) Hint {
 		"other clients of Redlatch or Redisson get an error. This tool does not free it.", what, Short(d.TTL))
 }
 
-// BeginningOf reads the first bytes of a string, which can be very long. It is empty if that fails.
+// BeginningOf returns the first 100 bytes of a string key, because the whole value can be very
+// long. If the server refuses GETRANGE, it returns the whole value. It returns "" if the read
+// fails.
 func BeginningOf(key string, ask func(Query) error) (value string) {
 	if err := ask(IfAny(&value, AsText, "GETRANGE", key, "0", "99")); reply.Of(err).CommandRefused() {
 		_ = ask(IfAny(&value, AsText, "GET", key)) // the documented ACL allows GET, but not GETRANGE

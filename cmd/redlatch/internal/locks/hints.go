@@ -14,7 +14,7 @@ import (
 // hintsShown limits how many owners, permits or connections the hints list.
 const hintsShown = 5
 
-// Hint says in words what the state of a lock means, and how to change it.
+// Hint explains the state of a lock to the user. It may propose a command to run next.
 type Hint struct {
 	Text    string `json:"text"`
 	Purpose string `json:"purpose,omitempty"` // introduces the command, such as "To remove it"
@@ -53,7 +53,7 @@ func Short(m Millis) string {
 	}
 }
 
-// hints say what the state of a lock means, and what to do.
+// hints returns the explanations and the advice for a lock's current state.
 func (s *Servers) hints(d *Details) []Hint {
 	if d.Counter != nil {
 		return s.counterHints(d)
@@ -96,8 +96,8 @@ func (s *Servers) QueueHints(d *Details) []Hint {
 	return []Hint{h}
 }
 
-// stateHints describes the lock's current state. A single reading of the TTL can't show whether the
-// lock is being renewed, so the hints propose watch for that.
+// stateHints returns hints about the lock's current state. A single reading of the TTL can't show
+// whether the lock is being renewed, so the hints propose the watch command for that.
 func (s *Servers) stateHints(d *Details) []Hint {
 	if !d.held || d.Kind == NoLock || d.TTL == NoTTL {
 		return []Hint{s.stateHint(d)}
@@ -121,7 +121,7 @@ func (s *Servers) stateHints(d *Details) []Hint {
 	}}
 }
 
-// otherDataHint describes a key that is not a lock.
+// otherDataHint returns the hint for a key that is not a lock.
 func (s *Servers) otherDataHint(d *Details) Hint {
 	whole, isPart := PartOf(d.Name)
 	semaphore, hasPermits := semaphoreOf(d.Name)
@@ -191,7 +191,8 @@ func goneHints(d *Details) (hints []Hint) {
 	return hints
 }
 
-// javaHints lists the possible processes for each holder whose client is unknown.
+// javaHints returns a hint for each holder whose client is unknown, and so is probably a Java
+// service. The hint lists the connections that may belong to the holder.
 func javaHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
 		if h.Client == nil && !h.Gone && !h.Ticket && len(hints) < hintsShown {
@@ -201,7 +202,7 @@ func javaHints(d *Details) (hints []Hint) {
 	return hints
 }
 
-// candidates lists the connections that can be those of a Java service.
+// candidates returns a message that lists the connections which may belong to a Java service.
 func candidates(others []Client) string {
 	var list []string
 	for _, c := range others[:min(len(others), hintsShown)] {

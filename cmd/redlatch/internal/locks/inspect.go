@@ -30,7 +30,7 @@ type Details struct {
 
 	At time.Time `json:"-"` // when it was read, by the server's clock
 
-	value  string   // how the key begins, if it is a string
+	value  string   // the first bytes of the value, if the key is a string
 	unread bool     // the user may not read whether the key is a semaphore
 	others []Client // connections whose names contain no client id
 }
@@ -50,13 +50,13 @@ type Waiter struct {
 	Client    *Client `json:"client,omitempty"`
 }
 
-// Channel is where waiters listen.
+// Channel is a pub/sub channel to which a lock's waiters subscribe.
 type Channel struct {
 	Name        string `json:"name"`
 	Subscribers int    `json:"subscribers"`
 }
 
-// Exists says whether anybody holds the lock or a permit, or is in the queue.
+// Exists reports whether anybody holds the lock or a permit, or is in the queue.
 func (d *Details) Exists() bool {
 	return len(d.Holders) > 0 || d.Queued > 0 || d.Counter != nil && d.Counter.Held > 0
 }
@@ -120,7 +120,8 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	return d, nil
 }
 
-// readQueue reads who waits for a fair lock, and when each loses its place.
+// readQueue fills d.Queue with the waiters of a fair lock, and the time until each waiter's entry
+// expires.
 func (s *Servers) readQueue(ctx context.Context, n *topology.Node, d *Details) error {
 	var owners []string
 	if err := s.Ask(ctx, n,
@@ -147,7 +148,7 @@ func (s *Servers) readQueue(ctx context.Context, n *topology.Node, d *Details) e
 	return nil
 }
 
-// readKeys reads which keys the lock has.
+// readKeys adds the lock's existing keys to d.Keys, each with its type and TTL.
 func (s *Servers) readKeys(ctx context.Context, n *topology.Node, d *Details) error {
 	names := []string{d.Name, queueOf(d.Name), timeoutsOf(d.Name), tokenOf(d.Name)}
 	if d.Kind == Read || d.Kind == Write {
@@ -170,8 +171,8 @@ func (s *Servers) readKeys(ctx context.Context, n *topology.Node, d *Details) er
 	return nil
 }
 
-// readParts reads the wait list, and adds the keys of the wait list and the notes, which only
-// Redlatch creates.
+// readParts handles the two keys that only Redlatch creates: the wait list and the holders' notes.
+// It adds each key that exists to d.Keys, and reads the wait list into d.Line.
 func (s *Servers) readParts(ctx context.Context, n *topology.Node, d *Details) error {
 	keys := []Key{{Name: lineOf(d.Name), Type: "zset"}, {Name: lua.NotesKey(d.Name), Type: "hash"}}
 	var refused bool // a denied key counts as missing

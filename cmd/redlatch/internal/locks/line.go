@@ -14,8 +14,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Place is an entry in the wait list of a lock or a semaphore. Each Go client has one entry,
-// however many of its calls wait. Java and older releases share one entry.
+// Place is an entry in the wait list of a lock or a semaphore. Each Go client has one entry, even
+// if several of its calls wait. All Java clients and clients of older Redlatch releases share one
+// entry.
 type Place struct {
 	ClientID string  `json:"clientId,omitempty"` // empty for the shared entry
 	Client   *Client `json:"client,omitempty"`
@@ -59,8 +60,8 @@ func (s *Servers) readLines(ctx context.Context, locks []Lock) {
 	all.Wait()
 }
 
-// ofLine reports whether a message only serves the wait list, by waking one waiter or counting
-// subscribers. Such a message does not mean that the lock has changed.
+// ofLine reports whether m is an internal message of the wait list. Clients send such messages to
+// wake one waiter or to count subscribers. These messages do not mean that the lock has changed.
 func ofLine(m rueidis.PubSubMessage) bool {
 	switch prefix, _, _ := strings.Cut(m.Channel, ":"); prefix {
 	case config.UnlockLatchPrefix:

@@ -15,8 +15,9 @@ import (
 )
 
 // subscription builds the commands that subscribe to a lock's messages. Sharded pub/sub has no
-// patterns, so there it omits the channels of individual waiters. It also omits the channels of
-// semaphores and latches, where the tool would count as a waiter.
+// patterns, so a sharded subscription misses the channels of individual waiters. A sharded
+// subscription also omits the channels of semaphores and latches, because other clients would count
+// the tool as a waiter.
 type subscription func(b rueidis.Builder) []rueidis.Completed
 
 func (s *Servers) subscription(name string) subscription {
@@ -41,19 +42,20 @@ func matching(pattern string) subscription {
 	}
 }
 
-// Listen passes on the messages of a server's channels, until the connection or ctx ends.
+// Listen subscribes to the channels on n that match pattern, and calls onMessage for their
+// messages. It returns when the connection fails or ctx ends.
 func (s *Servers) Listen(ctx context.Context, n *topology.Node, pattern string, onMessage func(rueidis.PubSubMessage)) error {
 	return s.newListener(func() (*topology.Node, error) { return n, nil }, matching(pattern), onMessage).listen(ctx)
 }
 
 const (
-	// listenAgain is the pause before a new subscription.
+	// listenAgain is how long the listener waits after a failure before it subscribes again.
 	listenAgain = time.Second
 	// longestCatchUp limits how long catchUp waits for delayed messages.
 	longestCatchUp = time.Second
 )
 
-// listener keeps a subscription in the background, also through outages.
+// listener receives pub/sub messages in the background, and subscribes again after an outage.
 type listener struct {
 	master    func() (*topology.Node, error)
 	to        subscription
@@ -74,7 +76,8 @@ func (s *Servers) newListener(master func() (*topology.Node, error), to subscrip
 	}
 }
 
-// run listens until ctx ends, or the server forbids it.
+// run receives messages, and subscribes again after each failure. It returns when ctx ends or the
+// server refuses the subscribe command.
 func (l *listener) run(ctx context.Context) {
 	for {
 		err := l.listen(ctx)
@@ -100,8 +103,9 @@ func (l *listener) run(ctx context.Context) {
 	}
 }
 
-// catchUp waits until the listener has subscribed, and has passed on all messages that the server
-// has sent so far. It waits for longestCatchUp at most, and not at all while the listener is down.
+// catchUp waits until the listener has subscribed, and has delivered all messages that the server
+// has sent so far. It gives up after longestCatchUp. It returns at once if the subscription is
+// down.
 func (l *listener) catchUp(ctx context.Context) {
 	if l.down.Load() {
 		return
@@ -146,8 +150,9 @@ func (l *listener) listen(ctx context.Context) error {
 		case why := <-closed:
 			err = cmp.Or(why, rueidis.ErrClosing)
 		case caughtUp := <-l.catchUps:
-			// To subscribe again changes nothing, but the reply comes behind all earlier messages. PING
-			// would use another connection in RESP2.
+			// Repeat the subscribe command, which is harmless. Its reply arrives after all earlier
+			// messages, and so proves that they were delivered. PING cannot prove that, because
+			// with RESP2 it would use another connection.
 			err = l.subscribe(ctx, client)
 			close(caughtUp)
 		}

@@ -1,5 +1,5 @@
-// Package locks reads from Redis which locks there are, who holds them and who waits, for people
-// and for programs. It sends no command that takes long, except CLIENT LIST in Inspect.
+// Package locks reads the state of locks from Redis, including their holders and waiters. It sends
+// no slow command, except CLIENT LIST in Inspect.
 //
 // The packages free and doctor send their own commands through [Servers], and recognise keys with
 // the functions here.
@@ -82,7 +82,7 @@ type Holder struct {
 	Gone bool `json:"notConnected,omitempty"`
 }
 
-// ClientID is the part of an owner that names its client.
+// ClientID returns the client id of an owner, which has the form <client id>:<thread id>.
 func ClientID(owner string) string {
 	id, _, _ := strings.Cut(owner, ":")
 	return id
@@ -95,7 +95,7 @@ func OfRedlatch(owner string) bool {
 
 func isTicket(owner string) bool { return ownership.IsTicket(threadOf(owner)) }
 
-// threadOf is 0 if an owner has no thread id.
+// threadOf returns the thread id of an owner, or 0 if the owner has no thread id.
 func threadOf(owner string) int64 {
 	_, thread, _ := strings.Cut(owner, ":")
 	id, _ := strconv.ParseInt(thread, 10, 64)
@@ -120,15 +120,18 @@ func FieldsOfLock(fields []string) bool {
 	})
 }
 
-// OwnerIn returns the owner that a field of a lock names, if any, and whether the lock is grouped.
+// OwnerIn returns the owner in the name of a lock's hash field, or "" if the name has no owner.
+// grouped reports whether the field belongs to a grouped lock.
 func OwnerIn(field string) (owner string, grouped bool) {
 	return ownerIn.FindString(field), groupField.MatchString(field)
 }
 
-// groupValue is the length of a value's field in a grouped lock: 16 bytes in base64.
+// groupValue is the length of the hash field that a grouped lock stores for each locked value. The
+// field's name is 16 bytes in base64.
 const groupValue = 22
 
-// recognise finds out from the fields of a hash what it is, and who holds it.
+// recognise returns the kind and the holders of the lock that has the given hash fields. It returns
+// NoLock if the hash is not a lock.
 func recognise(fields map[string]string) (Kind, []Holder) {
 	none := []Holder{}
 	if owners := groupOwners(fields); len(owners) > 0 {
@@ -160,7 +163,8 @@ func recognise(fields map[string]string) (Kind, []Holder) {
 	return kind, holders
 }
 
-// groupOwners returns who holds values of a grouped lock, and how many.
+// groupOwners returns the holders of a grouped lock. Each holder's Count is the number of values
+// that the holder has locked.
 func groupOwners(fields map[string]string) []Holder {
 	values := make(map[string]int)
 	for field, owner := range fields {
@@ -191,7 +195,7 @@ type Companions struct {
 	Token, RWChannel string
 }
 
-// CompanionsOf returns the companions of the lock with this name.
+// CompanionsOf returns the keys and channels of the lock with this name.
 func CompanionsOf(name string) Companions {
 	fair := lua.FairKeys{Lock: name, Queue: queueOf(name), Timeouts: timeoutsOf(name), Channel: channelOf(name)}
 	return Companions{FairKeys: fair, Token: tokenOf(name), RWChannel: rwChannelOf(name)}
@@ -203,7 +207,7 @@ func tokenOf(name string) string     { return config.Prefixed(config.TokenPrefix
 func channelOf(name string) string   { return config.Prefixed(config.ChannelPrefix, name) }
 func rwChannelOf(name string) string { return config.Prefixed(config.RWChannelPrefix, name) }
 
-// lockOf returns the name of the lock that a companion belongs to.
+// lockOf returns the lock name inside the name of a key or channel: "a" for "<prefix>:{a}".
 func lockOf(prefix, companion string) string {
 	return withoutBraces(strings.TrimPrefix(companion, prefix+":"))
 }
@@ -211,12 +215,13 @@ func lockOf(prefix, companion string) string {
 // readMarker matches the key of a read hold.
 var readMarker = regexp.MustCompile(`^(.+):` + anOwner + `:` + config.ReadTimeoutSuffix + `:[0-9]+$`)
 
-// noteEnd matches what follows the lock's name in a key with config.UnlockLatchPrefix. That is a
-// number or a word. A semaphore's receipt has a client id before it, and a grouped lock's wait list
-// has "line".
+// noteEnd matches the suffix after the lock's name in a key that starts with
+// config.UnlockLatchPrefix. The suffix is usually ":<number>" or ":<word>". For a semaphore's
+// receipt, it is ":<client id>:<number>". For a grouped lock's wait list, it starts with ":line:".
 var noteEnd = regexp.MustCompile(`:(` + anOwner + `|(line:)?[^:]*)$`)
 
-// PartOf returns the name of the lock to which a companion key belongs, or false for other keys.
+// PartOf reports whether key is an extra key of a lock, such as a fair lock's queue. If so, it also
+// returns the name of that lock.
 func PartOf(key string) (lock string, is bool) {
 	for _, prefix := range []string{config.QueuePrefix, config.TimeoutPrefix, config.TokenPrefix} {
 		if strings.HasPrefix(key, prefix+":") {
@@ -238,7 +243,8 @@ func semaphoreOf(key string) (semaphore string, is bool) {
 	return semaphore, counter.PermitsKey(semaphore) == key
 }
 
-// IsCompanion says whether a key has the name of a part of a lock or a semaphore.
+// IsCompanion reports whether key is named like an extra key of a lock or a semaphore, such as a
+// queue or a set of permits.
 func IsCompanion(key string) bool {
 	_, ofLock := PartOf(key)
 	_, ofSemaphore := semaphoreOf(key)

@@ -10,9 +10,9 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
-// sharedBytes is the length of the prefix that all permit ids of one hold share. The prefix is the
-// hash field of the hold's note. The field's value is the rest of the first id, followed by the
-// note.
+// sharedBytes is the length of the prefix that all permit ids of one hold share. Redis stores the
+// hold's note in a hash, with this prefix as the field name. The field's value is the rest of the
+// first permit id, followed by the note.
 const sharedBytes = 12
 
 // noteQueries returns queries for the notes of a lock's holders or permits. The notes stay empty if
@@ -39,7 +39,7 @@ func noteQueries(l *Lock) (queries []Query) {
 	return queries
 }
 
-// readNotes adds the notes to a lock that is inspected.
+// readNotes reads the notes of the lock's holders or permits into d.
 func (s *Servers) readNotes(ctx context.Context, n *topology.Node, d *Details) error {
 	return s.Ask(ctx, n, noteQueries(&d.Lock)...)
 }

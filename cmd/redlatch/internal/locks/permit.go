@@ -25,17 +25,17 @@ type Permit struct {
 	ends   float64 // the member's score, which is when the lease ends
 }
 
-// never is the end of a permit without a lease, in milliseconds since the epoch.
+// never is the expiry time that Redis stores for a permit without a lease, in Unix milliseconds.
 const never = 922337203685477
 
-// IsPermitID says whether a text is the id of a permit, as Java shows it.
+// IsPermitID reports whether text is a permit id in Java's format: 32 hexadecimal digits.
 func IsPermitID(text string) bool {
 	id, err := hex.DecodeString(text)
 	return err == nil && len(id) == lua.PermitIDLength
 }
 
-// IsPermit says whether a member of a sorted set can be a permit. Redisson before 3.17 stores the
-// digits of an id, and later ones its bytes.
+// IsPermit reports whether a member of a sorted set looks like a permit id. Redisson before 3.17
+// stores the id as hexadecimal digits. Later releases store the raw bytes.
 func IsPermit(member rueidis.ZScore) bool {
 	return len(member.Member) == lua.PermitIDLength || IsPermitID(member.Member)
 }
@@ -54,8 +54,9 @@ func permitOf(member rueidis.ZScore, now time.Time) (p Permit, held bool) {
 	return p, p.Lease > 0
 }
 
-// heldOf returns each held permit of the members once: first those without a lease, which are the
-// likely cause of trouble, and then by id, so that renewals do not change the order.
+// heldOf returns the permits in members that have not expired, without duplicates. Permits without
+// a lease come first, because they are the likely cause of trouble. Within each group, the permits
+// are sorted by id, so that renewals do not change the order.
 func heldOf(members []rueidis.ZScore, now time.Time) (permits []Permit) {
 	for _, member := range members {
 		if p, held := permitOf(member, now); held {
@@ -92,7 +93,7 @@ func (s *Servers) Permit(ctx context.Context, of *Details, id string) (p Permit,
 }
 
 // MayBeOfRedlatch reports whether a permit's id is a version 4 UUID, as all of Redlatch's ids are.
-// Java's ids are random in all bits, so one in 64 also passes.
+// Java's ids are random in all bits, so about 1 in 64 Java ids also looks like such a UUID.
 func MayBeOfRedlatch(member string) bool {
 	if len(member) != lua.PermitIDLength {
 		return false

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// pageSize is how many keys the server looks at in one SCAN. That takes it a small part of a
+	// pageSize is how many keys the server looks at in one SCAN. Such a SCAN takes much less than a
 	// millisecond.
 	pageSize = 200
-	// holdersShown is how many fields of a lock are read.
+	// holdersShown limits how many holders or permits the tool reads for one lock or semaphore.
 	holdersShown = 100
 )
 
-// Progress is how far a scan is.
+// Progress counts the keys that a search has scanned, and the locks that it has found.
 type Progress struct {
 	Keys, Of int64 // keys scanned so far, and the total when the scan began
 	Locks    int
@@ -75,7 +75,7 @@ func (s *Servers) Find(ctx context.Context, search Search) (Found, error) {
 	return found, err
 }
 
-// walk is one pass over the keys of a type.
+// walk describes one full SCAN over the keys of one Redis type, such as all hashes.
 type walk struct {
 	pattern, what string
 	lockOf        func(key string) string              // the name of the lock that a key belongs to
@@ -83,8 +83,9 @@ type walk struct {
 	counted       bool                                 // this pass counts towards Progress
 }
 
-// hashes returns the walk that finds held locks. Its probe samples two fields, because an unrelated
-// hash can also have a field "mode".
+// hashes returns the walk that finds held locks, which Redis stores as hashes. The probe reads two
+// random fields of each hash. One field is not enough, because it could be "mode", which unrelated
+// hashes can have too.
 func (sc *scan) hashes() walk {
 	return walk{
 		pattern: sc.Pattern, what: "hash", counted: true,
@@ -98,7 +99,7 @@ func (sc *scan) hashes() walk {
 	}
 }
 
-// queues finds the fair locks that nobody holds although somebody waits.
+// queues returns the walk that finds fair locks with waiters but no holder.
 func (sc *scan) queues() walk {
 	return walk{
 		pattern: config.QueuePrefix + ":*", what: "list",
@@ -112,7 +113,7 @@ func (sc *scan) queues() walk {
 	}
 }
 
-// server searches on one master.
+// server runs the search on the master n.
 func (sc *scan) server(ctx context.Context, n *topology.Node) error {
 	if err := sc.RequireMaster(ctx, n); err != nil {
 		return err
@@ -183,7 +184,8 @@ func existing(states []*state) (locks []Lock) {
 	return locks
 }
 
-// add merges one page into the result. It returns true once the limit is exceeded.
+// add merges the results of one SCAN page into sc.found. It returns true once the search has found
+// more than Limit locks.
 func (sc *scan) add(more Found) (enough bool) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
@@ -207,8 +209,8 @@ func Literal(text string) string {
 	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(text)
 }
 
-// matches reports whether name matches a SCAN pattern. It masks slashes, which "*" does not match
-// in path.Match.
+// matches reports whether name matches a SCAN pattern. It replaces slashes first, because "*"
+// matches a slash in Redis but not in path.Match.
 func matches(pattern, name string) bool {
 	noSlash := strings.NewReplacer("/", "\x00")
 	ok, err := path.Match(noSlash.Replace(pattern), noSlash.Replace(name))

@@ -14,7 +14,7 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// toolID stands for a client id in the names of this program's connections.
+// toolID takes the place of the client id in the names of this program's connections.
 const toolID = "tool"
 
 // Servers reads the locks of a deployment.
@@ -24,7 +24,8 @@ type Servers struct {
 	flags    string // the server flags to repeat in proposed commands
 }
 
-// Open connects to the masters. The hints propose commands with these flags.
+// Open connects to the masters. flags are the command-line flags that select these servers. Hints
+// include the flags in the commands that they propose.
 func Open(ctx context.Context, cfg config.Config, flags string) (*Servers, error) {
 	cfg, err := cfg.WithDefaults()
 	if err != nil {
@@ -48,7 +49,7 @@ func (s *Servers) Close() { s.Topology.Close() }
 // Masters returns the number of masters.
 func (s *Servers) Masters() int { return len(s.Topology.Masters()) }
 
-// Master returns the server that has a key.
+// Master returns the master that serves key, or conn.ErrNoMaster if that master is unknown.
 func (s *Servers) Master(key string) (*topology.Node, error) {
 	if n := s.Topology.Master(key); n != nil {
 		return n, nil
@@ -56,8 +57,8 @@ func (s *Servers) Master(key string) (*topology.Node, error) {
 	return nil, conn.ErrNoMaster
 }
 
-// CheckedMaster is Master for a name that a user has given. It fails if no lock can have that name,
-// or if the server is a replica.
+// CheckedMaster is like Master, but also validates the user's input. It returns an error if name is
+// not a valid lock name, or if the server is a replica.
 func (s *Servers) CheckedMaster(ctx context.Context, name string) (*topology.Node, error) {
 	if _, err := (config.Config{}).MapName(name); err != nil {
 		return nil, err
@@ -69,8 +70,8 @@ func (s *Servers) CheckedMaster(ctx context.Context, name string) (*topology.Nod
 	return n, s.RequireMaster(ctx, n)
 }
 
-// EachMaster calls do for all masters at the same time. It returns the addresses of those that have
-// failed, and joins the errors.
+// EachMaster calls do for all masters at the same time. It returns the addresses of the masters for
+// which do failed, and the joined errors.
 func (s *Servers) EachMaster(do func(n *topology.Node) error) (failed map[string]bool, err error) {
 	masters := s.Topology.Masters()
 	errs := make([]error, len(masters))

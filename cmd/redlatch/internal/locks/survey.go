@@ -15,7 +15,7 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// Row is a lock in a survey.
+// Row is the state of one lock, with the statistics that a [Survey] has collected for the lock.
 type Row struct {
 	Lock
 	Held     Millis  `json:"heldMs"`               // for how long the present holder was seen
@@ -27,7 +27,7 @@ type Row struct {
 	released int // changes of holder seen in this refresh
 }
 
-// Survey tracks all locks over repeated refreshes, for top.
+// Survey tracks all locks over repeated refreshes, for the command "redlatch top".
 type Survey struct {
 	servers *Servers
 	search  Search
@@ -60,10 +60,10 @@ func (s *Servers) Survey(search Search) *Survey {
 	return v
 }
 
-// Partial says that there are more locks than the search allows, and only some are looked at.
+// Partial reports whether the survey omits some locks, because there are more than Search.Limit.
 func (v *Survey) Partial() bool { return v.partial.Load() }
 
-// Forbidden is how many keys are left out, because the user may not read them.
+// Forbidden returns the number of keys that the survey omits because the user may not read them.
 func (v *Survey) Forbidden() int { return int(v.forbidden.Load()) }
 
 // Close ends the survey.
@@ -92,9 +92,10 @@ const (
 	// scanOften is the shortest interval between full scans. Refreshes in between read only the
 	// known locks.
 	scanOften = 3 * time.Second
-	// scanShare makes the pause after a full scan at least this many times as long as the scan.
+	// scanShare limits the load from full scans. The pause after a full scan is at least the
+	// duration of that scan multiplied by scanShare.
 	scanShare = 10
-	// quiet is the rate below which a free lock is left out.
+	// quiet is a rate in releases per second. The survey drops a free lock whose rate is lower.
 	quiet = 0.1
 )
 
@@ -122,7 +123,7 @@ func (v *Survey) Next(ctx context.Context) ([]Row, error) {
 	return rows, err
 }
 
-// update merges a refresh into the rows. The rows of a failed server stay unchanged.
+// update merges newly read locks into the rows. The rows of a failed server stay unchanged.
 func (v *Survey) update(found Found, now time.Time) {
 	elapsed := now.Sub(v.looked).Seconds()
 	first := v.looked.IsZero()

@@ -34,7 +34,7 @@ type What string
 const (
 	Held     What = "held" // the holder was there when the watch began
 	Acquired What = "acquired"
-	Entered  What = "count"    // the owner has another hold count
+	Entered  What = "count"    // the owner's hold count has changed
 	Released What = "released" // the hold was released or lost
 	Renewed  What = "renewed"
 	Detached What = "detached" // a ticket has taken over from the holder
@@ -50,13 +50,14 @@ const (
 	HeldPermits What = "permits" // the number of held permits, if there are too many to list
 	Waiting     What = "waiting" // how many clients wait for a semaphore or a latch
 	Opened      What = "opened"  // a latch with waiters has opened
-	Deleted     What = "deleted" // a number is gone; for a latch, that means open
+	Deleted     What = "deleted" // the integer key was deleted; for a latch, this means that it has opened
 
 	Unsubscribed What = "unsubscribed" // the subscription has failed; Text says why
 	Subscribed   What = "subscribed"   // the subscription is restored
 )
 
-// messageBuffer is how many messages can wait for their report. With more, the subscription stalls.
+// messageBuffer is how many received messages can wait until Watch reports them. When the buffer is
+// full, the listener blocks.
 const messageBuffer = 4096
 
 // watch is the state of one call of Watch.
@@ -69,12 +70,13 @@ type watch struct {
 	onEvent  func(Event)
 }
 
-// Watch reports the changes of a lock. It reads the lock at the interval often, and after each
-// message. It reports a release's message before the release, unless the message lags by more than
-// longestCatchUp. Watch fails only if its first read fails.
+// Watch calls report for each change of a lock. It polls the lock, and often is the polling
+// interval. It also reads the lock after each pub/sub message. For a release, the Message event
+// comes before the Released event, unless the message is more than longestCatchUp late. Watch
+// returns an error only if its first read fails.
 //
-// Watch ends with limited, which is a child of ctx. The first read runs under ctx, so that a short
-// limit can't make a held lock seem free.
+// Watch returns when the context limited is done. limited must be derived from ctx. The first read
+// uses ctx, so that a short time limit can't cancel that read and make a held lock seem free.
 func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Duration, report func(Event)) error {
 	w := watch{servers: s, heard: make(chan Event, messageBuffer), onEvent: report}
 	stop := w.listen(ctx, name)
@@ -169,7 +171,7 @@ func (w *watch) report(e Event) {
 	w.onEvent(e)
 }
 
-// unlessEnded leaves out an error that the end of the watch has caused.
+// unlessEnded returns err, or nil if ctx is done. Stopping a watch is not a failure.
 func unlessEnded(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil //nolint:nilerr // the end of a watch is no fault

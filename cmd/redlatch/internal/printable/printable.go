@@ -1,5 +1,5 @@
-// Package printable shows text from a server to people. The name of a lock can be any bytes: also
-// escape sequences that change a terminal, line breaks, and bytes that are no UTF-8.
+// Package printable makes text from a server safe to print. A lock's name can contain any bytes,
+// including terminal escape sequences, line breaks and invalid UTF-8.
 package printable
 
 import (
@@ -27,7 +27,8 @@ func Text(s string) string {
 	return "$'" + strings.ReplaceAll(inner, "'", `\'`) + "'"
 }
 
-// expands says whether a shell would replace a word: bash does so with {1..3}, and zsh with =ls.
+// expands reports whether a shell would expand s if s had no quotes. For example, bash expands
+// {1..3}, and zsh expands =ls.
 func expands(s string) bool {
 	return strings.HasPrefix(s, "=") || strings.Contains(s, "{") && strings.Contains(s, "..")
 }

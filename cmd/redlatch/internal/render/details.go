@@ -61,7 +61,7 @@ func (t *details) add(what string, facts ...string) {
 	t.rows = append(t.rows, append([]string{"  " + shown}, facts...))
 }
 
-// addOwner adds an owner, and below it a line of facts about it.
+// addOwner adds two rows: a row with the owner, and a row with the facts and the owner's client.
 func (t *details) addOwner(what, owner string, c *locks.Client, facts string) {
 	if c != nil {
 		facts += ", " + Client(c)
@@ -76,7 +76,7 @@ func (t *details) addMore(what string, n int) {
 	}
 }
 
-// addOwners adds who holds the lock, and who is in its queue.
+// addOwners adds rows for the lock's holders and for the waiters in its queue.
 func (t *details) addOwners(d *locks.Details) {
 	for _, h := range d.GoneFirst() {
 		what := printable.Count(h.Count, "hold")
@@ -114,7 +114,8 @@ func (t *details) addOwners(d *locks.Details) {
 	t.addMore("waiter", d.Queued-len(d.Queue))
 }
 
-// placeText says who waits, for what, and for how long so far.
+// placeText returns the text for one entry of the wait list: the client, its request, and the time
+// that it has waited.
 func placeText(p locks.Place) string {
 	who, what := waiterName(p), "the lock"
 	if p.Client != nil {

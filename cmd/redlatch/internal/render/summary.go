@@ -88,7 +88,7 @@ func Client(c *locks.Client) string {
 	return printable.Text(c.Label) + " at " + c.Address
 }
 
-// Permit describes the lease and the note of a permit.
+// Permit returns a text with the lease and the note of a permit.
 func Permit(p locks.Permit) string {
 	if p.Lease == locks.NoTTL {
 		return "no lease" + Note(", ", p.Note)

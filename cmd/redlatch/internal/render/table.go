@@ -95,7 +95,8 @@ func FitTable(cells [][]string, width int) []string {
 	return lines
 }
 
-// shortened leaves out the middle of a text, because names mostly differ at their end.
+// shortened returns text cut to width. It replaces the middle with "…" and keeps the end, because
+// lock names mostly differ at the end.
 func shortened(text string, width int) string {
 	whole := ansi.StringWidth(text)
 	if whole <= width {

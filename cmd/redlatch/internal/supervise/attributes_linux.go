@@ -2,8 +2,8 @@ package supervise
 
 import "syscall"
 
-// attributes gives the child its own group, unless it shares the terminal. The kernel kills the
-// child when this program ends.
+// attributes returns the process attributes for the command. The command gets its own process group
+// unless shared is true. The kernel kills the command when this program exits.
 func attributes(shared bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: !shared, Pdeathsig: syscall.SIGKILL}
 }

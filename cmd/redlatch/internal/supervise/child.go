@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Command says what to run.
+// Command describes the program to run, with its arguments, environment and standard streams.
 type Command struct {
 	Path           string // of the program
 	Args           []string
@@ -20,23 +20,24 @@ type Command struct {
 	Stdout, Stderr io.Writer
 }
 
-// child is the running command, from its start to its reaping.
+// child is the process that runs the command.
 type child struct {
 	cmd    *exec.Cmd
 	shared bool          // the command shares this program's process group
-	exited chan struct{} // closed after the end, when state is set
+	exited chan struct{} // closed after the command has exited and state is set
 	state  *os.ProcessState
 
 	adopts    bool  // the orphans of the job become children of this program
 	strangers []int // children of this program that are no part of the job
 }
 
-// pipeBound is how long output is copied after the command's end, if a process in the background
-// keeps the pipe open. Files are inherited and need no copying.
+// pipeBound limits how long this program keeps copying output after the command has exited. The
+// limit matters if a background process keeps the output pipe open. Output to an *os.File needs no
+// copying, because the command writes to the file directly.
 const pipeBound = time.Second
 
-// start starts the command, in this program's process group or in its own. A script without "#!"
-// goes to the shell, as it does under cron, env and flock.
+// start starts the command. If shared is true, the command stays in this program's process group. A
+// script without a "#!" line runs with /bin/sh, as it does under cron, env and flock.
 func start(c Command, shared, alone bool) (*child, error) {
 	ch, err := startProgram(c, shared, alone)
 	if errors.Is(err, syscall.ENOEXEC) && isText(c.Path) {
@@ -75,8 +76,9 @@ func startProgram(c Command, shared, alone bool) (*child, error) {
 	return ch, <-started
 }
 
-// own starts the command and waits for its end. It keeps its thread until then, because the kernel
-// sends the parent-death signal when the thread that started the child ends.
+// own starts the command and waits until the command exits. The goroutine stays locked to its OS
+// thread, to keep that thread alive. Linux kills the command (Pdeathsig) as soon as the thread that
+// started the command ends.
 func (c *child) own(started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -85,7 +87,8 @@ func (c *child) own(started chan<- error) {
 		return
 	}
 	started <- nil
-	// An error is about the exit code, which is also in the state, or about copying the output.
+	// Ignore the error. It reports either the exit code, which ProcessState also has, or a failure
+	// to copy the output.
 	_ = c.cmd.Wait()
 	c.state = c.cmd.ProcessState
 	close(c.exited)
@@ -93,15 +96,16 @@ func (c *child) own(started chan<- error) {
 
 func (c *child) done() <-chan struct{} { return c.exited }
 
-// signalled reports whether a signal ended the command, or the last program that its shell ran.
-// Call it only after the command has exited.
+// signalled reports whether the exit code shows that a signal ended the command. A shell also exits
+// with such a code if a signal ended its last program. Call signalled only after the command has
+// exited.
 func (c *child) signalled() bool {
 	const shells, signals = 128, 64
 	code := exitCode(c.state)
 	return code > shells && code <= shells+signals
 }
 
-// signal sends a signal to the job. It is no error if the command has just ended.
+// signal sends a signal to the job. It returns nil if the command has already exited.
 func (c *child) signal(sig os.Signal) error {
 	err := c.send(sig)
 	if errors.Is(err, os.ErrProcessDone) {

@@ -8,20 +8,23 @@ import (
 	"syscall"
 )
 
-// Notify relays interrupts to c, until signal.Stop. There are no other signals here.
+// Notify relays os.Interrupt to c, until signal.Stop is called. No other signal is forwarded on
+// this platform.
 func Notify(c chan<- os.Signal) { signal.Notify(c, os.Interrupt) }
 
-// Ends says whether a signal ends this program while it waits for the lock.
+// Ends reports whether a signal makes this program stop waiting for the lock and exit. On this
+// platform, every signal does.
 func Ends(os.Signal) bool { return true }
 
-// inForeground is true because Ctrl-C reaches all programs of a console.
+// inForeground always returns true, because Ctrl-C reaches all programs of a console.
 func inForeground() bool { return true }
 
 func fromTerminal(os.Signal) bool { return true }
 
 func attributes(bool) *syscall.SysProcAttr { return nil }
 
-// send can only kill: a process can't be asked to end here.
+// send kills the command, whatever the signal is. This platform has no signal that asks a process
+// to exit.
 func (c *child) send(os.Signal) error { return c.cmd.Process.Kill() }
 
 func (c *child) groupLeft() []string { return nil }

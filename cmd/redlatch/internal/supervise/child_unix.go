@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// forwarded are the signals that the command gets.
+// forwarded lists the signals that this program forwards to the command.
 var forwarded = []os.Signal{
 	syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
 }
 
-// Notify relays the signals for the command to c, until signal.Stop. It leaves out those that this
-// program ignores from its start, such as SIGHUP under nohup.
+// Notify relays the signals in forwarded to c, until signal.Stop is called. It skips signals that
+// were already ignored when this program started, such as SIGHUP under nohup.
 func Notify(c chan<- os.Signal) {
 	for _, sig := range forwarded {
 		if !signal.Ignored(sig) {
@@ -28,14 +28,14 @@ func Notify(c chan<- os.Signal) {
 	}
 }
 
-// Ends says whether a signal ends this program while it waits for the lock. SIGUSR1 and SIGUSR2
-// don't, because they are meant for the command.
+// Ends reports whether sig makes this program stop waiting for the lock and exit. It returns false
+// for SIGUSR1 and SIGUSR2, because they are meant for the command.
 func Ends(sig os.Signal) bool {
 	return sig == syscall.SIGINT || sig == syscall.SIGTERM || sig == syscall.SIGHUP || sig == syscall.SIGQUIT
 }
 
-// inForeground says whether this program's group has the terminal. Then its child must stay in that
-// group.
+// inForeground reports whether this program is in the terminal's foreground process group. If so,
+// the command must stay in that group to use the terminal.
 func inForeground() bool {
 	tty, err := unix.Open("/dev/tty", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -46,7 +46,8 @@ func inForeground() bool {
 	return err == nil && group == unix.Getpgrp()
 }
 
-// fromTerminal says whether the terminal sends a signal to the whole foreground group.
+// fromTerminal reports whether sig is the signal of Ctrl-C or Ctrl-\. The terminal sends these
+// signals to the whole foreground process group.
 func fromTerminal(sig os.Signal) bool { return sig == syscall.SIGINT || sig == syscall.SIGQUIT }
 
 // send sends sig to the command. If the command has its own process group, the whole group gets
@@ -73,7 +74,7 @@ func (c *child) send(sig os.Signal) error {
 	var err error
 	if c.shared {
 		err = c.cmd.Process.Signal(sig)
-	} else { // a group keeps its number as long as it has a process, also after the end of its leader
+	} else { // the group id stays valid while the group has a process, even after its leader exits
 		err = killIfAny(-command, number)
 	}
 	for _, p := range others {
@@ -91,8 +92,9 @@ func killIfAny(pid int, sig syscall.Signal) error {
 	return nil
 }
 
-// groupLeft is the fallback for left where processes can't be listed. It can't see into a shared
-// process group.
+// groupLeft returns a description of the command's process group if the group still has processes.
+// The method left uses groupLeft on systems that can't list processes. groupLeft returns nil if the
+// command shares this program's group.
 func (c *child) groupLeft() []string {
 	if c.shared || errors.Is(syscall.Kill(-c.cmd.Process.Pid, 0), syscall.ESRCH) {
 		return nil

@@ -4,13 +4,13 @@
 //
 // A hold is valid until a certain time (redlatch.Hold.ValidUntil), which is before the key in Redis
 // can expire. Each renewal moves that time. The command must have ended by then. If no renewal
-// comes, the command gets SIGTERM one grace period before that time. It gets SIGKILL a moment
-// before it (a quarter of the grace period, at most 250 ms), because the end of a process takes
-// time. A renewal after SIGTERM changes nothing.
+// comes, the command gets SIGTERM one grace period before that time. SIGKILL follows shortly before
+// the validity ends, because a process needs time to exit. This margin is a quarter of the grace
+// period, and at most 250 ms. A renewal after SIGTERM changes nothing.
 //
 // If the lock is lost suddenly, for example because somebody released it by force, the next renewal
-// notices it. Then the command gets SIGTERM at once. It gets SIGKILL after the grace period, or
-// before the last known end of validity if that is earlier.
+// notices the loss. Then the command gets SIGTERM at once. It gets SIGKILL after the grace period,
+// or before the last known end of validity if that is earlier.
 //
 // # Who gets the signals
 //
@@ -20,20 +20,20 @@
 // In the foreground of a terminal, the command stays in this program's group. So it can read from
 // the terminal, and Ctrl-C, Ctrl-\ and Ctrl-Z work as usual. SIGINT and SIGQUIT are not forwarded,
 // because the terminal has already sent them. On Linux, the whole job gets SIGTERM and SIGKILL. All
-// other signals go to the command only, as long as it lives.
+// other signals go to the command only, as long as the command runs.
 //
 // # When the job has ended
 //
-// The job is the command and all that it starts, except daemons (processes in a session of their
-// own). If the command has got a signal, or was ended by one, Run waits for the whole job, and goes
-// on to forward signals and to watch the hold. On Linux it finds the job in /proc. Elsewhere it
-// knows only the command's own process group.
+// The job is the command and all processes that the command starts, except daemons (processes in a
+// session of their own). If the command received a signal or died from a signal, Run waits for the
+// whole job. Meanwhile, Run still forwards signals and watches the hold. On Linux, Run finds the
+// job's processes in /proc. On other systems, Run knows only the command's own process group.
 //
 // # What is not guaranteed
 //
-//   - When this program is killed, nobody renews the lock, and it expires. The command's own group
-//     is killed then. In a terminal there is none: on Linux the command is killed, but not its
-//     children, and on other systems nothing is.
+//   - If this program is killed, nobody renews the lock, so the lock expires. The command's own
+//     process group is then killed too. But in a terminal, the command has no group of its own.
+//     Linux then kills the command but not its children, and other systems kill nothing.
 //   - If the command ends without a signal and leaves processes in the background, the lock is
 //     released.
 //   - While the machine or this program is stopped (Ctrl-Z, SIGSTOP, a suspended laptop), nobody

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// proc is a process at one moment.
+// proc is a snapshot of one process.
 type proc struct {
 	pid, parent, group, session int
 	name                        string
@@ -15,8 +15,9 @@ type proc struct {
 
 func (p proc) String() string { return fmt.Sprintf("%s (%d)", p.name, p.pid) }
 
-// ownChildren are the children that this program has before the command starts. It can inherit
-// some from a shell, such as the logger of "2> >(logger)".
+// ownChildren returns the ids of this program's child processes. Children can exist even before the
+// command starts, because this program can inherit them from a shell. An example is the logger in
+// "2> >(logger)".
 func ownChildren() (pids []int) {
 	for _, p := range processes() {
 		if p.parent == os.Getpid() {
@@ -26,8 +27,9 @@ func ownChildren() (pids []int) {
 	return pids
 }
 
-// members picks the living processes of the job: the command, its group, and all below them. A
-// process that has started a session of its own is a daemon, and is meant to stay.
+// members returns the running processes of the job: the command, the command's own process group,
+// and all their descendants. It omits processes in another session, because they are daemons that
+// should keep running.
 func (c *child) members(all []proc) (job []proc) {
 	self := slices.IndexFunc(all, func(p proc) bool { return p.pid == os.Getpid() })
 	if self < 0 {

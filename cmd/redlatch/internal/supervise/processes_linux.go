@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processes lists the processes of the machine. It is empty without /proc, or with the /proc of
-// another namespace, whose numbers mean other processes.
+// processes returns all processes in /proc. It returns nil if /proc is missing. It also returns nil
+// if /proc belongs to another PID namespace, because those process ids are not valid for this
+// program.
 func processes() (all []proc) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return nil
@@ -33,7 +34,8 @@ func processes() (all []proc) {
 	return all
 }
 
-// parseStat reads /proc/PID/stat. The name in its parentheses can have any characters.
+// parseStat parses the content of /proc/PID/stat, and reports whether it is valid. The process name
+// is in parentheses, and may itself contain spaces and parentheses.
 func parseStat(pid int, stat []byte) (proc, bool) {
 	const state, parent, group, session, threads = 0, 1, 2, 3, 17
 	begin, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
@@ -44,20 +46,23 @@ func parseStat(pid int, stat []byte) (proc, bool) {
 	number := func(i int) int { n, _ := strconv.Atoi(fields[i]); return n }
 	return proc{
 		pid: pid, parent: number(parent), group: number(group), session: number(session), name: string(stat[begin+1 : end]),
-		// A process also looks like a zombie if only its first thread has ended.
+		// Check the thread count too: Linux shows a process as a zombie once its main thread has
+		// exited, even if other threads still run.
 		ended: (fields[state] == "Z" || fields[state] == "X") && number(threads) <= 1,
 	}, true
 }
 
-// adoptOrphans makes this program the parent of each process below it whose parent dies. Otherwise
-// nothing would show that such a process belongs to the job.
+// adoptOrphans makes this program a subreaper, and reports whether that succeeded. When a
+// descendant loses its parent, this program then becomes the new parent. Otherwise nothing would
+// show that the orphan belongs to the job.
 func adoptOrphans() bool { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil }
 
-// reapPause limits how often a job that leaves many orphans makes this program list all processes.
+// reapPause is the minimum time between two scans of /proc in reapOrphans. It limits the cost when
+// many orphans exit.
 const reapPause = 250 * time.Millisecond
 
-// reapOrphans removes the adopted processes that have ended, as init would, until stop is called.
-// The command's exit code is left to its own Wait.
+// reapOrphans reaps adopted processes that have exited, as init would, until stop is called. It
+// skips the command's process, because exec.Cmd.Wait must read that exit code.
 func reapOrphans(command int) (stop func()) {
 	ended, quit := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(ended, syscall.SIGCHLD)

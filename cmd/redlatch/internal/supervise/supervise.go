@@ -34,17 +34,17 @@ type Options struct {
 type Outcome struct {
 	// Code is the command's exit code, or 128 plus the signal that ended it.
 	Code int
-	// Stopped is why the command got SIGTERM because of the lock. It is nil if the command ended by
-	// itself.
+	// Stopped is the reason why Run stopped the command: the lock was lost or about to expire.
+	// Stopped is nil if Run did not stop the command.
 	Stopped error
 }
 
-// ErrEnding is why a command must end although the lock is still held.
+// ErrEnding means that Run stopped the command because the lock's lease was about to expire.
 var ErrEnding = errors.New("the lock's lease is about to end")
 
 // Run starts the command, forwards signals, and returns after the end of the job. The caller
-// releases the hold afterwards. After an error, the command did not start, because that failed or
-// because the hold had already ended.
+// releases the hold afterwards. Run returns an error if the hold has already ended, or if the
+// command cannot be started. In both cases, the command has not run.
 func Run(hold Hold, c Command, o Options) (Outcome, error) {
 	if err := hold.Err(); err != nil {
 		return Outcome{}, err
@@ -91,8 +91,9 @@ type watch struct {
 	forwarded bool // the job has got a signal from outside
 }
 
-// run returns when the command has ended. After a signal, it also waits for the rest of the job: a
-// shell ends at once, but its program may need more time.
+// run supervises the command until the command exits. After a signal, run also waits for the job's
+// other processes. The reason is that a shell exits at once, while the programs that it started may
+// need more time.
 func (w *watch) run() {
 	w.await(w.process.done(), nil)
 	if w.stopped != nil || w.forwarded || len(w.Signals) > 0 || w.process.signalled() {
@@ -150,7 +151,8 @@ func (w *watch) awaitRest() {
 	}
 }
 
-// some joins the first few names for a message.
+// some returns the first five names as a list for a message, followed by the number of omitted
+// names.
 func some(names []string) string {
 	const few = 5
 	if len(names) > few {
@@ -159,7 +161,8 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// check stops or kills the command if it is time. It returns when to check again; zero means never.
+// check sends SIGTERM if the lock is lost or about to expire, and SIGKILL once killAt is reached.
+// It returns the time of the next check, or the zero time if no more checks are needed.
 func (w *watch) check(now time.Time) time.Time {
 	if w.stopped == nil {
 		if until := w.hold.ValidUntil(); until.IsZero() {
@@ -182,11 +185,12 @@ func (w *watch) check(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// longestLead is the longest time between SIGKILL and the end of validity.
+// longestLead is the upper limit for how long before the hold's ValidUntil the command gets
+// SIGKILL.
 const longestLead = 250 * time.Millisecond
 
-// lead is how long before the end of validity the command gets SIGKILL. A busy machine needs some
-// time to end it.
+// lead returns how long before the hold's ValidUntil the command gets SIGKILL. On a busy machine, a
+// killed process needs some time to exit.
 func (w *watch) lead() time.Duration { return min(w.Grace/4, longestLead) }
 
 // stop sends SIGTERM and sets the time for SIGKILL.

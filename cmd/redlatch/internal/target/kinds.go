@@ -1,5 +1,5 @@
-// Package target works out which lock a command means, from a name and a kind, from the key of a
-// Java map ([MapFlags]), or from a ticket ([TicketFlags]).
+// Package target determines which lock a command acts on. The user gives a name and a kind, the key
+// of a Java map ([MapFlags]), or a ticket ([TicketFlags]).
 package target
 
 import (

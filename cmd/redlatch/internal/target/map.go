@@ -20,7 +20,8 @@ import (
 var (
 	codecNames = []string{"kryo5", "string", "jackson", "jackson3"}
 	keyTypes   = []string{"string", "long", "int", "uuid", "uuid-before-4.2", "uuid-since-4.2"}
-	// mapSuffixes has, for each kind, the suffix that Redisson gives the lock on a map key.
+	// mapSuffixes maps each kind of lock to a suffix. Redisson appends this suffix to the name of
+	// the lock on a map key.
 	mapSuffixes = map[string]string{
 		"plain": "lock", "fair": "fairlock", "read": "rw_lock", "write": "rw_lock",
 		ticket.Permits: "permitexpirablesemaphore", "semaphore": "semaphore", "latch": "countdownlatch",
@@ -48,7 +49,9 @@ func (m *MapFlags) RegisterMap(cmd *cobra.Command) {
 	cli.CompleteFlag(cmd, "key-type", keyTypes...)
 }
 
-// LockName returns the name of the lock that NAME stands for, before the name mapper.
+// LockName returns the lock's name for the argument NAME. With --map, that is the name of the lock
+// on the map key NAME. Otherwise it is NAME itself. The name mapper must still be applied to the
+// result.
 func (m *MapFlags) LockName(cfg config.Config, name, kind string) (string, error) {
 	if !m.flags.Changed("map") {
 		for _, flag := range []string{"codec", "key-type"} {
@@ -94,7 +97,7 @@ func hashOf(key, codecName, keyType string) (string, error) {
 	return valuehash.Of(encoded), nil
 }
 
-// encodeKey returns the bytes that Java makes of the key.
+// encodeKey returns a map key serialised as Java does with codec c.
 func encodeKey(c codec.Codec, key, keyType string) ([]byte, error) {
 	long, notLong := strconv.ParseInt(key, 10, 64)
 	integer, notInt := strconv.ParseInt(key, 10, 32)
@@ -118,8 +121,9 @@ func encodeKey(c codec.Codec, key, keyType string) ([]byte, error) {
 	}
 }
 
-// MapEndings returns each ending that the name of a lock on this map key can have, for all codecs,
-// key types and kinds. The values are the flags that produce the ending.
+// MapEndings returns all possible suffixes of the lock name for a map key. The suffix depends on
+// the codec, the key type and the kind of lock. The result maps each suffix to the flags that
+// produce it.
 func MapEndings(name string) map[string]string {
 	endings := make(map[string]string)
 	for _, keyType := range keyTypes {

@@ -67,13 +67,13 @@ func (o *OneLock) OpenAt(ctx context.Context, std cli.Stdio, name string) (*lock
 	return servers, name, err
 }
 
-// MappedText tells the user that the name mapper would turn name into key.
+// MappedText returns a message which says that the name mapper would turn name into key.
 func MappedText(name, key string) string {
 	return fmt.Sprintf("The name mapper of --config is not applied here. What the code calls %s is %s in Redis.", printable.Text(name), printable.Text(key))
 }
 
-// MappedHints suggests the key that the name mapper makes of d.Name, in case the user meant that
-// key. It returns nil if d.Name is in use, or is an auxiliary key of another lock.
+// MappedHints returns a hint with the key that the name mapper produces for d.Name, in case the
+// user meant that key. It returns nil if d.Name is in use, or is an auxiliary key of another lock.
 func (o *OneLock) MappedHints(servers *locks.Servers, d *locks.Details) []locks.Hint {
 	key := o.MappedName(d.Name)
 	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {

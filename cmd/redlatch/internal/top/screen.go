@@ -41,8 +41,8 @@ type Screen struct {
 	width, height int
 }
 
-// NewScreen returns a screen that refreshes at the interval every. ctx governs its requests, and
-// order is an index into [Orders].
+// NewScreen returns the live view. The parameter every is the time between refreshes, and order is
+// an index into [Orders]. The screen's requests to Redis use ctx.
 func NewScreen(ctx context.Context, servers *locks.Servers, survey *locks.Survey, every time.Duration, order int) *Screen {
 	return &Screen{ctx: ctx, servers: servers, survey: survey, every: every, order: order}
 }
@@ -125,7 +125,7 @@ func (s *Screen) press(key tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// edit changes the filter.
+// edit handles a key press while the user types the filter.
 func (s *Screen) edit(key tea.KeyPressMsg) {
 	switch key.String() {
 	case "enter":
