@@ -20,7 +20,7 @@ type Address struct {
 	scheme string
 }
 
-// String returns the address in a form of Single, without user, password and database.
+// String returns the address in a form that Single accepts, without user, password and database.
 func (a Address) String() string {
 	if a.scheme == "" {
 		return a.Addr
@@ -31,7 +31,7 @@ func (a Address) String() string {
 	return (&url.URL{Scheme: a.scheme, Host: a.Addr}).String()
 }
 
-// sameAs compares the text of two addresses. Upper and lower case are equal in host names.
+// sameAs reports whether two addresses have the same network and the same text, ignoring case.
 func (a Address) sameAs(b Address) bool {
 	return a.Network == b.Network && strings.EqualFold(a.Addr, b.Addr)
 }
@@ -41,13 +41,13 @@ type endpoint struct {
 	Address
 	query
 	username, password string
-	hasPassword        bool // also true for an empty one: "user:@"
+	hasPassword        bool // also true for an empty password, as in "user:@"
 	database           int  // noDatabase if the address has none
 }
 
 const noDatabase = -1
 
-// schemes says how each scheme connects.
+// schemes maps each URL scheme to its network, and to whether the scheme requires TLS.
 var schemes = map[string]struct {
 	network   string
 	encrypted bool
@@ -130,8 +130,8 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 	return e, fault
 }
 
-// portOf returns the port of a URL, or the default if it has none. A colon without a port is
-// probably a mistake, so then it returns "".
+// portOf returns the port of u, or byDefault if u has no port. It returns "" for a colon without a
+// port, which is probably a mistake.
 func portOf(u *url.URL, byDefault string) string {
 	if u.Port() == "" && !strings.HasSuffix(u.Host, ":") {
 		return byDefault
@@ -151,7 +151,8 @@ func parseBare(raw string) (endpoint, *FieldError) {
 	return e, fault
 }
 
-// notInHost reports characters that url.Parse refuses in a host, or reads as its end.
+// notInHost reports whether r is invalid in a host name. url.Parse either rejects such a character,
+// or treats it as the end of the host.
 func notInHost(r rune) bool {
 	return r <= ' ' || r == 0x7f || strings.ContainsRune(`/@?#\"<>^{|}`+"`", r)
 }
@@ -190,8 +191,8 @@ func (e *endpoint) setSocket(raw string, u *url.URL) *FieldError {
 		return addressFault("a Unix socket without an absolute path",
 			"three slashes and the path: redis+uds:///run/redis.sock")
 	}
-	// An "@" in the path is probably the end of a password that has an unencoded "/". That password
-	// must not become a path, because paths are shown.
+	// An "@" in the path is probably the end of a password that has an unencoded "/". Reject the
+	// address, because messages show the path and would leak the password.
 	_, after, _ := strings.Cut(raw, "://")
 	if _, path, _ := strings.Cut(after, "/"); strings.Contains(path, "@") {
 		return addressFault(`a Unix socket with an "@" in its path`,

@@ -10,42 +10,43 @@ import (
 )
 
 // Config has the settings of a client. Only Servers is required. Every other field may stay zero,
-// which means its default. The fields have the names and defaults of Redisson 4.8.0; those from
-// PlainAndSharded on exist only in Redlatch.
+// which means its default. The fields have the names and defaults of Redisson 4.8.0.
+// PlainAndSharded and the fields after it exist only in Redlatch.
 //
 // "YAML:" names the key of a field in redisson.yaml. Times there are whole milliseconds.
 //
-// A Config is a plain value. The client keeps a copy, so later changes have no effect on it. String
-// and LogValue never show a password. But fmt does not call them for a Config in an unexported
-// field of another struct, so do not print such a struct with %+v.
+// A Config is a plain value. The client keeps a copy, so later changes have no effect on the
+// client. String and LogValue never show a password. But fmt does not call these methods for a
+// Config in an unexported field of another struct, so do not print such a struct with %+v.
 type Config struct {
 	// Servers says where Redis is. It has no default, and zero is an error. See Single, Cluster,
 	// Sentinel, Primary, MasterSlave and Replicated.
 	Servers Servers
 
-	// Username and Password log in with AUTH on every connection. Both empty, the default: no AUTH
-	// is sent. A Password alone logs in as the default user of Redis. A Username alone is an error,
-	// unless Credentials is set. User and password may be in the address instead; if they are in
-	// both places, they must be equal.
+	// Username and Password log in with AUTH on every connection. By default both are empty, and
+	// the client sends no AUTH. A Password alone logs in as the default user of Redis. A Username
+	// alone is an error, unless Credentials is set. User and password may be in the address
+	// instead; if they are in both places, they must be equal.
 	// YAML: username, password.
 	Username string
 	Password string
 
 	// Credentials returns the user and password for one server. Use it for passwords that change
 	// and for tokens that expire. The client calls the function for each new connection, with every
-	// topology. Empty fields of the result default to Username and Password. Nil, the default: the
-	// client uses only Username and Password.
+	// topology. Empty fields of the result default to Username and Password. If Credentials is nil
+	// (the default), the client uses only Username and Password.
 	//
 	// If the function fails, or the server refuses the log-in, the client calls the function again
 	// at the next attempt to connect. Holds stay valid meanwhile, as in any outage. So the function
 	// may return the old password for a while during a rotation. But Open fails at once, unless
 	// LazyOpen is set.
 	//
-	// It must cache what it fetches, because a client has several connections to each server. It is
-	// called for sentinels too, so look at server.Sentinel before you return the servers' token.
+	// The function must cache the credentials that it fetches, because a client has several
+	// connections to each server. The client calls the function for sentinels too, so look at
+	// server.Sentinel before you return the servers' token.
 	//
-	// It must be safe for concurrent use, and return when ctx expires, after ConnectTimeout.
-	// It cannot be set with External.
+	// The function must be safe for concurrent use, and return when ctx expires. ctx expires after
+	// ConnectTimeout. Credentials cannot be set with External.
 	// YAML: credentialsResolver, a Java class.
 	Credentials func(ctx context.Context, server CredentialsContext) (Credentials, error)
 
@@ -65,21 +66,24 @@ type Config struct {
 	// cluster-databases. Default: 0, or the number in the address. If both are set, they must be
 	// equal.
 	//
-	// Locks with the same name in two databases are independent. But pub/sub has no databases, so
-	// their messages wake each other's waiters, which then wait again.
+	// Locks with the same name in two databases are independent. But all databases share the
+	// pub/sub channels. So a release in one database also wakes the waiters in the other database,
+	// which then wait again.
 	// YAML: database.
 	Database int
 
-	// ClientName is the name of every connection in CLIENT LIST. Allowed is printable ASCII without
-	// spaces, as CLIENT SETNAME demands. Empty, the default: the name has OwnerLabel and the id of
-	// the client, so that an owner in Redis leads to a process. If a server refuses the name, the
-	// connection stays unnamed.
+	// ClientName is the name of every connection in CLIENT LIST. The name must be printable ASCII
+	// without spaces, as CLIENT SETNAME demands. By default, the name contains OwnerLabel and the
+	// client id, so that you can find the process that owns a lock. If a server refuses the name,
+	// the connection stays unnamed.
 	ClientName string
 
-	// TLS encrypts every connection. Nil, the default: no TLS, unless the address starts with
-	// rediss:// or valkeys://; then the client uses at least TLS 1.2 and the root certificates of
-	// the system. TLS with a redis:// or valkey:// address is an error, except with Sentinel, where
-	// it means that only the sentinels are without TLS. The client uses a clone.
+	// TLS encrypts every connection. The client uses a clone of the tls.Config. If TLS is nil (the
+	// default), only addresses that start with rediss:// or valkeys:// use TLS. The client then
+	// requires at least TLS 1.2, and trusts the system's root certificates.
+	//
+	// Setting TLS with a redis:// or valkey:// address is an error, except with Sentinel. With
+	// Sentinel, the servers then use TLS and the sentinels do not.
 	//
 	// The check of the certificate's name is relaxed in three cases:
 	//   - ServerName is empty, and the client dials a node by IP address. The certificate may then
@@ -98,25 +102,27 @@ type Config struct {
 	// YAML: sslTruststore, sslKeystore, sslVerificationMode and the other ssl keys.
 	TLS *tls.Config
 
-	// SentinelTLS encrypts the connections to the sentinels. Nil, the default: they use TLS as the
-	// servers do, unless their addresses start with redis:// or valkey://. If it is set and TLS is
-	// nil, only the sentinels use TLS. It is an error with other topologies than Sentinel. Redisson
-	// has no such setting.
+	// SentinelTLS encrypts the connections to the sentinels. If it is nil (the default), the
+	// sentinels use the same TLS settings as the servers, unless their addresses start with
+	// redis:// or valkey://. If SentinelTLS is set and TLS is nil, only the sentinels use TLS.
+	// Setting SentinelTLS is an error unless the topology is Sentinel. Redisson has no such
+	// setting.
 	SentinelTLS *tls.Config
 
 	// NATMapper translates an address that a cluster node or a sentinel reports into the address to
 	// dial, both as host:port. It is for clients that reach the servers through a port mapping. The
-	// addresses in Servers are not translated. Nil, the default: addresses are used as reported.
+	// addresses in Servers are not translated. With nil (the default), addresses are used as
+	// reported.
 	//
-	// It must be safe for concurrent use. It has no effect with Single, MasterSlave and Replicated,
-	// where no server reports addresses.
+	// The function must be safe for concurrent use. It has no effect with Single, MasterSlave and
+	// Replicated, where no server reports addresses.
 	// YAML: natMapper, a Java class.
 	NATMapper func(address string) string
 
 	// ScanInterval is the time between two checks of the topology: the slots of a cluster, the
-	// master that the sentinels report, or the roles of replicated servers. Changes that the client
-	// notices earlier, for instance by a MOVED reply, are followed at once. It has no effect with
-	// other topologies.
+	// master that the sentinels report, or the roles of replicated servers. If the client notices a
+	// change earlier, for instance by a MOVED reply, it reacts at once. ScanInterval has no effect
+	// with other topologies.
 	// Range: 100 ms to 1 h. 0 means the default: 5 s with Cluster, 1 s with Sentinel and
 	// Replicated.
 	// YAML: scanInterval.
@@ -125,26 +131,26 @@ type Config struct {
 	// DNSMonitoringInterval is the time between two lookups of the server's host name. It applies
 	// to Single, Primary, the master of MasterSlave and each address of Replicated.
 	//
-	// The client moves to the new hosts when two lookups in a row return none of the old ones, and
-	// another master answers there. It does so even if the old server still works, because Redisson's
-	// clients move too: a lock on the old server would no longer exclude them. A hold that the new
-	// server does not know is lost.
+	// The client switches to the new IP addresses when two lookups in a row return none of the old
+	// addresses, and a different master replies at the new addresses. The client switches even if
+	// the old server still works. Redisson's clients switch too, so a lock on the old server would
+	// no longer exclude them. A hold is lost if the new server does not have its lock.
 	//
 	// Except with Single, the client also opens a connection to each such address once a minute, to
-	// see where it leads. NoDNSMonitoring turns that off, too.
+	// check which server replies. NoDNSMonitoring turns this check off, too.
 	// Range: 1 ms to 24 h, or NoDNSMonitoring. 0 means the default, 5 s.
 	// YAML: dnsMonitoringInterval.
 	DNSMonitoringInterval time.Duration
 
 	// NameMapper translates the name of a lock into its name in Redis. Usually it adds a prefix.
-	// All keys and channels of the lock use the translated name. Nil, the default: names stay as
-	// they are.
+	// All keys and channels of the lock use the translated name. With nil (the default), names stay
+	// as they are.
 	//
-	// It must be safe for concurrent use and always return the same result for the same name. It
-	// must agree with the mapper of every Java service that shares the lock. If the file that this
-	// Config is from has a mapper that only Java can run, nil is an error: see PrefixMapper and
-	// Unmapped.
-	// YAML: nameMapper. Redisson's PrefixNameMapper is followed.
+	// The function must be safe for concurrent use and always return the same result for the same
+	// name. It must agree with the mapper of every Java service that shares the lock. If you loaded
+	// this Config from a file that names a custom Java mapper, you must set NameMapper: see
+	// PrefixMapper and Unmapped.
+	// YAML: nameMapper. Redisson's PrefixNameMapper is loaded automatically.
 	NameMapper func(name string) string
 
 	// MapReadWriteTwice applies NameMapper twice to the name of a read/write lock, as Redisson
@@ -152,13 +158,13 @@ type Config struct {
 	// "app:app:doc". Set it only if the Java services have such a release. Default: false.
 	MapReadWriteTwice bool
 
-	// LockWatchdogTimeout is the lease of a lock that is acquired without a lease of its own. The
-	// client renews it after a third of this time. If the process crashes, the lock is free after
+	// LockWatchdogTimeout is the lease of a lock that is acquired without a fixed lease. The client
+	// renews the lease after a third of this time. If the process crashes, the lock is free after
 	// this time at the latest.
 	//
-	// Redisson accepts any value above 0. Below 100 ms, a renewal would be due every 33 ms, and an
-	// ordinary garbage collection pause could lose the lock. A hold survives an outage or a
-	// failover of two thirds of this time.
+	// Redisson accepts any value above 0, but Redlatch requires at least 100 ms. With less,
+	// renewals would be under 33 ms apart, and an ordinary garbage collection pause could lose the
+	// lock. A hold survives an outage or a failover that lasts up to two thirds of this time.
 	// Range: 100 ms to MaxLease, in whole milliseconds; the rest is cut off. 0 means the default,
 	// 30 s.
 	// YAML: lockWatchdogTimeout.
@@ -170,29 +176,34 @@ type Config struct {
 	// YAML: lockWatchdogBatchSize.
 	LockWatchdogBatchSize int
 
-	// FairLockWaitTimeout applies to waiters without a wait limit in the queue of a fair lock. A
-	// waiter that gives no sign of life for this time loses its place, because it counts as dead.
+	// FairLockWaitTimeout applies to waiters without a wait limit in the queue of a fair lock. If
+	// such a waiter does not contact Redis for this long, the waiter counts as dead and loses its
+	// place.
 	//
-	// It must be the same in every process that shares a fair lock, Java included: each acquisition
-	// changes the times of the whole queue by its own value.
+	// The value must be the same in every process that shares a fair lock, Java included. The
+	// reason is that each acquisition shifts the deadlines of all waiters by the value of the
+	// acquiring process.
 	// Range: 100 ms to MaxLease, in whole milliseconds; the rest is cut off. 0 means the default,
 	// 5 min.
 	// YAML: fairLockWaitTimeout.
 	FairLockWaitTimeout time.Duration
 
 	// CheckLockSyncedSlaves says how many replicas must acknowledge an operation. 0 means the
-	// default, SyncedSlavesAny: one must, unless the master hears from none. With any value but
-	// SyncedSlavesOff, the client also checks that the master was not replaced. For the limits, see
+	// default, SyncedSlavesAny: one replica must acknowledge, unless the master has contact with no
+	// replica. With any value but SyncedSlavesOff, the client also checks that the master was not
+	// replaced. For the limits, see
 	// https://github.com/redlatch/redlatch/blob/main/docs/two-owners.md
-	// A single server is never asked, so it is an error to demand a number of replicas there.
+	//
+	// With a single server, the client never waits for replicas, so SyncedSlavesAtLeast is an
+	// error.
 	// Range: SyncedSlavesAny, SyncedSlavesOff, or SyncedSlavesAtLeast with 1 to 1000.
 	// YAML: checkLockSyncedSlaves; SyncedSlavesOff is the closest to its value false.
 	CheckLockSyncedSlaves SyncedSlaves
 
-	// SlavesSyncTimeout is the time that WAIT gives the replicas to acknowledge one try. The wait
-	// uses up part of the new lease, so choose a time well below LockWatchdogTimeout. With replicas,
-	// more than a third of Timeout turns off the hand-offs that need a request, such as those of
-	// fair and fenced locks.
+	// SlavesSyncTimeout is the time that WAIT gives the replicas to acknowledge one attempt. The
+	// wait uses up part of the new lease, so choose a time well below LockWatchdogTimeout. With
+	// replicas, a value above a third of Timeout turns off the hand-offs that need a request, such
+	// as the hand-offs of fair and fenced locks.
 	// Range: 1 ms to 1 h, in whole milliseconds; the rest is cut off. 0 means the default, 1 s.
 	// (For WAIT itself, 0 would mean for ever.)
 	// YAML: slavesSyncTimeout.
@@ -205,25 +216,28 @@ type Config struct {
 	// shardedSubscriptionMode.
 	ShardedSubscriptionMode ShardedSubscriptionMode
 
-	// LazyOpen makes redlatch.Open return at once and connect in the background, for a program that
-	// may start before Redis does. Until then a call waits: for ConnectTimeout, or for its wait
-	// limit if it has one, and at most until its context is done. Then it fails with
-	// redlatch.ErrUnavailable and the reason. It fails at once if the server has refused the
-	// client, for instance its password. Ping, and TryLock without a wait, wait for one
-	// attempt to connect only. Default: false, and Open fails if it cannot connect.
+	// LazyOpen makes redlatch.Open return at once and connect in the background. Use it for a
+	// program that may start before Redis does. By default, Open fails if it cannot connect.
+	//
+	// Until the client is connected, each call waits for the connection. The call waits up to its
+	// wait limit, or up to ConnectTimeout if it has no wait limit. It also stops when its context
+	// is done. The call then fails with redlatch.ErrUnavailable and the reason.
+	//
+	// Calls fail at once if the server has refused the client, for instance because of a wrong
+	// password. Ping, and TryLock without a wait, wait for only one attempt to connect.
 	// YAML: lazyInitialization.
 	LazyOpen bool
 
 	// Timeout is the time to wait for the reply to one command.
 	//
-	// If a connection is dead, the commands that were sent on it fail after this time. Later ones
-	// go over a new connection, once the server has been silent for a part of this time.
+	// If a connection is dead, the commands that were sent on it fail after this time. Later
+	// commands use a new connection, once the server has been silent for a part of this time.
 	// Range: 1 ms to 24 h. 0 means the default, 3 s.
 	// YAML: timeout.
 	Timeout time.Duration
 
-	// ConnectTimeout is the time to make one connection, TLS included. The log-in follows; its
-	// limit is ConnectTimeout or Timeout, whichever is shorter.
+	// ConnectTimeout is the time limit for opening one connection, TLS included. The log-in
+	// follows; its limit is ConnectTimeout or Timeout, whichever is shorter.
 	// Range: 1 ms to 24 h. 0 means the default, 10 s.
 	// YAML: connectTimeout.
 	ConnectTimeout time.Duration
@@ -231,29 +245,30 @@ type Config struct {
 	// RetryAttempts is the number of times that a failed command is sent again, if the failure may be
 	// temporary. So a command is sent at most RetryAttempts+1 times. Read the number with Retries.
 	//
-	// There are two exceptions. If the master can change, or if a server refuses to write, failures
-	// that come at once do not use up the attempts: the client goes on for as long as that many
-	// timeouts and delays would take. And if the reply to an acquire is lost, the client reads the
-	// lock's state instead of sending the command again.
+	// There are two exceptions. First, immediate failures do not count as attempts if the topology
+	// allows a failover, or if a server refuses writes. The client then retries for as long as all
+	// attempts would take if each attempt timed out. Second, if the reply to an acquire is lost,
+	// the client reads the lock's state instead of sending the command again.
 	// Range: 1 to 2147483647, or NoRetry. 0 means the default, 4.
 	// YAML: retryAttempts, where 0 means NoRetry.
 	RetryAttempts int
 
 	// RetryDelay is the pause before a command is sent again. It grows from Min to Max; see Delay.
-	// Range: 1 ms to 1 h, with Min not above Max. If both are 0, it is the default, 1 s to 2 s. If
-	// only one is 0, it is an error.
+	// Range: 1 ms to 1 h, with Min not above Max. If both are 0, the default applies: 1 s to 2 s.
+	// Setting only Min or only Max is an error.
 	// YAML: retryDelay, with baseDelay and maxDelay.
 	RetryDelay Delay
 
-	// PlainAndSharded makes a cluster's messages use both ways: PUBLISH and SPUBLISH to send,
-	// SUBSCRIBE and SSUBSCRIBE to listen. Set it if services with Redisson before 3.22 share locks
-	// with newer ones. The old ones know only PUBLISH, so without it each side would notice a
-	// release of the other only by timeout. See §2 of
-	// https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+	// PlainAndSharded makes the client use both plain and sharded pub/sub on a cluster: PUBLISH and
+	// SPUBLISH to send, SUBSCRIBE and SSUBSCRIBE to listen. Set it if services with Redisson before
+	// 3.22 share locks with newer services. The old services use only plain pub/sub. Without this
+	// setting, a waiter misses release messages of the other kind, and wakes only after a timeout.
+	// See §2 of https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 	//
-	// It costs a second message for each release, which goes to all nodes, and a second
+	// The setting costs a second message for each release, which goes to all nodes, and a second
 	// subscription for each channel. Without a cluster, and before Redis 7.0, only PUBLISH and
-	// SUBSCRIBE are used. It is an error together with ShardedSubscriptionOff. Default: false.
+	// SUBSCRIBE are used. Combining PlainAndSharded with ShardedSubscriptionOff is an error.
+	// Default: false.
 	PlainAndSharded bool
 
 	// SubscriptionLinger is the time that a channel stays subscribed after its last waiter left. It
@@ -278,96 +293,106 @@ type Config struct {
 	// Range: 1 to 10000, or NoHandOff. 0 means the default, 128.
 	HandOffLimit int
 
-	// HandOffWindow is the time in which hand-offs in a row are allowed, counted from the first
-	// acquisition. Other processes, Java included, may have to wait this long for a lock that they
-	// could have got.
+	// HandOffWindow limits how long a client may pass a lock among its own waiters, counted from
+	// the first acquisition. Other processes, Java included, may have to wait this long before they
+	// get a chance to acquire the lock.
 	// Range: 1 ms to 1 min. 0 means the default, 50 ms.
 	HandOffWindow time.Duration
 
 	// DriftMargin is the fraction of a lease that the client does not trust, because its clock and
-	// the server's may run at different speeds. Trust has the formula, which takes off another 2
-	// ms. For almost no margin, set 1e-9. But with any two real clocks, a hold that is trusted to
-	// the last moment overlaps with the next one.
+	// the server's may run at different speeds. Config.Trust has the formula, which subtracts
+	// another 2 ms. For almost no margin, set 1e-9. But real clocks always drift, so without a
+	// margin a hold can overlap with the next owner's hold.
 	// Range: above 0 and below 0.5. 0 means the default, 0.01.
 	DriftMargin float64
 
-	// MaxWait limits the waiting of each Lock, and each Acquire of a semaphore, that is called
-	// without redlatch.WithWait. It has no effect on TryLock, on multi-locks and on countdown
-	// latches. Range: 1 ms to MaxLease. 0, the default: Lock waits until its context is done.
+	// MaxWait is the default wait limit for Lock, and for a semaphore's Acquire. redlatch.WithWait
+	// overrides it. MaxWait has no effect on TryLock, on multi-locks and on countdown latches.
+	// Range: 1 ms to MaxLease. With 0 (the default), Lock waits until its context is done.
 	MaxWait time.Duration
 
 	// MaxHold is the default for redlatch.WithMaxHold. It applies to acquisitions without a fixed
 	// lease, so that a stuck holder cannot keep a lock for ever. Range: 1 ms to MaxLease, in whole
-	// milliseconds; the rest is cut off. 0, the default: no limit.
+	// milliseconds; the rest is cut off. With 0 (the default), there is no limit.
 	MaxHold time.Duration
 
-	// LongHold is the age from which a hold is reported once, as a warning in the log and as
-	// redlatch.EventHeldLong. It is checked when the watchdog renews the lock, so a hold with a
-	// lease of its own is not reported.
-	// Range: 1 ms to MaxLease. 0, the default: no hold is reported.
+	// LongHold makes the client report each hold that has lasted this long. The client reports the
+	// hold once, as a warning in the log and as redlatch.EventHeldLong. The check runs when the
+	// watchdog renews the lock, so a hold with a fixed lease is not reported.
+	// Range: 1 ms to MaxLease. With 0 (the default), no hold is reported.
 	LongHold time.Duration
 
-	// SkipKindCheck turns off the check that a name is used by one kind of lock. Default: false. An
-	// operation that finds a lock of another kind changes nothing and fails with
+	// SkipKindCheck turns off the check that a name is used by one kind of lock. By default the
+	// check is on: an operation that finds a lock of another kind changes nothing and fails with
 	// redlatch.ErrWrongType.
 	//
-	// If it is true, different kinds can use the same name, as in Redisson, which does not check: a
-	// read lock can be acquired while a plain lock is held, and a plain lock waits until a read/write
-	// lock is free.
+	// If SkipKindCheck is true, different kinds can use the same name, as in Redisson, which does
+	// not check: a read lock can be acquired while a plain lock is held, and a plain lock waits
+	// until a read/write lock is free.
 	//
-	// The check only finds what the data in Redis shows. Plain, fair and fenced locks look the same
-	// there. They exclude each other and are never refused. A grouped multi-lock always refuses
-	// other kinds.
+	// The check relies on the data in Redis. Plain, fair and fenced locks look the same there. They
+	// exclude each other and are never refused. A grouped multi-lock always refuses other kinds.
 	SkipKindCheck bool
 
-	// OwnerLabel is a readable name for this client, such as the name of a pod or of a task. The tool
-	// redlatch shows it for the locks that the client holds. It is in the name of each connection,
-	// not in the locks. Allowed is printable ASCII without spaces. With ClientName it has no effect.
-	// Empty, the default: the name of the host and the number of the process. YAML: clientName.
+	// OwnerLabel is a readable name for this client, such as the name of a pod or of a task. The
+	// tool redlatch shows the label for the locks that the client holds. The label is stored in the
+	// name of each connection, not in the locks. It must be printable ASCII without spaces.
+	// OwnerLabel has no effect if ClientName is set. The default is the host name and the process
+	// id. YAML: clientName.
 	OwnerLabel string
 
-	// Dialer makes each connection, to servers and sentinels, for a tunnel or a SOCKS proxy. network
-	// is "tcp" or "unix", and address is as configured, or as reported after NATMapper. If TLS is
-	// set, the client encrypts what Dialer returns. Nil, the default: the client connects directly.
+	// Dialer opens each connection to a server or a sentinel. Use it for a tunnel or a SOCKS proxy.
+	// network is "tcp" or "unix". address is a configured address, or an address that a server
+	// reported and NATMapper translated. If TLS is set, the client encrypts the connection that
+	// Dialer returns. With nil (the default), the client connects directly.
 	//
-	// It must be safe for concurrent use, and return when ctx expires, after ConnectTimeout.
-	// The connection must outlive ctx, and need not have deadlines. Dialer resolves host names, so
-	// a name must lead to one server at a time. It cannot be set with External.
+	// The function must be safe for concurrent use, and return when ctx expires. ctx expires after
+	// ConnectTimeout. The connection must outlive ctx, and need not support deadlines. Dialer
+	// resolves host names, so a name must lead to one server at a time. Dialer cannot be set with
+	// External.
 	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-	// WaitForStringLocks is for a rolling switch from redsync or bsm/redislock. With it, a string
-	// with a TTL at the key of a plain lock (package rlock) is a lock that somebody else holds.
-	// Waiters ask every 50 to 100 ms, since its release sends no message. Nothing changes the
-	// string: ForceUnlock returns redlatch.ErrWrongType. So do all calls for a string without a TTL,
-	// and for other kinds of lock. Default: false, and each string is redlatch.ErrWrongType.
+	// WaitForStringLocks supports a rolling migration from redsync or bsm/redislock, which store a
+	// lock as a string with a TTL. If the setting is true, a plain lock (package rlock) treats such
+	// a string at its key as another owner's lock. Waiters poll every 50 to 100 ms, because those
+	// libraries publish no release message.
+	//
+	// The client never changes the string, so ForceUnlock returns redlatch.ErrWrongType. All calls
+	// return that error if the string has no TTL, or if the lock is not a plain lock. By default,
+	// every string causes redlatch.ErrWrongType.
 	WaitForStringLocks bool
 
 	// ClockTokens keeps the tokens of fenced locks growing when Redis loses data. Each token is the
 	// greater of the counter plus one and the server's time in microseconds, so it has 16 digits
-	// and needs a column of 64 bits. Once one client has used it on a name, all clients get such
-	// tokens there, Java's too. Package fencedlock says what it needs of the servers' clocks.
-	// Default: false, and tokens are counted from 1.
+	// and needs a column of 64 bits. After one client has used ClockTokens on a lock, all clients
+	// of that lock get such large tokens, including Java clients. Package fencedlock lists the
+	// requirements for the servers' clocks. By default, tokens are counted from 1.
 	ClockTokens bool
 
 	// TokenIdleAfter lets the counter of a fenced lock expire this long after its last token, so
-	// that a name that is used once leaves no key. A counter that is ahead of the server's clock
-	// stays longer by that much. A hold that outlasts the counter keeps its token.
+	// that a name that is used once leaves no key. If the last token is ahead of the server's
+	// clock, the difference is added to the counter's TTL. A hold that outlasts the counter keeps
+	// its token.
 	//
-	// It is an error without ClockTokens. It is safe only if everybody who takes these names has
-	// ClockTokens: Java and other clients would count from 1 again. Choose a time far above any
-	// step backwards that a server's clock can make.
-	// Range: 1 min to MaxLease, in whole milliseconds; the rest is cut off. 0, the default: the
-	// client gives no counter a TTL.
+	// Setting TokenIdleAfter without ClockTokens is an error. The setting is safe only if all
+	// clients of these locks use ClockTokens. Java and other clients would count from 1 again after
+	// the counter expires. Choose a time far above any step backwards that a server's clock can
+	// make.
+	// Range: 1 min to MaxLease, in whole milliseconds; the rest is cut off. With 0 (the default),
+	// the client gives no counter a TTL.
 	TokenIdleAfter time.Duration
 
 	// RestartDelay is how long a server must have run before the client takes a new lock or permit
-	// there. A server that restarts without its data has forgotten the holders, and they need this
-	// time to notice their loss and to stop. So choose at least the longest lease. Renewals,
-	// re-entries and releases go on. Java, and clients without the setting, do not wait.
+	// there. A server that restarts without its data has forgotten the holders. The holders need
+	// this time to notice the loss of their locks and to stop. So choose at least the longest
+	// lease. Renewals, re-entries and releases are not delayed. Java, and clients without the
+	// setting, do not wait.
 	//
-	// A blocking call waits for the end of the delay, up to its wait limit. Any other call fails with
-	// redlatch.ErrUnavailable. Open fails if a server does not report its uptime, and with External.
-	// Range: 1 ms to 24 h; servers report their uptime in whole seconds. 0, the default: no delay.
+	// A blocking call waits for the end of the delay, up to its wait limit. Any other call fails
+	// with redlatch.ErrUnavailable. Open fails if a server does not report its uptime, or if
+	// Servers is External.
+	// Range: 1 ms to 24 h; servers report their uptime in whole seconds. With 0 (the default),
+	// there is no delay.
 	RestartDelay time.Duration
 
 	// LoadShedding says when the client drops calls that would not finish in time, so that the other
@@ -399,26 +424,28 @@ const (
 	DefaultDriftMargin           = 0.01
 )
 
-// These values turn a setting off, where 0 means the default. Other negative values are errors.
+// These values turn a setting off. They are negative because 0 selects the default. Other negative
+// values are errors.
 const (
-	// NoRetry as RetryAttempts: a command is sent once.
+	// NoRetry is a value for RetryAttempts. The client then sends each command only once.
 	NoRetry = -1
-	// NoLinger as SubscriptionLinger: a channel is unsubscribed as soon as its last waiter left.
+	// NoLinger is a value for SubscriptionLinger. The client then unsubscribes from a channel as
+	// soon as the last waiter has left.
 	NoLinger time.Duration = -1
 	// NoDNSMonitoring as DNSMonitoringInterval turns off the periodic lookups, and the check of
 	// each address once a minute. The client still looks up the host name for each new connection,
 	// such as after a connection breaks or its server refuses writes. Use NoDNSMonitoring for a
 	// name that alternates between servers.
 	NoDNSMonitoring time.Duration = -1
-	// NoHandOff as HandOffLimit: every release goes through Redis, so all processes have the same
-	// chance.
+	// NoHandOff is a value for HandOffLimit. Every release then goes through Redis, so all
+	// processes have the same chance to get the lock.
 	NoHandOff = -1
 )
 
 // MaxLease is the longest lease, and the longest time of any setting that is sent to Redis: 100
-// years of 365 days. Redis would accept more, but a time.Duration overflows at 292 years. A write
-// lock that is entered again adds lease to lease (§6 of the [protocol]), so there is room for two
-// leases and a margin.
+// years of 365 days. Redis would accept more, but a time.Duration overflows at 292 years.
+// Re-entering a write lock adds the new lease to the remaining lease (§6 of the [protocol]). So
+// MaxLease leaves room for two leases and a margin.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 const MaxLease = 100 * 365 * 24 * time.Hour

@@ -21,13 +21,13 @@ type Credentials struct {
 	Expires time.Time
 }
 
-// String returns the user and [redacted].
+// String returns the user name, with "[redacted]" in place of the password.
 func (c Credentials) String() string { return c.Username + ":" + redacted(c.Password) }
 
 // GoString returns the same as String.
 func (c Credentials) GoString() string { return c.String() }
 
-// LogValue returns the user, [redacted] and the expiry.
+// LogValue returns the user name and the expiry, with "[redacted]" in place of the password.
 func (c Credentials) LogValue() slog.Value {
 	return slog.GroupValue(slog.String("username", c.Username), slog.String("password", redacted(c.Password)), slog.Time("expires", c.Expires))
 }

@@ -16,14 +16,16 @@ import (
 )
 
 // FieldError says what is wrong with one setting. Config.WithDefaults and ReadRedissonYAML return
-// one for each fault, joined. errors.As finds the first.
+// one FieldError for each invalid setting, combined with errors.Join. errors.As finds the first
+// FieldError.
 type FieldError struct {
-	// Field is the name of the field, or for a redisson.yaml the key with its line.
+	// Field is the name of the Config field. For a redisson.yaml, Field is the key with its line
+	// number.
 	Field string
 	// Value describes the value. It never shows a password.
 	Value string
-	// Allowed describes the values that are allowed.
-	// If the value is not simply out of range, it says what to do.
+	// Allowed describes the values that are allowed. If the value is not simply out of range,
+	// Allowed says how to correct the setting.
 	Allowed string
 
 	// sentence selects the form of the message. If it is true, Field and Value form one sentence, and
@@ -44,8 +46,8 @@ func (e *FieldError) Error() string {
 // encrypted. NoRetry, NoLinger, NoDNSMonitoring and NoHandOff stay, so calling WithDefaults again
 // changes nothing.
 //
-// If anything is wrong, WithDefaults returns the zero Config and all faults, joined. Each is a
-// *FieldError.
+// If anything is wrong, WithDefaults returns the zero Config and an error that joins one
+// *FieldError for each invalid setting.
 func (c Config) WithDefaults() (Config, error) {
 	if err := c.complete().join(); err != nil {
 		return Config{}, err
@@ -139,7 +141,8 @@ func (c *Config) completeTopology(f *faults) {
 		time.Millisecond, 24*time.Hour, "NoDNSMonitoring")
 }
 
-// checkExternal refuses settings that have no effect on a client that is already connected.
+// checkExternal adds a fault for each setting that cannot work with External, where the caller
+// provides a client that is already connected.
 func (c *Config) checkExternal(f *faults) {
 	for _, field := range []struct {
 		name string
@@ -220,7 +223,8 @@ func (c *Config) completeLocks(f *faults) {
 	limit(f, "FairLockWaitTimeout", &c.FairLockWaitTimeout, DefaultFairLockWaitTimeout,
 		100*time.Millisecond, MaxLease, "")
 	limit(f, "SlavesSyncTimeout", &c.SlavesSyncTimeout, DefaultSlavesSyncTimeout, time.Millisecond, time.Hour, "")
-	// Redis gets whole milliseconds. The client must not count on more than it sends.
+	// The client sends these times to Redis in whole milliseconds. Round them down here too, so
+	// that the client never relies on a longer time than Redis got.
 	for _, sent := range []*time.Duration{&c.LockWatchdogTimeout, &c.FairLockWaitTimeout, &c.SlavesSyncTimeout} {
 		*sent = sent.Truncate(time.Millisecond)
 	}
@@ -237,8 +241,8 @@ func (c *Config) completeLocks(f *faults) {
 		"above 0 and below 0.5 (0 means the default of 0.01)")
 }
 
-// minTokenIdleAfter is the lower limit of TokenIdleAfter. Tokens then keep growing after their
-// counter has expired, even if the server's clock jumps back by up to this time.
+// minTokenIdleAfter is the lower limit of TokenIdleAfter. With this limit, tokens keep growing
+// after their counter has expired, even if the server's clock jumps back by up to this time.
 const minTokenIdleAfter = time.Minute
 
 func (c *Config) completeDataLoss(f *faults) {
@@ -282,8 +286,9 @@ func (c *Config) completeWaiting(f *faults) {
 	c.MaxHold = c.MaxHold.Truncate(time.Millisecond)
 }
 
-// limit sets the default of a field and checks its range. If off is not empty, it is the name of
-// the constant -1, which turns the setting off.
+// limit sets *v to byDefault if *v is zero. Otherwise it adds a fault unless *v is between low and
+// high. If off is not empty, the value -1 is also valid and turns the setting off. off is the name
+// of that constant, such as "NoRetry".
 func limit[T int | time.Duration](f *faults, field string, v *T, byDefault, low, high T, off string) {
 	if *v == 0 {
 		*v = byDefault
@@ -311,7 +316,7 @@ func (f *faults) check(right bool, field, value, allowed string) {
 	}
 }
 
-// join returns nil if there are no faults.
+// join returns all faults as one error, or nil if there are no faults.
 func (f faults) join() error {
 	all := make([]error, len(f))
 	for i, fault := range f {

@@ -24,8 +24,8 @@
 //
 // These settings have the names and meanings of Redisson, but each process may have its own values:
 // LockWatchdogTimeout, LockWatchdogBatchSize, CheckLockSyncedSlaves, SlavesSyncTimeout, Timeout,
-// ConnectTimeout, RetryAttempts, RetryDelay, ScanInterval, DNSMonitoringInterval, NATMapper and the
-// log-ins, also by Credentials.
+// ConnectTimeout, RetryAttempts, RetryDelay, ScanInterval, DNSMonitoringInterval, NATMapper,
+// Credentials, and the user names and passwords.
 //
 // These settings exist only in Redlatch: PlainAndSharded, SkipKindCheck, SubscriptionLinger,
 // FallbackPoll, HandOffLimit, HandOffWindow, MaxWait, MaxHold, LongHold, OwnerLabel, Dialer,
@@ -39,9 +39,9 @@
 // # Passwords
 //
 // No error, String, GoString or LogValue of this package shows a password. If a special character
-// in a password is not encoded, the address is cut in the wrong places. So errors hide each part of
-// an invalid address that may belong to a password. For an unknown key in a redisson.yaml only the
-// key is shown, or nothing if it may be part of a password.
+// in a password is not encoded, the address is split in the wrong places. So errors hide each part
+// of an invalid address that may belong to a password. For an unknown key in a redisson.yaml the
+// message shows only the key. It hides the key too if the key may be part of a password.
 //
 // # Names of locks
 //

@@ -31,10 +31,10 @@ const (
 )
 
 // MapName checks the name of a lock and returns its name in Redis, which is the result of
-// NameMapper if there is one. A name can be any bytes, not only UTF-8. It must not be empty, and
-// its name in Redis must have 1 to MaxNameLength bytes; other names are errors that wrap ErrName.
-// All names fail in this way if the loaded file has a mapper that only Java can run, and NameMapper
-// is nil. MapName does not recover from a mapper that panics.
+// NameMapper if NameMapper is set. A name can be any bytes, not only UTF-8. It must not be empty,
+// and its name in Redis must have 1 to MaxNameLength bytes; other names are errors that wrap
+// ErrName. All names fail in this way if the loaded file has a mapper that only Java can run, and
+// NameMapper is nil. MapName does not recover from a mapper that panics.
 func (c Config) MapName(name string) (string, error) {
 	if fault := c.missingMapper(); fault != nil {
 		return "", fmt.Errorf("%w: %w", ErrName, fault)
@@ -57,9 +57,9 @@ func (c Config) MapName(name string) (string, error) {
 	return mapped, nil
 }
 
-// Prefixed returns the companion key or channel P(prefix, name) in §1 of the [protocol]. It is
-// prefix:{name}, or prefix:name if the name contains a "{". In a cluster it is in the slot of the
-// name if SlotSafe(name) is nil.
+// Prefixed returns the name of a lock's extra key or channel: prefix:{name}, or prefix:name if name
+// contains a "{". In a cluster, the result is in the same hash slot as name if SlotSafe(name)
+// returns nil. §1 of the [protocol] calls this function P(prefix, name).
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func Prefixed(prefix, name string) string {
@@ -75,9 +75,9 @@ func AppendPrefixed(b []byte, prefix, name string) []byte {
 	return append(append(append(b, ":{"...), name...), '}')
 }
 
-// Suffixed returns the companion key S(name, suffix) in §1 of the [protocol]. It is {name}:suffix,
-// or name:suffix if the name contains a "{". In a cluster it is in the slot of the name if
-// SlotSafe(name) is nil.
+// Suffixed returns the name of a lock's extra key: {name}:suffix, or name:suffix if name contains a
+// "{". In a cluster, the result is in the same hash slot as name if SlotSafe(name) returns nil. §1
+// of the [protocol] calls this function S(name, suffix).
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 func Suffixed(name, suffix string) string {
@@ -101,7 +101,7 @@ func Slot(key string) uint16 {
 }
 
 // HashTag returns the part of a key that a cluster hashes: the bytes between the first "{" and the
-// next "}". If there is no such pair, or nothing is inside, it is the whole key.
+// next "}". If there is no such pair, or nothing is inside, HashTag returns the whole key.
 func HashTag(key string) string {
 	_, after, opened := strings.Cut(key, "{")
 	tag, _, closed := strings.Cut(after, "}")
@@ -128,12 +128,12 @@ var crc16 = func() (table [256]uint16) {
 }()
 
 // SlotSafe returns nil if all companion keys of a lock are in the slot of its name. Otherwise it
-// returns an error that wraps ErrName, with the reason and a key in another slot. The name is the
-// one in Redis, after NameMapper.
+// returns an error that wraps ErrName, with the reason and a key in another slot. Pass the lock's
+// name in Redis, which is the result of NameMapper.
 //
-// A cluster grants Redisson a lock with an unsafe name, because that script has one key. But it
-// refuses the release, because that script has several keys. So the lock stays until its lease
-// expires. A single server accepts any name.
+// In a cluster, Redisson can acquire a lock with an unsafe name, because the acquire script uses
+// only one key. But the release fails, because the release script uses keys in different slots. So
+// the lock stays until its lease expires. A single server accepts any name.
 func SlotSafe(name string) error {
 	if name == "" {
 		return fmt.Errorf("%w: the name is empty", ErrName)
@@ -170,9 +170,11 @@ func slotFault(name string) string {
 	}
 }
 
-// companions returns an example of each further key and channel that a lock uses. For a name with
-// unsafe braces, they can all be in the lock's slot by chance. If the name has only a "}", they
-// share one hash tag, so the name then really works. For other names, the chance is only 1 in 10²⁹.
+// companions returns an example of each extra key and channel that a lock uses.
+//
+// Even with unsafe braces in name, all examples can be in the lock's slot by chance, and SlotSafe
+// then accepts the name. That is correct for a name with "}" but no "{", because all its extra keys
+// share one hash tag. For other names, the chance is only 1 in 10²⁹.
 func companions(name string) []string {
 	const owner = "00000000-0000-0000-0000-000000000000:1"
 	return []string{

@@ -26,8 +26,9 @@ const (
 		"timeouts and retries are settings of their own"
 )
 
-// The values of parameters, as go-redis and redis-py take them. For a client, Python's "optional"
-// demands a valid certificate too.
+// These maps list the values of query parameters that go-redis and redis-py accept.
+// ssl_cert_reqs=optional counts as "required", because a Python client verifies the certificate in
+// both cases.
 var (
 	protocols = map[string]string{"2": "2", "3": "3"}
 	booleans  = map[string]string{"true": yes, "1": yes, "false": no, "0": no}
@@ -35,8 +36,8 @@ var (
 	certReqs  = map[string]string{"none": no, "optional": yes, "required": yes}
 )
 
-// WithRESP2 returns the same servers as if their addresses had protocol=2: the client speaks RESP2,
-// and does not try RESP3. It has no effect on External and on the zero Servers.
+// WithRESP2 returns a copy of s for which the client uses RESP2 and does not try RESP3. This is the
+// same as protocol=2 in the addresses. WithRESP2 has no effect on External and on the zero Servers.
 func (s Servers) WithRESP2() Servers {
 	if s.t == nil || s.t.mode == ModeExternal {
 		return s
@@ -107,8 +108,8 @@ func (q *query) join(other query) bool {
 	return merge(&q.protocol, other.protocol) && merge(&q.checkCert, other.checkCert) && merge(&q.checkName, other.checkName)
 }
 
-// loosen returns settings without the checks that the query turns off. A VerifyConnection of the
-// caller stays in force.
+// loosen returns t without the certificate checks that the URL's query turns off, for example with
+// skip_verify=true. The caller's own VerifyConnection callback still runs.
 func (q *query) loosen(t *tls.Config) *tls.Config {
 	if t == nil || t.InsecureSkipVerify || q.checkCert != no && q.checkName != no {
 		return t

@@ -41,17 +41,18 @@ type fileNotes struct {
 }
 
 // JavaCodec returns the Java class of the codec in the file that c was loaded from, such as
-// "org.redisson.client.codec.StringCodec". If the file names none, it is the default since Redisson
-// 3.19, "org.redisson.codec.Kryo5Codec". It is empty if c is not from a file. Java code can still
-// choose another codec, which no file shows.
+// "org.redisson.client.codec.StringCodec". If the file names no codec, JavaCodec returns the
+// default since Redisson 3.19, "org.redisson.codec.Kryo5Codec". It returns "" if c is not from a
+// file. Java code can still choose another codec, which no file shows.
 func (c Config) JavaCodec() string { return c.file.codec }
 
 // Doubts returns the warnings from loading c that FileOptions.Strict would have turned into errors.
-// Each of them means that the Java service may use another lock than Go. Open logs them.
+// Each such warning means that the Java service may use a different lock than Go. Open logs these
+// warnings.
 func (c Config) Doubts() []Warning { return slices.Clone(c.file.doubts) }
 
-// String returns "line 3: singleServerConfig.nameMapper: " and the text. A warning about a variable
-// has no line.
+// String returns the line, the key and the text, as in "line 3: singleServerConfig.nameMapper: …".
+// A warning about a variable has no line.
 func (w Warning) String() string {
 	if w.Line == 0 {
 		return w.Key + ": " + w.Text
@@ -66,27 +67,28 @@ func (w Warning) String() string {
 // FileOptions describes how the Java service is started, which affects the meaning of its files.
 // The zero value means no command-line arguments, and the environment of this process.
 type FileOptions struct {
-	// Profiles are the active profiles of Spring, as --spring.profiles.active names them; the last
-	// one wins. Empty, the default: the profiles come from SPRING_PROFILES_ACTIVE, or else from the
-	// file. They are also the profiles of Quarkus and the environments of Micronaut, and have no
-	// effect on a redisson.yaml.
+	// Profiles are the active profiles of Spring, as --spring.profiles.active names them. A later
+	// profile overrides an earlier profile. By default, the profiles come from
+	// SPRING_PROFILES_ACTIVE, or else from the file. The field also sets the profiles of Quarkus
+	// and the environments of Micronaut. It has no effect on a redisson.yaml.
 	Profiles []string
 
-	// Env is the environment of the Java service, as "NAME=value". Nil, the default: the environment
-	// of this process. The -D options in JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and _JAVA_OPTIONS become
-	// system properties.
+	// Env is the environment of the Java service, as "NAME=value". If Env is nil (the default),
+	// LoadFile uses the environment of this process. The -D options in JAVA_TOOL_OPTIONS,
+	// JDK_JAVA_OPTIONS and _JAVA_OPTIONS become system properties.
 	Env []string
 
-	// Strict makes loading fail if the Java service may use another lock than Go. That can happen if
-	// a file names a config server, has custom keys for another server or database, or depends on the
-	// Spring Boot release. It can also happen if Quarkus or Micronaut has a property source that Go
-	// does not read. Setting Strict is recommended. Otherwise each such doubt is a Warning: see
-	// Config.Doubts.
+	// Strict makes loading fail if the Java service may use another lock than Go. That can happen
+	// if a file names a config server, has custom keys for another server or database, or depends
+	// on the Spring Boot release. It can also happen if Quarkus or Micronaut has a property source
+	// that Go does not read. Setting Strict is recommended. Without Strict, each such case causes
+	// only a Warning: see Config.Doubts.
 	Strict bool
 
-	// SpringBoot is the service's release of Spring Boot, from 2.4 on, such as "2.7" or "3.5.16". It
-	// matters for keys whose meaning differs between releases. Empty, the default: any release that
-	// knows the keys.
+	// SpringBoot is the service's release of Spring Boot, from 2.4 on, such as "2.7" or "3.5.16".
+	// It matters for keys whose meaning differs between releases. If SpringBoot is empty (the
+	// default), LoadFile assumes that the service may use any release that supports the file's
+	// keys.
 	SpringBoot string
 
 	// PropertyPrefix is for a service that creates its Redisson client in its own code. It is the
@@ -98,14 +100,15 @@ type FileOptions struct {
 	//   - database or db (0 if it is missing), username, password and ssl
 	//   - or, instead of all these, config, file or the sections of a redisson.yaml
 	//
-	// "spring" says that Redisson's starter makes the client, whatever other keys there are. Empty,
-	// the default: the starter's keys are read, and custom keys that contradict them cause a doubt
-	// (see Strict).
+	// The value "spring" means that Redisson's Spring Boot starter creates the client, so custom
+	// keys are ignored. If PropertyPrefix is empty (the default), LoadFile also reads the starter's
+	// keys. But custom keys that contradict the starter's keys then cause a warning, or an error
+	// with Strict.
 	PropertyPrefix string
 
 	// Fetched is the text that a Spring service gets from its config server, as YAML or properties,
-	// of at most 64 KiB. It overrides the files. Empty, the default: a file that names a config
-	// server causes an error or a doubt (see Strict).
+	// of at most 64 KiB. It overrides the files. If Fetched is empty (the default), a file that
+	// names a config server causes an error or a doubt (see Strict).
 	Fetched string
 
 	// Advice replaces the hints about Go code in messages, for a program that is configured by flags.
@@ -124,7 +127,7 @@ func LoadRedissonYAML(path string) (Config, []Warning, error) { return LoadFile(
 // application.properties of a service on Spring Boot, Quarkus or Micronaut. ReadRedissonYAML has
 // the rules. LoadFile also reads related files, such as imports and profile-specific files.
 //
-// On success LoadFile returns the Config, and warnings about settings that Go does not follow. If a
+// On success LoadFile returns the Config, and warnings about settings that Go cannot apply. If a
 // file can't be read or is invalid, it returns the zero Config, the warnings so far and an error.
 func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 	file, err := os.Open(path)
@@ -158,20 +161,25 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 //
 // ${NAME} and ${NAME:-default} are replaced by variables of the environment, anywhere in the file
 // and before the YAML is parsed, as in Redisson. So a value that contains ": " or " #" needs
-// quotes. If a variable is not set, Redisson keeps the text as it is; here it is an error where the
-// value is needed. In Java, a system property (-DNAME=…) comes before the environment, and Redlatch
-// cannot see the command line. So a name with a dot that gets its default gives a Warning. So does
-// a default that only Go replaces: an empty one, or one with ":-" in it.
+// quotes. If a variable is not set, Redisson keeps the text unchanged. Redlatch returns an error
+// instead, if it needs the value.
+//
+// In Java, a system property (-DNAME=…) comes before the environment, and Redlatch cannot see the
+// command line. So Redlatch gives a Warning when it uses the default of a variable with a dot in
+// its name. It also warns when it uses a default that is empty or contains ":-", because Redisson
+// does not accept such defaults.
 //
 // # Files of Spring Boot, Quarkus and Micronaut
 //
 // An application.yml or application.properties is read as Spring Boot and the starter of Redisson
-// read it: the text of spring.redis.redisson.config, or the file that spring.redis.redisson.file
-// names, or else the servers and the log-in in spring.data.redis or spring.redis. Profile-specific
-// documents and files apply, and so do local files in spring.config.import. Environment variables
-// such as SPRING_DATA_REDIS_DATABASE override keys. ${name:default} is replaced by a variable or by
-// another key. A value that can't be known here, or that releases of Spring read differently, is an
-// error if it is needed. Only LoadFile can read further files.
+// read it. The text of spring.redis.redisson.config has priority. The next choice is the file that
+// spring.redis.redisson.file names. Without both keys, the servers and credentials come from
+// spring.data.redis or spring.redis.
+//
+// Profile-specific documents and files apply, and so do local files in spring.config.import.
+// Environment variables such as SPRING_DATA_REDIS_DATABASE override keys. ${name:default} is
+// replaced by a variable or by another key. Loading fails if Go cannot determine a required value,
+// or if releases of Spring read that value differently. Only LoadFile can read further files.
 //
 // Redisson's starters 3.17 and 3.21 ignore the credentials of sentinels, and TLS for sentinels and
 // clusters. Go uses these settings.
@@ -181,7 +189,7 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // Quarkus has the keys of a redisson.yaml below quarkus.redisson, and Micronaut below redisson,
 // both with hyphens: single-server-config.address. For Quarkus, the file that quarkus.redisson.file
 // names comes first, or else a redisson.yaml in the same folder. Without FileOptions.Profiles, the
-// profiles are those of QUARKUS_PROFILE, by default prod, and of MICRONAUT_ENVIRONMENTS.
+// profiles come from QUARKUS_PROFILE (default: prod) or from MICRONAUT_ENVIRONMENTS.
 //
 // A file may be UTF-8 or UTF-16, and JSON is read as YAML. A value of null means that the key is
 // not set.
@@ -196,30 +204,31 @@ func LoadFile(path string, options FileOptions) (Config, []Warning, error) {
 // so does redisson.keyPrefix in a file of Spring, from which project templates make a mapper. Then
 // Config.WithDefaults and Open fail until NameMapper is set; Unmapped is a valid choice.
 //
-// A lock4j.lock-key-prefix other than "lock4j" gives a Warning, also with Strict. It applies only
-// to the names of @Lock4j, so it is no NameMapper: write it into these names in your code.
+// A lock4j.lock-key-prefix other than "lock4j" gives a Warning, also with Strict. The prefix
+// applies only to locks that Java takes with @Lock4j, so it does not become a NameMapper. Add the
+// prefix to the names of those locks in your code.
 //
-// A password that only Java can decrypt, such as ENC(…), counts as none and gives a Warning. Go
-// code may still set it before Open.
+// A password that only Java can decrypt, such as ENC(…), is ignored and gives a Warning. Go code
+// may still set the password before Open.
 //
-// A wrong value, a wrong address and a missing or second section are errors. All are joined into
-// one; each is a *FieldError whose Field is the key with its line. Warnings are returned with an
-// error too.
+// A wrong value, a wrong address and a missing or second section are errors. The returned error
+// joins one *FieldError for each problem, whose Field is the key with its line. Warnings are
+// returned with an error too.
 //
 // # As in Redisson
 //
 //   - User and password come from the address, else from the top level, else from the section. A
 //     single word before the "@" is a password, and a "+" there is a space.
-//   - A user without any password logs in nobody, which gives a Warning. With an empty password, it
-//     logs in.
+//   - A user name without a password is ignored, with a Warning. If the password is empty,
+//     the client logs in as that user.
 //   - Replicated servers have their own log-ins. If these differ, they are in Credentials.
 //   - What comes after the port of an address has no effect, and gives a Warning.
 //   - Only the scheme of the address turns TLS on.
 //   - If the sentinels demand a log-in and the file has none for them, they get the password of the
 //     servers. Unlike Redisson, Go also sends sentinelPassword if the servers have no password.
 //
-// RetryDelay is an equal jitter: each pause is between half and the whole of the delay. The other
-// delay classes and retryInterval are converted to an equal jitter.
+// RetryDelay uses the "equal jitter" strategy: each pause is between half and the whole of the
+// delay. The other delay classes and retryInterval are converted to an equal jitter.
 func ReadRedissonYAML(in io.Reader) (Config, []Warning, error) {
 	return readFile(in, javafile.Options{})
 }
@@ -272,7 +281,7 @@ func (r *redissonReader) read() {
 		OwnerLabel:            f.ClientName.Value, // unlike ClientName, this keeps the client id in the connection's name
 		NATMapper:             natMapper(f.NATMap.Value),
 		ScanInterval:          f.ScanInterval.Value,
-		DNSMonitoringInterval: max(f.DNSMonitoringInterval.Value, NoDNSMonitoring), // it is -1 ms if it is off
+		DNSMonitoringInterval: max(f.DNSMonitoringInterval.Value, NoDNSMonitoring), // the file has -1 ms if monitoring is off
 		LockWatchdogTimeout:   f.LockWatchdogTimeout.Value,
 		LockWatchdogBatchSize: f.LockWatchdogBatchSize.Value,
 		FairLockWaitTimeout:   f.FairLockWaitTimeout.Value,

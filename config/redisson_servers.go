@@ -88,7 +88,8 @@ func parseRedisson(raw, port string) (e endpoint, rest bool, fault *FieldError) 
 	return e, rest, fault
 }
 
-// bracketed puts the brackets around an IPv6 address that has none.
+// bracketed returns hostPort with brackets around the host, if the host is an IPv6 address without
+// brackets.
 func bracketed(hostPort string) string {
 	if i := strings.LastIndexByte(hostPort, ':'); i > 0 {
 		if ip, err := netip.ParseAddr(hostPort[:i]); err == nil && ip.Is6() {
@@ -142,7 +143,7 @@ func (r *redissonReader) readUsersAlone(t *topology, emptyPassword bool) {
 		return
 	}
 	if cfg.Username != "" && emptyPassword {
-		cfg.Credentials = logIns{}.resolve // sends the user as it is
+		cfg.Credentials = logIns{}.resolve // makes the client log in despite the empty password
 		return
 	}
 	t.userMayBeAlone = true
@@ -174,7 +175,8 @@ func (l logIns) resolve(_ context.Context, server CredentialsContext) (Credentia
 	return l[server.Address], nil
 }
 
-// differ reports whether two addresses have different log-ins. One may have none.
+// differ reports whether any two addresses have different credentials. An address without
+// credentials differs from an address with credentials.
 func (l logIns) differ() bool {
 	all := make(map[Credentials]bool)
 	for _, own := range l {

@@ -18,7 +18,7 @@ const (
 	ModeNone Mode = iota
 	// ModeSingle is one server at one address.
 	ModeSingle
-	// ModeExternal is a connected client that the caller provides. It knows the servers.
+	// ModeExternal means that the caller provides a Redis client that is already connected.
 	ModeExternal
 	// ModeCluster is a Redis Cluster.
 	ModeCluster
@@ -42,19 +42,19 @@ func (m Mode) String() string {
 	return modeNames[m]
 }
 
-// discovers reports whether the client finds the master at run time in this mode, which needs TCP
-// addresses.
+// discovers reports whether the client finds the master at run time in this mode. Such modes need
+// TCP addresses.
 func (m Mode) discovers() bool { return m == ModeCluster || m == ModeSentinel || m == ModeReplicated }
 
-// Servers says where Redis is and how its servers belong together. Make one with Single, Primary,
-// Cluster, Sentinel, MasterSlave, Replicated or External. Config.WithDefaults refuses the zero
-// Servers.
+// Servers says where Redis is and how its servers belong together. Create a Servers with Single,
+// Primary, Cluster, Sentinel, MasterSlave, Replicated or External. Config.WithDefaults refuses the
+// zero Servers.
 //
 // A Servers never changes, so you may copy and share it. It may contain a password from an address,
-// but no method and no verb of fmt shows that.
+// but no method and no verb of fmt shows the password.
 type Servers struct {
-	// t is a pointer because fmt does not follow pointers inside a struct. So even %+v shows no
-	// password if a Servers is in an unexported field, where fmt does not call String.
+	// t is a pointer to hide the password. If a Servers is in an unexported field, fmt does not
+	// call String, and prints the fields instead. For a pointer field, fmt prints only the address.
 	t *topology
 }
 
@@ -77,11 +77,12 @@ type topology struct {
 //	unix:///path               a Unix socket; the same with redis+uds:// and valkey+uds://
 //	host:port                  with TLS if Config.TLS is set
 //
-// After a scheme, the port may be left out; it is 6379 then. A log-in has the form user:password@
-// before the host, or :password@ for the default user of Redis. Special characters in it must be
-// percent-encoded. An IPv6 address needs brackets.
+// After a scheme, the port may be left out, and defaults to 6379. A log-in has the form
+// user:password@ before the host, or :password@ for the default user of Redis. Special characters
+// in the user or password must be percent-encoded. An IPv6 address needs brackets.
 //
-// A URL may have a query with these parameters of go-redis and redis-py. Any other is an error.
+// A URL may have a query with these parameters of go-redis and redis-py. Any other parameter is an
+// error.
 //
 //	db=3                       the database
 //	username=…, password=…     the log-in
@@ -89,24 +90,25 @@ type topology struct {
 //	skip_verify=true           accept any certificate; the same with ssl_cert_reqs=none
 //	ssl_check_hostname=false   accept a valid certificate for any name
 //
-// Config.WithDefaults reports a wrong address, without any part that may be a password.
+// Config.WithDefaults returns an error for an invalid address. The error omits every part that may
+// be a password.
 //
 // Single waits for no replica, so a failover can lose a lock. If the server has replicas, use
 // Primary.
 //
-// Redisson: singleServerConfig.address. There scheme and port are required, and the database is a
-// separate setting.
+// Redisson: singleServerConfig.address. In Redisson, scheme and port are required, and the database
+// is a separate setting.
 func Single(address string) Servers { return describe(ModeSingle, "", address) }
 
 // Primary describes one address that leads to the current master: a primary endpoint, a Kubernetes
-// Service or a load balancer. The address has the forms of Single. If the client can reach
-// sentinels, prefer Sentinel.
+// Service or a load balancer. The address may have any form that Single accepts. If the client can
+// reach sentinels, prefer Sentinel.
 //
-// Grants wait for replicas as Config.CheckLockSyncedSlaves says, and the client follows the address
-// to a new master. A replica that goes missing may have been promoted. So new locks pause until the
-// replica is back, the address leads to a new master, or twice Config.Timeout has passed. Renewals
-// and releases go on meanwhile. The same pause applies after a master restarts, while its replicas
-// are missing.
+// Acquisitions wait for replicas as Config.CheckLockSyncedSlaves says, and the client follows the
+// address to a new master. A replica that goes missing may have been promoted. So new locks pause
+// until the replica is back, the address leads to a new master, or twice Config.Timeout has passed.
+// Renewals and releases go on meanwhile. The same pause applies after a master restarts, while its
+// replicas are missing.
 //
 // Primary is MasterSlave without a list of replicas, and its Mode is ModeMasterSlave.
 func Primary(address string) Servers { return MasterSlave(address) }
@@ -125,16 +127,17 @@ func (s Servers) AsPrimary() Servers {
 }
 
 // Cluster describes a Redis Cluster by one or more of its nodes. The first node that answers
-// reports the others. Addresses have the forms of Single, except Unix sockets.
+// reports the others. Addresses may have any form that Single accepts, except Unix sockets.
 //
-// All nodes have the same log-in. It may be in only one address, but must not differ between two.
-// Either all addresses use TLS or none. Most clusters have only database 0; see Config.Database.
+// All nodes use the same credentials. It is enough to put them in one address. Different
+// credentials in two addresses are an error. Either all addresses use TLS or none. Most clusters
+// have only database 0; see Config.Database.
 //
 // Redisson: clusterServersConfig.nodeAddresses.
 func Cluster(addresses ...string) Servers { return describe(ModeCluster, "", addresses...) }
 
 // Sentinel describes a master by its name and by the addresses of the sentinels that watch it.
-// Addresses have the forms of Single, except Unix sockets. The default port is 26379.
+// Addresses may have any form that Single accepts, except Unix sockets. The default port is 26379.
 //
 // A log-in in an address is for the sentinels, like Config.SentinelUsername and SentinelPassword.
 // An address cannot have a database; set Config.Database. If the addresses demand TLS, the servers
@@ -145,9 +148,9 @@ func Sentinel(masterName string, addresses ...string) Servers {
 	return describe(ModeSentinel, masterName, addresses...)
 }
 
-// MasterSlave describes a master and its replicas, in the forms of Single. Locks never go to the
-// addresses of the replicas. So after a failover, the first address must lead to the new master, as
-// with Primary.
+// MasterSlave describes a master and its replicas. Addresses may have any form that Single accepts.
+// The client never sends lock requests to the addresses of the replicas. So after a failover, the
+// first address must lead to the new master, as with Primary.
 //
 // Locks are on the master. The replicas may be left out: Config.CheckLockSyncedSlaves applies to
 // all replicas that the master reports. But the client can ask only listed replicas whether they
@@ -158,17 +161,18 @@ func MasterSlave(master string, slaves ...string) Servers {
 	return describe(ModeMasterSlave, "", append([]string{master}, slaves...)...)
 }
 
-// Replicated describes servers of which one is the master. Addresses have the forms of Single,
-// except Unix sockets. List all servers, because none of them reports the others. The client asks
-// each one for its role every Config.ScanInterval. Log-in and TLS are as with Cluster.
+// Replicated describes servers of which one is the master. Addresses may have any form that Single
+// accepts, except Unix sockets. List all servers, because none of them reports the others. The
+// client asks each server for its role every Config.ScanInterval. Log-in and TLS are as with
+// Cluster.
 //
 // Redisson: replicatedServersConfig.nodeAddresses.
 func Replicated(addresses ...string) Servers { return describe(ModeReplicated, "", addresses...) }
 
 // External means that the caller provides a connected client. That client has its own settings for
 // connections, so these fields of Config must stay zero: Username, Password, SentinelUsername,
-// SentinelPassword, Database, ClientName, TLS, NATMapper, Dialer, ScanInterval and
-// DNSMonitoringInterval.
+// SentinelPassword, Credentials, Database, ClientName, OwnerLabel, TLS, SentinelTLS, NATMapper,
+// Dialer, ScanInterval, DNSMonitoringInterval and RestartDelay.
 func External() Servers { return Servers{&topology{mode: ModeExternal}} }
 
 func describe(mode Mode, masterName string, raw ...string) Servers {
@@ -216,8 +220,8 @@ func (t *topology) add(e endpoint, where string) {
 		"host and port with a "+t.mode.String()+" topology, whose servers report each other by host and port")
 	t.check(t.mode != ModeSentinel || e.database == noDatabase, "the address of a sentinel with a database"+where,
 		"no database there, because sentinels have none: set Config.Database")
-	// Such credentials are ambiguous: go-redis sends them to the servers, and redis-py to the
-	// sentinel.
+	// Credentials in the query of a sentinel's address are ambiguous: go-redis sends them to the
+	// servers, and redis-py to the sentinel.
 	t.check(t.mode != ModeSentinel || !e.hasLogIn, "the address of a sentinel with a log-in in its query"+where,
 		"the log-in of the sentinels before the host, and that of the servers in Username and Password")
 	t.check(t.said.join(e.query), "an address with other parameters than the one before"+where, "the same in all addresses, or only in one")
@@ -248,7 +252,8 @@ func (s Servers) Mode() Mode {
 	return s.t.mode
 }
 
-// MasterName returns the master's name for the sentinels. It is empty for other topologies.
+// MasterName returns the name under which the sentinels know the master. It returns "" for other
+// topologies.
 func (s Servers) MasterName() string {
 	if s.t == nil {
 		return ""

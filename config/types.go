@@ -34,7 +34,7 @@ func (d Delay) Next(retry int) time.Duration {
 	return half + rand.N(whole-half+1)
 }
 
-// String returns "1s..2s".
+// String returns the range from Min to Max, such as "1s..2s".
 func (d Delay) String() string { return d.Min.String() + ".." + d.Max.String() }
 
 // ShardedSubscriptionMode selects the publish and subscribe commands for messages on a cluster. All
@@ -106,9 +106,10 @@ const (
 	invalidSyncedSlaves = SyncedSlaves(math.MinInt)
 )
 
-// SyncedSlavesAtLeast demands acknowledgements from n replicas, 1 to 1000. If fewer are connected,
-// every operation fails. Replicas that sentinels or a cluster would never promote count only once
-// all others have acknowledged. Config.WithDefaults reports an n that is out of range.
+// SyncedSlavesAtLeast demands acknowledgements from n replicas, 1 to 1000. If fewer replicas are
+// connected, every operation fails. Some replicas can never be promoted by the sentinels or the
+// cluster. Their acknowledgements count only after all other replicas have acknowledged.
+// Config.WithDefaults reports an n that is out of range.
 func SyncedSlavesAtLeast(n int) SyncedSlaves {
 	if n < 1 {
 		return invalidSyncedSlaves
@@ -116,7 +117,7 @@ func SyncedSlavesAtLeast(n int) SyncedSlaves {
 	return SyncedSlaves(n)
 }
 
-// Count returns the number that SyncedSlavesAtLeast demands, and 0 for the constants.
+// Count returns n for SyncedSlavesAtLeast(n), and 0 for SyncedSlavesAny and SyncedSlavesOff.
 func (s SyncedSlaves) Count() int { return max(int(s), 0) }
 
 // String returns "any", "off" or "at least n". For a value out of range, it says what is wrong.

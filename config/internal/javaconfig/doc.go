@@ -25,8 +25,9 @@
 //     %prod.key overrides key.
 //   - Micronaut: an environment-specific file overrides a plain file.
 //
-// A redisson.yaml has no property sources. Its variables take their values from 3 and 4. Bootstrap
-// files are never applied; the readers only report what those files might change.
+// A redisson.yaml has no property sources. Its variables take their values from the system
+// properties and the environment. Bootstrap files are never applied; the readers only report what
+// those files might change.
 //
 // properties.Sources.All puts the sources into this order, and the function "load" of each
 // framework's package finds the files.

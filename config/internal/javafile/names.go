@@ -14,7 +14,7 @@ func PlainName(name string) string { return strings.ToLower(withoutHyphens.Repla
 // EnvName returns the name of the environment variable for a key: A_B_0 for a.b[0].
 func EnvName(key string) string { return strings.TrimSuffix(strings.ToUpper(Underscored(key)), "_") }
 
-// Underscored is EnvName without the change of case.
+// Underscored is like EnvName, but keeps the case: it returns a_b_0 for a.b[0].
 func Underscored(key string) string { return toEnv.Replace(key) }
 
 var toEnv = strings.NewReplacer(".", "_", "-", "_", "[", "_", "]", "")

@@ -16,7 +16,7 @@ var (
 	otherFormats = []string{".json", ".toml", ".groovy", ".conf"}
 )
 
-// doubt reports the property sources and keys that Micronaut may read differently from this
+// doubt adds a doubt for each property source or key that Micronaut may read differently from this
 // package.
 func doubt(files properties.Files, in *properties.Sources, active []string) {
 	files.DoubtKeys(in, configClient, "micronaut.config.import")
@@ -42,7 +42,8 @@ func doubt(files properties.Files, in *properties.Sources, active []string) {
 	}
 }
 
-// doubtBootstrap reports a file that has settings of Redis, or turns a config server on.
+// doubtBootstrap adds a doubt if the bootstrap file at path has Redis settings, or enables a config
+// server.
 func doubtBootstrap(files properties.Files, path string, keys []string) {
 	files.DoubtFile(path, keys)
 	quiet := files

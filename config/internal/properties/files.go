@@ -91,9 +91,9 @@ func Folders(path string) []string {
 	return []string{folder, filepath.Join(folder, "config")}
 }
 
-// ProfilesFor returns the active profiles. They come from Options.Profiles, or else from named, or
-// else from the main file's name. It adds a fault if the main file is specific to an inactive
-// profile.
+// ProfilesFor returns the active profiles. They come from Options.Profiles, if that option is set.
+// The next choice is the parameter named, and the last choice is the main file's name. ProfilesFor
+// adds a fault if the main file is specific to an inactive profile.
 func (f Files) ProfilesFor(named []Property) []string {
 	profiles := f.Profiles
 	if len(profiles) == 0 {

@@ -66,13 +66,15 @@ func (s *Sources) findInEnv(name string) []Property {
 		}
 		return found
 	}
-	// A name that is not canonical matches a variable only in the same case, or in upper case.
+	// A name that is not canonical matches an environment variable only if the variable has the
+	// same letter case, or is all upper case.
 	return slices.DeleteFunc(found, func(p Property) bool {
 		return p.Key != strings.ToUpper(p.Key) && javafile.Underscored(p.Key[1:]) != javafile.Underscored(name)
 	})
 }
 
-// LookUp returns the property of a name in the first source that has it.
+// LookUp returns the named property from the first source that has the name, and reports whether
+// any source has it.
 func LookUp(name string, in ...Source) (Property, bool) {
 	for _, find := range in {
 		found := find(name)

@@ -16,7 +16,8 @@ var otherSources = []string{
 	"quarkus.consul-config.enabled", "quarkus.vault.secret-config-kv-path",
 }
 
-// doubt reports the property sources and keys that Quarkus may read differently from this package.
+// doubt adds a doubt for each property source or key that Quarkus may read differently from this
+// package.
 func doubt(files properties.Files, in *properties.Sources, profiles []string) {
 	files.DoubtKeys(in, otherSources...)
 	files.DoubtSpellings(in, prefix)
@@ -41,7 +42,7 @@ func doubt(files properties.Files, in *properties.Sources, profiles []string) {
 	doubtDotEnv(files, filepath.Join(folder, ".env"), keys)
 }
 
-// doubtDotEnv reports a .env file that may set one of the keys. It skips variables that are also
+// doubtDotEnv adds a doubt if a .env file may set one of the keys. It skips variables that are also
 // set in the environment, because the environment overrides the file.
 func doubtDotEnv(files properties.Files, path string, keys []string) {
 	text, _ := new(javafile.Report).Load(path)

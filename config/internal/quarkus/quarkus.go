@@ -66,8 +66,9 @@ func Read(text string, r *redissonyaml.Reader) {
 	}
 }
 
-// setStrict is the hint for Quarkus rules that apply only with Strict. If they applied by default,
-// an upgrade of Redlatch could move a program to another database than its older processes use.
+// setStrict is the hint for Quarkus rules that apply only with Strict. The rules are off by
+// default, because they can change the selected database. After an upgrade of Redlatch, old and new
+// processes would then use different locks.
 const setStrict = "load it strictly (FileOptions.Strict, or the tool's --strict), which follows that"
 
 func namedProfiles(files properties.Files, in *properties.Sources) []properties.Property {
@@ -84,8 +85,8 @@ func namedProfiles(files properties.Files, in *properties.Sources) []properties.
 	return named
 }
 
-// doubtOrder reports the keys that would have another value with Strict, where %prod.key overrides
-// %prod,test.key.
+// doubtOrder adds a doubt for each key whose value would be different with Strict. With Strict, a
+// key for fewer profiles wins, as in Quarkus: %prod.key overrides %prod,test.key.
 func doubtOrder(files properties.Files, in *properties.Sources, profiles []string) {
 	exact := files.Start().Over(load(files, profiles, true)...)
 	for _, name := range in.NamesBelow(prefix) {

@@ -8,8 +8,9 @@ import (
 
 // File has the settings of one redisson.yaml. A setting that the file does not have is zero.
 type File struct {
-	// Kind is the name of the section that names the servers, such as singleServerConfig. It is
-	// empty if the file does not have exactly one; then nothing else is read.
+	// Kind is the name of the section that names the servers, such as singleServerConfig. If the
+	// file does not have exactly one such section, Kind is empty, and the reader ignores the rest
+	// of the file.
 	Kind       string
 	Section    javafile.Position // where that section is
 	Addresses  []Setting[string] // with masterSlaveServersConfig, the master is the first

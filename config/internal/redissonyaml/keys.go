@@ -184,7 +184,8 @@ func nearestKey(here place, name string) string {
 	return best
 }
 
-// distance is the number of bytes to insert, delete or change to turn a into b.
+// distance returns the edit distance: the number of bytes to insert, delete or change to turn a
+// into b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

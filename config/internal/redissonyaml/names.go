@@ -19,7 +19,7 @@ type NameMapper struct {
 func (r *Reader) readNameMapper(v yamltree.Value) {
 	switch {
 	case v.Absent(), v.ClassName() == "DefaultNameMapper":
-	case v.Class == "org.redisson.config.PrefixNameMapper": // with the package, because services have own classes of this name
+	case v.Class == "org.redisson.config.PrefixNameMapper": // compare the package too: services have their own classes with this name
 		r.File.NameMapper = NameMapper{at: v.Position}
 		for _, entry := range r.tree.Entries(v) {
 			if entry.Name != "prefix" {
@@ -35,7 +35,7 @@ func (r *Reader) readNameMapper(v yamltree.Value) {
 	}
 }
 
-// UnknownMapper notes that Java maps names in a way that only Java can run.
+// UnknownMapper records that the Java service uses a name mapper that Go cannot reproduce.
 func (r *Reader) UnknownMapper(at javafile.Position, what string) {
 	advice := r.Advise("NameMapper", "set Config.NameMapper to a function that gives the same names, "+
 		"such as config.PrefixMapper, or to config.Unmapped if the program uses the names in Redis")

@@ -107,7 +107,7 @@ func (r *Reader) readConfig(root yamltree.Value) {
 	verification := r.File.TLS.Verification
 	r.readAll(atTop, slices.DeleteFunc(entries, isSection))
 	if r.File.TLS.Verification == VerifyAll && verification != "" {
-		r.File.TLS.Verification = verification // at the top level, the default is as if it were not there
+		r.File.TLS.Verification = verification // STRICT at the top level does not override the section's value
 	}
 
 	if key := sections[section.Name].addresses; !r.addressed[key] {
@@ -116,15 +116,16 @@ func (r *Reader) readConfig(root yamltree.Value) {
 	if r.File.RetryDelay.Value == (Delay{}) {
 		r.File.RetryDelay = r.retryInterval
 	}
-	// Redisson uses a trust store even with NONE.
+	// If a trust store is set, Redisson checks certificates against it even with
+	// sslVerificationMode: NONE.
 	if r.hasTruststore && r.File.TLS.Verification == VerifyNothing {
 		r.File.TLS.Verification = VerifyCA
 	}
 }
 
-// warnOfDefaults warns of two kinds of variables that fell back to their default. A variable with a
-// dotted name may be set by -D on the Java command line. Other variables have a default that Go
-// accepts but Redisson does not.
+// warnOfDefaults warns about unset variables for which Go used the default, but Java might not.
+// There are two cases. A variable with a dot in its name may be set by -D on the Java command line.
+// And Redisson does not accept a default that is empty or contains ":-".
 func (r *Reader) warnOfDefaults() {
 	for _, name := range slices.Sorted(maps.Keys(r.dotted)) {
 		r.Warnings = append(r.Warnings, javafile.Warning{
@@ -141,7 +142,8 @@ func (r *Reader) warnOfDefaults() {
 	}
 }
 
-// findSection returns the one section that names the servers.
+// findSection returns the section that describes the servers. Unless there is exactly one such
+// section, it adds a fault and returns false.
 func (r *Reader) findSection(entries []yamltree.Value) (yamltree.Value, bool) {
 	var found []yamltree.Value
 	var names []string

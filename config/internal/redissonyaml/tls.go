@@ -65,7 +65,8 @@ func (r *Reader) readProtocols(v yamltree.Value) {
 	}
 }
 
-// WarnOfCertificates reports a property that names certificates, if TLS is used.
+// WarnOfCertificates records a warning that Go cannot load the certificates that p names. The
+// warning is shown only if the connections use TLS.
 func (r *Reader) WarnOfCertificates(p properties.Property) {
 	tlsOnly("names certificates of the Java service", "TLS.RootCAs", "set them in Config.TLS")(r, p.Value())
 }

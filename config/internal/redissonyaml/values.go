@@ -104,7 +104,8 @@ func (r *Reader) readClientName(v yamltree.Value) {
 // encrypted matches encrypted values in the formats of Jasypt, Redisson PRO and Spring Cloud.
 var encrypted = regexp.MustCompile(`^(ENC\(.*\)|\{(aes|cipher)\}.*)$`)
 
-// secret reads a password. An encrypted one counts as none, because no server accepts it.
+// secret returns a reader for a password. The reader ignores an encrypted password with a warning,
+// because only the Java service can decrypt it.
 func secret(of func(*File) *Setting[string]) func(*Reader, yamltree.Value) {
 	return func(r *Reader, v yamltree.Value) {
 		text, _ := v.Scalar()

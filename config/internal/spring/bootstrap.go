@@ -91,8 +91,9 @@ func lockIdentityKeys() (keys []string) {
 	return keys
 }
 
-// usesProfile reports whether these active profiles would change the server, the database or an
-// import through a placeholder, such as ${spring.profiles.active}.
+// usesProfile reports whether activating the given profiles would change the server, the database
+// or an import. That can happen if a value contains a placeholder such as
+// ${spring.profiles.active}.
 func (r *service) usesProfile(active []properties.Property) bool {
 	d := &properties.Document{}
 	for _, p := range active {

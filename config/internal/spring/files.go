@@ -41,9 +41,9 @@ type fileSet struct {
 
 var extensions = []string{".yaml", ".yml", ".properties"}
 
-// fileSetOf returns the files that Spring reads together with path. If the file has one of the base
-// names, such as "application", named is true and the set covers all folders and formats. Otherwise
-// the set has only this file and its profile-specific variants.
+// fileSetOf returns the files that Spring reads together with path. named reports whether the
+// file's base name is in names, such as "application". If so, the set covers all folders and
+// formats. Otherwise the set has only this file and its profile-specific variants.
 func fileSetOf(path string, names ...string) (f fileSet, named bool) {
 	if path == "" {
 		return fileSet{}, false
@@ -92,7 +92,8 @@ func (f fileSet) profiles() (profiles []string) {
 }
 
 // findFileSet returns the files that Spring reads together with the main file. It follows
-// spring.config.location and related startup properties. For the result access, see accessOf.
+// spring.config.location and related startup properties. access says how Spring reaches the main
+// file; see accessOf.
 func (r *service) findFileSet() (f fileSet, access string) {
 	f, _ = fileSetOf(r.Path, "application")
 	alone, _ := fileSetOf(r.Path)
@@ -126,9 +127,9 @@ func (r *service) findFileSet() (f fileSet, access string) {
 	return f, ""
 }
 
-// checkAdditionalFile handles a main file that Spring gets as an additional location or an import.
-// It adds a doubt if other application files are nearby, because Go cannot know whether Spring
-// reads them.
+// checkAdditionalFile adds a doubt if the main file's folders contain other application files. It
+// is called when Spring loads the main file as an additional location or an import. Go cannot know
+// whether Spring then reads the other files too.
 func (r *service) checkAdditionalFile(p properties.Property, alone fileSet) {
 	names := append(properties.Texts(r.sources.ValueOf("spring.config.name")), "application")
 	usual := fileSet{folders: properties.Folders(r.Path), names: names, extensions: extensions}

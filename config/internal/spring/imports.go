@@ -106,8 +106,8 @@ func (r *service) resolveFile(from resource, p properties.Property, hint string,
 }
 
 // besideImporter resolves a relative import, and returns it with "file:" or "classpath:" in front.
-// It adds a doubt if an optional file exists only where Spring does not look, because Java then
-// starts without that file.
+// An optional file may exist only in a folder that Spring does not search. Java then starts without
+// that file, so besideImporter adds a doubt.
 func (r *service) besideImporter(from resource, p properties.Property, optional bool) string {
 	place, beside := classPath+p.Text, filepath.Join(filepath.Dir(from.path), p.Text)
 	if r.Path == "" {
@@ -150,8 +150,8 @@ func (r *service) candidatePaths(text string) (places []string) {
 	return places
 }
 
-// locate returns the path of the file that a property names. If it finds no single such file, it
-// adds a warning or a fault, and returns "".
+// locate returns the path of the file that a property names. If the file is missing or the name is
+// ambiguous, locate adds a warning or a fault, and returns "".
 func (r *service) locate(p properties.Property, optional bool) string {
 	scheme := schemeOf(p.Text)
 	name, places := strings.TrimPrefix(p.Text, scheme+":"), r.candidatePaths(p.Text)

@@ -83,7 +83,8 @@ func (r *starter) readOwnServers(stem string, k ownKeys) {
 
 var kindsByMode = map[string]string{"single": single, "standalone": single, "cluster": cluster, "sentinel": sentinel}
 
-// ownKind returns the topology that the keys name.
+// ownKind returns the topology that the service's custom keys describe: single, cluster or
+// sentinel.
 func (r *starter) ownKind(stem string, k ownKeys) string {
 	mode := r.firstOf(stem, "mode", "type")
 	switch kind := kindsByMode[strings.ToLower(strings.TrimSpace(mode.Text))]; {

@@ -93,8 +93,8 @@ func (r *service) profiles(own string, others []string) []properties.Property {
 	return named
 }
 
-// warnOfNoActiveProfile names the profiles, if any, whose settings are ignored because
-// spring.profiles.active is not set.
+// warnOfNoActiveProfile warns that the settings of the given profiles are ignored, because
+// spring.profiles.active is not set. It does nothing for an empty list.
 func (r *service) warnOfNoActiveProfile(ignored []string) {
 	if len(ignored) > 0 {
 		r.Warnings = append(r.Warnings, javafile.Warning{Key: activeProfiles, Text: "is not set, so the settings for " +
@@ -165,7 +165,7 @@ func (r *service) isActive(d *properties.Document, profiles []string) bool {
 
 var profileToken = regexp.MustCompile(`[()&|!]|[^()&|!\s]([^()&|!]*[^()&|!\s])?`)
 
-// profilesIn returns the names in an expression.
+// profilesIn returns the profile names in an expression such as "prod & !eu".
 func profilesIn(text string) []string {
 	return slices.DeleteFunc(profileToken.FindAllString(text, -1), func(token string) bool { return strings.ContainsAny(token, "()&|!") })
 }

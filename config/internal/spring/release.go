@@ -34,7 +34,7 @@ func releaseOf(text string, report *javafile.Report) release {
 	return r
 }
 
-// before reports whether the release is known, and older than another.
+// before reports whether r is known and is older than other.
 func (r release) before(other release) bool { return r != 0 && r < other }
 
 func (r *starter) adviseRelease() string {

@@ -48,8 +48,9 @@ func valueOrDefault(key string, words []properties.Property) string {
 	return cmp.Or(strings.Join(properties.Texts(words), ","), serverDefaults[key])
 }
 
-// usesVariable reports whether p is an environment variable that a placeholder in key refers to.
-// Services use such placeholders to keep names like SPRING_REDIS_HOST with Spring Boot 3.
+// usesVariable reports whether p is an environment variable, and the value of key has a placeholder
+// for that variable. Services use such placeholders to keep old variable names, such as
+// SPRING_REDIS_HOST, with Spring Boot 3.
 func (r *starter) usesVariable(key string, p properties.Property) bool {
 	user, _ := properties.LookUp(key, r.sources.All()...)
 	name, isVariable := strings.CutPrefix(p.Key, "$")
@@ -145,7 +146,7 @@ func (r *starter) readSpringServers(prefix string) {
 	}
 }
 
-// springHost returns host:port.
+// springHost returns the server's address, built from the keys "host" and "port" under prefix.
 func (r *starter) springHost(prefix string) properties.Property {
 	host, port := r.setting(prefix+"host"), r.setting(prefix+"port")
 	if host.Text = strings.TrimSpace(host.Text); host.Text == "" && !r.Failed() {
@@ -192,12 +193,14 @@ func (r *starter) readSpringLogIn(user, password properties.Property) {
 	}
 }
 
-// predatesSSLEnabled reports whether a starter reads the keys that knows "ssl" only.
+// predatesSSLEnabled reports whether the service uses Redisson's starter with a Spring Boot release
+// before 3.1. Such a starter reads the key "ssl", and ignores "ssl.enabled".
 func (r *starter) predatesSSLEnabled(prefix string) bool {
 	return (r.PropertyPrefix == "" || r.PropertyPrefix == onlyStarter) && (prefix == beforeBoot3 || r.boot.before(boot31))
 }
 
-// readSpringTLS returns the scheme of the addresses.
+// readSpringTLS reads the ssl keys. It returns "rediss://" if they turn TLS on, and "redis://"
+// otherwise.
 func (r *starter) readSpringTLS(prefix string) string {
 	bundle := r.setting(prefix + "ssl.bundle")
 	encrypted := bundle.Text != ""
@@ -225,8 +228,8 @@ func (r *starter) readSpringTLS(prefix string) string {
 	return "redis://"
 }
 
-// readSpringURL reads the log-in of a URL, and returns its host:port. It refuses a URL whose
-// meaning depends on the release.
+// readSpringURL stores the user and password from the URL in p, and returns the URL's host:port. It
+// adds a fault if the meaning of the URL depends on the Spring Boot release.
 func (r *starter) readSpringURL(prefix string, p properties.Property, scheme string) properties.Property {
 	u, err := url.Parse(strings.TrimSpace(p.Text))
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Host == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
@@ -268,7 +271,8 @@ func (r *starter) checkDatabaseOfURL(prefix string, p properties.Property, u *ur
 	} else if r.boot >= boot35 && r.file.Kind != cluster {
 		r.file.Database = redissonyaml.Setting[int]{Position: p.Position, Value: inURL}
 	} else if inURL != inKey && r.file.Kind != cluster && (prefix == sinceBoot3 || inURL != 0) {
-		// Spring Boot 2 always uses the key, so its URL conflicts only if it names a database.
+		// Spring Boot 2 always uses the key "database". So with Spring Boot 2, a URL without a
+		// database is not a conflict.
 		r.Refuse(p.Position, "means database "+strconv.Itoa(inURL)+" in newer releases of Spring Boot, but older ones take "+
 			strconv.Itoa(inKey)+" from "+prefix+"database",
 			"with 3.5 or later, "+r.adviseRelease()+"; else write the one that the Java service uses both into the URL and into that key, or into "+javafile.EnvName(prefix+"database"))
@@ -317,7 +321,8 @@ func (r *starter) doubtURL(prefix string) {
 	}
 }
 
-// readSpringTime reads "3s", "PT3S", or a number of milliseconds.
+// readSpringTime reads a duration in one of Spring's formats: "3s", "PT3S", or a number of
+// milliseconds.
 func (r *starter) readSpringTime(p properties.Property, into *redissonyaml.Setting[time.Duration]) {
 	text := strings.ToLower(strings.TrimSpace(p.Text))
 	if _, err := strconv.Atoi(text); err == nil {

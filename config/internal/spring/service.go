@@ -107,8 +107,9 @@ func filter(docs []*properties.Document, keep func(*properties.Document) bool) [
 	return slices.DeleteFunc(slices.Clone(docs), func(d *properties.Document) bool { return !keep(d) })
 }
 
-// warnOfUnknownProfiles reports each profile that changes nothing. Its name may be misspelt, or its
-// file may not have been copied. The profile "default" stands for the settings without a profile.
+// warnOfUnknownProfiles warns about each active profile that has no document and no file. The
+// profile's name may be misspelt, or its file may not have been copied. The profile "default"
+// stands for the settings without a profile.
 func (r *service) warnOfUnknownProfiles(active []properties.Property, known []string) {
 	for _, p := range active {
 		if p.Text == "default" || slices.Contains(known, p.Text) || r.isOnlyAGroup(p.Text) {

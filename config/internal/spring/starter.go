@@ -95,7 +95,8 @@ func (r *starter) readWithoutRedisson() {
 	})
 }
 
-// firstKey returns a property of the files whose name has the prefix.
+// firstKey returns the first property in the files whose key starts with prefix, and reports
+// whether there is such a property.
 func (r *starter) firstKey(prefix string) (properties.Property, bool) {
 	for _, d := range r.sources.Files {
 		for _, p := range d.Properties {
@@ -151,9 +152,10 @@ func (r *starter) readKeyPrefix() {
 	}
 }
 
-// warnOfLock4jPrefix warns if lock4j has a custom prefix. Only @Lock4j uses the prefix, so it
-// cannot become a name mapper, and the Go program must add it to those names. This stays a warning
-// with Strict, because a correct program could not avoid the error.
+// warnOfLock4jPrefix warns if lock4j has a custom prefix. Only @Lock4j uses the prefix, so the
+// prefix cannot become a name mapper. The Go program must add the prefix to the names of those
+// locks. Strict does not turn this warning into an error, because a correct program could not avoid
+// the error.
 func (r *starter) warnOfLock4jPrefix() {
 	switch p := r.sources.Get("lock4j.lock-key-prefix"); {
 	case !p.Known():

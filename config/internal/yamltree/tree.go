@@ -36,7 +36,7 @@ func (v Value) Empty() bool {
 	return v.node == nil || null
 }
 
-// Null reports whether the value is written as null or "~", and not only left out.
+// Null reports whether the value is an explicit null or "~". It returns false for an omitted value.
 func (v Value) Null() bool {
 	n, null := v.node.(*ast.NullNode)
 	return null && v.Class == "" && n.GetToken() != nil && n.GetToken().Type == token.NullType
@@ -85,7 +85,8 @@ func (v Value) IsMapping() bool {
 	return mapping
 }
 
-// IsPlain reports whether YAML guesses the type of a value: it has no quotes and no tag.
+// IsPlain reports whether the value has no quotes and no tag. YAML infers the type of such a value
+// from its text.
 func (v Value) IsPlain() bool {
 	if _, block := v.node.(*ast.LiteralNode); block || v.Empty() || v.Class != "" || v.node.GetToken() == nil {
 		return false
