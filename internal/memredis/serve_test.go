@@ -61,5 +61,11 @@ func TestClientsLockOverTheNetwork(t *testing.T) {
 	}
 	workers.Wait()
 	require.Equal(t, 80, count)
-	require.Empty(t, server.Keys())
+	// After an overtaken waiter, the wait list's header outlives the last release for a moment.
+	for _, key := range server.Keys() {
+		require.Equal(t, config.UnlockLatchPrefix+":{order:1}:line", key)
+		ttl, err := server.Do("PTTL", key)
+		require.NoError(t, err)
+		require.NotEqualValues(t, -1, ttl, "the wait list has no TTL")
+	}
 }
