@@ -243,12 +243,13 @@ type Config struct {
 	ConnectTimeout time.Duration
 
 	// RetryAttempts is the number of times that a failed command is sent again, if the failure may be
-	// temporary. So a command is sent at most RetryAttempts+1 times. Read the number with Retries.
+	// temporary. So a command is sent at most RetryAttempts+1 times. [Config.Retries] returns
+	// the number of retries, which is 0 for NoRetry.
 	//
-	// There are two exceptions. First, immediate failures do not count as attempts if the topology
-	// allows a failover, or if a server refuses writes. The client then retries for as long as all
-	// attempts would take if each attempt timed out. Second, if the reply to an acquire is lost,
-	// the client reads the lock's state instead of sending the command again.
+	// There are two exceptions. If the topology allows a failover, or a server refuses writes, a
+	// command that had no effect is retried until Retries × (Timeout + RetryDelay.Max) has passed.
+	// And if the reply to an acquire is lost, the client reads the lock's state instead of sending
+	// the command again.
 	// Range: 1 to 2147483647, or NoRetry. 0 means the default, 4.
 	// YAML: retryAttempts, where 0 means NoRetry.
 	RetryAttempts int

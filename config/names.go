@@ -172,9 +172,9 @@ func slotFault(name string) string {
 
 // companions returns an example of each extra key and channel that a lock uses.
 //
-// Even with unsafe braces in name, all examples can be in the lock's slot by chance, and SlotSafe
-// then accepts the name. That is correct for a name with "}" but no "{", because all its extra keys
-// share one hash tag. For other names, the chance is only 1 in 10²⁹.
+// SlotSafe accepts a name with unsafe braces if all examples are in the lock's slot. If the extra
+// keys share a hash tag, as those of "a}b" do, the examples prove the name safe. Otherwise each key
+// is hashed whole, and the chance of wrongly accepting the name is about 1 in 10²⁹.
 func companions(name string) []string {
 	const owner = "00000000-0000-0000-0000-000000000000:1"
 	return []string{

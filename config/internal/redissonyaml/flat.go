@@ -91,8 +91,9 @@ func flatValue(name string, list []properties.Property, in *properties.Sources) 
 	return []yamltree.Value{v}
 }
 
-// checkVariables adds a fault for an environment variable whose key is in no file. An underscore in
-// the variable's name can mean a dot or a hyphen, and frameworks guess differently.
+// checkVariables adds a fault for each environment variable that sets the servers, the codec or the
+// name mapper, if the variable is for a profile or matches no key in the files. Such a variable's
+// key is unknown, because "_" can mean "." or "-", and frameworks guess differently.
 func (r *Reader) checkVariables(prefix string, names []string, in *properties.Sources) {
 	plain := func(key string) string { return javafile.PlainName(javafile.Underscored(key)) }
 	for _, variable := range slices.Sorted(maps.Keys(in.Env)) {

@@ -72,7 +72,8 @@ func (r *Reader) unknownIn(p properties.Property) javafile.Unknown {
 	return javafile.Unknown{}
 }
 
-// set stores a setting. The top level is read last, so it overrides the section, as in Redisson 4.
+// set stores a setting, and warns if that replaces an earlier value. The file's top-level keys are
+// read after the servers' section, such as singleServerConfig, so they win, as in Redisson 4.
 func set[T any](r *Reader, s *Setting[T], v yamltree.Value, to T) {
 	if s.Key != "" {
 		r.Warn(v.Position, fmt.Sprintf("counts, and not %s, as in Redisson 4", s.Position))

@@ -44,7 +44,8 @@ func stemOf(key string) (string, bool) {
 	return "", false
 }
 
-// ownStems returns the prefixes of the Redis keys that the starter has not read.
+// ownStems returns the prefixes, such as "app.redis.", of the properties that seem to locate a
+// Redis server, but that Redisson's starter does not read.
 func (r *starter) ownStems() (stems []string) {
 	for _, key := range r.sources.Names() {
 		stem, ok := stemOf(key)
