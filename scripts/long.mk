@@ -106,8 +106,7 @@ simulate: ## run random schedules of the simulation for SECONDS=n, with a virtua
 
 mutants: ## take out one safety rule after the other, and print which test finds it; ARGS="-rule latch" for some
 	@scripts/setup.sh go cc redis
-	@scripts/simulation-std.sh
-	@go -C tools run ./mutants $(ARGS)
+	@scripts/simulation-std.sh go -C tools run ./mutants $(ARGS)
 
 mutants-check: ## check that each rule of mutants still fits to the code; takes seconds
 	@go -C tools run ./mutants -check

@@ -17,9 +17,8 @@ if ! [[ $seconds =~ ^[1-9][0-9]*$ ]]; then
   exit 2
 fi
 
-scripts/simulation-std.sh
 binary=$PWD/.build/simulation
-go test -c -tags simulation -overlay .build/std/overlay.json -o "$binary" ./test/sim
+scripts/simulation-std.sh go test -c -tags simulation -overlay .build/std/overlay.json -o "$binary" ./test/sim
 cd test/sim
 searches='TestSchedules|TestPartitions|TestGate_LosesNoUpdate'
 if [ -n "${REDLATCH_SEED:-}" ]; then

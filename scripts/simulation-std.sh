@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Prepares the Go runtime of the simulation: .build/std/overlay.json is for the
-# flag -overlay of go build and go test.
+# Prepares the Go runtime of the simulation, and then runs a command that builds with it.
+# .build/std/overlay.json is for the flag -overlay of go build and go test.
+#
+#   scripts/simulation-std.sh COMMAND…
 #
 # The order of goroutines depends on random numbers, on preemption, on addresses and on a counter of
 # the Go runtime. This writes copies of some of its files in which the numbers follow the seed, and
@@ -9,9 +11,18 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-sources=$(go env GOROOT)/src
+root=$(go env GOROOT)
 copies=$PWD/.build/std
 mkdir -p "$copies"
+
+# Go refuses an overlay for files in the module cache, where it keeps the toolchains that it
+# downloads. So the command uses such a toolchain through a link.
+if [[ $root == "$(go env GOMODCACHE)"/* ]]; then
+  ln -sfn "$root" "$copies/toolchain"
+  root=$copies/toolchain
+  export GOROOT=$root GOTOOLCHAIN=local PATH=$root/bin:$PATH
+fi
+sources=$root/src
 
 # change FILE FROM TO: replaces a text that must be in the file once.
 change() {
@@ -25,7 +36,7 @@ change() {
 files=(runtime/{rand,select,time,proc,stack}.go math/rand/rand.go math/rand/v2/rand.go context/context.go)
 for file in "${files[@]}"; do
   mkdir -p "$copies/${file%/*}"
-  cp "$sources/$file" "$copies/$file"
+  install -m 644 "$sources/$file" "$copies/$file" # the module cache is read-only
 done
 
 # The maps of goroutines in a bubble are in an order that depends on the time there. So it does not
@@ -88,3 +99,5 @@ change runtime/stack.go 'if debug.adaptivestackstart == 0 {' 'if true {'
   done
   printf '}}\n'
 } >"$copies/overlay.json"
+
+exec "$@"
