@@ -85,7 +85,8 @@ func TestIdleSubscriberCostsCallersWithAShortLimitLittle(t *testing.T) {
 	})
 }
 
-func TestTimeForWhichReadersWereHeldBackLengthensTheRest(t *testing.T) {
+// A throttled JVM misses a pause now and then, and must not wait for ten reads each time.
+func TestWriterThatMissesAPauseBesideLongReadsSoonGetsAnotherTurn(t *testing.T) {
 	t.Parallel()
 	virtual(t, func(t *testing.T, n *network) {
 		short := n.start(service{lock: reads, trip: usual})
@@ -98,9 +99,8 @@ func TestTimeForWhichReadersWereHeldBackLengthensTheRest(t *testing.T) {
 			return time.Since(began)
 		}
 		require.Greater(t, waitBesideLongRead(), 300*ms, "the subscriber may be a writer")
-		time.Sleep(2900 * ms)
 		require.Less(t, waitBesideLongRead(), 30*ms, "the subscriber counts as idle")
-		time.Sleep(600 * ms)
+		time.Sleep(500 * ms)
 		require.Greater(t, waitBesideLongRead(), 300*ms, "the rest is over")
 	})
 }

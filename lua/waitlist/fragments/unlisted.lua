@@ -225,11 +225,9 @@ local function advancePause(list, waiter, lock, entry)
     end
 
     if unlistedState(list.header) == 'offered' then
-        local cost = math.min(freeFor, pause) -- a waiter that checks late has caused the excess
-        if entry.blocksSince > 0 then -- readers were held back before the lock became free
-            cost = cost + entry.notifiedAt - entry.blocksSince
-        end
-        markIdle(list, waiter, count, cost)
+        -- The cost is only the pause, also if the waiter has checked late. If the time for which
+        -- readers were held back counted, one missed pause would shut a writer out for seconds.
+        markIdle(list, waiter, count, math.min(freeFor, pause))
     end
     return 0
 end
