@@ -190,7 +190,11 @@ func (s *Session) AwaitServers(ctx context.Context, timeout time.Duration) error
 	if timeout <= 0 {
 		timeout = s.Config.ConnectTimeout
 	}
-	Notify(s.connectNow) // ends the current pause, or the pause after the attempt in progress
+	select {
+	case <-s.refused: // the call fails at once, so an early attempt would only load the server
+	default:
+		Notify(s.connectNow) // ends the current pause, or the pause after the attempt in progress
+	}
 	return s.awaitServers(ctx, timeout, nil)
 }
 

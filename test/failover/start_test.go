@@ -149,6 +149,27 @@ func TestWaitingCallsCutThePauseOfALazyClientShort(t *testing.T) {
 	})
 }
 
+func TestWaitingCallsDoNotHurryALazyClientWhosePasswordIsRefused(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newTapped(t, "Single")
+		p.refuseAll("HELLO", "WRONGPASS invalid username-password pair or user is disabled.")
+		p.cfg.LazyOpen = true
+		p.open()
+		attempts := p.during(func() {
+			for range 400 {
+				_, err := p.Lock().Lock(t.Context())
+				require.ErrorIs(t, err, redlatch.ErrRefused)
+				time.Sleep(10 * time.Millisecond)
+			}
+		})["HELLO"]
+		require.LessOrEqual(t, attempts, 10)
+		p.allow()
+		time.Sleep(3 * time.Second)
+		p.Take(p.Lock())
+	})
+}
+
 func TestUnreachableAnnouncedAddressesPointToNATMapper(t *testing.T) {
 	t.Parallel()
 	for _, topology := range withVoters {
