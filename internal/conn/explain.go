@@ -41,6 +41,11 @@ func schemeAdvice(err error) string {
 	return "if the port expects TLS, use rediss://, and if it does not, use redis://"
 }
 
+// clientCertificateAdvice is also for a reset connection, because with TLS 1.3 a reset can overtake
+// the server's alert.
+const clientCertificateAdvice = "if the server demands a client certificate, check TLS.Certificates; " +
+	"the server also refuses a certificate that has expired, or whose authority it does not trust"
+
 func explainReply(err error) error {
 	r := reply.Of(err)
 	switch r.Kind {
@@ -49,7 +54,7 @@ func explainReply(err error) error {
 	case reply.LoginRefused:
 		return fmt.Errorf("the server refused user and password; check Username and Password: %w", err)
 	case reply.Forbidden:
-		return fmt.Errorf("the user's ACL does not allow what locks need, such as scripts and channels; "+
+		return fmt.Errorf("the user's ACL does not allow what locks need, such as scripts, channels or +info; "+
 			"see docs/operations.md for the rule: %w", err)
 	case reply.NoSuchDatabase:
 		return fmt.Errorf("the server has no such database; check Database: %w", err)
@@ -71,12 +76,11 @@ func explainReply(err error) error {
 	case NotSent(err), r.Is(), errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, io.EOF), errors.As(err, &op): // the connection broke
-		return fmt.Errorf("the connection was closed without an answer of a Redis server; %s; "+
-			"if this is a proxy, check that a server is up behind it, and that it knows HELLO and SUBSCRIBE; "+
-			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice(err), err)
+		return fmt.Errorf("the connection was closed without an answer of a Redis server; %s; %s; "+
+			"if this is a proxy, check that a server is up behind it, and that it knows HELLO and SUBSCRIBE: %w",
+			schemeAdvice(err), clientCertificateAdvice, err)
 	default:
-		return fmt.Errorf("the answer is not that of a Redis server; %s; "+
-			"if the server demands a client certificate, check TLS.Certificates: %w", schemeAdvice(err), err)
+		return fmt.Errorf("the answer is not that of a Redis server; %s; %s: %w", schemeAdvice(err), clientCertificateAdvice, err)
 	}
 }
 
@@ -105,7 +109,7 @@ func explainTLS(err error) error {
 		return fmt.Errorf("the server's certificate is invalid: %w", err)
 	case errors.As(err, &op) && op.Op == "remote error", // how crypto/tls reports a server's alert
 		inHandshake && ClosedByServer(err):
-		return fmt.Errorf("the server refuses the TLS connection; if it demands a client certificate, check TLS.Certificates: %w", err)
+		return fmt.Errorf("the server refuses the TLS connection; %s: %w", clientCertificateAdvice, err)
 	case inHandshake:
 		return fmt.Errorf("the TLS handshake failed: %w", err)
 	default:

@@ -79,5 +79,6 @@ func TestTLS_CloseAfterTheHandshakeSuggestsNoOtherScheme(t *testing.T) {
 	settings := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: redistest.Roots(certificate)}
 	err = reach(t, config.Config{Servers: config.Single(l.Addr().String()), TLS: settings})
 	require.ErrorContains(t, err, "a client certificate")
+	require.ErrorContains(t, err, "a certificate that has expired")
 	require.NotContains(t, err.Error(), "use redis://")
 }
