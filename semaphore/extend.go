@@ -30,7 +30,7 @@ func (h *hold) extend(ctx context.Context, lease time.Duration, detach bool) err
 	}
 	change := counter.Change{Call: h.semaphore.setLease(lua.Move{From: h.ids, To: h.ids, Lease: lease}, h.noted), Settled: h.endExtend}
 	if !detach {
-		change.Write = session.Extension
+		change.Write = session.Urgent
 	}
 	answer, err := h.semaphore.counter().Apply(ctx, change, func() error {
 		h.session().Mu.Lock()

@@ -105,7 +105,7 @@ func (s *Expirable) UpdateLease(ctx context.Context, id string, lease time.Durat
 		return s.wrap("update lease", err)
 	}
 	move := lua.Move{From: permit, To: permit, Lease: lease}
-	return s.changeHeld(ctx, "update lease", counter.Change{Call: s.setLease(move, lease != Never), Write: session.Extension})
+	return s.changeHeld(ctx, "update lease", counter.Change{Call: s.setLease(move, lease != Never), Write: session.Urgent})
 }
 
 // RemainingLease returns how long a permit is still held unless it is renewed, or [Never]. It

@@ -173,7 +173,7 @@ func (s *Expirable) ExtendTicket(ctx context.Context, ticket string, lease time.
 		return s.wrap("extend ticket", err)
 	}
 	c, ids := s.counter(), idsFrom(t.ID, int(t.Number))
-	change := counter.Change{Call: s.setLease(lua.Move{From: ids, To: ids, Lease: lease, AtLeast: true}, true), Write: session.Extension}
+	change := counter.Change{Call: s.setLease(lua.Move{From: ids, To: ids, Lease: lease, AtLeast: true}, true), Write: session.Urgent}
 	return s.wrap("extend ticket", c.UseTicket(ctx, t.Owner(), func(*session.Reservation) error {
 		answer, err := c.Apply(ctx, change, nil)
 		if err == nil && !answer.Acquired {

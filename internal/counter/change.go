@@ -17,7 +17,8 @@ import (
 type Change struct {
 	// Call makes a request.
 	Call func(lua.Receipt) lua.Call[lua.Grant]
-	// Write is session.NewGrant for a change that takes permits.
+	// Write is session.NewGrant for a change that takes permits. A change that Completes is always
+	// session.Urgent.
 	Write session.Write
 
 	// What becomes of a change whose call fails. Without these two, a request in doubt is blocked,
@@ -56,7 +57,12 @@ type Request struct {
 }
 
 // Begin sends nothing yet. Keep or Abandon must follow.
-func (c *Counter) Begin(change Change) *Request { return &Request{Change: change, counter: c} }
+func (c *Counter) Begin(change Change) *Request {
+	if change.Completes {
+		change.Write = session.Urgent
+	}
+	return &Request{Change: change, counter: c}
+}
 
 // Step settles the last request if that is in doubt. Unless it has taken effect, it sends a new
 // one. Without an error, the answer is that of the only request that counts.
@@ -91,7 +97,11 @@ func MayHaveRun(err error) bool {
 
 func (r *Request) settle(limit context.Context) (lua.Grant, error) {
 	s := r.counter.Session
-	answer, err := s.Commit(limit, s.Timeouts.Grant, session.Update, lua.CounterSettle(r.counter.Keys, r.receipt))
+	write := r.Write
+	if write == session.NewGrant {
+		write = session.Update // RestartDelay does not apply, because settling takes no permits
+	}
+	answer, err := s.Commit(limit, s.Timeouts.Grant, write, lua.CounterSettle(r.counter.Keys, r.receipt))
 	switch {
 	case err != nil:
 	case answer.Acquired:
@@ -132,7 +142,7 @@ func (r *Request) Abandon() *BackgroundRetry {
 		call = func() lua.Call[lua.Grant] { return r.Undo(r.receipt) }
 	}
 	return r.later("taking back a request whose call has failed", func(limit context.Context) error {
-		_, err := s.Commit(limit, s.Timeouts.Grant, session.Update, call())
+		_, err := s.Commit(limit, s.Timeouts.Grant, session.Urgent, call())
 		if err == nil && r.Undo != nil && r.counter.Keys.Permits == "" && r.forgotten() { // permits with ids need no receipt
 			return errForgotten
 		}

@@ -76,7 +76,7 @@ func (e *Engine) ExtendTicket(ctx context.Context, l *Lock, t *ticket.Ticket, le
 	}
 	return l.retryTicket(ctx, t, func(ctx context.Context) error {
 		call := lua.TicketExtend(l.Key, l.Field(t.Owner()), lease)
-		result, err := e.session.Commit(ctx, e.session.Timeouts.Grant, session.Extension, call)
+		result, err := e.session.Commit(ctx, e.session.Timeouts.Grant, session.Urgent, call)
 		if err == nil && !result.Acquired {
 			return fault.ErrTicketSpent
 		}

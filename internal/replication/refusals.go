@@ -80,6 +80,13 @@ func (m *Master) noteResult(c *check, err error) (resend bool) {
 func (m *Master) noteAllowed(c *check) {
 	if c.Clear() == refusal.Believed {
 		m.sender.listUntil = time.Time{}
+		// The other command was unused meanwhile, so the server may have refused it all along. A
+		// doubt would then stop the grants a second time, just as the operator repairs the ACL.
+		for _, other := range m.checks() {
+			if other != c {
+				other.worked.Store(false)
+			}
+		}
 		m.log.Info("the server allows "+c.test[0]+" again", "server", m.server.Address())
 		if m.deployment.Membership().Size == 0 {
 			m.deployment.RequestRefresh() // the check of the address reads an identity that was hidden

@@ -54,8 +54,8 @@ const (
 	// NewGrant acquires a lock or permits anew. It is not sent to a server that has been running for
 	// less than Config.RestartDelay, because the restart may have erased another owner's hold.
 	NewGrant
-	// Extension only sets a new lease; see [topology.Extension].
-	Extension
+	// Urgent sets a new lease, gives permits back or counts down; see [topology.Urgent].
+	Urgent
 )
 
 // Commit sends a script that may grant a lock, and waits until replicas confirm the write, if there
@@ -66,8 +66,8 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 	defer reqCtx.End()
 	send := topology.Replicated
 	switch {
-	case w == Extension:
-		send = topology.Extension
+	case w == Urgent:
+		send = topology.Urgent
 	case w == NewGrant && s.Config.RestartDelay > 0:
 		send = topology.NewGrant
 	}

@@ -97,10 +97,11 @@ func Replicated(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Gr
 	return to.node.Writes.Commit(ctx, call, to.master.Writes, to.asking)
 }
 
-// Extension is the [Sender] for a call that gives a hold a new lease. It works like [Replicated].
-// But while the client doubts a refusal of WAIT or INFO, the voters confirm the call like
-// a renewal, because the hold could expire before the doubt ends.
-func Extension(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Grant, error) {
+// Urgent is the [Sender] for a call that grants nothing, and must not wait while the client doubts
+// a refusal of WAIT or INFO. Otherwise a hold could expire, or the process could exit without
+// giving its permits back. During the doubt, the voters confirm the call like a renewal. At other
+// times, Urgent equals [Replicated].
+func Urgent(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Grant, error) {
 	grant, err := Replicated(ctx, to, call)
 	if !errors.Is(err, replication.ErrRefusalDoubted) || to.topology.cfg.CheckLockSyncedSlaves.Count() > 0 {
 		return grant, err

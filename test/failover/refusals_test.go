@@ -12,10 +12,12 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/countdown"
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 func eachCheck(t *testing.T, topologies []string, test func(p *tapped, command, words string)) {
@@ -128,6 +130,53 @@ func TestExtendedHoldsSurviveARefusalWhileTheVotersBackTheMaster(t *testing.T) {
 			require.ErrorIs(t, hold.Extend(ctx, time.Hour), redlatch.ErrNotReplicated)
 		})
 	}
+}
+
+// Close waits for less than the doubt lasts, and such permits and counts have no lease.
+func TestPermitsAndCountsAreGivenBackDuringADoubt(t *testing.T) {
+	t.Parallel()
+	eachCheck(t, thatWait, func(p *tapped, command, words string) {
+		const permits, count = "{" + fixture.LockName + "}permits", fixture.LockName
+		client := p.open()
+		sem, latch := semaphore.New(client, permits), countdown.New(client, count)
+		require.NoError(p, sem.Release(p.Context(), 2))
+		require.NoError(p, sem.Acquire(p.Context(), 1))
+		_, err := latch.TrySetCount(p.Context(), 2)
+		require.NoError(p, err)
+
+		p.refuseAll(command, words)
+		time.Sleep(6 * time.Second) // the replica list expires
+		require.ErrorIs(p, sem.TryAcquire(p.Context(), 1), redlatch.ErrNotReplicated)
+		ctx, cancel := context.WithTimeout(p.Context(), 2*time.Second)
+		defer cancel()
+		require.NoError(p, sem.Release(ctx, 1))
+		require.NoError(p, latch.CountDown(ctx))
+		require.NoError(p, client.Close())
+		require.Equal(p, "2", p.Server.Do(p, "GET", permits).Text())
+		require.Equal(p, "1", p.Server.Do(p, "GET", count).Text())
+	})
+}
+
+func TestRepairOfOneOfTwoRightsFailsNoCall(t *testing.T) {
+	t.Parallel()
+	eachCheck(t, thatWait, func(p *tapped, stillRefused, words string) {
+		p.open()
+		require.True(p, p.waitsForReplica())
+		p.setRefusal(func(name string) string {
+			if name == "WAIT" || strings.HasPrefix(name, "INFO") {
+				return words
+			}
+			return ""
+		})
+		p.awaitRefusal()
+		p.Release(p.Take(p.Lock()))
+		p.refuseAll(stillRefused[:4], words)
+		for range 30 {
+			require.NoError(p, p.section(p.Lock()))
+			time.Sleep(time.Second)
+		}
+		require.Len(p, p.Client.Unchecked(), 1)
+	})
 }
 
 func TestIdentityComesBackWithINFO(t *testing.T) {
