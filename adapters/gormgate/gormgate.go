@@ -2,7 +2,7 @@
 // the transaction of a holder whose fencing token is older than the row's fence. Call Admit in a
 // transaction, and then read and write with GORM:
 //
-//	stock, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "stock", Key: "item"})
+//	stock, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "stocks", Key: "item"})
 //	…
 //	err = db.WithContext(context.WithoutCancel(ctx)).Transaction(func(tx *gorm.DB) error {
 //		if err := stock.Admit(ctx, tx, "lamp", hold.Token()); err != nil {
