@@ -180,7 +180,11 @@ func patience(lease time.Duration) time.Duration {
 // requireAllFree takes each lock once. That also removes the waiters of killed processes from the
 // queues of the fair locks.
 func (n *nemesis) requireAllFree(s *settings) {
-	c, err := openGoWith(s, fixture.Patient)
+	c, err := openGoWith(s, func(cfg *config.Config) {
+		fixture.Patient(cfg)
+		// On a busy machine, so many calls at once outlast the workers' short lease.
+		cfg.LockWatchdogTimeout = endTimeout
+	})
 	require.NoError(n, err)
 	ctx, cancel := context.WithTimeout(n.Context(), endTimeout)
 	defer cancel()
