@@ -4,9 +4,9 @@
 // # Overview
 //
 // A [Client] connects this process to one Redis: one server, a cluster, a master with sentinels, a
-// master with slaves, or replicated servers. Package config describes them, and also reads them
-// from a redisson.yaml. The packages of the lock kinds make locks on a client; rlock is the plain
-// kind. A lock gives a [Hold] for each acquisition:
+// master behind one address (config.Primary), a master with slaves, or replicated servers. Package
+// config describes them, and also reads them from a redisson.yaml. The packages of the lock kinds
+// make locks on a client; rlock is the plain kind. A lock gives a [Hold] for each acquisition:
 //
 //	cfg := config.Config{Servers: config.Single("redis://127.0.0.1:6379")}
 //	client, err := redlatch.Open(ctx, cfg)
@@ -15,6 +15,13 @@
 //	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
 //		return ship(ctx) // ctx is cancelled as soon as the lock is lost
 //	})
+//
+// Use [Run] for most work: its error says only what became of the work. Use [Do] if you must also
+// know whether Redis has confirmed the release.
+//
+// To stop a service, call [Client.Drain], which lets running work finish. Call [Client.Shutdown]
+// instead if that work must take no further locks. Always call [Client.Close] last. On its own,
+// Close cancels all holds at once.
 //
 // # What is guaranteed
 //
@@ -34,7 +41,8 @@
 // tell whether its first request freed the lock, or the lock had been lost earlier.
 //
 // The plain lock has no strict order: Go processes take turns, but Java can overtake them. Within
-// one process, the lock passes in the order of the calls.
+// one client, the lock passes in the order of the calls. But when many calls time out on one lock,
+// the client by default skips waiters that have too little time left.
 //
 // A failover can lose a lock that the promoted replica had not got, even if another replica had
 // acknowledged it, and can repeat a fencing token. The page on [guarantees] says what each setting

@@ -1,4 +1,5 @@
-// Package interop holds the tests in which Go and a real Redisson share locks on one Redis.
+// Package interop is not needed by applications. It holds the tests in which Go and a real Redisson
+// share locks on one Redis.
 //
 //   - A topic is a promise that each language makes to the other. It is written once over two
 //     owners, and runs in both directions (topics_test.go).

@@ -1,5 +1,5 @@
-// Package lua is the catalog of the scripts that Redlatch runs on a server, with a typed Go
-// function for each script.
+// Package lua is not needed by applications. It is the catalog of the scripts that Redlatch runs on
+// a server, with a typed Go function for each script.
 //
 // # Overview
 //

@@ -1,5 +1,5 @@
-// Package pubsub lets all waiters of a process share one subscription per channel, and one
-// connection for all channels.
+// Package pubsub is not needed by applications. It lets all waiters of a client share one
+// subscription per channel, and one connection for all channels.
 //
 // # Overview
 //

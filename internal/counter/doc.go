@@ -24,4 +24,9 @@
 //
 // [Counter.Await] waits with package wait. Waiters for the same number of permits have one queue,
 // and one entry in the wait list in Redis: see package waitlist.
+//
+// # Tests
+//
+// The tests of this package are in semaphore and countdown. Permits also have tests in
+// test/failover, test/turns and test/sim, and beside Java in interop.
 package counter

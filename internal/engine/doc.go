@@ -193,4 +193,10 @@
 // conn.Server has three connections for requests. A grant that replicas must acknowledge uses the
 // "exclusive" connection, which WAIT may block. Any other request uses the synchronous "lone"
 // connection if no request is in flight, and otherwise the shared, pipelined connection.
+//
+// # Tests
+//
+// Most tests of this package are in test/faults (lost replies and renewals), test/life (the end of
+// holds), test/tickets and test/validity. Each kind of lock, such as rlock, also runs the contract
+// in internal/testkit/locktest, and test/sim tries random faults.
 package engine

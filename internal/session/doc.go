@@ -61,4 +61,9 @@
 // One goroutine per master reconnects after the connection breaks, and then tells the parts to
 // verify that Redis still has their holds. These goroutines, the renewals and the acquisitions all
 // report failures to [Outages], which logs them as one outage per master.
+//
+// # Tests
+//
+// Most tests of this package are in test/open (connecting), test/life (draining and closing),
+// test/faults (outages) and test/observe (events and logs).
 package session

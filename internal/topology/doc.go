@@ -52,4 +52,10 @@
 // Every request has its own timeout. This package resends a lock's request only if the request
 // certainly did not run, as after MOVED, TRYAGAIN or NOSCRIPT. Package engine resolves the requests
 // whose outcome is unknown.
+//
+// # Tests
+//
+// Most tests of this package are in test/failover (masters, slots and addresses that change),
+// test/open (connecting) and test/sim (partitions). The long runs in test/maintenance cover planned
+// work on real servers.
 package topology

@@ -84,4 +84,9 @@
 //   - lastlook.go makes one more attempt before the deadline, in case a message was lost.
 //   - orphans.go recognises refusals caused by a grant that a failed call of this client left.
 //   - waitlist_deadline.go keeps a call from timing out while the wait list keeps a lock free.
+//
+// # Tests
+//
+// Most tests of this package are in rlock and fairlock (order and hand-offs), test/turns (the wait
+// list), test/overload (shedding) and test/faults (callers that give up).
 package wait
