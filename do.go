@@ -20,7 +20,8 @@ import (
 //
 //   - ErrNotStarted: fn has not run. The error also matches that of Lock, such as ErrNotAcquired.
 //     If fn returns the ErrNotStarted of a nested Run, the result matches the cause of that error,
-//     but not ErrNotStarted, because fn itself has run.
+//     but not ErrNotStarted, because fn itself has run. A Locker of your own that returns a nil,
+//     zero or released Hold without an error gives ErrNotStarted too.
 //   - ErrLost: fn has run, and the lock was lost or the client closed before fn returned. A
 //     release that finds the lock gone gives ErrLost too, since nobody can tell when it was lost.
 //
@@ -76,7 +77,7 @@ func underLock(ctx context.Context, l Locker, fn func(context.Context) error, op
 		return notStarted(errors.New("redlatch: Run and Do need a lock and a function"))
 	}
 	hold, err := l.Lock(ctx, opts...)
-	if err != nil {
+	if err = fault.OfAcquisition(l, hold, err); err != nil {
 		return notStarted(err)
 	}
 	hold.held().Links().Track(nil)
@@ -116,7 +117,7 @@ func HoldOf(ctx context.Context) *Hold {
 // releaseAfter releases a hold whose work has returned work, and makes the call's error.
 func releaseAfter(ctx context.Context, hold *Hold, work error, result protectedResult) error {
 	loss := hold.held().Err()
-	if errors.Is(loss, ErrNotHeld) && !errors.Is(loss, ErrLost) { // the work has ended the hold, and knows what came of that
+	if fault.IsReleased(loss) { // the work has ended the hold, and knows what came of that
 		return work
 	}
 	releasing := lifetime.NewReleaseContext(ctx)

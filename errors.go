@@ -39,7 +39,8 @@ var (
 	ErrRefused = fault.ErrRefused
 	// ErrNotStarted: Run or Do has not called its function, so the work can be repeated. The error
 	// also matches the cause, such as ErrNotAcquired or ErrUnavailable, but never ErrLost or
-	// ErrUnreleased.
+	// ErrUnreleased. Run, Do, leader.Run, multi-locks and the adapters also fail with ErrNotStarted
+	// if a caller's Locker returns a nil, zero or released Hold without an error.
 	ErrNotStarted = fault.ErrNotStarted
 	// ErrUnreleased: the function of Do has returned nil while it held the lock, and only the
 	// release has failed or is not confirmed. The work is done, and must not be repeated. The lock

@@ -49,10 +49,12 @@ type holdKey struct{}
 // returns the result of fn, also nil. If ctx is done while Run waits to lead, the error matches
 // ctx.Err(). Run returns the error of Lock when waiting can't help: the client was closed, the name
 // is in use by something else, or the server refuses the user. During an outage Run keeps trying.
+// If a Locker of your own returns neither a hold nor an error, Run returns redlatch.ErrNotStarted.
 func Run(ctx context.Context, lock redlatch.Locker, fn func(context.Context) error, opts ...redlatch.AcquireOption) error {
 	pause := backoff.NewExponentialBackOff(backoff.WithMaxInterval(longestPause), backoff.WithMaxElapsedTime(0))
 	for {
 		hold, err := lock.Lock(ctx, opts...)
+		err = fault.OfAcquisition(lock, hold, err)
 		switch {
 		case err == nil:
 			pause.Reset()

@@ -49,6 +49,7 @@ func (a *acquisition) tryMember(ctx *memberContext, i int, wait, lease time.Dura
 		defer timer.Stop()
 	}
 	hold, err := a.callMember(ctx, a.lock.members[i], wait, lease)
+	err = fault.OfAcquisition(a.lock.members[i], hold, err)
 	wanted := ctx.detach()
 	if errors.Is(err, redlatch.ErrNotAcquired) {
 		a.contention.Note()

@@ -16,7 +16,8 @@ import (
 )
 
 // Locker is a redlatch.Locker without a server. Each call gets a hold at once, or the error that
-// the test has set. It keeps nobody out; for that use a lock on a [Server]. The zero value works.
+// the test has set. It keeps nobody out, and never ends the lease of a hold; for both use a lock on
+// a [Server]. The zero value works.
 type Locker struct {
 	mu      sync.Mutex // guards the rest
 	name    string

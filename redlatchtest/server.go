@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/memredis"
 	"github.com/redlatch/redlatch/internal/ref"
 )
@@ -92,7 +93,7 @@ var threads atomic.Int64
 func Hold(t testing.TB, l redlatch.Locker, opts ...redlatch.AcquireOption) *redlatch.Hold {
 	t.Helper()
 	hold, err := l.TryLock(redlatch.WithThreadID(context.Background(), threads.Add(1)), opts...)
-	if err != nil {
+	if err = fault.OfAcquisition(l, hold, err); err != nil {
 		t.Fatal(err)
 	}
 	return hold

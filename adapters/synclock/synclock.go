@@ -61,6 +61,7 @@ var errPanicked = errors.New("synclock: the caller's code has panicked in an ear
 func (l *locker) acquire() (*redlatch.Hold, error) {
 	for {
 		hold, err := l.lock.Lock(l.ctx)
+		err = fault.OfAcquisition(l.lock, hold, err)
 		if err == nil || l.ctx.Err() != nil || !fault.WaitingHelps(err) {
 			return hold, err
 		}
