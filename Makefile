@@ -69,10 +69,10 @@ setup: ## check what test-all needs; install what is missing (as root on Debian)
 
 # Property tests get the same input each time; make random draws another. The compiler, the linker
 # and the tests collect their garbage less often, as long as they stay small.
-test test-all test-rest test-suites test-quick test-long: export RAPID_SEED ?= 1
-test test-all test-rest test-suites test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
-test test-all test-rest test-suites test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
-test test-rest test-suites example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
+test test-all test-rest test-suites test-root test-quick test-long: export RAPID_SEED ?= 1
+test test-all test-rest test-suites test-root test-quick test-long test-virtual contract interop mutants: export GOGC ?= 300
+test test-all test-rest test-suites test-root test-quick test-long test-virtual contract interop mutants: export GOMEMLIMIT ?= 1GiB
+test test-rest test-suites test-root example: export MAVEN_OPTS ?= -XX:+UseSerialGC -XX:TieredStopAtLevel=1
 
 test: $(if $(EVERYTHING),test-smoke,test-root) ## unit tests, and every lock on real servers and beside Java; PKGS=./rlock/... runs all tests of these packages
 
@@ -86,10 +86,13 @@ build-race:
 	@go list -race -export -deps ./... >/dev/null
 
 test-rest: check example build-race linter test-suites
+	@scripts/stages.sh "test-root ALONE=1"
 
+# EXCEPT=… on the command line leaves out the suites that another job of CI runs.
+EXCEPT :=
+SUITES := test-root test-fleets test-failover-race test-tools test-modules test-views test-last-release
 test-suites:
-	@scripts/side-by-side.sh test-root test-fleets test-failover-race test-tools test-modules test-views \
-		test-last-release
+	@scripts/side-by-side.sh $(filter-out $(EXCEPT),$(SUITES))
 
 # make upgrade does the same for every release. Both need the history of git.
 test-last-release:
@@ -101,10 +104,19 @@ QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd/redlatch$$|interop|test/(doc
 test-quick: ## the tests that need only Go; a few minutes
 	@go test -short $(NORACE) $(if $(EVERYTHING),$(QUICK),$(PKGS))
 
+# These packages have short leases on the real clock, which other work on the machine could make
+# them miss. test-root leaves them out. With ALONE=1 it runs only them, one after the other.
+NEED_IDLE := ./test/validity ./test/soak
+ALONE :=
+
 # The longest packages begin first, or one of them would run alone in the end. make test has run
 # test/smoke.
 test-root:
-	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) ./test/smoke)"),$(PKGS)))
+ifeq ($(ALONE),1)
+	@$(call tested,.,alone,$(TESTFLAGS) -p 1 $(NEED_IDLE))
+else
+	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) $(NEED_IDLE) ./test/smoke)"),$(PKGS)))
+endif
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
 # that it sees in other tests, and the others test Lua and text. The failovers would take a quarter

@@ -3,13 +3,16 @@
 # times are also added to .build/stages.log.
 #
 #   scripts/stages.sh TARGET…
+#
+# A target can bring variables, as in "test-root ALONE=1".
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 mkdir -p .build
 
 for target in "$@"; do
-  # Stages run side by side, so the processor time says more about a stage than its length.
-  TIMEFORMAT="stage $target: %0R s, with %0U s of user time and %0S s of system time"
-  { { time make --no-print-directory "$target" >&3 2>&4 3>&- 4>&-; } 2>&1 | tee -a .build/stages.log; } 3>&1 4>&2
+  # Targets run side by side, so the processor time says more about a target than its length.
+  TIMEFORMAT="make $target: %0R s, with %0U s of user time and %0S s of system time"
+  read -ra words <<<"$target"
+  { { time make --no-print-directory "${words[@]}" >&3 2>&4 3>&- 4>&-; } 2>&1 | tee -a .build/stages.log; } 3>&1 4>&2
 done

@@ -14,6 +14,15 @@ concurrency:
 
 jobs:
   ci:
+    name: ${{ matrix.stages }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stages: # .ci/run --help explains them
+          - docs lint vulncheck
+          - checks smoke alone
+          - race
+          - suites
     runs-on: ubuntu-latest
     # As root on Debian, .ci/run installs the servers, the databases and Java itself. The image has
     # Go. --init reaps the processes that the tests kill.
@@ -32,4 +41,27 @@ jobs:
           init-shell: none
       - name: Let git use the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - id: go
+        run: echo "version=$(go env GOVERSION)" >>"$GITHUB_OUTPUT"
+      # The key changes only with Go and the dependencies. A cache for each commit would keep growing.
+      - uses: actions/cache@v4
+        with:
+          key: ${{ matrix.stages }} ${{ steps.go.outputs.version }} ${{ hashFiles('**/go.sum', '**/pom.xml', '.ci/run', '.golangci.yml', 'Makefile', 'scripts/lint.sh') }}
+          # Java takes its home from the user's account, and not from HOME, which the runner changes.
+          path: |
+            /go/pkg/mod
+            /root/.m2/repository
+            ~/.cache/go-build
+            ~/.cache/redlatch
+            .build/lint-cache
+      - run: .ci/run ${{ matrix.stages }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: ${{ matrix.stages }}
+          path: |
+            .build/*.log
+            .build/*.json
+          include-hidden-files: true
+          overwrite: true
+          retention-days: 14

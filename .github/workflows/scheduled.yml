@@ -1,0 +1,36 @@
+# These checks take too long for each push. They have no caches, so that no test result is reused.
+name: scheduled
+
+on:
+  schedule:
+    - cron: "23 2 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  scheduled:
+    name: ${{ matrix.stages }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stages: # .ci/run --help explains them
+          - platforms newer-go
+          - mutants
+    runs-on: ubuntu-latest
+    container: # as in ci.yml; the go command downloads the newer Go
+      image: golang:1.26-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.stages == 'mutants' # a plain go test must pass without it
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Let git use the checkout, which belongs to another user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run ${{ matrix.stages }}
