@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/interop/javaagent"
 )
 
@@ -38,7 +39,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	_ = flag.Set("test.parallel", "8") // more than processors: many topics wait for a lease
+	size.DefaultParallel(8) // more than processors: many topics wait for a lease
 	code := m.Run()
 	for _, closing := range []func() error{agent.Close, cluster.end, sentinels.end} {
 		if err := closing(); err != nil {

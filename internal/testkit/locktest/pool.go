@@ -3,10 +3,8 @@ package locktest
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -20,10 +18,7 @@ import (
 // processors, since most of them wait for a server or for a lease; ends the servers that promises
 // had on loan; and fails when a goroutine is left.
 func Main(m *testing.M, parallel int) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {
-		panic(err)
-	}
+	size.DefaultParallel(parallel)
 	goleak.VerifyTestMain(packageTests{m})
 }
 

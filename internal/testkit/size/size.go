@@ -2,7 +2,9 @@
 package size
 
 import (
+	"flag"
 	"os"
+	"strconv"
 	"testing"
 )
 
@@ -13,6 +15,23 @@ func Of[T any](usual, long T) T {
 		return long
 	}
 	return usual
+}
+
+// DefaultParallel lets n tests run at a time, unless the command line has -parallel. TestMain must
+// call it before it runs the tests.
+func DefaultParallel(n int) {
+	const name = "test.parallel"
+	if !flag.Parsed() {
+		flag.Parse()
+	}
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	if given {
+		return
+	}
+	if err := flag.Set(name, strconv.Itoa(n)); err != nil {
+		panic(err)
+	}
 }
 
 // NotShort skips the test under -short. Whatever starts a real server, a JVM or a build calls it
