@@ -5,7 +5,6 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -16,15 +15,16 @@ import (
 
 func TestMain(m *testing.M) { fixture.Main(m) }
 
-// releases returns the commits that CONTRIBUTING.md names, and the versions that are recorded.
+// releases returns the released commits, oldest first, and then the versions that are recorded.
 func releases(t *testing.T) (commits []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../CONTRIBUTING.md")
+	text, err := os.ReadFile("testdata/releases.txt")
 	require.NoError(t, err)
-	line := regexp.MustCompile(`(?s)\nThe released commits are ([^.]*)\.`).FindSubmatch(text)
-	require.NotNil(t, line, "CONTRIBUTING.md names no releases")
-	commits = regexp.MustCompile(`\b[0-9a-f]{7,40}\b`).FindAllString(string(line[1]), -1)
+	commits = strings.Fields(string(text))
 	require.NotEmpty(t, commits)
+	for _, commit := range commits {
+		require.Regexp(t, `^[0-9a-f]{7,40}$`, commit, "releases.txt must have only commits")
+	}
 	rules, err := filepath.Glob("testdata/v*.acl")
 	require.NoError(t, err)
 	for _, file := range rules {
