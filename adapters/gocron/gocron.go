@@ -56,18 +56,29 @@ var _ gocron.Locker = (*Locker)(nil)
 //
 // Clocks differ, and a job may take only a moment. Use redlatch.WithMinHold with a time that is
 // longer than that difference and shorter than the interval of the jobs. Otherwise a second process
-// may do the same run.
+// may do the same run. A failed job keeps its minimum hold too, so a retry within that time is
+// skipped: retry inside the job.
 func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.AcquireOption) *Locker {
 	return &Locker{newLock, opts}
 }
 
 // Lock makes one attempt. If another process has the lock, gocron leaves this run out.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
-	hold, err := l.newLock(job).TryLock(ctx, l.options...)
+	hold, err := checked(l.newLock(job).TryLock(ctx, l.options...))
 	if err != nil {
 		return nil, err // not a gocron.Lock that is a nil *redlatch.Hold
 	}
 	return hold, nil
+}
+
+// checked refuses a success without a hold, as redlatch.Run does. This module has its own version,
+// so it must not use the core's internal check.
+func checked(hold *redlatch.Hold, err error) (*redlatch.Hold, error) {
+	if end := hold.Err(); err == nil && errors.Is(end, redlatch.ErrNotHeld) && !errors.Is(end, redlatch.ErrLost) {
+		return nil, fmt.Errorf("redlatch: %w: the Locker has returned no error, but a hold that is nil, zero or released; "+
+			"to mock a lock, use redlatchtest.NewLocker", redlatch.ErrNotStarted)
+	}
+	return hold, err
 }
 
 // ErrNotLeader is what Elector.IsLeader returns while this process does not lead.
@@ -163,10 +174,10 @@ type candidate struct {
 
 // Lock makes a single attempt first: Lock alone says nothing while another process leads.
 func (c *candidate) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	hold, err := c.Locker.TryLock(ctx, append(slices.Clip(opts), redlatch.WithWait(0))...)
+	hold, err := checked(c.Locker.TryLock(ctx, append(slices.Clip(opts), redlatch.WithWait(0))...))
 	if errors.Is(err, redlatch.ErrNotAcquired) {
 		c.tell(hold, err)
-		hold, err = c.Locker.Lock(ctx, opts...)
+		hold, err = checked(c.Locker.Lock(ctx, opts...))
 	}
 	c.tell(hold, err)
 	return hold, err

@@ -149,3 +149,32 @@ func TestIsLeaderEndsWithItsContext(t *testing.T) {
 		require.NoError(t, elector.Close())
 	})
 }
+
+// mockLocker answers each attempt with the same hold and no error.
+type mockLocker struct {
+	redlatch.Locker
+	hold *redlatch.Hold
+}
+
+func (l mockLocker) TryLock(context.Context, ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	return l.hold, nil
+}
+
+func TestNoJobRunsWithoutAHold(t *testing.T) {
+	t.Parallel()
+	fake := redlatchtest.NewLocker("report")
+	released := redlatchtest.Hold(t, fake)
+	require.NoError(t, released.Unlock(t.Context()))
+	for _, hold := range []*redlatch.Hold{nil, {}, released} {
+		mock := mockLocker{fake, hold}
+		_, err := gocron.NewLocker(func(string) redlatch.Locker { return mock }).Lock(t.Context(), "report")
+		require.ErrorIs(t, err, redlatch.ErrNotStarted)
+		require.ErrorContains(t, err, "redlatchtest.NewLocker")
+
+		elector := gocron.NewElector(t.Context(), mock)
+		err = elector.IsLeader(t.Context())
+		require.ErrorIs(t, err, gocron.ErrNotLeader)
+		require.ErrorIs(t, err, redlatch.ErrNotStarted)
+		require.NoError(t, elector.Close())
+	}
+}
