@@ -8,7 +8,8 @@
 //		if err := stock.Admit(ctx, tx, "lamp", hold.Token()); err != nil {
 //			return err // gate.ErrStale: the lock has passed to another holder
 //		}
-//		return tx.Model(&Stock{Item: "lamp"}).Update("pieces", gorm.Expr("pieces - 1")).Error
+//		// Only the commit must outlast ctx. The model's table must be the gate's.
+//		return tx.WithContext(ctx).Model(&Stock{}).Where("item = ?", "lamp").Update("price", 25).Error
 //	})
 //
 // Package sqlgate describes the tables, the guarantees and the errors.
