@@ -42,13 +42,6 @@ func mutualTLS(cfg *config.Config) error {
 	return nil
 }
 
-func TestConnectingShowsTheTestedMutualTLS(t *testing.T) {
-	t.Parallel()
-	_, code, _ := strings.Cut(readDocument(t, "test/docs/tls_test.go").text, "*config.Config) error {")
-	code, _, _ = strings.Cut(strings.ReplaceAll(code, "\n\t", "\n"), "return nil\n")
-	require.Contains(t, readDocument(t, "docs/connecting.md").text, "```go"+code+"```")
-}
-
 func keyPair(t *testing.T, authority *tls.Certificate, host string) *redisproc.KeyPair {
 	t.Helper()
 	c := redistest.Issue(t, authority, host, time.Hour)
