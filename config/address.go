@@ -130,6 +130,23 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 	return e, fault
 }
 
+// isList reports whether raw consists of several valid addresses with commas between them. Ask only
+// about a text that is no valid address, because a password or a path may contain a comma.
+func isList(raw string) bool {
+	parts := strings.FieldsFunc(raw, func(r rune) bool { return r == ',' })
+	for _, part := range parts {
+		if _, fault := parseAddress(strings.TrimSpace(part), defaultPort); fault != nil {
+			return false
+		}
+	}
+	return len(parts) > 1
+}
+
+// listFault returns the error for a list in the place of one address. next says where the parts go.
+func listFault(next string) *FieldError {
+	return addressFault("several addresses in one string", "one address in each string: split it at the commas, and "+next)
+}
+
 // portOf returns the port of u, or byDefault if u has no port. It returns "" for a colon without a
 // port, which is probably a mistake.
 func portOf(u *url.URL, byDefault string) string {

@@ -32,6 +32,9 @@ func (r *redissonReader) readServers() {
 	for i, address := range r.file.Addresses {
 		e, rest, fault := parseRedisson(address.Value, t.port())
 		if fault != nil {
+			if isList(address.Value) {
+				fault = listFault("list the parts under a key for several servers, such as nodeAddresses")
+			}
 			r.fault(address.Position, fault.Value, fault.Allowed)
 			continue
 		}

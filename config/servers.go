@@ -46,6 +46,20 @@ func (m Mode) String() string {
 // TCP addresses.
 func (m Mode) discovers() bool { return m == ModeCluster || m == ModeSentinel || m == ModeReplicated }
 
+// listTakers names the functions that a user of this mode can give several addresses to.
+func (m Mode) listTakers() string {
+	switch m {
+	case ModeCluster:
+		return "Cluster"
+	case ModeSentinel:
+		return "Sentinel"
+	case ModeReplicated:
+		return "Replicated"
+	default: // Single and Primary take only one address
+		return "Cluster, Sentinel, Replicated or MasterSlave"
+	}
+}
+
 // Servers says where Redis is and how its servers belong together. Create a Servers with Single,
 // Primary, Cluster, Sentinel, MasterSlave, Replicated or External. Config.WithDefaults refuses the
 // zero Servers.
@@ -187,6 +201,9 @@ func describe(mode Mode, masterName string, raw ...string) Servers {
 		}
 		e, fault := parseAddress(address, t.port())
 		if fault != nil {
+			if isList(address) {
+				fault = listFault("pass the parts to " + mode.listTakers())
+			}
 			t.check(false, fault.Value+where, fault.Allowed)
 			continue
 		}

@@ -84,7 +84,7 @@ func TestAFaultyAddressIsReportedByValidation(t *testing.T) {
 		"redis://u:1/hunter@h:1":    "an address with the database (not shown, it may hold a password)",
 		"redis://u:p#hunter@h:1":    "an address that is no URL; allowed is redis://host:port/db",
 		"redis://127.0.0.1:6379\n":  "an address that is no URL",
-		"redis://h:1,redis://h2:12": "an address with more than one host",
+		"redis://h:1,redis://h2:12": "several addresses in one string",
 	} {
 		servers := config.Single(address)
 		requireFault(t, config.Config{Servers: servers}, "config: Servers is "+want)
@@ -159,6 +159,33 @@ func TestAFaultyTopologyIsReportedByValidation(t *testing.T) {
 	}
 	_, err := config.Config{Servers: config.Sentinel("", "", "redis+uds:///s"), ScanInterval: 1}.WithDefaults()
 	require.Len(t, faults(t, err), 4, "all faults are reported at once")
+}
+
+func TestErrorForAListOfAddressesSaysToSplitIt(t *testing.T) {
+	const split = "split it at the commas, and "
+	for _, list := range []string{
+		"redis://a:1,redis://b:2", "a:1,b:2", "redis://a:1, b:2,", "rediss://a,rediss://b", "[::1]:1,[::1]:2",
+		"redis://u:hunter2@a:1/0,redis://u:hunter2@b:2/0",
+	} {
+		for servers, function := range map[config.Servers]string{
+			config.Cluster(list): "Cluster", config.Sentinel("m", list): "Sentinel", config.Replicated("c:3", list): "Replicated",
+			config.Single(list): "Cluster, Sentinel", config.Primary(list): "Cluster, Sentinel",
+			config.MasterSlave("c:3", list): "Cluster, Sentinel, Replicated or MasterSlave",
+		} {
+			requireFault(t, config.Config{Servers: servers}, split+"pass the parts to "+function)
+		}
+		for _, file := range []string{"clusterServersConfig: {nodeAddresses: ['%s']}", "singleServerConfig: {address: '%s'}"} {
+			_, _, err := config.ReadRedissonYAML(strings.NewReader(fmt.Sprintf(file, list)))
+			require.ErrorContains(t, err, split+"list the parts", list)
+			require.NotContains(t, err.Error(), "hunter")
+		}
+	}
+}
+
+func TestCommaInAPasswordOrPathMakesNoList(t *testing.T) {
+	require.Equal(t, "1,b:2", complete(t, config.Config{Servers: config.Cluster("redis://a:1,b:2@c:3")}).Password)
+	require.Equal(t, "/a,b:2", config.Single("unix:///a,b:2").Addresses()[0].Addr)
+	requireFault(t, config.Config{Servers: config.Cluster("redis://u:hunter,2@c:0")}, "an address with the port")
 }
 
 func TestAddressAndFieldsMustNotContradict(t *testing.T) {
