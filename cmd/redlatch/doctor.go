@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,26 +109,12 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 		return err
 	}
 	defer servers.Close()
-	worst := 0
-	show := func(findings []doctor.Finding) error {
-		for _, found := range findings {
-			switch found.Level {
-			case doctor.Fault:
-				worst = cli.ExitFaulty
-			case doctor.Warning:
-				worst = max(worst, cli.ExitFailed)
-			}
-			if err := f.print(std.Out, found); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	if err := show(append(doubtsOf(f.OpenedConfig), doctor.Check(ctx, servers, f.name)...)); err != nil {
+	report := doctorReport{print: func(found doctor.Finding) error { return f.print(std.Out, found) }}
+	if err := report.add(append(doubtsOf(f.OpenedConfig), doctor.Check(ctx, servers, f.name)...)); err != nil {
 		return err
 	}
 	if !f.noTrial {
-		if err := show(doctor.TryKinds(ctx, servers, f.OpenedConfig, f.name)); err != nil {
+		if err := report.add(doctor.TryKinds(ctx, servers, f.OpenedConfig, f.name)); err != nil {
 			return err
 		}
 	}
@@ -136,14 +123,43 @@ func (f *doctorFlags) run(ctx context.Context, std cli.Stdio) error {
 	progress, clearLine := render.Progress(std.Err)
 	findings := doctor.CheckLocks(search, servers, locks.Search{Progress: progress, Counters: true})
 	clearLine()
-	if err := show(findings); err != nil {
+	if err := report.add(findings); err != nil {
 		return err
+	}
+	if len(report.refused) > 0 {
+		if err := report.print(doctor.MissingRights(servers.Config.Username, report.refused)); err != nil {
+			return err
+		}
 	}
 	if sig := finish(); sig != nil {
 		return cli.Exit(sig.ExitCode(), errors.New("interrupted; not all was looked at"))
 	}
-	if worst != 0 {
-		return &cli.ExitError{Code: worst} // the output says why
+	if report.code != 0 {
+		return &cli.ExitError{Code: report.code} // the output says why
+	}
+	return nil
+}
+
+// doctorReport prints findings as they come, and keeps what the end of the run needs.
+type doctorReport struct {
+	print   func(doctor.Finding) error
+	code    int              // the exit code for the worst finding
+	refused []doctor.Finding // not printed yet, because they become one finding
+}
+
+func (r *doctorReport) add(findings []doctor.Finding) error {
+	for _, found := range findings {
+		switch found.Level {
+		case doctor.Fault:
+			r.code = cli.ExitFaulty
+		case doctor.Warning:
+			r.code = max(r.code, cli.ExitFailed)
+		}
+		if found.Refused() {
+			r.refused = append(r.refused, found)
+		} else if err := r.print(found); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -210,6 +226,7 @@ func (f *doctorFlags) wanted(key string) doctor.Wanted {
 }
 
 func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
+	found.Text = strings.ReplaceAll(found.Text, "\n", "; ") // joined errors have a line each
 	if f.AsJSON {
 		return cli.PrintJSONLine(out, found)
 	}
@@ -225,8 +242,8 @@ func (f *doctorFlags) print(out io.Writer, found doctor.Finding) error {
 	if found.Advice != "" {
 		lines += indent + "  " + hanging(found.Advice, indent+"  ") + "\n"
 	}
-	if found.Command != "" { // not wrapped, so that the command can be copied
-		lines += indent + "  " + printable.Line(found.Command) + "\n"
+	if command := cmp.Or(found.Command, found.ACL); command != "" { // not wrapped, so that the command can be copied
+		lines += indent + "  " + printable.Line(command) + "\n"
 	}
 	_, err := io.WriteString(out, lines)
 	return cli.Exit(cli.ExitUnavailable, err)

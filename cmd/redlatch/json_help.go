@@ -40,7 +40,7 @@ watch prints one line for each event; "redlatch watch --help" lists the events:
   at, event, owner? or permit?, count?, ttlMs?, client?, note?, value?, text?
 
 doctor prints one line for each finding:
-  level (ok, warning or error), server?, text, advice?, command?
+  level (ok, warning or error), server?, text, advice?, command?, acl?
 With --lock, the last line also has:
   result         "same", "not seen" or "different"
   key, database  what a Go service would lock

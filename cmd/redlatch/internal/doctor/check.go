@@ -34,12 +34,14 @@ type Finding struct {
 	Text    string `json:"text"`
 	Advice  string `json:"advice,omitempty"`
 	Command string `json:"command,omitempty"` // a shell command that follows the advice
+	ACL     string `json:"acl,omitempty"`     // a line for redis-cli that follows the advice
+
+	rights string // the rights for a check that the ACL has refused
 }
 
-// vitals holds a server's replies to INFO and CLUSTER INFO.
+// vitals holds a server's reply to INFO.
 type vitals struct {
 	layout.Info
-	cluster    layout.Info
 	replicated bool // the configured topology expects replicas
 }
 
@@ -77,22 +79,37 @@ func Check(ctx context.Context, s *locks.Servers, name string) []Finding {
 	return common(all, s.Masters())
 }
 
+// checkMaster runs the checks of one master. A command that the ACL refuses costs only the checks
+// that need its reply. Any other error ends the checks.
 func checkMaster(ctx context.Context, s *locks.Servers, n *topology.Node, name string) (found []Finding, err error) {
-	v, err := vitalsOf(ctx, s, n)
-	if err != nil {
-		return nil, err
-	}
-	for _, check := range checks {
-		if f, matters := check(v); matters {
-			found = append(found, f)
+	v := vitals{replicated: s.Config.Servers.Mode() != config.ModeSingle}
+	for _, step := range []struct {
+		subject, right string
+		check          func() ([]Finding, error)
+	}{
+		{"settings", "+info", func() ([]Finding, error) {
+			if err := s.Ask(ctx, n, locks.Into(&v.Info, locks.AsInfo, "INFO")); err != nil {
+				return nil, err
+			}
+			return v.judge(), nil
+		}},
+		{"cluster's state", "+cluster|info", func() ([]Finding, error) { return checkCluster(ctx, s, n) }},
+		{"speed and the clock", "+time", func() ([]Finding, error) { return checkSpeed(ctx, s, n) }},
+		{"channels", "+pubsub", func() ([]Finding, error) { return checkMessages(ctx, s, n, v) }},
+	} {
+		more, err := step.check()
+		switch {
+		case err == nil:
+			found = append(found, more...)
+		case commandForbidden(err):
+			refused := unchecked(Fault, "The "+step.subject+" could not be checked", err)
+			refused.rights += " " + step.right
+			found = append(found, refused)
+		default:
+			return found, err
 		}
 	}
-	speed, err := checkSpeed(ctx, s, n)
-	var messages []Finding
-	if err == nil {
-		messages, err = checkMessages(ctx, s, n, v)
-	}
-	return slices.Concat(found, speed, messages, checkRights(ctx, s, n, name)), err
+	return append(found, checkRights(ctx, s, n, name)...), nil
 }
 
 // common returns the findings without duplicates. If several masters exist and all have the same
@@ -114,18 +131,17 @@ func common(all []Finding, masters int) (merged []Finding) {
 	return merged
 }
 
-func vitalsOf(ctx context.Context, s *locks.Servers, n *topology.Node) (vitals, error) {
-	mode := s.Config.Servers.Mode()
-	v := vitals{replicated: mode != config.ModeSingle}
-	queries := []locks.Query{locks.Into(&v.Info, locks.AsInfo, "INFO")}
-	if mode == config.ModeCluster {
-		queries = append(queries, locks.Into(&v.cluster, locks.AsInfo, "CLUSTER", "INFO"))
+func (v vitals) judge() (found []Finding) {
+	for _, check := range checks {
+		if f, matters := check(v); matters {
+			found = append(found, f)
+		}
 	}
-	return v, s.Ask(ctx, n, queries...)
+	return found
 }
 
 // checks lists the checks to run on each master. A check returns false if it has nothing to report.
-var checks = []func(v vitals) (Finding, bool){checkVersion, checkMemory, checkEviction, checkDisk, checkReplicas, checkCutOff, checkClients, checkCluster}
+var checks = []func(v vitals) (Finding, bool){checkVersion, checkMemory, checkEviction, checkDisk, checkReplicas, checkCutOff, checkClients}
 
 func checkVersion(v vitals) (Finding, bool) {
 	version := v.Field("redis_version")
@@ -219,26 +235,33 @@ func checkClients(v vitals) (Finding, bool) {
 	}, true
 }
 
-func checkCluster(v vitals) (Finding, bool) {
-	state := v.cluster.Field("cluster_state")
-	if state == "" || state == "ok" && v.cluster.Number("cluster_slots_assigned") == config.Slots {
-		return Finding{}, false
+func checkCluster(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Finding, error) {
+	if s.Config.Servers.Mode() != config.ModeCluster {
+		return nil, nil
 	}
-	return Finding{
+	var cluster layout.Info
+	if err := s.Ask(ctx, n, locks.Into(&cluster, locks.AsInfo, "CLUSTER", "INFO")); err != nil {
+		return nil, err
+	}
+	state := cluster.Field("cluster_state")
+	if state == "" || state == "ok" && cluster.Number("cluster_slots_assigned") == config.Slots {
+		return nil, nil
+	}
+	return []Finding{{
 		Level: Fault, Text: fmt.Sprintf("The cluster is in state %s, and %s of %d slots have a master.",
-			state, v.cluster.Field("cluster_slots_ok"), config.Slots),
+			state, cluster.Field("cluster_slots_ok"), config.Slots),
 		Advice: "Locks in the other slots do not work. CLUSTER NODES says which master is missing.",
-	}, true
+	}}, nil
 }
 
-// fewChannels limits the cost of PUBSUB CHANNELS: doctor skips the command if the server has more
-// channels than this. Listing this many channels takes less than a millisecond.
+// fewChannels limits the cost of PUBSUB CHANNELS: doctor skips the command if the server may have
+// more channels than this. Listing this many channels takes less than a millisecond.
 const fewChannels = 1000
 
 // checkMessages returns a warning if the cluster uses sharded pub/sub, but some clients wait for
 // locks with plain SUBSCRIBE, as Redisson before 3.22 does. Such clients miss sharded messages.
 func checkMessages(ctx context.Context, s *locks.Servers, n *topology.Node, v vitals) ([]Finding, error) {
-	if !s.Topology.Sharded("") || s.Topology.BothWays("") || v.Number("pubsub_channels") > fewChannels {
+	if !s.Topology.Sharded("") || s.Topology.BothWays("") || v.Info == "" || v.Number("pubsub_channels") > fewChannels {
 		return nil, nil
 	}
 	var plain []string

@@ -17,7 +17,7 @@ func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Fi
 	found, err := s.Find(ctx, search)
 	findings := []Finding{{Level: Fine, Text: inUse(found.Locks)}}
 	if err != nil {
-		findings = []Finding{{Level: Warning, Text: "Not all locks could be looked at: " + err.Error()}}
+		findings = []Finding{unchecked(Warning, "Not all locks could be looked at", err)}
 	}
 	if found.Forbidden > 0 {
 		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Keys that this user may not read, and that were left out: %d.", found.Forbidden)})
@@ -39,7 +39,9 @@ func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Fi
 		}
 		troubles, err := s.Troubles(ctx, l.Name)
 		if err != nil { // the remaining locks would fail in the same way
-			return append(findings, Finding{Level: Warning, Server: l.Server, Text: printable.Text(l.Name) + " could not be looked at: " + err.Error()})
+			failed := unchecked(Warning, printable.Text(l.Name)+" could not be looked at", err)
+			failed.Server = l.Server
+			return append(findings, failed)
 		}
 		for _, trouble := range troubles {
 			findings = append(findings, Finding{

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/free"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -25,7 +26,14 @@ const (
 
 // TryKinds tests a lock of each exclusive kind on the servers, and then deletes the leftover keys.
 func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, name string) []Finding {
-	findings, tried := tryLocks(ctx, cfg, name+":"+uuid.NewString())
+	unique := name + ":" + uuid.NewString()
+	if keyForbidden(ctx, servers, unique+":plain") {
+		return []Finding{{
+			Level: Fault, Text: "No lock was tried, because the ACL refuses names that begin with " + printable.Text(name) + ".",
+			Advice: "Set --name to a name that this user may use, such as app:doctor for the rule ~app:*, or add --no-trial.",
+		}}
+	}
+	findings, tried := tryLocks(ctx, cfg, unique)
 	for _, lock := range tried {
 		if err := free.Leftovers(ctx, servers, lock); err != nil {
 			text := fmt.Sprintf("Keys of the lock %s may be left behind: %v", lock, err)
@@ -33,6 +41,15 @@ func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, na
 		}
 	}
 	return findings
+}
+
+// keyForbidden reports whether the ACL refuses a key. The trial explains any other failure.
+func keyForbidden(ctx context.Context, servers *locks.Servers, key string) bool {
+	n, err := servers.Master(key)
+	if err == nil {
+		err = servers.Ask(ctx, n, locks.Into(new(int), locks.AsNumber, "EXISTS", key))
+	}
+	return reply.Of(err).KeyForbidden()
 }
 
 // tryLocks passes a lock of each kind from one client to another. It returns the findings, and the

@@ -77,7 +77,8 @@ func DropWaiter(ctx context.Context, s *locks.Servers, name, owner string) (bool
 
 // Leftovers deletes all keys of a lock, including a fenced lock's counter. Call it only for a lock
 // that nobody else uses. If DEL fails, for example because the ACL denies it, Leftovers makes the
-// keys expire with PEXPIRE.
+// keys expire with PEXPIRE. An ACL that refuses both has usually refused the lock too, so that
+// refusal is an error only if a key is seen to exist.
 func Leftovers(ctx context.Context, s *locks.Servers, name string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Config.Timeout)
 	defer cancel()
@@ -85,18 +86,29 @@ func Leftovers(ctx context.Context, s *locks.Servers, name string) error {
 	if err != nil {
 		return err
 	}
-	var deletions, ends []locks.Query
+	var deletions, ends, looks []locks.Query
 	var count int
 	keys := locks.CompanionsOf(name)
-	for _, key := range []string{name, keys.Queue, keys.Timeouts, keys.Token} {
+	all := []string{name, keys.Queue, keys.Timeouts, keys.Token}
+	exists := make([]int, len(all))
+	for i, key := range all {
 		deletions = append(deletions, locks.Into(&count, locks.AsNumber, "DEL", key))
 		ends = append(ends, locks.Into(&count, locks.AsNumber, "PEXPIRE", key, "1"))
+		looks = append(looks, locks.Into(&exists[i], locks.AsNumber, "EXISTS", key).IfAllowed(new(bool)))
 	}
 	err = s.Ask(ctx, n, deletions...)
 	if err == nil || reply.Of(err).Kind == reply.ReadOnly { // on a replica, no key was created
 		return nil
 	}
-	return s.Ask(ctx, n, ends...)
+	err = s.Ask(ctx, n, ends...)
+	if reply.Of(err).Kind != reply.Forbidden {
+		return err
+	}
+	lookErr := s.Ask(ctx, n, looks...)
+	if slices.Contains(exists, 1) {
+		return err
+	}
+	return lookErr
 }
 
 // Permit frees a permit, and wakes the waiters. Permit ids are never reused, so a delayed request

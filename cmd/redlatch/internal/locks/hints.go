@@ -84,7 +84,8 @@ func (s *Servers) troubles(d *Details) (hints []Hint) {
 	return append(hints, s.QueueHints(d)...)
 }
 
-// QueueHints returns a hint if a dead waiter is first in a fair lock's queue.
+// QueueHints returns a hint if a dead waiter is first in a fair lock's queue. The hint counts the
+// dead waiters behind the first too.
 func (s *Servers) QueueHints(d *Details) []Hint {
 	if !d.headIsDead() {
 		return nil
@@ -93,6 +94,11 @@ func (s *Servers) QueueHints(d *Details) []Hint {
 	h := hintf("The first waiter does not listen any more, so it is probably dead. Java services wait for it for up to %s, "+
 		"even if the lock is free; a waiting Go process removes it after some 12 s.", Short(head.Left))
 	h.Purpose, h.Command = "To remove it", s.Command("fair drop", d.Name, head.Owner)
+	if count := len(d.dead); count > 1 { // each deadline includes the time of the waiters ahead
+		h.Text = fmt.Sprintf("%d waiters, including the first, do not listen any more, so they are probably dead. Java services wait for each in turn, "+
+			"for up to %s in all, even if the lock is free; a waiting Go process removes them much sooner.", count, Short(d.dead[count-1].Left))
+		h.Purpose = "To remove the first"
+	}
 	return []Hint{h}
 }
 

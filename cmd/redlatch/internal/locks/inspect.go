@@ -33,6 +33,7 @@ type Details struct {
 	value  string   // the first bytes of the value, if the key is a string
 	unread bool     // the user may not read whether the key is a semaphore
 	others []Client // connections whose names contain no client id
+	dead   []Waiter // all dead waiters of a fair lock, if the first waiter is dead
 }
 
 // Key is a key that belongs to the lock.
@@ -120,14 +121,33 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	return d, nil
 }
 
-// readQueue fills d.Queue with the waiters of a fair lock, and the time until each waiter's entry
-// expires.
+// readQueue fills d.Queue with the first waiters of a fair lock. If a dead waiter blocks the queue,
+// readQueue also fills d.dead from the whole queue.
 func (s *Servers) readQueue(ctx context.Context, n *topology.Node, d *Details) error {
+	waiters, err := s.readWaiters(ctx, n, d, 0)
+	d.Queue = append(d.Queue, waiters...)
+	if !d.headIsDead() {
+		return err
+	}
+	for from := queueShown; from < d.Queued; from += queueShown {
+		more, err := s.readWaiters(ctx, n, d, from)
+		if err != nil {
+			return err
+		}
+		waiters = append(waiters, more...)
+	}
+	d.dead = slices.DeleteFunc(waiters, d.isAlive)
+	return nil
+}
+
+// readWaiters returns up to queueShown waiters of a fair lock, beginning at the index from. It sets
+// d.At.
+func (s *Servers) readWaiters(ctx context.Context, n *topology.Node, d *Details, from int) (waiters []Waiter, err error) {
 	var owners []string
 	if err := s.Ask(ctx, n,
-		IfAny(&owners, AsTexts, "LRANGE", queueOf(d.Name), "0", strconv.Itoa(queueShown-1)), Into(&d.At, AsTime, "TIME"),
+		IfAny(&owners, AsTexts, "LRANGE", queueOf(d.Name), strconv.Itoa(from), strconv.Itoa(from+queueShown-1)), Into(&d.At, AsTime, "TIME"),
 	); err != nil {
-		return err
+		return nil, err
 	}
 	ends, listeners := make([]float64, len(owners)), make([]int, len(owners))
 	var queries []Query
@@ -136,16 +156,16 @@ func (s *Servers) readQueue(ctx context.Context, n *topology.Node, d *Details) e
 		queries = append(queries, s.Subscribers(&listeners[i], d.Name, channelOf(d.Name)+":"+owner)...)
 	}
 	if err := s.Ask(ctx, n, queries...); err != nil {
-		return err
+		return nil, err
 	}
 	for i, owner := range owners {
 		w := Waiter{Owner: owner, Listening: listeners[i] > 0}
 		if ends[i] > 0 {
 			w.Left = Millis(time.UnixMilli(int64(ends[i])).Sub(d.At))
 		}
-		d.Queue = append(d.Queue, w)
+		waiters = append(waiters, w)
 	}
-	return nil
+	return waiters, nil
 }
 
 // readKeys adds the lock's existing keys to d.Keys, each with its type and TTL.
@@ -221,8 +241,10 @@ func (s *Servers) readChannels(ctx context.Context, n *topology.Node, d *Details
 // headIsDead reports whether the first waiter of a fair lock is no longer subscribed, and so is
 // probably dead.
 func (d *Details) headIsDead() bool {
-	return len(d.Queue) > 0 && !d.Queue[0].Listening && !d.ExpectsHandOff(d.Queue[0])
+	return len(d.Queue) > 0 && !d.isAlive(d.Queue[0])
 }
+
+func (d *Details) isAlive(w Waiter) bool { return w.Listening || d.ExpectsHandOff(w) }
 
 // ExpectsHandOff reports whether the waiter belongs to the same client as a holder. Such a waiter
 // gets the lock by a hand-off, and need not subscribe.

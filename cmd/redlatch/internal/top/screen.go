@@ -186,7 +186,7 @@ func (s *Screen) View() tea.View {
 // title returns the top line: a summary of the table, or the error of the last refresh.
 func (s *Screen) title(rows int) string {
 	if s.err != nil {
-		return alarm.Render(ansi.Truncate(printable.Line(s.err.Error()), s.width, "…"))
+		return alarm.Render(ansi.Truncate(printable.Line(strings.ReplaceAll(s.err.Error(), "\n", "; ")), s.width, "…"))
 	}
 	text := printable.Count(rows, "lock")
 	switch filter := printable.Line(s.filter); {
