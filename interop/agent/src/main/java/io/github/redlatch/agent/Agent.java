@@ -84,6 +84,9 @@ final class Agent {
             case "load":
                 background.execute(() -> replies.answer(id, () -> load(request)));
                 return;
+            case "handlers":
+                background.execute(() -> replies.answer(id, () -> new Handlers(locks, request).run(background)));
+                return;
             case "call":
                 thread(request).submit(() -> call(id, request));
                 return;
