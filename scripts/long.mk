@@ -133,7 +133,7 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 fuzz: ## run every fuzz test for SECONDS=n each
 	@scripts/fuzz.sh "$(SECONDS)"
 
-bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 20 minutes
+bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 17 minutes
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./compare -write ../docs $(ARGS)
 
@@ -143,7 +143,7 @@ bench-quick: ## the same with three rounds and smaller loads, and without the re
 
 bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.md, beside the raw scripts
 	@scripts/setup.sh go redis
-	@go -C bench run ./compare -cases pairs,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
+	@go -C bench run ./compare -cases requests,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
 
 bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 8 minutes
 	@scripts/setup.sh go redis java maven

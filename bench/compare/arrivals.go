@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -78,14 +79,12 @@ func (t traffic) warmUp(ctx context.Context, services []libraries.Service, lengt
 	for i := range 16 {
 		callers.Go(func() {
 			for ctx.Err() == nil {
-				_ = services[i%len(services)].Handle(ctx, t.name(i), noWork) // the last wait fails
+				_ = services[i%len(services)].Handle(ctx, t.name(i), libraries.NoWork) // the last wait fails
 			}
 		})
 	}
 	callers.Wait()
 }
-
-func noWork(context.Context) error { return nil }
 
 // offer gives the requests to the services in turn, and returns when all have ended.
 func (t traffic) offer(ctx context.Context, services []libraries.Service) []request {
@@ -161,10 +160,10 @@ func (t traffic) checkUsualLoad(line timeline) error {
 	return nil
 }
 
-// inPeak is the mean of the counts in the peak. It leaves out the first two deadlines, in which the
-// queues are still short and any library does well.
+// inPeak is the mean of the counts in the peak. It leaves out the seconds of the first two
+// deadlines, in which the queues are still short and any library does well.
 func (t traffic) inPeak(counts []int) float64 {
-	steady, sum := counts[t.Before+int(2*t.Deadline/time.Second):t.peakEnd()], 0
+	steady, sum := counts[t.Before+int(math.Ceil(2*t.Deadline.Seconds())):t.peakEnd()], 0
 	for _, n := range steady {
 		sum += n
 	}

@@ -13,6 +13,7 @@ import (
 type comparison struct {
 	name  string // for the flag -cases, and in the raw results
 	title string // on the page
+	table string // of the page; empty: that of shared locks
 	// code is the same for comparisons that run the same code in the JVM. Only the first of them
 	// needs the whole warm-up.
 	code    string
@@ -21,50 +22,63 @@ type comparison struct {
 	load    libraries.Load                              // without a time: that of the command line
 	// replicated: there is a replica, and it must have each lock before its owner gets it.
 	replicated bool
-	// distant: a proxy makes each round trip as long as roundTrip.
+	// distant: a proxy makes each round trip as long as roundTrip, also that to the replica.
 	distant bool
-	// warmUp is the number of callers before the first turn; 0: as many as in the turns.
-	warmUp int
+	// computing is the number of goroutines that compete with the library for one processor.
+	computing int
 	// rounds is the highest number of rounds; 0 is no limit.
 	rounds int
 	// long: the flag -short leaves it out.
 	long bool
 }
 
-func handOff(l *libraries.Library) libraries.Opener { return l.HandOff }
-func multi(l *libraries.Library) libraries.Opener   { return l.Multi }
-func sets(l *libraries.Library) libraries.Opener    { return l.Sets }
-func permits(l *libraries.Library) libraries.Opener { return l.Permits }
+func handOff(l *libraries.Library) libraries.Opener  { return l.HandOff }
+func requests(l *libraries.Library) libraries.Opener { return l.Requests }
+func sets(l *libraries.Library) libraries.Opener     { return l.Sets }
+func permits(l *libraries.Library) libraries.Opener  { return l.Permits }
 
-// noHandOff falls back to Pairs for floors, and for libraries that have no hand-offs.
+// noHandOff falls back to Pairs for the floor, and for libraries that have no hand-offs.
 func noHandOff(l *libraries.Library) libraries.Opener {
-	if l.NoHandOff == nil && (l.Floor || l.Waits) {
+	if l.NoHandOff == nil {
 		return l.Pairs
 	}
 	return l.NoHandOff
 }
 
+// requestsInGo is for a busy process: goroutines do not compete with a JVM's threads.
+func requestsInGo(l *libraries.Library) libraries.Opener {
+	if l.JVM {
+		return nil
+	}
+	return l.Requests
+}
+
 // comparisons are all, in the order of the report.
 var comparisons = []*comparison{
 	{
-		name: "pairs of 1 caller", title: "1 caller", code: "free",
-		load: libraries.Load{Callers: 1},
+		name: "requests of 1 caller", title: "1 caller", table: "requests", code: "free",
+		open: requests, load: libraries.Load{Callers: 1},
 	},
 	{
-		name: "pairs of 1 after 8 callers", title: "1 caller, client busy before", code: "free",
-		load: libraries.Load{Callers: 1}, warmUp: 8,
+		name: "requests of 8 callers", title: "8 callers", table: "requests", code: "free",
+		open: requests, load: libraries.Load{Callers: 8},
 	},
 	{
-		name: "pairs of 8 callers", title: "8 callers", code: "free",
-		load: libraries.Load{Callers: 8},
+		name: "requests of 64 callers", title: "64 callers", table: "requests", code: "free",
+		open: requests, load: libraries.Load{Callers: 64},
 	},
 	{
-		name: "pairs of 64 callers", title: "64 callers", code: "free",
-		load: libraries.Load{Callers: 64},
+		name: "requests of 512 callers", title: "512 callers", table: "requests", code: "free",
+		open: requests, load: libraries.Load{Callers: 512, Time: time.Second}, rounds: 7,
 	},
 	{
-		name: "pairs of 64 with a replica", title: "64 callers, a replica confirms", code: "replica",
-		load: libraries.Load{Callers: 64}, replicated: true,
+		name: "requests of 64 with a replica", title: "64 callers, a replica confirms", table: "requests", code: "replica",
+		open: requests, load: libraries.Load{Callers: 64}, replicated: true,
+	},
+	distantReplica(30), distantReplica(500),
+	{
+		name: "latency in a busy process", title: "busy process, 100 requests/s", table: "latency", code: "free",
+		open: requestsInGo, load: libraries.Load{Rate: 100, Time: 2 * time.Second}, computing: busyGoroutines, rounds: 3,
 	},
 	{
 		name: "one lock for 16 callers", title: "lock, 16 callers", code: "busy",
@@ -79,32 +93,16 @@ var comparisons = []*comparison{
 		clients: 4, load: libraries.Load{Callers: 4, OneLock: true},
 	},
 	{
-		name: "one fair lock for 4 clients with 4 callers", title: "fair lock, 4 clients × 4 callers", code: "fair",
-		clients: 4, load: libraries.Load{Callers: 4, OneLock: true, Fair: true},
-	},
-	{
 		name: "one fair lock for 16 callers", title: "fair lock, 16 callers", code: "fair",
 		load: libraries.Load{Callers: 16, OneLock: true, Fair: true},
-	},
-	{
-		name: "one fair lock for 64 callers", title: "fair lock, 64 callers", code: "fair",
-		load: libraries.Load{Callers: 64, OneLock: true, Fair: true, Time: time.Second}, rounds: 7,
 	},
 	{
 		name: "one fair lock for 256 callers", title: "fair lock, 256 callers", code: "fair",
 		load: libraries.Load{Callers: 256, OneLock: true, Fair: true, Time: 3 * time.Second}, rounds: 3, long: true,
 	},
 	{
-		name: "one fair lock for 1024 callers", title: "fair lock, 1024 callers", code: "fair",
-		load: libraries.Load{Callers: 1024, OneLock: true, Fair: true, Time: 10 * time.Second}, rounds: 3, long: true,
-	},
-	{
 		name: "hand-off between processes", title: "lock, from one process to another", code: "processes",
 		open: handOff, load: libraries.Load{Time: 500 * time.Millisecond},
-	},
-	{
-		name: "multi-locks of 6 clients", title: "overlapping multi-locks, 6 clients", code: "busy",
-		clients: 6, open: multi, load: libraries.Load{Time: 10 * time.Second}, rounds: 3,
 	},
 	{
 		name: "64 expiring permits for 64 callers", title: "expirable semaphore, 64 permits, 64 callers", code: "expirable",
@@ -118,25 +116,35 @@ var comparisons = []*comparison{
 		name: "64 plain permits for 64 callers", title: "semaphore, 64 permits, 64 callers", code: "semaphore",
 		open: permits, load: libraries.Load{Callers: 64, Permits: 64},
 	},
-	freeSets(2), freeSets(20),
-	busySets(2, 1000, "accounts", 1), busySets(2, 20, "accounts", 1),
-	busySets(5, 100, "articles", 1), busySets(20, 1000, "articles", 1),
-	busySets(2, 1000, "accounts", 16), busySets(2, 20, "accounts", 16),
-	busySets(5, 100, "articles", 16), busySets(20, 1000, "articles", 16),
+	freeSets(20),
+	busySets(2, 1000, "accounts", 1), busySets(2, 20, "accounts", 1), busySets(20, 1000, "articles", 1),
+	busySets(2, 20, "accounts", 16), busySets(20, 1000, "articles", 16),
 }
 
 // setsName begins the names of the comparisons that lock several names at once.
 const setsName = "sets of "
 
+// busyGoroutines compute in a busy process.
+const busyGoroutines = 10
+
 // roundTrip is that of a distant server.
 const roundTrip = 2500 * time.Microsecond
+
+// distantReplica has so many requests a second, whose locks a replica confirms.
+func distantReplica(rate int) *comparison {
+	return &comparison{
+		name:  fmt.Sprintf("latency with a replica at %d a second", rate),
+		title: fmt.Sprintf("replica, %d requests/s", rate), table: "latency", code: "replica",
+		open: requests, load: libraries.Load{Rate: rate, Time: time.Second}, replicated: true, distant: true, rounds: 5,
+	}
+}
 
 // freeSets has one caller that locks the same names again and again. A turn lasts for more than a
 // second, because Redlatch then leaves a pause to other waiters.
 func freeSets(names int) *comparison {
 	title := fmt.Sprintf("1 caller, %d free names", names)
 	return &comparison{
-		name: setsName + title, title: title, code: "sets", open: sets, distant: true, rounds: 3,
+		name: setsName + title, title: title, table: "sets", code: "sets", open: sets, distant: true, rounds: 3,
 		load: libraries.Load{Callers: 1, Names: names, Among: names, Time: 1200 * time.Millisecond},
 	}
 }
@@ -148,7 +156,7 @@ func busySets(names, among int, things string, clients int) *comparison {
 		title += ", a client for each caller"
 	}
 	return &comparison{
-		name: setsName + title, title: title, code: "sets", open: sets, distant: true, rounds: 3, clients: clients,
+		name: setsName + title, title: title, table: "sets", code: "sets", open: sets, distant: true, rounds: 3, clients: clients,
 		load: libraries.Load{Callers: 16 / clients, Names: names, Among: among, Work: 5 * time.Millisecond, Time: time.Second},
 	}
 }
@@ -175,12 +183,12 @@ func contains(name, words string) bool {
 // opener is nil for a library that takes no part.
 func (c *comparison) opener(l *libraries.Library) libraries.Opener {
 	switch {
-	case c.open != nil:
-		return c.open(l)
 	case c.replicated && !l.Replicates,
 		c.load.Fair && !l.Fair && !l.Floor,
-		c.load.OneLock && !l.Waits && !l.Floor:
+		c.load.Rate > 0 && l.Floor:
 		return nil
+	case c.open != nil:
+		return c.open(l)
 	default:
 		return l.Pairs
 	}

@@ -64,9 +64,9 @@ func TestIntervalHasTheTrueMedianInMostRuns(t *testing.T) {
 	}
 }
 
-// Redlatch and the floors lock and unlock on a real server, or the comparison fails. The other
+// Redlatch and the floor lock and unlock on a real server, or the comparison fails. The other
 // libraries are left to make bench: a fault of theirs must not fail a test.
-func TestRedlatchAndTheFloorsTakeTheirTurns(t *testing.T) {
+func TestRedlatchAndTheFloorTakeTheirTurns(t *testing.T) {
 	t.Parallel()
 	size.NotShort(t)
 	s, stop, err := launch(t.Context())
@@ -77,7 +77,7 @@ func TestRedlatchAndTheFloorsTakeTheirTurns(t *testing.T) {
 	p.libraries = slices.DeleteFunc(libraries.All(p.java), func(l *libraries.Library) bool {
 		return !l.Floor && l.Name != "redlatch"
 	})
-	for _, c := range chosen("8 callers,replica,16,hand,permits,2 of 20", true) {
+	for _, c := range chosen("8 callers,64 with a replica,16,hand,permits,2 of 20", true) {
 		quick := *c
 		quick.load.Time = min(c.load.Time, 50*time.Millisecond)
 		quick.load.Callers = min(c.load.Callers, 16)
@@ -93,6 +93,26 @@ func TestRedlatchAndTheFloorsTakeTheirTurns(t *testing.T) {
 	}
 }
 
+func TestLockWithADistantReplicaTakesTwoRoundTrips(t *testing.T) {
+	t.Parallel()
+	size.NotShort(t)
+	s, stop, err := launch(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, stop()) }()
+	redlatch, err := libraries.Choose(libraries.All(nil), "redlatch")
+	require.NoError(t, err)
+	c := distantReplica(30)
+	c.load.Time = 100 * time.Millisecond
+	players, err := c.measure(t.Context(), plan{rounds: 1, libraries: redlatch}, s)
+	require.NoError(t, err)
+	measured := players[0].turns[0]
+	require.Greater(t, measured.LockMedian, roundTrip*3/2)
+	require.Greater(t, measured.Median, measured.LockMedian)
+	document, err := report{Comparisons: []result{c.result(players)}}.document()
+	require.NoError(t, err)
+	require.Regexp(t, `replica, 30 requests/s \| [1-9][0-9.]+; [1-9][0-9.]+ \| –`, document)
+}
+
 // deafClient hangs until it is closed, whatever its context says.
 type deafClient chan struct{}
 
@@ -106,7 +126,7 @@ func (d deafClient) Close(context.Context) error { close(d); return nil }
 func TestLibraryThatHangsFailsItsComparison(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		deaf := &libraries.Library{Name: "deaf", Pairs: func(context.Context, libraries.Servers, int) (libraries.Client, error) {
+		deaf := &libraries.Library{Name: "deaf", Requests: func(context.Context, libraries.Servers, int) (libraries.Client, error) {
 			return make(deafClient), nil
 		}}
 		p := plan{rounds: 1, slice: time.Second, libraries: []*libraries.Library{deaf}}
@@ -122,7 +142,7 @@ func TestFailuresCostOnlyTheirOwnResults(t *testing.T) {
 	servers, stop, err := launch(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, stop()) }()
-	broken := &libraries.Library{Name: "broken", Pairs: func(context.Context, libraries.Servers, int) (libraries.Client, error) {
+	broken := &libraries.Library{Name: "broken", Requests: func(context.Context, libraries.Servers, int) (libraries.Client, error) {
 		return nil, errors.New("no connection")
 	}}
 	working, err := libraries.Choose(libraries.All(nil), "redlatch")
@@ -140,7 +160,7 @@ func TestFailuresCostOnlyTheirOwnResults(t *testing.T) {
 	require.NotNil(t, saved.comparison(comparisons[1].name).of("redlatch"))
 	document, err := saved.document()
 	require.NoError(t, err)
-	require.Contains(t, document, "**Failed, wholly or for one library: “pairs of 1 after 8 callers” “pairs of 1 caller”.**")
+	require.Contains(t, document, "**Failed, wholly or for one library: “requests of 1 caller” “requests of 8 callers”.**")
 }
 
 // The section is never edited by hand: the JSON beside it has the same figures.
@@ -168,7 +188,7 @@ func TestAddedRowsHaveTheirOwnCommitAndLeaveTheOthers(t *testing.T) {
 		document, err := r.document()
 		require.NoError(t, err)
 		for _, want := range []string{
-			"`make bench`, commit a, ", "| 1 caller | 1000 locks/s |", "| 1 caller, client busy before † | 2000 locks/s |",
+			"`make bench`, commit a, ", "| 1 caller | 1000 locks/s |", "| 8 callers † | 2000 locks/s |",
 			"\n† commit b, ", "of a core †.",
 		} {
 			require.Contains(t, document, want)
@@ -195,13 +215,16 @@ func TestGuardFindsARatioThatIsWorse(t *testing.T) {
 	t.Parallel()
 	with := func(low, high float64) report {
 		e := entry{Library: "redlatch", ToFirst: map[string]spread{medianTime: {low, (low + high) / 2, high}}}
-		return report{Comparisons: []result{{Name: "pairs", Entries: []entry{e}}}}
+		return report{Comparisons: []result{{Name: "requests", Entries: []entry{e}}}}
 	}
 	committed := with(1.0, 1.2)
 	require.NoError(t, with(1.1, 2.0).guard(committed), "it may be as good as before")
 	require.NoError(t, with(1.4, 1.5).guard(committed), "within the tolerance")
-	require.ErrorContains(t, with(1.6, 1.7).guard(committed), "pairs: p50 µs is 1.65 (1.60–1.70) times the floor")
+	require.ErrorContains(t, with(1.6, 1.7).guard(committed), "requests: p50 µs is 1.65 (1.60–1.70) times the floor")
 	require.ErrorContains(t, committed.guard(report{}), "no ratio in common")
+	withNewCase := with(1.0, 1.2)
+	withNewCase.Comparisons = append(withNewCase.Comparisons, result{Name: "new", Entries: committed.Comparisons[0].Entries})
+	require.ErrorContains(t, withNewCase.guard(committed), "new: the report lacks this case")
 	besideAnother := with(1.0, 1.2)
 	c := &besideAnother.Comparisons[0]
 	c.Entries = slices.Insert(c.Entries, 0, entry{Library: "redsync"})
@@ -214,7 +237,7 @@ func TestNoPartOfTheCommandLineIsIgnored(t *testing.T) {
 		"-libraries floor redlatch": "no flag",
 		"-cases hand,nope":          "no comparison",
 		"-cases hand,":              "no comparison",
-		"-cases 1024 -short":        "no comparison",
+		"-cases 256 -short":         "no comparison",
 		"-cases peak -short":        "no comparison",
 		"-add -cases permits":       "needs -write",
 		"-add -write b":             "without holds",
@@ -224,6 +247,6 @@ func TestNoPartOfTheCommandLineIsIgnored(t *testing.T) {
 		_, err := parse(strings.Fields(line))
 		require.ErrorContains(t, err, want, line)
 	}
-	_, err := parse(strings.Fields("-cases 1024,holds"))
+	_, err := parse(strings.Fields("-cases 256,holds"))
 	require.NoError(t, err)
 }

@@ -3,9 +3,13 @@
 // writes its sections of docs/benchmarks.md. The raw results are saved after each case, and a case
 // that fails does not end the run.
 //
-// While you make Redlatch faster, this takes 35 s:
+// While you make Redlatch faster, this takes 45 s:
 //
-//	go -C bench run ./compare -cases pairs -libraries floor,redlatch
+//	go -C bench run ./compare -cases requests -libraries floor,redlatch
+//
+// Requests that arrive at random, with a distant replica or in a busy process:
+//
+//	go -C bench run ./compare -cases latency
 //
 // The multi-locks behind a slow network have the word sets in their names:
 //
@@ -19,12 +23,12 @@
 //
 //	go -C bench run ./compare -cases start
 //
-// In the other cases, the libraries work in turns of 200 ms. Each round gives a ratio of its own.
+// In the other cases, the libraries work in short turns. Each round gives a ratio of its own.
 // The median of these ratios is printed, with its 95 % confidence interval. On a busy machine, only
 // the ratios say something, and those of CPU time the most. Less is better, in all their figures.
 //
 //	-cases WORD,…      only comparisons with one of these words in their names
-//	-short             without what takes minutes: overloads, and fair locks for 256 callers and more
+//	-short             without what takes minutes: overloads, and the fair lock for 256 callers
 //	-libraries NAME,…  the first one is what the others are compared with
 //	-rounds N          more rounds for a narrower interval
 //	-add               with -write: only these rows of the report change, and get their own commit

@@ -1,14 +1,15 @@
 package main
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 	"text/template"
+	"time"
 
+	"github.com/redlatch/redlatch/bench/internal/libraries"
 	"github.com/redlatch/redlatch/bench/internal/page"
 )
 
@@ -36,20 +37,34 @@ func render(folder string) error {
 
 func (r report) document() (string, error) { return page.Fill(pageTemplate, functions, r) }
 
+// tableRow is a result with its title on the page.
+type tableRow struct {
+	Title  string
+	Result result
+}
+
+// rows are those of one table that the report has results for.
+func (r report) rows(table string) (rows []tableRow) {
+	for _, c := range comparisons {
+		if measured := r.comparison(c.name); cmp.Or(c.table, "shared") == table && len(measured.Entries) > 0 {
+			rows = append(rows, tableRow{c.title + r.mark(measured.Apart), measured})
+		}
+	}
+	return rows
+}
+
 // functions are those of the template.
 var functions = template.FuncMap{
-	"title": func(row result) string {
-		for _, c := range comparisons {
-			if c.name == row.Name {
-				return c.title
-			}
+	"rows":      report.rows,
+	"deadline":  libraries.RequestDeadline.String,
+	"roundTrip": roundTrip.String,
+	"pool":      func() int { return libraries.RequestPool },
+	"computing": func() int { return busyGoroutines },
+	"latency": func(c result, library string) string {
+		if e := c.of(library); e != nil {
+			return number(e.Figures[lockTime].Median/1000) + "; " + number(e.Figures[medianTime].Median/1000)
 		}
-		return row.Name
-	},
-	"pairs": func(c result) bool { return strings.HasPrefix(c.Name, "pairs") },
-	"sets":  func(c result) bool { return strings.HasPrefix(c.Name, setsName) },
-	"hasSets": func(r report) bool {
-		return slices.ContainsFunc(r.Comparisons, func(c result) bool { return strings.HasPrefix(c.Name, setsName) })
+		return "–"
 	},
 	"tail": func(c result, library string) string {
 		if e := c.of(library); e != nil {
@@ -76,11 +91,19 @@ var functions = template.FuncMap{
 		}
 		return "–"
 	},
-	"rounds": func(r report) (most int) {
+	"rounds": func(r report) string {
+		fewest, most := 0, 0
 		for _, c := range r.Comparisons {
-			most = max(most, c.Entries[0].Rounds)
+			rounds := c.Entries[0].Rounds
+			fewest, most = min(cmp.Or(fewest, rounds), rounds), max(most, rounds)
 		}
-		return most
+		return fmt.Sprintf("%d to %d", fewest, most)
+	},
+	"longestTurn": func() (longest time.Duration) {
+		for _, c := range comparisons {
+			longest = max(longest, c.load.Time)
+		}
+		return longest
 	},
 	"parts":   report.parts,
 	"mark":    report.mark,

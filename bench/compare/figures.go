@@ -24,6 +24,7 @@ type figure struct {
 const (
 	sectionTime = "µs/section"
 	medianTime  = "p50 µs"
+	lockTime    = "lock p50 µs"
 	tailTime    = "p99 µs"
 	clientCPU   = "client CPU µs"
 	serverCPU   = "server CPU µs"
@@ -34,6 +35,7 @@ var figures = []figure{
 	{sectionTime, func(t turn) float64 { return micros(t.length) / float64(t.InTime) }, true},
 	{medianTime, func(t turn) float64 { return micros(t.Median) }, true},
 	{tailTime, func(t turn) float64 { return micros(t.P99) }, true},
+	{lockTime, func(t turn) float64 { return unlessZero(micros(t.LockMedian)) }, true},
 	{clientCPU, func(t turn) float64 { return each(unlessZero(micros(t.CPU)), t) }, true},
 	{serverCPU, func(t turn) float64 { return each(micros(t.server.cpu), t) }, true},
 	{"µs/script", func(t turn) float64 { return micros(t.server.scriptTime) / float64(t.server.scripts) }, false},

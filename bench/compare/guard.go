@@ -15,10 +15,13 @@ var guarded = []string{sectionTime, medianTime, clientCPU, serverCPU}
 // guard compares a run with the report in the repository. A ratio fails when all of its confidence
 // interval is worse than that of the report, and by more than the tolerance.
 func (r report) guard(committed report) error {
-	var errs []error
+	var errs, missing []error
 	checked := 0
 	for _, c := range r.Comparisons {
 		now, before := c.of("redlatch"), committed.comparison(c.Name).of("redlatch")
+		if now != nil && before == nil {
+			missing = append(missing, fmt.Errorf("%s: the report lacks this case; run make bench", c.Name))
+		}
 		if now == nil || before == nil || c.Entries[0].Library != committed.comparison(c.Name).Entries[0].Library {
 			continue
 		}
@@ -39,8 +42,8 @@ func (r report) guard(committed report) error {
 		}
 	}
 	if checked == 0 {
-		return errors.New("this run and the report have no ratio in common; use -libraries floor,redlatch and -cases pairs")
+		return errors.New("this run and the report have no ratio in common; use -libraries floor,redlatch and -cases requests")
 	}
 	fmt.Printf("\nguard: %d of %d ratios are more than %.0f %% worse than in the report\n", len(errs), checked, 100*tolerance)
-	return errors.Join(errs...)
+	return errors.Join(append(errs, missing...)...)
 }

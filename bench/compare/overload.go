@@ -15,8 +15,9 @@ import (
 
 // What the flag -cases calls the overloads.
 const (
-	saleName = "overload of a lock in a flash sale"
-	peakName = "overload of a server in a peak"
+	saleName        = "overload of a lock in a flash sale"
+	peakName        = "overload of a server in a peak"
+	hurriedPeakName = "overload of a server in a hurried peak"
 )
 
 // overload is a case in which more requests arrive than can be served, and its results. These name
@@ -31,13 +32,19 @@ type overload struct {
 // overloads come after all other cases, because they leave many idle threads in the JVM.
 var overloads = []overload{
 	{Name: saleName, Traffic: traffic{
-		Usual: 10, Peak: 200, Before: 1, During: 12,
+		Usual: 10, Peak: 200, Before: 1, During: 8,
 		Deadline: time.Second, Work: 50 * time.Millisecond, OneName: true,
 	}},
-	{Name: peakName, Traffic: traffic{
-		Usual: 350, Peak: 1000, Before: 3, During: 8, After: 12,
-		Deadline: 500 * time.Millisecond, Work: 10 * time.Millisecond, Scripts: 1000,
-	}},
+	{Name: peakName, Traffic: peakTraffic(500 * time.Millisecond)},
+	// redsync gives an attempt up after 400 ms. That sheds load only if the deadline is longer.
+	{Name: hurriedPeakName, Traffic: peakTraffic(400 * time.Millisecond)},
+}
+
+func peakTraffic(deadline time.Duration) traffic {
+	return traffic{
+		Usual: 350, Peak: 1000, Before: 3, During: 8, After: 7,
+		Deadline: deadline, Work: 10 * time.Millisecond, Scripts: 1000,
+	}
 }
 
 const (
@@ -131,7 +138,7 @@ func withServices(ctx context.Context, l *libraries.Library, address string, fai
 			return fmt.Errorf("open: %w", err)
 		}
 		services = append(services, s)
-		first := func(ctx context.Context) error { return s.Handle(ctx, "first", noWork) }
+		first := func(ctx context.Context) error { return s.Handle(ctx, "first", libraries.NoWork) }
 		if err := within(ctx, time.Minute, first); err != nil {
 			return fmt.Errorf("first request: %w", err)
 		}

@@ -67,6 +67,10 @@ func TestOverloadsOfTwoRunsShareTheirSection(t *testing.T) {
 			{Library: "redislock", Finished: []int{35, 60, 10, 0, 0, 20, 35, 35}, LastFailure: 5500 * time.Millisecond},
 		},
 	}
+	hurried := peak
+	hurried.Name = hurriedPeakName
+	hurried.Traffic.Deadline = 400 * time.Millisecond
+	hurried.Timelines = []timeline{{Library: "shedwhenslow", Finished: []int{35, 60, 40, 40}}}
 	sale := overload{
 		Name: saleName, Run: runOfPart{Machine: machine{Commit: "commit b"}},
 		Traffic:   traffic{During: 4, Deadline: time.Second, Work: 50 * time.Millisecond, OneName: true},
@@ -74,7 +78,7 @@ func TestOverloadsOfTwoRunsShareTheirSection(t *testing.T) {
 	}
 	s := session{
 		earlier: report{Overloads: []overload{{Name: saleName}, peak}},
-		report:  report{Overloads: []overload{sale}, Failed: map[string]string{}},
+		report:  report{Overloads: []overload{sale, hurried}, Failed: map[string]string{}},
 	}
 	folder := t.TempDir()
 	require.NoError(t, s.merged().save(filepath.Join(folder, dataFile)))
@@ -82,8 +86,8 @@ func TestOverloadsOfTwoRunsShareTheirSection(t *testing.T) {
 	written, err := os.ReadFile(filepath.Join(folder, page.File))
 	require.NoError(t, err)
 	for _, want := range []string{
-		"finished | 90 % | 0 % | – | 10 % |", "again | 0.0 s | over 2 s | – | 1.5 s |",
-		"fair lock | 15.5; 0.5 | – | – | – |", "commit a, ", "commit b, ",
+		"500ms deadline | 90 %; 0.0 s | – | 0 %; over 2 s | – | 10 %; 1.5 s |", "400ms deadline | – | 80 %; 0.0 s | – |",
+		"fair lock | 15.5; 0.5 | – | – | – | – |", "commit a, ", "commit b, ",
 	} {
 		require.Contains(t, string(written), want)
 	}

@@ -33,6 +33,7 @@ var columns = []struct {
 	color          color.Color
 }{
 	{"redlatch", "Redlatch", color.RGBA{0x00, 0x72, 0xb2, 0xff}},
+	{"shedwhenslow", "Redlatch, ShedWhenSlow", color.RGBA{0x56, 0xb4, 0xe9, 0xff}},
 	{"redisson", "Redisson", color.RGBA{0xe6, 0x9f, 0x00, 0xff}},
 	{"redsync", "redsync", color.RGBA{0x00, 0x9e, 0x73, 0xff}},
 	{"redislock", "redislock", color.RGBA{0xcc, 0x79, 0xa7, 0xff}},
@@ -57,11 +58,15 @@ func (r report) renderOverloads(folder string) error {
 
 func (r report) overloadDocument() (string, error) {
 	var runs []string
+	var peaks []*overload
 	for _, o := range r.Overloads {
 		runs = append(runs, o.Run.String())
+		if !o.Traffic.OneName {
+			peaks = append(peaks, &o)
+		}
 	}
 	return page.Fill(overloadTemplate, overloadFunctions, map[string]any{
-		"Peak": r.overload(peakName), "Sale": r.overload(saleName), "Runs": slices.Compact(runs),
+		"Peak": r.overload(peakName), "Peaks": peaks, "Sale": r.overload(saleName), "Runs": slices.Compact(runs),
 		"Chart": chartFile, "Clients": overloadClients, "RoundTrip": overloadRoundTrip,
 		"Threads": libraries.ServiceThreads,
 	})
@@ -72,10 +77,9 @@ var overloadFunctions = template.FuncMap{
 	"limit": traffic.limit,
 	"shares": func(o *overload) string {
 		return o.cells(false, func(line timeline) string {
-			return fmt.Sprintf("%.0f %%", 100*o.Traffic.inPeak(line.Finished)/o.Traffic.limit())
+			return fmt.Sprintf("%.0f %%; %s", 100*o.Traffic.inPeak(line.Finished)/o.Traffic.limit(), o.Traffic.recoveryText(line))
 		})
 	},
-	"recoveries": func(o *overload) string { return o.cells(false, o.Traffic.recoveryText) },
 	"sections": func(o *overload, fair bool) string {
 		return o.cells(fair, func(line timeline) string {
 			return fmt.Sprintf("%.1f; %.1f", o.Traffic.inPeak(line.Finished), o.Traffic.inPeak(line.CutOff))
@@ -116,7 +120,7 @@ func (o *overload) cells(fair bool, cell func(timeline) string) string {
 // plot draws the finished sections of each library, before the requests that were offered.
 func (o *overload) plot(file string) error {
 	t, p := o.Traffic, plot.New()
-	p.Title.Text, p.Title.Padding = fmt.Sprintf("A peak on a server that can finish %.0f sections a second", t.limit()), vg.Points(8)
+	p.Title.Text, p.Title.Padding = fmt.Sprintf("A peak on a server that can finish %.0f sections a second, with a %v deadline", t.limit(), t.Deadline), vg.Points(8)
 	p.X.Label.Text, p.Y.Label.Text = "seconds", "finished sections a second\n(more is better)"
 	p.Legend.Top, p.Legend.Padding = true, vg.Points(3)
 	offered := make([]int, t.seconds())
@@ -131,7 +135,7 @@ func (o *overload) plot(file string) error {
 		if line := o.of(c.library, false); line != nil {
 			drawn := curve(line.Finished)
 			// Each line is thinner than the one before, so that equal lines do not hide each other.
-			drawn.Color, drawn.Width = c.color, vg.Points(4-float64(i))
+			drawn.Color, drawn.Width = c.color, vg.Points(4-0.75*float64(i))
 			p.Add(drawn)
 			p.Legend.Add(c.title, drawn)
 		}

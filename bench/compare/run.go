@@ -91,10 +91,12 @@ func (s *session) do(ctx context.Context, name string, measure func() error) {
 		return
 	}
 	delete(s.earlier.Failed, name)
+	began := time.Now()
 	if err := measure(); err != nil {
 		fmt.Printf("\n%s: FAILED: %v\n", name, err)
 		s.report.Failed[name], s.errs = err.Error(), append(s.errs, fmt.Errorf("%s: %w", name, err))
 	}
+	fmt.Printf("(%.0f s)\n", time.Since(began).Seconds())
 	if s.write != "" {
 		s.errs = append(s.errs, s.merged().save(filepath.Join(s.write, dataFile)))
 	}
@@ -119,6 +121,8 @@ func (s *session) merged() report {
 func (s *session) compare(ctx context.Context, c *comparison) error {
 	p := s.plan
 	switch {
+	case len(s.warm) == 0: // the JVM must also compile Netty and its own classes
+		p.warmUp *= 2
 	case s.warm[c.code] && c.distant: // there the JVM mostly waits
 		p.warmUp = 0
 	case s.warm[c.code]:

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -58,4 +60,32 @@ func readWork(s *redistest.Server) (w serverWork, err error) {
 		}
 	}
 	return w, nil
+}
+
+// replicateFrom has the replica reach its master at an address, and waits until the link is up.
+func (s servers) replicateFrom(ctx context.Context, address string) error {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return err
+	}
+	if _, err := s.replica.TryDo("REPLICAOF", host, port); err != nil {
+		return err
+	}
+	if err := awaitReplication(ctx, s.replica, "master_link_status:up"); err != nil {
+		return err
+	}
+	return awaitReplication(ctx, s.master, "connected_slaves:1") // the old link has gone
+}
+
+func awaitReplication(ctx context.Context, s *redistest.Server, state string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for ctx.Err() == nil {
+		info, err := s.TryDo("INFO", "replication")
+		if err != nil || strings.Contains(info.Text(), state) {
+			return err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return fmt.Errorf("wait for %s: %w", state, context.Cause(ctx))
 }

@@ -21,6 +21,8 @@ const (
 	startName = "start of a client"
 	// startRoundTrip is so long that CPU time hardly adds to the count of round trips.
 	startRoundTrip = 20 * time.Millisecond
+	// startRounds is the highest number of rounds. A count of round trips hardly varies.
+	startRounds = 5
 	// startLimit lets each library sit out a few of its dial timeouts.
 	startLimit = time.Minute
 	// startTag puts a lock on the first of three masters, whatever prefix a library adds.
@@ -73,8 +75,9 @@ func (s *session) start(ctx context.Context) (err error) {
 	}
 	defer network.Close()
 
+	rounds := min(s.rounds, startRounds)
 	seeds := config.Cluster(nodes[0].Addr(), nodes[1].Addr())
-	s.report.Start = &start{Run: runOfPart{s.report.Machine, s.report.Load}, Rounds: s.rounds}
+	s.report.Start = &start{Run: runOfPart{s.report.Machine, s.report.Load}, Rounds: rounds}
 	for _, c := range []startCase{
 		{"`Single`", config.Single(s.servers.single.Addr()), network.Dial, startRoundTrip},
 		{"`Primary`", config.Primary(s.servers.master.Addr()), network.Dial, startRoundTrip},
@@ -87,7 +90,7 @@ func (s *session) start(ctx context.Context) (err error) {
 			if l.Job == nil {
 				continue
 			}
-			times, failure := c.measure(ctx, l.Job, s.rounds)
+			times, failure := c.measure(ctx, l.Job, rounds)
 			if failure != nil {
 				err = errors.Join(err, fmt.Errorf("%s, %s: %w", c.title, l.Name, failure))
 				continue

@@ -30,7 +30,7 @@ type player struct {
 }
 
 // overtime is by how much a turn may be longer than its load says. For a library with waiters, it
-// lets the last of a thousand finish, and a lease end.
+// lets the last of hundreds finish, and a lease end.
 func (p *player) overtime() time.Duration {
 	if p.Waits {
 		return 3 * time.Minute
@@ -83,14 +83,25 @@ func (s servers) of(c *comparison) (*redistest.Server, libraries.Servers) {
 // It returns those that have done all their turns, and the errors of the others.
 func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished []*player, err error) {
 	server, addresses := s.of(c)
-	if c.distant {
-		proxy, err := delay.Spawn(ctx, addresses.Master, roundTrip, 0)
-		if err != nil {
+	if !c.distant {
+		return c.alternate(ctx, p, server, addresses)
+	}
+	proxy, err := delay.Spawn(ctx, addresses.Master, roundTrip, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer proxy.Close()
+	addresses.Master = proxy.Address
+	if c.replicated {
+		defer func() { err = errors.Join(err, s.replicateFrom(ctx, s.master.Addr())) }()
+		if err := s.replicateFrom(ctx, proxy.Address); err != nil {
 			return nil, err
 		}
-		defer proxy.Close()
-		addresses.Master = proxy.Address
 	}
+	return c.alternate(ctx, p, server, addresses)
+}
+
+func (c *comparison) alternate(ctx context.Context, p plan, server *redistest.Server, addresses libraries.Servers) (finished []*player, err error) {
 	var players []*player
 	for _, l := range p.libraries {
 		if c.opener(l) != nil {
@@ -102,7 +113,7 @@ func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished [
 			l := players[(i+round)%len(players)] // each round begins with another one
 			if l.err == nil {
 				var t turn
-				t, l.err = l.play(ctx, server)
+				t, l.err = l.play(ctx, server, c.computing)
 				l.turns = append(l.turns, t)
 			}
 		}
@@ -133,14 +144,14 @@ func (c *comparison) enter(ctx context.Context, p plan, l *libraries.Library, ad
 		opened.err = fmt.Errorf("open: %w", err)
 	} else {
 		opened.client = client
-		opened.err = opened.warmUp(ctx, c.warmUp, p.warmUp)
+		opened.err = opened.warmUp(ctx, p.warmUp)
 	}
 	return opened
 }
 
 // warmUp lets the library work once. A JVM compiles its code only after many calls, so it works
 // for longer before: first with many callers, which makes the most calls, and then as in its turns.
-func (p *player) warmUp(ctx context.Context, callers int, jvm time.Duration) error {
+func (p *player) warmUp(ctx context.Context, jvm time.Duration) error {
 	load := p.load
 	if load.Time = min(load.Time, time.Second); load.Names > 0 {
 		load.Time /= 5 // enough to connect, and to load the scripts
@@ -149,14 +160,14 @@ func (p *player) warmUp(ctx context.Context, callers int, jvm time.Duration) err
 	if p.JVM && jvm > 0 {
 		long := p.load
 		long.Time = jvm / 2
-		if busy := long; busy.Names == 0 { // so many callers would hardly get their sets
-			busy.Callers, busy.OneLock = 64, false
-			loads = append(loads, busy)
+		if long.Names == 0 { // so many callers would hardly get their sets
+			loads = append(loads, crowded(long))
 		}
 		loads = append(loads, long)
 	}
-	if callers > 0 {
-		load.Callers = callers
+	if load.Rate > 0 { // a pool shall not have to connect within a turn
+		load.Time /= 2
+		loads = append(loads, crowded(load))
 	}
 	for _, load := range append(loads, load) {
 		if _, err := p.run(ctx, load); err != nil {
@@ -166,7 +177,15 @@ func (p *player) warmUp(ctx context.Context, callers int, jvm time.Duration) err
 	return nil
 }
 
-func (p *player) play(ctx context.Context, s *redistest.Server) (t turn, err error) {
+// crowded gives a load many callers, which neither pause nor share a lock.
+func crowded(load libraries.Load) libraries.Load {
+	load.Callers = libraries.RequestPool
+	load.Rate = 0
+	load.OneLock = false
+	return load
+}
+
+func (p *player) play(ctx context.Context, s *redistest.Server, computing int) (t turn, err error) {
 	runtime.GC() // the garbage of the one before, and its keys
 	if _, err := s.TryDo("FLUSHALL"); err != nil {
 		return t, err
@@ -175,7 +194,10 @@ func (p *player) play(ctx context.Context, s *redistest.Server) (t turn, err err
 	if err != nil {
 		return t, err
 	}
-	if t.Outcome, err = p.run(ctx, p.load); err != nil {
+	stop := compute(computing)
+	t.Outcome, err = p.run(ctx, p.load)
+	stop()
+	if err != nil {
 		return t, err
 	}
 	t.server, err = readWork(s)

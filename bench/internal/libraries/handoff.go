@@ -53,7 +53,7 @@ func (p passers) Run(ctx context.Context, load Load) (Outcome, error) {
 
 func visitOften(ctx context.Context, t taker, name string) (visits []visit, err error) {
 	for range 10 {
-		v, err := t.take(ctx, []string{name}, handOffHold)
+		v, err := t.take(ctx, name, handOffHold)
 		if err != nil {
 			return nil, err
 		}

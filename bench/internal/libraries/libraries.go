@@ -1,4 +1,4 @@
-// Package libraries has the lock libraries that are compared, and two floors: the same scripts as
+// Package libraries has the lock libraries that are compared, and a floor: the same scripts as
 // Redlatch sends, without a library around them. All do the same work behind one interface.
 package libraries
 
@@ -25,19 +25,20 @@ type Library struct {
 	// What it has: fair locks, waiters that a release wakes, and a check that a replica has the lock.
 	Fair, Waits, Replicates bool
 
-	// Pairs has callers that lock and unlock, each by itself or all on one lock.
+	// Requests takes free locks as the handlers of a service do. Nil: it is not measured.
+	Requests Opener
+	// Pairs has callers that lock and unlock, each by itself or all on one lock. Nil: it is not
+	// measured.
 	Pairs Opener
 	// NoHandOff is Pairs without hand-offs within a client. Nil: the library has none.
 	NoHandOff Opener
 	// HandOff has two processes that pass one lock to each other. Nil: it is not measured.
 	HandOff Opener
-	// Multi has clients that lock several names at a time. Nil: it is not measured.
-	Multi Opener
 	// Sets has callers that draw several names for each section. Nil: it is not measured.
 	Sets Opener
 	// Permits has callers that share a semaphore. Nil: the library has none.
 	Permits Opener
-	// Service handles requests that have a deadline. Nil: it is not measured.
+	// Service handles the requests of an overload. Nil: it is not measured.
 	Service ServiceOpener
 	// Job opens a client for a single lock. Nil: it is not measured.
 	Job Job
@@ -64,7 +65,7 @@ type Client interface {
 // All are the libraries, in the order of the report. Redisson runs in java.
 func All(java *jvm.Lazy) []*Library {
 	return []*Library{
-		rueidisFloor, connectionFloor, redlatchLibrary, redissonLibrary(java),
+		rueidisFloor, redlatchLibrary, shedWhenSlowLibrary, redissonLibrary(java),
 		redsyncLibrary, redislockLibrary, rueidislockLibrary,
 	}
 }

@@ -3,6 +3,7 @@ package libraries
 import (
 	"context"
 	"errors"
+	"math"
 	"runtime"
 	"slices"
 	"strconv"
@@ -21,17 +22,22 @@ type Load struct {
 	Among    int           // from how many it draws them
 	Work     time.Duration // for how long it keeps them
 	Callers  int           // of each client
+	Rate     int           // in place of Callers: random arrivals a second, for Library.Requests
 	Time     time.Duration // no section begins later
 	// Prefix begins the names of the locks. Each library needs its own: a client can stay subscribed
 	// after its turn, and its messages would slow the next library down.
 	Prefix string
 }
 
+// arrivals is the number of requests that Rate makes.
+func (l Load) arrivals() int { return int(math.Ceil(float64(l.Rate) * l.Time.Seconds())) }
+
 // Outcome is what came of a load. What was not measured is 0.
 type Outcome struct {
 	Sections    int           // all
 	InTime      int           // those that ended within the time; 0 if the callers made pauses
 	Median, P99 time.Duration // of one section, with the wait for its lock; or of one hand-off
+	LockMedian  time.Duration // until a section had its lock; only with Load.Rate
 	CPU         time.Duration // of the clients' process
 	Objects     uint64        // allocated on the heap
 	Bytes       uint64        // allocated on the heap

@@ -11,6 +11,9 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 // masterEnv tells a process that it is a taker, and where its server is.
@@ -38,13 +41,13 @@ func ServeTaker() {
 
 // request is a line on the stdin of a taker. Its answer is a visit.
 type request struct {
-	Names []string
-	Hold  time.Duration
+	Name string
+	Hold time.Duration
 }
 
 func serveTaker(master string, in io.Reader, out io.Writer) error {
 	ctx := context.Background()
-	takers, err := redlatchTakers(ctx, Servers{Master: master}, 1)
+	client, err := openRedlatch(ctx, Servers{Master: master}, config.Config{})
 	if err != nil {
 		return err
 	}
@@ -52,14 +55,14 @@ func serveTaker(master string, in io.Reader, out io.Writer) error {
 	for {
 		var r request
 		if err := requests.Decode(&r); err != nil {
-			return errors.Join(ignoreEOF(err), takers[0].close(ctx))
+			return errors.Join(ignoreEOF(err), client.Close())
 		}
-		v, err := takers[0].take(ctx, r.Names, r.Hold)
+		v, err := visitLock(ctx, rlock.New(client, r.Name), r.Hold)
 		if err == nil {
 			err = visits.Encode(v)
 		}
 		if err != nil {
-			return errors.Join(err, takers[0].close(ctx))
+			return errors.Join(err, client.Close())
 		}
 	}
 }
@@ -103,8 +106,8 @@ func redlatchProcesses(ctx context.Context, s Servers) (takers []taker, err erro
 	return takers, nil
 }
 
-func (t *processTaker) take(_ context.Context, names []string, hold time.Duration) (v visit, err error) {
-	if err := json.NewEncoder(t.stdin).Encode(request{names, hold}); err != nil {
+func (t *processTaker) take(_ context.Context, name string, hold time.Duration) (v visit, err error) {
+	if err := json.NewEncoder(t.stdin).Encode(request{name, hold}); err != nil {
 		return v, err
 	}
 	err = t.stdout.Decode(&v)

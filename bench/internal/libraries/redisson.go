@@ -26,19 +26,8 @@ func redissonLibrary(java *jvm.Lazy) *Library {
 			opened, err := openRedisson(ctx, agent, s, clients)
 			return redissonClients{agent, opened}, err
 		},
-		HandOff: handOff(redissonProcesses),
-		Multi: multi(func(ctx context.Context, s Servers, clients int) ([]taker, error) {
-			agent, err := java.Get(ctx)
-			if err != nil {
-				return nil, err
-			}
-			opened, err := openRedisson(ctx, agent, s, clients)
-			takers := make([]taker, len(opened))
-			for i, c := range opened {
-				takers[i] = &redissonTaker{client: c}
-			}
-			return takers, err
-		}),
+		HandOff:   handOff(redissonProcesses),
+		Requests:  redissonRequests(java),
 		Sets:      sets(redissonSets(java)),
 		Permits:   openRedissonPermits(java),
 		Service:   redissonService(java),
@@ -88,10 +77,14 @@ func (r redissonClients) Run(ctx context.Context, load Load) (Outcome, error) {
 
 func (r redissonClients) load(ctx context.Context, locks []javaagent.Lock, length time.Duration) (Outcome, error) {
 	result, err := r.agent.Load(ctx, locks, length)
+	return javaOutcome(result), err
+}
+
+func javaOutcome(result javaagent.LoadResult) Outcome {
 	return Outcome{
 		Sections: result.Sections, InTime: result.InTime,
 		Median: result.Median, P99: result.P99, CPU: result.CPU,
-	}, err
+	}
 }
 
 func (r redissonClients) Close(ctx context.Context) error {

@@ -12,17 +12,23 @@ import (
 var redlatchLibrary = &Library{
 	Name:      "redlatch",
 	About:     "Redlatch, with its default settings",
+	Requests:  requests(redlatchService(config.Config{})),
 	Pairs:     redlatchPairs(config.Config{}),
 	NoHandOff: redlatchPairs(config.Config{HandOffLimit: config.NoHandOff}),
 	Fair:      true, Waits: true, Replicates: true,
 	HandOff: handOff(redlatchProcesses),
-	Multi:   multi(redlatchTakers),
 	Sets:    sets(redlatchSets),
 	Permits: openRedlatchPermits,
-	Service: redlatchService,
+	Service: redlatchService(config.Config{}),
 	Job:     redlatchJob,
 
 	Footprint: redlatchFootprint,
+}
+
+var shedWhenSlowLibrary = &Library{
+	Name:    "shedwhenslow",
+	About:   "Redlatch with ShedWhenSlow",
+	Service: redlatchService(config.Config{LoadShedding: config.ShedWhenSlow}),
 }
 
 func redlatchPairs(cfg config.Config) Opener {

@@ -7,11 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/bsm/redislock"
-	"github.com/go-redsync/redsync/v4"
-	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
-	"github.com/redis/go-redis/v9"
-
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/bench/internal/jvm"
 	"github.com/redlatch/redlatch/config"
@@ -22,6 +17,9 @@ import (
 
 // Work is what a request does under its lock.
 type Work = func(ctx context.Context) error
+
+// NoWork returns at once.
+func NoWork(context.Context) error { return nil }
 
 // Service is one client of a library, as the handlers of a service use it.
 type Service struct {
@@ -34,45 +32,17 @@ type Service struct {
 // ServiceOpener connects a service. Only a library that has fair locks is asked for them.
 type ServiceOpener func(ctx context.Context, s Servers, fair bool) (Service, error)
 
-func redlatchService(ctx context.Context, s Servers, fair bool) (Service, error) {
-	c, err := openRedlatch(ctx, s, config.Config{})
-	handle := func(ctx context.Context, name string, work Work) error {
-		if fair {
-			return redlatch.Run(ctx, fairlock.New(c, name), work)
+func redlatchService(cfg config.Config) ServiceOpener {
+	return func(ctx context.Context, s Servers, fair bool) (Service, error) {
+		c, err := openRedlatch(ctx, s, cfg)
+		handle := func(ctx context.Context, name string, work Work) error {
+			if fair {
+				return redlatch.Run(ctx, fairlock.New(c, name), work)
+			}
+			return redlatch.Run(ctx, rlock.New(c, name), work)
 		}
-		return redlatch.Run(ctx, rlock.New(c, name), work)
+		return Service{handle, func(context.Context) error { return c.Close() }}, err
 	}
-	return Service{handle, func(context.Context) error { return c.Close() }}, err
-}
-
-func redsyncService(_ context.Context, s Servers, _ bool) (Service, error) {
-	c := redis.NewClient(&redis.Options{Addr: s.Master})
-	locks := redsync.New(goredis.NewPool(c))
-	handle := func(ctx context.Context, name string, work Work) error {
-		lock := locks.NewMutex(name)
-		if err := lock.LockContext(ctx); err != nil {
-			return err
-		}
-		failed := work(ctx)
-		_, err := lock.UnlockContext(context.WithoutCancel(ctx))
-		return errors.Join(failed, err)
-	}
-	return Service{handle, func(context.Context) error { return c.Close() }}, nil
-}
-
-func redislockService(_ context.Context, s Servers, _ bool) (Service, error) {
-	c := redis.NewClient(&redis.Options{Addr: s.Master})
-	locks := redislock.New(c)
-	// By default, redislock does not wait at all. This interval is from its examples.
-	options := &redislock.Options{RetryStrategy: redislock.LinearBackoff(100 * time.Millisecond)}
-	handle := func(ctx context.Context, name string, work Work) error {
-		lock, err := locks.Obtain(ctx, name, lease, options)
-		if err != nil {
-			return err
-		}
-		return errors.Join(work(ctx), lock.Release(context.WithoutCancel(ctx)))
-	}
-	return Service{handle, func(context.Context) error { return c.Close() }}, nil
 }
 
 var errNotAcquired = errors.New("tryLock returned false")

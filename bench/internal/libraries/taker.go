@@ -6,37 +6,23 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/interop/javaagent"
-	"github.com/redlatch/redlatch/multilock"
-	"github.com/redlatch/redlatch/rlock"
 )
 
-// taker locks names, keeps them for a time, and unlocks them.
+// taker takes a lock, keeps it for a time, and unlocks it.
 type taker interface {
-	// take returns an error when ctx has ended before it had the locks.
-	take(ctx context.Context, names []string, hold time.Duration) (visit, error)
+	// take returns an error when ctx has ended before it had the lock.
+	take(ctx context.Context, name string, hold time.Duration) (visit, error)
 	close(ctx context.Context) error
 }
 
-// visit is when a taker had its locks, by the clock that all processes of the machine share.
+// visit is when a taker had its lock, by the clock that all processes of the machine share.
 type visit struct {
 	Asked, Acquired time.Time
 	Released        time.Time // before the release was sent
 }
 
-// redlatchTaker is a client in this process.
-type redlatchTaker struct{ client *redlatch.Client }
-
-func (t redlatchTaker) take(ctx context.Context, names []string, hold time.Duration) (v visit, err error) {
-	var locks []redlatch.Locker
-	for _, name := range names {
-		locks = append(locks, rlock.New(t.client, name))
-	}
-	lock := locks[0]
-	if len(locks) > 1 {
-		lock = multilock.New(locks...)
-	}
+func visitLock(ctx context.Context, lock redlatch.Locker, hold time.Duration) (v visit, err error) {
 	v.Asked = time.Now()
 	held, err := lock.Lock(ctx)
 	if err != nil {
@@ -48,35 +34,16 @@ func (t redlatchTaker) take(ctx context.Context, names []string, hold time.Durat
 	return v, held.Unlock(context.WithoutCancel(ctx))
 }
 
-func (t redlatchTaker) close(context.Context) error { return t.client.Close() }
-
-func redlatchTakers(ctx context.Context, s Servers, clients int) (takers []taker, err error) {
-	for range clients {
-		c, err := openRedlatch(ctx, s, config.Config{})
-		if err != nil {
-			return takers, err
-		}
-		takers = append(takers, redlatchTaker{c})
-	}
-	return takers, nil
-}
-
 // redissonTaker is a client in a JVM.
 type redissonTaker struct {
 	client *javaagent.Client
-	agent  *javaagent.Agent // ends with the taker, unless it is nil
+	agent  *javaagent.Agent // ends with the taker
 }
 
-func (t *redissonTaker) take(ctx context.Context, names []string, hold time.Duration) (v visit, err error) {
-	lock := javaagent.Plain(names[0])
-	if len(names) > 1 {
-		var members []javaagent.Lock
-		for _, name := range names {
-			members = append(members, javaagent.Plain(name))
-		}
-		lock = javaagent.Multi(members...)
-	}
-	section := t.client.StartSection(javaagent.Section{Lock: lock, CounterKey: "counter", InsideKey: "inside:" + names[0], Hold: hold},
+func (t *redissonTaker) take(ctx context.Context, name string, hold time.Duration) (visit, error) {
+	var v visit
+	lock := javaagent.Plain(name)
+	section := t.client.StartSection(javaagent.Section{Lock: lock, CounterKey: "counter", InsideKey: "inside:" + name, Hold: hold},
 		func(e javaagent.Event) {
 			switch e.Kind {
 			case "waiting":
@@ -87,35 +54,14 @@ func (t *redissonTaker) take(ctx context.Context, names []string, hold time.Dura
 				v.Released = e.At
 			}
 		})
-	select {
-	case <-section.Done():
-	case <-ctx.Done():
-		// A multi-lock of Redisson that is interrupted sometimes goes on, or keeps a member for ever.
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		if err := section.Stop(ending); err != nil {
-			return v, err
-		}
-		if _, err := section.Wait(ending); err != nil {
-			return v, err
-		}
+	if _, err := section.Wait(ctx); err != nil {
+		return visit{}, err
 	}
-	result, err := section.Wait(context.WithoutCancel(ctx))
-	if err == nil && !result.Entered {
-		err = context.Cause(ctx)
-	}
-	return v, err
+	return v, nil
 }
 
-// close gives up after a while: a JVM that multi-locks keep busy may never answer.
 func (t *redissonTaker) close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	err := t.client.Close(ctx)
-	if t.agent != nil {
-		err = errors.Join(err, t.agent.Close())
-	}
-	return err
+	return errors.Join(t.client.Close(ctx), t.agent.Close())
 }
 
 func closeAll(ctx context.Context, takers []taker) error {
