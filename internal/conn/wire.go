@@ -32,26 +32,52 @@ type wire struct {
 
 	lastRequest  atomic.Int64  // when the last request began, in Unix nanoseconds
 	suspectAfter time.Duration // a longer gap between replies makes the connection suspect; 0: never
+
+	// Only Write uses these fields, and rueidis has one writer at a time.
+	lastYield  time.Duration // how long the last yield took
+	yieldsFrom time.Time     // when Write may yield again
 }
 
-// yieldThreshold is how many commands in flight keep a server busy while the client collects more.
-const yieldThreshold = 8
+const (
+	// yieldThreshold is how many commands in flight keep a server busy while the client collects more.
+	yieldThreshold = 8
+	// slowYield is the length from which a yield shows that other work fills the process's run queue.
+	slowYield = 5 * time.Millisecond
+	// yieldPause is the pause after slow yields, as a multiple of their length. The writer of a busy
+	// process so spends about 2 % of its time in yields.
+	yieldPause = 50
+)
 
 // Write sends b. If the server has enough work, Write then yields the processor, so that other
 // goroutines can add their requests to the next packet. Otherwise the client would spend most of
 // its time sending small packets.
 //
 // Write does not yield if the server has little work, because server and client would then take
-// turns waiting for each other. Nor does it yield after a full buffer: the next packet is ready,
-// and in a busy process each yield can take a tenth of a second.
+// turns waiting for each other. Nor does it yield after a full buffer: the next packet is ready.
 func (w *wire) Write(b []byte) (int, error) {
 	w.health.noteSent()
 	open := w.protocol.sent(b)
 	n, err := w.Conn.Write(b)
 	if !w.synchronous && open >= yieldThreshold && len(b) < bufferSize {
-		runtime.Gosched()
+		w.yield(runtime.Gosched)
 	}
 	return n, err
+}
+
+// yield calls gosched, but pauses after slow yields. In a busy process, a yield puts the writer at
+// the end of a long run queue, and all new requests wait for the writer. A single slow yield proves
+// nothing, because the system or the garbage collector also interrupts an idle process.
+func (w *wire) yield(gosched func()) {
+	began := time.Now()
+	if began.Before(w.yieldsFrom) {
+		return
+	}
+	gosched()
+	took := time.Since(began)
+	if shorter := min(took, w.lastYield); shorter > slowYield {
+		w.yieldsFrom = began.Add(yieldPause * shorter)
+	}
+	w.lastYield = took
 }
 
 func (w *wire) Read(b []byte) (int, error) {

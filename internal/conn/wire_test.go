@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -20,9 +21,9 @@ func TestWriterYieldsOnlyAfterAPartlyFilledBuffer(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const command, writes = "*1\r\n$6\r\nASKING\r\n", 200
 	yields := func(size int) (n int) {
-		w := &wire{Conn: sink{}, created: time.Now()}
 		packet := bytes.Repeat([]byte(command), size/len(command))
 		for range writes {
+			w := &wire{Conn: sink{}, created: time.Now()} // new, since slow yields begin a pause
 			var ran atomic.Bool
 			go ran.Store(true)
 			_, err := w.Write(packet)
@@ -35,4 +36,28 @@ func TestWriterYieldsOnlyAfterAPartlyFilledBuffer(t *testing.T) {
 	}
 	require.Greater(t, yields(bufferSize/2), writes/2)
 	require.Less(t, yields(bufferSize), writes/2)
+}
+
+func TestWriterHardlyYieldsWhileTheProcessIsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w wire
+		// yields writes 1000 times, 10 ms apart, while a trip through the run queue has this length.
+		yields := func(runQueue time.Duration) (n int) {
+			for range 1000 {
+				w.yield(func() {
+					n++
+					time.Sleep(runQueue)
+				})
+				time.Sleep(10 * time.Millisecond)
+			}
+			return n
+		}
+		for range 3 {
+			require.Equal(t, 1000, yields(4*time.Millisecond))
+			w.yield(func() { time.Sleep(time.Minute) })
+			require.Equal(t, 1000, yields(time.Millisecond), "after the process was suspended once")
+			require.Equal(t, 4, yields(100*time.Millisecond))
+			time.Sleep(5 * time.Second)
+		}
+	})
 }
