@@ -42,6 +42,9 @@ type acquisition struct {
 func (e *Engine) Acquire(ctx context.Context, l *Lock, params acquire.Params) (hold *Hold, err error) {
 	a := &acquisition{engine: e, lock: l, params: params, caller: l.Capture(ctx), began: time.Now()}
 	if err = a.admit(); err == nil {
+		if a.expectsToSend() {
+			growStack(0)
+		}
 		hold, err = a.run()
 	}
 	if e != nil { // a lock made from a nil client has no engine, and so no observers

@@ -62,6 +62,12 @@ func (s *Session) TakeCredit(c *Credit, key string) bool {
 	return c.credit.Valid()
 }
 
+// Throttles reports whether calls are waiting for a credit at the master of key.
+func (s *Session) Throttles(key string) bool {
+	master := s.Servers.Master(key)
+	return master != nil && master.Window.Waiting() > 0
+}
+
 // ReturnUnused gives a credit back when no request was sent. It does nothing if c holds no credit.
 func (s *Session) ReturnUnused(c *Credit) {
 	if c.credit.Valid() {
