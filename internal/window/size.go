@@ -26,8 +26,9 @@ const (
 
 // sizer derives the size of a window from the round trips of its requests and the master's load.
 type sizer struct {
-	load    load
-	urgency float64 // the moving mean of 1 / seconds that a call has; see budget
+	load     load
+	urgency  float64       // the moving mean of 1 / seconds that a call has; see budget
+	meanTime time.Duration // the moving mean of the time that a call has; see tolerance
 
 	base      time.Duration // the shortest round trip
 	nextBase  time.Duration // the shortest round trip since base was last replaced
@@ -48,17 +49,30 @@ type sample struct {
 	inFlight int  // when the request was sent, including itself
 }
 
-// countCall adds the time that a call has to the budget.
+// countCall adds the time that a call has to the budget and the tolerance.
 func (s *sizer) countCall(callTime time.Duration) {
-	urgency := 1 / min(max(callTime, minBudget), maxBudget).Seconds()
+	callTime = min(max(callTime, minBudget), maxBudget)
+	urgency := 1 / callTime.Seconds()
 	if s.urgency == 0 {
 		s.urgency = urgency
+		s.meanTime = callTime
 	}
 	s.urgency += (urgency - s.urgency) / 32
+	s.meanTime += (callTime - s.meanTime) / 32
 }
 
 // budget is the harmonic mean of the times of recent calls, in which hurried calls weigh most.
 func (s *sizer) budget() time.Duration { return time.Duration(float64(time.Second) / s.urgency) }
+
+// tolerance returns how long replies may take before the window reacts. At a master that is known
+// to be busy, that is the budget. Otherwise the route or this process may be slow, and a narrow
+// window would not save a few hurried calls, but fail the others. So all calls weigh the same then.
+func (s *sizer) tolerance(now clock.Instant) time.Duration {
+	if s.load.cause(now) >= Reported {
+		return s.budget()
+	}
+	return max(s.budget(), s.meanTime)
+}
 
 // size returns how many requests may be in flight.
 func (s *sizer) size(now clock.Instant) int {
@@ -96,7 +110,7 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	} else {
 		s.untilAnswer = 0
 	}
-	budget := s.budgetFor(r)
+	budget := s.budgetFor(now, r)
 	s.load.countReply(now, r, budget, callsWait && r.trip <= 2*target)
 	s.updateFitting(r, s.fittingTarget(now, target, budget))
 	s.updateAnswerable(r, target, budget, callsWait)
@@ -105,12 +119,12 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 // budgetFor returns the time after which r is late. If even a request that was alone in flight has
 // missed the budget, no window can save the hurried calls. They must not keep the window narrow for
 // the other calls, so a reply is then late only if it is late for its own call.
-func (s *sizer) budgetFor(r sample) time.Duration {
+func (s *sizer) budgetFor(now clock.Instant, r sample) time.Duration {
 	s.lateAlone = r.trip > s.budget() && (s.lateAlone || r.inFlight == 1)
 	if !s.lateAlone {
-		return s.budget()
+		return s.tolerance(now)
 	}
-	return max(s.budget(), min(r.callTime, maxBudget))
+	return max(s.tolerance(now), min(r.callTime, maxBudget))
 }
 
 func (s *sizer) updateAnswerable(r sample, target, budget time.Duration, callsWait bool) {

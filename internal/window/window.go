@@ -183,7 +183,7 @@ func (w *Window) calmLocked(now clock.Instant) bool {
 }
 
 func (w *Window) hasRoomLocked(now clock.Instant) bool {
-	if w.inFlight >= spare && w.silenceLocked(now) > w.sizer.budget() {
+	if w.inFlight >= spare && w.silenceLocked(now) > w.sizer.tolerance(now) {
 		return false // each request that a frozen server gets must be cleaned up afterwards
 	}
 	return w.inFlight < w.sizer.size(now)

@@ -211,3 +211,45 @@ func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
 	assert.Zero(t, w.Waiting())
 	assert.Zero(t, w.inFlight)
 }
+
+// mixed returns a window at which one call in six has had 100 ms, and the others 5 s.
+func mixed(now clock.Instant, declared bool) *Window {
+	w := New(declared)
+	for range 50 {
+		w.Take(now, 100*ms).Replied(now, 0)
+		for range 5 {
+			w.Take(now, 5*time.Second).Replied(now, 0)
+		}
+	}
+	return w
+}
+
+func TestHurriedCallsWeighMostOnlyAtABusyServer(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		declared  bool
+		share     float64
+		delay     time.Duration
+		throttles bool
+	}{
+		"Idle":              {delay: 800 * ms},
+		"IdleAndLateForAll": {delay: 1400 * ms, throttles: true},
+		"Reported":          {share: 1, delay: 800 * ms, throttles: true},
+		"Declared":          {declared: true, delay: 800 * ms, throttles: true},
+	} {
+		now := clock.Instant(time.Hour)
+		slow := mixed(now, c.declared)
+		slow.Report(now, c.share)
+		for after := range time.Duration(100) {
+			slow.sizer.observe(now.Add(after*10*ms), sample{trip: c.delay, inFlight: 100}, false)
+		}
+		assert.Equal(t, c.throttles, slow.sizer.size(now.Add(time.Second)) < 100, "%s, slow replies", name)
+
+		silent := mixed(now, c.declared)
+		silent.Report(now, c.share)
+		for range spare {
+			silent.Take(now, 5*time.Second)
+		}
+		assert.Equal(t, c.throttles, !silent.Take(now.Add(c.delay), 5*time.Second).Valid(), "%s, silence", name)
+	}
+}

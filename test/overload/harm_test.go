@@ -32,6 +32,8 @@ var (
 		"plain": {99, 387}, "fair": {44, 475}, "fenced": {49}, "read": {64}, "write": {76, 328},
 		"grouped": {6, 470}, "multi": {53}, "permit": {80},
 	}
+	// These seeds fail if the harmonic mean of the calls' times judges an idle server.
+	chosenMixes = map[string][]uint64{"fair": {10}, "fenced": {49}, "multi": {53}}
 	// These seeds fail if shedding begins after two lost calls, and takes the longest hold for the
 	// usual hold. Readers are never shed.
 	chosenContentions = map[string][]uint64{
@@ -113,8 +115,17 @@ func (all requests) failedShare() float64 { return float64(all.failed()) / float
 
 func TestHoldingBackDoesNoHarm(t *testing.T) {
 	t.Parallel()
-	judgeEach(t, *situations, chosenSituations, func(t *testing.T, seed uint64, kind string) (verdict, float64) {
-		s := drawSituation(seed)
+	judgeEach(t, *situations, chosenSituations, judgeOfFreeLocks(drawSituation))
+}
+
+func TestHoldingBackDoesNoHarmToMixedCalls(t *testing.T) {
+	t.Parallel()
+	judgeEach(t, *situations, chosenMixes, judgeOfFreeLocks(drawMixedSituation))
+}
+
+func judgeOfFreeLocks(draw func(seed uint64) situation) judgeFunc {
+	return func(t *testing.T, seed uint64, kind string) (verdict, float64) {
+		s := draw(seed)
 		s.kind = cmp.Or(kind, s.kind)
 		var with, without requests
 		fixture.Virtual(t, func(t *testing.T) { with = s.run(t, config.ShedAuto) })
@@ -136,7 +147,7 @@ func TestHoldingBackDoesNoHarm(t *testing.T) {
 		}
 		t.Error(report)
 		return harmed, loss
-	})
+	}
 }
 
 func TestSheddingWaitersDoesNoHarm(t *testing.T) {

@@ -198,3 +198,20 @@ func TestHurriedCallsOnASlowRouteFailNoOtherCalls(t *testing.T) {
 		})
 	}
 }
+
+// The route is slower than the calls' mean time too, so the client throttles at first. It must stop
+// when a request is late although it was alone in flight.
+func TestThrottlingEndsOnARouteThatIsTooSlowForMostCalls(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		fixture.After(t, sec, func() { s.relay.RoundTrip(600 * ms) })
+		hurried := fixture.Go(t, func() error {
+			s.offer(load{phases: []phase{{100, 20 * sec}}, deadline: 100 * ms, name: func(i int) string { return fmt.Sprint("hurried:", i) }})
+			return nil
+		})
+		others := s.offer(load{phases: []phase{{25, 20 * sec}}, deadline: 3 * sec, seed: 2})
+		assert.Less(t, others.failedShare(), 0.4)
+		require.NoError(t, hurried.Ends())
+	})
+}

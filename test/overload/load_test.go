@@ -7,7 +7,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -124,6 +126,27 @@ type load struct {
 	call     caller        // nil: Run
 	pause    time.Duration // of a pool's worker before each call, on average
 	seed     uint64        // 0: that of the test
+	hurry    hurry
+}
+
+// hurry gives some requests of a load, or some workers of a pool, less time and no work.
+type hurry struct {
+	every int // one in so many; 0: none
+	limit time.Duration
+	waits bool // limit is that of WithWait, and no deadline
+}
+
+func (h hurry) applies(request int) bool { return h.every > 0 && request%h.every == 0 }
+
+func (h hurry) String() string {
+	switch {
+	case h.every == 0:
+		return "no hurried calls"
+	case h.waits:
+		return fmt.Sprintf("one call in %d waits for %v", h.every, h.limit)
+	default:
+		return fmt.Sprintf("one call in %d has a deadline of %v", h.every, h.limit)
+	}
 }
 
 type caller = func(context.Context, redlatch.Locker, func(context.Context) error, ...redlatch.AcquireOption) error
@@ -134,6 +157,7 @@ type request struct {
 	client                  int
 	arrived, granted, ended time.Duration
 	started, finished       bool // its work
+	hurried                 bool
 	err                     error
 }
 
@@ -149,6 +173,7 @@ func (s *site) offer(l load) (all requests) {
 		for phaseEnd += p.length; at < phaseEnd; at += time.Duration(random.ExpFloat64() / p.rate * float64(sec)) {
 			time.Sleep(time.Until(began.Add(at)))
 			r := &request{name: "item:" + strconv.Itoa(len(all)), client: random.IntN(len(s.clients)), arrived: at}
+			r.hurried = l.hurry.applies(len(all))
 			if l.name != nil {
 				r.name = l.name(len(all))
 			}
@@ -175,6 +200,7 @@ func (s *site) pool(workers int, length time.Duration, l load) (all requests) {
 			for time.Since(began) < length {
 				time.Sleep(time.Duration(2 * random.Float64() * float64(l.pause)))
 				r := &request{name: "worker:" + strconv.Itoa(i), client: i % len(s.clients), arrived: time.Since(began)}
+				r.hurried = l.hurry.applies(i)
 				if l.name != nil {
 					r.name = l.name(i)
 				}
@@ -191,10 +217,19 @@ func (s *site) pool(workers int, length time.Duration, l load) (all requests) {
 
 // serve works as a database call does, which stops when its context ends.
 func (l *load) serve(c *redlatch.Client, r *request, began time.Time, work time.Duration) {
+	deadline, options := l.deadline, l.options
+	if r.hurried {
+		work = 0
+		if l.hurry.waits {
+			options = []redlatch.AcquireOption{redlatch.WithWait(l.hurry.limit)}
+		} else {
+			deadline = l.hurry.limit
+		}
+	}
 	ctx := context.Background()
-	if l.deadline > 0 {
+	if deadline > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, l.deadline)
+		ctx, cancel = context.WithTimeout(ctx, deadline)
 		defer cancel()
 	}
 	var lock redlatch.Locker = rlock.New(c, r.name)
@@ -215,7 +250,7 @@ func (l *load) serve(c *redlatch.Client, r *request, began time.Time, work time.
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}, l.options...)
+	}, options...)
 	r.ended = time.Since(began)
 }
 
@@ -226,6 +261,10 @@ func (all requests) count(fits func(*request) bool) (n int) {
 		}
 	}
 	return n
+}
+
+func (all requests) unhurried() requests {
+	return slices.DeleteFunc(slices.Clone(all), func(r *request) bool { return r.hurried })
 }
 
 // finishedRate is how many sections a second have begun in a time, and have then finished.

@@ -30,6 +30,7 @@ type situation struct {
 	limitedBy      string
 	limit, work    time.Duration
 	troubles       []trouble
+	hurry          hurry
 }
 
 // trouble makes replies slow, in a way that fewer calls would not mend.
@@ -41,8 +42,8 @@ type trouble struct {
 func (tr trouble) String() string { return fmt.Sprintf("%s of %v from %v", tr.name, tr.delay, tr.from) }
 
 func (s situation) String() string {
-	return fmt.Sprintf("seed %d: %s, %s %s %v away, %d clients, %s %v, %s %v, work %v, %v", s.seed, s.kind,
-		s.server, s.topology, s.distance, s.clients, s.arrivals, s.rate, s.limitedBy, s.limit, s.work, s.troubles)
+	return fmt.Sprintf("seed %d: %s, %s %s %v away, %d clients, %s %v, %s %v, work %v, %v, %v", s.seed, s.kind,
+		s.server, s.topology, s.distance, s.clients, s.arrivals, s.rate, s.limitedBy, s.limit, s.work, s.hurry, s.troubles)
 }
 
 func oneOf[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
@@ -87,6 +88,23 @@ func drawSituation(seed uint64) situation {
 	return s
 }
 
+// risingLatency is a lasting delay that takes seconds to reach its full length.
+const risingLatency = "rising latency"
+
+// drawMixedSituation adds a minority of hurried calls to a situation, a latency that rises, or both.
+func drawMixedSituation(seed uint64) situation {
+	s := drawSituation(seed)
+	random := rand.New(rand.NewPCG(seed, 24))
+	addition := oneOf(random, "hurry", "hurry", "rise", "both")
+	if addition != "rise" {
+		s.hurry = hurry{every: oneOf(random, 4, 6, 20), limit: oneOf(random, 50*ms, 100*ms, 200*ms), waits: random.IntN(2) == 0}
+	}
+	if addition != "hurry" {
+		s.troubles[0].name = risingLatency
+	}
+	return s
+}
+
 func (s situation) has(names ...string) bool {
 	return slices.ContainsFunc(s.troubles, func(tr trouble) bool { return slices.Contains(names, tr.name) })
 }
@@ -99,6 +117,12 @@ func (s situation) leftToTheSetting(unprotected requests) string {
 	if s.limitedBy == "deadline" {
 		budget = min(s.limit, maxBudget)
 	}
+	tolerated := min(cmp.Or(s.limit, time.Hour)*2/3, maxBudget)
+	if n := time.Duration(s.hurry.every); n > 0 { // the manual's means: arithmetic, and harmonic if busy
+		short := max(s.hurry.limit, 100*ms)
+		tolerated = (tolerated*(n-1) + short*2/3) / n
+		budget = budget * short / ((short*(n-1) + budget) / n)
+	}
 	grantsTakeOver := func(d time.Duration) bool {
 		return unprotected.count(func(r *request) bool { return r.granted-r.arrived > d }) > len(unprotected)/100
 	}
@@ -106,7 +130,7 @@ func (s situation) leftToTheSetting(unprotected requests) string {
 	switch {
 	case busy && grantsTakeOver(budget/2):
 		return "a busy server's grants take over half of the budget"
-	case !busy && s.has(lastingDelays...) && grantsTakeOver(min(cmp.Or(s.limit, time.Hour)*2/3, maxBudget)):
+	case !busy && (s.has(lastingDelays...) || s.has(risingLatency)) && grantsTakeOver(tolerated):
 		return "grants take over two thirds of the deadline, or over 1.5 s"
 	default:
 		return ""
@@ -165,7 +189,7 @@ func (c *scene) delay(name string, d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.delays[name] = d
-	route := c.delays["distance"] + c.delays["slow route"] + c.delays["uneven route"]
+	route := c.delays["distance"] + c.delays["slow route"] + c.delays["uneven route"] + c.delays[risingLatency]
 	c.relay.Delay(route/2, route/2+c.delays["late reader"])
 }
 
@@ -178,6 +202,12 @@ func (c *scene) suffer(tr trouble, random *rand.Rand) {
 		switch tr.name {
 		case "slow route":
 			c.delay(tr.name, tr.delay)
+			time.Sleep(time.Until(end))
+		case risingLatency:
+			for percent := range time.Duration(100) {
+				c.delay(tr.name, tr.delay*percent/100)
+				time.Sleep(30 * ms)
+			}
 			time.Sleep(time.Until(end))
 		case "uneven route":
 			c.delay(tr.name, between(random, 0, tr.delay))
@@ -206,7 +236,7 @@ func (c *scene) suffer(tr trouble, random *rand.Rand) {
 
 func (s situation) load() load {
 	// In a cluster, both tags are at the master that is in trouble. A fifth of the calls want {a}.
-	l := load{seed: s.seed, lock: kinds()[s.kind], work: s.work, name: func(i int) string { return fmt.Sprintf("{%c}item:%d", "adddd"[i%5], i) }}
+	l := load{seed: s.seed, lock: kinds()[s.kind], work: s.work, hurry: s.hurry, name: func(i int) string { return fmt.Sprintf("{%c}item:%d", "adddd"[i%5], i) }}
 	switch s.limitedBy {
 	case "deadline":
 		l.deadline = s.limit
@@ -226,6 +256,7 @@ func (s situation) load() load {
 	return l
 }
 
+// run leaves the hurried requests out of its result, since most troubles fail those anyway.
 func (s situation) run(t *testing.T, shedding config.LoadShedding) requests {
 	c := s.start(t)
 	c.shedding = shedding
@@ -239,7 +270,7 @@ func (s situation) run(t *testing.T, shedding config.LoadShedding) requests {
 		troubles.Go(func() { c.suffer(tr, rand.New(rand.NewPCG(s.seed, uint64(i)))) }) //nolint:gosec // an index is not negative
 	}
 	if s.arrivals == "pool" {
-		return c.pool(int(s.rate), situationLasts, s.load())
+		return c.pool(int(s.rate), situationLasts, s.load()).unhurried()
 	}
-	return c.offer(s.load())
+	return c.offer(s.load()).unhurried()
 }
