@@ -91,7 +91,7 @@ func drawSituation(seed uint64) situation {
 // risingLatency is a lasting delay that takes seconds to reach its full length.
 const risingLatency = "rising latency"
 
-// drawMixedSituation adds a minority of hurried calls to a situation, a latency that rises, or both.
+// drawMixedSituation adds a minority of hurried calls to a situation, a rising latency, or both.
 func drawMixedSituation(seed uint64) situation {
 	s := drawSituation(seed)
 	random := rand.New(rand.NewPCG(seed, 24))
@@ -113,10 +113,7 @@ func (s situation) has(names ...string) bool {
 // are the requests of the run with ShedNever.
 func (s situation) leftToTheSetting(unprotected requests) string {
 	const maxBudget = 1500 * ms
-	budget := maxBudget
-	if s.limitedBy == "deadline" {
-		budget = min(s.limit, maxBudget)
-	}
+	budget := min(cmp.Or(s.limit, maxBudget), maxBudget)
 	tolerated := min(cmp.Or(s.limit, time.Hour)*2/3, maxBudget)
 	if n := time.Duration(s.hurry.every); n > 0 { // the manual's means: arithmetic, and harmonic if busy
 		short := max(s.hurry.limit, 100*ms)
