@@ -91,6 +91,7 @@ func WithMaxHold(d time.Duration) AcquireOption {
 // WithMinHold keeps the lock for at least d after the acquisition, also after Unlock, Close or a
 // crash. So a job that several hosts start at about the same time runs once, even if it takes only
 // a moment and their clocks differ: each host calls TryLock, and d is longer than the difference.
+// A failed job keeps the lock too, so its retry within d is skipped: retry under the same hold.
 //
 // Unlock does not wait. It cancels the hold's context, and leaves the lock to an owner that nobody
 // uses, for the rest of d, so the former owner can't enter it either. ForceUnlock frees it at once.
