@@ -30,6 +30,8 @@ type deployment struct {
 	masterOf func(key string) *redistest.Server
 	close    func() error
 
+	replicas, sentinels []*redistest.Node
+
 	sharded    bool // messages are sent by SPUBLISH
 	replicates bool
 }
@@ -67,6 +69,7 @@ func launchCluster(ctx context.Context) (*deployment, error) {
 			return javaagent.YAMLCluster(c.Addresses(), topLevel...)
 		},
 		close:      c.Close,
+		replicas:   c.Nodes()[masters:],
 		replicates: true,
 	}
 	for _, n := range c.Nodes()[:masters] {
@@ -91,6 +94,7 @@ func launchSentinel(ctx context.Context) (*deployment, error) {
 	}
 	d := deploymentOf(s.Nodes()[0].Server)
 	d.servers, d.close, d.replicates = s.Servers(), s.Close, true
+	d.replicas, d.sentinels = s.Nodes()[1:], s.Sentinels()
 	d.yaml = func(topLevel ...string) string {
 		return javaagent.YAMLSentinel(s.MasterName(), s.Addresses(), topLevel...)
 	}

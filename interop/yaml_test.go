@@ -24,20 +24,23 @@ const (
 	yamlTimes     = "lockWatchdogTimeout: 36000\nfairLockWaitTimeout: 40000"
 )
 
+// yamlTopologies deploys Redis for each way in which a redisson.yaml can name servers.
+var yamlTopologies = map[string]func(t *testing.T) *deployment{
+	single.name: single.deploy, cluster.name: cluster.deploy, sentinels.name: sentinels.deploy,
+	"master-slave": func(t *testing.T) *deployment {
+		return replicated(t, func(addresses []string, topLevel ...string) string {
+			return javaagent.YAMLMasterSlave(addresses[0], addresses[1:], topLevel...)
+		})
+	},
+	"replicated": func(t *testing.T) *deployment { return replicated(t, javaagent.YAMLReplicated) },
+}
+
 // TestInteropYAML has both languages read one redisson.yaml, for each way to name servers. Topics
 // are named as in TestInterop. Whatever the file says, both announce a release in the same way and
 // listen for it in that way.
 func TestInteropYAML(t *testing.T) {
 	const topic = "redisson.yaml"
-	for topology, deploy := range map[string]func(t *testing.T) *deployment{
-		single.name: single.deploy, cluster.name: cluster.deploy, sentinels.name: sentinels.deploy,
-		"master-slave": func(t *testing.T) *deployment {
-			return replicated(t, func(addresses []string, topLevel ...string) string {
-				return javaagent.YAMLMasterSlave(addresses[0], addresses[1:], topLevel...)
-			})
-		},
-		"replicated": func(t *testing.T) *deployment { return replicated(t, javaagent.YAMLReplicated) },
-	} {
+	for topology, deploy := range yamlTopologies {
 		below(t, topology, func(t *testing.T) {
 			t.Run("both", func(t *testing.T) {
 				single.run(t, topic, func(t *testing.T) { shareByYAML(t, deploy(t), plain.freed) })
@@ -59,7 +62,7 @@ func replicated(t *testing.T, yaml func(addresses []string, topLevel ...string) 
 	t.Helper()
 	r := redistest.StartReplicated(t, 1)
 	d := deploymentOf(r.Master().Server)
-	d.replicates = true
+	d.replicates, d.replicas = true, r.Replicas()
 	d.yaml = func(topLevel ...string) string { return yaml(r.Addresses(), topLevel...) }
 	return d
 }
