@@ -1,4 +1,5 @@
-// Package refusal records that a server refuses a command. It does no I/O.
+// Package refusal records that a server refuses a command. It does no I/O. Here a refusal is always
+// an error reply, and never the reply that a lock is busy. A probe sends a refused command again.
 //
 // The words of an error do not say whether a server lacks a command, because proxies have too many
 // wordings, for passing and lasting causes. So a refusal holds only while the server repeats it:
@@ -15,7 +16,7 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// The pause before a believed refusal is tested again is as long as the refusal has lasted, within
+// The pause before a believed refusal is probed again is as long as the refusal has lasted, within
 // these limits. The pause grows because each refusal is an entry in ACL LOG, and some plans bill
 // each command.
 const (
@@ -43,14 +44,14 @@ func Is(err error) bool {
 // Record holds the consecutive refusals of one command at one server. The zero value has no
 // refusal. A Record is safe for concurrent use.
 type Record struct {
-	mu       sync.Mutex // guards the rest
-	state    State
-	since    time.Time // the time of the first refusal
-	nextTest time.Time
+	mu        sync.Mutex // guards the rest
+	state     State
+	since     time.Time // the time of the first refusal
+	nextProbe time.Time
 }
 
 // Refused records a refusal, and returns the new state. The first refusal is never believed, and
-// its test is due at once. A later refusal is believed if the refusals have lasted for patience.
+// its probe is due at once. A later refusal is believed if the refusals have lasted for patience.
 func (r *Record) Refused(patience time.Duration) State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -58,12 +59,12 @@ func (r *Record) Refused(patience time.Duration) State {
 	switch lasted := now.Sub(r.since); {
 	case r.state == None:
 		r.state = Doubted
-		r.since, r.nextTest = now, now
+		r.since, r.nextProbe = now, now
 	case r.state == Doubted && lasted < patience:
-		r.nextTest = now.Add(min(MinPause, patience-lasted))
+		r.nextProbe = now.Add(min(MinPause, patience-lasted))
 	default:
 		r.state = Believed
-		r.nextTest = now.Add(min(max(lasted, MinPause), MaxPause))
+		r.nextProbe = now.Add(min(max(lasted, MinPause), MaxPause))
 	}
 	return r.state
 }
@@ -84,23 +85,23 @@ func (r *Record) State() State {
 	return r.state
 }
 
-// NextTest returns the time until the command should be tested again, which is negative if the test
-// is overdue. refused is false if the command needs no test, because its next use shows a refusal.
-func (r *Record) NextTest() (in time.Duration, refused bool) {
+// NextProbe returns the time until the command should be probed again, which is negative if the probe
+// is overdue. refused is false if the command needs no probe, because its next use shows a refusal.
+func (r *Record) NextProbe() (in time.Duration, refused bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Until(r.nextTest), r.state != None
+	return time.Until(r.nextProbe), r.state != None
 }
 
-// Due reports whether the command is refused, and should be tested now.
+// Due reports whether the command is refused, and should be probed now.
 func (r *Record) Due() bool {
-	in, refused := r.NextTest()
+	in, refused := r.NextProbe()
 	return refused && in <= 0
 }
 
-// EndPause makes the next test due at once.
+// EndPause makes the next probe due at once.
 func (r *Record) EndPause() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.nextTest = time.Now()
+	r.nextProbe = time.Now()
 }

@@ -21,7 +21,7 @@ func TestPausesGrowOnceARefusalIsBelieved(t *testing.T) {
 				began := time.Now()
 				for i, seconds := range want {
 					require.Equal(t, i > 0 && time.Since(began) >= patience, r.Refused(patience) == refusal.Believed)
-					pause, _ := r.NextTest()
+					pause, _ := r.NextProbe()
 					require.InDelta(t, seconds, pause.Seconds(), 0.001)
 					time.Sleep(pause)
 					require.True(t, r.Due())

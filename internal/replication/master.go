@@ -29,7 +29,7 @@ type Master struct {
 	work       sync.WaitGroup // the Master's goroutines
 
 	wait, info check
-	nextTest   *time.Timer // calls startDueTests
+	nextProbe  *time.Timer // calls startDueProbes
 
 	// aloneUntil is the time until which the master counts as having no replicas. It is nil until the
 	// client has seen the master alone.
@@ -58,10 +58,10 @@ func New(server *conn.Server, d Deployment, poller *Poller, cfg config.Config, l
 	m := &Master{
 		server: server, deployment: d, cfg: cfg, log: log, tracker: newTracker(cfg),
 		poller: poller,
-		wait:   check{test: []string{"WAIT", "1", "1"}}, info: check{test: []string{"INFO", "replication"}},
+		wait:   check{words: []string{"WAIT", "1", "1"}}, info: check{words: []string{"INFO", "replication"}},
 	}
-	m.nextTest = time.AfterFunc(refusal.MaxPause, m.startDueTests)
-	m.nextTest.Stop()
+	m.nextProbe = time.AfterFunc(refusal.MaxPause, m.startDueProbes)
+	m.nextProbe.Stop()
 	m.rounds.replicas = newQuerier(&cfg, m.queryReplica)
 	m.tracker.replicaList.listed = time.Now()
 	return m
@@ -73,7 +73,7 @@ func (m *Master) Close() {
 	m.mu.Lock()
 	m.closed = true
 	m.unacked.stop()
-	m.nextTest.Stop()
+	m.nextProbe.Stop()
 	m.mu.Unlock()
 	m.work.Wait()
 	m.rounds.replicas.work.Wait()

@@ -86,9 +86,9 @@ func (m *Master) withdraw(job *commit) bool {
 	return true
 }
 
-// drain sends batches until the queue is empty. Between batches, it tests the refused commands.
+// drain sends batches until the queue is empty. Between batches, it probes the refused commands.
 func (m *Master) drain() {
-	for m.runDueTests(); m.keepDraining(); m.runDueTests() {
+	for m.runDueProbes(); m.keepDraining(); m.runDueProbes() {
 		// Connect while the requests are still queued, so that a caller that gives up meanwhile
 		// knows that nothing was sent.
 		err := m.prepare()
@@ -138,7 +138,7 @@ func (m *Master) keepDraining() bool {
 	defer m.mu.Unlock()
 	m.draining = len(m.queue) > 0
 	m.scheduleAckCheckLocked()
-	m.scheduleTestLocked()
+	m.scheduleProbeLocked()
 	return m.draining
 }
 

@@ -23,14 +23,14 @@ var ErrRefusalDoubted error = &unreplicatedError{why: "the server refuses"}
 // goroutine that runs drain records and clears refusals.
 type check struct {
 	refusal.Record
-	test   []string // the words of a request that shows whether the server allows the command
+	words  []string // the probe: a request that shows whether the server allows the command
 	worked atomic.Bool
 	answer string // the server's words in the latest refusal
 }
 
 // refused returns the error of a write that can't be confirmed while the refusal is doubted.
 func (c *check) refused() error {
-	return fmt.Errorf("%w %s: %s", ErrRefusalDoubted, c.test[0], c.answer)
+	return fmt.Errorf("%w %s: %s", ErrRefusalDoubted, c.words[0], c.answer)
 }
 
 func (m *Master) checks() [2]*check { return [...]*check{&m.wait, &m.info} }
@@ -43,13 +43,13 @@ func (m *Master) Unchecked() bool {
 // NoteInfoWorks records that the server has answered INFO replication for another purpose.
 func (m *Master) NoteInfoWorks() { m.info.worked.Store(true) }
 
-// RetestRefusals tests the refused commands now, because the server may have changed. It does not
-// block, and sends nothing if no command is refused.
-func (m *Master) RetestRefusals() {
+// ProbeRefusedCommands ends the pauses between probes, because the server may have changed. It does
+// not block, and sends nothing if no command is refused.
+func (m *Master) ProbeRefusedCommands() {
 	for _, c := range m.checks() {
 		c.EndPause()
 	}
-	m.startDueTests()
+	m.startDueProbes()
 }
 
 // doubt returns the error for all batches while a refusal is doubted, and otherwise nil. Such
@@ -63,7 +63,7 @@ func (m *Master) doubt() error {
 	return nil
 }
 
-// noteResult records the result of a command. It tests a new refusal at once, and reports whether
+// noteResult records the result of a command. It probes a new refusal at once, and reports whether
 // that refusal has passed, so that the caller should send its command again.
 func (m *Master) noteResult(c *check, err error) (resend bool) {
 	switch {
@@ -72,7 +72,7 @@ func (m *Master) noteResult(c *check, err error) (resend bool) {
 		m.noteAllowed(c)
 	case refusal.Is(err) && c.State() == refusal.None:
 		m.noteRefusal(c, err)
-		return c.Due() && m.test(c)
+		return c.Due() && m.probe(c)
 	}
 	return false
 }
@@ -87,7 +87,7 @@ func (m *Master) noteAllowed(c *check) {
 				other.worked.Store(false)
 			}
 		}
-		m.log.Info("the server allows "+c.test[0]+" again", "server", m.server.Address())
+		m.log.Info("the server allows "+c.words[0]+" again", "server", m.server.Address())
 		if m.deployment.Membership().Size == 0 {
 			m.deployment.RequestRefresh() // the check of the address reads an identity that was hidden
 		}
@@ -105,7 +105,7 @@ func (m *Master) noteRefusal(c *check, err error) {
 	if m.tracker.required > 0 {
 		effect = "locks work only if WAIT counts as many replicas as SyncedSlavesAtLeast demands"
 	}
-	m.log.Warn("the server refuses "+c.test[0]+", which asks for its replicas: "+effect, "server", m.server.Address(), "answer", c.answer)
+	m.log.Warn("the server refuses "+c.words[0]+", which asks for its replicas: "+effect, "server", m.server.Address(), "answer", c.answer)
 }
 
 // patienceFor returns how long the refusals of a command are doubted. A server that has never
@@ -119,11 +119,11 @@ func (m *Master) patienceFor(c *check) time.Duration {
 	return refusalPatience
 }
 
-// test sends a refused command again, records the result, and reports whether the command works.
-func (m *Master) test(c *check) (works bool) {
-	err, writeErr := m.sendTest(c)
+// probe sends a refused command again, records the result, and reports whether the command works.
+func (m *Master) probe(c *check) (works bool) {
+	err, writeErr := m.sendProbe(c)
 	if conn.Broke(err) {
-		err, writeErr = m.sendTest(c)
+		err, writeErr = m.sendProbe(c)
 	}
 	switch {
 	case err == nil:
@@ -140,9 +140,9 @@ func (m *Master) test(c *check) (works bool) {
 	return err == nil
 }
 
-// sendTest sends a command between two batches, and a dummy write if the command is refused. If a
+// sendProbe sends a command between two batches, and a dummy write if the command is refused. If a
 // proxy closes the connection after its refusal, that write finds out, and no lock's request fails.
-func (m *Master) sendTest(c *check) (err, writeErr error) {
+func (m *Master) sendProbe(c *check) (err, writeErr error) {
 	ctx, cancel := context.WithTimeout(m.server.Life(), m.cfg.Timeout)
 	defer cancel()
 	link, err := m.server.Exclusive(ctx)
@@ -155,10 +155,11 @@ func (m *Master) sendTest(c *check) (err, writeErr error) {
 	if key == "" {
 		key = m.deployment.UnusedNames()(0)
 	}
-	// A pipeline that breaks loses all its replies. Conn.Do would also make the client replace its
-	// other connections, and that reconnect would cause the next test.
+	// Send the commands one by one: if a proxy closes the connection, a pipeline loses the error reply
+	// too. Bypass Conn.Do, which answers a closed connection by replacing the other connections. Each
+	// such reconnect would start another probe.
 	client := link.Client
-	err = client.Do(ctx, client.B().Arbitrary(c.test...).Build()).Error()
+	err = client.Do(ctx, client.B().Arbitrary(c.words...).Build()).Error()
 	if refusal.Is(err) {
 		writeErr = client.Do(ctx, dummyWrite(client.B(), dummyKeyOf(key))).Error()
 	}
@@ -168,16 +169,16 @@ func (m *Master) sendTest(c *check) (err, writeErr error) {
 	return err, writeErr
 }
 
-func (m *Master) runDueTests() {
+func (m *Master) runDueProbes() {
 	for _, c := range m.checks() {
 		if c.Due() {
-			m.test(c)
+			m.probe(c)
 		}
 	}
 }
 
-// startDueTests starts drain if a test is due. A running drain finds that test by itself.
-func (m *Master) startDueTests() {
+// startDueProbes starts drain if a probe is due. A running drain finds that probe by itself.
+func (m *Master) startDueProbes() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.draining && !m.closed && (m.wait.Due() || m.info.Due()) {
@@ -186,16 +187,16 @@ func (m *Master) startDueTests() {
 	}
 }
 
-// scheduleTestLocked sets the timer for the next test, so that a client without calls also comes to
+// scheduleProbeLocked sets the timer for the next probe, so that a client without calls also comes to
 // a conclusion, and notices when a refusal ends.
-func (m *Master) scheduleTestLocked() {
+func (m *Master) scheduleProbeLocked() {
 	next, needed := refusal.MaxPause, false
 	for _, c := range m.checks() {
-		if in, refused := c.NextTest(); refused {
+		if in, refused := c.NextProbe(); refused {
 			next, needed = min(next, in), true
 		}
 	}
 	if needed && !m.closed {
-		m.nextTest.Reset(next)
+		m.nextProbe.Reset(next)
 	}
 }

@@ -26,7 +26,7 @@ func (t *Topology) installLocked(next routes) (changed bool) {
 	t.layout.Store(&next)
 	if len(before.masters) > 0 || before.slots != nil { // the first layout is not reported as a change
 		t.log.Info("the masters have changed", "masters", t.Addresses())
-		t.otherMode.requestTest()
+		t.otherMode.requestProbe()
 		t.changed(func(key string) bool {
 			slot := config.Slot(key)
 			return before.master(slot) != next.master(slot) || before.isSharded(slot) != next.isSharded(slot)

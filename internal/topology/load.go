@@ -10,6 +10,9 @@ import (
 )
 
 // loadRetryDelay is how long ReadLoad stops sending a command that the server does not support.
+//
+// ReadLoad keeps no refusal.Record, and believes the first error. A Record would repeat the query
+// at a server that may be overloaded, and exclusion never depends on the reply.
 const loadRetryDelay = 5 * time.Minute
 
 // loadSupport records which of ReadLoad's commands a server supports.

@@ -20,26 +20,26 @@ import (
 type otherMode struct {
 	topology  *Topology
 	started   sync.Once
-	requested chan struct{} // holds at most one pending request for a test
+	requested chan struct{} // holds at most one pending request for a probe
 	refusals  refusal.Record
 	allowed   atomic.Bool
-	awaitsUse atomic.Bool  // the pause is over, so the next message causes a test
-	passed    atomic.Int64 // counts the successful tests
+	awaitsUse atomic.Bool  // the pause is over, so the next message causes a probe
+	passed    atomic.Int64 // counts the successful probes
 }
 
-// start runs the first test when the client first sees a cluster of one shard, and leaves later
-// tests to a goroutine.
+// start runs the first probe when the client first sees a cluster of one shard, and leaves later
+// probes to a goroutine.
 func (o *otherMode) start(ctx context.Context) {
 	if o.soleMaster() == nil {
 		return
 	}
 	o.started.Do(func() {
-		o.test(ctx, false)
+		o.probe(ctx, false)
 		o.topology.work.Go(o.run)
 	})
 }
 
-// soleMaster returns the master to test, or nil if the other mode is of no use.
+// soleMaster returns the master to probe, or nil if the other mode is of no use.
 func (o *otherMode) soleMaster() *Node {
 	t := o.topology
 	if masters := t.Masters(); len(masters) == 1 && t.Clustered() && t.cfg.ShardedSubscriptionMode != config.ShardedSubscriptionOff {
@@ -48,8 +48,8 @@ func (o *otherMode) soleMaster() *Node {
 	return nil
 }
 
-// requestTest never blocks.
-func (o *otherMode) requestTest() {
+// requestProbe never blocks.
+func (o *otherMode) requestProbe() {
 	select {
 	case o.requested <- struct{}{}:
 	default:
@@ -59,17 +59,17 @@ func (o *otherMode) requestTest() {
 // noteUse says that the client may publish a message now. It never blocks.
 func (o *otherMode) noteUse() {
 	if o.awaitsUse.Load() {
-		o.requestTest()
+		o.requestProbe()
 	}
 }
 
-// run tests the mode on request, and at once after a first refusal. A believed refusal is tested
-// only along with real work, because each test opens a connection.
+// run probes the mode on request, and at once after a first refusal. A believed refusal is probed
+// only along with real work, because each probe opens a connection.
 func (o *otherMode) run() {
 	life := o.topology.life
 	for {
 		var due <-chan time.Time
-		if in, refused := o.refusals.NextTest(); refused && !o.awaitsUse.Load() {
+		if in, refused := o.refusals.NextProbe(); refused && !o.awaitsUse.Load() {
 			due = time.After(in)
 		}
 		select {
@@ -83,16 +83,16 @@ func (o *otherMode) run() {
 			return
 		}
 		o.awaitsUse.Store(false)
-		o.test(life, true)
-		if o.refusals.State() != refusal.Doubted { // bounds the tests, however many waiters are refused
+		o.probe(life, true)
+		if o.refusals.State() != refusal.Doubted { // bounds the probes, however many waiters are refused
 			conn.Sleep(life, refusal.MinPause)
 		}
 	}
 }
 
-// test tries the other mode, and records the result. Each failure is tested again, but a master
+// probe tries the other mode, and records the result. Each failure is probed again, but a master
 // that can't be asked keeps the previous result.
-func (o *otherMode) test(ctx context.Context, aside bool) {
+func (o *otherMode) probe(ctx context.Context, aside bool) {
 	t, n := o.topology, o.soleMaster()
 	if n == nil {
 		o.refusals.Clear()

@@ -45,15 +45,15 @@ func (n *Node) noteResults(queries [][]string, results []rueidis.RedisResult) (d
 	return doubted
 }
 
-// Reconnected makes the client test again which commands the server allows, because a server can be
+// Reconnected makes the client probe again which commands the server allows, because a server can be
 // upgraded or downgraded and keep its address. It never blocks.
 func (n *Node) Reconnected() {
-	n.Writes.RetestRefusals()
+	n.Writes.ProbeRefusedCommands()
 	n.shardedStale.Store(true)
-	n.topology.otherMode.requestTest()
+	n.topology.otherMode.requestProbe()
 }
 
-// NoteRefusedMessage makes the client test the modes of pub/sub again at the master of a key,
+// NoteRefusedMessage makes the client probe the modes of pub/sub again at the master of a key,
 // because that master has refused to publish. It never blocks.
 func (t *Topology) NoteRefusedMessage(key string) {
 	if n := t.Master(key); n != nil {
@@ -61,12 +61,13 @@ func (t *Topology) NoteRefusedMessage(key string) {
 	}
 }
 
-// recheckPubSub tests the modes that are in use. A refused mode keeps its pause.
+// recheckPubSub requests a probe of each pub/sub mode that the client believes to be allowed. A
+// mode that is known to be refused has its own schedule of probes, which failures must not hasten.
 func (n *Node) recheckPubSub() {
 	if n.refusalsOf(shardedQuery).State() == refusal.None {
 		n.shardedStale.Store(true)
 	}
 	if other := n.topology.otherMode; other.allowed.Load() {
-		other.requestTest()
+		other.requestProbe()
 	}
 }

@@ -111,8 +111,10 @@ func Urgent(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Grant,
 			return grant, err
 		}
 	}
-	const anyLease = time.Hour // only a lease of a few seconds could do with older votes
-	return grant, to.node.Writes.Confirm(ctx, call.Keys[0], anyLease, 0)
+	// Confirm accepts older votes for a lease that ends within seconds. The lease of this call is
+	// unknown here, so a long lease stands in for it, and Confirm demands new votes.
+	const longLease = time.Hour
+	return grant, to.node.Writes.Confirm(ctx, call.Keys[0], longLease, 0)
 }
 
 // Direct is the [Sender] that does not wait for replicas.
