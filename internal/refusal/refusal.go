@@ -46,7 +46,7 @@ func Is(err error) bool {
 type Record struct {
 	mu        sync.Mutex // guards the rest
 	state     State
-	since     time.Time // the time of the first refusal
+	since     time.Time // the time of the first refusal, or else of the first Postpone
 	nextProbe time.Time
 }
 
@@ -64,9 +64,25 @@ func (r *Record) Refused(patience time.Duration) State {
 		r.nextProbe = now.Add(min(MinPause, patience-lasted))
 	default:
 		r.state = Believed
-		r.nextProbe = now.Add(min(max(lasted, MinPause), MaxPause))
+		r.pauseLocked(now)
 	}
 	return r.state
+}
+
+// Postpone begins the next pause after a probe that has shown nothing, as when the server did not
+// reply. The state stays as it is.
+func (r *Record) Postpone() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if r.since.IsZero() {
+		r.since = now
+	}
+	r.pauseLocked(now)
+}
+
+func (r *Record) pauseLocked(now time.Time) {
+	r.nextProbe = now.Add(min(max(now.Sub(r.since), MinPause), MaxPause))
 }
 
 // Clear forgets the refusals, and returns the previous state.
@@ -75,6 +91,7 @@ func (r *Record) Clear() State {
 	defer r.mu.Unlock()
 	before := r.state
 	r.state = None
+	r.since = time.Time{}
 	return before
 }
 
@@ -85,8 +102,8 @@ func (r *Record) State() State {
 	return r.state
 }
 
-// NextProbe returns the time until the command should be probed again, which is negative if the probe
-// is overdue. refused is false if the command needs no probe, because its next use shows a refusal.
+// NextProbe returns the time until the next probe, which is negative if the probe is overdue.
+// refused is false in the state None, where the command's next use shows a refusal.
 func (r *Record) NextProbe() (in time.Duration, refused bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

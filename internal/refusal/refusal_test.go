@@ -36,3 +36,21 @@ func TestPausesGrowOnceARefusalIsBelieved(t *testing.T) {
 		})
 	}
 }
+
+func TestPostponedProbesPauseLongerAndConcludeNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r refusal.Record
+		for refusals, state := range []refusal.State{refusal.None, refusal.Doubted, refusal.Believed} {
+			for range refusals {
+				r.Refused(0)
+			}
+			for _, seconds := range []float64{1, 1, 2, 4} {
+				r.Postpone()
+				pause, _ := r.NextProbe()
+				require.Equal(t, seconds, pause.Seconds())
+				time.Sleep(pause)
+			}
+			require.Equal(t, state, r.Clear())
+		}
+	})
+}

@@ -131,7 +131,7 @@ func (m *Master) probe(c *check) (works bool) {
 	case refusal.Is(err) && reply.Of(err) != reply.Of(writeErr):
 		m.noteRefusal(c, err)
 	case c.State() == refusal.Believed:
-		c.Refused(0) // begins the next pause
+		c.Postpone()
 	default:
 		// The server does not reply, or gives every command the same error, as a proxy does while its
 		// server is down. The checks must still be on when that outage ends.
@@ -187,8 +187,8 @@ func (m *Master) startDueProbes() {
 	}
 }
 
-// scheduleProbeLocked sets the timer for the next probe, so that a client without calls also comes to
-// a conclusion, and notices when a refusal ends.
+// scheduleProbeLocked sets the timer for the next probe, so that a client without calls also
+// comes to a conclusion, and notices when a refusal ends.
 func (m *Master) scheduleProbeLocked() {
 	next, needed := refusal.MaxPause, false
 	for _, c := range m.checks() {

@@ -22,10 +22,30 @@ type otherMode struct {
 	started   sync.Once
 	requested chan struct{} // holds at most one pending request for a probe
 	refusals  refusal.Record
-	allowed   atomic.Bool
-	awaitsUse atomic.Bool  // the pause is over, so the next message causes a probe
+	state     atomic.Int32 // a probeState; only enter writes it
+	allowed   atomic.Bool  // set by a successful probe, and cleared by a believed refusal
 	passed    atomic.Int64 // counts the successful probes
 }
+
+// probeState says what causes the next probe of the other mode. In each state, requestProbe also
+// causes a probe, and a successful probe leads to probeSettled.
+//
+//	settled ── fails ──► retrying ── fails ──► pausing ── the pause ends ──► awaitingUse
+//	                                              ▲                               │
+//	                                              └──────────── fails ────────────┘
+//
+// A first refusal always leads to probeRetrying, because only a repeated refusal is believed.
+type probeState int32
+
+const (
+	probeSettled     probeState = iota // the mode works or is of no use, so no probe is planned
+	probeRetrying                      // the next probe follows at once
+	probePausing                       // messages cause no probe
+	probeAwaitingUse                   // the next message causes a probe
+)
+
+func (o *otherMode) enter(s probeState)   { o.state.Store(int32(s)) }
+func (o *otherMode) is(s probeState) bool { return probeState(o.state.Load()) == s }
 
 // start runs the first probe when the client first sees a cluster of one shard, and leaves later
 // probes to a goroutine.
@@ -34,7 +54,7 @@ func (o *otherMode) start(ctx context.Context) {
 		return
 	}
 	o.started.Do(func() {
-		o.probe(ctx, false)
+		o.enter(o.probe(ctx, false))
 		o.topology.work.Go(o.run)
 	})
 }
@@ -58,62 +78,83 @@ func (o *otherMode) requestProbe() {
 
 // noteUse says that the client may publish a message now. It never blocks.
 func (o *otherMode) noteUse() {
-	if o.awaitsUse.Load() {
+	if o.is(probeAwaitingUse) {
 		o.requestProbe()
 	}
 }
 
-// run probes the mode on request, and at once after a first refusal. A believed refusal is probed
-// only along with real work, because each probe opens a connection.
+// run sends the probes after the first, until the topology closes.
 func (o *otherMode) run() {
 	life := o.topology.life
-	for {
-		var due <-chan time.Time
-		if in, refused := o.refusals.NextProbe(); refused && !o.awaitsUse.Load() {
-			due = time.After(in)
-		}
-		select {
-		case <-due:
-			if o.refusals.State() == refusal.Believed {
-				o.awaitsUse.Store(true)
-				continue
-			}
-		case <-o.requested:
-		case <-life.Done():
-			return
-		}
-		o.awaitsUse.Store(false)
-		o.probe(life, true)
-		if o.refusals.State() != refusal.Doubted { // bounds the probes, however many waiters are refused
+	for o.is(probeRetrying) || o.awaitRequest() {
+		o.enter(o.probe(life, true))
+		if !o.is(probeRetrying) {
+			// Each waiter whose subscription fails requests a probe, so limit the rate of probes.
 			conn.Sleep(life, refusal.MinPause)
 		}
 	}
 }
 
-// probe tries the other mode, and records the result. Each failure is probed again, but a master
-// that can't be asked keeps the previous result.
-func (o *otherMode) probe(ctx context.Context, aside bool) {
-	t, n := o.topology, o.soleMaster()
+// awaitRequest waits for requestProbe, and returns false if the topology closes first. The end of a
+// pause causes no probe by itself, because an idle client should not keep opening connections.
+func (o *otherMode) awaitRequest() bool {
+	var pauseOver <-chan time.Time
+	if o.is(probePausing) {
+		in, _ := o.refusals.NextProbe()
+		pauseOver = time.After(in)
+	}
+	for {
+		select {
+		case <-pauseOver:
+			o.enter(probeAwaitingUse)
+		case <-o.requested:
+			if o.is(probeAwaitingUse) {
+				o.enter(probePausing) // messages during this probe must not request another probe
+			}
+			return true
+		case <-o.topology.life.Done():
+			return false
+		}
+	}
+}
+
+// probe tries the other mode, records the result, and returns the next state. A master that can't
+// be asked keeps the previous result.
+func (o *otherMode) probe(ctx context.Context, aside bool) probeState {
+	n := o.soleMaster()
 	if n == nil {
 		o.refusals.Clear()
-		return
+		return probeSettled
 	}
-	err := o.try(ctx, n, aside)
-	if err == nil {
+	switch err := o.try(ctx, n, aside); {
+	case err == nil:
 		o.refusals.Clear()
 		o.allowed.Store(true)
 		o.passed.Add(1)
-		return
+		return probeSettled
+	case refusal.Is(err):
+		return o.noteRefusal(n, err)
+	case o.is(probeSettled):
+		return probeRetrying
+	default:
+		o.refusals.Postpone()
+		return probePausing
 	}
+}
+
+// noteRefusal records that the master has refused the other mode, and returns the next state.
+func (o *otherMode) noteRefusal(n *Node, err error) probeState {
 	before := o.refusals.State()
 	after := o.refusals.Refused(0)
-	if after == refusal.Believed && refusal.Is(err) {
-		o.allowed.Store(false)
+	if after == refusal.Doubted {
+		return probeRetrying
 	}
+	o.allowed.Store(false)
 	if before == refusal.Doubted && reply.Of(err).Kind == reply.Forbidden {
-		t.log.Info("the cluster has one shard, and the user's ACL does not allow both plain and sharded messages; "+
+		o.topology.log.Info("the cluster has one shard, and the user's ACL does not allow both plain and sharded messages; "+
 			"so all services must use it in the same mode, as a single server or as a cluster", "server", n.address, "error", err)
 	}
+	return probePausing
 }
 
 // try sends the commands of the other mode. With aside it opens a connection for them, because a

@@ -45,8 +45,8 @@ func (n *Node) noteResults(queries [][]string, results []rueidis.RedisResult) (d
 	return doubted
 }
 
-// Reconnected makes the client probe again which commands the server allows, because a server can be
-// upgraded or downgraded and keep its address. It never blocks.
+// Reconnected makes the client probe again which commands the server allows, because a server can
+// be upgraded or downgraded and keep its address. It never blocks.
 func (n *Node) Reconnected() {
 	n.Writes.ProbeRefusedCommands()
 	n.shardedStale.Store(true)
