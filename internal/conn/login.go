@@ -219,3 +219,10 @@ func LoginMayChange(err error) bool {
 	var refused *loginRefusedError
 	return errors.As(err, &refused)
 }
+
+// CredentialsFailed reports whether Config.Credentials has failed, or a server has refused the
+// credentials that it returned.
+func CredentialsFailed(err error) bool {
+	_, failed := errors.AsType[*credentialsError](err)
+	return failed || LoginMayChange(err)
+}

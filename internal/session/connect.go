@@ -119,7 +119,7 @@ func (s *Session) connectLazily(o topology.Options) *topology.Topology {
 		if isPermanent(err) && !conn.LoginMayChange(err) {
 			s.markRefused()
 		}
-		if !s.backOffConnecting(s.Config.RetryDelay.Next(try)) {
+		if !s.backOffConnecting(s.Config.RetryDelay.Next(try), err) {
 			return nil
 		}
 	}
@@ -137,18 +137,24 @@ const (
 	quickConnectTimeout = 250 * time.Millisecond
 )
 
-// backOffConnecting wakes the calls that wait for the connection attempt that has just failed, and
-// then sleeps for delay. After minConnectDelay, a call can cut the sleep short. The result is
-// false if the client has closed.
-func (s *Session) backOffConnecting(delay time.Duration) bool {
+// backOffConnecting wakes the calls that wait for the connection attempt that has failed with err,
+// and then sleeps for delay. The result is false if the client has closed.
+//
+// After minConnectDelay, a call can cut the sleep short, unless the credentials were at fault. Each
+// attempt calls Config.Credentials, whose provider may be throttling this client already.
+func (s *Session) backOffConnecting(delay time.Duration, err error) bool {
+	least := min(delay, minConnectDelay)
+	if conn.CredentialsFailed(err) {
+		least = delay
+	}
 	close(*s.attemptFailed.Load())
 	select {
-	case <-time.After(min(delay, minConnectDelay)):
+	case <-time.After(least):
 	case <-s.Life.Done():
 	}
 	s.attemptFailed.Store(new(make(chan struct{})))
 	select {
-	case <-time.After(delay - minConnectDelay):
+	case <-time.After(delay - least):
 	case <-s.connectNow:
 	case <-s.Life.Done():
 	}

@@ -137,3 +137,28 @@ func TestCredentialsThatPanicAreAnError(t *testing.T) {
 		require.ErrorContains(t, err, words)
 	}
 }
+
+func TestCallsOfALazyClientDoNotHastenItsLogIns(t *testing.T) {
+	t.Parallel()
+	for _, sealed := range []bool{false, true} {
+		fixture.Virtual(t, func(t *testing.T) {
+			relay := redistest.NewRelay(t, redistest.Start(t))
+			relay.OnRequest(func([]string) redistest.Action { return redistest.AnswerError("WRONGPASS invalid username-password pair") })
+			v := newVault("expired")
+			v.fails.Store(sealed)
+			cfg := config.Config{Servers: config.Single(relay.URL()), LazyOpen: true, RetryDelay: config.Delay{Min: time.Second, Max: time.Second}}
+			v.use(&cfg)
+			lock := rlock.New(fixture.Client(t, cfg, nil), fixture.LockName)
+			for range 45 {
+				_, err := lock.Lock(t.Context(), redlatch.WithWait(100*time.Millisecond))
+				require.ErrorIs(t, err, redlatch.ErrUnavailable)
+				_, err = lock.TryLock(t.Context())
+				require.ErrorIs(t, err, redlatch.ErrUnavailable)
+			}
+			require.LessOrEqual(t, int(v.asked.Load()), 10, "in 4.5 s, with pauses of 0.5 to 1 s")
+			v.fails.Store(false)
+			relay.OnRequest(nil)
+			fixture.Release(t, fixture.Take(t, lock, redlatch.WithWait(2*time.Second)))
+		})
+	}
+}
