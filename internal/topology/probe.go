@@ -127,8 +127,10 @@ func (t *Topology) probeAtOnce(ctx context.Context, n *Node, name string) (Repor
 	if conn.Broke(memoryErr) {
 		r.Memory, _ = t.readMemory(ctx, n)
 	}
-	if !link.SpeaksRESP3() || failures != nil && ctx.Err() == nil {
+	if !link.SpeaksRESP3() {
 		failures = t.probeChannel(ctx, link, channel, t.tryChannel)
+	} else if failures != nil && ctx.Err() == nil {
+		failures = t.probeChannel(ctx, link, channel, t.retryChannel)
 	}
 	r.Channels = failures
 	return r, nil

@@ -60,6 +60,19 @@ func (t *Topology) tryChannel(ctx context.Context, c rueidis.CommandClient, chan
 	return "", nil
 }
 
+// retryChannel is the [channelTest] after a failure of tryChannelAtOnce. It asks with PING whether
+// the server's state was the cause, such as a full disk.
+func (t *Topology) retryChannel(ctx context.Context, c rueidis.CommandClient, channel string, sharded bool) (failed string, err error) {
+	// If the server has refused the PING after UNSUBSCRIBE, rueidis still waits for a PONG, and would
+	// swallow the next PONG. Any other reply makes package conn replace the connection. So publish
+	// first, and ignore the result.
+	c.Do(ctx, channelCommands(c.B(), channel, sharded)[0])
+	if err := c.Do(ctx, c.B().Ping().Build()).Error(); reply.Of(err).Temporary() {
+		return "PING", err
+	}
+	return t.tryChannel(ctx, c, channel, sharded)
+}
+
 // tryChannelAtOnce is the [channelTest] that takes one round trip. It needs RESP3, because with
 // RESP2 rueidis subscribes on a second connection.
 func tryChannelAtOnce(ctx context.Context, c rueidis.CommandClient, channel string, sharded bool) (failed string, err error) {

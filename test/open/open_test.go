@@ -292,3 +292,19 @@ func TestErrorsAreShortHoweverLongTheNameIs(t *testing.T) {
 		}
 	}
 }
+
+// The probes of Open race on one connection, so the test opens several clients.
+func TestOpenNamesAFullDisk(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	defer server.FailToSave(t)()
+	for _, servers := range []config.Servers{config.Single(server.URL()), config.Single(server.URL()).WithRESP2()} {
+		for range 10 {
+			logs := &fixture.LogBuffer{}
+			client := fixture.Client(t, config.Config{Servers: servers}, nil, logs.Option())
+			fixture.Until(t, func() bool { return logs.Count("messages can't wake waiters") > 0 })
+			require.Regexp(t, "messages can't wake waiters.*MISCONF", logs.String())
+			require.NoError(t, client.Close())
+		}
+	}
+}
