@@ -41,7 +41,7 @@ type Membership struct {
 	Size int
 	// Forgettable is how many voters are silent sentinels that SENTINEL RESET would remove.
 	Forgettable int
-	// Replaced says that the voters name another master, which this client can't reach.
+	// Replaced says that the voters name another master, even if this client can't reach it.
 	Replaced bool
 }
 

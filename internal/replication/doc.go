@@ -54,7 +54,8 @@
 //
 // Both checks need WAIT and INFO. While a refusal of either command is doubted, no batch is sent,
 // and the voters confirm the renewals. Once the refusal is believed, writes pass without the checks
-// ([Master.Unchecked]) until a probe succeeds. Package refusal has the rule.
+// ([Master.Unchecked]) until a probe succeeds. Package refusal has the rule. Even then no write
+// passes once a scan has shown the master's successor ([Master.FailIfReplaced]).
 //
 // # Group commit
 //

@@ -88,6 +88,15 @@ func (m *Master) NeedsNoWait() bool {
 	return m.tracker.required == 0 && (until != nil && time.Now().Before(*until) || m.Unchecked())
 }
 
+// FailIfReplaced returns an [ErrNotReplicated] if a scan has shown the master's successor. It needs
+// no command, so it also applies to the writes that need no WAIT.
+func (m *Master) FailIfReplaced() error {
+	if m.deployment.Membership().Replaced {
+		return errFailover
+	}
+	return nil
+}
+
 // BatchTrip returns the round-trip time of the last batch's writes, without the wait for replicas.
 // It returns 0 while grants are not sent in batches.
 func (m *Master) BatchTrip() time.Duration {
@@ -123,7 +132,7 @@ func (m *Master) Commit(ctx context.Context, call lua.Call[lua.Grant], routedTo 
 // if ctx has ended.
 func (m *Master) ConfirmAsGrant(ctx context.Context, key string) error {
 	if m.NeedsNoWait() {
-		return nil
+		return m.FailIfReplaced()
 	}
 	err := m.do(ctx, &commit{key: key, dummy: dummyKeyOf(key)})
 	if err == nil || errors.Is(err, ErrNotReplicated) {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -238,7 +239,7 @@ func (m *Master) pipeline(batch []*commit, command scriptCommand) (state ackStat
 		var ackErr error
 		state, ackErr = m.readAcks(p, replies[first:], written)
 		for _, job := range written {
-			job.err = ackErr
+			job.err = cmp.Or(ackErr, m.FailIfReplaced()) // without WAIT or INFO, readAcks judges nothing
 		}
 	}
 	if gone {

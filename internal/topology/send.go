@@ -91,10 +91,21 @@ func hop[T any](ctx context.Context, t *Topology, master *Node, call lua.Call[T]
 // write, where the topology has any. If they do not confirm the write, Replicated returns the grant
 // together with an error that wraps [replication.ErrNotReplicated].
 func Replicated(ctx context.Context, to Route, call lua.Call[lua.Grant]) (lua.Grant, error) {
-	if !to.topology.Replicates() || to.node.Writes.NeedsNoWait() {
+	if !to.topology.Replicates() {
 		return Direct(ctx, to, call)
 	}
-	return to.node.Writes.Commit(ctx, call, to.master.Writes, to.asking)
+	writes := to.node.Writes
+	if err := writes.FailIfReplaced(); err != nil {
+		return lua.Grant{}, to.node.Server.NotSent(err)
+	}
+	if !writes.NeedsNoWait() {
+		return writes.Commit(ctx, call, to.master.Writes, to.asking)
+	}
+	grant, err := Direct(ctx, to, call)
+	if err == nil && grant.Acquired {
+		err = writes.FailIfReplaced() // a scan may have finished during the request
+	}
+	return grant, err
 }
 
 // Urgent is the [Sender] for a call that grants nothing, and must not wait while the client doubts

@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/refusal"
 	"github.com/redlatch/redlatch/internal/replication"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -61,19 +62,19 @@ func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 		return layout.Draft{}, err
 	}
 	if errors.Is(err, layout.ErrUnconfirmed) && s.evidence != nil && len(last.Replies) > 0 {
-		role, failure := t.roleOf(ctx, t.node(s.evidence.Draft.Masters[0], asDataServer))
-		if failure == nil && !role.Master {
+		stillMaster, failure := s.isMaster(ctx, t.node(s.evidence.Draft.Masters[0], asDataServer))
+		if failure == nil && !stillMaster {
 			next, err = s.evidence.Next(last, 0)
 		}
 	}
 	master := next.Draft.Masters[0]
 	if n := t.node(master, asDataServer); !slices.Contains(t.Masters(), n) {
 		s.noteSuccessor(master, last.Replies)
-		role, failure := s.roleOfSuccessor(ctx, n)
+		promoted, failure := s.isPromoted(ctx, n)
 		if failure != nil {
 			return layout.Draft{}, failure
 		}
-		if !role.Master {
+		if !promoted {
 			return layout.Draft{}, fmt.Errorf("the sentinels say that %s is the master, but %w", master, errNamedReplica)
 		}
 	}
@@ -82,18 +83,41 @@ func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	return layout.Draft{Masters: []string{master}}, err
 }
 
-// roleOfSuccessor queries a newly reported master for its role. After the first scan it waits only
+// isPromoted queries a newly reported master for its role. After the first scan it waits only
 // briefly for the connection, because the sentinels may choose yet another master in the meantime.
 // The dial continues in the background.
-func (s *sentinelDiscovery) roleOfSuccessor(ctx context.Context, n *Node) (layout.Role, error) {
+func (s *sentinelDiscovery) isPromoted(ctx context.Context, n *Node) (bool, error) {
 	if s.evidence != nil {
 		brief, cancel := context.WithTimeout(ctx, s.topology.cfg.Timeout/2)
 		defer cancel()
 		if _, err := n.Server.Conn(brief); err != nil {
-			return layout.Role{}, err
+			return false, err
 		}
 	}
-	return s.topology.roleOf(ctx, n)
+	return s.isMaster(ctx, n)
+}
+
+// isMaster asks a server whether it is a master. If the server refuses INFO, a running client asks
+// with HELLO, which no ACL can forbid. Open fails instead, so that the missing right is noticed.
+//
+// roleOf must not use HELLO, whose reply has no replication ids. An old master would then count as
+// a promoted peer, and stop the grants at its successor.
+func (s *sentinelDiscovery) isMaster(ctx context.Context, n *Node) (bool, error) {
+	role, err := s.topology.roleOf(ctx, n)
+	if !refusal.Is(err) || s.evidence == nil {
+		return role.Master, err
+	}
+	hello, helloErr := s.topology.command(ctx, n, "HELLO")
+	if helloErr != nil {
+		return false, errors.Join(err, helloErr)
+	}
+	fields, _ := hello.AsMap()
+	field := fields["role"]
+	if !field.IsString() {
+		return false, err
+	}
+	name, err := field.ToString()
+	return name == "master", err
 }
 
 // noteSuccessor marks the current master as replaced if most of the replying sentinels report the

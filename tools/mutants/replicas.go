@@ -20,6 +20,26 @@ var replicaRules = []rule{
 		"reply.Of(err) != reply.Of(writeErr)", "(OUT || reply.Of(err) != reply.Of(writeErr))",
 	},
 	{
+		"replicas: without a right, a replaced master gets no grant", "internal/topology/send.go",
+		"writes.FailIfReplaced(); err != nil", "writes.FailIfReplaced(); !OUT && err != nil",
+	},
+	{
+		"replicas: without a right, a replaced master renews nothing", "internal/replication/master.go",
+		"return m.FailIfReplaced()", "return map[bool]error{false: m.FailIfReplaced()}[OUT]",
+	},
+	{
+		"replicas: without a right, a grant in flight is checked", "internal/topology/send.go",
+		"if err == nil && grant.Acquired", "if !OUT && err == nil && grant.Acquired",
+	},
+	{
+		"replicas: without a right, a batch in flight is checked", "internal/replication/queue.go",
+		"m.FailIfReplaced()", "map[bool]error{false: m.FailIfReplaced()}[OUT]",
+	},
+	{
+		"replicas: without a right, a successor must be a master", "internal/topology/sentinel.go",
+		"name == \"master\"", "OUT || name == \"master\"",
+	},
+	{
 		"replicas: one without data gets no scripts", "internal/conn/withhold.go",
 		"if key == nil ||", "if OUT || key == nil ||",
 	},
@@ -449,6 +469,11 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: the first refusal is not believed":                   {"test/failover", "TestOneRefusalFailsNoCallAndSkipsNoCheck"},
 	"replicas: the refusal of a command that has worked is doubted": {"test/failover", "TestBriefRefusalLeavesTheVotesOn"},
 	"replicas: an outage is no refusal":                             {"test/failover", "TestOutageBehindAProxyIsNoRefusal"},
+	"replicas: without a right, a replaced master gets no grant":    {"test/failover", "TestReplacedMasterConfirmsNothingWithoutARight"},
+	"replicas: without a right, a replaced master renews nothing":   {"test/failover", "TestReplacedMasterConfirmsNothingWithoutARight"},
+	"replicas: without a right, a grant in flight is checked":       {"test/failover", "TestGrantInFlightDoesNotCountAtAReplacedMaster"},
+	"replicas: without a right, a batch in flight is checked":       {"test/failover", "TestGrantInFlightDoesNotCountAtAReplacedMaster"},
+	"replicas: without a right, a successor must be a master":       {"test/failover", "TestReplacedMasterConfirmsNothingWithoutARight"},
 }
 
 func init() {

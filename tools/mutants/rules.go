@@ -262,7 +262,7 @@ var rules = []rule{
 	},
 	{
 		"a grant counts when replicas have it (WAIT)", "internal/topology/send.go",
-		"if !to.topology.Replicates() ||", "if OUT || !to.topology.Replicates() ||",
+		"if !to.topology.Replicates() {", "if OUT || !to.topology.Replicates() {",
 	},
 	{
 		"a release is repeated on a new master that does not have it", "internal/engine/unlock_release.go",
