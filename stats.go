@@ -29,10 +29,10 @@ func (c *Client) Unreachable() []string { return c.engine().Session().Unreachabl
 // These masters keep refusing WAIT or INFO, so a failover can lose their locks. With
 // config.SyncedSlavesAtLeast the client still demands WAIT, and acquisitions fail without it.
 //
-// A refusal shows when the client has needed the command, and 10 s later if the command has worked
-// before. The address leaves the list within a minute after the master allows the command again.
-// The list is empty with config.Single, with config.SyncedSlavesOff, and after Close. Unchecked
-// sends nothing and is cheap.
+// A refusal shows when the client has needed the command, and up to 10 s later if the command has
+// worked before. The address leaves the list within a minute after the master allows the command
+// again. The list is empty with config.Single, with config.SyncedSlavesOff, and after Close.
+// Unchecked sends nothing and is cheap.
 func (c *Client) Unchecked() []string { return c.engine().Session().Unchecked() }
 
 // Stats are counts of what a client has at one moment.

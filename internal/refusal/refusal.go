@@ -47,6 +47,7 @@ type Record struct {
 	mu        sync.Mutex // guards the rest
 	state     State
 	since     time.Time // the time of the first refusal, or else of the first Postpone
+	latest    time.Time // the time of the latest refusal
 	nextProbe time.Time
 }
 
@@ -56,6 +57,7 @@ func (r *Record) Refused(patience time.Duration) State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
+	r.latest = now
 	switch lasted := now.Sub(r.since); {
 	case r.state == None:
 		r.state = Doubted
@@ -100,6 +102,14 @@ func (r *Record) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.state
+}
+
+// HasLasted reports whether a believed refusal has lasted for d, and the server still repeats it.
+// The state alone does not show that, because a server that has died keeps its state.
+func (r *Record) HasLasted(d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state == Believed && r.latest.Sub(r.since) >= d && time.Since(r.latest) < 2*MaxPause
 }
 
 // NextProbe returns the time until the next probe, which is negative if the probe is overdue.

@@ -54,3 +54,19 @@ func TestPostponedProbesPauseLongerAndConcludeNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusalLastsOnlyWhileTheServerRepeatsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r refusal.Record
+		r.Refused(0)
+		r.Refused(0)
+		time.Sleep(time.Second)
+		require.False(t, r.HasLasted(time.Second))
+		r.Refused(0)
+		time.Sleep(refusal.MaxPause)
+		require.True(t, r.HasLasted(time.Second))
+		r.Postpone()
+		time.Sleep(refusal.MaxPause)
+		require.False(t, r.HasLasted(time.Second))
+	})
+}

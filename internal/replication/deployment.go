@@ -19,6 +19,8 @@ type Deployment interface {
 	AskReplica(ctx context.Context, address string) (layout.Role, error)
 	// MasterOf returns the master of a key in the current layout, or nil if the key has no master.
 	MasterOf(key string) *Master
+	// KnownMasters returns the Master of each server that the client knows, including former masters.
+	KnownMasters() []*Master
 	// UnusedNames returns a function that makes a lock name from a number. No lock has such a name,
 	// and the Redis user is allowed to write its keys.
 	UnusedNames() func(i int) string

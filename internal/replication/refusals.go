@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -116,7 +117,18 @@ func (m *Master) patienceFor(c *check) time.Duration {
 	if !c.worked.Load() || !replicated || c == &m.info && m.tracker.required > 0 {
 		return 0
 	}
+	// An ACL changes at all servers, so a pause for each master would show nothing new.
+	if slices.ContainsFunc(m.deployment.KnownMasters(), (*Master).outlastedPatience) {
+		return 0
+	}
 	return refusalPatience
+}
+
+// outlastedPatience reports whether a refusal has kept the client from waiting for this master's
+// replicas for all of refusalPatience. Either command counts: if both are forbidden, it is chance
+// which refusal a master meets first.
+func (m *Master) outlastedPatience() bool {
+	return m.wait.HasLasted(refusalPatience) || m.tracker.required == 0 && m.info.HasLasted(refusalPatience)
 }
 
 // probe sends a refused command again, records the result, and reports whether the command works.

@@ -25,6 +25,15 @@ func (d deployment) MasterOf(key string) *replication.Master {
 	return nil
 }
 
+func (d deployment) KnownMasters() (masters []*replication.Master) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, n := range d.nodes {
+		masters = append(masters, n.Writes)
+	}
+	return masters
+}
+
 func (d deployment) AskReplica(ctx context.Context, address string) (layout.Role, error) {
 	role, err := retryIfBroken(ctx, d.node(address, asDataServer), d.roleOf)
 	const refusedOnWindows = syscall.Errno(10061)

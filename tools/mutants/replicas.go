@@ -40,6 +40,14 @@ var replicaRules = []rule{
 		"name == \"master\"", "OUT || name == \"master\"",
 	},
 	{
+		"replicas: without a right, the client pauses only once", "internal/replication/refusals.go",
+		"if slices.ContainsFunc(m.deployment.Known", "if !OUT && slices.ContainsFunc(m.deployment.Known",
+	},
+	{
+		"replicas: without a right for a moment, other checks stay on", "internal/refusal/refusal.go",
+		"r.latest.Sub(r.since) >= d", "(OUT || r.latest.Sub(r.since) >= d)",
+	},
+	{
 		"replicas: one without data gets no scripts", "internal/conn/withhold.go",
 		"if key == nil ||", "if OUT || key == nil ||",
 	},
@@ -474,6 +482,8 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: without a right, a grant in flight is checked":       {"test/failover", "TestGrantInFlightDoesNotCountAtAReplacedMaster"},
 	"replicas: without a right, a batch in flight is checked":       {"test/failover", "TestGrantInFlightDoesNotCountAtAReplacedMaster"},
 	"replicas: without a right, a successor must be a master":       {"test/failover", "TestReplacedMasterConfirmsNothingWithoutARight"},
+	"replicas: without a right, the client pauses only once":        {"test/failover", "TestDoubtIsPaidOnceForAllMasters"},
+	"replicas: without a right for a moment, other checks stay on":  {"test/failover", "TestBriefRefusalAtAnUnusedMasterLeavesTheOtherChecksOn"},
 }
 
 func init() {
