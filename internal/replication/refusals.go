@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/refusal"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/lua"
 )
 
 // refusalPatience is how long refusals of a command that has worked count as a passing error.
@@ -133,33 +133,36 @@ func (m *Master) outlastedPatience() bool {
 
 // probe sends a refused command again, records the result, and reports whether the command works.
 func (m *Master) probe(c *check) (works bool) {
-	err, writeErr := m.sendProbe(c)
+	outage, err := m.sendProbe(c)
 	if conn.Broke(err) {
-		err, writeErr = m.sendProbe(c)
+		outage, err = m.sendProbe(c)
 	}
 	switch {
 	case err == nil:
 		m.noteAllowed(c)
-	case refusal.Is(err) && reply.Of(err) != reply.Of(writeErr):
+	case refusal.Is(err) && !outage:
 		m.noteRefusal(c, err)
 	case c.State() == refusal.Believed:
 		c.Postpone()
-	default:
-		// The server does not reply, or gives every command the same error, as a proxy does while its
-		// server is down. The checks must still be on when that outage ends.
+	default: // the checks must still be on when the server works again
 		c.Clear()
+	}
+	if outage {
+		c.answer = reply.Of(err).Text + " (scripts fail too)"
+		// Later batches now begin with INFO. Its refusal makes their calls wait, as during a doubt.
+		m.sender.listUntil = time.Time{}
 	}
 	return err == nil
 }
 
-// sendProbe sends a command between two batches, and a dummy write if the command is refused. If a
-// proxy closes the connection after its refusal, that write finds out, and no lock's request fails.
-func (m *Master) sendProbe(c *check) (err, writeErr error) {
+// sendProbe sends a command between two batches, and returns its error. outage says that the error
+// is not about that command, because the server serves no lock at all.
+func (m *Master) sendProbe(c *check) (outage bool, err error) {
 	ctx, cancel := context.WithTimeout(m.server.Life(), m.cfg.Timeout)
 	defer cancel()
 	link, err := m.server.Exclusive(ctx)
 	if err != nil {
-		return err, nil
+		return false, err
 	}
 	m.mu.Lock()
 	key := m.rounds.key
@@ -172,13 +175,33 @@ func (m *Master) sendProbe(c *check) (err, writeErr error) {
 	// such reconnect would start another probe.
 	client := link.Client
 	err = client.Do(ctx, client.B().Arbitrary(c.words...).Build()).Error()
+	last := err
 	if refusal.Is(err) {
-		writeErr = client.Do(ctx, dummyWrite(client.B(), dummyKeyOf(key))).Error()
+		last = tryOtherCommands(ctx, client, dummyKeyOf(key))
+		outage = isOutage(reply.Of(err), reply.Of(last))
 	}
-	if last := cmp.Or(writeErr, err); last != nil && !reply.Of(last).Is() {
+	if last != nil && !reply.Of(last).Is() {
 		link.Close()
 	}
-	return err, writeErr
+	return outage, err
+}
+
+// tryOtherCommands sends a dummy write after a refusal. If a proxy has closed the connection, that
+// write finds out, and no lock's request fails. A user may lack only SET, so a refused write is
+// followed by a script that changes nothing. The result is the error of the last request.
+func tryOtherCommands(ctx context.Context, c lua.Conn, key string) error {
+	err := c.Do(ctx, dummyWrite(c.B(), key)).Error()
+	if refusal.Is(err) {
+		_, err = lua.Run(ctx, c, lua.Renew([]string{key}, lua.Fields{Rests: "nobody"}, time.Millisecond, false))
+	}
+	return err
+}
+
+// isOutage compares the replies to a probe and to tryOtherCommands. A proxy whose server is down
+// gives every command the same error. For a user without any right, each error names its command.
+// A user who only lacks the dummy key can still lock.
+func isOutage(probe, other reply.Reply) bool {
+	return other == probe || other.Kind == reply.Forbidden && !other.KeyForbidden()
 }
 
 func (m *Master) runDueProbes() {

@@ -17,7 +17,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: an outage is no refusal", "internal/replication/refusals.go",
-		"reply.Of(err) != reply.Of(writeErr)", "(OUT || reply.Of(err) != reply.Of(writeErr))",
+		"other == probe", "!OUT && other == probe",
 	},
 	{
 		"replicas: without a right, a replaced master gets no grant", "internal/topology/send.go",
@@ -46,6 +46,14 @@ var replicaRules = []rule{
 	{
 		"replicas: without a right for a moment, other checks stay on", "internal/refusal/refusal.go",
 		"r.latest.Sub(r.since) >= d", "(OUT || r.latest.Sub(r.since) >= d)",
+	},
+	{
+		"replicas: without a right to scripts, there is an outage", "internal/replication/refusals.go",
+		"other.Kind == reply.Forbidden", "!OUT && other.Kind == reply.Forbidden",
+	},
+	{
+		"replicas: without a right to the dummy key, locks go on", "internal/replication/refusals.go",
+		"!other.KeyForbidden()", "(OUT || !other.KeyForbidden())",
 	},
 	{
 		"replicas: one without data gets no scripts", "internal/conn/withhold.go",
@@ -484,6 +492,8 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: without a right, a successor must be a master":       {"test/failover", "TestReplacedMasterConfirmsNothingWithoutARight"},
 	"replicas: without a right, the client pauses only once":        {"test/failover", "TestDoubtIsPaidOnceForAllMasters"},
 	"replicas: without a right for a moment, other checks stay on":  {"test/failover", "TestBriefRefusalAtAnUnusedMasterLeavesTheOtherChecksOn"},
+	"replicas: without a right to scripts, there is an outage":      {"test/failover", "TestTimeWithoutAnyRightIsNoRefusal"},
+	"replicas: without a right to the dummy key, locks go on":       {"test/failover", "TestUserWithoutTheDummyWriteHasNoOutage"},
 }
 
 func init() {
