@@ -75,6 +75,9 @@ func WithRedis(r rueidis.Client) Option {
 // inspected there. ctx governs the opening only, together with config.Config.ConnectTimeout. With
 // config.Config.LazyOpen it checks the configuration only, and connects in the background.
 //
+// If a master refuses INFO, Open fails with config.Sentinel and config.Replicated. Elsewhere it
+// logs a warning if the settings ask for replicas; see [Client.Unchecked].
+//
 // In a cluster, the other masters get 0.25 s once one master has passed, except with RestartDelay.
 // The checks of slower masters go on in the background, and their errors are logged as warnings.
 // [Client.Ping] waits for all masters.

@@ -37,8 +37,16 @@ func (c *check) refused() error {
 func (m *Master) checks() [2]*check { return [...]*check{&m.wait, &m.info} }
 
 // Unchecked reports whether the client has concluded that the server refuses WAIT or INFO.
-func (m *Master) Unchecked() bool {
-	return m.wait.State() == refusal.Believed || m.info.State() == refusal.Believed
+func (m *Master) Unchecked() bool { return m.RefusedCommand() != "" }
+
+// RefusedCommand returns "WAIT" or "INFO" if that command's refusal is believed, and otherwise "".
+func (m *Master) RefusedCommand() string {
+	for _, c := range m.checks() {
+		if c.State() == refusal.Believed {
+			return c.words[0]
+		}
+	}
+	return ""
 }
 
 // NoteInfoWorks records that the server has answered INFO replication for another purpose.

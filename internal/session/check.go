@@ -70,6 +70,12 @@ func isPermanent(err error) bool {
 // warnOf logs what a master's check has found, apart from its error.
 func (s *Session) warnOf(r topology.Report) {
 	s.noteEviction(r.Master, r.Memory)
+	if r.InfoRefused != nil {
+		s.infoWarning.Do(func() {
+			s.Log.Warn("the server refuses INFO, which the check of replicas needs; grant +info, or set SyncedSlavesOff if there are no replicas",
+				"server", r.Master.Address(), "error", r.InfoRefused)
+		})
+	}
 	for _, f := range r.Channels {
 		attrs := []any{"server", r.Master.Address(), "command", f.Command, "error", f.Err}
 		if reply.Of(f.Err).Kind == reply.Forbidden {

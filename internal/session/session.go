@@ -82,6 +82,7 @@ type Session struct {
 
 	working           atomic.Int64 // number of user functions running under a hold; see CountWork
 	unsafeNameWarning sync.Once    // logs only the first name that a cluster would reject
+	infoWarning       sync.Once    // logs only the first master that refuses INFO during its check
 
 	// Mu is the client's mutex. It guards the fields below, and the state of all parts.
 	Mu       Mutex

@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
+	"github.com/redlatch/redlatch/internal/refusal"
 	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -22,6 +23,8 @@ type Report struct {
 	Master *Node
 	Err    error       // why locks do not work at the master, or why the check has not finished
 	Memory layout.Info // the reply to INFO memory; empty if the server does not tell
+	// InfoRefused is the refusal of INFO replication, if the config asks for replicas.
+	InfoRefused error
 	// Channels is empty if Err is set. These failures are no errors, because locks that poll need no
 	// channels.
 	Channels []ChannelFailure
@@ -87,6 +90,7 @@ func (t *Topology) Check(ctx context.Context, n *Node) Report {
 		r.Err = t.ignoreIfUnused(n, fmt.Errorf("run a first script (locks need EVAL and EVALSHA): %w", t.explainRedirect(err)))
 		return r
 	}
+	r.InfoRefused = t.probeReplicaList(ctx, n)
 	if t.slotsUnknown.Load() {
 		r.Err = t.probeSlots(ctx, n)
 	}
@@ -136,11 +140,25 @@ func (t *Topology) probeAtOnce(ctx context.Context, n *Node, name string) (Repor
 	return r, nil
 }
 
+var memoryQuery = []string{"INFO", "memory"}
+
+// probeReplicaList returns the master's refusal of INFO replication, or nil. It asks only if the
+// master has refused memoryQuery. That refusal is not enough, because an ACL can allow one section.
+func (t *Topology) probeReplicaList(ctx context.Context, n *Node) error {
+	if !t.Replicates() || n.refusalsOf(memoryQuery).State() != refusal.Believed {
+		return nil
+	}
+	if _, err := t.command(ctx, n, "INFO", "replication"); refusal.Is(err) {
+		return err
+	}
+	return nil
+}
+
 func (t *Topology) readMemory(ctx context.Context, n *Node) (layout.Info, error) {
 	if t.closedAtINFO.Load() >= infoTries {
 		return "", nil
 	}
-	results, err := t.Query(ctx, n, []string{"INFO", "memory"})
+	results, err := t.Query(ctx, n, memoryQuery)
 	if err != nil {
 		return "", err
 	}

@@ -110,6 +110,9 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 	stopAnnouncing := a.announce(ctx, cfg, client, lock)
 	hold, err := a.throughOutages(ctx, a.attempt(client, lock, opts))
 	announced := stopAnnouncing()
+	if err == nil || !a.silent {
+		a.warnIfUnchecked(client)
+	}
 	if err != nil {
 		err = a.explain(ctx, cfg, lock, err)
 		_ = client.Close() // always nil

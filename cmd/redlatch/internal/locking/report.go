@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -69,6 +70,21 @@ func (a *Acquirer) whyWaiting(ctx context.Context, cfg config.Config, client *re
 		return young.Error()
 	}
 	return who
+}
+
+// warnIfUnchecked reports that the client has skipped the check of replicas. It does so even under
+// cron, because the tool has no metrics that could raise an alert.
+func (a *Acquirer) warnIfUnchecked(client *redlatch.Client) {
+	if len(client.Unchecked()) == 0 { // also if the client has no servers yet
+		return
+	}
+	for _, n := range ref.SessionOf(client).Servers.Masters() {
+		if command := n.Writes.RefusedCommand(); command != "" {
+			a.Report(fmt.Sprintf("%s refuses %s, so its replicas are not checked, and a failover can lose the %s; grant +%s",
+				n.Address(), command, a.Noun(), strings.ToLower(command)))
+			return
+		}
+	}
 }
 
 // explain returns an error of Lock with an exit code added. If the lock was busy, the message also
