@@ -139,6 +139,9 @@ func (c *Client) NewOwner() Owner {
 // Drain returns at most 0.1 s later, also when a server does not answer. The rest of the closing
 // goes on in the background then, and Close waits for it. So call Close before the process exits:
 // the locks of functions that return in time are released then.
+//
+// If the process exits at a deadline, end ctx 2 s earlier. Cancel the context of leader.Run first,
+// or Drain waits for the leader until ctx is done.
 func (c *Client) Drain(ctx context.Context) error {
 	return wrap("drain", c.ID(), c.engine().Session().Drain(ctx, session.ClassNested))
 }

@@ -122,7 +122,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.lease, "lease", 0, "a fixed lease: the lock is not renewed, and the command is stopped before the lease ends")
 	flags.DurationVar(&f.maxHold, "max-hold", 0, "stop the renewals after this time; the lock then ends within one --watchdog-timeout")
 	flags.DurationVar(&f.holdAtLeast, "hold-at-least", 0,
-		"keep the lock for this time, also when the command ends earlier: for a job that several hosts start")
+		"keep the lock for this time, for a job that several hosts start; also after a failure, so retry inside the command")
 	flags.DurationVar(&f.grace, "grace", 0, "time between SIGTERM and the end of the lock (default: a sixth of the lease, at most 5s)")
 	flags.DurationVar(&f.watchdog, "watchdog-timeout", 0,
 		"how long the lock stays if this program is killed (default: that of --config, or 30s)")
