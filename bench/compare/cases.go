@@ -109,10 +109,6 @@ var comparisons = []*comparison{
 		open: permits, load: libraries.Load{Callers: 64, Permits: 64, Expiring: true},
 	},
 	{
-		name: "8 expiring permits for 64 callers", title: "expirable semaphore, 8 permits, 64 callers", code: "expirable",
-		open: permits, load: libraries.Load{Callers: 64, Permits: 8, Expiring: true},
-	},
-	{
 		name: "64 plain permits for 64 callers", title: "semaphore, 64 permits, 64 callers", code: "semaphore",
 		open: permits, load: libraries.Load{Callers: 64, Permits: 64},
 	},
