@@ -56,7 +56,7 @@ func TestDoctorHelpsWithTheUserOfAService(t *testing.T) {
 	require.Equal(t, 4, strings.Count(stdout, "passed to a waiter"), stdout)
 
 	// The search ends at once, so each master has an error of its own.
-	require.Contains(t, after(ofTool, cli.ExitFailed, 0, "--no-trial", "--timeout", "1ns"), "Not all locks")
+	require.Contains(t, after(ofTool, cli.ExitFailed, 0, "--no-trial", "--timeout", "0s"), "Not all locks")
 	require.NotContains(t, after(ofTool, cli.ExitFailed, 0, "--no-trial"), "lacks")
 }
 

@@ -75,6 +75,15 @@ func (s *Servers) Find(ctx context.Context, search Search) (Found, error) {
 	return found, err
 }
 
+// Ask is like [Servers.Ask], but sends nothing after ctx has ended. A connection watches the
+// context only of a slow request, so a search on a fast server would not stop by itself.
+func (sc *scan) Ask(ctx context.Context, n *topology.Node, queries ...Query) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return sc.Servers.Ask(ctx, n, queries...)
+}
+
 // walk describes one full SCAN over the keys of one Redis type, such as all hashes.
 type walk struct {
 	pattern, what string
