@@ -19,6 +19,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
@@ -158,7 +159,7 @@ func (r route) compare(t *testing.T, ofNode, ofSeed *tls.Certificate, set func(*
 	case original.ServerName == "":
 		original.ServerName = r.names[0]
 	}
-	conn, verdict := tls.Dial("tcp", node, original)
+	direct, verdict := tls.Dial("tcp", node, original)
 
 	cfg := r.config()
 	set(cfg.TLS, got)
@@ -169,9 +170,13 @@ func (r route) compare(t *testing.T, ofNode, ofSeed *tls.Certificate, set func(*
 		return new(net.Dialer).DialContext(ctx, network, node)
 	}
 	err := reach(t, cfg)
+	// If a pause has delayed a refusal, the client does not wait for the end of its next handshake.
+	for try := 0; try < 2 && verdict != nil && errors.Is(err, conn.ErrSilent); try++ {
+		err = reach(t, cfg)
+	}
 	require.Equal(t, want.seen, got.seen)
 	if verdict == nil {
-		require.NoError(t, conn.Close())
+		require.NoError(t, direct.Close())
 		require.NoError(t, err)
 		return
 	}

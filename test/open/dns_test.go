@@ -74,6 +74,18 @@ func byName(relay *redistest.Relay) string {
 	return strings.Replace(relay.URL(), "127.0.0.1", hostName, 1)
 }
 
+// repeatUntilSaid returns the error of a call that is meant to time out at a certain step. If the
+// process pauses, the time runs out at an earlier step, and the error rightly lacks the words. So
+// the call gets three tries.
+func repeatUntilSaid(words string, call func() error) (err error) {
+	for range 3 {
+		if err = call(); err == nil || strings.Contains(err.Error(), words) {
+			break
+		}
+	}
+	return err
+}
+
 func TestSilentNameServerIsNamedByCallsAndLostHolds(t *testing.T) {
 	relay := redistest.NewRelay(t, redistest.Start(t))
 	silent := serveNames(t)
@@ -105,7 +117,14 @@ func TestSilentNameServerIsNamedByCallsAndLostHolds(t *testing.T) {
 	var calls []*fixture.Call
 	for _, client := range clients {
 		for kind, makeLock := range kinds {
-			calls = append(calls, fixture.Start(t, makeLock(client, kind), redlatch.WithWait(fixture.CommandTimeout()/2)))
+			lock := func() error {
+				hold, err := makeLock(client, kind).Lock(t.Context(), redlatch.WithWait(fixture.CommandTimeout()/2))
+				if hold != nil {
+					return nil // Fails reports it
+				}
+				return err
+			}
+			calls = append(calls, fixture.Go(t, func() error { return repeatUntilSaid(silentLookup, lock) }))
 		}
 	}
 	for _, call := range calls {
@@ -122,9 +141,11 @@ func TestSilentNameServerIsNamedByOpen(t *testing.T) {
 	serveNames(t).Store(true)
 	for _, servers := range []config.Servers{config.Single(address), config.Cluster(address), config.Sentinel("main", address)} {
 		cfg := config.Config{Servers: servers, ConnectTimeout: fixture.Span(100 * time.Millisecond)}
-		require.ErrorContains(t, fixture.OpenRefused(t, cfg), "check the name server: "+silentLookup, servers)
+		err := repeatUntilSaid(silentLookup, func() error { return fixture.OpenRefused(t, cfg) })
+		require.ErrorContains(t, err, "check the name server: "+silentLookup, servers)
 		cfg.LazyOpen = true
-		require.ErrorContains(t, fixture.Client(t, cfg, nil).Ping(t.Context()), silentLookup, servers)
+		err = repeatUntilSaid(silentLookup, func() error { return fixture.Client(t, cfg, nil).Ping(t.Context()) })
+		require.ErrorContains(t, err, silentLookup, servers)
 	}
 }
 
@@ -134,7 +155,8 @@ func TestNameServerThatAnswersIsNotBlamedForAFrozenServer(t *testing.T) {
 	serveNames(t)
 	server.Stop(t)
 	defer server.Cont(t)
-	err := fixture.OpenRefused(t, config.Config{Servers: config.Single(address), Timeout: fixture.CommandTimeout()})
+	cfg := config.Config{Servers: config.Single(address), Timeout: fixture.CommandTimeout()}
+	err := repeatUntilSaid("no answer in time", func() error { return fixture.OpenRefused(t, cfg) })
 	require.ErrorContains(t, err, "no answer in time")
 	require.NotContains(t, err.Error(), "DNS")
 }

@@ -48,7 +48,7 @@ func TestLazyClientOpensBeforeTheServerIsThere(t *testing.T) {
 			}
 			ended, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
-			_, err := lock.Lock(ended)
+			_, err := lock.Lock(ended, redlatch.WithWait(time.Hour)) // in a pause, ConnectTimeout would end too
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 
 			waiting := fixture.Start(t, lock, redlatch.WithWait(time.Hour))
