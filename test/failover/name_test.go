@@ -180,26 +180,25 @@ func outlivesMove(r *fixture.Fixture, m *movingName, leave func(from *redistest.
 	}
 	before.AwaitReply(r)
 
-	stop, taken := make(chan struct{}), new(atomic.Int32)
+	running, stop := context.WithCancel(r.Context())
+	defer stop() // also after a failure, or the callers would starve the following tests
+	taken := new(atomic.Int32)
 	var busy []*fixture.Call
 	for i := range callers {
 		lock := rlock.New(r.Client, fmt.Sprintf("{%s}:%d", fixture.LockName, i%locks))
 		wait := time.Duration(i%3) * fixture.Span(100*time.Millisecond)
 		busy = append(busy, fixture.Go(r, func() error {
-			for {
-				select {
-				case <-stop:
-					return nil
-				default:
-				}
+			for running.Err() == nil {
 				hold, err := lock.TryLock(context.Background(), redlatch.WithWait(wait))
 				if err != nil {
 					assert.Nil(r, hold)
+					time.Sleep(10 * time.Millisecond) // calls that fail at once would starve the reconnect
 					continue
 				}
 				taken.Add(1)
 				_ = hold.Unlock(context.Background()) // fails while there is no server
 			}
+			return nil
 		}))
 	}
 	awaitCount(r, taken, callers+1, "the locks are not taken")
@@ -207,7 +206,7 @@ func outlivesMove(r *fixture.Fixture, m *movingName, leave func(from *redistest.
 	looksUp(r, m, 1)
 	m.move()
 	awaitCount(r, &served, callers+1, "the new address is not asked for locks")
-	close(stop)
+	stop()
 	for _, call := range busy {
 		require.NoError(r, call.Ends())
 	}
