@@ -143,7 +143,9 @@ func TestCallsOfALazyClientDoNotHastenItsLogIns(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
 		fixture.Virtual(t, func(t *testing.T) {
 			relay := redistest.NewRelay(t, redistest.Start(t))
-			relay.OnRequest(func([]string) redistest.Action { return redistest.AnswerError("WRONGPASS invalid username-password pair") })
+			relay.OnRequest(func([]string) redistest.Action {
+				return redistest.AnswerError("WRONGPASS invalid username-password pair")
+			})
 			v := newVault("expired")
 			v.fails.Store(sealed)
 			cfg := config.Config{Servers: config.Single(relay.URL()), LazyOpen: true, RetryDelay: config.Delay{Min: time.Second, Max: time.Second}}
