@@ -99,7 +99,7 @@ func TestSilentNameServerIsNamedByCallsAndLostHolds(t *testing.T) {
 		"TimesOut":   {Servers: config.Single(byName(relay)), ConnectTimeout: fixture.CommandTimeout()},
 	} {
 		cfg.Timeout = fixture.CommandTimeout()
-		cfg.LockWatchdogTimeout = fixture.ShortWatchdog()
+		cfg.LockWatchdogTimeout = fixture.PatientWatchdog / 2 // a renewal must fail before the lease ends
 		client := fixture.Client(t, cfg, nil)
 		clients = append(clients, client)
 		holds = append(holds, fixture.Take(t, rlock.New(client, name)))
