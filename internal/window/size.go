@@ -131,8 +131,14 @@ func (s *sizer) updateAnswerable(r sample, target, budget time.Duration, callsWa
 	// With a factor of 1, replies from behind a hidden bottleneck would stay just within the budget,
 	// and never give the cause TooLate.
 	size := int(1.2*float64(r.inFlight)*min(float64(budget)/float64(r.trip), 2)) + spare
+	// The hurried calls' budget begins the bound, which still lets the window double with each round
+	// trip. Behind a proxy's limit, a wide window would queue more than a renewal can wait for.
+	from := s.budget()
+	if s.lateAlone {
+		from = budget
+	}
 	switch {
-	case r.trip > max(target, min(budget, boundFrom)):
+	case r.trip > max(target, min(from, boundFrom)):
 		s.answerable = size
 	case callsWait: // all of them at once could bring the overload back
 		s.answerable = max(size, s.answerable)
