@@ -112,7 +112,7 @@ var comparisons = []*comparison{
 		name: "64 plain permits for 64 callers", title: "semaphore, 64 permits, 64 callers", code: "semaphore",
 		open: permits, load: libraries.Load{Callers: 64, Permits: 64},
 	},
-	freeSets(20),
+	freeSets(2), freeSets(20),
 	busySets(2, 1000, "accounts", 1), busySets(2, 20, "accounts", 1), busySets(20, 1000, "articles", 1),
 	busySets(2, 20, "accounts", 16), busySets(20, 1000, "articles", 16),
 }
