@@ -162,7 +162,7 @@ func TestRecipe_LatchOpensWithItsThirdWorker(t *testing.T) {
 	})
 }
 
-func TestRecipe_StopHookFreesAllLocksBeforeItsDeadline(t *testing.T) {
+func TestRecipe_StopHookFreesTheLocksOfRunBeforeItsDeadline(t *testing.T) {
 	eachJob(t, func(_ context.Context, t *testing.T, job task, want error) {
 		server := redlatchtest.New(t)
 		client := server.Client()

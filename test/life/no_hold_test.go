@@ -46,7 +46,7 @@ func requireNoHold(t *testing.T, err error) {
 	require.ErrorContains(t, err, "redlatchtest.NewLocker")
 }
 
-func TestNoWorkRunsWithoutAHold(t *testing.T) {
+func TestRunNeedsAHold(t *testing.T) {
 	type runner func(context.Context, redlatch.Locker, func(context.Context) error, ...redlatch.AcquireOption) error
 	for name, run := range map[string]runner{"Run": redlatch.Run, "Do": redlatch.Do, "leader": leader.Run} {
 		t.Run(name, func(t *testing.T) {
@@ -60,6 +60,19 @@ func TestNoWorkRunsWithoutAHold(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A real lock can be lost just after its grant, which is no fault of the Locker.
+func TestLostHoldIsNoMissingHold(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t)
+		hold, err := r.OtherLock().Lock(t.Context(), redlatch.WithLease(time.Second))
+		require.NoError(t, err)
+		<-hold.Lost()
+		err = redlatch.Run(t.Context(), &mockLocker{hold}, context.Context.Err)
+		require.ErrorIs(t, err, redlatch.ErrLost)
+		require.NotErrorIs(t, err, redlatch.ErrNotStarted)
+	})
 }
 
 func TestSyncLockerPanicsWithoutAHold(t *testing.T) {
