@@ -110,7 +110,7 @@ func (m *Master) noteRefusal(c *check, err error) {
 	if after != refusal.Believed || before == refusal.Believed {
 		return
 	}
-	effect := "locks work without waiting for them, and a failover can lose them"
+	effect := "locks work without waiting for replicas, and a failover can lose locks"
 	if m.tracker.required > 0 {
 		effect = "locks work only if WAIT counts as many replicas as SyncedSlavesAtLeast demands"
 	}

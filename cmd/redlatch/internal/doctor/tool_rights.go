@@ -45,7 +45,7 @@ func MissingRights(user string, refused []Finding) Finding {
 	return Finding{
 		Level:  level,
 		Text:   "The user " + user + " lacks rights that this tool needs. " + strings.Join(texts, " "),
-		Advice: "The tool needs more than the rule for locks in docs/operations.md. Use another user, or enter this line in redis-cli on each server:",
+		Advice: "The tool needs the rule for locks in docs/operations.md, and more. Use another user, or enter this line in redis-cli on each server:",
 		ACL:    "ACL SETUSER " + user + " " + strings.Join(rights, " "),
 	}
 }
