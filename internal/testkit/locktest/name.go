@@ -22,6 +22,8 @@ var namePromises = []promise{
 		if s.wiring.Topology.frugal() {
 			names = names[:s.rounds(len(names))]
 		}
+		// The refusals come first: the late UNSUBSCRIBE of an earlier waiter would count as sent by them.
+		var accepted []string
 		for _, name := range names {
 			lock := s.wiring.New(there, name)
 			s.Equal(s.wiring.Called(name), lock.Name())
@@ -29,8 +31,11 @@ var namePromises = []promise{
 				s.refuses(context.Background(), lock, redlatch.ErrBadName, nil)
 				continue
 			}
+			accepted = append(accepted, name)
+		}
+		for _, name := range accepted {
 			rival := s.Take(s.wiring.Rival(here, name))
-			waiter := s.Queue(lock)
+			waiter := s.Queue(s.wiring.New(there, name))
 			s.Release(rival)
 			hold := waiter.Succeeds()
 			s.isHeldBy(context.Background(), s.wiring.Rival(here, name))
