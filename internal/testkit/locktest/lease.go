@@ -60,7 +60,7 @@ var leasePromises = []promise{
 			var holds []*redlatch.Hold
 			for _, name := range names {
 				hold, err := s.wiring.New(here, name).Lock(context.Background())
-				if errors.Is(err, redlatch.ErrNotAcquired) {
+				if leaseWasTooShort(err) {
 					return false
 				}
 				s.NoError(err)
@@ -86,6 +86,12 @@ func (s *suite) stretched(d time.Duration, try func(d time.Duration) bool) {
 	for ; !try(d); d *= 2 {
 		s.Less(d, patience, "no time is long enough")
 	}
+}
+
+// leaseWasTooShort reports whether a stall that outlasts a short lease can cause this error of
+// Lock. An error with a lasting cause comes back with each longer lease, and so fails the test.
+func leaseWasTooShort(err error) bool {
+	return errors.Is(err, redlatch.ErrNotAcquired) || errors.Is(err, redlatch.ErrUnavailable)
 }
 
 var timedLeasePromises = []promise{
