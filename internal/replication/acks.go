@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -343,6 +344,10 @@ func (m *Master) listReplicas() error {
 	switch {
 	case err == nil:
 		return nil
+	case m.doubt() != nil:
+		return m.server.NotSent(m.doubt())
+	case errors.Is(err, ErrRefusalDoubted): // the probe has found an outage, so calls must back off
+		return m.server.NotSent(fmt.Errorf("the server refuses INFO: %s; check the user's ACL", m.info.answer))
 	case conn.Broke(err):
 		return m.server.NotSent(fmt.Errorf("%w: %v", conn.ErrBroken, err)) //nolint:errorlint // the context that ended is not the caller's
 	default:

@@ -229,7 +229,10 @@ func TestTimeWithoutAnyRightIsNoRefusal(t *testing.T) {
 				})
 				require.ErrorContains(t, p.section(p.Lock()), "NOPERM")
 				for range 15 {
-					require.ErrorContains(t, p.section(p.Lock()), "scripts fail too")
+					err := p.section(p.Lock())
+					require.ErrorIs(t, err, redlatch.ErrUnavailable)
+					require.ErrorContains(t, err, "scripts fail too")
+					require.NotContains(t, err.Error(), "connection has ended")
 					require.Empty(t, p.Client.Unchecked())
 					time.Sleep(time.Second)
 				}
