@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,8 @@ type check struct {
 	refusal.Record
 	words  []string // the probe: a request that shows whether the server allows the command
 	worked atomic.Bool
-	answer string // the server's words in the latest refusal
+	warned atomic.Bool // the log has named the refusal since the command last worked
+	answer string      // the server's words in the latest refusal
 }
 
 // refused returns the error of a write that can't be confirmed while the refusal is doubted.
@@ -87,6 +89,7 @@ func (m *Master) noteResult(c *check, err error) (resend bool) {
 }
 
 func (m *Master) noteAllowed(c *check) {
+	c.warned.Store(false)
 	if c.Clear() == refusal.Believed {
 		m.sender.listUntil = time.Time{}
 		// The other command was unused meanwhile, so the server may have refused it all along. A
@@ -110,11 +113,23 @@ func (m *Master) noteRefusal(c *check, err error) {
 	if after != refusal.Believed || before == refusal.Believed {
 		return
 	}
+	m.warnOnce(c, c.answer)
+}
+
+// WarnOfRefusedInfo logs that the server has refused INFO replication with err. Open calls it,
+// because a short-lived program may exit before the Master comes to that conclusion.
+func (m *Master) WarnOfRefusedInfo(err error) { m.warnOnce(&m.info, reply.Of(err).Text) }
+
+func (m *Master) warnOnce(c *check, answer string) {
+	if alreadyWarned := c.warned.Swap(true); alreadyWarned {
+		return
+	}
 	effect := "locks work without waiting for replicas, and a failover can lose locks"
 	if m.tracker.required > 0 {
 		effect = "locks work only if WAIT counts as many replicas as SyncedSlavesAtLeast demands"
 	}
-	m.log.Warn("the server refuses "+c.words[0]+", which asks for its replicas: "+effect, "server", m.server.Address(), "answer", c.answer)
+	m.log.Warn("the server refuses "+c.words[0]+", which asks for its replicas: "+effect, "server", m.server.Address(), "answer", answer,
+		"advice", "grant +"+strings.ToLower(c.words[0])+", or set SyncedSlavesOff if there are no replicas")
 }
 
 // patienceFor returns how long the refusals of a command are doubted. A server that has never
@@ -157,7 +172,7 @@ func (m *Master) probe(c *check) (works bool) {
 	}
 	if outage {
 		c.answer = reply.Of(err).Text + " (scripts fail too)"
-		// Later batches now begin with INFO. Its refusal makes their calls wait, as during a doubt.
+		// Later batches now begin with INFO. Its refusal makes their calls retry, as in any outage.
 		m.sender.listUntil = time.Time{}
 	}
 	return err == nil

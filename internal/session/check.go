@@ -71,10 +71,7 @@ func isPermanent(err error) bool {
 func (s *Session) warnOf(r topology.Report) {
 	s.noteEviction(r.Master, r.Memory)
 	if r.InfoRefused != nil {
-		s.infoWarning.Do(func() {
-			s.Log.Warn("the server refuses INFO, which the check of replicas needs; grant +info, or set SyncedSlavesOff if there are no replicas",
-				"server", r.Master.Address(), "error", r.InfoRefused)
-		})
+		s.infoWarning.Do(func() { r.Master.Writes.WarnOfRefusedInfo(r.InfoRefused) })
 	}
 	for _, f := range r.Channels {
 		attrs := []any{"server", r.Master.Address(), "command", f.Command, "error", f.Err}
