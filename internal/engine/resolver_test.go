@@ -215,25 +215,27 @@ func TestBusyHoldingIsLeftForTheNextRound(t *testing.T) {
 // A new request in doubt concerns the worker of its master alone, once.
 func TestNewRequestInDoubtNotifiesTheSettlerOfItsMasterAlone(t *testing.T) {
 	t.Parallel()
-	cluster := redistest.StartCluster(t, redistest.WithReplicas(0))
-	e, _ := openStopped(t, config.Config{Servers: cluster.Servers()})
-	all := make(map[*topology.Node]bool)
-	for _, name := range names(20) {
-		all[e.session.Servers.MasterOf(e.inDoubt(name).lock.HashSlot)] = true
-	}
-	require.Len(t, all, 3)
-	require.Len(t, e.resolver.workers, 3)
-	for n := range all {
-		<-e.resolver.workers[n].wake
-	}
-	last := e.session.Servers.MasterOf(e.inDoubt("last").lock.HashSlot)
-	for n := range all {
-		require.Equal(t, n == last, len(e.resolver.workers[n].wake) == 1)
-		resolved, failed := e.settleAdded(n)
-		require.Positive(t, resolved)
-		require.Zero(t, failed)
-	}
-	require.Empty(t, e.resolver.all)
+	virtual(t, func(t *testing.T) {
+		cluster := redistest.StartCluster(t, redistest.WithReplicas(0))
+		e, _ := openStopped(t, config.Config{Servers: cluster.Servers()})
+		all := make(map[*topology.Node]bool)
+		for _, name := range names(20) {
+			all[e.session.Servers.MasterOf(e.inDoubt(name).lock.HashSlot)] = true
+		}
+		require.Len(t, all, 3)
+		require.Len(t, e.resolver.workers, 3)
+		for n := range all {
+			<-e.resolver.workers[n].wake
+		}
+		last := e.session.Servers.MasterOf(e.inDoubt("last").lock.HashSlot)
+		for n := range all {
+			require.Equal(t, n == last, len(e.resolver.workers[n].wake) == 1)
+			resolved, failed := e.settleAdded(n)
+			require.Positive(t, resolved)
+			require.Zero(t, failed)
+		}
+		require.Empty(t, e.resolver.all)
+	})
 }
 
 // If a hash slot moves away from a master that resolves nothing, its owners are resolved on the new
