@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes targets one after the other, and prints the time of each. It stops at the first failure. The
+# Makes targets one after the other, and prints the time of each. It fails if any target does. The
 # times are also added to .build/stages.log.
 #
 #   scripts/stages.sh TARGET…
