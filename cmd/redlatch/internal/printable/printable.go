@@ -49,7 +49,7 @@ func Line(s string) string {
 
 // JSON encodes a value so that its text can also be shown in a terminal. The encoder of the
 // standard library leaves some control characters as they are, such as U+009B, which begins an
-// escape sequence.
+// escape sequence. An invalid byte becomes \ufffd, which the encoder of Go 1.27 does not escape.
 func JSON(v any, indent string) ([]byte, error) {
 	var encoded bytes.Buffer
 	enc := json.NewEncoder(&encoded)
@@ -61,7 +61,7 @@ func JSON(v any, indent string) ([]byte, error) {
 	var out bytes.Buffer
 	for _, r := range encoded.String() {
 		switch {
-		case unicode.IsPrint(r) || r == '\n':
+		case unicode.IsPrint(r) && r != utf8.RuneError || r == '\n':
 			out.WriteRune(r)
 		case r > 0xffff:
 			high, low := utf16.EncodeRune(r)
