@@ -11,7 +11,7 @@ import (
 )
 
 // Redisson tries WAITAOF, and goes without that command only if the server does not know it.
-func TestRecommendedACLServesJavaOnRedis8(t *testing.T) {
+func TestRecommendedACLServesJavaOnRedis8(t *testing.T) { //nolint:tparallel // it has one subtest
 	t.Parallel()
 	r := redistest.StartReplicated(t, 1, redistest.Steady(), redistest.WithVersion(redisproc.Redis8))
 	d := deploymentOf(r.Master().Server)

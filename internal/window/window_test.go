@@ -240,8 +240,8 @@ func TestHurriedCallsWeighMostOnlyAtABusyServer(t *testing.T) {
 		now := clock.Instant(time.Hour)
 		slow := mixed(now, c.declared)
 		slow.Report(now, c.share)
-		for after := range time.Duration(100) {
-			slow.sizer.observe(now.Add(after*10*ms), sample{trip: c.delay, inFlight: 100}, false)
+		for after := time.Duration(0); after < time.Second; after += 10 * ms {
+			slow.sizer.observe(now.Add(after), sample{trip: c.delay, inFlight: 100}, false)
 		}
 		assert.Equal(t, c.throttles, slow.sizer.size(now.Add(time.Second)) < 100, "%s, slow replies", name)
 

@@ -297,7 +297,8 @@ func TestErrorsAreShortHoweverLongTheNameIs(t *testing.T) {
 func TestOpenNamesAFullDisk(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	defer server.FailToSave(t)()
+	repair := server.FailToSave(t)
+	defer repair()
 	for _, servers := range []config.Servers{config.Single(server.URL()), config.Single(server.URL()).WithRESP2()} {
 		for range 10 {
 			logs := &fixture.LogBuffer{}

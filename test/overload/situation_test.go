@@ -115,10 +115,10 @@ func (s situation) leftToTheSetting(unprotected requests) string {
 	const maxBudget = 1500 * ms
 	budget := min(cmp.Or(s.limit, maxBudget), maxBudget)
 	tolerated := min(cmp.Or(s.limit, time.Hour)*2/3, maxBudget)
-	if n := time.Duration(s.hurry.every); n > 0 { // the manual's means: arithmetic, and harmonic if busy
-		short := max(s.hurry.limit, 100*ms)
-		tolerated = (tolerated*(n-1) + short*2/3) / n
-		budget = budget * short / ((short*(n-1) + budget) / n)
+	if n := float64(s.hurry.every); n > 0 { // the manual's means: arithmetic, and harmonic if busy
+		short := float64(max(s.hurry.limit, 100*ms))
+		tolerated = time.Duration((float64(tolerated)*(n-1) + short*2/3) / n)
+		budget = time.Duration(n / ((n-1)/float64(budget) + 1/short))
 	}
 	grantsTakeOver := func(d time.Duration) bool {
 		return unprotected.count(func(r *request) bool { return r.granted-r.arrived > d }) > len(unprotected)/100
@@ -201,8 +201,8 @@ func (c *scene) suffer(tr trouble, random *rand.Rand) {
 			c.delay(tr.name, tr.delay)
 			time.Sleep(time.Until(end))
 		case risingLatency:
-			for percent := range time.Duration(100) {
-				c.delay(tr.name, tr.delay*percent/100)
+			for percent := range 100 {
+				c.delay(tr.name, tr.delay*time.Duration(percent)/100)
 				time.Sleep(30 * ms)
 			}
 			time.Sleep(time.Until(end))
