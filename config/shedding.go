@@ -15,9 +15,9 @@ type LoadShedding int
 
 const (
 	// ShedAuto is the default. The client throttles new calls when replies keep taking longer than
-	// the calls' time limits. If a master spends over a third of its time in scripts, throttling
-	// starts at half of those limits. The client also drops waiters that can't finish their work
-	// before their deadline.
+	// the mean of the calls' time limits, each counted as 1.5 s at most. If a master spends over a
+	// third of its time in scripts, that threshold is halved, and short limits weigh most. The
+	// client also drops waiters that can't finish their work before their deadline.
 	ShedAuto LoadShedding = iota
 	// ShedWhenSlow is like ShedAuto, but the client treats every slow reply as overload. Use it with
 	// a proxy or a hosting plan that limits requests, which Redis does not report. With this value, a

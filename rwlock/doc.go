@@ -11,8 +11,9 @@
 // # What is not
 //
 // A reader can't become a writer. Asking for the write side while holding only the read side is
-// redlatch.ErrReentry at once, since the owner would wait for itself. In one process, waiting
-// writers get the lock in the order of their calls. Between processes, the order is not guaranteed.
+// redlatch.ErrReentry at once, since the owner would wait for itself. In one client, waiting
+// writers get the lock in the order of their calls, unless load shedding skips them. Between
+// clients, the order is not guaranteed.
 //
 // # Readers and writers take turns
 //

@@ -20,7 +20,7 @@ type Cause uint8
 // The causes, from the weakest to the strongest.
 const (
 	NotBusy  Cause = iota
-	TooLate        // replies keep coming later than the budget, as behind a proxy's limit
+	TooLate        // replies keep coming later than the tolerance, as behind a proxy's limit
 	Reported       // the server says that scripts take over BusyShare of its time
 	Declared       // the operator has set config.ShedWhenSlow
 )
