@@ -22,7 +22,7 @@ var namePromises = []promise{
 		if s.wiring.Topology.frugal() {
 			names = names[:s.rounds(len(names))]
 		}
-		// The refusals come first: the late UNSUBSCRIBE of an earlier waiter would count as sent by them.
+		// The refusals come first: a late request of an earlier waiter would count as sent by them.
 		var accepted []string
 		for _, name := range names {
 			lock := s.wiring.New(there, name)

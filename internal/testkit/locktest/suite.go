@@ -2,9 +2,7 @@ package locktest
 
 import (
 	"context"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -154,31 +152,23 @@ func (s *suite) sends(f func()) map[string]int64 {
 	return s.deployment.Commands(s.T)
 }
 
-// sendsNothing checks that f sends nothing, where that can be seen.
+// sendsNothing checks that f sends nothing, where that can be seen. A client also connects and
+// probes in the background, so f is repeated until a count is empty. No count may have a script.
 func (s *suite) sendsNothing(f func()) {
 	s.Helper()
 	if !s.wiring.Topology.Counts {
 		f()
 		return
 	}
-	sent := s.sends(f)
-	maps.DeleteFunc(sent, func(command string, _ int64) bool {
-		name, _, _ := strings.Cut(command, "|") // Redis 6.2 does not count subcommands
-		// An idle connection, the second one, which is made in the background, and a look at the layout.
-		return slices.Contains([]string{"ping", "hello", "client", "cluster"}, name)
-	})
-	if s.wiring.Topology.Replicates { // a moment after a release its client asks whether a replica has it
-		delete(sent, "set")
-		delete(sent, "wait")
-		delete(sent, "info") // before these, if the replicas were counted some seconds ago
-	}
-	// After a slow reply, the client asks for the server's load. A script's TIME shows as its EVALSHA.
-	sent["info"] -= sent["time"]
-	delete(sent, "time")
-	if sent["info"] <= 2 { // the second connection asks whom it has reached
-		delete(sent, "info")
-	}
-	s.Empty(sent, "commands were sent")
+	s.Until(func() bool {
+		sent := s.sends(f)
+		s.Zero(sent["evalsha"]+sent["eval"], "a script was sent")
+		delete(sent, "ping") // so frequent that no count on a busy machine would be without a ping
+		if len(sent) > 0 {
+			s.Logf("sent: %v", sent)
+		}
+		return len(sent) == 0
+	}, "commands were sent each time")
 }
 
 // keys are those that exist, without what only tells requests apart.
