@@ -144,7 +144,10 @@ func pipe(t *testing.T) (read, write *os.File) {
 // line waits for the next line on stdout.
 func (c *tool) line() string {
 	c.t.Helper()
-	require.True(c.t, c.out.Scan(), "no more output: %v", c.out.Err())
+	if !c.out.Scan() {
+		code := c.ends()
+		c.t.Fatalf("no more output; the exit code is %d: %s", code, c.errors)
+	}
 	return c.out.Text()
 }
 
