@@ -20,8 +20,8 @@
 // know whether Redis has confirmed the release.
 //
 // To stop a service, call [Client.Drain], which lets running work finish. Call [Client.Shutdown]
-// instead if that work must take no further locks. Always call [Client.Close] last. On its own,
-// Close cancels all holds at once.
+// instead if that work must take no further locks. Always call [Client.Close] last, which waits
+// for the remaining clean-up. On its own, Close cancels all holds at once.
 //
 // # What is guaranteed
 //
@@ -29,7 +29,7 @@
 // are: Redis has not lost the key (by a crash without persistence, a failover before replication,
 // or an operator's DEL), and clocks run at the same speed within config.Config.DriftMargin. Package
 // rwlock adds a condition for read holds beside Java readers. Nobody else's lock is ever released
-// or renewed. A call that fails leaves no lock behind.
+// or renewed. A call that fails leaves no lock behind, once Redis answers.
 //
 // # What is not
 //

@@ -87,6 +87,9 @@
 //
 // # Tests
 //
-// Most tests of this package are in rlock and fairlock (order and hand-offs), test/turns (the wait
-// list), test/overload (shedding) and test/faults (callers that give up).
+// Most tests of this package are in test/turns (the wait list), test/overload (shedding) and
+// test/faults (callers that give up). Order and hand-offs are in the contract of
+// internal/testkit/locktest, which rlock and fairlock run:
+//
+//	go test -run 'Contract/plain/redis-server/(HandOff|InOrder)' ./rlock
 package wait
