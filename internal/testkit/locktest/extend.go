@@ -23,20 +23,22 @@ var extendPromises = []promise{
 		s.Release(inner)
 		s.nothingLeft()
 	}},
-	{"ExtendWithDeadContextOrBadLeaseChangesNothing", nil, func(s *suite) {
-		p := s.process()
-		hold := s.Take(s.lock(p), redlatch.WithLease(time.Hour))
-		s.sendsNothing(func() {
-			for _, lease := range badLeases {
-				s.ErrorContains(hold.Extend(context.Background(), lease), "lease")
-			}
-		})
-		until := hold.ValidUntil()
-		s.Greater(time.Until(until), 50*time.Minute)
-		s.NoError(hold.Err())
-		s.Release(hold)
-	}},
+	badExtension,
 }
+
+var badExtension = promise{"ExtendWithDeadContextOrBadLeaseChangesNothing", nil, func(s *suite) {
+	p := s.process()
+	hold := s.Take(s.lock(p), redlatch.WithLease(time.Hour))
+	s.sendsNothing(func() {
+		for _, lease := range badLeases {
+			s.ErrorContains(hold.Extend(context.Background(), lease), "lease")
+		}
+	})
+	until := hold.ValidUntil()
+	s.Greater(time.Until(until), 50*time.Minute)
+	s.NoError(hold.Err())
+	s.Release(hold)
+}}
 
 var timedExtendPromises = []promise{
 	{"ExtendGivesAFixedLeaseMoreTime", nil, func(s *suite) {

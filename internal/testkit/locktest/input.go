@@ -12,7 +12,7 @@ import (
 
 func errorIs(err, target error) bool { return errors.Is(err, target) }
 
-var inputPromises = []promise{
+var refusalPromises = []promise{
 	{"BadNamesAreErrors", nil, func(s *suite) {
 		p := s.process()
 		s.refuses(context.Background(), s.wiring.New(p, ""), redlatch.ErrBadName, []string{"empty"})
@@ -65,6 +65,9 @@ var inputPromises = []promise{
 		}
 		s.nothingLeft()
 	}},
+}
+
+var inputPromises = []promise{
 	{"KeyOfAnotherTypeIsAnErrorAndStaysAsItIs", nil, func(s *suite) {
 		p := s.process(slowToRetry)
 		l, keys := s.lock(p), s.wiring.Vital(lockName)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
 const (
@@ -152,23 +154,26 @@ func (s *suite) sends(f func()) map[string]int64 {
 	return s.deployment.Commands(s.T)
 }
 
-// sendsNothing checks that f sends nothing, where that can be seen. A client also connects and
-// probes in the background, so f is repeated until a count is empty. No count may have a script.
+// sendsNothing checks that f sends nothing, where that can be seen. On the real clock or with
+// replicas, a client can connect or probe at any moment, so only scripts count there.
 func (s *suite) sendsNothing(f func()) {
 	s.Helper()
-	if !s.wiring.Topology.Counts {
+	switch {
+	case !s.wiring.Topology.Counts:
 		f()
-		return
-	}
-	s.Until(func() bool {
+	case redistest.OnVirtualClock() && !s.wiring.Topology.Replicates:
+		time.Sleep(time.Second) // lets the work of earlier calls end
+		synctest.Wait()
+		sent := s.sends(func() {
+			f()
+			time.Sleep(100 * time.Millisecond) // f may have started a goroutine
+		})
+		delete(sent, "ping") // of an idle connection
+		s.Empty(sent, "commands were sent")
+	default:
 		sent := s.sends(f)
 		s.Zero(sent["evalsha"]+sent["eval"], "a script was sent")
-		delete(sent, "ping") // so frequent that no count on a busy machine would be without a ping
-		if len(sent) > 0 {
-			s.Logf("sent: %v", sent)
-		}
-		return len(sent) == 0
-	}, "commands were sent each time")
+	}
 }
 
 // keys are those that exist, without what only tells requests apart.

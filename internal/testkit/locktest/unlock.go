@@ -11,18 +11,7 @@ import (
 )
 
 var unlockPromises = []promise{
-	{"SecondUnlockIsErrNotHeldAndSendsNothing", nil, func(s *suite) {
-		p := s.process(unrenewed)
-		hold := s.Take(s.lock(p))
-		s.Release(hold)
-		rival := s.Take(s.rival(p))
-		s.sendsNothing(func() {
-			s.ErrorIs(hold.Unlock(context.Background()), redlatch.ErrNotHeld)
-			s.ErrorIs(hold.Unlock(context.Background()), redlatch.ErrNotHeld)
-		})
-		s.IsHeld(s.lock(p))
-		s.Release(rival)
-	}},
+	secondUnlock,
 	{"OneOfManyUnlocksReleases", nil, func(s *suite) {
 		p := s.process()
 		hold := s.Take(s.lock(p))
@@ -73,6 +62,19 @@ var unlockPromises = []promise{
 	}},
 	uncontendedPair,
 }
+
+var secondUnlock = promise{"SecondUnlockIsErrNotHeldAndSendsNothing", nil, func(s *suite) {
+	p := s.process(unrenewed)
+	hold := s.Take(s.lock(p))
+	s.Release(hold)
+	rival := s.Take(s.rival(p))
+	s.sendsNothing(func() {
+		s.ErrorIs(hold.Unlock(context.Background()), redlatch.ErrNotHeld)
+		s.ErrorIs(hold.Unlock(context.Background()), redlatch.ErrNotHeld)
+	})
+	s.IsHeld(s.lock(p))
+	s.Release(rival)
+}}
 
 var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, func(w Wiring) bool { return !w.Composed }), func(s *suite) {
 	p := s.process()

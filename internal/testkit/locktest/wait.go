@@ -39,21 +39,7 @@ var waitPromises = []promise{
 		s.Release(next.Succeeds())
 		s.nothingLeft()
 	}},
-	{"DoneContextBeatsAFreeLock", nil, func(s *suite) {
-		p := s.process()
-		dead, cancel := context.WithCancelCause(context.Background())
-		cancel(fixture.ErrCallerLeft)
-		s.sendsNothing(func() {
-			for _, acquire := range acquires(s.lock(p)) {
-				h, err := acquire(dead)
-				s.ErrorIs(err, context.Canceled)
-				s.ErrorIs(err, fixture.ErrCallerLeft)
-				s.Nil(h)
-			}
-		})
-		s.IsFree(s.rival(p))
-		s.nothingLeft()
-	}},
+	doneContext,
 	{"WaiterOfAnotherProcessIsWokenByRelease", nil, func(s *suite) {
 		here, there := s.process(), s.process(fixture.Deaf)
 		for range 5 {
@@ -145,6 +131,22 @@ var waitPromises = []promise{
 		s.Until(func() bool { return len(s.deployment.Channels(s.T)) == 0 })
 	}},
 }
+
+var doneContext = promise{"DoneContextBeatsAFreeLock", nil, func(s *suite) {
+	p := s.process()
+	dead, cancel := context.WithCancelCause(context.Background())
+	cancel(fixture.ErrCallerLeft)
+	s.sendsNothing(func() {
+		for _, acquire := range acquires(s.lock(p)) {
+			h, err := acquire(dead)
+			s.ErrorIs(err, context.Canceled)
+			s.ErrorIs(err, fixture.ErrCallerLeft)
+			s.Nil(h)
+		}
+	})
+	s.IsFree(s.rival(p))
+	s.nothingLeft()
+}}
 
 var timedWaitPromises = []promise{
 	{"WaitLimitEndsTheCallNotBeforeItsTime", nil, func(s *suite) {

@@ -240,16 +240,20 @@ func contract(w Wiring) []promise {
 	untimed := slices.Concat(
 		exclusionPromises, reentryPromises, unlockPromises, waitPromises, queuePromises, leasePromises, extendPromises,
 		forcePromises, queryPromises, doPromises, closePromises, contextPromises, inputPromises, namePromises, handOffPromises, kindPromises,
-		keepPromises,
+		keepPromises, refusalPromises,
 	)
+	// These run on both clocks, because only the virtual clock makes their counts of commands exact.
+	counting := []promise{uncontendedPair, secondUnlock, badExtension}
 	if w.Permits {
 		timed = slices.Concat(timedClosePromises, timedContextPromises, timedDoPromises, timedExtendPromises, timedUnlockPromises, timedLeasePromises)
 		untimed = slices.Concat(unlockPromises, leasePromises, extendPromises, doPromises, closePromises, contextPromises)
+	} else {
+		counting = slices.Concat(counting, refusalPromises, []promise{doneContext})
 	}
 	untimed = append(untimed, handOffWithoutARequest)
 	switch {
 	case w.Topology.virtual:
-		return slices.Concat(timed, endedPromises, habitPromises, []promise{uncontendedPair})
+		return slices.Concat(timed, endedPromises, habitPromises, counting)
 	case full:
 		return slices.Concat(untimed, timed)
 	default:
