@@ -62,7 +62,7 @@ func TestMigrationFromJavaShowsTheTestedPorts(t *testing.T) {
 func declared(t *testing.T) (tests, promises map[string]bool) {
 	t.Helper()
 	tests, promises = make(map[string]bool), make(map[string]bool)
-	test, promise := regexp.MustCompile(`(?m)^func (Test\w+)\(`), regexp.MustCompile(`(?m)^\t\{"(\w+)", `)
+	test, promise := regexp.MustCompile(`(?m)^func (Test\w+)\(`), regexp.MustCompile(`(?m)(?:^\t|= promise)\{"(\w+)", `)
 	module := os.DirFS(root)
 	require.NoError(t, fs.WalkDir(module, ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") {
