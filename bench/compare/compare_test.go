@@ -27,7 +27,19 @@ import (
 func TestMain(m *testing.M) {
 	libraries.ServeTaker()
 	delay.Serve()
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(awaitingRueidis{m})
+}
+
+// awaitingRueidis runs the tests, and gives their goroutines time to end. When a node leaves its
+// list, the cluster client of rueidislock starts a goroutine that sleeps for 5 s, also past Close.
+type awaitingRueidis struct{ *testing.M }
+
+func (m awaitingRueidis) Run() int {
+	code := m.M.Run()
+	for began := time.Now(); goleak.Find() != nil && time.Since(began) < 15*time.Second; {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return code
 }
 
 func TestRatioIsThatOfEachRoundByItself(t *testing.T) {
