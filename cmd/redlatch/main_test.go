@@ -145,6 +145,7 @@ func pipe(t *testing.T) (read, write *os.File) {
 func (c *tool) line() string {
 	c.t.Helper()
 	if !c.out.Scan() {
+		require.NoError(c.t, c.out.Err(), "no line on stdout")
 		code := c.ends()
 		c.t.Fatalf("no more output; the exit code is %d: %s", code, c.errors)
 	}

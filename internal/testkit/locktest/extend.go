@@ -26,7 +26,7 @@ var extendPromises = []promise{
 	badExtension,
 }
 
-var badExtension = promise{"ExtendWithDeadContextOrBadLeaseChangesNothing", nil, func(s *suite) {
+var badExtension = promise{"ExtendWithBadLeaseChangesNothing", nil, func(s *suite) {
 	p := s.process()
 	hold := s.Take(s.lock(p), redlatch.WithLease(time.Hour))
 	s.sendsNothing(func() {
