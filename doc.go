@@ -20,8 +20,8 @@
 // know whether Redis has confirmed the release.
 //
 // To stop a service, call [Client.Drain], which lets running work finish. Call [Client.Shutdown]
-// instead if that work must take no further locks. Always call [Client.Close] last, which waits
-// for the remaining clean-up. On its own, Close cancels all holds at once.
+// instead if that work must take no further locks. Always call [Client.Close] last, because Close
+// waits for the remaining clean-up. On its own, Close cancels all holds at once.
 //
 // # What is guaranteed
 //

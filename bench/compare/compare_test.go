@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // awaitingRueidis runs the tests, and gives their goroutines time to end. When a node leaves its
-// list, the cluster client of rueidislock starts a goroutine that sleeps for 5 s, also past Close.
+// list, the cluster client of rueidislock keeps that node's connections for 5 s, even after Close.
 type awaitingRueidis struct{ *testing.M }
 
 func (m awaitingRueidis) Run() int {
