@@ -240,7 +240,7 @@ func TestRestoredRightRestoresTheModesOfMessages(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ topology, command, without, with string }{
 		{"Cluster", "PUBSUB", "PUBLISH", "SPUBLISH"},
-		{"OneShard", "SUBSCRIBE", "SPUBLISH", "SPUBLISH PUBLISH"},
+		{"OneShard", "PUBLISH", "SPUBLISH", "SPUBLISH PUBLISH"},
 		{"OneShardAsSingle", "SPUBLISH", "PUBLISH", "SPUBLISH PUBLISH"},
 	} {
 		virtually(t, c.topology, func(t *testing.T) {

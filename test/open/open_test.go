@@ -194,25 +194,36 @@ func TestOpenSaysThatTheServerHasTooManyClients(t *testing.T) {
 func TestOpenWarnsThatChannelsMayNotBeUsed(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, redistest.WithUser("mute on >s3cret ~* &* +@all -publish"),
-		redistest.WithUser("deaf on >s3cret ~* &* +@all -subscribe"), redistest.WithUser("none on >s3cret ~* resetchannels +@all"))
-	for user, command := range map[string]string{"mute": "PUBLISH", "deaf": "SUBSCRIBE", "none": "PUBLISH"} {
+		redistest.WithUser("none on >s3cret ~* resetchannels +@all"))
+	for _, user := range []string{"mute", "none"} {
 		logs := &fixture.LogBuffer{}
 		fixture.Client(t, config.Config{Servers: config.Single("redis://" + user + ":s3cret@" + server.Addr())}, nil, logs.Option())
 		fixture.Until(t, func() bool { return logs.Count("level=WARN") > 0 }, "a warning")
-		require.Regexp(t, `level=WARN .*grant &redisson_\* \+publish \+subscribe .*command=`+command+` .*NOPERM`, logs.String(), user)
+		require.Regexp(t, `level=WARN .*grant &redisson_\* \+publish \+subscribe .*command=PUBLISH .*NOPERM`, logs.String(), user)
 	}
 }
 
-// Some proxies have no HELLO. Messages need a second connection there.
+func TestFirstWaiterNamesAMissingRightToSubscribe(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, redistest.WithUser("deaf on >s3cret ~* &* +@all -subscribe"))
+	hold := fixture.Take(t, rlock.New(fixture.Open(t, server.URL()), fixture.LockName))
+	for _, protocol := range []string{"2", "3"} {
+		deaf := fixture.Open(t, "redis://deaf:s3cret@"+server.Addr()+"?protocol="+protocol)
+		require.ErrorContains(t, fixture.Start(t, rlock.New(deaf, fixture.LockName)).Fails(), "+subscribe")
+	}
+	fixture.Release(t, hold)
+}
+
+// Some proxies have no HELLO.
 func TestOpenTriesChannelsWithoutHELLO(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, redistest.WithConfig("rename-command", `HELLO ""`),
-		redistest.WithUser("deaf on >s3cret ~* &* +@all -subscribe"))
+		redistest.WithUser("mute on >s3cret ~* &* +@all -publish"))
 	logs := &fixture.LogBuffer{}
 	fixture.Client(t, config.Config{Servers: config.Single(server.URL())}, nil, logs.Option())
 	require.Zero(t, logs.Count("level=WARN"), "%s", logs.String())
-	fixture.Client(t, config.Config{Servers: config.Single("redis://deaf:s3cret@" + server.Addr())}, nil, logs.Option())
-	fixture.Until(t, func() bool { return logs.Count("command=SUBSCRIBE") > 0 }, "a warning")
+	fixture.Client(t, config.Config{Servers: config.Single("redis://mute:s3cret@" + server.Addr())}, nil, logs.Option())
+	fixture.Until(t, func() bool { return logs.Count("command=PUBLISH") > 0 }, "a warning")
 }
 
 // A provider that forbids scripts is found out at the start.
