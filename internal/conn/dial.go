@@ -196,8 +196,8 @@ func (d *dialer) newClient(o rueidis.ClientOption) (rueidis.Client, error) {
 }
 
 // MayConnect is a context key that allows rueidis to open a further connection for a request.
-// Requests that test a Pub/Sub channel need it, because with RESP2 rueidis subscribes on a second
-// connection.
+// A probe that subscribes needs the key, because with RESP2 rueidis subscribes on a second
+// connection. [Conn.Do] does not pass the key on.
 type MayConnect struct{}
 
 func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tls.Config) (net.Conn, error) {

@@ -14,6 +14,11 @@
 // All these connections must reach the same server process, because a lock must not be acquired on
 // one server and released on another. The [DialFunc] ensures that.
 //
+// A connection that carries scripts never subscribes or unsubscribes, so each command there has
+// exactly one reply. rueidis sends PING after UNSUBSCRIBE, and guesses from the text of an error
+// which of the two commands was refused. After a wrong guess, each request gets its neighbour's
+// reply, and may take another request's grant for its own.
+//
 // # In-flight slots
 //
 // A request needs one of its connection's in-flight slots. Some slots are reserved for requests

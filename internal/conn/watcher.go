@@ -136,13 +136,8 @@ func (r *WatchedContext) Deadline() (time.Time, bool) {
 // Done returns a channel that is closed shortly after the request's own context has ended.
 func (r *WatchedContext) Done() <-chan struct{} { return r.done }
 
-// Value passes on only the key MayConnect, which the dialer needs. It returns nil for other keys.
-func (r *WatchedContext) Value(key any) any {
-	if key == (MayConnect{}) {
-		return r.ctx.Value(key)
-	}
-	return nil
-}
+// Value returns nil, because rueidis needs no value of the request's own context.
+func (*WatchedContext) Value(any) any { return nil }
 
 // Err returns nil until Done is closed, and then the error of the request's own context.
 func (r *WatchedContext) Err() error {

@@ -35,12 +35,6 @@ func (g *greeting) isFromReplica() bool {
 // MetReplica reports whether the server said in the handshake that it is a replica.
 func (c *Conn) MetReplica() bool { return c.wire != nil && c.wire.greeting.isFromReplica() }
 
-// SpeaksRESP3 reports whether the server has accepted RESP3 in the handshake. The result is false
-// for a borrowed client, whose handshake is unknown.
-func (c *Conn) SpeaksRESP3() bool {
-	return c.wire != nil && c.wire.greeting.size.Load() > 0 && c.wire.greeting.bytes[0] == '%'
-}
-
 // WithholdScripts stops the connection from sending scripts until the server, a replica, has copied
 // its master's data or accepts writes. A master that has restarted as a replica has no data at
 // first. A script that finds no lock there writes nothing, so the server would run the script, and

@@ -157,8 +157,9 @@ func (o *otherMode) noteRefusal(n *Node, err error) probeState {
 	return probePausing
 }
 
-// try sends the commands of the other mode. With aside it opens a connection for them, because a
-// proxy may close the connection at an unknown command, and lock requests would fail.
+// try publishes in the other mode. With aside it opens a connection for that, because a proxy may
+// close the connection at an unknown command, and lock requests would fail. Only on such a
+// connection may it also subscribe, and closing the connection ends the subscription.
 func (o *otherMode) try(ctx context.Context, n *Node, aside bool) error {
 	t := o.topology
 	link, err := n.Server.Conn(ctx)
@@ -191,6 +192,9 @@ func (o *otherMode) try(ctx context.Context, n *Node, aside bool) error {
 		}
 	}
 	channel := config.Prefixed(config.ChannelPrefix, t.probeNameAt(n))
-	_, err = t.tryChannel(ctx, client, channel, !t.Sharded(channel))
-	return err
+	sharded := !t.Sharded(channel)
+	if err := client.Do(ctx, publishCommand(client.B(), channel, sharded)).Error(); err != nil || !aside {
+		return err
+	}
+	return client.Do(context.WithValue(ctx, conn.MayConnect{}, true), subscribeCommand(client.B(), channel, sharded)).Error()
 }

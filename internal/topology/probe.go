@@ -117,9 +117,7 @@ func (t *Topology) probeAtOnce(ctx context.Context, n *Node, name string) (Repor
 	var memoryErr error
 	var failures []ChannelFailure
 	probes.Go(func() { r.Memory, memoryErr = t.readMemory(ctx, n) })
-	if link.SpeaksRESP3() {
-		probes.Go(func() { failures = t.probeChannel(ctx, link, channel, tryChannelAtOnce) })
-	}
+	probes.Go(func() { failures = t.probeChannel(ctx, link, channel) })
 	err = t.probeScripts(ctx, n, name)
 	probes.Wait()
 	if conn.Broke(err) {
@@ -131,10 +129,8 @@ func (t *Topology) probeAtOnce(ctx context.Context, n *Node, name string) (Repor
 	if conn.Broke(memoryErr) {
 		r.Memory, _ = t.readMemory(ctx, n)
 	}
-	if !link.SpeaksRESP3() {
-		failures = t.probeChannel(ctx, link, channel, t.tryChannel)
-	} else if failures != nil && ctx.Err() == nil {
-		failures = t.probeChannel(ctx, link, channel, t.retryChannel)
+	if failures != nil && ctx.Err() == nil {
+		failures = t.probeChannel(ctx, link, channel)
 	}
 	r.Channels = failures
 	return r, nil
