@@ -154,6 +154,11 @@ func (s *Server) execute(c *Session, args []string) any {
 	if c != nil {
 		s.asking, c.asking = c.asking, false
 	}
+	if c != nil && c.screen != nil {
+		if refusal := c.screen(args[0]); refusal != "" {
+			return failure(refusal)
+		}
+	}
 	reply := s.run(c, args)
 	s.replicate()
 	s.sweep()

@@ -25,6 +25,7 @@ type Session struct {
 	asking     bool        // the next request may be for a slot that is on its way to this node
 	offset     int64       // of the server after the last command here
 	closed     bool
+	screen     func(command string) string // see Screen; can be nil
 }
 
 // Accept begins a connection. write gets what the server sends. It is called with the server
@@ -32,6 +33,11 @@ type Session struct {
 func (s *Server) Accept(write func([]byte)) *Session {
 	return &Session{server: s, write: write, version: 2}
 }
+
+// Screen shows the name of each command to a function, like a proxy before the server. A result
+// other than "" is the command's error, and the command does not run. Call Screen before Feed. The
+// function runs with the server locked.
+func (c *Session) Screen(refusal func(command string) string) { c.screen = refusal }
 
 // Feed gives the server what the client has sent: any part of a request, or several. After an error
 // the connection must be closed.

@@ -94,6 +94,8 @@ type conn struct {
 	toClient     way
 	clientClosed bool
 
+	scripts, subscriptions bool // the server has got such commands
+
 	mu       sync.Mutex // guards the rest
 	changed  *sync.Cond
 	in       []byte
@@ -253,6 +255,7 @@ func (w *world) connect(d *attempt) {
 			d.err = errRefused
 		} else {
 			c.session = to.server.Accept(func(b []byte) { w.reply(c, b) })
+			c.session.Screen(c.screen)
 			to.conns = append(to.conns, c)
 			d.conn = c
 		}

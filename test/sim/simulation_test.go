@@ -115,6 +115,7 @@ func simulate(seed uint64) outcome {
 		s.idle(2 * lateBy)
 	}
 	s.planFaults()
+	s.planRefusals(seed)
 	s.runProcesses(s.check)
 	s.checkKeys()
 	s.checkLedger()

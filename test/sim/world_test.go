@@ -36,6 +36,8 @@ type world struct {
 	meddle func(c *conn, sent []byte)
 	// refuses, unless it is nil, sees each new connection, and can also hold it up.
 	refuses func(c *conn) bool
+	// refusalOf, unless it is nil, returns the error that a command gets, or "".
+	refusalOf func(command string) string
 
 	mu      sync.Mutex // guards the rest
 	written []*conn    // that clients have written to
