@@ -112,6 +112,13 @@ func (r *Record) HasLasted(d time.Duration) bool {
 	return r.state == Believed && r.latest.Sub(r.since) >= d && time.Since(r.latest) < 2*MaxPause
 }
 
+// Certain reports whether the refusal err shows that the server lacks or forbids the command: the
+// error says so, or the refusals have lasted for MaxPause. Any other refusal may be a passing
+// failure of a proxy, and is no reason to give up a command that has worked.
+func (r *Record) Certain(err error) bool {
+	return reply.Of(err).CommandRefused() || r.HasLasted(MaxPause)
+}
+
 // NextProbe returns the time until the next probe, which is negative if the probe is overdue.
 // refused is false in the state None, where the command's next use shows a refusal.
 func (r *Record) NextProbe() (in time.Duration, refused bool) {

@@ -29,7 +29,7 @@ type Node struct {
 	colocation    colocation
 	loadSupport   loadSupport
 	membership    atomic.Pointer[membership] // the node's replicas and voters; set only for masters
-	shardedReply  atomic.Pointer[bool]       // the result of probeSharded, until a scan reads it
+	shardedReply  atomic.Pointer[error]      // the reply to shardedQuery, until a scan reads it
 	shardedStale  atomic.Bool                // probeSharded must query the node again
 	shardedAside  atomic.Bool                // see askSharded
 	monitor       *addressMonitor

@@ -23,7 +23,7 @@ type otherMode struct {
 	requested chan struct{} // holds at most one pending request for a probe
 	refusals  refusal.Record
 	state     atomic.Int32 // a probeState; only enter writes it
-	allowed   atomic.Bool  // set by a successful probe, and cleared by a believed refusal
+	allowed   atomic.Bool  // set by a successful probe, and cleared by a certain refusal
 	passed    atomic.Int64 // counts the successful probes
 }
 
@@ -149,7 +149,9 @@ func (o *otherMode) noteRefusal(n *Node, err error) probeState {
 	if after == refusal.Doubted {
 		return probeRetrying
 	}
-	o.allowed.Store(false)
+	if o.refusals.Certain(err) {
+		o.allowed.Store(false)
+	}
 	if before == refusal.Doubted && reply.Of(err).Kind == reply.Forbidden {
 		o.topology.log.Info("the cluster has one shard, and the user's ACL does not allow both plain and sharded messages; "+
 			"so all services must use it in the same mode, as a single server or as a cluster", "server", n.address, "error", err)

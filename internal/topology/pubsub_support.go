@@ -57,23 +57,38 @@ func (p *pubSubSupport) probeSharded(ctx context.Context, masters []*Node) {
 	defer cancel()
 	_, _ = gather(ctx, timeout, due, func(ctx context.Context, n *Node) (bool, error) {
 		err := n.askSharded(ctx)
-		if err != nil && !refusal.Is(err) {
+		if err != nil && (!refusal.Is(err) || conn.NotSent(err)) { // such as a refused log-in
 			return false, err
 		}
-		supported := err == nil
 		n.shardedStale.Store(false)
-		n.shardedReply.Store(&supported) // if the reply is too late for this scan, the next scan reads it
-		return supported, nil
+		n.shardedReply.Store(&err) // if the reply is too late for this scan, the next scan reads it
+		return true, nil
 	}, func([]bool) bool { return true })
-	for _, n := range masters {
-		if supported := n.shardedReply.Swap(nil); supported != nil {
-			p.shards[n] = *supported
-		}
-	}
+	p.readReplies(masters)
 	// Keep the results of former masters until a current master has replied. With an empty
 	// p.shards, the next scan could wait for a full command timeout.
 	if slices.ContainsFunc(masters, func(n *Node) bool { _, replied := p.shards[n]; return replied }) {
 		maps.DeleteFunc(p.shards, func(n *Node, _ bool) bool { return !slices.Contains(masters, n) })
+	}
+}
+
+// readReplies moves the masters' new replies into p.shards. A refusal in unknown words counts at
+// once only if no master supports the query, as at a service that refuses it in its own words.
+func (p *pubSubSupport) readReplies(masters []*Node) {
+	var doubted []*Node
+	for _, n := range masters {
+		switch err := n.shardedReply.Swap(nil); {
+		case err == nil:
+		case *err == nil || n.refusalsOf(shardedQuery).Certain(*err):
+			p.shards[n] = *err == nil
+		default:
+			doubted = append(doubted, n)
+		}
+	}
+	if !slices.Contains(slices.Collect(maps.Values(p.shards)), true) {
+		for _, n := range doubted {
+			p.shards[n] = false
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -256,6 +257,48 @@ func TestRestoredRightRestoresTheModesOfMessages(t *testing.T) {
 			for name := range p.during(func() { time.Sleep(2 * time.Minute) }) {
 				require.False(t, strings.HasPrefix(name, c.command), "nothing polls for a command that works")
 			}
+		})
+	}
+}
+
+func TestPassingErrorsKeepTheModesOfMessages(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ topology, command, without, with string }{
+		{"Cluster", "PUBSUB", "PUBLISH", "SPUBLISH"},
+		{"OneShard", "PUBLISH", "SPUBLISH", "SPUBLISH PUBLISH"},
+		{"OneShardAsSingle", "SPUBLISH", "PUBLISH", "SPUBLISH PUBLISH"},
+	} {
+		virtually(t, c.topology, func(t *testing.T) {
+			p := newTapped(t, c.topology)
+			servers := ref.SessionOf(p.open()).Servers
+			modesDuring := func(d time.Duration) (modes []string) {
+				for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+					modes = append(modes, servers.PublishCommands(fixture.LockName))
+				}
+				return slices.Compact(modes)
+			}
+			for range 3 {
+				p.refuseAll(c.command, unknownWords)
+				p.Relay.Cut()
+				require.Equal(t, []string{c.with}, modesDuring(10*time.Second))
+				p.allow()
+				require.Equal(t, []string{c.with}, modesDuring(30*time.Second))
+			}
+			p.refuseAll(c.command, unknownWords)
+			p.Relay.Cut()
+			require.Equal(t, []string{c.with, c.without}, modesDuring(130*time.Second), "an error that lasts is believed")
+			require.Equal(t, c.without, ref.SessionOf(p.open()).Servers.PublishCommands(fixture.LockName), "a new client agrees")
+		})
+	}
+}
+
+func TestNewClientKeepsShardedMessagesAtAMasterWhoseQueryFails(t *testing.T) {
+	t.Parallel()
+	for words, mode := range map[string]string{unknownWords: "SPUBLISH", forbidden: "PUBLISH"} {
+		virtually(t, mode, func(t *testing.T) {
+			p := newTapped(t, "Cluster")
+			p.answer(redistest.Sends("PUBSUB"), redistest.AnswerError(words))
+			require.Equal(t, mode, ref.SessionOf(p.open()).Servers.PublishCommands(fixture.LockName))
 		})
 	}
 }
