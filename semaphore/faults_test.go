@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/lua"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -335,4 +336,36 @@ func TestReleaseInDoubtIsPendingWhateverFailsNext(t *testing.T) {
 		require.ErrorIs(r, own.Release(r.Context(), 1), redlatch.ErrPending)
 		requireState(r, 1, 0)
 	})
+}
+
+func TestPendingReleaseOutlastsOnlyRefusalsThatPass(t *testing.T) {
+	t.Parallel()
+	const full = "OOM command not allowed when used memory > 'maxmemory'."
+	for name, c := range map[string]struct {
+		words string
+		lasts time.Duration
+		free  int
+	}{
+		"FullMemory":        {full, time.Minute, 1},
+		"WrongPassword":     {"WRONGPASS invalid username-password pair or user is disabled.", time.Minute, 1},
+		"MissingPassword":   {"NOAUTH Authentication required.", time.Minute, 1},
+		"LastingFullMemory": {full, lua.ReceiptLife + 10*time.Second, 0},
+		"MissingRight":      {"NOPERM this user has no permissions to run the 'evalsha' command", 10 * time.Second, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(r *fixture.Fixture) {
+				own, _ := plain(r, 0)
+				r.Relay.OnRequest(func([]string) redistest.Action { return redistest.AnswerError("ERR rate limit exceeded") })
+				require.ErrorIs(r, own.Release(r.Context(), 1), redlatch.ErrPending)
+				r.Relay.OnRequest(func([]string) redistest.Action { return redistest.AnswerError(c.words) })
+				time.Sleep(c.lasts / 2)
+				r.Relay.Cut() // the log-in meets the error, too
+				time.Sleep(c.lasts / 2)
+				require.Equal(r, c.free, r.Client.Stats().InDoubt)
+				r.Relay.OnRequest(nil)
+				time.Sleep(10 * time.Second)
+				requireState(r, c.free, 0)
+			})
+		})
+	}
 }

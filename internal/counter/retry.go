@@ -7,6 +7,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -53,9 +54,9 @@ type retries struct {
 }
 
 // Later repeats try in the background until it succeeds, and a shutdown waits for that. It gives up
-// after limit. With a limit of 0, it gives up only when the server refuses for good, and replicas
-// get as long as a receipt lives. what is for the log. last, unless it is nil, is called before the
-// background retry ends.
+// after limit. With a limit of 0, it gives up only when the server refuses for good. Replicas, a
+// full memory and a refused log-in get as long as a receipt lives. what is for the log. last,
+// unless it is nil, is called before the background retry ends.
 func (c *Counter) Later(what string, limit time.Duration, try func(context.Context) error, last func(error)) *BackgroundRetry {
 	s, p := c.Session, c.part
 	r := &BackgroundRetry{
@@ -156,9 +157,18 @@ func (r *BackgroundRetry) goesOn(err error) bool {
 		return false
 	case errors.Is(err, fault.ErrNotReplicated):
 		return r.age() < lua.ReceiptLife
+	case fault.Retryable(err), r.limit > 0 && fault.FromServer(err):
+		return true
 	default:
-		return fault.Retryable(err) || r.limit > 0 && fault.FromServer(err)
+		return isRepairable(err) && r.age() < lua.ReceiptLife
 	}
+}
+
+// isRepairable reports whether err is a full memory or a refused log-in. Both last too long for a
+// call to wait, but often end soon, and a permit that is given up never comes back.
+func isRepairable(err error) bool {
+	kind := reply.Of(err).Kind
+	return kind == reply.OutOfMemory || kind == reply.LoginRefused || kind == reply.LoginNeeded
 }
 
 func (r *BackgroundRetry) end(err error) {
