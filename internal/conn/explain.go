@@ -71,11 +71,11 @@ func explainReply(err error) error {
 		return fmt.Errorf("the server closes new connections: %w", err)
 	case explainTLS(err) != nil:
 		return explainTLS(err)
-	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):
+	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err), errors.Is(err, ErrSilent), errors.Is(err, ErrNoAnswer):
 		return fmt.Errorf("no answer in time; check that this is a Redis server; %s: %w", schemeAdvice(err), err)
-	case NotSent(err), r.Is(), errors.Is(err, context.Canceled):
+	case NotSent(err), r.Is(), errors.Is(err, context.Canceled), errors.Is(err, ErrRetired):
 		return err
-	case errors.Is(err, io.EOF), errors.As(err, &op): // the connection broke
+	case ClosedByServer(err), errors.As(err, &op): // the connection broke
 		return fmt.Errorf("the connection was closed without an answer of a Redis server; %s; %s; "+
 			"if this is a proxy, check that a server is up behind it, and that it knows HELLO and SUBSCRIBE: %w",
 			schemeAdvice(err), clientCertificateAdvice, err)

@@ -26,3 +26,13 @@ func TestAnInvalidCertificateLeadsItsError(t *testing.T) {
 	cause := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.IncompatibleUsage}}
 	require.EqualError(t, Explain(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: the server's certificate is invalid: "+cause.Error())
 }
+
+func TestOnlyAnAnswerIsCalledAnAnswer(t *testing.T) {
+	t.Parallel()
+	for cause, explanation := range map[error]string{
+		ErrSilent: "no answer in time; check", ErrNoAnswer: "no answer in time; check", ErrRetired: "the server has left",
+		ErrBroken: "the connection was closed without an answer", errInvalidRESP: "the answer is not that of a Redis server",
+	} {
+		require.ErrorContains(t, Explain(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: "+explanation)
+	}
+}
