@@ -59,6 +59,11 @@ func WithObserver(v Observer) Option {
 // can overtake each other. It can't be one of a cluster, because rueidis does not tell which node
 // has a slot: use config.Cluster, which has Credentials, TLS and the other options of connections.
 // The client waits for no replica, whatever config.Config.CheckLockSyncedSlaves says.
+//
+// Redlatch can't guard the caller's connections. rueidis can panic if the server's disk fills while
+// a waiter unsubscribes. The caller's own subscriptions on that client can shift its replies to the
+// wrong requests, which can give a lock two owners. To avoid both, copy the client's settings with
+// the module github.com/redlatch/redlatch/adapters/rueidis instead.
 func WithRedis(r rueidis.Client) Option {
 	return func(o *options) {
 		o.Redis = r

@@ -46,7 +46,8 @@ type Config struct {
 	// server.Sentinel before you return the servers' token.
 	//
 	// The function must be safe for concurrent use, and return when ctx expires. ctx expires after
-	// ConnectTimeout. Credentials cannot be set with External.
+	// ConnectTimeout. A call that hangs blocks all reconnects and Close. An oauth2.TokenSource
+	// takes no context, so give its HTTP client a timeout. Credentials cannot be set with External.
 	// YAML: credentialsResolver, a Java class.
 	Credentials func(ctx context.Context, server CredentialsContext) (Credentials, error)
 
@@ -99,6 +100,7 @@ type Config struct {
 	// but other libraries that use this tls.Config do not. Only your own checks remain if you set
 	// the callback to nil, or replace it in a clone. Note that WithDefaults returns a clone.
 	//
+	// The callbacks of a tls.Config must not hang or panic.
 	// YAML: sslTruststore, sslKeystore, sslVerificationMode and the other ssl keys.
 	TLS *tls.Config
 
@@ -114,8 +116,8 @@ type Config struct {
 	// addresses in Servers are not translated. With nil (the default), addresses are used as
 	// reported.
 	//
-	// The function must be safe for concurrent use. It has no effect with Single, MasterSlave and
-	// Replicated, where no server reports addresses.
+	// The function must be safe for concurrent use, and must not hang or panic. It has no effect
+	// with Single, MasterSlave and Replicated, where no server reports addresses.
 	// YAML: natMapper, a Java class.
 	NATMapper func(address string) string
 
@@ -349,8 +351,8 @@ type Config struct {
 	//
 	// The function must be safe for concurrent use, and return when ctx expires. ctx expires after
 	// ConnectTimeout. The connection must outlive ctx, and need not support deadlines. Dialer
-	// resolves host names, so a name must lead to one server at a time. Dialer cannot be set with
-	// External.
+	// resolves host names, so a name must lead to one server at a time. Dialer must not hang or
+	// panic, and cannot be set with External.
 	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// WaitForStringLocks supports a rolling migration from redsync or bsm/redislock, which store a
