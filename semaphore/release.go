@@ -90,7 +90,7 @@ func (h *hold) Unlock(ctx context.Context) error {
 	defer u.end()
 	ctx, end := lifetime.AfterWork(ctx, h.Caller, hasTime)
 	defer end()
-	limit := s.NewReleaseContext(ctx)
+	limit := s.NewUnlockContext(ctx)
 	defer limit.End()
 	err := u.run(&limit)
 	if (u.release != nil || u.handedOff) && u.loss == nil {

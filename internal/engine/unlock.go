@@ -210,7 +210,7 @@ func (u *unlockCall) run(ctx context.Context) unlockResult {
 		defer cancel()
 		ctx = releaseCtx
 	}
-	u.requests = e.session.NewReleaseContext(ctx)
+	u.requests = e.session.NewUnlockContext(ctx)
 	defer u.requests.End()
 	var releaseErr error
 	if u.state != stateRepeating {

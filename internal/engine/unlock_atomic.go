@@ -50,7 +50,7 @@ func UnlockAtomic(ctx context.Context, holds []*Hold) (errs []error, handled boo
 	for _, h := range holds {
 		h.EndWork()
 	}
-	u.requests = e.session.NewReleaseContext(ctx)
+	u.requests = e.session.NewUnlockContext(ctx)
 	defer u.requests.End()
 	u.release()
 	errs = make([]error, len(holds))

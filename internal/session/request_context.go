@@ -72,10 +72,10 @@ func (s *Session) NewCallContext(ctx context.Context) CallContext {
 	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx}}
 }
 
-// NewReleaseContext is like NewCallContext, for a release that starts now. The context also expires
+// NewUnlockContext is like NewCallContext, for a release that starts now. The context also expires
 // after one command timeout. Its requests get a higher priority (conn.Priority), so that they do
 // not queue behind acquisitions when a server is slow.
-func (s *Session) NewReleaseContext(ctx context.Context) CallContext {
+func (s *Session) NewUnlockContext(ctx context.Context) CallContext {
 	deadline := timerAfter(s.Config.Timeout)
 	priority := conn.Urgent
 	if ctx.Err() != nil {

@@ -34,7 +34,7 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 // Acquisitions can be so many that a slow server's connection has no room for more requests.
 func TestReleaseDoesNotWaitBehindAcquisitions(t *testing.T) {
 	s := &Session{Life: t.Context()}
-	acquisition, release := s.NewCallContext(t.Context()), s.NewReleaseContext(t.Context())
+	acquisition, release := s.NewCallContext(t.Context()), s.NewUnlockContext(t.Context())
 	for limit, priority := range map[*CallContext]conn.Priority{&acquisition: conn.Normal, &release: conn.Urgent} {
 		request := WithTimeout(limit, time.Hour)
 		require.Equal(t, priority, conn.PriorityOf(request))
