@@ -2,7 +2,9 @@ package conn
 
 import (
 	"context"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,8 +24,6 @@ func TestEndOfAContextDoesNotConcernTheNextRequest(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		first, err := c.acquireSlot(ctx)
 		require.NoError(t, err)
-		c.watcher.check()
-		c.watcher.check()
 		cancel()
 		<-first.Done()
 		require.ErrorIs(t, first.Err(), context.Canceled)
@@ -38,37 +38,41 @@ func TestEndOfAContextDoesNotConcernTheNextRequest(t *testing.T) {
 	}
 }
 
-// stuck is a context of a user whose Done does not return.
+// stuck is a context of a user whose methods block from some time on.
 type stuck struct {
 	context.Context
-	asked, resume chan struct{}
+	blocks *sync.RWMutex
 }
 
 func (s stuck) Done() <-chan struct{} {
-	select {
-	case s.asked <- struct{}{}:
-	default:
-	}
-	<-s.resume
-	return nil
+	s.blocks.RLock()
+	defer s.blocks.RUnlock()
+	return s.Context.Done()
+}
+
+func (s stuck) Err() error {
+	s.blocks.RLock()
+	defer s.blocks.RUnlock()
+	return s.Context.Err()
 }
 
 func TestContextThatBlocksHoldsUpNoOtherRequest(t *testing.T) {
-	server := redistest.Start(t)
-	c, err := serverAt(t, server.Addr(), config.Config{}).Conn(t.Context())
-	require.NoError(t, err)
-	blocks := stuck{t.Context(), make(chan struct{}, 1), make(chan struct{})}
-	defer close(blocks.resume)
-	first, err := c.acquireSlot(blocks)
-	require.NoError(t, err)
-	defer first.release()
-	c.watcher.check()
-	c.watcher.check()
-	<-blocks.asked
+	var w Watcher
 	ctx, cancel := context.WithCancel(t.Context())
-	second, err := c.acquireSlot(ctx)
-	require.NoError(t, err)
-	defer second.release()
+	user := stuck{ctx, new(sync.RWMutex)}
+	first := w.Begin(user)
+	defer first.End()
+	user.blocks.Lock()
+	defer user.blocks.Unlock()
+	go func() { w.Begin(user).End() }()
+	second := w.Begin(ctx)
+	defer second.End()
 	cancel()
-	<-second.Done()
+	for _, request := range []*WatchedContext{first, second} {
+		select {
+		case <-request.Done():
+		case <-time.After(time.Minute):
+			t.Fatal("the watcher waits for the user's context")
+		}
+	}
 }

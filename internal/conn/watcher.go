@@ -7,45 +7,66 @@ import (
 	"time"
 )
 
-// checkInterval is how often a Watcher looks for requests that are still in flight.
-const checkInterval = 5 * time.Millisecond
+// PollInterval is how often a Watcher polls the contexts of the requests in flight.
+const PollInterval = 5 * time.Millisecond
 
-// Unwatched is the longest time for which the end of a request's context can go unnoticed.
-const Unwatched = 2 * checkInterval
+// Poller is a context whose end is cheaper to poll than to watch.
+type Poller interface {
+	// PollDone reports whether the context has ended, so that Err returns an error. It runs under
+	// a Watcher's mutex, so it must not block or call a user's context.
+	PollDone() bool
+}
 
-// Watcher notices when the context of a request ends. Watching a context costs more than all the
-// client's other work for a request, and most replies arrive within a millisecond. So the Watcher
-// watches only the requests that are still in flight after 5 to 10 ms.
+// PollerOf returns a Poller for any context. Polling the result runs no code of a user.
+func PollerOf(ctx context.Context) Poller {
+	if p, ok := ctx.(Poller); ok {
+		return p
+	}
+	return doneChannel(ctx.Done())
+}
+
+type doneChannel <-chan struct{}
+
+func (c doneChannel) PollDone() bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Watcher notices when the context of a request ends. It polls, because timers and callbacks for
+// each context would cost more than all the client's other work for a request.
 type Watcher struct {
 	// onEnd is called when a context ends during its request. It runs with mu held, so that the
 	// next request can't begin first. It is set only for a synchronous connection.
 	onEnd func()
 
-	mu        sync.Mutex        // guards the rest
-	unwatched []*WatchedContext // the contexts that were never watched, whether in use or idle
-	idle      []*WatchedContext // the elements of unwatched that are free for reuse
-	timer     *time.Timer
-	active    bool // the timer will call check
+	mu     sync.Mutex        // guards the rest
+	all    []*WatchedContext // the contexts that are not done, whether in use or idle
+	idle   []*WatchedContext // the elements of all that are free for reuse
+	timer  *time.Timer
+	active bool // the timer will call check
 }
 
 // WatchedContext is the context that rueidis gets for a request. Its Done channel is closed at most
-// Unwatched after the end of the request's own context.
+// PollInterval after the end of the request's own context.
 type WatchedContext struct {
 	watcher *Watcher
 	done    chan struct{}
 
 	// Guarded by watcher.mu.
 
-	ctx     context.Context // the request's own context
-	open    bool            // the request has not ended
-	seen    time.Time       // when check first saw the request; zero until then
-	watched bool            // ctx is being watched, or will be in a moment
-	unwatch func() bool     // stops watching ctx
+	ctx    context.Context // the request's own context
+	poller Poller          // of ctx; nil once the request has ended or done is closed
+	seen   time.Time       // when check first saw the request; zero until then
 }
 
 // Begin registers a request, and returns the context to use for it. The caller must call End on
 // that context when the request has finished.
 func (w *Watcher) Begin(ctx context.Context) *WatchedContext {
+	poller := PollerOf(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var r *WatchedContext
@@ -53,34 +74,26 @@ func (w *Watcher) Begin(ctx context.Context) *WatchedContext {
 		r, w.idle = w.idle[last], w.idle[:last]
 	} else {
 		r = &WatchedContext{watcher: w, done: make(chan struct{})}
-		w.unwatched = append(w.unwatched, r)
+		w.all = append(w.all, r)
 	}
-	r.ctx, r.open = ctx, true
-	if !w.active {
-		w.scheduleCheckLocked()
-	}
+	r.ctx, r.poller = ctx, poller
+	w.scheduleCheckLocked()
 	return r
 }
 
-// End marks the request as finished, and frees r for reuse by a later request. A context that was
-// watched is never reused: its Done channel may be closed, and must stay closed, because a borrowed
-// rueidis client can still read it.
+// End marks the request as finished, and frees r for a later request. A context that is done is
+// never reused, because a borrowed rueidis client can still read it.
 func (r *WatchedContext) End() {
 	w := r.watcher
 	w.mu.Lock()
-	r.open = false
-	if !r.watched {
-		r.ctx, r.seen = nil, time.Time{}
+	defer w.mu.Unlock()
+	if r.poller != nil {
+		r.ctx, r.poller, r.seen = nil, nil, time.Time{}
 		w.idle = append(w.idle, r)
-	}
-	unwatch := r.unwatch
-	w.mu.Unlock()
-	if unwatch != nil {
-		unwatch()
 	}
 }
 
-// age returns how long the request has been in flight. The result can be up to checkInterval too
+// age returns how long the request has been in flight. The result can be up to PollInterval too
 // short, because it counts from the first check. That saves each request from reading the clock.
 func (r *WatchedContext) age() time.Duration {
 	r.watcher.mu.Lock()
@@ -89,35 +102,6 @@ func (r *WatchedContext) age() time.Duration {
 		return 0
 	}
 	return time.Since(r.seen)
-}
-
-// expire closes the Done channel when the request's own context has ended. It does nothing after
-// End, so that it can't disturb the next request on the connection.
-func (r *WatchedContext) expire() {
-	w := r.watcher
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !r.open {
-		return
-	}
-	close(r.done)
-	if w.onEnd != nil {
-		w.onEnd()
-	}
-}
-
-// watch arranges for expire to run when the request's context ends. Call it in a separate
-// goroutine: the user may have implemented the context, and if that code blocks, it must delay only
-// this request.
-func (r *WatchedContext) watch() {
-	unwatch := context.AfterFunc(r.ctx, r.expire)
-	r.watcher.mu.Lock()
-	r.unwatch = unwatch
-	open := r.open
-	r.watcher.mu.Unlock()
-	if !open {
-		unwatch()
-	}
 }
 
 // Deadline returns the request's deadline on a synchronous connection, and otherwise no deadline.
@@ -141,47 +125,42 @@ func (*WatchedContext) Value(any) any { return nil }
 
 // Err returns nil until Done is closed, and then the error of the request's own context.
 func (r *WatchedContext) Err() error {
-	select {
-	case <-r.done:
+	if doneChannel(r.done).PollDone() {
 		return r.ctx.Err()
-	default:
-		return nil
 	}
+	return nil
 }
 
 func (w *Watcher) scheduleCheckLocked() {
-	w.active = true
 	if w.timer == nil {
-		w.timer = time.AfterFunc(checkInterval, w.check)
-	} else {
-		w.timer.Reset(checkInterval)
+		w.timer = time.AfterFunc(PollInterval, w.check)
+	} else if !w.active {
+		w.timer.Reset(PollInterval)
 	}
+	w.active = true
 }
 
-// check starts watching the context of each request that has been in flight for a whole interval.
+// check closes the Done channel of each request in flight whose own context has ended.
 func (w *Watcher) check() {
-	var old []*WatchedContext
 	now := time.Now()
 	w.mu.Lock()
-	w.active = false
-	more := false
-	w.unwatched = slices.DeleteFunc(w.unwatched, func(r *WatchedContext) bool {
-		switch {
-		case !r.open:
-			return false
-		case r.seen.IsZero():
-			r.seen, more = now, true
+	defer w.mu.Unlock()
+	w.all = slices.DeleteFunc(w.all, func(r *WatchedContext) bool {
+		if r.poller != nil && r.seen.IsZero() {
+			r.seen = now
+		}
+		if r.poller == nil || !r.poller.PollDone() {
 			return false
 		}
-		r.watched = true
-		old = append(old, r)
+		r.poller = nil
+		close(r.done)
+		if w.onEnd != nil {
+			w.onEnd()
+		}
 		return true
 	})
-	if more {
+	w.active = false
+	if len(w.all) > len(w.idle) {
 		w.scheduleCheckLocked()
-	}
-	w.mu.Unlock()
-	for _, r := range old {
-		go r.watch()
 	}
 }

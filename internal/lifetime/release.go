@@ -13,7 +13,8 @@ import (
 // The underlying context is created on first use. It costs a timer and several allocations, and
 // most releases are confirmed before any code calls Done.
 type ReleaseContext struct {
-	caller context.Context
+	caller   context.Context
+	deadline time.Time // of caller; zero means none
 
 	once   sync.Once
 	inner  context.Context    // the underlying context, created under once
@@ -22,14 +23,15 @@ type ReleaseContext struct {
 
 // NewReleaseContext returns the context for a release. The caller must call End after the release.
 func NewReleaseContext(caller context.Context) *ReleaseContext {
-	return &ReleaseContext{caller: caller}
+	deadline, _ := caller.Deadline()
+	return &ReleaseContext{caller: caller, deadline: deadline}
 }
 
 // context returns the underlying context, and creates it at the first call.
 func (c *ReleaseContext) context() context.Context {
 	c.once.Do(func() {
 		c.inner = context.WithoutCancel(c.caller)
-		if deadline, ok := c.caller.Deadline(); ok {
+		if deadline, ok := c.Deadline(); ok {
 			c.inner, c.cancel = context.WithDeadline(c.inner, deadline)
 		}
 	})
@@ -45,7 +47,10 @@ func (c *ReleaseContext) End() {
 }
 
 // Deadline returns the deadline of the caller's context.
-func (c *ReleaseContext) Deadline() (time.Time, bool) { return c.caller.Deadline() }
+func (c *ReleaseContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
+
+// PollDone reports whether the deadline has passed. It implements conn.Poller.
+func (c *ReleaseContext) PollDone() bool { return !c.deadline.IsZero() && time.Until(c.deadline) <= 0 }
 
 // Done returns a channel that is closed at the deadline, but not when the caller cancels.
 func (c *ReleaseContext) Done() <-chan struct{} { return c.context().Done() }
@@ -53,7 +58,7 @@ func (c *ReleaseContext) Done() <-chan struct{} { return c.context().Done() }
 // Err returns nil until the deadline has passed, without creating the underlying context. After
 // the deadline it returns that context's error.
 func (c *ReleaseContext) Err() error {
-	if deadline, ok := c.Deadline(); !ok || time.Now().Before(deadline) {
+	if !c.PollDone() {
 		return nil
 	}
 	return c.context().Err()

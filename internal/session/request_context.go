@@ -15,23 +15,25 @@ import (
 const CancelGrace = 50 * time.Millisecond
 
 // RequestContext is a lazy context.Context for one request, or for all requests of a call. A
-// standard context is expensive, so RequestContext creates one only at the first call of Done, Err
-// or Value. Most requests finish before that. For a request's first milliseconds, conn.Watcher
-// keeps the Redis driver, rueidis, from calling these methods.
+// standard context is expensive, so RequestContext creates one only at the first call of Done or
+// Value. Most requests never need that, because conn.Watcher calls only PollDone.
 type RequestContext struct {
 	// parent cancels this context immediately, and supplies its values.
 	parent context.Context
 	// caller is the user's context, which cancels this context within CancelGrace. It may be nil.
 	caller context.Context
+	// parentEnd and callerEnd poll these two contexts.
+	parentEnd, callerEnd conn.Poller
 	// deadline is when this context expires. Zero means no deadline.
 	deadline timerInstant
 	// inner points to the standard context that does the work. It is nil until first use, or End.
 	inner atomic.Pointer[innerContext]
 	// priority applies when the requests wait for room on a busy connection.
 	priority conn.Priority
-	// creating is locked while inner is being derived from caller. A connection's goroutine may still
-	// be doing so when the call returns. End waits for this mutex, so that nothing reads caller after
-	// the call, when the user may reuse that context.
+	// inGrace is set once the end of caller has been noticed.
+	inGrace atomic.Bool
+	// creating is locked while inner is being derived. End waits for this mutex, so that nothing
+	// reads caller after the call, when the user may reuse that context.
 	creating sync.Mutex
 }
 
@@ -69,19 +71,25 @@ type CallContext struct {
 // CancelGrace after ctx, or together with Session.Life. Call End after the last request. The result
 // is a value, so that a call can store it in its own struct without a further allocation.
 func (s *Session) NewCallContext(ctx context.Context) CallContext {
-	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx}}
+	return s.callContext(ctx, 0, conn.Normal)
 }
 
 // NewUnlockContext is like NewCallContext, for a release that starts now. The context also expires
 // after one command timeout. Its requests get a higher priority (conn.Priority), so that they do
 // not queue behind acquisitions when a server is slow.
 func (s *Session) NewUnlockContext(ctx context.Context) CallContext {
-	deadline := timerAfter(s.Config.Timeout)
 	priority := conn.Urgent
 	if ctx.Err() != nil {
 		priority = conn.Brief
 	}
-	return CallContext{RequestContext: RequestContext{parent: s.Life, caller: ctx, deadline: deadline, priority: priority}}
+	return s.callContext(ctx, timerAfter(s.Config.Timeout), priority)
+}
+
+func (s *Session) callContext(caller context.Context, deadline timerInstant, priority conn.Priority) CallContext {
+	return CallContext{RequestContext: RequestContext{
+		parent: s.Life, parentEnd: conn.PollerOf(s.Life), caller: caller, callerEnd: conn.PollerOf(caller),
+		deadline: deadline, priority: priority,
+	}}
 }
 
 // WithTimeout returns a lazy context for one request. The context inherits parent's priority
@@ -92,7 +100,7 @@ func WithTimeout(parent context.Context, timeout time.Duration) *RequestContext 
 		deadline = min(deadline, timerAt(parentDeadline))
 	}
 	c := allocRequestContext(parent)
-	c.parent = parent
+	c.parent, c.parentEnd = parent, conn.PollerOf(parent)
 	c.deadline = deadline
 	c.priority = conn.PriorityOf(parent)
 	return c
@@ -110,25 +118,15 @@ func allocRequestContext(parent context.Context) *RequestContext {
 
 // context returns the inner standard context, and creates it at the first call.
 func (c *RequestContext) context() context.Context {
+	if inner := c.inner.Load(); inner != nil {
+		return inner
+	}
+	c.creating.Lock()
+	defer c.creating.Unlock()
 	if c.inner.Load() == nil {
-		c.initInner()
+		c.inner.Store(c.newInner())
 	}
 	return c.inner.Load()
-}
-
-// initInner sets c.inner unless it is already set. Several goroutines may call it concurrently.
-func (c *RequestContext) initInner() {
-	if c.caller != nil {
-		c.creating.Lock()
-		defer c.creating.Unlock()
-		if c.inner.Load() != nil {
-			return
-		}
-	}
-	inner := c.newInner()
-	if !c.inner.CompareAndSwap(nil, inner) {
-		inner.cancel() // another goroutine has set c.inner first, so discard this context
-	}
 }
 
 func (c *RequestContext) newInner() *innerContext {
@@ -142,22 +140,34 @@ func (c *RequestContext) newInner() *innerContext {
 	if c.caller == nil {
 		return &innerContext{ctx, cancel}
 	}
-	// Cancel ctx CancelGrace after the caller's context. This code runs lazily, up to conn.Unwatched
-	// after the request began, and the caller may have cancelled in that time. So subtract
-	// conn.Unwatched to stay within CancelGrace.
-	unwatch := context.AfterFunc(c.caller, func() { time.AfterFunc(CancelGrace-conn.Unwatched, cancel) })
+	unwatch := context.AfterFunc(c.caller, c.beginGrace)
 	return &innerContext{ctx, func() {
 		unwatch()
 		cancel()
 	}}
 }
 
+// beginGrace ends c within CancelGrace of its caller. One poll may have passed since the caller's
+// end, and another passes until a request notices the end of c.
+func (c *RequestContext) beginGrace() {
+	if !c.inGrace.Swap(true) {
+		time.AfterFunc(CancelGrace-2*conn.PollInterval, c.End)
+	}
+}
+
+// PollDone implements [conn.Poller].
+func (c *RequestContext) PollDone() bool {
+	if c.caller != nil && c.callerEnd.PollDone() {
+		c.beginGrace()
+	}
+	inner := c.inner.Load()
+	return inner != nil && inner.Err() != nil || c.deadline != 0 && timerAfter(0) >= c.deadline || c.parentEnd.PollDone()
+}
+
 // End cancels the context and frees its resources, like a context.CancelFunc.
 func (c *RequestContext) End() {
-	if c.caller != nil {
-		c.creating.Lock()
-		defer c.creating.Unlock()
-	}
+	c.creating.Lock()
+	defer c.creating.Unlock()
 	if !c.inner.CompareAndSwap(nil, cancelledContext) {
 		c.inner.Load().cancel()
 	}
@@ -177,8 +187,14 @@ func (c *RequestContext) Deadline() (time.Time, bool) { return c.deadline.asTime
 // Done implements context.Context. It creates the inner standard context if there is none yet.
 func (c *RequestContext) Done() <-chan struct{} { return c.context().Done() }
 
-// Err implements context.Context. It creates the inner standard context if there is none yet.
-func (c *RequestContext) Err() error { return c.context().Err() }
+// Err implements context.Context. It creates no inner context while c is live.
+func (c *RequestContext) Err() error {
+	if !c.PollDone() {
+		return nil
+	}
+	<-c.Done() // the inner context's timer can be a moment late
+	return c.context().Err()
+}
 
 // Value implements context.Context. It creates the inner standard context if there is none yet,
 // except for the priority and the credit, which most requests read.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/lifetime"
 )
 
 func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
@@ -29,6 +30,31 @@ func TestRequestsEndAMomentAfterTheirCaller(t *testing.T) {
 		require.ErrorIs(t, request.Err(), context.Canceled)
 		require.LessOrEqual(t, time.Since(left), CancelGrace)
 	})
+}
+
+// borrowed is a user's context. Each of its methods panics once Context is nil.
+type borrowed struct{ context.Context }
+
+func TestWatcherEndsARequestWithoutCallingTheUsersContext(t *testing.T) {
+	const deadline = time.Second + time.Millisecond // between two polls
+	s := &Session{Life: context.Background()}
+	for name, derive := range map[string]func(context.Context) context.Context{
+		"Caller": func(user context.Context) context.Context { return new(s.NewCallContext(user)) },
+		"Release": func(user context.Context) context.Context {
+			return new(s.NewCallContext(lifetime.NewReleaseContext(user)))
+		},
+		"Parent": func(user context.Context) context.Context { return user },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), deadline)
+			defer cancel()
+			user, began := &borrowed{ctx}, time.Now()
+			request := new(conn.Watcher).Begin(WithTimeout(derive(user), time.Hour))
+			user.Context = nil
+			<-request.Done()
+			require.WithinRange(t, time.Now(), began.Add(deadline), began.Add(deadline+CancelGrace), name)
+		})
+	}
 }
 
 // Acquisitions can be so many that a slow server's connection has no room for more requests.

@@ -2,6 +2,7 @@ package cost_test
 
 import (
 	"context"
+	"net"
 	"runtime"
 	"strconv"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/multilock/grouped"
@@ -78,6 +80,39 @@ func TestUncontendedPairMakesFewObjects(t *testing.T) {
 		}))
 	}
 	require.LessOrEqual(t, objects, 8.0)
+}
+
+// slowConn sends each packet late.
+type slowConn struct {
+	net.Conn
+	delay time.Duration
+}
+
+func (c slowConn) Write(b []byte) (int, error) {
+	time.Sleep(c.delay)
+	return c.Conn.Write(b)
+}
+
+func TestSlowReplyAllocatesLikeAQuickReply(t *testing.T) {
+	server := redistest.Start(t)
+	fewestObjects := func(delay time.Duration) float64 {
+		l := rlock.New(fixture.Open(t, server.URL(), func(cfg *config.Config) {
+			cfg.Dialer = func(ctx context.Context, network, address string) (net.Conn, error) {
+				c, err := new(net.Dialer).DialContext(ctx, network, address)
+				return slowConn{c, delay}, err
+			}
+		}), fixture.LockName)
+		objects := 1000.0
+		for range 20 {
+			objects = min(objects, testing.AllocsPerRun(1, func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				require.NoError(t, redlatch.Run(ctx, l, func(context.Context) error { return nil }))
+			}))
+		}
+		return objects
+	}
+	require.Less(t, fewestObjects(20*time.Millisecond), 1.6*fewestObjects(0))
 }
 
 // A waiter of another process asks when it comes, and when it is woken. Now and then it asks once
