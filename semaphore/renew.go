@@ -84,8 +84,8 @@ func (w *watchdog) renewBatches(batches []*batch) {
 	defer moving.Wait()
 	lane, validity := w.session.NewRenewals(), w.leastValidity(batches)
 	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
-		sent, calls := w.calls(some)
-		results := lane.Send(calls, w.noteRenewals(some, false))
+		sent, lastExpiry, calls := w.calls(some)
+		results := lane.Send(calls, w.noteRenewals(some, false), lastExpiry)
 		for i := range results {
 			result := &results[i]
 			if topology.Unsettled(result.Err) { // its slot moves, and the next master may be slow
@@ -138,8 +138,9 @@ func (b *batch) ids() []string {
 }
 
 // calls builds a script call for each batch. It drops the holds that have ended, because their
-// permits may now belong to a ticket. It also applies rule 3 at [renewal].
-func (w *watchdog) calls(batches []*batch) (now clock.Instant, calls []lua.Call[[]bool]) {
+// permits may now belong to a ticket. It also applies rule 3 at [renewal]. lastExpiry is when the
+// last of the holds expires without the renewal.
+func (w *watchdog) calls(batches []*batch) (now, lastExpiry clock.Instant, calls []lua.Call[[]bool]) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	now, wall := w.session.Now(), w.session.Wall()
@@ -152,9 +153,12 @@ func (w *watchdog) calls(batches []*batch) (now clock.Instant, calls []lua.Call[
 			}
 			return h.Why != nil
 		})
+		for _, h := range b.holds {
+			lastExpiry = max(lastExpiry, h.validUntil)
+		}
 		calls = append(calls, lua.PermitsRenewWithin(b.keys, b.ids(), b.lease, wall, b.maxClockLag()))
 	}
-	return now, calls
+	return now, lastExpiry, calls
 }
 
 // applyRenewal applies the reply to the renewal of one batch.
@@ -164,10 +168,11 @@ func (w *watchdog) applyRenewal(b *batch, sent clock.Instant, result lua.Result[
 	defer s.Mu.Unlock()
 	now, failure := s.Now(), fault.Describe(result.Err)
 	for i, h := range b.holds {
+		ended := h.errLocked(now) != nil // first, so that a loss names the late renewal
 		h.endRenewalLocked()
 		held, err := session.Renewed(result, i)
 		switch {
-		case h.errLocked(now) != nil: // an answer that comes too late changes nothing
+		case ended: // an answer that comes too late changes nothing
 		case err != nil:
 			w.retryLocked(h, sent, failure)
 		case !held:

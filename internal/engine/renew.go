@@ -115,7 +115,7 @@ func (e *Engine) renewBatches(sender *session.Renewals, batches [][]*ownerState,
 		if phase == phaseMoving && !sender.Broken() {
 			results = e.renewMoving(live)
 		} else { // if the connection has broken, Send fails all renewals without a request
-			results = sender.Send(e.renewalCalls(live), e.noteRenewals(live, notesWithLockKey))
+			results = sender.Send(e.renewalCalls(live), e.noteRenewals(live, notesWithLockKey), lastExpiry(live))
 		}
 		for i := range results {
 			result := &results[i]
@@ -136,6 +136,16 @@ func (e *Engine) renewBatches(sender *session.Renewals, batches [][]*ownerState,
 	}
 	sender.Confirm(validity)
 	return retry
+}
+
+// lastExpiry returns when a reply can't renew any of the owner states any more.
+func lastExpiry(batches [][]renewing) (last clock.Instant) {
+	for _, batch := range batches {
+		for _, r := range batch {
+			last = max(last, r.validUntil)
+		}
+	}
+	return last
 }
 
 // keysAreApart reports whether err may mean that a script failed because no single server has all

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
@@ -29,16 +30,28 @@ func (s *Session) Confirm(ctx context.Context, master *topology.Node, key string
 
 // Renewals sends the renewals of a group of locks or permits, in rounds. In each round the caller
 // calls Send, passes each result to Then, and finally calls Confirm to wait for the replicas. So
-// all renewals of a round share one WAIT command per master. Renewals is not safe for concurrent
-// use.
+// all renewals of a round share one WAIT command per master, unless the round is slow. Renewals is
+// not safe for concurrent use.
 type Renewals struct {
-	session      *Session
-	renewed      map[*topology.Node]unconfirmed // this round's successful renewals, by master
-	afterConfirm []func()                       // callbacks from Then that Confirm will run
-	broken       error                          // the connection error of this round, or nil
+	session    *Session
+	pending    *confirmation  // what Confirm will confirm
+	confirming sync.WaitGroup // the confirmations that have begun early; see confirmIfSlow
+	broken     error          // the connection error of this round, or nil
 
-	failed  int   // number of locks or permits whose renewal failed, over all rounds
-	lastErr error // the error of the latest failed renewal, or nil
+	mu      sync.Mutex // guards the rest while a confirmation runs
+	failed  int        // number of locks or permits whose renewal failed, over all rounds
+	lastErr error      // the error of the latest failed renewal, or nil
+}
+
+// confirmation collects the renewals that wait for the replicas together.
+type confirmation struct {
+	since     clock.Instant                  // no renewal was sent earlier
+	renewed   map[*topology.Node]unconfirmed // the successful renewals, by master
+	callbacks []func()                       // from Then
+}
+
+func newConfirmation(since clock.Instant) *confirmation {
+	return &confirmation{since: since, renewed: make(map[*topology.Node]unconfirmed)}
 }
 
 // unconfirmed collects the renewals that one master has applied, and that still await Confirm.
@@ -49,7 +62,7 @@ type unconfirmed struct {
 
 // NewRenewals returns a Renewals that is ready for its first round.
 func (s *Session) NewRenewals() *Renewals {
-	return &Renewals{session: s, renewed: make(map[*topology.Node]unconfirmed)}
+	return &Renewals{session: s, pending: newConfirmation(s.Now())}
 }
 
 // Pipelines splits batches into consecutive groups, one per pipeline, whose sizes add up to at most
@@ -81,24 +94,54 @@ func (r *Renewals) Broken() bool { return r.broken != nil }
 // The scripts in notes travel in the same pipelines. They renew the keys that describe a holder,
 // such as the text that WithNote attaches. Their results are dropped: a failure does not affect the
 // holds, and the next renewal repairs it.
-func (r *Renewals) Send(renewals, notes []lua.Call[[]bool]) []lua.Result[[]bool] {
+//
+// Send gives up on a silent connection after renewalTimeout. While the connection delivers replies,
+// Send waits until lastExpiry, when none of the holds can be saved any more.
+func (r *Renewals) Send(renewals, notes []lua.Call[[]bool], lastExpiry clock.Instant) []lua.Result[[]bool] {
 	if r.Broken() {
 		return slices.Repeat([]lua.Result[[]bool]{{Err: r.broken}}, len(renewals))
 	}
-	calls := slices.Concat(renewals, notes)
-	ctx := WithTimeout(r.session.Life, r.session.renewalTimeout())
+	s, calls := r.session, slices.Concat(renewals, notes)
+	ctx := WithTimeout(s.Life, s.renewalTimeout())
 	defer ctx.End()
-	results, masters := topology.RunAllAndNodes(ctx, r.session.Servers, calls)
+	replied := r.confirmIfSlow()
+	results, masters := topology.RunAllAndNodes(ctx, s.Servers, calls, func() bool {
+		return s.Life.Err() == nil && s.Now() < lastExpiry
+	})
+	replied()
 	for i := range results {
 		if renewedAny(&results[i]) {
 			master := masters[i]
-			r.renewed[master] = unconfirmed{
+			r.pending.renewed[master] = unconfirmed{
 				key:     calls[i].Keys[0],
-				results: append(r.renewed[master].results, &results[i]),
+				results: append(r.pending.renewed[master].results, &results[i]),
 			}
 		}
 	}
-	return failedAll(r.session, results[:len(renewals)])
+	return failedAll(s, results[:len(renewals)])
+}
+
+// confirmIfSlow keeps the holds of earlier pipelines from expiring while the next pipeline waits
+// for its replies. It confirms their renewals in the background once these are renewalTimeout old.
+// The caller must call replied when the next pipeline has returned.
+func (r *Renewals) confirmIfSlow() (replied func()) {
+	s, earlier := r.session, r.pending
+	if len(earlier.callbacks) == 0 {
+		return func() {}
+	}
+	sent := s.Now()
+	r.confirming.Add(1)
+	timer := time.AfterFunc(s.renewalTimeout()-sent.Sub(earlier.since), func() {
+		defer r.confirming.Done()
+		earlier.run(s, 0)
+	})
+	return func() {
+		if timer.Stop() {
+			r.confirming.Done()
+		} else {
+			r.pending = newConfirmation(sent)
+		}
+	}
 }
 
 // renewedAny reports whether a renewal script succeeded and extended at least one lease.
@@ -106,8 +149,9 @@ func renewedAny(result *lua.Result[[]bool]) bool {
 	return result.Err == nil && slices.Contains(result.Value, true)
 }
 
-// Then calls apply as soon as result is final: during Confirm if replicas must confirm the renewal,
-// and immediately otherwise. size is the number of locks or permits that the result covers.
+// Then calls apply as soon as result is final. That is immediately, unless replicas must confirm
+// the renewal: then apply may run on another goroutine, before Confirm returns. size is the number
+// of locks or permits that the result covers.
 func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
 	err := result.Err
 	connectionFailed := !Replied(err) && !reply.Of(err).Is() && !topology.Elsewhere(err)
@@ -117,13 +161,15 @@ func (r *Renewals) Then(result *lua.Result[[]bool], size int, apply func()) {
 	finish := func() {
 		// Read result.Err again, because Confirm may have set it in the meantime.
 		if result.Err != nil {
+			r.mu.Lock()
 			r.failed += size
 			r.lastErr = result.Err
+			r.mu.Unlock()
 		}
 		apply()
 	}
 	if r.session.Servers.Replicates() && renewedAny(result) {
-		r.afterConfirm = append(r.afterConfirm, finish)
+		r.pending.callbacks = append(r.pending.callbacks, finish)
 	} else {
 		finish()
 	}
@@ -140,9 +186,15 @@ func Replied(err error) bool { return err == nil || errors.Is(err, fault.ErrNotR
 //
 // validity is the shortest time for which one of the holds stays valid without this round.
 func (r *Renewals) Confirm(validity time.Duration) {
-	s := r.session
+	r.pending.run(r.session, validity)
+	r.confirming.Wait()
+	r.pending = newConfirmation(r.session.Now())
+	r.broken = nil
+}
+
+func (c *confirmation) run(s *Session, validity time.Duration) {
 	var confirmations sync.WaitGroup
-	for master, u := range r.renewed {
+	for master, u := range c.renewed {
 		confirmations.Go(func() {
 			err := s.WrapRequestErr(s.Confirm(s.Life, master, u.key, s.Config.LockWatchdogTimeout, validity))
 			for _, result := range u.results {
@@ -151,12 +203,9 @@ func (r *Renewals) Confirm(validity time.Duration) {
 		})
 	}
 	confirmations.Wait()
-	for _, finish := range r.afterConfirm {
+	for _, finish := range c.callbacks {
 		finish()
 	}
-	clear(r.renewed)
-	r.afterConfirm = nil
-	r.broken = nil
 }
 
 // Report passes the outcome of all rounds to Outages. key is any key of the renewed group, and

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/redlatch/redlatch/internal/conn"
@@ -17,12 +18,15 @@ import (
 // which [Unsettled] recognises, so that a migrating slot does not delay the other calls. The
 // pipelines have urgent priority, so they may use the in-flight slots reserved for renewals.
 func RunAll[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) []lua.Result[T] {
-	results, _ := RunAllAndNodes(ctx, t, calls)
+	results, _ := RunAllAndNodes(ctx, t, calls, nil)
 	return results
 }
 
 // RunAllAndNodes is like [RunAll], but also returns the last node that each call was sent to.
-func RunAllAndNodes[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) ([]lua.Result[T], []*Node) {
+//
+// If wanted is not nil, a pipeline waits for its replies beyond the end of ctx, as described at
+// [conn.Conn.WhileReplying], but only while its node is the master of its keys.
+func RunAllAndNodes[T any](ctx context.Context, t *Topology, calls []lua.Call[T], wanted func() bool) ([]lua.Result[T], []*Node) {
 	ctx = conn.AsUrgent(ctx)
 	results, by := make([]lua.Result[T], len(calls)), make([]*Node, len(calls))
 	pending := make(map[*Node][]int)
@@ -31,7 +35,7 @@ func RunAllAndNodes[T any](ctx context.Context, t *Topology, calls []lua.Call[T]
 		pending[n] = append(pending[n], i)
 	}
 	for hop := 0; len(pending) > 0; hop++ {
-		r := round[T]{topology: t, calls: calls, results: results, by: by, hop: hop, next: make(map[*Node][]int)}
+		r := round[T]{topology: t, calls: calls, results: results, by: by, hop: hop, wanted: wanted, next: make(map[*Node][]int)}
 		var all sync.WaitGroup
 		for n, indexes := range pending {
 			if len(pending) == 1 {
@@ -66,6 +70,7 @@ type round[T any] struct {
 	results  []lua.Result[T] // one per call; written only by the goroutine that sends the call
 	by       []*Node         // the last node that each call was sent to; written like results
 	hop      int             // the number of earlier rounds
+	wanted   func() bool     // see RunAllAndNodes
 
 	mu   sync.Mutex
 	next map[*Node][]int // the indexes of the redirected calls, by target; guarded by mu
@@ -111,6 +116,13 @@ func (r *round[T]) sendTo(ctx context.Context, n *Node, indexes []int) {
 	}
 	if err != nil {
 		return
+	}
+	if r.wanted != nil {
+		moved := func(i int) bool { return r.topology.Master(r.calls[i].Keys[0]) != n }
+		ctx = link.WhileReplying(ctx, func() bool {
+			r.topology.RequestRefresh() // as after a timeout, because a slow master may have been replaced
+			return !slices.ContainsFunc(indexes, moved) && n.Writes.FailIfReplaced() == nil && r.wanted()
+		})
 	}
 	batch := make([]lua.Call[T], len(indexes))
 	for j, i := range indexes {

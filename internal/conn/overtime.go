@@ -1,0 +1,30 @@
+package conn
+
+import "context"
+
+// overtime is a context whose requests may wait for their replies after its end.
+type overtime struct {
+	context.Context
+	end    Poller // of Context
+	conn   *Conn
+	wanted func() bool
+}
+
+// WhileReplying returns a context for requests on c. After the end of ctx, such a request still
+// waits for its reply while c delivers other replies and wanted returns true. Replies come in
+// order, so a retry would only go to the back of the same queue. The replies of a borrowed client
+// can't be seen, so its requests end with ctx.
+//
+// wanted must follow the rules of [Poller]. A context that is derived from the result ends with
+// ctx.
+func (c *Conn) WhileReplying(ctx context.Context, wanted func() bool) context.Context {
+	if c.wire == nil {
+		return ctx
+	}
+	return &overtime{ctx, PollerOf(ctx), c, wanted}
+}
+
+// PollDone implements [Poller].
+func (o *overtime) PollDone() bool {
+	return o.end.PollDone() && (!o.conn.wire.health.provenWithin(o.conn.connector.maxSilence) || !o.wanted())
+}
