@@ -18,6 +18,11 @@ const (
 	// the mean of the calls' time limits, each counted as 1.5 s at most. If a master spends over a
 	// third of its time in scripts, that threshold is halved, and short limits weigh most. The
 	// client also drops waiters that can't finish their work before their deadline.
+	//
+	// To protect held locks, the client sends no more calls than a slow server can answer in a sixth
+	// of LockWatchdogTimeout, and in 3 s at most. With a short lease, that also throttles on a slow
+	// route or in a busy process. With a lease of 3 s, about half of the calls can fail if round
+	// trips rise to 0.7 s, or to 0.4 s with a replica. Use a longer lease then.
 	ShedAuto LoadShedding = iota
 	// ShedWhenSlow is like ShedAuto, but the client treats every slow reply as overload. Use it with
 	// a proxy or a hosting plan that limits requests, which Redis does not report. With this value, a

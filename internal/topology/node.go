@@ -68,7 +68,7 @@ func (t *Topology) newNode(address string, as askedAs, dial conn.DialFunc) *Node
 		Address: address, Sentinel: as == asSentinel, Dial: dial, Vanished: n.onUnreachable, Remark: n.remarkOnName,
 	})
 	n.monitor = &addressMonitor{node: n, requested: make(chan struct{}, 1)}
-	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow)
+	n.Window = window.New(t.cfg.LoadShedding == config.ShedWhenSlow, t.cfg.LockWatchdogTimeout)
 	n.Writes = replication.New(n.Server, deployment{t, n}, t.poller, t.cfg, t.log)
 	return n
 }

@@ -162,7 +162,7 @@ func (f *fleet) run() {
 	random := rand.New(rand.NewPCG(1, 2))
 	var clients []*modelClient
 	for range f.clients {
-		clients = append(clients, &modelClient{fleet: f, window: New(f.hidden), waiting: map[*Ticket]time.Duration{}})
+		clients = append(clients, &modelClient{fleet: f, window: New(f.hidden, lease), waiting: map[*Ticket]time.Duration{}})
 	}
 	var arrive func()
 	arrive = func() {

@@ -18,6 +18,8 @@ const (
 	// boundFrom is the round trip from which even a longer budget bounds the window. In a growing
 	// queue, what is sent then takes nearly as long as the timeout of a release.
 	boundFrom = time.Second
+	// maxRenewalWait bounds how long a renewal should wait behind the window, however long its lease.
+	maxRenewalWait = 3 * time.Second
 	// spare requests may be in flight on top of any bound that the server's load does not justify.
 	spare = 8
 	// baseLasts is how often the shortest round trip is measured anew, because routes change.
@@ -26,6 +28,8 @@ const (
 
 // sizer derives the size of a window from the round trips of its requests and the master's load.
 type sizer struct {
+	renewalWait time.Duration // how long a renewal can wait behind the requests in flight
+
 	load     load
 	urgency  float64       // the moving mean of 1 / seconds that a call has; see budget
 	meanTime time.Duration // the moving mean of the time that a call has; see tolerance
@@ -37,6 +41,7 @@ type sizer struct {
 	fitting     float64       // the size at which a queue at the server would be as long as the target
 	untilAnswer int           // the size until the server has first answered; 0: no such bound
 	answerable  int           // the size beyond which replies would come too late anyway
+	renewable   int           // the size that the server works off within renewalWait; 0: no such bound
 	slowAt      clock.Instant // when a reply last took slowBy too long, or missed the target
 	lateAlone   bool          // replies have been late ever since that to a request that was alone in flight
 }
@@ -76,14 +81,16 @@ func (s *sizer) tolerance(now clock.Instant) time.Duration {
 
 // size returns how many requests may be in flight.
 func (s *sizer) size(now clock.Instant) int {
-	switch {
-	case s.load.cause(now) != NotBusy:
-		return int(s.fitting)
-	case s.untilAnswer > 0:
-		return s.untilAnswer
-	default:
-		return s.answerable
+	size := s.answerable
+	if s.load.cause(now) != NotBusy {
+		size = int(s.fitting)
+	} else if s.untilAnswer > 0 {
+		size = s.untilAnswer
 	}
+	if s.renewable > 0 {
+		return min(size, s.renewable)
+	}
+	return size
 }
 
 // beginAsking follows the slow reply r. In a peak, the server's answer can wait behind all that is
@@ -107,8 +114,12 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	target := shortest + s.budget()/7
 	if r.trip > min(shortest+slowBy, target) {
 		s.slowAt = now
+		// The other bounds need late replies, and seconds of work are queued by then. But the first
+		// slow reply already shows the server's pace.
+		s.renewable = int(float64(r.inFlight)*float64(s.renewalWait)/float64(r.trip-shortest)) + spare
 	} else {
 		s.untilAnswer = 0
+		s.renewable = 0
 	}
 	budget := s.budgetFor(now, r)
 	s.load.countReply(now, r, budget, callsWait && r.trip <= 2*target)
@@ -197,6 +208,7 @@ func (s *sizer) updateBase(now clock.Instant, trip time.Duration) time.Duration 
 // widen forgets the last slow replies.
 func (s *sizer) widen() {
 	s.untilAnswer = 0
+	s.renewable = 0
 	s.fitting = max(s.fitting, wide)
 	s.answerable = max(s.answerable, wide)
 }

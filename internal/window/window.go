@@ -23,8 +23,12 @@ type Window struct {
 }
 
 // New returns a wide window. With alwaysBusy, the window needs no evidence of the master's load.
-func New(alwaysBusy bool) *Window {
-	return &Window{sizer: sizer{load: load{declared: alwaysBusy}, fitting: wide, answerable: wide, base: clock.Forever, nextBase: clock.Forever}}
+// lease is that of the client's renewed holds.
+func New(alwaysBusy bool, lease time.Duration) *Window {
+	return &Window{sizer: sizer{
+		load: load{declared: alwaysBusy}, renewalWait: min(lease/6, maxRenewalWait),
+		fitting: wide, answerable: wide, base: clock.Forever, nextBase: clock.Forever,
+	}}
 }
 
 // Credit allows one request. Its holder must call Replied or Return once. The zero value is no

@@ -12,7 +12,10 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-const ms = time.Millisecond
+const (
+	ms    = time.Millisecond
+	lease = 30 * time.Second
+)
 
 // replies feeds a sizer one reply each 10 ms, for calls that have a second.
 type replies struct {
@@ -31,7 +34,7 @@ func (r *replies) come(length, trip time.Duration, inFlight int) Cause {
 
 func TestLateRepliesNarrowTheWindowOnlyWhileThatHelps(t *testing.T) {
 	t.Parallel()
-	r := replies{sizer: New(false).sizer}
+	r := replies{sizer: New(false, lease).sizer}
 	for range 3 {
 		r.come(time.Second, ms, 1)
 		assert.Equal(t, NotBusy, r.come(50*ms, 2*time.Second, 200), "the replies after a stall")
@@ -43,7 +46,7 @@ func TestLateRepliesNarrowTheWindowOnlyWhileThatHelps(t *testing.T) {
 
 func TestReportEnds(t *testing.T) {
 	t.Parallel()
-	r := replies{sizer: New(false).sizer}
+	r := replies{sizer: New(false, lease).sizer}
 	r.come(time.Second, ms, 1)
 	r.load.report(r.now, 0.3)
 	assert.Equal(t, NotBusy, r.come(time.Second, 300*ms, 30))
@@ -66,7 +69,7 @@ func TestReportNarrowsTheWindowOnlyWithLateReplies(t *testing.T) {
 		"FirstLateReplies":    {1, ms, 700 * ms, 100 * ms, 60, 99},
 		"ClientStartsInAPeak": {1, 900 * ms, 900 * ms, time.Second, 15, 99},
 	} {
-		r := replies{sizer: New(false).sizer}
+		r := replies{sizer: New(false, lease).sizer}
 		r.come(time.Second, c.shortest, 1)
 		r.load.report(r.now, c.share)
 		r.come(c.length, c.trip, 100)
@@ -78,7 +81,7 @@ func TestReportNarrowsTheWindowOnlyWithLateReplies(t *testing.T) {
 func TestLongerRouteBecomesTheShortest(t *testing.T) {
 	t.Parallel()
 	for _, declared := range []bool{false, true} {
-		r := replies{sizer: New(declared).sizer}
+		r := replies{sizer: New(declared, lease).sizer}
 		r.come(time.Second, ms, 1)
 		r.come(2*time.Minute, 200*ms, 20)
 		assert.Equal(t, 200*ms, r.base)
@@ -95,7 +98,7 @@ func TestCallsWaitForTheFirstReportIfTheyHaveTheTime(t *testing.T) {
 		{200 * ms, 50 * ms, true}, {200 * ms, 110 * ms, false},
 		{time.Second, 110 * ms, true}, {time.Second, 300 * ms, false},
 	} {
-		w, now := New(false), clock.Instant(time.Hour)
+		w, now := New(false, lease), clock.Instant(time.Hour)
 		take := func(calls int) (credits int) {
 			for range calls {
 				if w.Take(now, c.callTime).Valid() {
@@ -119,7 +122,7 @@ func TestCallsWaitForTheFirstReportIfTheyHaveTheTime(t *testing.T) {
 func TestCutTakesLessFromANarrowWindow(t *testing.T) {
 	t.Parallel()
 	kept := func(size int) float64 {
-		r := replies{sizer: New(true).sizer}
+		r := replies{sizer: New(true, lease).sizer}
 		r.come(time.Second, ms, 1)
 		r.come(10*ms, 170*ms, size)
 		return float64(r.size(r.now)) / float64(size)
@@ -143,7 +146,7 @@ func TestLateCallWaitsUntilACongestedServerHasTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := New(false)
+			w := New(false, lease)
 			w.Take(at(0), time.Second).Replied(at(ms), 0)
 			w.sizer.load.lateUntil = at(time.Second)
 			first, second := w.Take(at(ms), time.Second), w.Take(at(ms), time.Second)
@@ -174,7 +177,7 @@ func TestLateCallOfAnEarlierPeakMakesNoNewCallLate(t *testing.T) {
 
 func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
 	t.Parallel()
-	w := New(false)
+	w := New(false, lease)
 	var ticks, waits atomic.Int64
 	now := func() clock.Instant { return clock.Instant(ticks.Add(int64(ms))) }
 	round := func(i int) {
@@ -214,7 +217,7 @@ func TestConcurrentCallsReturnEveryCredit(t *testing.T) {
 
 // mixed returns a window at which one call in six has had 100 ms, and the others 5 s.
 func mixed(now clock.Instant, declared bool) *Window {
-	w := New(declared)
+	w := New(declared, lease)
 	for range 50 {
 		w.Take(now, 100*ms).Replied(now, 0)
 		for range 5 {

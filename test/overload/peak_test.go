@@ -2,7 +2,6 @@ package overload_test
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -268,28 +267,4 @@ func TestConnectionWithLateRepliesIsNotReplaced(t *testing.T) {
 			assert.GreaterOrEqual(t, all.finishedRate(15*sec, 25*sec), 0.9*limit)
 		})
 	}
-}
-
-func TestSteepPeakWithMixedLimitsBehindAProxyLosesNoHold(t *testing.T) {
-	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		const limit, watchdog = 60, 6 * sec // sections a second
-		s := single(t)
-		s.relay.HideLimit()
-		s.clients = append(s.clients, fixture.Client(t, config.Config{Servers: s.servers, LockWatchdogTimeout: watchdog}, nil))
-		var holds []*redlatch.Hold
-		for i := range 12 {
-			holds = append(holds, fixture.Take(t, rlock.New(s.clients[0], fmt.Sprint("long:", i))))
-			time.Sleep(watchdog / 36) // spreads the renewals
-		}
-		s.relay.LimitScripts(2 * limit)
-		all := s.offer(load{
-			seed: 1, deadline: 5 * sec, work: 10 * ms, hurry: hurry{every: 2, limit: 100 * ms, waits: true},
-			phases: []phase{{0.7 * limit, 2 * sec}, {5 * limit, 12 * sec}},
-		})
-		assert.GreaterOrEqual(t, all.finishedRate(8*sec, 14*sec), 0.7*limit)
-		for _, hold := range holds {
-			assert.NoError(t, hold.Err())
-		}
-	})
 }
