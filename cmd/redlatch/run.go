@@ -58,13 +58,14 @@ Ctrl-C from the terminal. After a signal, the lock is kept until all processes
 of the job have ended, also if its shell dies first. If the command ends without
 a signal, run does not wait for what it leaves in the background. An exit code
 of 129 to 192 counts as a signal. The job is the command and all that it starts,
-except daemons in a session of their own. Outside Linux, run knows only the
-process group, and in a terminal only the command: use exec in scripts there.
+also under su, except daemons: those have left both their parent and the
+session, as with setsid -f. Outside Linux, run knows only the process group, and
+in a terminal only the command: use exec in scripts there.
 
 If run is killed, the lock stays until its lease ends. Without a terminal, the
-process group is killed too, which needs /bin/sh. In a terminal only the command
-is killed, and only on Linux. A closed or blocked stderr neither stops the job
-nor delays its signals.
+command's process group is killed too, which needs /bin/sh. In a terminal only
+the command is killed, and only on Linux. A closed or blocked stderr neither
+stops the job nor delays its signals.
 
 With --permits N, up to N commands run at a time: run takes one permit of
 Redisson's getPermitExpirableSemaphore(NAME), and gives a new one N permits.

@@ -55,12 +55,14 @@ func TestLockIsKeptUntilTheProgramOfADeadScriptHasEnded(t *testing.T) {
 		toShell bool
 		code    int
 	}{
-		"SIGTERM":                        {sig: syscall.SIGTERM, code: 143},
-		"SIGHUP":                         {sig: syscall.SIGHUP, code: 129},
-		"SIGUSR1":                        {sig: syscall.SIGUSR1, code: 138},
-		"the shell alone is killed":      {sig: syscall.SIGKILL, toShell: true, code: 137},
-		"the program has its own group":  {wrapper: "timeout 1h", sig: syscall.SIGTERM, code: 143},
-		"the shell catches it and exits": {wrapper: `trap 'exit 3' TERM; "$0" child stubborn & wait;`, sig: syscall.SIGTERM, code: 3},
+		"SIGTERM":                         {sig: syscall.SIGTERM, code: 143},
+		"SIGHUP":                          {sig: syscall.SIGHUP, code: 129},
+		"SIGUSR1":                         {sig: syscall.SIGUSR1, code: 138},
+		"the shell alone is killed":       {sig: syscall.SIGKILL, toShell: true, code: 137},
+		"the program has its own group":   {wrapper: "timeout 1h", sig: syscall.SIGTERM, code: 143},
+		"the program has its own session": {wrapper: "setsid --wait", sig: syscall.SIGTERM, code: 143},
+		"the session's shell dies first":  {wrapper: `setsid --fork --wait sh -c '"$@"; echo done' sh`, sig: syscall.SIGTERM, code: 143},
+		"the shell catches it and exits":  {wrapper: `trap 'exit 3' TERM; "$0" child stubborn & wait;`, sig: syscall.SIGTERM, code: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -143,6 +145,19 @@ func TestRunLeavesAloneWhatIsMeantToStay(t *testing.T) {
 		require.NoError(t, syscall.Kill(program, syscall.SIGUSR1))
 		run.says("user defined signal 1")
 	}
+}
+
+func TestDaemonOutlivesAStoppedJob(t *testing.T) {
+	t.Parallel()
+	const line = `echo $$; setsid -f "$0" child stubborn 2>&-; echo detached >&2; read go`
+	run := launch(t, with(redistest.Start(t), nil, []string{"--", "sh", "-c", line, os.Args[0]})...)
+	_, daemon := run.job()
+	run.notesThat("detached")
+	run.signal(syscall.SIGTERM)
+	require.False(t, run.notes.Scan(), "the tool waits for the daemon")
+	require.EqualError(t, run.cmd.Wait(), "exit status 143")
+	require.NoError(t, syscall.Kill(daemon, syscall.SIGUSR1))
+	run.says("user defined signal 1")
 }
 
 func TestOrphansOfARunningJobDoNotStayAsZombies(t *testing.T) {

@@ -27,8 +27,9 @@ type child struct {
 	exited chan struct{} // closed after the command has exited and state is set
 	state  *os.ProcessState
 
-	adopts    bool  // the orphans of the job become children of this program
-	strangers []int // children of this program that are no part of the job
+	adopts    bool         // the orphans of the job become children of this program
+	strangers []int        // children of this program that are no part of the job
+	sessions  map[int]bool // the sessions in which members has seen the job
 }
 
 // pipeBound limits how long this program keeps copying output after the command has exited. The

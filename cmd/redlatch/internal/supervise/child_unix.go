@@ -67,10 +67,7 @@ func (c *child) send(sig os.Signal) error {
 		toAll = true
 	default:
 	}
-	var others []proc
-	if toAll {
-		others = c.members(processes())
-	}
+	others := c.members(processes())
 	var err error
 	if c.shared {
 		err = c.cmd.Process.Signal(sig)
@@ -78,7 +75,7 @@ func (c *child) send(sig os.Signal) error {
 		err = killIfAny(-command, number)
 	}
 	for _, p := range others {
-		if p.pid != command && (c.shared || p.group != command) {
+		if toAll && p.pid != command && (c.shared || p.group != command) {
 			err = cmp.Or(killIfAny(p.pid, number), err)
 		}
 	}

@@ -24,16 +24,23 @@
 //
 // # When the job has ended
 //
-// The job is the command and all processes that the command starts, except daemons (processes in a
-// session of their own). If the command received a signal or died from a signal, Run waits for the
-// whole job. Meanwhile, Run still forwards signals and watches the hold. On Linux, Run finds the
-// job's processes in /proc. On other systems, Run knows only the command's own process group.
+// The job is the command and all processes that the command starts, except daemons. A daemon is an
+// orphan in another session. A process with a parent in the job belongs to the job in any session,
+// as under su. If the command received a signal or died from a signal, Run waits for the whole job.
+// Meanwhile, Run still forwards signals and watches the hold.
+//
+// On Linux, Run finds the job's processes in /proc, from the first signal or loss on. Run remembers
+// their sessions, so a process that loses its parent later stays in the job. On other systems, Run
+// knows only the command's own process group.
 //
 // # What is not guaranteed
 //
 //   - If this program is killed, nobody renews the lock, so the lock expires. The command's own
-//     process group is then killed too. But in a terminal, the command has no group of its own.
-//     Linux then kills the command but not its children, and other systems kill nothing.
+//     process group is then killed too, but no other group. In a terminal, the command has no group
+//     of its own. Linux then kills only the command, and other systems kill nothing.
+//   - A signal that does not come through this program, such as Ctrl-C, can end a parent before Run
+//     has looked. A child in another session then counts as a daemon.
+//   - Work behind ssh or docker run is no descendant of the command, so Run can't stop that work.
 //   - If the command ends without a signal and leaves processes in the background, the lock is
 //     released.
 //   - While the machine or this program is stopped (Ctrl-Z, SIGSTOP, a suspended laptop), nobody

@@ -28,30 +28,57 @@ func ownChildren() (pids []int) {
 }
 
 // members returns the running processes of the job: the command, the command's own process group,
-// and all their descendants. It omits processes in another session, because they are daemons that
-// should keep running.
-func (c *child) members(all []proc) (job []proc) {
+// the adopted orphans in the job's sessions, and all their descendants in any session. An orphan in
+// another session is a daemon, and should keep running.
+//
+// members remembers the sessions that it finds. Call it before a signal is sent, because the signal
+// can end a parent, such as the shell under su, and leave the work as an orphan.
+func (c *child) members(all []proc) []proc {
 	self := slices.IndexFunc(all, func(p proc) bool { return p.pid == os.Getpid() })
 	if self < 0 {
 		return nil
 	}
-	var next []proc
+	if c.sessions == nil { // the command may have started a session, which then has the command's id
+		c.sessions = map[int]bool{all[self].session: true, c.cmd.Process.Pid: true}
+	}
+	for {
+		known := len(c.sessions)
+		job := subtrees(all, func(p proc) bool { return c.isRoot(p, all[self]) })
+		for _, p := range job { // zombies too: a dead shell may be the only link to its orphans
+			c.sessions[p.session] = true
+		}
+		if len(c.sessions) == known {
+			return slices.DeleteFunc(job, func(p proc) bool { return p.ended })
+		}
+	}
+}
+
+// isRoot reports whether p belongs to the job even without a parent in the job. A remembered
+// session counts only for children of this program, because an unrelated process can reuse its id.
+func (c *child) isRoot(p, self proc) bool {
+	command := c.cmd.Process.Pid
+	if p.group == command && p.session == self.session {
+		return true
+	}
+	adopted := c.adopts && c.sessions[p.session] && !slices.Contains(c.strangers, p.pid)
+	return p.parent == self.pid && (p.pid == command || adopted)
+}
+
+// subtrees returns the roots and all their descendants.
+func subtrees(all []proc, isRoot func(proc) bool) (found []proc) {
 	below := make(map[int][]proc)
 	for _, p := range all {
-		switch {
-		case p.session != all[self].session:
-		case !c.shared && p.group == c.cmd.Process.Pid,
-			p.parent == os.Getpid() && (p.pid == c.cmd.Process.Pid || c.adopts && !slices.Contains(c.strangers, p.pid)):
-			next = append(next, p)
-		default:
+		if isRoot(p) {
+			found = append(found, p)
+		} else {
 			below[p.parent] = append(below[p.parent], p)
 		}
 	}
-	for i := 0; i < len(next); i++ {
-		next = append(next, below[next[i].pid]...)
-		delete(below, next[i].pid)
+	for i := 0; i < len(found); i++ {
+		found = append(found, below[found[i].pid]...)
+		delete(below, found[i].pid)
 	}
-	return slices.DeleteFunc(next, func(p proc) bool { return p.ended })
+	return found
 }
 
 // left returns the names of the job's processes that are still running.
