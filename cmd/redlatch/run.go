@@ -54,13 +54,17 @@ a third of the lease.
 SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are forwarded to the
 command. Without a terminal, the command has its own process group, and the
 whole group gets the signals. In the foreground of a terminal, the command gets
-Ctrl-C from the terminal. After a signal, the lock is kept until all processes
-of the job have ended, also if its shell dies first. If the command ends without
-a signal, run does not wait for what it leaves in the background. An exit code
-of 129 to 192 counts as a signal. The job is the command and all that it starts,
-also under su, except daemons: those have left both their parent and the
-session, as with setsid -f. Outside Linux, run knows only the process group, and
-in a terminal only the command: use exec in scripts there.
+Ctrl-C, and the whole job gets SIGHUP when the terminal closes.
+
+After a signal, the lock is kept until all processes of the job have ended, also
+if its shell dies first; a further Ctrl-C then reaches them all. If the command
+ends without a signal, run does not wait for what it leaves in the background.
+An exit code of 129 to 192 counts as a signal.
+
+The job is the command and all that it starts, also under su, except daemons. A
+daemon has left both its parent and the session, as with setsid -f. Outside
+Linux, run knows only the process group, and in a terminal only the command: use
+exec in scripts there.
 
 If run is killed, the lock stays until its lease ends. Without a terminal, the
 command's process group is killed too, which needs /bin/sh. In a terminal only

@@ -71,6 +71,14 @@ func TestCtrlCReachesTheCommandOnce(t *testing.T) {
 	_, err := keyboard.WriteString("\x03")
 	require.NoError(t, err)
 	c.says("interrupt")
+	_, err = keyboard.WriteString("\x1c")
+	require.NoError(t, err)
+	c.says("quit")
+	// The kernel can merge two equal signals, so also send some that only the tool gets.
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP} {
+		require.NoError(t, cmd.Process.Signal(sig))
+	}
+	c.says("hangup")
 	// Signals are forwarded in order, so a second SIGINT would come before this one.
 	require.NoError(t, cmd.Process.Signal(syscall.SIGUSR1))
 	c.says("user defined signal 1")

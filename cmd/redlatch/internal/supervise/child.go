@@ -22,10 +22,11 @@ type Command struct {
 
 // child is the process that runs the command.
 type child struct {
-	cmd    *exec.Cmd
-	shared bool          // the command shares this program's process group
-	exited chan struct{} // closed after the command has exited and state is set
-	state  *os.ProcessState
+	cmd      *exec.Cmd
+	shared   bool          // the command shares this program's process group
+	exited   chan struct{} // closed after the command has exited and the next two fields are set
+	state    *os.ProcessState
+	exitedAt time.Time
 
 	adopts    bool         // the orphans of the job become children of this program
 	strangers []int        // children of this program that are no part of the job
@@ -92,10 +93,20 @@ func (c *child) own(started chan<- error) {
 	// to copy the output.
 	_ = c.cmd.Wait()
 	c.state = c.cmd.ProcessState
+	c.exitedAt = time.Now()
 	close(c.exited)
 }
 
 func (c *child) done() <-chan struct{} { return c.exited }
+
+func (c *child) hasExited() bool {
+	select {
+	case <-c.exited:
+		return true
+	default:
+		return false
+	}
+}
 
 // signalled reports whether the exit code shows that a signal ended the command. A shell also exits
 // with such a code if a signal ended its last program. Call signalled only after the command has

@@ -19,13 +19,16 @@ func Ends(os.Signal) bool { return true }
 // inForeground always returns true, because Ctrl-C reaches all programs of a console.
 func inForeground() bool { return true }
 
-func fromTerminal(os.Signal) bool { return true }
-
 func attributes(bool) *syscall.SysProcAttr { return nil }
 
-// send kills the command, whatever the signal is. This platform has no signal that asks a process
-// to exit.
-func (c *child) send(os.Signal) error { return c.cmd.Process.Kill() }
+// send kills the command, because this platform has no signal that asks a process to exit. The
+// exception is Ctrl-C, which the command already has from the console.
+func (c *child) send(sig os.Signal) error {
+	if sig == os.Interrupt {
+		return nil
+	}
+	return c.cmd.Process.Kill()
+}
 
 func (c *child) groupLeft() []string { return nil }
 

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"strconv"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,7 +38,7 @@ func Ends(sig os.Signal) bool {
 // inForeground reports whether this program is in the terminal's foreground process group. If so,
 // the command must stay in that group to use the terminal.
 func inForeground() bool {
-	tty, err := unix.Open("/dev/tty", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC, 0)
+	tty, err := openTerminal()
 	if err != nil {
 		return false // the process has no terminal
 	}
@@ -46,40 +47,77 @@ func inForeground() bool {
 	return err == nil && group == unix.Getpgrp()
 }
 
+// hasTerminal reports whether this program has a terminal that is still open.
+func hasTerminal() bool {
+	tty, err := openTerminal()
+	if err != nil {
+		return false
+	}
+	_ = unix.Close(tty) // nothing was written
+	return true
+}
+
+func openTerminal() (int, error) {
+	return unix.Open("/dev/tty", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC, 0)
+}
+
 // fromTerminal reports whether sig is the signal of Ctrl-C or Ctrl-\. The terminal sends these
 // signals to the whole foreground process group.
 func fromTerminal(sig os.Signal) bool { return sig == syscall.SIGINT || sig == syscall.SIGQUIT }
 
-// send sends sig to the command. If the command has its own process group, the whole group gets
-// sig. All other processes of the job also get sig in these cases:
-//   - sig is SIGTERM or SIGKILL.
-//   - sig is another terminating signal, and the command has its own process group.
-//   - The command has already exited.
+// send sends sig to the command or its process group, and to the rest of the job if sig is meant
+// for all. It skips the processes that already have sig from the terminal.
 func (c *child) send(sig os.Signal) error {
 	number, ok := sig.(syscall.Signal)
 	if !ok {
 		return c.cmd.Process.Signal(sig)
 	}
+	toAll := c.meantForAll(sig) // decided first, because sig can end the command
+	job := c.members(processes())
 	command := c.cmd.Process.Pid
-	toAll := number == syscall.SIGTERM || number == syscall.SIGKILL || !c.shared && Ends(sig)
-	select {
-	case <-c.exited:
-		toAll = true
-	default:
-	}
-	others := c.members(processes())
+	typed := c.shared && fromTerminal(sig)
+	toGroup := !c.shared || typed && c.leadsGroup()
 	var err error
-	if c.shared {
-		err = c.cmd.Process.Signal(sig)
-	} else { // the group id stays valid while the group has a process, even after its leader exits
+	if toGroup { // the group id stays valid while the group has a process, even after its leader exits
 		err = killIfAny(-command, number)
+	} else if !typed {
+		err = c.cmd.Process.Signal(sig)
 	}
-	for _, p := range others {
-		if toAll && p.pid != command && (c.shared || p.group != command) {
+	if !toAll {
+		return err
+	}
+	for _, p := range job {
+		reached := p.pid == command || toGroup && p.group == command || typed && p.group == unix.Getpgrp()
+		if !reached {
 			err = cmp.Or(killIfAny(p.pid, number), err)
 		}
 	}
 	return err
+}
+
+// leadsGroup reports whether the command runs in its own process group, as timeout(1) does even in
+// a terminal.
+func (c *child) leadsGroup() bool {
+	group, err := unix.Getpgid(c.cmd.Process.Pid)
+	return err == nil && group == c.cmd.Process.Pid && !c.hasExited()
+}
+
+// signalLag is how long after the command's exit a Ctrl-C still counts as the cause of that exit.
+// This program can learn of the two events in either order.
+const signalLag = 250 * time.Millisecond
+
+// meantForAll reports whether sig goes to the whole job.
+func (c *child) meantForAll(sig os.Signal) bool {
+	switch {
+	case c.shared && fromTerminal(sig): // the command may shield its children from Ctrl-C on purpose
+		return c.hasExited() && time.Since(c.exitedAt) > signalLag
+	case c.hasExited():
+		return true
+	case c.shared && sig == syscall.SIGHUP: // in an open terminal, SIGHUP can mean "reload"
+		return !hasTerminal()
+	default:
+		return Ends(sig) || sig == syscall.SIGKILL
+	}
 }
 
 func killIfAny(pid int, sig syscall.Signal) error {

@@ -18,9 +18,11 @@
 // whole group gets every signal, so the children of a script also end.
 //
 // In the foreground of a terminal, the command stays in this program's group. So it can read from
-// the terminal, and Ctrl-C, Ctrl-\ and Ctrl-Z work as usual. SIGINT and SIGQUIT are not forwarded,
-// because the terminal has already sent them. On Linux, the whole job gets SIGTERM and SIGKILL. All
-// other signals go to the command only, as long as the command runs.
+// the terminal, and Ctrl-C, Ctrl-\ and Ctrl-Z work as usual. SIGINT and SIGQUIT are never forwarded
+// to that group, because the terminal has already sent them. They are forwarded to the group of a
+// command that has made its own, as timeout(1) does. On Linux, the whole job gets SIGTERM and
+// SIGKILL, and SIGHUP if the terminal is closed. The rest of the job gets other signals only after
+// the command's exit.
 //
 // # When the job has ended
 //

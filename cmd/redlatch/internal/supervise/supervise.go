@@ -63,7 +63,7 @@ func run(hold Hold, c Command, o Options, shared bool) (Outcome, error) {
 		stopReaping := reapOrphans(ch.cmd.Process.Pid)
 		defer stopReaping()
 	}
-	w := &watch{hold: hold, process: ch, Options: o, shared: shared}
+	w := &watch{hold: hold, process: ch, Options: o}
 	w.run()
 	return Outcome{Code: exitCode(ch.state), Stopped: w.stopped}, nil
 }
@@ -81,7 +81,6 @@ type watch struct {
 	Options
 	hold    Hold
 	process process
-	shared  bool
 
 	until   time.Time // the last known end of validity
 	stopped error     // why SIGTERM was sent
@@ -209,9 +208,6 @@ func (w *watch) kill() {
 
 func (w *watch) forward(sig os.Signal) {
 	w.forwarded = true
-	if w.shared && fromTerminal(sig) {
-		return
-	}
 	w.send(sig)
 }
 

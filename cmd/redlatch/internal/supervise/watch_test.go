@@ -138,13 +138,6 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 			time.Sleep(time.Second)
 			s.signals <- syscall.SIGUSR1
 		}, want: []sent{{syscall.SIGUSR1, time.Second}, term(end - grace), kill(end - longestLead)}, why: ErrEnding},
-		"and gets no second signal of the keyboard": {act: func(s fixture) {
-			for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP} {
-				s.signals <- sig
-			}
-			time.Sleep(time.Second)
-			s.process.exit()
-		}, want: []sent{{syscall.SIGHUP, 0}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -169,7 +162,7 @@ func kill(after time.Duration) sent { return sent{syscall.SIGKILL, after} }
 func watched(valid time.Duration) fixture {
 	s := fixture{hold: holdFor(valid), process: &fakeProcess{start: time.Now(), exited: make(chan struct{})}, signals: make(chan os.Signal)}
 	s.watch = &watch{
-		hold: s.hold, process: s.process, shared: true,
+		hold: s.hold, process: s.process,
 		Options: Options{Grace: grace, Signals: s.signals, Report: func(string) {}},
 	}
 	return s
