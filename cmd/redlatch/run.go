@@ -49,7 +49,8 @@ renewals fail, the command gets SIGTERM --grace before the lock can expire, and
 SIGKILL just before it expires. If somebody deletes the lock or releases it by
 force, the next renewal notices it, after a third of --watchdog-timeout. Then
 the command gets SIGTERM at once, and SIGKILL after --grace, which can be up to
-a third of the lease.
+a third of the lease. If SIGKILL is refused, as under sudo, run names the
+processes that still run, and exits with 76 once the lock has ended.
 
 SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are forwarded to the
 command. Without a terminal, the command has its own process group, and the
@@ -352,6 +353,9 @@ func commandEnv(name string, hold *redlatch.Hold) []string {
 // command's own code. Any other failure of the release is only reported.
 func runResult(acquirer *locking.Acquirer, o supervise.Outcome, releaseErr error) error {
 	switch {
+	case o.Survivors != "":
+		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the job still runs without the %s, because SIGKILL was refused for %s: %w",
+			acquirer.Subject(), acquirer.Noun(), o.Survivors, cli.Cause(o.Stopped)))
 	case o.Stopped != nil:
 		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", acquirer.Subject(), o.Code, cli.Cause(o.Stopped)))
 	case errors.Is(releaseErr, redlatch.ErrLost):

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locking"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/supervise"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
@@ -158,6 +160,13 @@ func TestDaemonOutlivesAStoppedJob(t *testing.T) {
 	require.EqualError(t, run.cmd.Wait(), "exit status 143")
 	require.NoError(t, syscall.Kill(daemon, syscall.SIGUSR1))
 	run.says("user defined signal 1")
+}
+
+func TestRunNamesTheProcessesThatItCouldNotKill(t *testing.T) {
+	acquirer := locking.NewAcquirer(cli.Stdio{}, locking.Options{Name: "job"})
+	err := runResult(acquirer, supervise.Outcome{Stopped: supervise.ErrEnding, Survivors: "backup (7)"}, nil)
+	require.Equal(t, cli.ExitLost, cli.CodeOf(err))
+	require.ErrorContains(t, err, "still runs without the lock, because SIGKILL was refused for backup (7)")
 }
 
 func TestOrphansOfARunningJobDoNotStayAsZombies(t *testing.T) {

@@ -30,6 +30,14 @@ func (c *child) send(sig os.Signal) error {
 	return c.cmd.Process.Kill()
 }
 
+// killRest kills the command, and returns its name if the system refuses that.
+func (c *child) killRest() (refused []string) {
+	if c.signal(os.Kill) != nil {
+		return c.left()
+	}
+	return nil
+}
+
 func (c *child) groupLeft() []string { return nil }
 
 func (c *child) guard() (stop func()) { return func() {} }

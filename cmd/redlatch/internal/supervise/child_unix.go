@@ -120,8 +120,26 @@ func (c *child) meantForAll(sig os.Signal) bool {
 	}
 }
 
+// killRest sends SIGKILL to the job, and returns the names of the processes for which the system
+// refuses the signal, as it does for those of another user.
+func (c *child) killRest() (refused []string) {
+	job := c.members(processes())
+	for _, p := range job { // one by one, because a signal to a group succeeds if any process gets it
+		if killIfAny(p.pid, syscall.SIGKILL) != nil {
+			refused = append(refused, p.String())
+		}
+	}
+	if len(job) == 0 && c.signal(syscall.SIGKILL) != nil { // /proc is missing, or hides other users
+		return c.left()
+	}
+	return refused
+}
+
+// sysKill is replaced by tests, which can't start a process of another user.
+var sysKill = syscall.Kill
+
 func killIfAny(pid int, sig syscall.Signal) error {
-	if err := syscall.Kill(pid, sig); !errors.Is(err, syscall.ESRCH) {
+	if err := sysKill(pid, sig); !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
 	return nil

@@ -12,6 +12,9 @@
 // notices the loss. Then the command gets SIGTERM at once. It gets SIGKILL after the grace period,
 // or before the last known end of validity if that is earlier.
 //
+// SIGKILL can be refused, as for a program under sudo. Run then waits as long as the hold is valid,
+// and returns the names of the processes that still run.
+//
 // # Who gets the signals
 //
 // Without a terminal (cron, systemd, a container, CI), the command has its own process group. The

@@ -3,6 +3,7 @@ package supervise
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -81,15 +82,20 @@ func subtrees(all []proc, isRoot func(proc) bool) (found []proc) {
 	return found
 }
 
-// left returns the names of the job's processes that are still running.
+// left returns the names of the job's processes that are still running. The list is never empty
+// before the command's exit code is known.
 func (c *child) left() (names []string) {
+	running := !c.hasExited()
 	all := processes()
-	if len(all) == 0 {
-		return c.groupLeft()
-	}
 	job := c.members(all)
 	if len(job) == 0 { // look again: a process may have forked and exited while /proc was read
 		job = c.members(processes())
+	}
+	switch {
+	case len(job) == 0 && running:
+		job = []proc{{pid: c.cmd.Process.Pid, name: filepath.Base(c.cmd.Path)}}
+	case len(all) == 0:
+		return c.groupLeft()
 	}
 	for _, p := range job {
 		names = append(names, p.String())

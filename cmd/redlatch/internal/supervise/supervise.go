@@ -37,6 +37,9 @@ type Outcome struct {
 	// Stopped is the reason why Run stopped the command: the lock was lost or about to expire.
 	// Stopped is nil if Run did not stop the command.
 	Stopped error
+	// Survivors names the processes that still run without the lock, because SIGKILL was refused.
+	// If there are any, Stopped is set and Code is not.
+	Survivors string
 }
 
 // ErrEnding means that Run stopped the command because the lock's lease was about to expire.
@@ -65,6 +68,9 @@ func run(hold Hold, c Command, o Options, shared bool) (Outcome, error) {
 	}
 	w := &watch{hold: hold, process: ch, Options: o}
 	w.run()
+	if len(w.survivors) > 0 {
+		return Outcome{Stopped: w.stopped, Survivors: some(w.survivors)}, nil
+	}
 	return Outcome{Code: exitCode(ch.state), Stopped: w.stopped}, nil
 }
 
@@ -74,6 +80,7 @@ type process interface {
 	signal(os.Signal) error
 	signalled() bool
 	left() []string
+	killRest() (refused []string)
 }
 
 // watch supervises one command under one hold. It has no goroutine of its own.
@@ -86,6 +93,8 @@ type watch struct {
 	stopped error     // why SIGTERM was sent
 	killAt  time.Time // set with stopped
 	killed  bool
+
+	survivors []string // the processes that could not be killed
 
 	forwarded bool // the job has got a signal from outside
 }
@@ -100,12 +109,13 @@ func (w *watch) run() {
 	}
 }
 
-// await forwards signals and watches the hold, until one of the channels is ready.
+// await forwards signals and watches the hold, until one of the channels is ready. The wait for
+// done also ends with SIGKILL, because that signal may have been refused.
 func (w *watch) await(done <-chan struct{}, pause <-chan time.Time) {
 	lost := w.hold.Lost()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
+	for done == nil || !w.killed {
 		select {
 		case <-done:
 			return
@@ -132,7 +142,8 @@ const (
 )
 
 // awaitRest waits until all processes of the job have ended. If that takes long, it reports their
-// names once.
+// names once. It gives up on processes that can't be killed, but only after the lock is lost: a
+// late renewal may have saved the lock, which then still protects their work.
 func (w *watch) awaitRest() {
 	said := false
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
@@ -141,7 +152,12 @@ func (w *watch) awaitRest() {
 		case len(left) == 0:
 			return
 		case w.killed: // kill again, for processes that were forked just before the last SIGKILL
-			_ = w.process.signal(syscall.SIGKILL) // the first failure was reported
+			refused := w.process.killRest()
+			// The shorter pauses give the other processes time to exit.
+			if len(refused) > 0 && pause == longestPause && w.hold.Err() != nil {
+				w.survivors = refused
+				return
+			}
 		case pause == longestPause && !said && w.stopped == nil:
 			said = true
 			w.Report("the command has ended, but the lock is kept until the rest of its job has: waiting for " + some(left))

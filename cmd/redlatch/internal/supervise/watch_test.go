@@ -81,6 +81,7 @@ type fakeProcess struct {
 func (p *fakeProcess) done() <-chan struct{} { return p.exited }
 func (p *fakeProcess) signalled() bool       { return false }
 func (p *fakeProcess) left() []string        { return nil }
+func (p *fakeProcess) killRest() []string    { return nil }
 func (p *fakeProcess) exit()                 { p.end.Do(func() { close(p.exited) }) }
 
 func (p *fakeProcess) signal(sig os.Signal) error {
@@ -173,4 +174,23 @@ func TestNothingIsStartedUnderALostHold(t *testing.T) {
 	hold.lose()
 	_, err := Run(hold, Command{Path: "/bin/true"}, Options{Grace: grace})
 	require.ErrorIs(t, err, errLost)
+}
+
+// foreignProcess belongs to another user, so it gets no signals.
+type foreignProcess struct{ *fakeProcess }
+
+func (foreignProcess) signal(os.Signal) error { return syscall.EPERM }
+func (foreignProcess) left() []string         { return []string{"sudo (7)"} }
+func (p foreignProcess) killRest() []string   { return p.left() }
+
+func TestCommandThatCannotBeKilledIsAwaitedUntilTheLockIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := watched(2 * grace)
+		s.watch.process = foreignProcess{s.process}
+		time.AfterFunc(grace+time.Second, func() { s.hold.renew(time.Hour) })
+		time.AfterFunc(time.Minute, s.hold.lose)
+		s.run()
+		require.Equal(t, []string{"sudo (7)"}, s.survivors)
+		require.WithinDuration(t, s.process.start.Add(time.Minute), time.Now(), longestPause)
+	})
 }
