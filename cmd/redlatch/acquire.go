@@ -80,7 +80,7 @@ func (f *acquireFlags) complete() error {
 	return f.Flags.Complete()
 }
 
-func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) error {
+func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) (err error) {
 	cli.SurviveSIGPIPE()
 	if err := f.complete(); err != nil {
 		return err
@@ -97,13 +97,18 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) erro
 	}
 	signals := make(chan os.Signal, 16)
 	supervise.Notify(signals)
-	defer signal.Stop(signals)
 
 	opts := f.Options
 	opts.Name = name
 	opts.Signals = signals
 	opts.NextStep = "the ticket was handed out"
 	acquirer := locking.NewAcquirer(std, opts)
+	defer func() {
+		signal.Stop(signals)
+		if err != nil { // with a ticket, the wait for a blocked stderr would use up the lease
+			acquirer.Flush()
+		}
+	}()
 	// The lease from --lease starts only when Detach turns the hold into a ticket. If this process
 	// is killed before that, the lock expires after the watchdog timeout.
 	client, hold, err := acquirer.Acquire(ctx, cfg)
@@ -136,6 +141,7 @@ func (f *acquireFlags) print(std cli.Stdio, acquirer *locking.Acquirer, out issu
 	} else {
 		if out.Token != 0 {
 			acquirer.Report(fmt.Sprintf("the token is %d", out.Token))
+			acquirer.Flush() // the work needs the token
 		}
 		_, err = fmt.Fprintln(std.Out, out.Ticket)
 	}

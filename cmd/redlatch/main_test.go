@@ -141,6 +141,19 @@ func pipe(t *testing.T) (read, write *os.File) {
 	return read, write
 }
 
+// fullPipe returns a pipe that blocks its next writer.
+func fullPipe(t *testing.T) (read, write *os.File) {
+	t.Helper()
+	read, write = pipe(t)
+	raw, err := write.SyscallConn()
+	require.NoError(t, err)
+	require.NoError(t, raw.Control(func(fd uintptr) { // writes what fits into the pipe
+		_, err = syscall.Write(int(fd), bytes.Repeat([]byte("\n"), 1<<20))
+	}))
+	require.NoError(t, err)
+	return read, write
+}
+
 // line waits for the next line on stdout.
 func (c *tool) line() string {
 	c.t.Helper()

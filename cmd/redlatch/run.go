@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -288,7 +287,6 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	}
 	signals := make(chan os.Signal, 16)
 	supervise.Notify(signals)
-	defer signal.Stop(signals)
 
 	opts := f.Options
 	opts.Name = name
@@ -297,21 +295,23 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	opts.QuietConflict = opts.ConflictCode == 0 && !f.asJSON // not a failure, and cron would mail the message
 	opts.NextStep = "the command was started"
 	acquirer := locking.NewAcquirer(std, opts)
+	defer func() {
+		signal.Stop(signals) // first, so that a signal ends the wait for a blocked stderr
+		acquirer.Flush()
+	}()
 	client, hold, err := acquirer.Acquire(ctx, cfg, f.holdOptions()...)
 	if err != nil {
 		return err
 	}
 
 	// supervise.Run forwards signals to the command, and stops the command if the lock is lost or
-	// about to expire. Its reports are written in goroutines, so that a blocked stderr delays
-	// neither signals nor the release.
-	var reports sync.WaitGroup
+	// about to expire.
 	outcome, err := supervise.Run(hold, supervise.Command{
 		Path: path, Args: argv[1:], Env: commandEnv(name, hold),
 		Stdin: std.In, Stdout: std.Out, Stderr: std.Err,
 	}, supervise.Options{
 		Grace: f.grace, Signals: signals, Alone: std.Alone,
-		Report: func(text string) { reports.Go(func() { acquirer.Report(text) }) },
+		Report: acquirer.Report,
 	})
 	if err != nil {
 		_ = acquirer.GiveBack(client, hold) // the failure to start is the error to report
@@ -322,7 +322,6 @@ func (f *runFlags) run(ctx context.Context, std cli.Stdio, name string, argv []s
 	}
 
 	releaseErr := acquirer.Release(client, hold)
-	reports.Wait()
 	return runResult(acquirer, outcome, releaseErr)
 }
 

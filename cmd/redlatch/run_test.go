@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -301,21 +300,37 @@ func TestDemoRemovesItsKeysAlthoughNobodyReadsItsOutput(t *testing.T) {
 func TestACommandIsStoppedInTimeAlthoughTheReaderOfStderrHangs(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	notes, notesEnd := pipe(t)
-	raw, err := notesEnd.SyscallConn()
-	require.NoError(t, err)
-	require.NoError(t, raw.Control(func(fd uintptr) { // writes what fits into the pipe
-		_, err = syscall.Write(int(fd), bytes.Repeat([]byte("\n"), 1<<20))
-	}))
-	require.NoError(t, err)
+	notes, notesEnd := fullPipe(t)
 	c := launchWith(t, notes, notesEnd, with(server, impatient, child("stubborn"))...)
 	awaitDeath := c.stubborn()
-	_, err = other(t, server).ForceUnlock(t.Context())
+	_, err := other(t, server).ForceUnlock(t.Context())
 	require.NoError(t, err)
 	c.says("terminated")
 	awaitDeath()
 	c.notesThat("gets SIGKILL") // now somebody reads
 	require.Equal(t, cli.ExitLost, c.ends())
+}
+
+func TestBlockedStderrKeepsNoIdleLock(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	notes, notesEnd := fullPipe(t)
+	c := launchWith(t, notes, notesEnd, with(server, []string{"-v"}, child("obey"))...)
+	c.says("ready")
+	c.signal(syscall.SIGTERM)
+	fixture.Until(t, func() bool { return !locked(t, server) })
+	for _, text := range []string{"waiting for the lock", "acquired after", "released"} {
+		c.notesThat(text) // now somebody reads
+	}
+	require.Equal(t, 5, c.ends())
+}
+
+func TestBlockedStderrHoldsNoTicketBack(t *testing.T) {
+	t.Parallel()
+	notes, notesEnd := fullPipe(t)
+	c := launchWith(t, notes, notesEnd, "acquire", "--redis", redistest.Start(t).URL(), "-v", "--lease", "1h", "job")
+	require.NotEmpty(t, c.line())
+	require.Zero(t, c.ends())
 }
 
 // Package supervise tests the timing of the signals, on the virtual clock.

@@ -54,6 +54,7 @@ type Options struct {
 type Acquirer struct {
 	opts    Options
 	std     cli.Stdio
+	reports *backlog    // leads to std.Err
 	silent  bool        // a busy lock gives an exit code, but no message
 	began   time.Time   // when the wait began
 	failing atomic.Bool // the last renewal failed
@@ -61,7 +62,7 @@ type Acquirer struct {
 
 // NewAcquirer returns an Acquirer. It does not connect yet.
 func NewAcquirer(std cli.Stdio, opts Options) *Acquirer {
-	a := &Acquirer{opts: opts, std: std}
+	a := &Acquirer{opts: opts, std: std, reports: newBacklog(std.Err)}
 	a.silent = opts.QuietConflict && !a.watched()
 	return a
 }
@@ -125,6 +126,7 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 		}
 		a.Report(text)
 	}
+	a.flushBriefly(ctx, hold)
 	return client, hold, nil
 }
 

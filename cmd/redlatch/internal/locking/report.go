@@ -210,13 +210,29 @@ func (a *Acquirer) Observe(e redlatch.Event) {
 	}
 }
 
-// Report writes one line about the lock to stderr.
+// Report writes one line about the lock to stderr. It does not wait for the write, so that a
+// blocked stderr delays neither the work, nor signals, nor the release.
 func (a *Acquirer) Report(text string) {
+	std := cli.Stdio{Err: a.reports}
 	if a.opts.JSON {
-		a.std.SayJSON(a.opts.Name, text)
+		std.SayJSON(a.opts.Name, text)
 		return
 	}
-	a.std.Say(a.Subject() + ": " + cli.Reword(text))
+	std.Say(a.Subject() + ": " + cli.Reword(text))
+}
+
+// Flush waits until all reports are written. That can take forever, so no lock may be renewed
+// meanwhile, and a signal must be able to end the program.
+func (a *Acquirer) Flush() { <-a.reports.written() }
+
+// flushBriefly lets the reports appear before the output of the work. If stderr is blocked, that
+// costs only a small part of the lease.
+func (a *Acquirer) flushBriefly(ctx context.Context, hold *redlatch.Hold) {
+	select {
+	case <-a.reports.written():
+	case <-ctx.Done():
+	case <-time.After(min(time.Until(hold.ValidUntil())/10, time.Second)):
+	}
 }
 
 // verbosef formats and prints a message if --verbose is set.
