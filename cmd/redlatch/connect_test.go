@@ -57,3 +57,16 @@ func TestUnverifiedCertificatesAreReported(t *testing.T) {
 	require.Contains(t, stdout, "Certificates are not verified", stderr)
 	require.NotContains(t, stderr, "--tls-ca has no effect")
 }
+
+func TestMisplacedURLShowsNoPassword(t *testing.T) {
+	server := redistest.Start(t)
+	t.Setenv(cli.EnvRedis, server.URL())
+	for _, line := range []string{
+		"URL", "help URL", "doctor URL", "doctor -redis=URL", "doctor --cluster=URL", "doctor --sentinel URL", "ls --config URL",
+		"inspect URL", "run job -- URL", "run -v --json URL -- true", "run --json --wait URL job -- true",
+	} {
+		_, stdout, stderr := here(t, strings.Fields(strings.Replace(line, "URL", "redis://app:s3cret@"+server.Addr(), 1))...)
+		require.NotEmpty(t, stdout+stderr, line)
+		require.NotContains(t, stdout+stderr, "s3cret", line)
+	}
+}

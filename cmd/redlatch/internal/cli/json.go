@@ -42,7 +42,12 @@ type JSONMessage struct {
 
 // SayJSON writes a [JSONMessage] about a lock to stderr.
 func (s Stdio) SayJSON(lock, text string) {
-	_ = PrintJSONLine(s.Err, JSONMessage{At: time.Now(), Lock: lock, Text: Reword(text)}) // stderr may be closed
+	s.sayJSON(lock, Reword(text), 0)
+}
+
+func (s Stdio) sayJSON(lock, text string, code int) {
+	message := JSONMessage{At: time.Now(), Lock: printable.Redact(lock), Text: printable.Redact(text), ExitCode: code}
+	_ = PrintJSONLine(s.Err, message) // stderr may be closed
 }
 
 // ErrorAsJSON writes err to stderr as a [JSONMessage]. It returns an error with only the exit code,
@@ -51,6 +56,6 @@ func ErrorAsJSON(std Stdio, name string, err error) error {
 	if err == nil || Message(err) == "" {
 		return err
 	}
-	_ = PrintJSONLine(std.Err, JSONMessage{time.Now(), name, strings.TrimPrefix(Message(err), "redlatch: "), CodeOf(err)}) // stderr may be closed
+	std.sayJSON(name, strings.TrimPrefix(Message(err), "redlatch: "), CodeOf(err))
 	return &ExitError{Code: CodeOf(err)}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 )
 
 func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
@@ -25,17 +26,6 @@ func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
 	require.Equal(t, []string{defaultSentinel, ""}, located(Flags{sentinel: "m"}, nil))
 }
 
-// This includes addresses that are not valid URLs.
-func TestShownAddressHasNoPassword(t *testing.T) {
-	t.Parallel()
-	for address, want := range map[string]string{
-		"redis://a:1": "redis://a:1", "a:1": "a:1", "redis://app:s3cret@a:1": "redis://app:xxxxx@a:1",
-		"redis://:s^c{r@et@a:1": "redis://:xxxxx@a:1", "redis://s3cret@a:1": "redis://:xxxxx@a:1", "s3cret@a:1": ":xxxxx@a:1",
-	} {
-		require.Equal(t, want, withoutPassword(address))
-	}
-}
-
 func TestOpenSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 	t.Parallel()
 	var f View
@@ -46,7 +36,7 @@ func TestOpenSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 }
 
 func TestAskedPasswordReplacesTheHiddenOneInAQuery(t *testing.T) {
-	c := Flags{redis: []string{withoutPassword("unix://app@/s?password=hunter2&db=1")}}
+	c := Flags{redis: []string{printable.Address("unix://app@/s?password=hunter2&db=1")}}
 	require.NoError(t, c.askPassword(cli.Stdio{In: strings.NewReader("&\n")}))
 	require.Equal(t, []string{"unix://app@/s?password=%26&db=1"}, c.redis)
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,12 +12,6 @@ import (
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
-)
-
-// These placeholders replace the password when the tool prints an address.
-const (
-	hidden        = ":xxxxx@"
-	hiddenInQuery = "password=xxxxx"
 )
 
 // Typed returns the server flags of the command line, quoted for a shell, so that proposed commands
@@ -30,8 +23,9 @@ func (c *Flags) Typed() string {
 	asks := false
 	for _, value := range c.redis {
 		for address := range strings.SplitSeq(value, ",") {
-			asks = asks || strings.Contains(address, "@") || queryPassword.MatchString(address)
-			words = append(words, "--redis", printable.Text(withoutPassword(address)))
+			shown := printable.Address(address)
+			asks = asks || strings.Contains(shown, printable.Hidden) || strings.Contains(shown, printable.HiddenInQuery)
+			words = append(words, "--redis", printable.Text(shown))
 		}
 	}
 	if asks {
@@ -69,7 +63,7 @@ func flagWords(f *pflag.Flag) (words []string) {
 
 // askPassword reads a password from stdin, and substitutes it for "xxxxx" in the addresses.
 func (c *Flags) askPassword(std cli.Stdio) error {
-	if all := strings.Join(c.redis, ","); !strings.Contains(all, hidden) && !strings.Contains(all, hiddenInQuery) {
+	if all := strings.Join(c.redis, ","); !strings.Contains(all, printable.Hidden) && !strings.Contains(all, printable.HiddenInQuery) {
 		return cli.Usagef("--askpass asks for the password that an address of --redis has as xxxxx, but none has that; " +
 			"write it as redis://user:xxxxx@host, or use --password-file")
 	}
@@ -90,31 +84,8 @@ func (c *Flags) askPassword(std cli.Stdio) error {
 		fmt.Fprintf(&escaped, "%%%02X", b)
 	}
 	for i := range c.redis {
-		c.redis[i] = strings.ReplaceAll(c.redis[i], hidden, ":"+escaped.String()+"@")
-		c.redis[i] = strings.ReplaceAll(c.redis[i], hiddenInQuery, "password="+escaped.String())
+		c.redis[i] = strings.ReplaceAll(c.redis[i], printable.Hidden, ":"+escaped.String()+"@")
+		c.redis[i] = strings.ReplaceAll(c.redis[i], printable.HiddenInQuery, "password="+escaped.String())
 	}
 	return nil
-}
-
-var queryPassword = regexp.MustCompile(`([?&])password=[^&]*`)
-
-// withoutPassword returns address with "xxxxx" in place of the password. It also works if address
-// is not a valid URL.
-func withoutPassword(address string) string {
-	address = queryPassword.ReplaceAllString(address, "${1}"+hiddenInQuery)
-	at := strings.LastIndexByte(address, '@')
-	if at < 0 {
-		return address
-	}
-	scheme, logIn, isURL := strings.Cut(address[:at], "://")
-	user, _, both := strings.Cut(logIn, ":")
-	switch {
-	case !isURL:
-		return ":xxxxx" + address[at:]
-	case !both && strings.Contains(address[at:], hiddenInQuery): // the query has the password, so logIn is a user name
-		return address
-	case !both: // a single word before "@" may be a password
-		user = ""
-	}
-	return scheme + "://" + user + ":xxxxx" + address[at:]
 }

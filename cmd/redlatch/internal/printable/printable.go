@@ -1,5 +1,6 @@
 // Package printable makes text from a server safe to print. A lock's name can contain any bytes,
-// including terminal escape sequences, line breaks and invalid UTF-8.
+// including terminal escape sequences, line breaks and invalid UTF-8. [Text] and [Line] also hide
+// the password in a server's URL.
 package printable
 
 import (
@@ -16,6 +17,7 @@ import (
 // Text quotes text as one shell word, if it needs quotes. Unprintable text gets the form $'…',
 // which bash and zsh understand.
 func Text(s string) string {
+	s = Redact(s)
 	if s != "" && strings.IndexFunc(s, special) < 0 && utf8.ValidString(s) && !expands(s) {
 		return s
 	}
@@ -40,6 +42,7 @@ func special(r rune) bool {
 // Line escapes unprintable characters, including line breaks, so that text is safe to show on one
 // line.
 func Line(s string) string {
+	s = Redact(s)
 	if strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 && utf8.ValidString(s) {
 		return s
 	}

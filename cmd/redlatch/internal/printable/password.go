@@ -1,0 +1,49 @@
+package printable
+
+import (
+	"regexp"
+	"strings"
+)
+
+// These placeholders replace the password when the tool prints an address.
+const (
+	Hidden        = ":xxxxx@"
+	HiddenInQuery = "password=xxxxx"
+)
+
+// serverURL finds the URL of a server in a text.
+var serverURL = regexp.MustCompile(`(?i)(redis|valkey|unix)[\w+]*://` +
+	`([\w.%-]*:(\d*\pL|[^\d\s@])[^@]*@)?` + // a password can have spaces, unless it looks like a port
+	`\S*[^\s'":;,]`) // the rest of the word, without the text's own punctuation
+
+// Redact hides the password of each server's URL in text. A user can put such a URL in the place of
+// any argument, and messages repeat wrong arguments.
+func Redact(text string) string {
+	if !strings.Contains(text, "://") {
+		return text
+	}
+	return serverURL.ReplaceAllStringFunc(text, Address)
+}
+
+var queryPassword = regexp.MustCompile(`([?&])password=[^&]*`)
+
+// Address returns address with "xxxxx" in place of the password. It also works if address
+// is not a valid URL.
+func Address(address string) string {
+	address = queryPassword.ReplaceAllString(address, "${1}"+HiddenInQuery)
+	at := strings.LastIndexByte(address, '@')
+	if at < 0 {
+		return address
+	}
+	scheme, logIn, isURL := strings.Cut(address[:at], "://")
+	user, _, both := strings.Cut(logIn, ":")
+	switch {
+	case !isURL:
+		return ":xxxxx" + address[at:]
+	case !both && strings.Contains(address[at:], HiddenInQuery): // the query has the password, so logIn is a user name
+		return address
+	case !both: // a single word before "@" may be a password
+		user = ""
+	}
+	return scheme + "://" + user + ":xxxxx" + address[at:]
+}

@@ -1,0 +1,34 @@
+package printable
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// This includes addresses that are not valid URLs.
+func TestShownAddressHasNoPassword(t *testing.T) {
+	t.Parallel()
+	for address, want := range map[string]string{
+		"redis://a:1": "redis://a:1", "a:1": "a:1", "redis://app:s3cret@a:1": "redis://app:xxxxx@a:1",
+		"redis://:s^c{r@et@a:1": "redis://:xxxxx@a:1", "redis://s3cret@a:1": "redis://:xxxxx@a:1", "s3cret@a:1": ":xxxxx@a:1",
+	} {
+		require.Equal(t, want, Address(address))
+	}
+}
+
+func TestRedactHidesOnlyPasswords(t *testing.T) {
+	t.Parallel()
+	for _, password := range []string{"s3cret", "1234", `p"@:/w`, "two words", "a,b'c"} {
+		const want = `got "rediss://app:xxxxx@a:1"; ask ops@example.com`
+		require.Equal(t, want, Redact(strings.Replace(want, "xxxxx", password, 1)))
+	}
+	require.Equal(t, `got "unix:///s?password=xxxxx";`, Redact(`got "unix:///s?password=s3cret";`))
+	for _, text := range []string{
+		"user:bob@example.com", "crawl:https://example.com/@bob", "--redis redis://a:1/2 --username bob@corp",
+		"--redis 'redis://[::1]:1' --username bob@corp", "--redis 'unix://app@/s?password=xxxxx' --askpass",
+	} {
+		require.Equal(t, text, Redact(text))
+	}
+}
