@@ -128,3 +128,25 @@ func TestDoctorCountsAllDeadWaiters(t *testing.T) {
 	require.Regexp(t, `job: 126 waiters, .* up to 10h\w+ in all`, stdout)
 	require.Contains(t, stdout, "redlatch fair drop job "+java+"1 ")
 }
+
+// The manual's rule has no ACL DRYRUN, and a distant waiter gets its lock before it subscribes.
+func TestDoctorNamesAMissingRightToSubscribeAtADistantServer(t *testing.T) {
+	t.Parallel()
+	ofService, ofTool := manualRules(t)
+	for command, wantCode := range map[string]int{"subscribe": cli.ExitFaulty, "unsubscribe": cli.ExitFailed} {
+		for _, protocol := range []string{"2", "3"} {
+			t.Run(command+protocol, func(t *testing.T) {
+				t.Parallel()
+				server := redistest.Start(t)
+				server.Do(t, strings.Fields(ofService)...)
+				server.Do(t, strings.Fields(ofTool+" -"+command)...)
+				relay := redistest.NewRelay(t, server)
+				relay.RoundTrip(80 * time.Millisecond)
+				code, stdout, stderr := here(t, "doctor", "--name", "app:doctor", "--redis", "redis://locks:password@"+relay.Addr()+"?protocol="+protocol)
+				require.Equal(t, wantCode, code, "%s%s", stdout, stderr)
+				require.Contains(t, stdout, "'"+command+"'")
+				require.Contains(t, stdout, "+"+command)
+			})
+		}
+	}
+}

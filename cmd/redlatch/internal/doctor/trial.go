@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -34,6 +35,9 @@ func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, na
 		}}
 	}
 	findings, tried := tryLocks(ctx, cfg, unique)
+	if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Level == Fault }) {
+		findings = append(findings, trySubscription(ctx, servers, unique)...)
+	}
 	for _, lock := range tried {
 		if err := free.Leftovers(ctx, servers, lock); err != nil {
 			text := fmt.Sprintf("Keys of the lock %s may be left behind: %v", lock, err)
