@@ -25,6 +25,8 @@ type otherMode struct {
 	state     atomic.Int32 // a probeState; only enter writes it
 	allowed   atomic.Bool  // set by a successful probe, and cleared by a certain refusal
 	passed    atomic.Int64 // counts the successful probes
+	// subscribed says that a probe has subscribed. Until then, allowed rests on a message alone.
+	subscribed atomic.Bool
 }
 
 // probeState says what causes the next probe of the other mode. In each state, requestProbe also
@@ -79,6 +81,14 @@ func (o *otherMode) requestProbe() {
 // noteUse says that the client may publish a message now. It never blocks.
 func (o *otherMode) noteUse() {
 	if o.is(probeAwaitingUse) {
+		o.requestProbe()
+	}
+}
+
+// noteWaiter says that a waiter uses the other mode. The first probe could not subscribe, so the
+// first waiter requests a probe that does. noteWaiter never blocks.
+func (o *otherMode) noteWaiter() {
+	if !o.subscribed.Load() {
 		o.requestProbe()
 	}
 }
@@ -198,5 +208,11 @@ func (o *otherMode) try(ctx context.Context, n *Node, aside bool) error {
 	if err := client.Do(ctx, publishCommand(client.B(), channel, sharded)).Error(); err != nil || !aside {
 		return err
 	}
-	return client.Do(context.WithValue(ctx, conn.MayConnect{}, true), subscribeCommand(client.B(), channel, sharded)).Error()
+	err = client.Do(context.WithValue(ctx, conn.MayConnect{}, true), subscribeCommand(client.B(), channel, sharded)).Error()
+	if err == nil {
+		o.subscribed.Store(true)
+	} else if !o.subscribed.Load() {
+		o.allowed.Store(false)
+	}
+	return err
 }

@@ -51,6 +51,7 @@ func (t *Topology) JoinReading(channel string, read func(message string)) *Subsc
 			s.parts = append(s.parts, part)
 			if !slices.Contains(configured, sharded) {
 				s.optional = part
+				t.otherMode.noteWaiter()
 			}
 		}
 	}

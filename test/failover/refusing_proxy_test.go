@@ -119,3 +119,20 @@ func TestIdleClientDoesNotTestTheOptionalMode(t *testing.T) {
 		require.Zero(t, p.during(func() { time.Sleep(3 * time.Minute) })["CLUSTER NODES"])
 	})
 }
+
+func TestFirstWaitEndsAnOptionalModeThatCanOnlyPublish(t *testing.T) {
+	t.Parallel()
+	for name, action := range map[string]redistest.Action{
+		"Closes": redistest.CutRequest(), "OwnWords": redistest.AnswerError(unknownWords), "Forbids": redistest.AnswerError(forbidden),
+	} {
+		virtually(t, name, func(t *testing.T) {
+			p := newTapped(t, "OneShard")
+			p.answer(redistest.Sends("SUBSCRIBE"), action)
+			servers := ref.SessionOf(p.open()).Servers
+			for _, lock := range []string{"a", "b", "c"} {
+				require.NoError(t, p.waitOnce(lock))
+				require.False(t, servers.BothWays(lock))
+			}
+		})
+	}
+}

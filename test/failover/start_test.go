@@ -111,7 +111,7 @@ func TestPermanentErrorOfAMasterThatIsAwaitedFailsOpen(t *testing.T) {
 // The clock jumps twice, each time while a connection of the attempt is silently gone.
 func TestLazyClientThatWasFrozenServesItsFirstCall(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"HELLO", "INFO", "SUBSCRIBE"} {
+	for _, command := range []string{"HELLO", "INFO", "PUBLISH"} {
 		virtually(t, command, func(t *testing.T) {
 			p := newTapped(t, "Primary")
 			p.cfg.LazyOpen = true
