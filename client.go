@@ -63,7 +63,7 @@ func WithObserver(v Observer) Option {
 // Redlatch can't guard the caller's connections. rueidis can panic if the server's disk fills while
 // a waiter unsubscribes. The caller's own subscriptions on that client can shift its replies to the
 // wrong requests, which can give a lock two owners. To avoid both, copy the client's settings with
-// the module github.com/redlatch/redlatch/adapters/rueidis instead.
+// the package github.com/redlatch/redlatch/adapters/rueidis instead.
 func WithRedis(r rueidis.Client) Option {
 	return func(o *options) {
 		o.Redis = r

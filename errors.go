@@ -62,9 +62,9 @@ var (
 	// ErrPending: a change of a semaphore or a countdown latch is not confirmed yet. The client
 	// goes on with it in the background until it has counted once, so the call must not be
 	// repeated. It gives up when it is closed. It also gives up, and logs that, when the server
-	// refuses for good, or has not confirmed a request within 5 minutes after it was sent. A full
-	// memory or a refused log-in is retried until 5 minutes after the call. The error also matches
-	// the cause, mostly ErrUnavailable, so test for this one first.
+	// refuses for good, or has not confirmed a request within 5 minutes after it was sent. A pending
+	// change outlasts a full memory or a refused log-in until 5 minutes after the call. The error
+	// also matches the cause, mostly ErrUnavailable, so test for this one first.
 	ErrPending = fault.ErrPending
 	// ErrBadTicket: the text is no ticket, is damaged, or is the ticket of another lock. Nothing
 	// was sent.

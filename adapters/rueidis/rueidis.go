@@ -1,8 +1,5 @@
 // Package rueidis takes the servers and the log-in of a program that uses rueidis over into a
 // config.Config.
-//
-// For a single server you can also pass the client itself to redlatch.WithRedis, and share its
-// connection.
 package rueidis
 
 import (
@@ -62,10 +59,10 @@ func refuse(o rueidis.ClientOption) error {
 	switch {
 	case o.DialFn != nil || o.DialCtxFn != nil:
 		return errors.New("rueidis: a function that connects can't be taken over; " +
-			"use redlatch.WithRedis, or write a config.Config with a Dialer")
+			"write a config.Config with a Dialer, which is safer than redlatch.WithRedis")
 	case o.Dialer.Resolver != nil || o.Dialer.LocalAddr != nil || o.Sentinel.Dialer.Resolver != nil || o.Sentinel.Dialer.LocalAddr != nil:
 		return errors.New("rueidis: the Resolver or LocalAddr of a Dialer can't be taken over; " +
-			"use redlatch.WithRedis, or pass a copy of the options without it if the same servers are reached then")
+			"write a config.Config with a Dialer, or pass a copy of the options without it if the same servers are reached then")
 	case o.Standalone.EnableRedirect && o.Sentinel.MasterSet == "": // rueidis ignores it with sentinels
 		return errors.New("rueidis: Standalone.EnableRedirect can't be taken over, so locks would not follow a failover; " +
 			"write a config.Config that names the master and its replicas by config.Replicated")
