@@ -114,9 +114,7 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	target := shortest + s.budget()/7
 	if r.trip > min(shortest+slowBy, target) {
 		s.slowAt = now
-		// The other bounds need late replies, and seconds of work are queued by then. But the first
-		// slow reply already shows the server's pace.
-		s.renewable = int(float64(r.inFlight)*float64(s.renewalWait)/float64(r.trip-shortest)) + spare
+		s.updateRenewable(r, shortest)
 	} else {
 		s.untilAnswer = 0
 		s.renewable = 0
@@ -136,6 +134,15 @@ func (s *sizer) budgetFor(now clock.Instant, r sample) time.Duration {
 		return s.tolerance(now)
 	}
 	return max(s.tolerance(now), min(r.callTime, maxBudget))
+}
+
+// updateRenewable follows the slow reply r. The other bounds need late replies, and seconds of work
+// are queued by then. But a slow reply already shows the server's pace, if its request had others
+// before it. The delay of a lone request shows no pace, and must not hold back the next burst.
+func (s *sizer) updateRenewable(r sample, shortest time.Duration) {
+	if r.inFlight >= spare {
+		s.renewable = int(float64(r.inFlight)*float64(s.renewalWait)/float64(r.trip-shortest)) + spare
+	}
 }
 
 func (s *sizer) updateAnswerable(r sample, target, budget time.Duration, callsWait bool) {
