@@ -53,7 +53,7 @@ func TestReportEnds(t *testing.T) {
 	r.load.report(r.now, 0.4)
 	assert.Equal(t, Reported, r.come(1900*ms, 300*ms, 30))
 	assert.Equal(t, NotBusy, r.come(200*ms, 300*ms, 30))
-	assert.Equal(t, wide, r.size(r.now))
+	assert.Equal(t, 309, r.size(r.now), "three seconds of replies, and the spare credits")
 }
 
 func TestReportNarrowsTheWindowOnlyWithLateReplies(t *testing.T) {
@@ -63,9 +63,9 @@ func TestReportNarrowsTheWindowOnlyWithLateReplies(t *testing.T) {
 		shortest, trip, length time.Duration
 		least, most            int // credits, with 100 requests in flight
 	}{
-		"WithinHalfTheBudget": {1, ms, 490 * ms, time.Second, wide, wide},
+		"WithinHalfTheBudget": {1, ms, 490 * ms, time.Second, 621, 621},
 		"BeyondHalfTheBudget": {1, ms, 510 * ms, time.Second, 15, 30},
-		"IdleServer":          {0, ms, 900 * ms, time.Second, wide, wide},
+		"IdleServer":          {0, ms, 900 * ms, time.Second, 341, 341},
 		"FirstLateReplies":    {1, ms, 700 * ms, 100 * ms, 60, 99},
 		"ClientStartsInAPeak": {1, 900 * ms, 900 * ms, time.Second, 15, 99},
 	} {
@@ -75,6 +75,20 @@ func TestReportNarrowsTheWindowOnlyWithLateReplies(t *testing.T) {
 		r.come(c.length, c.trip, 100)
 		assert.GreaterOrEqual(t, r.size(r.now), c.least, name)
 		assert.LessOrEqual(t, r.size(r.now), c.most, name)
+	}
+}
+
+func TestWindowAdmitsWhatARenewalCanWaitBehind(t *testing.T) {
+	t.Parallel()
+	for lease, want := range map[time.Duration]int{3 * time.Second: 50, 6 * time.Second: 100, time.Hour: 300} {
+		r := replies{sizer: New(false, lease).sizer}
+		for range 3 {
+			r.come(time.Second, ms, 1)
+			r.come(10*ms, 201*ms, 1)
+			assert.Equal(t, wide, r.size(r.now), "after a lone slow reply")
+			r.come(10*ms, 201*ms, 20) // 100 replies a second
+			assert.Equal(t, want+spare, r.size(r.now), lease)
+		}
 	}
 }
 
