@@ -162,6 +162,22 @@ func TestDaemonOutlivesAStoppedJob(t *testing.T) {
 	run.says("user defined signal 1")
 }
 
+func TestDaemonOutlivesAStoppedJobUnderANestedRun(t *testing.T) {
+	t.Parallel()
+	const line = `echo $$; setsid -f "$0" child stubborn 2>&-; echo detached >&2; read go`
+	server := redistest.Start(t)
+	run := launch(t, with(server, nil, []string{
+		"--", os.Args[0], "tool", "run", "--redis", server.URL(), "inner", "--", "sh", "-c", line, os.Args[0],
+	})...)
+	_, daemon := run.job()
+	run.notesThat("detached")
+	run.signal(syscall.SIGTERM)
+	require.False(t, run.notes.Scan(), "the tool waits for the daemon")
+	require.EqualError(t, run.cmd.Wait(), "exit status 143")
+	require.NoError(t, syscall.Kill(daemon, syscall.SIGUSR1))
+	run.says("user defined signal 1")
+}
+
 func TestRunNamesTheProcessesThatItCouldNotKill(t *testing.T) {
 	acquirer := locking.NewAcquirer(cli.Stdio{}, locking.Options{Name: "job"})
 	err := runResult(acquirer, supervise.Outcome{Stopped: supervise.ErrEnding, Survivors: "backup (7)"}, nil)

@@ -1,10 +1,7 @@
 package supervise
 
 import (
-	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -42,24 +39,4 @@ func TestCtrlCThatEndedTheCommandIsNotMeantForAll(t *testing.T) {
 		time.Sleep(time.Second)
 		require.True(t, c.meantForAll(syscall.SIGINT))
 	})
-}
-
-func TestGuardIgnoresTheSignalsOfAnOuterRun(t *testing.T) {
-	c, err := start(Command{Path: "sleep", Args: []string{"3600"}}, false, false)
-	require.NoError(t, err)
-	defer func() { _ = c.signal(syscall.SIGKILL); <-c.exited }()
-	stop := c.guard()
-	defer stop()
-	var want uint64
-	for _, sig := range forwarded {
-		want |= 1 << (sig.(syscall.Signal) - 1)
-	}
-	ignoresAll := func(pid int) bool {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		_, mask, _ := strings.Cut(string(status), "SigIgn:")
-		var ignored uint64
-		_, err := fmt.Sscanf(mask, "%x", &ignored)
-		return err == nil && ignored&want == want
-	}
-	require.Eventually(t, func() bool { return slices.ContainsFunc(ownChildren(), ignoresAll) }, time.Minute, firstPause)
 }

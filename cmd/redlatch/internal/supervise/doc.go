@@ -45,6 +45,8 @@
 //     of its own. Linux then kills only the command, and other systems kill nothing.
 //   - A signal that does not come through this program, such as Ctrl-C, can end a parent before Run
 //     has looked. A child in another session then counts as a daemon.
+//   - A daemon counts as work if a process of the job adopts orphans, as tini -s does. Run
+//     recognises only a nested run, by its name.
 //   - Work behind ssh or docker run is no descendant of the command, so Run can't stop that work.
 //   - If the command ends without a signal and leaves processes in the background, the lock is
 //     released.

@@ -15,8 +15,7 @@ func (c *child) guard() (stop func()) {
 	if c.shared { // a shared group may contain unrelated programs
 		return func() {}
 	}
-	// Under a nested run, the shell belongs to the outer job, and gets that job's signals.
-	const script = `trap '' HUP INT QUIT TERM USR1 USR2; read -r line || kill -s KILL -- "-$1"`
+	const script = `read -r line || kill -s KILL -- "-$1"`
 	shell := exec.Command("/bin/sh", "-c", script, "redlatch-guard", strconv.Itoa(c.cmd.Process.Pid)) //nolint:gosec,noctx // the argument is a number, and the shell must outlive this program
 	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true}                                            // so that signals to this program's group do not reach the shell
 	input, err := shell.StdinPipe()

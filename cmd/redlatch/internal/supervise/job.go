@@ -44,7 +44,7 @@ func (c *child) members(all []proc) []proc {
 	}
 	for {
 		known := len(c.sessions)
-		job := subtrees(all, func(p proc) bool { return c.isRoot(p, all[self]) })
+		job := subtrees(c.withoutNestedDaemons(all, all[self]), func(p proc) bool { return c.isRoot(p, all[self]) })
 		for _, p := range job { // zombies too: a dead shell may be the only link to its orphans
 			c.sessions[p.session] = true
 		}
@@ -52,6 +52,18 @@ func (c *child) members(all []proc) []proc {
 			return slices.DeleteFunc(job, func(p proc) bool { return p.ended })
 		}
 	}
+}
+
+// withoutNestedDaemons omits the daemons below a nested run. That run adopts orphans as this
+// program does, so its daemons would seem to have a parent in the job.
+func (c *child) withoutNestedDaemons(all []proc, self proc) []proc {
+	runs := make(map[int]bool)
+	for _, p := range all {
+		if p.name == self.name && p.pid != self.pid {
+			runs[p.pid] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(p proc) bool { return runs[p.parent] && !c.sessions[p.session] })
 }
 
 // isRoot reports whether p belongs to the job even without a parent in the job. A remembered

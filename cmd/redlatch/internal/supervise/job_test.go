@@ -10,7 +10,7 @@ import (
 
 func TestJobHasTheOrphansOfItsSessionsAndNoDaemons(t *testing.T) {
 	self := os.Getpid()
-	tool := proc{pid: self, session: self}
+	tool := proc{pid: self, session: self, name: "redlatch"}
 	su := proc{pid: self + 1, parent: self, session: self}
 	shell := proc{pid: self + 2, parent: su.pid, session: self + 2, ended: true}
 	work := proc{pid: self + 3, parent: self, session: shell.session}
