@@ -12,7 +12,7 @@ const (
 )
 
 // serverURL finds the URL of a server in a text.
-var serverURL = regexp.MustCompile(`(?i)(redis|valkey|unix)[\w+]*://` +
+var serverURL = regexp.MustCompile(`(?i)(redis|valkey|unix|tcp|tls)[\w+-]*://` +
 	`([\w.%-]*:(\d*\pL|[^\d\s@])[^@]*@)?` + // a password can have spaces, unless it looks like a port
 	`\S*[^\s'":;,]`) // the rest of the word, without the text's own punctuation
 

@@ -25,6 +25,9 @@ func TestRedactHidesOnlyPasswords(t *testing.T) {
 		require.Equal(t, want, Redact(strings.Replace(want, "xxxxx", password, 1)))
 	}
 	require.Equal(t, `got "unix:///s?password=xxxxx";`, Redact(`got "unix:///s?password=s3cret";`))
+	for _, scheme := range []string{"redis-sentinel", "tcp", "tls"} {
+		require.Equal(t, scheme+"://:xxxxx@a:1", Redact(scheme+"://:s3cret@a:1"))
+	}
 	for _, text := range []string{
 		"user:bob@example.com", "crawl:https://example.com/@bob", "--redis redis://a:1/2 --username bob@corp",
 		"--redis 'redis://[::1]:1' --username bob@corp", "--redis 'unix://app@/s?password=xxxxx' --askpass",
