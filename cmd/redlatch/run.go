@@ -59,7 +59,7 @@ Ctrl-C, and the whole job gets SIGHUP when the terminal closes.
 After a signal, the lock is kept until all processes of the job have ended, also
 if its shell dies first; a further Ctrl-C then reaches them all. If the command
 ends without a signal, run does not wait for what it leaves in the background.
-An exit code of 129 to 192 counts as a signal.
+It does wait after an exit code of 129 to 192, which stands for a signal.
 
 The job is the command and all that it starts, also under su, except daemons. A
 daemon has left both its parent and the session, as with setsid -f. Outside
@@ -68,8 +68,8 @@ exec in scripts there.
 
 If run is killed, the lock stays until its lease ends. Without a terminal, the
 command's process group is killed too, which needs /bin/sh. In a terminal only
-the command is killed, and only on Linux. A closed or blocked stderr neither
-stops the job nor delays its signals.
+the command is killed, and only on Linux, unless it has changed its user. A
+closed or blocked stderr neither stops the job nor delays its signals.
 
 With --permits N, up to N commands run at a time: run takes one permit of
 Redisson's getPermitExpirableSemaphore(NAME), and gives a new one N permits.
@@ -128,7 +128,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.maxHold, "max-hold", 0, "stop the renewals after this time; the lock then ends within one --watchdog-timeout")
 	flags.DurationVar(&f.holdAtLeast, "hold-at-least", 0,
 		"keep the lock for this time, for a job that several hosts start; also after a failure, so retry inside the command")
-	flags.DurationVar(&f.grace, "grace", 0, "time between SIGTERM and the end of the lock (default: a sixth of the lease, at most 5s)")
+	flags.DurationVar(&f.grace, "grace", 0, "time between SIGTERM and the end of the lock (default: a sixth of the lease or --max-hold, at most 5s)")
 	flags.DurationVar(&f.watchdog, "watchdog-timeout", 0,
 		"how long the lock stays if this program is killed (default: that of --config, or 30s)")
 	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "say on stderr when run waits for the lock, acquires it and releases it")
