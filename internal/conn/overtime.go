@@ -26,5 +26,10 @@ func (c *Conn) WhileReplying(ctx context.Context, wanted func() bool) context.Co
 
 // PollDone implements [Poller].
 func (o *overtime) PollDone() bool {
-	return o.end.PollDone() && (!o.conn.wire.health.provenWithin(o.conn.connector.maxSilence) || !o.wanted())
+	return o.end.PollDone() && (!o.conn.deliversReplies() || !o.wanted())
+}
+
+// deliversReplies is false for a replaced connection, because its successor may be much faster.
+func (c *Conn) deliversReplies() bool {
+	return !c.isReplaced() && c.wire.health.provenWithin(c.connector.maxSilence)
 }

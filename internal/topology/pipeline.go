@@ -25,7 +25,8 @@ func RunAll[T any](ctx context.Context, t *Topology, calls []lua.Call[T]) []lua.
 // RunAllAndNodes is like [RunAll], but also returns the last node that each call was sent to.
 //
 // If wanted is not nil, a pipeline waits for its replies beyond the end of ctx, as described at
-// [conn.Conn.WhileReplying], but only while its node is the master of its keys.
+// [conn.Conn.WhileReplying], but only while its node is the master of its keys. A redirected call
+// ends with ctx.
 func RunAllAndNodes[T any](ctx context.Context, t *Topology, calls []lua.Call[T], wanted func() bool) ([]lua.Result[T], []*Node) {
 	ctx = conn.AsUrgent(ctx)
 	results, by := make([]lua.Result[T], len(calls)), make([]*Node, len(calls))
@@ -117,7 +118,7 @@ func (r *round[T]) sendTo(ctx context.Context, n *Node, indexes []int) {
 	if err != nil {
 		return
 	}
-	if r.wanted != nil {
+	if r.wanted != nil && r.hop == 0 { // a later round would hold back the results of the first
 		moved := func(i int) bool { return r.topology.Master(r.calls[i].Keys[0]) != n }
 		ctx = link.WhileReplying(ctx, func() bool {
 			r.topology.RequestRefresh() // as after a timeout, because a slow master may have been replaced

@@ -3,7 +3,6 @@ package overload_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -123,21 +122,66 @@ func TestWaitingRenewalLeavesAConnectionThatFallsSilent(t *testing.T) {
 	}
 }
 
+// clusterWithRelay returns a site whose relay is before the master of the queries, and another
+// master. The site has one client.
+func clusterWithRelay(t *testing.T, cfg config.Config) (s *site, cluster *redistest.Cluster, other *redistest.Node) {
+	cluster = redistest.StartCluster(t, redistest.WithMasters(3), redistest.WithReplicas(0))
+	asked, other := cluster.MasterOf(t, "asked"), cluster.MasterOf(t, "other")
+	require.NotEqual(t, asked.Addr(), other.Addr())
+	s = newSite(t, asked.Server, redistest.NewRelay(t, asked), config.Cluster(other.URL()))
+	cfg.NATMapper = strings.NewReplacer(asked.Addr(), s.relay.Addr()).Replace
+	s.openWith(cfg)
+	return s, cluster, other
+}
+
 func TestWaitingRenewalFollowsItsKeyToAnotherMaster(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		const name = "{asked}long"
-		cluster := redistest.StartCluster(t, redistest.WithMasters(3), redistest.WithReplicas(0))
-		from := cluster.MasterOf(t, name)
-		to := slices.DeleteFunc(slices.Clone(cluster.Nodes()), func(n *redistest.Node) bool { return n == from })[0]
-		s, cfg := newSite(t, from.Server, redistest.NewRelay(t, from), config.Cluster(to.URL())), shortLease
-		cfg.NATMapper = strings.NewReplacer(from.Addr(), s.relay.Addr()).Replace
-		client := s.openWith(cfg)
-		hold := fixture.Take(t, rlock.New(client, name))
-		s.queueUp(client, 10*sec)
+		s, cluster, other := clusterWithRelay(t, shortLease)
+		hold := fixture.Take(t, rlock.New(s.clients[0], "{asked}long"))
+		s.queueUp(s.clients[0], 10*sec)
 		time.Sleep(1600 * ms)
-		cluster.MoveSlot(t, cluster.Slot(name), to)
+		cluster.MoveSlot(t, cluster.Slot("asked"), other)
 		time.Sleep(6 * sec)
+		assert.NoError(t, hold.Err())
+	})
+}
+
+func TestRedirectedRenewalCostsNoHoldAtAHealthyMaster(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s, cluster, other := clusterWithRelay(t, config.Config{LockWatchdogTimeout: 12 * sec, ScanInterval: time.Hour})
+		moving := "moving"
+		for cluster.MasterOf(t, moving) != other {
+			moving += "x"
+		}
+		staying := fixture.Take(t, rlock.New(s.clients[0], "other"))
+		fixture.Take(t, rlock.New(s.clients[0], moving))
+		time.Sleep(3500 * ms)
+		s.queueUp(s.clients[0], 15*sec)
+		cluster.MoveSlot(t, cluster.Slot(moving), cluster.MasterOf(t, "asked"))
+		time.Sleep(15 * sec)
+		assert.NoError(t, staying.Err())
+	})
+}
+
+// The connection stalls until it is replaced, and then delivers its backlog slowly.
+func TestWaitingRenewalLeavesAReplacedConnection(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t)
+		client := s.openWith(shortLease)
+		hold := fixture.Take(t, rlock.New(client, "long"))
+		time.Sleep(900 * ms)
+		stall := make(chan struct{})
+		for range 2 { // one query takes the synchronous connection
+			s.relay.Next(redistest.SendsScript("asked"), redistest.HoldReply(stall))
+		}
+		s.queueUp(client, 10*sec)
+		time.Sleep(450 * ms)
+		fixture.IsFree(t, rlock.New(client, "reconnects"))
+		close(stall)
+		time.Sleep(10 * sec)
 		assert.NoError(t, hold.Err())
 	})
 }
