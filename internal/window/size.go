@@ -114,7 +114,7 @@ func (s *sizer) observe(now clock.Instant, r sample, callsWait bool) {
 	target := shortest + s.budget()/7
 	if r.trip > min(shortest+slowBy, target) {
 		s.slowAt = now
-		s.updateRenewable(r, shortest)
+		s.updateRenewable(r, shortest, callsWait)
 	} else {
 		s.untilAnswer = 0
 		s.renewable = 0
@@ -139,9 +139,11 @@ func (s *sizer) budgetFor(now clock.Instant, r sample) time.Duration {
 // updateRenewable follows the slow reply r. The other bounds need late replies, and seconds of work
 // are queued by then. But a slow reply already shows the server's pace, if its request had others
 // before it. The delay of a lone request shows no pace, and must not hold back the next burst.
-func (s *sizer) updateRenewable(r sample, shortest time.Duration) {
+func (s *sizer) updateRenewable(r sample, shortest time.Duration, callsWait bool) {
 	if r.inFlight >= spare {
 		s.renewable = int(float64(r.inFlight)*float64(s.renewalWait)/float64(r.trip-shortest)) + spare
+	} else if !callsWait {
+		s.renewable = 0
 	}
 }
 

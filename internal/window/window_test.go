@@ -88,6 +88,8 @@ func TestWindowAdmitsWhatARenewalCanWaitBehind(t *testing.T) {
 			assert.Equal(t, wide, r.size(r.now), "after a lone slow reply")
 			r.come(10*ms, 201*ms, 20) // 100 replies a second
 			assert.Equal(t, want+spare, r.size(r.now), lease)
+			r.observe(r.now, sample{trip: 201 * ms, inFlight: 1}, false)
+			assert.Equal(t, wide, r.size(r.now), "the route stays slow, but the queue is gone")
 		}
 	}
 }
