@@ -1,11 +1,17 @@
 // Package clip keeps error messages readable. The name of a lock can have 64 KiB.
 package clip
 
-// Text cuts a text in a message to a readable length.
+import "unicode/utf8"
+
+// Text cuts a text in a message to a readable length, between two characters.
 func Text(s string) string {
 	const limit = 96
 	if len(s) <= limit {
 		return s
 	}
-	return s[:limit] + "…"
+	end := limit
+	for end > limit-utf8.UTFMax+1 && !utf8.RuneStart(s[end]) { // bounded, because a name can be any bytes
+		end--
+	}
+	return s[:end] + "…"
 }
