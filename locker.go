@@ -194,11 +194,10 @@ func (h *Handle) acquire(ctx context.Context, op string, wait time.Duration, opt
 
 func (h *Handle) acquireError(op string, request *acquire.Params, err error) error {
 	params := h.lock().WithDefaults(*request)
-	return &Error{Op: op, Name: h.Name(), Err: params.NameLimit(err), Wait: params.LimitOf(err)}
+	return &Error{Op: op, Name: h.Name(), Err: params.NameLimit(fault.NameStringLocks(err)), Wait: params.LimitOf(err)}
 }
 
-// resolve fills in the parameters of a call. It is apart from acquire, whose frame each waiter
-// keeps.
+// resolve fills in the parameters of a call. It also finds the owner.
 func (h *Handle) resolve(ctx context.Context, request *acquire.Params, wait time.Duration, opts []AcquireOption) (err error) {
 	*request, err = acquire.Parse(opts, wait)
 	if request.MinHold > 0 && !h.lock().Kind.SupportsMinHold() {

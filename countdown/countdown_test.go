@@ -14,6 +14,9 @@ import (
 	"github.com/redlatch/redlatch/countdown"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 func TestMain(m *testing.M) { fixture.Main(m) }
@@ -135,6 +138,24 @@ func TestBadInputOfALatchIsRefused(t *testing.T) {
 			require.ErrorIs(r, l.CountDown(r.Context()), want)
 		}
 		require.Equal(r, []string{"greeting"}, r.Server.Snapshot(r).Keys())
+	})
+}
+
+func TestOnlyALockNamesOtherLibrariesInANameClash(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		hold := r.Take(r.Lock())
+		_, latchErr := countdown.New(r.Client, fixture.LockName).TrySetCount(r.Context(), 2)
+		_, permitErr := semaphore.NewExpirable(r.Client, fixture.LockName).TryLock(r.Context())
+		for _, err := range []error{latchErr, permitErr} {
+			require.ErrorIs(r, err, redlatch.ErrWrongType)
+			require.NotContains(r, err.Error(), "ShedLock")
+		}
+		r.Release(hold)
+		r.Server.Do(r, "SET", fixture.LockName, "web-1", "PX", "60000")
+		for _, l := range []redlatch.Locker{r.Lock(), multilock.New(r.Lock(), rlock.New(r.Client, "{"+fixture.LockName+"}:2"))} {
+			_, err := l.TryLock(r.Context())
+			require.ErrorContains(r, err, "ShedLock")
+		}
 	})
 }
 

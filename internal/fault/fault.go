@@ -146,9 +146,7 @@ func Describe(err error) error {
 	case reply.OtherKind:
 		return fmt.Errorf("%w: %w; "+UseAnotherName, ErrWrongType, err)
 	case reply.WrongType:
-		return fmt.Errorf("%w: the key exists and holds something else, see TYPE "+
-			"(a string can be a lock of ShedLock or Spring Integration, which is another protocol and can't be shared; "+
-			"for one of redsync or redislock see Config.WaitForStringLocks): %w", ErrWrongType, err)
+		return fmt.Errorf("%w: the key exists and holds something else, see TYPE: %w", ErrWrongType, err)
 	case reply.GroupReentry:
 		return fmt.Errorf("%w: %w", ErrReentry, err) // package grouped says which value
 	case reply.CrossSlot:
@@ -174,6 +172,16 @@ func Describe(err error) error {
 	default:
 		return &unavailable{request.err}
 	}
+}
+
+// NameStringLocks adds advice to the error of a lock's acquisition, if the key may be a lock of
+// another library. Semaphores and latches get no such advice, because their own keys are strings.
+func NameStringLocks(err error) error {
+	if !errors.Is(err, ErrWrongType) || reply.Of(err).Kind != reply.WrongType {
+		return err
+	}
+	return fmt.Errorf("%w (a string can be a lock of ShedLock or Spring Integration, which is another protocol and can't be shared; "+
+		"for one of redsync or redislock see Config.WaitForStringLocks)", err)
 }
 
 // RanNothing says whether a failed request certainly had no effect. All others are in doubt: a lost
