@@ -69,10 +69,16 @@ func (s *Server) Client(opts ...redlatch.Option) *redlatch.Client {
 	return s.Open(config.Config{}, opts...)
 }
 
-// Open is Client with settings. Its Servers are this server.
+// Open is like Client, but takes settings, such as those for production. It replaces cfg.Servers by
+// this server, and so drops the demand for replicas and the settings for sentinels. The server has
+// one database, whatever cfg.Database says.
 func (s *Server) Open(cfg config.Config, opts ...redlatch.Option) *redlatch.Client {
 	s.t.Helper()
 	cfg.Servers = config.Single(s.URL())
+	cfg.SentinelUsername, cfg.SentinelPassword, cfg.SentinelTLS = "", "", nil
+	if cfg.CheckLockSyncedSlaves.Count() > 0 {
+		cfg.CheckLockSyncedSlaves = config.SyncedSlavesAny
+	}
 	client, err := redlatch.Open(context.Background(), cfg, opts...)
 	if err != nil {
 		s.t.Fatal(err)

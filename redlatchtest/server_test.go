@@ -2,6 +2,7 @@ package redlatchtest_test
 
 import (
 	"context"
+	"crypto/tls"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,4 +143,15 @@ func TestTheServerWorksWithARealClockToo(t *testing.T) {
 	waiter := taking(l)
 	require.NoError(t, hold.Unlock(t.Context()))
 	require.NoError(t, (<-waiter).Unlock(t.Context()))
+}
+
+func TestOpenTakesTheSettingsForProduction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := redlatchtest.New(t).Open(config.Config{
+			Servers:          config.Sentinel("locks", "127.0.0.1:26379"),
+			SentinelUsername: "watcher", SentinelPassword: "s3cret", SentinelTLS: &tls.Config{},
+			CheckLockSyncedSlaves: config.SyncedSlavesAtLeast(2), RestartDelay: 30 * time.Second,
+		})
+		fixture.IsFree(t, rlock.New(client, name))
+	})
 }
