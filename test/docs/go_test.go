@@ -33,6 +33,9 @@ var modules = []module{
 	{"examples/orders", "promhttp.", []string{
 		"github.com/redlatch/redlatch/observe/prometheus", "github.com/prometheus/client_golang/prometheus/promhttp",
 	}},
+	{"observe/prometheus", "prometheus.NewGauge", []string{
+		"github.com/prometheus/client_golang/prometheus", "github.com/redlatch/redlatch/leader",
+	}},
 	{"observe/prometheus", "prometheus.", []string{"github.com/redlatch/redlatch/observe/prometheus"}},
 	{"observe/otel", "otel.", []string{"github.com/redlatch/redlatch/observe/otel"}},
 	{"adapters/gocron", "gocron.", []string{
