@@ -1,15 +1,22 @@
 #!/usr/bin/env bash
-# Looks for known vulnerabilities in what this module calls, with govulncheck. It fails on findings.
-# Where the vulnerability database cannot be reached, it says so and succeeds.
+# Looks for known vulnerabilities in what the published modules call, with govulncheck. It fails on
+# findings. An unreachable database of vulnerabilities is a failure on GitHub, and elsewhere only a
+# warning, because a developer's machine may be offline.
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 status=0
-report=$(go tool -modfile=tools/go.mod govulncheck ./... 2>&1) || status=$?
-if [ "$status" -ne 0 ] && [[ $report == *"fetching vulnerabilities"* ]]; then
-  printf 'vulncheck: NOT CHECKED, the vulnerability database cannot be reached:\n%s\n' "$report" >&2
-  exit 0
-fi
-printf '%s\n' "$report"
+for file in go.mod observe/*/go.mod adapters/*/go.mod; do
+  module=$(dirname "$file")
+  if report=$(go tool -modfile=tools/go.mod govulncheck -C "$module" ./... 2>&1); then
+    printf 'vulncheck %s: %s\n' "$module" "$report"
+  elif [[ $report == *"fetching vulnerabilities"* && ${GITHUB_ACTIONS:-} != true ]]; then
+    printf 'vulncheck: NOT CHECKED, the vulnerability database cannot be reached:\n%s\n' "$report" >&2
+    break
+  else
+    printf 'vulncheck %s: FAILED\n%s\n' "$module" "$report" >&2
+    status=1
+  fi
+done
 exit "$status"

@@ -35,7 +35,7 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # a test builds the last release
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -43,10 +43,12 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - id: go
         run: echo "version=$(go env GOVERSION)" >>"$GITHUB_OUTPUT"
-      # The key changes only with Go and the dependencies. A cache for each commit would keep growing.
-      - uses: actions/cache@v4
+      # A cache for each commit would keep growing. After a change of the dependencies or the build,
+      # a job starts from its last cache; only a new Go starts empty.
+      - uses: actions/cache@v5
         with:
           key: ${{ matrix.stages }} ${{ steps.go.outputs.version }} ${{ hashFiles('**/go.sum', '**/pom.xml', '.ci/run', '.golangci.yml', 'Makefile', 'scripts/lint.sh') }}
+          restore-keys: ${{ matrix.stages }} ${{ steps.go.outputs.version }}
           # Java takes its home from the user's account, and not from HOME, which the runner changes.
           path: |
             /go/pkg/mod
@@ -55,7 +57,7 @@ jobs:
             ~/.cache/redlatch
             .build/lint-cache
       - run: .ci/run ${{ matrix.stages }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: ${{ matrix.stages }}

@@ -22,11 +22,12 @@ jobs:
     container: # as in ci.yml; the go command downloads the newer Go
       image: golang:1.26-bookworm
       options: --init
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: matrix.stages == 'mutants' # a plain go test must pass without it
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -34,3 +35,13 @@ jobs:
       - name: Let git use the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.stages }}
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: ${{ matrix.stages }}
+          path: |
+            .build/*.log
+            .build/*.json
+          include-hidden-files: true
+          overwrite: true
+          retention-days: 14
