@@ -199,6 +199,7 @@ func TestManyMembersEndInTime(t *testing.T) {
 // moment of its own.
 func TestRedLockWithALeaseEndsWithItsContext(t *testing.T) {
 	const limit = 100 * time.Millisecond
+	timeouts := 0
 	for freeze := 5 * time.Millisecond; freeze < 2*limit; freeze += 10 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			s := redlatchtest.New(t)
@@ -212,10 +213,18 @@ func TestRedLockWithALeaseEndsWithItsContext(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			began := time.Now()
-			_, _ = lock.Lock(ctx, redlatch.WithLease(time.Minute))
+			hold, err := lock.Lock(ctx, redlatch.WithLease(time.Minute))
 			require.LessOrEqual(t, time.Since(began), limit+100*time.Millisecond, "frozen after %v", freeze)
+			if err == nil {
+				require.NoError(t, hold.Err())
+				return
+			}
+			timeouts++
+			require.ErrorIs(t, err, context.DeadlineExceeded, "frozen after %v", freeze)
+			require.GreaterOrEqual(t, time.Since(began), limit, "frozen after %v", freeze)
 		})
 	}
+	require.NotZero(t, timeouts)
 }
 
 // The members become free just before the wait is over, and the server freezes at any step.

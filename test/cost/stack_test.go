@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// A call that sends a request grows its stack to 16 KB in advance.
+// A call that sends a request grows its stack to 16 KB in advance. A queued Run has 8 KB.
 func TestCallThatOnlyQueuesKeepsASmallStack(t *testing.T) {
 	const waiters = 1000
 	r := &fixture.Fixture{T: t, Server: redistest.Start(t)}
@@ -25,7 +26,7 @@ func TestCallThatOnlyQueuesKeepsASmallStack(t *testing.T) {
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	wait := func() { _, _ = lock.Lock(ctx) }
+	wait := func() { _ = redlatch.Run(ctx, lock, func(context.Context) error { return nil }) }
 	calls.Go(wait)
 	r.AwaitListener()
 

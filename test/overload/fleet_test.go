@@ -19,7 +19,10 @@ func TestHoldsThatHangShedNoHealthyCall(t *testing.T) {
 				seed: 1, kind: kind, clients: 1, distance: ms, length: 40 * sec,
 				classes: []class{{"usual", 18, 2 * sec, 5 * ms}, {"hanging", 2, 2 * sec, time.Hour}},
 			}
-			assert.Less(t, c.run(t, config.ShedAuto)[0].failedShare(), 0.15)
+			// A few healthy calls time out behind the hanging holds, also if nothing is shed.
+			healthy, unshed := c.run(t, config.ShedAuto)[0], c.run(t, config.ShedNever)[0]
+			assert.LessOrEqual(t, healthy.failed(), unshed.failed())
+			assert.Less(t, healthy.failedShare(), 0.15)
 		})
 	}
 }
