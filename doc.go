@@ -13,7 +13,7 @@
 //	…
 //	lock := rlock.New(client, "order:1001")
 //	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
-//		return ship(ctx) // ctx is cancelled as soon as the lock is lost
+//		return ship(ctx) // ctx is cancelled when the client learns that the lock is lost
 //	})
 //
 // Use [Run] for most work: its error says only what became of the work. Use [Do] if you must also

@@ -92,8 +92,9 @@ func withEnd(hold ref.Holder, err error) error {
 // can enter the lock again, also those of several goroutines at a time. After that, each call is a
 // new owner. For locks of other names the context changes nothing.
 //
-// The context is cancelled as soon as the hold is lost or released. Then context.Cause is ErrLost,
-// ErrClosed, or ErrNotHeld after Unlock. Cancelling the context's parent never releases the lock.
+// The context is cancelled when the hold is lost or released; a deleted lock is noticed only at the
+// next renewal. Then context.Cause is ErrLost, ErrClosed, or ErrNotHeld after Unlock.
+// Cancelling the context's parent never releases the lock.
 func (h *Hold) Context() context.Context {
 	return h.held().Context()
 }

@@ -44,7 +44,7 @@ var errConnects = errors.New("an embedded client connects to no server, and excl
 	"leave Servers and Dialer unset, or use redlatch.Open")
 
 // Open returns a client with the default settings, whose locks count within this process only. ctx
-// governs the opening only. The client must be ended by Close, Drain or Shutdown.
+// governs the opening only. Always call Close last, also after Drain or Shutdown.
 func Open(ctx context.Context, opts ...redlatch.Option) (*redlatch.Client, error) {
 	return OpenWith(ctx, config.Config{}, opts...)
 }

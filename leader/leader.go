@@ -12,7 +12,7 @@
 // # Coming from etcd or Kubernetes
 //
 // Run is Campaign and Resign, or RunOrDie with ReleaseOnCancel, but it goes on after a lost
-// leadership and after an outage. The function is OnStartedLeading, and its return
+// leadership and after an outage. The function is OnStartedLeading, and the end of its context is
 // OnStoppedLeading. [Who] is Leader, and [Watch] is Observe or OnNewLeader. The leader's value,
 // such as its address, is the redlatch.WithNote of its Run. Java services can take part with
 // Redisson's getLock.
@@ -50,6 +50,9 @@ type holdKey struct{}
 // ctx.Err(). Run returns the error of Lock when waiting can't help: the client was closed, the name
 // is in use by something else, or the server refuses the user. During an outage Run keeps trying.
 // If a Locker of your own returns neither a hold nor an error, Run returns redlatch.ErrNotStarted.
+//
+// opts apply to each attempt to lead. So Run keeps waiting after redlatch.WithWait has expired.
+// redlatch.WithMaxHold and the client's MaxHold depose a healthy leader, who then campaigns again.
 func Run(ctx context.Context, lock redlatch.Locker, fn func(context.Context) error, opts ...redlatch.AcquireOption) error {
 	pause := backoff.NewExponentialBackOff(backoff.WithMaxInterval(longestPause), backoff.WithMaxElapsedTime(0))
 	for {

@@ -55,10 +55,6 @@ func (e *Engine) Acquire(ctx context.Context, l *Lock, params acquire.Params) (h
 
 // admit applies the client's defaults, waits until the client is connected, and registers the call
 // with its owner's state.
-//
-// admit is separate from run to save memory. Its copies of the parameters are off the stack by the
-// time the call waits. With more than 3 KB of frames, Go would double each waiting goroutine's
-// stack.
 func (a *acquisition) admit() error {
 	a.params = a.lock.WithDefaults(a.params)
 	if a.params.Lease < 0 || a.params.MaxHold < 0 {

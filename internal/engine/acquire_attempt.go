@@ -119,8 +119,7 @@ func (a *acquisition) sendRelocking(c *change, hasHolds bool, reply *acquireRepl
 		listParams = a.waiter.ListParamsLocked(c.sent)
 	}
 	s := a.engine.session
-	// Unlock the client's mutex for the rest of this function. Mutex.Without would do the same, but
-	// its closure would enlarge the stack of every waiting call. Defer Lock before calling Unlock,
+	// Unlock the client's mutex for the rest of this function. Defer Lock before calling Unlock,
 	// because Unlock runs queued callbacks, which can panic.
 	defer s.Mu.Lock()
 	s.Mu.Unlock()

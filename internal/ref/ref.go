@@ -1,6 +1,9 @@
 // Package ref gives the packages of this module typed access to the inside of the root package's
 // values, and gives users none. Client, Handle and Hold embed a [To] under an unexported name. Its
 // only method is unexported too, so the embedding adds no public name.
+//
+// The package also answers questions about any locker, such as its key, its defaults and whether a
+// context holds it. It looks through wrappers like redlatch.With for that.
 package ref
 
 import (

@@ -140,7 +140,8 @@ func (m *Master) patienceFor(c *check) time.Duration {
 	if !c.worked.Load() || !replicated || c == &m.info && m.tracker.required > 0 {
 		return 0
 	}
-	// An ACL changes at all servers, so a pause for each master would show nothing new.
+	// Operators change an ACL on all servers together. So once a refusal has lasted at one master,
+	// the client believes the other masters' refusals without another pause.
 	if slices.ContainsFunc(m.deployment.KnownMasters(), (*Master).outlastedPatience) {
 		return 0
 	}

@@ -83,7 +83,8 @@ func (s *Session) Commit(ctx context.Context, timeout time.Duration, w Write, c 
 			defer to.Node().Server.EndRetry()
 		}
 		granted, err := send(reqCtx, to, c)
-		// Send may now wait for a moving slot, which is no load on the master.
+		// Return the credit before topology.Send waits for a moving slot, because that wait puts no
+		// load on the master.
 		s.ReturnCredit(credit, err)
 		return granted, err
 	}

@@ -78,8 +78,8 @@ func (n *Node) latest() *Node {
 	return n
 }
 
-// dedicate opens a pub/sub connection to the node's own process. Unlike Dedicate, it fails if the
-// node has been replaced.
+// dedicate opens a pub/sub connection to the server process that n stands for. If another process
+// has taken over n's address, dedicate fails, whereas Dedicate connects to that process.
 func (n *Node) dedicate(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 	for try := 1; ; try++ {
 		client, release, err := n.dedicateOnce(ctx)

@@ -97,8 +97,8 @@ func (t Topology) frugal() bool { return t.Slow || t.Lent }
 
 // Deployment is a running Redis, and what a test can do with it beside locking.
 type Deployment struct {
-	// Servers are what a process has a client of each of; one, but for locks that spread over
-	// several.
+	// Servers has one entry for each client that a process opens. Only a lock that spans independent
+	// servers needs more than one entry.
 	Servers []config.Servers
 	// Open opens a client. Nil: fixture.Client.
 	Open func(t testing.TB, cfg config.Config, changes []func(*config.Config), opts ...redlatch.Option) *redlatch.Client
