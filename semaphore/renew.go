@@ -82,7 +82,8 @@ func (w *watchdog) renewAll(due []*hold) {
 func (w *watchdog) renewBatches(batches []*batch) {
 	var moving sync.WaitGroup
 	defer moving.Wait()
-	lane, validity := w.session.NewRenewals(), w.leastValidity(batches)
+	lane := w.session.NewRenewals(func(err error) { w.noteOverdue(batches, err) })
+	validity := w.leastValidity(batches)
 	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
 		sent, lastExpiry, calls := w.calls(some)
 		results := lane.Send(calls, w.noteRenewals(some, false), lastExpiry)
@@ -102,6 +103,17 @@ func (w *watchdog) renewBatches(batches []*batch) {
 	}
 	lane.Confirm(validity)
 	lane.Report(batches[0].keys.Counter, "permits")
+}
+
+// noteOverdue records why the holds that still await their renewal may expire.
+func (w *watchdog) noteOverdue(batches []*batch, err error) {
+	session.VisitHolds(w.session, slices.Values(batches), func(b *batch) {
+		for _, h := range b.holds {
+			if h.renewal.state == renewing {
+				h.renewal.lastErr = err
+			}
+		}
+	})
 }
 
 // leastValidity returns the shortest time for which a hold in the batches is still valid.
@@ -168,11 +180,10 @@ func (w *watchdog) applyRenewal(b *batch, sent clock.Instant, result lua.Result[
 	defer s.Mu.Unlock()
 	now, failure := s.Now(), fault.Describe(result.Err)
 	for i, h := range b.holds {
-		ended := h.errLocked(now) != nil // first, so that a loss names the late renewal
 		h.endRenewalLocked()
 		held, err := session.Renewed(result, i)
 		switch {
-		case ended: // an answer that comes too late changes nothing
+		case h.errLocked(now) != nil: // an answer that comes too late changes nothing
 		case err != nil:
 			w.retryLocked(h, sent, failure)
 		case !held:

@@ -59,7 +59,7 @@ func (e *Engine) loseExpiredLocked(o *ownerState, now clock.Instant) {
 	dueToMaxHold := slices.ContainsFunc(o.holds, func(hold *Hold) bool {
 		return isExpired(hold) && hold.reachedMaxHold(hold.LeaseEnd())
 	})
-	e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, o.renewal.awaitsReply(), dueToMaxHold), isExpired)
+	e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, dueToMaxHold), isExpired)
 }
 
 // loseSomeLocked marks the holds that isLost selects as lost, with why as the cause. Every loss of

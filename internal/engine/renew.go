@@ -92,11 +92,20 @@ func (e *Engine) batches(due map[group][]*ownerState) map[*topology.Node][][]*ow
 // renewAll renews the batches of one master, and then reports all failures together. Usually the
 // first phase renews every lock, and the other two phases send nothing.
 func (e *Engine) renewAll(batches [][]*ownerState) {
-	sender := e.session.NewRenewals()
+	sender := e.session.NewRenewals(func(err error) { e.noteOverdue(batches, err) })
 	singles := e.renewBatches(sender, batches, phaseBatched)
 	moving := e.renewBatches(sender, singles, phaseSingle)
 	e.renewBatches(sender, moving, phaseMoving)
 	sender.Report(batches[0][0].lock.Key, "locks")
+}
+
+// noteOverdue records why the holds that still await their renewal may expire.
+func (e *Engine) noteOverdue(batches [][]*ownerState, err error) {
+	session.VisitHolds(e.session, slices.Values(slices.Concat(batches...)), func(o *ownerState) {
+		if o.renewal.awaitsReply() {
+			o.renewal.lastErr = err
+		}
+	})
 }
 
 // renewBatches sends the renewals of one phase, waits for the replicas if there are any, and

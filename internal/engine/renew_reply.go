@@ -37,17 +37,18 @@ func (e *Engine) renewed(batch []renewing, sent clock.Instant, result lua.Result
 // owner's lock. It returns the kind of event to report, or 0 for no event.
 func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, err error) event.Kind {
 	o := r.ownerState
-	expired := len(o.holds) > 0 && now >= o.validUntilLocked()
-	if expired { // a late reply cannot revive a hold whose validity has expired
-		e.loseExpiredLocked(o, now)
-	}
 	o.renewal.step(stepReply)
+	if len(o.holds) == 0 { // the holds were released or lost while the renewal was in flight
+		return 0
+	}
+	if now >= o.validUntilLocked() { // a late reply cannot revive a hold whose validity has expired
+		e.loseExpiredLocked(o, now)
+		if len(o.holds) > 0 {
+			e.renewSoonLocked(o)
+		}
+		return 0
+	}
 	switch {
-	case len(o.holds) == 0: // the holds were released or lost while the renewal was in flight
-		return 0
-	case expired:
-		e.renewSoonLocked(o)
-		return 0
 	case err != nil:
 		o.renewal.failures++
 		o.renewal.lastErr = fault.Describe(err)

@@ -96,11 +96,7 @@ func (e *End) Notify() {
 
 // Expired returns the error for a hold whose validity has run out. renewalErr is the error of the
 // last renewal, or nil. reachedMaxHold is true if MaxHold had stopped the renewals.
-// awaitsReply says that a renewal is still in flight.
-func Expired(renewalErr error, awaitsReply, reachedMaxHold bool) error {
-	if renewalErr == nil && awaitsReply {
-		renewalErr = fault.Describe(fault.OfRequest(fault.ErrNoAnswer))
-	}
+func Expired(renewalErr error, reachedMaxHold bool) error {
 	switch {
 	case renewalErr != nil:
 		return fmt.Errorf("%w: its lease could not be renewed in time: %w", fault.ErrLost, renewalErr)

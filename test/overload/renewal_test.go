@@ -215,3 +215,18 @@ func TestWaitingRenewalCostsNoHoldOfAnEarlierPipeline(t *testing.T) {
 		assert.Equal(t, 500, lost(holds))
 	})
 }
+
+func TestHoldThatAwaitsAReplicaDoesNotBlameTheMaster(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"plain", "permit"} {
+		virtual(t, kind, func(t *testing.T) {
+			s, servers := withReplica(t)
+			client := s.openWith(config.Config{LockWatchdogTimeout: sec, CheckLockSyncedSlaves: config.SyncedSlavesAtLeast(1)})
+			hold := fixture.Take(t, kinds()[kind](client, "long"))
+			servers.Replicas()[0].Stop(t)
+			defer servers.Replicas()[0].Cont(t)
+			<-hold.Lost()
+			assert.NotErrorIs(t, hold.Err(), redlatch.ErrUnavailable)
+		})
+	}
+}
