@@ -122,14 +122,22 @@ func (m *Master) Reroute() {
 // failIfRerouted fails a queued call with ErrRerouted if its key now has another master, and
 // reports whether it did. The caller of Commit then sends the call to the new master.
 func (m *Master) failIfRerouted(job *commit) bool {
+	if !m.isRerouted(job) {
+		return false
+	}
+	job.err = m.server.NotSent(ErrRerouted)
+	close(job.done)
+	return true
+}
+
+// isRerouted reports whether the key of a call has got another master since the call was queued.
+func (m *Master) isRerouted(job *commit) bool {
 	if job.dummy != "" {
 		return false
 	}
 	if now := m.deployment.MasterOf(job.key); now == job.routedTo || now == m {
 		return false
 	}
-	job.err = m.server.NotSent(ErrRerouted)
-	close(job.done)
 	return true
 }
 
@@ -186,12 +194,14 @@ func (m *Master) prepare() error {
 func (m *Master) send(batch []*commit) (state ackState) {
 	for _, command := range []scriptCommand{lua.Call[lua.Grant].BySHA1, lua.Call[lua.Grant].InFull} {
 		state = max(state, m.pipeline(batch, command))
-		if state == masterGone {
-			for _, job := range batch {
-				if lua.IsNoScript(job.err) { // callers retry after ErrRerouted, but not after NOSCRIPT
-					job.err = m.server.NotSent(ErrRerouted)
-				}
+		for _, job := range batch {
+			// Callers retry after ErrRerouted, but not after NOSCRIPT. WAIT can take a second, in which
+			// the client may have left this master.
+			if lua.IsNoScript(job.err) && (state == masterGone || m.isRerouted(job)) {
+				job.err = m.server.NotSent(ErrRerouted)
 			}
+		}
+		if state == masterGone {
 			break
 		}
 		batch = slices.DeleteFunc(slices.Clone(batch), func(job *commit) bool { return !lua.IsNoScript(job.err) && !m.moveDummy(job) })

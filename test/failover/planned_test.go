@@ -597,6 +597,32 @@ func TestQueuedAcquisitionGoesToTheNewMasterAtOnce(t *testing.T) {
 	})
 }
 
+// The reply NOSCRIPT arrives after the client has found the new master.
+func TestUnknownScriptIsNotRepeatedAtAFormerMaster(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		p := newTapped(t, "Sentinel")
+		p.open(func(c *config.Config) { c.Timeout, c.ScanInterval = 10*time.Second, 100*time.Millisecond })
+		p.Server.Do(t, "SCRIPT", "FLUSH")
+		late := make(chan struct{})
+		first := p.Relay.Next(redistest.Sends("EVALSHA", fixture.LockName), redistest.HoldReply(late))
+		second := p.Relay.Next(redistest.Sends("EVAL", fixture.LockName), redistest.Pass())
+		call := p.Start(p.Lock())
+		first.AwaitReply(t)
+		time.Sleep(10 * time.Millisecond) // the replica acknowledges the batch
+		p.sentinels.promote()
+		p.sentinels.nameAfter(0)
+		time.Sleep(time.Second)
+		close(late)
+		p.Release(call.Succeeds())
+		select {
+		case <-second.Requested():
+			t.Fatal("the former master got the script")
+		default:
+		}
+	})
+}
+
 func TestSingleAttemptWaitsForAShortMove(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
