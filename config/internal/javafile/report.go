@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"github.com/redlatch/redlatch/internal/clip"
 )
 
 // Position is a place in the file. The zero Position means that the file does not have the setting.
@@ -109,10 +111,4 @@ func FileFault(what, wayOut string) *Fault {
 }
 
 // Quote quotes a text for an error, and cuts it to a readable length.
-func Quote(text string) string {
-	const limit = 96
-	if len(text) > limit {
-		text = text[:limit] + "…"
-	}
-	return strconv.Quote(text)
-}
+func Quote(text string) string { return strconv.Quote(clip.Text(text)) }

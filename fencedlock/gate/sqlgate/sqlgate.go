@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/redlatch/redlatch/fencedlock/gate"
+	"github.com/redlatch/redlatch/internal/clip"
 )
 
 var (
@@ -186,7 +187,6 @@ func (g *Gate) checkFence(key any, token int64, fence sql.NullInt64) error {
 
 // row names a row in errors.
 func (g *Gate) row(key any) string {
-	const limit = 96
 	_, printsItself := key.(fmt.Stringer)
 	if value := reflect.ValueOf(key); !printsItself && value.Kind() == reflect.Pointer && !value.IsNil() {
 		key = value.Elem().Interface()
@@ -195,8 +195,5 @@ func (g *Gate) row(key any) string {
 	if raw, isBytes := key.([]byte); isBytes {
 		text = hex.EncodeToString(raw)
 	}
-	if len(text) > limit {
-		text = text[:limit] + "…"
-	}
-	return g.table.Name + "[" + g.table.Key + "=" + text + "]"
+	return g.table.Name + "[" + g.table.Key + "=" + clip.Text(text) + "]"
 }
