@@ -70,12 +70,13 @@ func (s *Server) Client(opts ...redlatch.Option) *redlatch.Client {
 }
 
 // Open is like Client, but takes settings, such as those for production. It replaces cfg.Servers by
-// this server, and so drops the demand for replicas and the settings for sentinels. The server has
-// one database, whatever cfg.Database says.
+// this server, and so drops TLS, the demand for replicas and the settings for sentinels. The server
+// has one database, whatever cfg.Database says. Leave cfg.Dialer unset.
 func (s *Server) Open(cfg config.Config, opts ...redlatch.Option) *redlatch.Client {
 	s.t.Helper()
 	cfg.Servers = config.Single(s.URL())
-	cfg.SentinelUsername, cfg.SentinelPassword, cfg.SentinelTLS = "", "", nil
+	cfg.SentinelUsername, cfg.SentinelPassword = "", ""
+	cfg.TLS, cfg.SentinelTLS = nil, nil
 	if cfg.CheckLockSyncedSlaves.Count() > 0 {
 		cfg.CheckLockSyncedSlaves = config.SyncedSlavesAny
 	}

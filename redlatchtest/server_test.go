@@ -149,7 +149,7 @@ func TestOpenTakesTheSettingsForProduction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := redlatchtest.New(t).Open(config.Config{
 			Servers:          config.Sentinel("locks", "127.0.0.1:26379"),
-			SentinelUsername: "watcher", SentinelPassword: "s3cret", SentinelTLS: &tls.Config{},
+			SentinelUsername: "watcher", SentinelPassword: "s3cret", SentinelTLS: &tls.Config{}, TLS: &tls.Config{},
 			CheckLockSyncedSlaves: config.SyncedSlavesAtLeast(2), RestartDelay: 30 * time.Second,
 		})
 		fixture.IsFree(t, rlock.New(client, name))
