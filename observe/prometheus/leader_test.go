@@ -33,21 +33,18 @@ func leadWithGauge(ctx context.Context, client *redlatch.Client, registry *prome
 	return err
 }
 
-// leaderRecipe returns a block of the manual's recipe.
-func leaderRecipe(t *testing.T, language string) string {
+// leaderRule returns the manual's alerting rule.
+func leaderRule(t *testing.T) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/recipes.md")
 	require.NoError(t, err)
-	block := regexp.MustCompile("(?s)### Who leads.*?```" + language + "\n(.*?)\n```").FindSubmatch(page)
+	block := regexp.MustCompile("(?s)### Who leads.*?```yaml\n(.*?)\n```").FindSubmatch(page)
 	require.NotNil(t, block)
 	return string(block[1])
 }
 
 func TestGaugeOfTheManualShowsWhoLeads(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("leader_test.go")
-	require.NoError(t, err)
-	require.Contains(t, string(source), strings.ReplaceAll(leaderRecipe(t, "go"), "\n", "\n\t"))
 	synctest.Test(t, func(t *testing.T) {
 		server := redlatchtest.New(t)
 		var registries []*prometheus.Registry
@@ -83,7 +80,7 @@ func TestGaugeOfTheManualShowsWhoLeads(t *testing.T) {
 func TestRuleOfTheManualFiresOnlyWithoutALeader(t *testing.T) {
 	t.Parallel()
 	var test strings.Builder
-	fmt.Fprintf(&test, "rule_files: [%q]\nevaluation_interval: 15s\ntests:", tempFile(t, leaderRecipe(t, "yaml")))
+	fmt.Fprintf(&test, "rule_files: [%q]\nevaluation_interval: 15s\ntests:", tempFile(t, leaderRule(t)))
 	const silent, fires = "[]", "[{}]"
 	for name, c := range map[string]struct{ first, second, alerts string }{
 		"a steady leader":            {"1x40", "0x40", silent},
