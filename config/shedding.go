@@ -21,7 +21,7 @@ const (
 	//
 	// To protect held locks, the client sends no more calls than a slow server can answer in a sixth
 	// of LockWatchdogTimeout, and in 3 s at most. With a short lease, that also throttles on a slow
-	// route or in a busy process. With a lease of 3 s, about half of the calls can fail if round
+	// route or in a busy process. With a lease of 3 s, half of the calls or more can fail if round
 	// trips rise to 0.7 s, or to 0.4 s with a replica. Use a longer lease then. With any lease, a
 	// burst just after many slow replies can wait for one more round trip.
 	ShedAuto LoadShedding = iota
