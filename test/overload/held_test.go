@@ -78,7 +78,7 @@ func TestWaitLimitKeepsWorkFinishingWhenCallersCancel(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		const limit, callersTimeout = 200, 500 * ms
-		s := single(t).open(3)
+		s := single(t).open(1)
 		s.relay.LimitScripts(2 * limit)
 		all := s.offer(load{
 			work: 10 * ms, phases: []phase{{0.7 * limit, sec}, {2 * limit, 10 * sec}},

@@ -203,7 +203,8 @@ func TestWaitingRenewalCostsNoHoldOfAnEarlierPipeline(t *testing.T) {
 		renewals, third := 0, make(chan struct{})
 		s.relay.OnRequest(func(cmd []string) redistest.Action {
 			if fixture.RunsScript("renew", "long:")(cmd) {
-				if renewals++; renewals == 15 {
+				renewals++
+				if renewals == 15 {
 					close(third)
 				}
 			}
