@@ -104,18 +104,19 @@ QUICK = $$(go list ./... | grep -vE '/redlatch/(cmd/redlatch$$|interop|test/(doc
 test-quick: ## the tests that need only Go; a few minutes
 	@go test -short $(NORACE) $(if $(EVERYTHING),$(QUICK),$(PKGS))
 
-# These packages have short leases on the real clock, which other work on the machine could make
-# them miss. test-root leaves them out. With ALONE=1 it runs only them, one after the other.
-NEED_IDLE := ./test/validity ./test/soak
+# Other work on the machine can make these packages miss a time on the real clock. The first two
+# have short leases. The tool's tests keep the default Timeout in a process with a large heap, and
+# the race detector stops that process while it clears its shadow memory: for seconds on a busy
+# machine. test-root leaves these packages out. With ALONE=1 it runs only them, one after the other.
+NEED_IDLE := ./test/validity ./test/soak ./cmd/redlatch
 ALONE :=
 
-# The longest packages begin first, or one of them would run alone in the end. make test has run
-# test/smoke.
+# The longest package begins first, or it would run alone in the end. make test has run test/smoke.
 test-root:
 ifeq ($(ALONE),1)
 	@$(call tested,.,alone,$(TESTFLAGS) -p 1 $(NEED_IDLE))
 else
-	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop ./cmd/redlatch $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) $(NEED_IDLE) ./test/smoke)"),$(PKGS)))
+	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) $(NEED_IDLE) ./test/smoke)"),$(PKGS)))
 endif
 
 # The race detector makes these several times slower. The fleets and the simulation repeat calls
