@@ -106,8 +106,8 @@ test-quick: ## the tests that need only Go; a few minutes
 
 # Other work on the machine can make these packages miss a time on the real clock. The first two
 # have short leases. The tool's tests keep the default Timeout in a process with a large heap, and
-# the race detector stops that process while it clears its shadow memory: for seconds on a busy
-# machine. test-root leaves these packages out. With ALONE=1 it runs only them, one after the other.
+# the race detector stops that process while it clears its shadow memory, for over a second on a
+# busy machine. test-root leaves these packages out. With ALONE=1 it runs only them, one at a time.
 NEED_IDLE := ./test/validity ./test/soak ./cmd/redlatch
 ALONE :=
 
