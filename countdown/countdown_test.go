@@ -39,7 +39,7 @@ func requireCount(r *fixture.Fixture, l *countdown.Latch, want int64) {
 
 func virtual(t *testing.T, test func(r *fixture.Fixture)) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) { test(fixture.New(t, fixture.Deaf)) })
+	fixture.Virtual(t, func(t *testing.T) { test(fixture.New(t, fixture.NoFallbackPoll)) })
 }
 
 func TestAllWaitersGoOnWhenTheLatchOpens(t *testing.T) {

@@ -27,7 +27,7 @@ func TestCrowdThatGivesUpLeavesTheQueueTogether(t *testing.T) {
 			fixture.Virtual(t, func(t *testing.T) {
 				s := redistest.Start(t)
 				here := fairlock.New(fixture.Open(t, s.URL()), name)
-				there := fixture.Open(t, s.URL(), fixture.Deaf)
+				there := fixture.Open(t, s.URL(), fixture.NoFallbackPoll)
 				holder := fixture.Take(t, here)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()

@@ -37,7 +37,7 @@ func TestWaitersOfAllProcessesAreServedInTheirOrder(t *testing.T) {
 	holder := fixture.Take(t, fairlock.New(fixture.Open(t, s.URL()), name))
 	var locks []*fairlock.Lock
 	for range clients {
-		locks = append(locks, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name))
+		locks = append(locks, fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name))
 	}
 	var calls []*fixture.Call
 	for i := range clients * each {
@@ -65,8 +65,8 @@ func TestLockGoesStraightToTheNextWaiterOfTheSameProcess(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		s := redistest.Start(t)
-		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf, func(c *config.Config) { c.HandOffWindow = time.Minute }), name)
-		other := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll, func(c *config.Config) { c.HandOffWindow = time.Minute }), name)
+		other := fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)
 		holder := fixture.Take(t, lock)
 		var calls []*fixture.Call
 		for i, l := range []*fairlock.Lock{lock, lock, lock, other, lock} {
@@ -207,7 +207,7 @@ func TestAReleaseWakesTheNextWaiterWithoutAnotherRequest(t *testing.T) {
 		}
 		return redistest.Pass()
 	})
-	waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name))
+	waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name))
 	fixture.Until(t, func() bool { return len(s.Channels(t)) == 1 })
 	fixture.Release(t, holder)
 	fixture.Release(t, waiter.Succeeds())
@@ -231,7 +231,7 @@ func TestWaiterBehindADeadOneAsksOnceWhenThatIsDropped(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		s := redistest.Start(t)
-		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)
 		fixture.Release(t, fixture.Take(t, lock))        // the server knows the scripts now
 		death := clock(t, s).Add(700 * time.Millisecond) // a second later, the waiter would look at the dead one
 		plant(t, s, strangers[0], death)
@@ -461,7 +461,7 @@ func TestLookingAtADeadHeadCostsLittle(t *testing.T) {
 		s.ResetStats(t)
 		var all sync.WaitGroup
 		for range clients {
-			lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+			lock := fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)
 			all.Go(func() {
 				_, err := lock.TryLock(t.Context(), redlatch.WithWait(3*time.Second))
 				assert.ErrorIs(t, err, redlatch.ErrNotAcquired)
@@ -479,7 +479,7 @@ func TestWaitersKeepTheirPlacesHoweverLongTheHolderStays(t *testing.T) {
 		s := redistest.Start(t)
 		wait := fixture.Span(1500 * time.Millisecond) // a waiter's request may be late by a sixth of this
 		patient := func() *fairlock.Lock {
-			return fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf, func(c *config.Config) {
+			return fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll, func(c *config.Config) {
 				c.FairLockWaitTimeout = wait
 			}), name)
 		}
@@ -502,7 +502,7 @@ func TestWaiterElsewhereGetsAKeptLockAtItsEnd(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
 		s := redistest.Start(t)
 		hold := fixture.Take(t, fairlock.New(fixture.Open(t, s.URL()), name), redlatch.WithMinHold(fixture.Span(time.Second)))
-		waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name))
+		waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name))
 		fixture.Until(t, func() bool { return len(s.Channels(t)) == 1 })
 		time.Sleep(100 * time.Millisecond) // it asks once more, and sleeps
 		fixture.Release(t, hold)
@@ -527,7 +527,7 @@ func TestWaiterGetsALockThatWasKeptLate(t *testing.T) {
 				hold := fixture.Take(t, fairlock.New(c, name), redlatch.WithMinHold(minHold))
 				over := make(chan struct{})
 				time.AfterFunc(minHold, func() { close(over) })
-				waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name))
+				waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name))
 				fixture.Until(t, func() bool { return len(s.Channels(t)) == 1 })
 
 				ctx, cancel := context.WithCancel(t.Context())
@@ -559,7 +559,7 @@ func TestLockIsFreeAfterItsMinHoldIfTheReleaseNeverArrives(t *testing.T) {
 		hold := fixture.Take(t, fairlock.New(c, name), redlatch.WithMinHold(minHold), redlatch.WithLease(time.Hour))
 		relay.Next(redistest.SendsScript(name), redistest.SwallowRequest())
 		_ = hold.Unlock(t.Context()) // it may end before the release is confirmed
-		fixture.Release(t, fixture.Start(t, fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)).Succeeds())
+		fixture.Release(t, fixture.Start(t, fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)).Succeeds())
 	})
 }
 
@@ -582,7 +582,7 @@ func TestWaiterBehindOneThatLeavesGetsAKeptLockAtItsEnd(t *testing.T) {
 			}
 			return redistest.Pass()
 		})
-		waiter := enqueue(t, s, 2, fairlock.New(fixture.Open(t, relay.URL(), fixture.Deaf), name))
+		waiter := enqueue(t, s, 2, fairlock.New(fixture.Open(t, relay.URL(), fixture.NoFallbackPoll), name))
 		fixture.Until(t, asked.Load)
 		fixture.Release(t, hold)
 		s.Do(t, "EVAL", "redis.call('lpop', KEYS[1]) return redis.call('zrem', KEYS[2], 'java:1')", "2", queue, timeouts)
@@ -658,7 +658,7 @@ func TestWaitersFollowWhenLeasesEnd(t *testing.T) {
 		const waiters = 5
 		s := redistest.Start(t)
 		lease := fixture.Brief()
-		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+		lock := fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)
 		first := fixture.Take(t, lock, redlatch.WithLease(4*lease)) // time enough to queue all
 		order := make(chan int, waiters)
 		var calls []*fixture.Call
@@ -689,7 +689,7 @@ func TestFiveHundredWaitersAllGetTheLock(t *testing.T) {
 		holder := fixture.Take(t, fairlock.New(fixture.Open(t, s.URL()), name))
 		var calls []*fixture.Call
 		for range clients {
-			lock := fairlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+			lock := fairlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)
 			for range each {
 				calls = append(calls, fixture.Start(t, lock, redlatch.WithWait(time.Minute)))
 			}

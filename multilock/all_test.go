@@ -178,7 +178,7 @@ func TestCallersWithOppositeOrdersBothSucceed(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		server, here := fixture.StartServer(t)
-		there := fixture.Open(t, server.URL(), fixture.Deaf)
+		there := fixture.Open(t, server.URL(), fixture.NoFallbackPoll)
 
 		// The second caller has b already, as a Java client with another order can. It asks for a,
 		// while the first has a and waits for b.
@@ -238,7 +238,7 @@ func TestWaitingAsksSeldomHoweverLongTheLease(t *testing.T) {
 func TestReleaseOfAnyMemberWakesItsWaiter(t *testing.T) {
 	t.Parallel()
 	server, here := fixture.StartServer(t)
-	there := fixture.Open(t, server.URL(), fixture.Deaf)
+	there := fixture.Open(t, server.URL(), fixture.NoFallbackPoll)
 	for _, name := range []string{"a", "b", "c"} {
 		rival := fixture.Take(t, rlock.New(here, name))
 		waiter := fixture.Start(t, all(there, "a", "b", "c"))

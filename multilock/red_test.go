@@ -162,7 +162,7 @@ func TestDeadServerAndAnotherHolderTogetherAreContention(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		s := startServers(t)
-		here, there := s.process(t, fixture.Deaf), s.process(t)
+		here, there := s.process(t, fixture.NoFallbackPoll), s.process(t)
 		s.relays[0].Down()
 		rival := fixture.Take(t, there.members[1])
 		_, err := here.TryLock(t.Context())

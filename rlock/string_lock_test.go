@@ -16,7 +16,7 @@ import (
 // not. put writes one.
 func besideStrings(t *testing.T, test func(r *fixture.Fixture, put func())) {
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.NewReplicated(t, fixture.Deaf, func(c *config.Config) { c.WaitForStringLocks = true })
+		r := fixture.NewReplicated(t, fixture.NoFallbackPoll, func(c *config.Config) { c.WaitForStringLocks = true })
 		test(r, func() { r.Server.Do(t, "SET", fixture.LockName, "theirs", "PX", "3600000") })
 	})
 }

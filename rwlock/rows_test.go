@@ -277,7 +277,7 @@ func TestReleaseOfAWriterLetsAllReadersIn(t *testing.T) {
 	writing := fixture.Take(t, rwlock.New(fixture.Open(t, s.URL()), name).Write())
 	entered := make(chan *redlatch.Hold)
 	for range clients {
-		lock := rwlock.New(fixture.Open(t, s.URL(), fixture.Deaf), name)
+		lock := rwlock.New(fixture.Open(t, s.URL(), fixture.NoFallbackPoll), name)
 		for range each {
 			go func() {
 				h, err := lock.Read().Lock(t.Context(), redlatch.WithWait(fixture.Patience))

@@ -27,9 +27,9 @@ const (
 func virtual(t *testing.T, test func(r *fixture.Fixture), changes ...func(*config.Config)) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, append([]func(*config.Config){fixture.Deaf}, changes...)...)
+		r := fixture.New(t, append([]func(*config.Config){fixture.NoFallbackPoll}, changes...)...)
 		require.NoError(t, r.Other.Close()) // or it would ping for hours
-		r.Other = fixture.Open(t, r.Server.URL(), fixture.Deaf)
+		r.Other = fixture.Open(t, r.Server.URL(), fixture.NoFallbackPoll)
 		test(r)
 	})
 }

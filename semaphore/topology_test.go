@@ -28,7 +28,7 @@ func TestEveryTopology(t *testing.T) {
 			d := topology.Start(t)
 			open := func() *redlatch.Client {
 				cfg := config.Config{Servers: d.Servers[0], NameMapper: config.PrefixMapper("shop:")}
-				return fixture.Client(t, cfg, []func(*config.Config){fixture.Patient, fixture.Deaf})
+				return fixture.Client(t, cfg, []func(*config.Config){fixture.Patient, fixture.NoFallbackPoll})
 			}
 			clients := []*redlatch.Client{open(), open()}
 			s := semaphore.NewExpirable(clients[0], name)

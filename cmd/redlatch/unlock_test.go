@@ -31,7 +31,7 @@ func TestUnlockFreesEveryKindAndWakesTheNextWaiter(t *testing.T) {
 
 func unlocksEveryKind(t *testing.T, url string) {
 	t.Helper()
-	holder, waiter := fixture.Open(t, url), fixture.Open(t, url, fixture.Deaf)
+	holder, waiter := fixture.Open(t, url), fixture.Open(t, url, fixture.NoFallbackPoll)
 	kinds := fixture.EveryKind()
 	delete(kinds, "multi") // it is several locks
 	for name, lock := range kinds {
@@ -112,7 +112,7 @@ func TestUnlockSaysThatADeadWaiterKeepsTheLockFromTheOthers(t *testing.T) {
 func TestFairDropLetsTheNextOneIn(t *testing.T) {
 	t.Parallel()
 	const dead = "8743c9c0-0795-4907-87fd-6c719a6b4586:47"
-	server, c := fixture.StartServer(t, fixture.Deaf)
+	server, c := fixture.StartServer(t, fixture.NoFallbackPoll)
 	lock := fairlock.New(c, "stuck")
 	server.Do(t, "RPUSH", "redisson_lock_queue:{stuck}", dead)
 	server.Do(t, "ZADD", "redisson_lock_timeout:{stuck}", "99999999999999", dead)

@@ -109,7 +109,7 @@ func TestValuesAreASet(t *testing.T) {
 // Redisson lets the owner in. A release of one group would then free the values of the other.
 func TestOwnerThatWouldWaitForItselfGetsErrReentry(t *testing.T) {
 	t.Parallel()
-	server, client := fixture.StartServer(t, fixture.Deaf)
+	server, client := fixture.StartServer(t, fixture.NoFallbackPoll)
 	outer := fixture.Take(t, grouped.New(client, "accounts", "a", "b"))
 	for _, values := range [][]string{{"b", "c"}, {"b"}, {"a", "b", "c"}} {
 		group := grouped.New(client, "accounts", values...)
@@ -152,7 +152,7 @@ func TestOwnerDoesNotWaitForItselfBehindAnotherWaiter(t *testing.T) {
 func TestWaiterForOneValueDoesNotHoldUpAnother(t *testing.T) {
 	t.Parallel()
 	server, here := fixture.StartServer(t)
-	there := fixture.Open(t, server.URL(), fixture.Deaf)
+	there := fixture.Open(t, server.URL(), fixture.NoFallbackPoll)
 	a, b := fixture.Take(t, grouped.New(here, "accounts", "a")), fixture.Take(t, grouped.New(here, "accounts", "b"))
 	first := fixture.Start(t, grouped.New(there, "accounts", "a", "x"))
 	fixture.AwaitWaiter(t, server, "accounts")
@@ -171,7 +171,7 @@ func TestValueEndsByItsOwnLease(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		server, client := fixture.StartServer(t)
-		other := fixture.Open(t, server.URL(), fixture.Deaf)
+		other := fixture.Open(t, server.URL(), fixture.NoFallbackPoll)
 		long := fixture.Take(t, grouped.New(client, "accounts", "long"), redlatch.WithLease(time.Hour))
 		short := grouped.New(client, "accounts", "a", "b")
 		hold := fixture.Take(t, short, redlatch.WithLease(300*time.Millisecond))

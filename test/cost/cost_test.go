@@ -121,7 +121,7 @@ func TestWaiterOfAHotLockCostsTwoScriptsAndNoSubscription(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		r := fixture.New(t, fixture.Patient)
-		client := fixture.Open(t, r.Server.URL(), fixture.Deaf)
+		client := fixture.Open(t, r.Server.URL(), fixture.NoFallbackPoll)
 		theirs := rlock.New(client, fixture.LockName)
 		round := func() {
 			hold := r.Take(r.OtherLock())

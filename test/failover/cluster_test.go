@@ -38,7 +38,7 @@ func TestMessagesOnAClusterTravelAsRedissons(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			d := newCluster(t, c.change, fixture.Deaf)
+			d := newCluster(t, c.change, fixture.NoFallbackPoll)
 			plain := d.master().Record(t, fixture.LockChannel)
 			sharded := d.master().RecordSharded(t, fixture.LockChannel)
 			hold := d.Take(d.Lock())
@@ -61,8 +61,8 @@ func TestManyWaitersOnAClusterShareItsNodesConnections(t *testing.T) {
 	t.Parallel()
 	locks, err := strconv.Atoi(cmp.Or(os.Getenv("REDLATCH_WAITERS"), "300"))
 	require.NoError(t, err)
-	d := newCluster(t, fixture.Deaf, func(c *config.Config) { c.SubscriptionLinger = config.NoLinger })
-	d.Client = d.open(nil, fixture.Deaf) // nobody listens to what so many locks have to tell
+	d := newCluster(t, fixture.NoFallbackPoll, func(c *config.Config) { c.SubscriptionLinger = config.NoLinger })
+	d.Client = d.open(nil, fixture.NoFallbackPoll) // nobody listens to what so many locks have to tell
 	subscribers := func() (connections, channels int) {
 		for _, n := range d.cluster.Masters(t) {
 			connections += len(n.Clients(t, "pubsub"))

@@ -50,7 +50,7 @@ func TestLockSurvivesItsMaster(t *testing.T) {
 		d.Release(hold)
 		d.Release(waiter.Succeeds())
 		d.nothingOn(newMaster)
-	}, fixture.Deaf)
+	}, fixture.NoFallbackPoll)
 }
 
 // A lock that was free when its master died can be had by everybody, and not only by who had it

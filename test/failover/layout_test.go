@@ -209,7 +209,7 @@ func TestMessagesTravelAsEachNodeOfAMixedClusterCan(t *testing.T) {
 	late := make(chan struct{})
 	relays[newer].Next(redistest.Sends("PUBSUB", "SHARDNUMSUB"), redistest.HoldReply(late))
 	fixture.After(t, 500*time.Millisecond, func() { close(late) })
-	f.Client = f.open(nil, through, fixture.Deaf, func(c *config.Config) {
+	f.Client = f.open(nil, through, fixture.NoFallbackPoll, func(c *config.Config) {
 		c.ScanInterval, c.SubscriptionLinger = time.Second, config.NoLinger
 	})
 	for node, sharded := range map[*redistest.Node]bool{older: false, newer: true} {

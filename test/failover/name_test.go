@@ -115,7 +115,7 @@ func listens(cmd []string) bool {
 // persistent makes a client that finds out soon that a line is dead, and does not give up.
 func persistent(c *config.Config) {
 	fixture.Hasty(c)
-	fixture.Deaf(c)
+	fixture.NoFallbackPoll(c)
 	c.RetryAttempts, c.LockWatchdogTimeout = 1000, fixture.PatientWatchdog
 	c.DNSMonitoringInterval = config.NoDNSMonitoring // who asks for the name is about to connect
 }
@@ -278,7 +278,7 @@ func TestNameThatLeavesAServingServerIsFollowed(t *testing.T) {
 		r := &fixture.Fixture{T: t, Server: young}
 		m := newMovingName(t, old, young)
 		follower := func(every, watchdog time.Duration) *redlatch.Client {
-			return fixture.Open(t, "redis://"+m.addr(), fixture.Deaf, fixture.Watchdog(watchdog), func(c *config.Config) {
+			return fixture.Open(t, "redis://"+m.addr(), fixture.NoFallbackPoll, fixture.Watchdog(watchdog), func(c *config.Config) {
 				c.Servers, c.DNSMonitoringInterval = describe("redis://"+m.addr()), every
 			})
 		}
@@ -319,7 +319,7 @@ func TestConnectionsToANameLeadToOneServer(t *testing.T) {
 		old, young := redistest.StartReplicated(t, 1), redistest.StartReplicated(t, 1)
 		r := &fixture.Fixture{T: t, Server: old.Master().Server}
 		m := newMovingName(t, r.Server, young.Master().Server)
-		r.Client = fixture.Open(t, "redis://"+m.addr(), fixture.Deaf, fixture.Patient, func(c *config.Config) {
+		r.Client = fixture.Open(t, "redis://"+m.addr(), fixture.NoFallbackPoll, fixture.Patient, func(c *config.Config) {
 			c.Servers, c.DNSMonitoringInterval = describe("redis://"+m.addr()), config.NoDNSMonitoring
 		})
 		m.move()

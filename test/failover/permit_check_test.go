@@ -14,7 +14,7 @@ func TestPermitCheck_ReadsTheLeaseWhileTheKeysAreOnTwoNodes(t *testing.T) {
 	t.Parallel()
 	for _, moved := range []string{permitsKey, fixture.LockName} {
 		fixture.Virtual(t, func(t *testing.T) {
-			d := newCluster(t, fixture.Deaf)
+			d := newCluster(t, fixture.NoFallbackPoll)
 			own, other := onePermit(d.Fixture)
 			hold := d.Take(own, redlatch.WithLease(time.Hour))
 			permits, err := other.Held(t.Context())

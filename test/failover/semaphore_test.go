@@ -49,14 +49,14 @@ func TestPermitSurvivesItsMaster(t *testing.T) {
 		d.Release(hold)
 		d.Release(waiter.Succeeds())
 		require.Equal(d, "1", newMaster.Do(d, "GET", fixture.LockName).Text())
-	}, fixture.Deaf)
+	}, fixture.NoFallbackPoll)
 }
 
 // Each of its two keys can be on another node for any time, and both have a TTL.
 func TestPermitIsRenewedWhileItsSlotMoves(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		d := newCluster(t, fixture.Watchdog(fixture.ShortWatchdog()), fixture.Deaf)
+		d := newCluster(t, fixture.Watchdog(fixture.ShortWatchdog()), fixture.NoFallbackPoll)
 		own, other := onePermit(d.Fixture)
 		_, err := own.Expire(t.Context(), fixture.ShortWatchdog())
 		require.NoError(t, err)

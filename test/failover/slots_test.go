@@ -28,7 +28,7 @@ import (
 // waiter, who has no other way to find out before the TTL.
 func TestWaiterIsWokenByTheReleaseAfterTheSlotHasMoved(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t, fixture.Deaf)
+	d := newCluster(t, fixture.NoFallbackPoll)
 	hold := d.Take(d.Lock())
 	waiter := d.Start(d.OtherLock())
 	d.awaitListener(d.master())
@@ -488,7 +488,7 @@ func TestClusterIsOpenedWhileOneMasterCanNotAnswer(t *testing.T) {
 			}
 			return redistest.AnswerError(words)
 		})
-		lock := rlock.New(d.open(nil, through, fixture.Deaf), name)
+		lock := rlock.New(d.open(nil, through, fixture.NoFallbackPoll), name)
 		hold := d.Take(lock)
 		waiter := d.Start(lock)
 		d.Until(func() bool { return d.cluster.MasterOf(t, name).Listeners(t, "redisson_lock__channel:{"+name+"}") > 0 },

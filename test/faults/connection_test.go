@@ -90,7 +90,7 @@ func TestCallsIntoAFrozenServerEndInTimeHoweverManyThereAre(t *testing.T) {
 // it when that command is under way. rueidis would then end the whole program.
 func TestServerThatCanNotSaveAnyMoreEndsNoProgram(t *testing.T) {
 	t.Parallel()
-	r := fixture.New(t, fixture.Patient, fixture.Deaf, fixture.Watchdog(time.Second), // for frequent pings
+	r := fixture.New(t, fixture.Patient, fixture.NoFallbackPoll, fixture.Watchdog(time.Second), // for frequent pings
 		func(c *config.Config) { c.SubscriptionLinger = time.Millisecond })
 	arrived := make(chan struct{})
 	unsubscribe := r.Relay.Next(redistest.Sends("UNSUBSCRIBE"), redistest.HoldRequest(arrived))

@@ -29,7 +29,7 @@ func missesItsTurn(r *fixture.Fixture, opts ...redlatch.AcquireOption) *fixture.
 func TestFairWaiterThatGivesUpTakesAFreeLock(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.NewReplicated(t, fixture.Deaf)
+		r := fixture.NewReplicated(t, fixture.NoFallbackPoll)
 		for _, note := range []string{"", "export", ""} {
 			hold := missesItsTurn(r, redlatch.WithNote(note)).Succeeds()
 			r.RequireSoleHolder(hold, 1)
@@ -46,12 +46,12 @@ func TestFairWaiterWhoseLastRequestFailsHoldsNothing(t *testing.T) {
 		t.Run(f.Name, func(t *testing.T) {
 			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
-				r := fixture.New(t, fixture.Deaf)
+				r := fixture.New(t, fixture.NoFallbackPoll)
 				fixture.LoadScripts(t, &r.Server.Endpoint)
 				late := make(chan struct{})
 				r.Relay.Next(fixture.RunsScript("fair_take_or_leave"), f.Action(late))
 				waiter := missesItsTurn(r)
-				next := r.Start(fairlock.New(fixture.Open(t, r.Server.URL(), fixture.Deaf), fixture.LockName))
+				next := r.Start(fairlock.New(fixture.Open(t, r.Server.URL(), fixture.NoFallbackPoll), fixture.LockName))
 				require.ErrorIs(t, waiter.Fails(), redlatch.ErrNotAcquired)
 				r.Release(next.Succeeds())
 				close(late)
@@ -66,7 +66,7 @@ func TestFairWaiterThatGivesUpTakesNothingAtAReplacedMaster(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		servers := redistest.StartReplicated(t, 1)
-		r := fixture.NewOfMaster(t, servers, fixture.Deaf)
+		r := fixture.NewOfMaster(t, servers, fixture.NoFallbackPoll)
 		waiter := missesItsTurn(r)
 		take := r.Relay.Next(fixture.RunsScript("fair_take_or_leave"), redistest.Pass())
 		servers.Replicas()[0].Do(t, "REPLICAOF", "NO", "ONE")
@@ -80,7 +80,7 @@ func TestFairWaiterThatGivesUpTakesNothingAtAReplacedMaster(t *testing.T) {
 func TestFairWaiterThatGivesUpWaitsForRestartDelay(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, fixture.Deaf, func(c *config.Config) { c.RestartDelay = 10 * time.Second })
+		r := fixture.New(t, fixture.NoFallbackPoll, func(c *config.Config) { c.RestartDelay = 10 * time.Second })
 		time.Sleep(12 * time.Second)
 		fixture.LoadScripts(t, &r.Server.Endpoint)
 		r.Take(fairlock.New(r.Other, fixture.LockName))

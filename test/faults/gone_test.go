@@ -19,7 +19,7 @@ import (
 // In these tests the server has lost holds, and no renewal comes that would show it.
 func newUnwatched(t *testing.T) *fixture.Fixture {
 	t.Helper()
-	return fixture.New(t, patient, fixture.Deaf, fixture.Watchdog(time.Hour), func(c *config.Config) {
+	return fixture.New(t, patient, fixture.NoFallbackPoll, fixture.Watchdog(time.Hour), func(c *config.Config) {
 		c.HandOffWindow = time.Minute
 	})
 }

@@ -129,7 +129,7 @@ func TestLeavingWhoseReplyWasLostWakesTheNextWaiter(t *testing.T) {
 		before := asked()
 		first := r.Queue(fairlock.New(r.Client, fixture.LockName))
 		r.Until(func() bool { return len(r.Server.Channels(t)) == 1 }, "the first waiter does not listen")
-		next := r.Queue(fairlock.New(fixture.Open(t, r.Server.URL(), fixture.Deaf), fixture.LockName))
+		next := r.Queue(fairlock.New(fixture.Open(t, r.Server.URL(), fixture.NoFallbackPoll), fixture.LockName))
 		r.Until(func() bool { return len(r.Server.Channels(t)) == 2 }, "the second waiter does not listen")
 		r.Until(func() bool { return asked() >= before+4 }, "each one asks once more when it listens")
 		r.Relay.OnMessage(func(redistest.Message) bool { return false }) // it comes when the first one has gone

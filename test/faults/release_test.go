@@ -19,7 +19,7 @@ import (
 // theirsDeaf is the lock of a third process, whose waiters depend on messages.
 func theirsDeaf(r *fixture.Fixture) *rlock.Lock {
 	r.Helper()
-	return rlock.New(fixture.Open(r, r.Server.URL(), fixture.Deaf), fixture.LockName)
+	return rlock.New(fixture.Open(r, r.Server.URL(), fixture.NoFallbackPoll), fixture.LockName)
 }
 
 // unlock releases a hold. When the server needs longer to confirm than one call waits, as on a busy
@@ -126,7 +126,7 @@ func TestFairReleaseInDoubtWakesTheNextWaiter(t *testing.T) {
 	t.Parallel()
 	fixture.EachFault(t, fixture.RunsScript("fair_release_wake"), func(r *fixture.Fixture, _ fixture.Fault, late func()) {
 		hold := r.Take(fairlock.New(r.Client, fixture.LockName))
-		waiter := r.Start(fairlock.New(fixture.Open(r, r.Server.URL(), fixture.Deaf), fixture.LockName))
+		waiter := r.Start(fairlock.New(fixture.Open(r, r.Server.URL(), fixture.NoFallbackPoll), fixture.LockName))
 		r.AwaitListener()
 		require.NoError(r, hold.Unlock(context.Background()))
 		late()

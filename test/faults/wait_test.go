@@ -22,7 +22,7 @@ var subscribes = redistest.Sends("SUBSCRIBE", fixture.LockChannel)
 func TestReleaseBeforeTheSubscriptionIsNotMissed(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, fixture.Deaf)
+		r := fixture.New(t, fixture.NoFallbackPoll)
 		hold := r.Take(r.OtherLock())
 		late := make(chan struct{})
 		trap := r.Relay.Next(subscribes, redistest.HoldRequest(late))
@@ -39,7 +39,7 @@ func TestReleaseBeforeTheSubscriptionIsNotMissed(t *testing.T) {
 func TestMessageBeforeTheSleepIsNotMissed(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, fixture.Deaf)
+		r := fixture.New(t, fixture.NoFallbackPoll)
 		hold := r.Take(r.OtherLock())
 		late := make(chan struct{})
 		// The attempt that follows the confirmation: it is answered "taken", and that answer is under
@@ -112,7 +112,7 @@ func TestSlowSubscriptionDoesNotLengthenTheWait(t *testing.T) {
 func TestRefusedSubscriptionIsAskedForAgain(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, fixture.Deaf)
+		r := fixture.New(t, fixture.NoFallbackPoll)
 		hold := r.Take(r.OtherLock())
 		trap := r.Relay.Next(subscribes, redistest.AnswerError("NOPERM this user has no permissions to access one of the channels"))
 		first := r.Start(r.Lock())
@@ -155,7 +155,7 @@ func TestWaiterIsWokenAfterItsSubscriptionWasKilled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
-				r := fixture.New(t, fixture.Deaf)
+				r := fixture.New(t, fixture.NoFallbackPoll)
 				for range 3 {
 					hold := r.Take(r.OtherLock())
 					waiter := r.Start(r.Lock())
@@ -179,7 +179,7 @@ func TestWaiterIsWokenAfterItsSubscriptionWasKilled(t *testing.T) {
 func TestReleaseDuringAnOutageOfTheSubscriptionIsNotMissed(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, fixture.Deaf)
+		r := fixture.New(t, fixture.NoFallbackPoll)
 		for range 5 {
 			hold := r.Take(r.OtherLock())
 			waiter := r.Start(r.Lock())
@@ -270,7 +270,7 @@ func TestCutWakesTheWaitersOfAllLocks(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		const locks = 20
-		r := fixture.New(t, fixture.Deaf)
+		r := fixture.New(t, fixture.NoFallbackPoll)
 		var holds []*redlatch.Hold
 		var waiters []*fixture.Call
 		for i := range locks {
@@ -294,7 +294,7 @@ func TestCutWakesTheWaitersOfAllLocks(t *testing.T) {
 func TestHandOffToAWaiterWithoutASubscriptionIsNotMissed(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t, longHandOff, fixture.Deaf)
+		r := fixture.New(t, longHandOff, fixture.NoFallbackPoll)
 		hold := r.Take(r.Lock())
 		r.Relay.Next(subscribes, redistest.AnswerError("MOVED 1 "+r.Server.Addr()))
 		r.Relay.Next(subscribes, redistest.SwallowRequest())

@@ -25,7 +25,7 @@ func TestRecommendedACLOfCountersIsEnough(t *testing.T) {
 	ctx, server := t.Context(), redistest.Start(t)
 	server.Do(t, append([]string{"ACL", "SETUSER", "locks"}, aclRule(t, "locks")...)...)
 	cfg := config.Config{Servers: config.Single(server.URL()), Username: "locks", Password: secret}
-	client := fixture.Client(t, cfg, []func(*config.Config){fixture.Patient, fixture.Deaf})
+	client := fixture.Client(t, cfg, []func(*config.Config){fixture.Patient, fixture.NoFallbackPoll})
 	lock := rlock.New(client, "app:order")
 	ticket, err := fixture.Take(t, lock).Detach(ctx, time.Hour)
 	require.NoError(t, err)

@@ -46,7 +46,7 @@ func (u *tunnel) dial(ctx context.Context, network, address string) (net.Conn, e
 // passLock has a message wake a waiter.
 func passLock(t *testing.T, cfg config.Config, master *redistest.Server) {
 	t.Helper()
-	fixture.Deaf(&cfg)
+	fixture.NoFallbackPoll(&cfg)
 	hold := fixture.Take(t, rlock.New(fixture.Client(t, cfg, nil), fixture.LockName))
 	waiter := fixture.Start(t, rlock.New(fixture.Client(t, cfg, nil), fixture.LockName))
 	fixture.Until(t, func() bool { return master.Listeners(t, fixture.LockChannel) > 0 })

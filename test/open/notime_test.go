@@ -61,7 +61,7 @@ func TestNoClock_FairLockIsReleasedToAWaiter(t *testing.T) {
 	setUser(t, &server.Endpoint, "-time", "-pexpireat", "-persist")
 	cfg := config.Config{Servers: config.Single(server.URL()), Username: "locks", Password: secret}
 	lock := fairlock.New(fixture.Client(t, cfg, patient), "app:fair")
-	withClock := fairlock.New(fixture.Open(t, server.URL(), fixture.Deaf), "app:fair")
+	withClock := fairlock.New(fixture.Open(t, server.URL(), fixture.NoFallbackPoll), "app:fair")
 	hold, waiter := fixture.Take(t, lock, redlatch.WithLease(time.Hour)), fixture.Start(t, withClock)
 	fixture.Until(t, func() bool { return server.Do(t, "LLEN", "redisson_lock_queue:{app:fair}").Int() == 1 })
 	fixture.Release(t, hold)

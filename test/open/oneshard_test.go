@@ -24,7 +24,7 @@ func TestClusterOfOneShard(t *testing.T) { //nolint:tparallel // the subtests sh
 	for mode, servers := range modes {
 		cfg := config.Config{Servers: servers}
 		t.Run(mode+"/WaitersAreWokenInBothWays", func(t *testing.T) {
-			client := fixture.Client(t, cfg, []func(*config.Config){fixture.Deaf})
+			client := fixture.Client(t, cfg, []func(*config.Config){fixture.NoFallbackPoll})
 			for _, publish := range []string{"PUBLISH", "SPUBLISH"} {
 				name := mode + publish
 				channel := config.Prefixed(config.ChannelPrefix, name)
@@ -62,7 +62,7 @@ func TestClusterOfOneShard(t *testing.T) { //nolint:tparallel // the subtests sh
 			logs := &fixture.LogBuffer{}
 			cfg := config.Config{Servers: modes[mode], Username: mode, Password: "s3cret"}
 			open := func() *rlock.Lock {
-				return rlock.New(fixture.Client(t, cfg, []func(*config.Config){fixture.Deaf}, logs.Option()), mode)
+				return rlock.New(fixture.Client(t, cfg, []func(*config.Config){fixture.NoFallbackPoll}, logs.Option()), mode)
 			}
 			hold := fixture.Take(t, open())
 			waiter := fixture.Start(t, open())

@@ -29,7 +29,7 @@ func TestTLSWithClientCertificates(t *testing.T) {
 	}
 
 	r := &fixture.Fixture{T: t, Client: fixture.Client(t, with(func(*tls.Config) {}), nil)}
-	r.Other = fixture.Client(t, with(func(*tls.Config) {}), []func(*config.Config){fixture.Deaf})
+	r.Other = fixture.Client(t, with(func(*tls.Config) {}), []func(*config.Config){fixture.NoFallbackPoll})
 	hold := r.Take(r.Lock())
 	waiter := r.Queue(r.OtherLock()) // it is woken over a connection for messages
 	r.Release(hold)

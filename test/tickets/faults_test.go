@@ -117,7 +117,7 @@ func TestTicketsOnEveryTopology(t *testing.T) {
 			d := topology.Start(t)
 			open := func() *redlatch.Client {
 				cfg := config.Config{Servers: d.Servers[0], NameMapper: config.PrefixMapper("shop:")}
-				return fixture.Client(t, cfg, []func(*config.Config){fixture.Patient, fixture.Deaf})
+				return fixture.Client(t, cfg, []func(*config.Config){fixture.Patient, fixture.NoFallbackPoll})
 			}
 			r := &fixture.Fixture{T: t, Client: open(), Other: open()}
 			for _, kind := range []string{"plain", "fair", "write", "fenced"} {

@@ -48,7 +48,7 @@ func locks(r *fixture.Fixture, kind string) (own, other lock) {
 
 func virtual(t *testing.T, test func(r *fixture.Fixture)) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) { test(fixture.New(t, fixture.Deaf)) })
+	fixture.Virtual(t, func(t *testing.T) { test(fixture.New(t, fixture.NoFallbackPoll)) })
 }
 
 func eachKind(t *testing.T, test func(r *fixture.Fixture, own, other lock)) {

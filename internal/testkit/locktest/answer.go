@@ -103,7 +103,7 @@ func shortestWaitTellsFreeFromHeld(s *suite) {
 }
 
 func waiterThatCannotSubscribe(s *suite) {
-	lock, rival := s.lock(s.process(fixture.Deaf)), s.rival(s.process())
+	lock, rival := s.lock(s.process(fixture.NoFallbackPoll)), s.rival(s.process())
 	s.deployment.relay.Drain()
 	for _, wait := range []time.Duration{time.Minute, 380 * time.Millisecond} {
 		hold := s.Take(rival, redlatch.WithLease(time.Hour))

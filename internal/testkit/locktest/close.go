@@ -12,7 +12,7 @@ import (
 
 var closePromises = []promise{
 	{"CloseEndsWaitersAndHoldsAndLeavesTheKeys", nil, func(s *suite) {
-		here, there := s.process(), s.process(fixture.Deaf)
+		here, there := s.process(), s.process(fixture.NoFallbackPoll)
 		hold := s.Take(s.lock(here))
 		foreign := s.Take(s.wiring.Rival(there, "another"))
 		front := s.Queue(s.wiring.New(here, "another"))

@@ -55,7 +55,7 @@ var exclusionPromises = []promise{
 		section := &section{suite: s}
 		var wg sync.WaitGroup
 		for range clients {
-			p := s.process(fixture.Deaf) // a lost wake-up would be a standstill
+			p := s.process(fixture.NoFallbackPoll) // a lost wake-up would be a standstill
 			wg.Go(func() { section.run(p, rounds) })
 		}
 		s.finishes(&wg, "many clients with many rounds each")
@@ -69,7 +69,7 @@ var exclusionPromises = []promise{
 		case !full:
 			goroutines, rounds = 24, 6
 		}
-		section, p := &section{suite: s}, s.process(fixture.Deaf)
+		section, p := &section{suite: s}, s.process(fixture.NoFallbackPoll)
 		var wg sync.WaitGroup
 		for range goroutines {
 			wg.Go(func() { section.run(p, rounds) })

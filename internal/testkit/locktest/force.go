@@ -41,7 +41,7 @@ var forcePromises = []promise{
 		s.nothingLeftButForced()
 	}},
 	{"ForceUnlockWakesAWaiter", queried, func(s *suite) {
-		here, there, operator := s.process(), s.process(fixture.Deaf), s.process()
+		here, there, operator := s.process(), s.process(fixture.NoFallbackPoll), s.process()
 		hold := s.Take(s.lock(here))
 		waiter := s.Queue(s.rival(there))
 		waiter.Waits()

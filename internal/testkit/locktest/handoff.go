@@ -46,7 +46,7 @@ var handOffPromises = []promise{
 	// It looks for a single hand-off: a waiter that happens to ask the server at the moment of the
 	// release is none that the lock could be handed to.
 	{"HandOffCostsOneScriptAtMost", both(handsOff, counted), func(s *suite) {
-		p := s.process(fixture.Deaf, patient(10_000))
+		p := s.process(fixture.NoFallbackPoll, patient(10_000))
 		hold := s.warmUp(p)
 		var cost map[string]int64
 		s.Until(func() bool {
@@ -61,7 +61,7 @@ var handOffPromises = []promise{
 		s.nothingLeft()
 	}},
 	{"NoHandOffSendsEachReleaseThroughRedis", both(both(handsOff, listens), counted), func(s *suite) {
-		p := s.process(fixture.Deaf, patient(config.NoHandOff))
+		p := s.process(fixture.NoFallbackPoll, patient(config.NoHandOff))
 		hold := s.warmUp(p)
 		for range 10 {
 			var cost map[string]int64
@@ -74,7 +74,7 @@ var handOffPromises = []promise{
 	}},
 	{"HandOffLimitEndsASeries", both(both(handsOff, listens), counted), func(s *suite) {
 		const limit = 3
-		p := s.process(fixture.Deaf, patient(limit))
+		p := s.process(fixture.NoFallbackPoll, patient(limit))
 		hold := s.warmUp(p)
 		series, longest := 0, 0
 		for round := 0; round < 8 || longest < limit; round++ {
@@ -93,7 +93,7 @@ var handOffPromises = []promise{
 	}},
 	// It lets waiters give up just when the lock is given to them.
 	{"WaiterThatLeavesDuringAHandOffLeavesNothing", nil, func(s *suite) {
-		here, there := s.process(fixture.Deaf, patient(1000)), s.process(fixture.Deaf)
+		here, there := s.process(fixture.NoFallbackPoll, patient(1000)), s.process(fixture.NoFallbackPoll)
 		for range s.rounds(40) {
 			hold := s.Take(s.lock(here))
 			waiter := s.Queue(s.lock(here))
@@ -145,7 +145,7 @@ var timedHandOffPromises = []promise{
 // request. It looks for one such hand-off, because a waiter that is just sending gets none.
 var handOffWithoutARequest = promise{"HandOff_WithoutARequestHasNoRoundTrip", passesOn, func(s *suite) {
 	seen := make(fixture.Events, 1000)
-	lock := s.lock(s.observed(seen, fixture.Deaf, unrenewed, patient(10_000)))
+	lock := s.lock(s.observed(seen, fixture.NoFallbackPoll, unrenewed, patient(10_000)))
 	hold := s.Take(lock)
 	s.Until(func() bool {
 		waiter := s.Queue(lock)

@@ -50,7 +50,7 @@ var keepPromises = []promise{
 	}},
 	// The waiter has read a TTL of 30 s, and does not poll. In a fair lock it would have to.
 	{"WaiterGetsAKeptLockAtItsEnd", both(keeps, inTurn), func(s *suite) {
-		p, d := s.process(fixture.Deaf), fixture.Span(300*time.Millisecond)
+		p, d := s.process(fixture.NoFallbackPoll), fixture.Span(300*time.Millisecond)
 		began := time.Now()
 		hold := s.Take(s.lock(p), redlatch.WithMinHold(d))
 		waiter := s.Start(s.lock(p))

@@ -37,7 +37,7 @@ var leasePromises = []promise{
 		s.nothingLeft()
 	}},
 	{"LeaseEndsOnTheServerAndNotBeforeTheTrust", nil, func(s *suite) {
-		here, there := s.process(), s.process(fixture.Deaf)
+		here, there := s.process(), s.process(fixture.NoFallbackPoll)
 		s.stretched(100*time.Millisecond, func(lease time.Duration) bool {
 			hold, err := s.lock(here).Lock(context.Background(), redlatch.WithLease(lease), redlatch.WithWait(patience))
 			if errors.Is(err, redlatch.ErrNotAcquired) || cameLate(err) {

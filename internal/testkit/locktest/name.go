@@ -13,7 +13,7 @@ var namePromises = []promise{
 	// It takes, waits for, hands on and releases locks of names that a protocol of text could
 	// stumble over.
 	{"AnyBytesAreAName", nil, func(s *suite) {
-		here, there := s.process(), s.process(fixture.Deaf)
+		here, there := s.process(), s.process(fixture.NoFallbackPoll)
 		names := []string{
 			"order:1001", "{tenant}:order:1", "a}b{c}d", "a{b", "{}x", "a}b", "a{}b{c}", "{", "}", "a b\tc", "%s%d%!",
 			"Größe/ключ/鍵/🔒", "line\r\nbreak", "nul\x00byte", "\xff\xfe\x80", "*3\r\n$3\r\nDEL", `"quoted"'`, "*", "?[a-z]\\",
@@ -59,7 +59,7 @@ var namePromises = []promise{
 		s.nothingLeft()
 	}},
 	{"LocksMeetByTheirMappedName", nil, func(s *suite) {
-		plain, mapped := s.process(fixture.Deaf), s.process(prefixed("app:"))
+		plain, mapped := s.process(fixture.NoFallbackPoll), s.process(prefixed("app:"))
 		hold := s.Take(s.wiring.Rival(mapped, "order:1"))
 		waiter := s.Queue(s.wiring.New(plain, "app:order:1"))
 		s.IsFree(s.wiring.New(plain, "order:1"))

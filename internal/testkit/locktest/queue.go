@@ -47,7 +47,7 @@ var queuePromises = []promise{
 		}
 	}},
 	{"QueuedWaitersCostRedisNothing", both(counted, inTurn), func(s *suite) {
-		p := s.process(fixture.Deaf, unrenewed)
+		p := s.process(fixture.NoFallbackPoll, unrenewed)
 		hold := s.Take(s.rival(p))
 		first := s.Queue(s.lock(p), redlatch.WithWait(time.Minute))
 		if s.wiring.Listens {

@@ -21,7 +21,7 @@ var waitPromises = []promise{
 		s.Release(rival)
 	}},
 	{"CancelledWaiterReturnsTheCauseAndLeavesNothing", nil, func(s *suite) {
-		here, there := s.process(fixture.Deaf), s.process()
+		here, there := s.process(fixture.NoFallbackPoll), s.process()
 		rival := s.Take(s.rival(there))
 		first := s.Queue(s.lock(here))
 		next := s.Queue(s.rival(here))
@@ -41,7 +41,7 @@ var waitPromises = []promise{
 	}},
 	doneContext,
 	{"WaiterOfAnotherProcessIsWokenByRelease", nil, func(s *suite) {
-		here, there := s.process(), s.process(fixture.Deaf)
+		here, there := s.process(), s.process(fixture.NoFallbackPoll)
 		for range 5 {
 			rival := s.Take(s.rival(here)) // its TTL is 30 s: longer than the patience of succeeds
 			waiter := s.Queue(s.lock(there))
@@ -53,7 +53,7 @@ var waitPromises = []promise{
 	// It lets the first of two waiters give up just when it is woken. However the race ends, the
 	// lock goes on: to the first, or past it to the second.
 	{"WaiterGetsWhatAnotherWaiterDidNotTake", nil, func(s *suite) {
-		here, there := s.process(), s.process(fixture.Deaf)
+		here, there := s.process(), s.process(fixture.NoFallbackPoll)
 		for range s.rounds(25) {
 			rival := s.Take(s.rival(here))
 			first := s.Queue(s.lock(there))
@@ -76,7 +76,7 @@ var waitPromises = []promise{
 		rival := s.Take(s.rival(holder))
 		var calls []*fixture.Call
 		for range processes {
-			calls = append(calls, s.Queue(s.rival(s.process(fixture.Deaf))))
+			calls = append(calls, s.Queue(s.rival(s.process(fixture.NoFallbackPoll))))
 		}
 		s.Release(rival)
 		ended := make(chan *fixture.Call)
@@ -207,7 +207,7 @@ var timedWaitPromises = []promise{
 	}},
 	{"WaiterGetsTheLockOfACrashedHolder", nil, func(s *suite) {
 		lease := fixture.Span(time.Second)
-		here, there := s.process(), s.process(fixture.Deaf)
+		here, there := s.process(), s.process(fixture.NoFallbackPoll)
 		began := time.Now()
 		hold := s.Take(s.rival(here), redlatch.WithLease(lease))
 		waiter := s.Queue(s.lock(there))
