@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -148,8 +147,8 @@ func ClosedByServer(err error) bool {
 	if errors.As(err, &credentialsErr) || errors.Is(err, context.DeadlineExceeded) || reply.Of(err).Is() {
 		return false
 	}
-	ends := []error{ErrBroken, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE}
-	return slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) })
+	ends := []error{ErrBroken, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe}
+	return wasReset(err) || slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) })
 }
 
 // IsTimeout reports whether err is a timeout of the network or of a context.

@@ -3,6 +3,7 @@ package conn
 import (
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,7 +48,11 @@ func TestServerThatBreaksTheProtocolIsAnErrorOfItsConnection(t *testing.T) {
 // expects any more. A connection without such requests ends as usual.
 func TestClosedConnectionSendsNoMoreOfItsRequests(t *testing.T) {
 	t.Parallel()
-	for command, end := range map[string]error{"*1\r\n$4\r\nPING\r\n": syscall.ECONNRESET, "": io.EOF} {
+	reset := syscall.ECONNRESET
+	if runtime.GOOS == "windows" {
+		reset = resetOnWindows
+	}
+	for command, end := range map[string]error{"*1\r\n$4\r\nPING\r\n": reset, "": io.EOF} {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		client, err := net.Dial("tcp", listener.Addr().String())

@@ -2,9 +2,8 @@ package topology
 
 import (
 	"context"
-	"errors"
-	"syscall"
 
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/replication"
 )
@@ -36,8 +35,7 @@ func (d deployment) KnownMasters() (masters []*replication.Master) {
 
 func (d deployment) AskReplica(ctx context.Context, address string) (layout.Role, error) {
 	role, err := retryIfBroken(ctx, d.node(address, asDataServer), d.roleOf)
-	const refusedOnWindows = syscall.Errno(10061)
-	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) {
+	if conn.DialRefused(err) {
 		return layout.Role{}, nil
 	}
 	return role, err
