@@ -116,7 +116,9 @@ func (a *assembler) read(file string) string {
 	if err != nil {
 		panic(fmt.Sprintf("lua: %v", err))
 	}
-	return string(text)
+	// Git for Windows checks files out with CRLF, also in a user's vendor folder, where this project's
+	// .gitattributes does not apply.
+	return strings.ReplaceAll(string(text), "\r\n", "\n")
 }
 
 func (v variant) wrap(wrapped *recipe) *recipe {

@@ -31,6 +31,15 @@ func assemble(files fs.FS, variants []variant) (all []*Script) {
 	return all
 }
 
+func TestLineEndsChangeNoScriptAndNoDigest(t *testing.T) {
+	changed := copyOfFiles(t)
+	toCRLF := strings.NewReplacer("\r\n", "\r\n", "\n", "\r\n")
+	for _, file := range changed {
+		file.Data = []byte(toCRLF.Replace(string(file.Data)))
+	}
+	require.Equal(t, assemble(files, variants), assemble(changed, variants))
+}
+
 func TestWrongOrMissingMarkerFailsTheAssembly(t *testing.T) {
 	require.Len(t, assemble(copyOfFiles(t), variants), len(catalog))
 	for _, c := range []struct{ file, from, to, message string }{
