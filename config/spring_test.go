@@ -132,3 +132,12 @@ func FuzzSpringFiles(f *testing.F) {
 		}
 	})
 }
+
+func TestAliasAboveItsOnlyAnchorKeepsItsDatabase(t *testing.T) {
+	s := springtest.Service{Load: "application.yml", Files: map[string]string{
+		"application.yml": "spring.data.redis: {host: h, database: *db}\nlater: &db 2\n",
+	}}
+	meaning, _, err := s.InGo(s.Write(t))
+	require.NoError(t, err)
+	require.Equal(t, 2, meaning.Database)
+}

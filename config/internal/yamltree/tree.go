@@ -54,8 +54,9 @@ type Tree struct {
 	Built bool            // the text may contain Maven placeholders such as @name@
 	Unset map[string]bool // variables that the text uses and that are not set, for messages
 
-	anchors map[string]ast.Node
-	merges  int // how many mappings were merged into others
+	anchors map[string]ast.Node         // the last anchor of each name that Visit has seen
+	aliases map[*ast.AliasNode]ast.Node // the nearest anchor above each alias
+	merges  int                         // how many mappings were merged into others
 }
 
 // javaClass matches a Java class name. Only such tags are safe to show in messages.
@@ -124,6 +125,7 @@ func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
 		}
 		root.node = doc.Body
 		t.anchors = map[string]ast.Node{}
+		t.aliases = map[*ast.AliasNode]ast.Node{}
 		ast.Walk(t, doc.Body)
 	}
 	root = t.resolve(root)
@@ -180,12 +182,23 @@ func (t *Tree) syntaxFault(err error) *javafile.Fault {
 	return javafile.FileFault(what, allowed)
 }
 
-// Visit collects the anchors. It implements ast.Visitor.
+// Visit binds each alias to the nearest anchor above it, because a file can use one name for
+// several anchors. Visit implements ast.Visitor.
 func (t *Tree) Visit(n ast.Node) ast.Visitor {
 	if a, ok := n.(*ast.AnchorNode); ok && a.Name != nil && a.Name.GetToken() != nil {
 		t.anchors[a.Name.GetToken().Value] = a.Value
 	}
+	if a, ok := n.(*ast.AliasNode); ok {
+		t.aliases[a] = t.lastAnchor(a)
+	}
 	return t
+}
+
+func (t *Tree) lastAnchor(alias *ast.AliasNode) ast.Node {
+	if alias.Value == nil || alias.Value.GetToken() == nil {
+		return nil
+	}
+	return t.anchors[alias.Value.GetToken().Value]
 }
 
 // resolve follows anchors, aliases and tags to the value itself.
@@ -197,10 +210,9 @@ func (t *Tree) resolve(v Value) Value {
 		case *ast.AnchorNode:
 			v.node = n.Value
 		case *ast.AliasNode:
-			v.node = nil
-			if n.Value != nil && n.Value.GetToken() != nil {
-				v.node = t.anchors[n.Value.GetToken().Value]
-			}
+			// Java refuses an alias whose only anchor is below it. Earlier releases follow such an alias,
+			// so an empty value would silently move their users to another database.
+			v.node = cmp.Or(t.aliases[n], t.lastAnchor(n))
 		default:
 			return v
 		}
