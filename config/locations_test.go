@@ -3,11 +3,13 @@ package config_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/springtest"
 )
 
 func fileWithAHost(t *testing.T, name string) string {
@@ -35,4 +37,36 @@ func TestFurtherFileIsRefusedAlsoIfAnotherVariableNamesTheLoadedOne(t *testing.T
 func TestFileWithAnEmptyProfileInItsNameIsRead(t *testing.T) {
 	_, _, err := config.LoadFile(fileWithAHost(t, "application-.yml"), config.FileOptions{Env: []string{}})
 	require.NoError(t, err)
+}
+
+// On Windows, these URLs have slashes before the drive.
+func TestFileURLIsFoundWhereverSpringTakesALocation(t *testing.T) {
+	folder := springtest.Service{Files: map[string]string{
+		"redis.yml":     "spring.data.redis: {host: h, database: 3}",
+		"redisson.yaml": "singleServerConfig: {address: 'redis://h:1', database: 3}",
+	}}.Write(t)
+	load := func(text string) (springtest.Meaning, error) {
+		s := springtest.Service{Load: "application.yml", Files: map[string]string{"application.yml": text}}
+		meaning, _, err := s.InGo(s.Write(t))
+		return meaning, err
+	}
+	for _, scheme := range []string{"file:/", "file:///"} {
+		url := scheme + strings.TrimPrefix(filepath.ToSlash(folder), "/")
+		for _, text := range []string{
+			"spring.config.import: " + url + "/redis.yml",
+			"spring.config.import: optional:" + url + "/redis.yml",
+			"spring.redis.redisson.file: " + url + "/redisson.yaml",
+		} {
+			meaning, err := load(text)
+			require.NoError(t, err, text)
+			require.Equal(t, 3, meaning.Database, text)
+		}
+
+		_, err := load("spring.config.import: optional:" + url + string(filepath.Separator))
+		require.ErrorContains(t, err, "takes settings from a server or a folder")
+
+		env := []string{"SPRING_CONFIG_LOCATION=" + url + "/redis.yml"}
+		_, _, err = config.LoadFile(filepath.Join(folder, "redis.yml"), config.FileOptions{Env: env})
+		require.NoError(t, err)
+	}
 }

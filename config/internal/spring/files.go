@@ -99,7 +99,7 @@ func (r *service) findFileSet() (f fileSet, access string) {
 	alone, _ := fileSetOf(r.Path)
 	for _, key := range []string{"spring.config.location", "spring.config.additional-location", "spring.config.import"} {
 		p, _ := properties.LookUp(key, r.sources.All()...)
-		place := strings.TrimPrefix(strings.TrimPrefix(p.Text, "optional:"), "file:")
+		place := localPath(strings.TrimPrefix(strings.TrimPrefix(p.Text, "optional:"), "file:"))
 		switch {
 		case p.Text == "":
 		case r.Path == "" || !r.IsLoaded(place):

@@ -21,10 +21,19 @@ func accessOf(place string) string {
 	switch name, isFile := strings.CutPrefix(place, "file:"); {
 	case !isFile && schemeOf(place) != "":
 		return classPath
-	case filepath.IsAbs(name):
+	case filepath.IsAbs(localPath(name)):
 		return "file:/"
 	}
 	return "file:"
+}
+
+// localPath removes the slashes that a URL has before a Windows drive, as in file:///C:/app. It
+// changes nothing on other systems.
+func localPath(name string) string {
+	if path := strings.TrimLeft(name, "/"); filepath.VolumeName(path) != "" {
+		return path
+	}
+	return name
 }
 
 // importForm splits an import into "optional:", the location, and an extension hint such as
@@ -38,7 +47,7 @@ func (r *service) resolveImport(in *node, p properties.Property) location {
 	if r.Sure(p.Position, p.Unknown) {
 		for place := range strings.SplitSeq(p.Text, ";") {
 			m := importForm.FindStringSubmatch(strings.TrimSpace(place))
-			p.Text = m[2]
+			p.Text = localPath(filepath.ToSlash(m[2]))
 			if optional := m[1] != ""; r.isLocalFile(in, p, optional) {
 				parts = append(parts, r.resolveFile(in.from, p, m[3], optional))
 			}
@@ -137,7 +146,7 @@ func schemeOf(place string) string {
 // is the main file's folder. For "file:", it also tries this process's working directory.
 func (r *service) candidatePaths(text string) (places []string) {
 	scheme := schemeOf(text)
-	name := strings.TrimPrefix(text, scheme+":")
+	name := localPath(strings.TrimPrefix(text, scheme+":"))
 	if filepath.IsAbs(name) && (scheme == "file" || scheme == "" && javafile.IsFile(name)) {
 		return []string{filepath.Clean(name)}
 	}
@@ -188,7 +197,7 @@ func (r *service) missingFolder(place string) (folder string, missing bool) {
 	if !strings.HasSuffix(place, "/") || scheme != "configtree" && scheme != "file" {
 		return "", false
 	}
-	folder, _, _ = strings.Cut(place[len(scheme)+1:], "*")
+	folder, _, _ = strings.Cut(localPath(place[len(scheme)+1:]), "*")
 	places := []string{filepath.Clean(folder)}
 	if r.Path != "" && !filepath.IsAbs(folder) {
 		places = append(places, filepath.Join(r.folder, folder))
