@@ -35,3 +35,14 @@ func TestRedactHidesOnlyPasswords(t *testing.T) {
 		require.Equal(t, text, Redact(text))
 	}
 }
+
+func TestURLThatContinuesANameIsShownAsItIs(t *testing.T) {
+	t.Parallel()
+	for _, before := range []string{"mqtt:", "m", "锁", "7", "a_", "a.", "a@"} {
+		name := before + "tcp://broker:1883/sensor@example.com"
+		require.Equal(t, name, Text(name))
+	}
+	for _, before := range []string{"", " ", "--redis=", "--", "./", "a:1,", "[", "“", "\n", `\n`, "mqtt:tcp://broker,"} {
+		require.Equal(t, before+"redis://app:xxxxx@a:1", Redact(before+"redis://app:s3cret@a:1"))
+	}
+}
