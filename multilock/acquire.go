@@ -145,8 +145,13 @@ func (a *acquisition) initialLease(heldFor time.Duration) time.Duration {
 	if !a.usesProvisionalLease() {
 		return a.params.Lease
 	}
-	requests := min(a.params.Lease, redissonMemberWait*time.Duration(len(a.lock.members)))
-	return max(2*heldFor, requests, minInitialLease).Truncate(time.Millisecond)
+	least := min(a.params.Lease, redissonMemberWait*time.Duration(len(a.lock.members)))
+	// After a failed call, a shorter lease would stay on a member that the caller held before. A
+	// permit could refuse a shorter lease because of its ClockMargin.
+	if a.lock.hasPermits || ownership.MayReenter(a.parent) {
+		least = a.params.Lease
+	}
+	return max(2*heldFor, least, minInitialLease).Truncate(time.Millisecond)
 }
 
 // waitLeft returns the rest of the wait limit, but at least minMemberWait. It returns 0 if the call

@@ -35,6 +35,7 @@ type Lock struct {
 	// waitBudget is the initial value of acquisition.waitBudget: how long a call may wait for busy
 	// members while it holds others.
 	waitBudget time.Duration
+	hasPermits bool  // a member is a semaphore, at any depth of nesting
 	invalid    error // describes what is wrong with the members; if set, every call returns it
 }
 
@@ -66,8 +67,7 @@ func New(members ...redlatch.Locker) *Lock {
 func NewRed(members ...redlatch.Locker) *Lock {
 	l := newLock(members, len(members)/2+1, redissonMemberWait)
 	l.red = true
-	isSemaphore := func(m redlatch.Locker) bool { return ref.HasPermits(m) }
-	if l.invalid == nil && slices.ContainsFunc(appendLocks(nil, l), isSemaphore) {
+	if l.invalid == nil && l.hasPermits {
 		l.invalid = errors.New("a red lock of semaphores would let more owners in than they have permits; use one semaphore")
 	}
 	return l
@@ -78,8 +78,10 @@ func newLock(members []redlatch.Locker, need int, waitBudget time.Duration) *Loc
 	for _, m := range members {
 		if inner := nested(m); inner != nil {
 			l.size += inner.size
+			l.hasPermits = l.hasPermits || inner.hasPermits
 		} else {
 			l.size++
+			l.hasPermits = l.hasPermits || ref.HasPermits(m)
 		}
 	}
 	if l.size > maxLocks {

@@ -132,3 +132,13 @@ func Holds(ctx context.Context, lock Lock) bool {
 	}
 	return false
 }
+
+// MayReenter says whether a call with ctx could enter some lock again, because ctx comes from a
+// hold or names an owner. A default owner does not count.
+func MayReenter(ctx context.Context) bool {
+	e := of(ctx)
+	for e != nil && e.spare {
+		e = e.outer
+	}
+	return e != nil && !e.fresh
+}
