@@ -40,7 +40,9 @@ type runFlags struct {
 const runHelp = `run acquires the lock NAME, runs the command, releases the lock, and exits with
 the command's exit code. The lock is the same as Redisson's getLock(NAME). The
 command has the input, output and environment of this program, plus
-` + envLock + `=NAME, and with --kind fenced its token in ` + envToken + `. A script
+` + envLock + `=NAME, and with --kind fenced its token in ` + envToken + `.`
+
+const runHelpOnUnix = ` A script
 without #! runs under /bin/sh.
 
 While the command runs, the lock is renewed, unless --lease is given. If the
@@ -71,7 +73,30 @@ command's process group is killed too, which needs /bin/sh. In a terminal only
 the command is killed, and only on Linux, unless it has changed its user. A
 closed or blocked stderr neither stops the job nor delays its signals.
 
-With --permits N, up to N commands run at a time: run takes one permit of
+`
+
+const runHelpOnWindows = `
+
+While the command runs, the lock is renewed, unless --lease is given. Windows
+can't ask a program to exit, so the job gets no time to clean up. If the
+renewals fail, the job is killed --grace before the lock can expire. If somebody
+deletes the lock or releases it by force, the job is killed at the next renewal,
+after a third of --watchdog-timeout.
+
+The job is the command and all that it starts, also in the background. Work that
+a service runs for the command escapes, as under Docker or the Task Scheduler.
+So can a program that starts in the command's very first moment.
+
+After Ctrl-C, the lock is kept until the whole job has ended. Once the command
+has exited, a further Ctrl-C kills the rest. If the command ends by itself, run
+neither waits for nor kills what it leaves in the background.
+
+If run is killed, the job is killed too, and the lock stays until its lease
+ends.
+
+`
+
+const runHelpEnd = `With --permits N, up to N commands run at a time: run takes one permit of
 Redisson's getPermitExpirableSemaphore(NAME), and gives a new one N permits.
 
 With --ticket in place of NAME, run takes the lock over from a ticket of
@@ -85,13 +110,21 @@ write: redlatch run [flags] -- NAME -- CMD
 
 `
 
+// bySystem chooses the text that is true on this system.
+func bySystem(unix, windows string) string {
+	if supervise.HasSignals {
+		return unix
+	}
+	return windows
+}
+
 func newRun(std cli.Stdio) *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
 		Use:        "run NAME [flags] -- CMD [ARG...]",
 		SuggestFor: []string{"lock", "exec"},
 		Short:      "Run a command under a lock",
-		Long:       runHelp + cli.ExitCodesHelp,
+		Long:       runHelp + bySystem(runHelpOnUnix, runHelpOnWindows) + runHelpEnd + cli.ExitCodesHelp,
 		Example: "  redlatch run nightly-report -- ./report.sh\n" +
 			"  redlatch run -n -E 0 import -- ./import.sh    # if another one runs, that is fine\n" +
 			"  redlatch run -n -E 0 --hold-at-least 10m nightly-report -- ./report.sh    # in the crontab of several hosts\n" +
@@ -128,7 +161,8 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.maxHold, "max-hold", 0, "stop the renewals after this time; the lock then ends within one --watchdog-timeout")
 	flags.DurationVar(&f.holdAtLeast, "hold-at-least", 0,
 		"keep the lock for this time, for a job that several hosts start; also after a failure, so retry inside the command")
-	flags.DurationVar(&f.grace, "grace", 0, "time between SIGTERM and the end of the lock (default: a sixth of the lease or --max-hold, at most 5s)")
+	flags.DurationVar(&f.grace, "grace", 0,
+		"time between "+bySystem("SIGTERM", "killing the job")+" and the end of the lock (default: a sixth of the lease or --max-hold, at most 5s)")
 	flags.DurationVar(&f.watchdog, "watchdog-timeout", 0,
 		"how long the lock stays if this program is killed (default: that of --config, or 30s)")
 	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "say on stderr when run waits for the lock, acquires it and releases it")
@@ -353,8 +387,8 @@ func commandEnv(name string, hold *redlatch.Hold) []string {
 func runResult(acquirer *locking.Acquirer, o supervise.Outcome, releaseErr error) error {
 	switch {
 	case o.Survivors != "":
-		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the job still runs without the %s, because SIGKILL was refused for %s: %w",
-			acquirer.Subject(), acquirer.Noun(), o.Survivors, cli.Cause(o.Stopped)))
+		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the job still runs without the %s, because %s was refused for %s: %w",
+			acquirer.Subject(), acquirer.Noun(), bySystem("SIGKILL", "termination"), o.Survivors, cli.Cause(o.Stopped)))
 	case o.Stopped != nil:
 		return cli.Exit(cli.ExitLost, fmt.Errorf("%s: the command was stopped (exit code %d) because %w", acquirer.Subject(), o.Code, cli.Cause(o.Stopped)))
 	case errors.Is(releaseErr, redlatch.ErrLost):

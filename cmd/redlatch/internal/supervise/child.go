@@ -31,6 +31,8 @@ type child struct {
 	adopts    bool         // the orphans of the job become children of this program
 	strangers []int        // children of this program that are no part of the job
 	sessions  map[int]bool // the sessions in which members has seen the job
+
+	jobObject uintptr //nolint:unused // the handle of the job on Windows, or 0
 }
 
 // pipeBound limits how long this program keeps copying output after the command has exited. The
@@ -108,14 +110,12 @@ func (c *child) hasExited() bool {
 	}
 }
 
-// signalled reports whether the exit code shows that a signal ended the command. A shell also exits
-// with such a code if a signal ended its last program. Call signalled only after the command has
-// exited.
-func (c *child) signalled() bool {
-	const shells, signals = 128, 64
-	code := exitCode(c.state)
-	return code > shells && code <= shells+signals
-}
+// signalLag is how long after the command's exit a Ctrl-C still counts as the cause of that exit.
+// This program can learn of the two events in either order.
+const signalLag = 250 * time.Millisecond
+
+// exitedBeforeCtrlC reports whether a Ctrl-C that arrives now is meant for the rest of the job.
+func (c *child) exitedBeforeCtrlC() bool { return c.hasExited() && time.Since(c.exitedAt) > signalLag }
 
 // signal sends a signal to the job. It returns nil if the command has already exited.
 func (c *child) signal(sig os.Signal) error {

@@ -9,10 +9,12 @@ import (
 	"os/signal"
 	"strconv"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// HasSignals is true if the system can ask a command to exit before the command is killed.
+const HasSignals = true
 
 // forwarded lists the signals that this program forwards to the command.
 var forwarded = []os.Signal{
@@ -102,15 +104,11 @@ func (c *child) leadsGroup() bool {
 	return err == nil && group == c.cmd.Process.Pid && !c.hasExited()
 }
 
-// signalLag is how long after the command's exit a Ctrl-C still counts as the cause of that exit.
-// This program can learn of the two events in either order.
-const signalLag = 250 * time.Millisecond
-
 // meantForAll reports whether sig goes to the whole job.
 func (c *child) meantForAll(sig os.Signal) bool {
 	switch {
 	case c.shared && fromTerminal(sig): // the command may shield its children from Ctrl-C on purpose
-		return c.hasExited() && time.Since(c.exitedAt) > signalLag
+		return c.exitedBeforeCtrlC()
 	case c.hasExited():
 		return true
 	case c.shared && sig == syscall.SIGHUP: // in an open terminal, SIGHUP can mean "reload"
@@ -153,6 +151,15 @@ func (c *child) groupLeft() []string {
 		return nil
 	}
 	return []string{"the process group " + strconv.Itoa(c.cmd.Process.Pid)}
+}
+
+// signalled reports whether the exit code shows that a signal ended the command. A shell also exits
+// with such a code if a signal ended its last program. Call signalled only after the command has
+// exited.
+func (c *child) signalled() bool {
+	const shells, signals = 128, 64
+	code := exitCode(c.state)
+	return code > shells && code <= shells+signals
 }
 
 // exitCode returns the command's exit code, or 128 plus the signal that ended it, as shells do.

@@ -35,14 +35,25 @@
 // Meanwhile, Run still forwards signals and watches the hold.
 //
 // On Linux, Run finds the job's processes in /proc, from the first signal or loss on. Run remembers
-// their sessions, so a process that loses its parent later stays in the job. On other systems, Run
-// knows only the command's own process group.
+// their sessions, so a process that loses its parent later stays in the job. On other Unix systems,
+// Run knows only the command's own process group.
+//
+// # Windows
+//
+// Windows has no SIGTERM, so Run kills the job at the time at which it would send that signal. The
+// job is a job object, which has the command and all its descendants, also daemons. Windows refuses
+// to start a descendant that asks to leave the object, and kills the job if this program dies.
+// After Ctrl-C, Run waits for the whole job. A further Ctrl-C after the command's exit kills the
+// job.
+//
+// The command joins the object just after its start. A program that the command starts before that
+// moment escapes.
 //
 // # What is not guaranteed
 //
 //   - If this program is killed, nobody renews the lock, so the lock expires. The command's own
 //     process group is then killed too, but no other group. In a terminal, the command has no group
-//     of its own. Linux then kills only the command, and other systems kill nothing.
+//     of its own. Linux then kills only the command, and other Unix systems kill nothing.
 //   - A signal that does not come through this program, such as Ctrl-C, can end a parent before Run
 //     has looked. A child in another session then counts as a daemon.
 //   - A daemon counts as work if a process of the job adopts orphans, as tini -s does. Run

@@ -208,9 +208,15 @@ const longestLead = 250 * time.Millisecond
 // killed process needs some time to exit.
 func (w *watch) lead() time.Duration { return min(w.Grace/4, longestLead) }
 
-// stop sends SIGTERM and sets the time for SIGKILL.
+// stop sends SIGTERM and sets the time for SIGKILL. On Windows, stop kills the job immediately.
 func (w *watch) stop(killAt time.Time, why error) {
 	w.stopped, w.killAt = why, killAt
+	if !HasSignals {
+		w.killed = true
+		w.Report(fmt.Sprintf("%v; the command and its programs are killed", why))
+		w.send(os.Kill)
+		return
+	}
 	left := max(time.Until(killAt), 0).Round(time.Millisecond)
 	w.Report(fmt.Sprintf("%v; the command gets SIGTERM, and SIGKILL in %v", why, left))
 	w.send(syscall.SIGTERM)
