@@ -155,6 +155,19 @@ var handOffWithoutARequest = promise{"HandOff_WithoutARequestHasNoRoundTrip", pa
 		return seen.Await(s.T, redlatch.EventReleased).RoundTrip == 0
 	}, "each release has reported a round trip")
 	s.Release(hold)
+}}
+
+// releaseAfterAHandOff needs the virtual clock: on Windows, a request can take less than one tick
+// of the real clock.
+var releaseAfterAHandOff = promise{"HandOff_LastReleaseHasARoundTrip", passesOn, func(s *suite) {
+	seen := make(fixture.Events, 1000)
+	lock := s.lock(s.observed(seen, fixture.NoFallbackPoll, unrenewed, patient(10_000)))
+	hold := s.Take(lock)
+	waiter := s.Queue(lock)
+	s.Release(hold)
+	hold = waiter.Succeeds()
+	seen.Await(s.T, redlatch.EventReleased)
+	s.Release(hold)
 	s.Positive(seen.Await(s.T, redlatch.EventReleased).RoundTrip, "the last release goes to the server")
 }}
 
