@@ -5,8 +5,8 @@
 #   ARGS=…     further arguments of demo, scripts, matrix, mutants and the benchmarks;
 #              flags of go test for contract and interop
 
-SHELL := bash
-.SHELLFLAGS := -euo pipefail -c
+# The flags are not in .SHELLFLAGS, which macOS's make 3.81 ignores.
+SHELL := bash -euo pipefail
 .DEFAULT_GOAL := help
 .SUFFIXES:
 .NOTPARALLEL:
