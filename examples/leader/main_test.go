@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
-	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/leader"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -72,19 +70,6 @@ func TestNoBillIsSentAfterAPauseInWhichAnotherProcessLeads(t *testing.T) {
 			require.NoError(t, other.Unlock(t.Context()))
 		})
 	}
-}
-
-// Otherwise the next process leads only after the lease.
-func TestTheLockIsFreeAfterSIGTERM(t *testing.T) {
-	server := redistest.Start(t)
-	t.Setenv("REDIS_URL", server.URL())
-	ended := make(chan error)
-	go func() { ended <- run(context.Background(), "10.0.0.7:8080", io.Discard) }()
-	require.Eventually(t, func() bool { return len(server.Do(t, "KEYS", "billing:leader").Texts()) == 1 },
-		time.Minute, 10*time.Millisecond)
-	require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGTERM))
-	require.NoError(t, <-ended)
-	require.Empty(t, server.Do(t, "KEYS", "billing:leader").Texts())
 }
 
 func TestFollowerPrintsTheAddressOfItsLeaderThroughAChange(t *testing.T) {

@@ -86,6 +86,7 @@ func TestClusterNodeIsDialledByItsNameIfThatIsKnown(t *testing.T) {
 // configured.
 func TestCertificateForTheConfiguredNameIsGoodForAllNodes(t *testing.T) {
 	t.Parallel()
+	redistest.NeedsLoopbackRange(t)
 	names.points("example.com", "127.0.0.2")
 	names.points("other.example", "127.0.0.2")
 	server, port := startNode(t, redistest.WithConfig("cluster-announce-ip", "127.0.0.2"))

@@ -69,6 +69,7 @@ type movingName struct {
 
 func newMovingName(t *testing.T, old, young *redistest.Server) *movingName {
 	t.Helper()
+	redistest.NeedsLoopbackRange(t)
 	_, port, err := net.SplitHostPort(old.Addr())
 	require.NoError(t, err)
 	m := &movingName{

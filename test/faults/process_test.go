@@ -1,3 +1,5 @@
+//go:build unix
+
 package faults_test
 
 import (
@@ -24,6 +26,15 @@ import (
 
 // childEnv makes the test binary a program that holds a lock on the server of that address.
 const childEnv = "REDLATCH_TEST_CHILD"
+
+// TestMain also serves as the program that TestStoppedProcessWakesUpWithoutBelief stops and
+// continues.
+func TestMain(m *testing.M) {
+	if name := os.Getenv(childEnv); name != "" {
+		os.Exit(runChild(name))
+	}
+	fixture.Main(m)
+}
 
 // runChild takes the lock, says so, and looks at nothing but the clock until it finds that it was
 // stopped. What it asks first then is what it believes, and its first words say that. Other

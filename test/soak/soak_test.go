@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package soak has processes in Go and Java use locks of all kinds while processes, servers and
 // connections fail, and judges what happened. The second command repeats the faults of a run.
 //

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -62,6 +63,14 @@ var (
 )
 
 func inMemory(addr string) bool { return strings.HasPrefix(addr, memoryNet) }
+
+// NeedsLoopbackRange skips, only on macOS, a test that listens at an address such as 127.0.0.2.
+func NeedsLoopbackRange(t testing.TB) {
+	t.Helper()
+	if runtime.GOOS == "darwin" {
+		t.Skip("macOS has only the loopback address 127.0.0.1, and this test also needs 127.0.0.2")
+	}
+}
 
 // freeAddress is one that nobody listens at: in memory on the virtual clock, else on 127.0.0.1.
 func freeAddress() (string, error) {
