@@ -10,7 +10,7 @@
 //     report ends with the logs of the test's servers;
 //   - a package failed, as by a timeout: it names the tests that did not end;
 //   - a test was skipped: a skipped test proves nothing, and a missing server or JDK must be
-//     seen as the failure it is;
+//     seen as the failure it is; only on macOS may a test skip, for lack of loopback addresses;
 //   - no test ran at all.
 //
 // Testaudit prints nothing when all is well, so that the runner's own summary stays the last thing
@@ -21,6 +21,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 
 	"github.com/redlatch/redlatch/tools/internal/events"
@@ -71,6 +72,13 @@ type verdict struct {
 	written        map[string]excerpt // of the tests that have not ended
 }
 
+// loopbackSkip is in the message with which redistest.NeedsLoopbackRange skips a test.
+const loopbackSkip = "macOS has only the loopback address"
+
+func (v *verdict) excusesSkip(output, system string) bool {
+	return v.short && strings.Contains(output, shortSkip) || system == "darwin" && strings.Contains(output, loopbackSkip)
+}
+
 func (v *verdict) add(e events.Event) {
 	if e.Test == "" {
 		if e.Action == events.Fail {
@@ -90,7 +98,7 @@ func (v *verdict) add(e events.Event) {
 		v.failed++
 		v.faults = append(v.faults, test+" failed"+output.String())
 	case events.Skip:
-		if !v.short || !strings.Contains(output.String(), shortSkip) {
+		if !v.excusesSkip(output.String(), runtime.GOOS) {
 			v.faults = append(v.faults, test+" was skipped; a test that cannot run must fail")
 		}
 	}

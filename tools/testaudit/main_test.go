@@ -47,6 +47,17 @@ func TestAuditFindsRunsThatProveNothing(t *testing.T) {
 	}
 }
 
+func TestOnlyMacOSMaySkipForLackOfLoopbackAddresses(t *testing.T) {
+	t.Parallel()
+	var v verdict
+	if !v.excusesSkip(loopbackSkip, "darwin") {
+		t.Error("macOS may not skip")
+	}
+	if v.excusesSkip(loopbackSkip, "linux") || v.excusesSkip("no server", "darwin") {
+		t.Error("another skip is excused")
+	}
+}
+
 func TestFailureIsShownWithItsReasonAndWithoutServerLogs(t *testing.T) {
 	t.Parallel()
 	record := says("TestA", "=== RUN   TestA") +
