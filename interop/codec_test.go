@@ -3,6 +3,7 @@ package interop
 import (
 	"cmp"
 	"fmt"
+	"go/version"
 	"math"
 	"math/bits"
 	"math/rand/v2"
@@ -27,8 +28,17 @@ var javaCodecs = []string{
 	"org.redisson.codec.JsonJacksonCodec", "org.redisson.codec.JsonJackson3Codec",
 }
 
-// redissonRelease compares as a text: minor numbers have two digits in 3, and one in 4.
 var redissonRelease = cmp.Or(os.Getenv("REDLATCH_REDISSON_VERSION"), javaagent.DefaultRedisson)
+
+// older compares two releases of Redisson, whose numbers have the same form as those of Go.
+func older(release, than string) bool { return version.Compare("go"+release, "go"+than) < 0 }
+
+func TestReleasesAreComparedAsNumbers(t *testing.T) {
+	t.Parallel()
+	for release, want := range map[string]bool{"3.52.0": true, "4.1.9": true, "4.2.0": false, "4.10.0": false, "10.0.0": false} {
+		require.Equal(t, want, older(release, "4.2"), release)
+	}
+}
 
 // codecTopics are about the locks whose place in Redis depends on a codec.
 func codecTopics(t *testing.T, on *topology) {
@@ -43,7 +53,7 @@ func codecTopics(t *testing.T, on *topology) {
 func withEachCodec(t *testing.T, on *topology, test func(*testing.T, clients, codec.Codec)) {
 	f := newFixture(t, on, 30*time.Second)
 	for _, class := range javaCodecs {
-		if strings.Contains(class, "Jackson3") && redissonRelease < "4.1" {
+		if strings.Contains(class, "Jackson3") && older(redissonRelease, "4.1") {
 			continue // that class came with Redisson 4.1
 		}
 		c := codec.Kryo5
@@ -129,10 +139,10 @@ func sameNames(t *testing.T, c clients, with codec.Codec) {
 		requireSameNames(t, c, with, randomNumbers[int64](rnd, math.MaxInt64, count)) +
 		requireSameNames(t, c, with, randomNumbers[int32](rnd, math.MaxInt32, count))
 	switch {
-	case redissonRelease < "3.27": // the manual promises no older one
+	case older(redissonRelease, "3.27"): // the manual promises no older one
 	case with == codec.Kryo5, with == codec.String:
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUID](rnd, count))
-	case redissonRelease < "4.2":
+	case older(redissonRelease, "4.2"):
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDBefore42](rnd, count))
 	default:
 		n += requireSameNames(t, c, with, randomUUIDs[codec.UUIDSince42](rnd, count))

@@ -3,6 +3,7 @@ package maintenance
 import (
 	"context"
 	"fmt"
+	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,8 +47,11 @@ const (
 const interruption = config.DefaultLockWatchdogTimeout + 2*time.Second
 
 func hasAtomicMoves(v redisproc.Version) bool {
-	number := strings.TrimPrefix(string(v), "valkey-")
-	return isValkey(v) && number >= "9" || !isValkey(v) && number >= "8.4"
+	number := "go" + strings.TrimPrefix(string(v), "valkey-") // in Go's form, which compares as numbers
+	if isValkey(v) {
+		return version.Compare(number, "go9") >= 0
+	}
+	return version.Compare(number, "go8.4") >= 0
 }
 
 // sharded is a cluster of 1 or 3 masters with a replica each.
