@@ -28,13 +28,38 @@ if [ ${#targets[@]} -eq 0 ]; then
   exit 1
 fi
 
+mkdir -p .build
+readonly output=.build/fuzz-output.txt repeat=.build/fuzz-repeat.log
+rm -f "$repeat"
+
+# repetition PACKAGE NAME prints the commands that repeat the last failure. They contain the input,
+# because the checkout of a CI job is gone when somebody reads its log.
+repetition() {
+  local folder input
+  folder=.${1#"$(go list -f '{{.Module.Path}}' "$1")"}
+  input=$(sed -n 's/^ *Failing input written to //p' "$output")
+  if [ -n "$input" ]; then
+    echo "mkdir -p $folder/${input%/*} && cat >$folder/$input <<'END'"
+    cat "$folder/$input"
+    echo END
+  fi
+  echo "go test -run '^$2\$' $folder"
+}
+
 echo "fuzz: ${#targets[@]} fuzz tests, ${seconds} s each"
 failed=0
 for target in "${targets[@]}"; do
   read -r package name <<<"$target"
   echo "fuzz: $package $name"
   # By default, Go may spend a minute on shortening each input that reaches new code.
-  go test -run '^$' -fuzz "^$name\$" -fuzztime "${seconds}s" -fuzzminimizetime 100x "$package" || failed=$((failed + 1))
+  if ! go test -run '^$' -fuzz "^$name\$" -fuzztime "${seconds}s" -fuzzminimizetime 100x "$package" | tee "$output"; then
+    failed=$((failed + 1))
+    repetition "$package" "$name" >>"$repeat"
+  fi
 done
+if [ "$failed" -gt 0 ]; then
+  echo "fuzz: to repeat the failures:"
+  cat "$repeat"
+fi
 echo "fuzz: $((${#targets[@]} - failed)) passed, $failed failed"
 [ "$failed" -eq 0 ]

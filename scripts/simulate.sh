@@ -28,14 +28,19 @@ fi
 
 # One process for each processor: a process runs one goroutine at a time.
 run() {
-  local pids=() pid i failed=0
+  local pids=() seeds=() i failed=0 each=$(((seconds + 2) / 3))
   trap 'kill "${pids[@]}" 2>/dev/null || true' EXIT # they ignore Ctrl-C
-  for ((i = 0; i < $(nproc); i++)); do
-    REDLATCH_SECONDS=$(((seconds + 2) / 3)) REDLATCH_SEED=$((RANDOM * 1000000000 + RANDOM * 100000 + 1)) \
-      "$binary" -test.v -test.timeout 0 -test.run "$searches" &
+  for ((i = 0; i < $(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN); i++)); do
+    seeds+=($((RANDOM * 1000000000 + RANDOM * 100000 + 1)))
+    REDLATCH_SECONDS=$each REDLATCH_SEED=${seeds[i]} "$binary" -test.v -test.timeout 0 -test.run "$searches" &
     pids+=($!)
   done
-  for pid in "${pids[@]}"; do wait "$pid" || failed=1; done
+  for i in "${!pids[@]}"; do
+    wait "${pids[i]}" && continue
+    failed=1
+    # A process that crashes names no schedule.
+    echo "simulate: to repeat the failed search: REDLATCH_SEED=${seeds[i]} REDLATCH_SECONDS=$each make simulate"
+  done
   exit "$failed"
 }
 
@@ -49,4 +54,5 @@ awk '/ schedules from seed / {
   }
 }
 END { printf "simulate: %d schedules, %d a minute\n", schedules, speed }' "$log"
+sed -n 's/.*\(REDLATCH_SEED=[0-9]* REDLATCH_SCHEDULES=1\) shows.*/simulate: to repeat the failed schedule: \1 make simulate/p' "$log" | sort -u
 exit "$status"

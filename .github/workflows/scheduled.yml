@@ -18,6 +18,8 @@ jobs:
         stages: # .ci/run --help explains them
           - platforms newer-go
           - mutants
+          - interop upgrade
+          - simulate fuzz
     runs-on: ubuntu-latest
     container: # as in ci.yml; the go command downloads the newer Go
       image: golang:1.26-bookworm
@@ -28,7 +30,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
-        if: matrix.stages == 'mutants' # a plain go test must pass without it
+        if: matrix.stages != 'platforms newer-go' # a plain go test must pass without it
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -45,3 +47,22 @@ jobs:
           include-hidden-files: true
           overwrite: true
           retention-days: 14
+
+  systems:
+    name: ${{ matrix.runner }}
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [windows-latest, macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: go run ./cmd/redlatch demo
+      - run: go test -short ./lua ./config ./rlock ./embedded ./cmd/redlatch/internal/supervise
