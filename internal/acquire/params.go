@@ -11,6 +11,10 @@ import (
 )
 
 // Params are the parameters of one acquisition, such as a call of Lock or TryLock.
+//
+// These places list the options by hand, and would silently ignore a new field: OrDefault,
+// multilock's callMember and asMember, Semaphore.acquire, and the engine's canHandOffLocallyLocked,
+// AcquireAtomic and resumption.takeRelocking. docs/contributing/changes.md has all steps.
 type Params struct {
 	// Owner is the owner for which the call acquires. Its Client field is ignored: the owner always
 	// belongs to the lock's client.

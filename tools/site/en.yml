@@ -49,6 +49,7 @@ nav:
       - older-releases.md
   - For contributors:
       - contributing/packages.md
+      - contributing/changes.md
       - contributing/testing.md
       - contributing/promises.md
       - contributing/failover.md
