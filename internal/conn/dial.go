@@ -47,6 +47,9 @@ type Target struct {
 	Synchronous      bool   // the connection carries one request at a time
 	Reload           Reload // nil if the config never changes
 	Messages         Route  // chooses the host for Pub/Sub connections; nil means Host
+	// WantsSpare reports whether an unanswered dial to host should get a spare dial now. host is
+	// empty if any IP address will do. A nil function means never.
+	WantsSpare func(host string) bool
 }
 
 // Route chooses the host for Pub/Sub connections, which rueidis opens after Dial has returned.
@@ -62,7 +65,10 @@ type Route interface {
 // ends, this connection and all later connections of its rueidis client are closed, even during a
 // handshake.
 func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) (*Conn, error) {
-	d := &dialer{network: to.Network, host: to.Host, messages: to.Messages, synchronous: to.Synchronous, life: life, custom: cfg.Dialer}
+	d := &dialer{
+		network: to.Network, host: to.Host, messages: to.Messages, synchronous: to.Synchronous, life: life,
+		custom: cfg.Dialer, wantsSpare: to.WantsSpare,
+	}
 	o := rueidis.ClientOption{
 		InitAddress:        []string{to.Address},
 		Username:           cfg.Username,
@@ -164,6 +170,7 @@ type dialer struct {
 	first       *wire
 	messages    Route
 	custom      customDialer // Config.Dialer, or nil
+	wantsSpare  func(host string) bool
 }
 
 // newClient makes one attempt to connect and log in. Its error never shows the password.
@@ -243,14 +250,23 @@ func (d *dialer) hostOf(conn net.Conn) string {
 	return ""
 }
 
-func (d *dialer) open(ctx context.Context, nd *net.Dialer, address string) (net.Conn, error) {
-	if d.first == nil {
-		ctx = traceLookups(ctx, d.life)
+// open dials address. Config.Dialer gets no spare dials: it is promised the whole ConnectTimeout,
+// and a tunnel may start over after a cancelled call.
+func (d *dialer) open(ctx context.Context, nd *net.Dialer, address, host string) (net.Conn, error) {
+	dial := func(ctx context.Context) (net.Conn, error) {
+		if d.custom != nil {
+			return d.custom.dial(ctx, d.network, address)
+		}
+		return DialNet(ctx, nd, d.network, address)
 	}
-	if d.custom != nil {
-		return d.custom.dial(ctx, d.network, address)
+	first := dial
+	if d.first == nil { // a spare's lookup is not traced, or errors would blame the DNS for its end
+		first = func(ctx context.Context) (net.Conn, error) { return dial(traceLookups(ctx, d.life)) }
 	}
-	return DialNet(ctx, nd, d.network, address)
+	if d.custom != nil || d.wantsSpare == nil {
+		return first(ctx)
+	}
+	return dialWithSpares(ctx, first, dial, func() bool { return d.wantsSpare(host) })
 }
 
 // connect opens a network connection, and runs the TLS handshake if t is not nil. nd.Timeout limits
@@ -262,7 +278,7 @@ func (d *dialer) connect(ctx context.Context, address, host string, nd *net.Dial
 	if host != "" {
 		address = net.JoinHostPort(host, port)
 	}
-	conn, err := d.open(ctx, nd, address)
+	conn, err := d.open(ctx, nd, address, host)
 	if err != nil || t == nil {
 		return conn, err
 	}

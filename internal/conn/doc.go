@@ -32,6 +32,9 @@
 // itself is silent, and requests fail early with a [NotSentError]. The first request after an idle
 // time fails as soon as its silent connection is replaced, without waiting for its timeout.
 //
+// A dial can get no answer although its server is healthy. So a dial to a master gets spare dials
+// beside it (spare.go).
+//
 // A connection is suspect after this process was suspended, or after another connection to the same
 // server broke. The next request then gets a new connection, if the server accepts connections.
 // health.go has the states of a connection.

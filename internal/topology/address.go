@@ -146,7 +146,7 @@ func (m *addressMonitor) check(timeout time.Duration, why purpose) (layout.Ident
 func (m *addressMonitor) checkHost(host string, why purpose) dialled {
 	n := m.node
 	for try := 1; ; try++ {
-		d := n.dialHost(n.Server.Life(), host, true)
+		d := n.dialHost(n.Server.Life(), host, true, nil) // checks overlap, and need no spare dials
 		if d.err != nil {
 			return d
 		}

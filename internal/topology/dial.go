@@ -34,7 +34,7 @@ func (n *Node) connect(life context.Context, synchronous bool) (*conn.Conn, erro
 	for try := 1; ; try++ {
 		d, why := dialled{}, forRequests
 		if synchronous {
-			d, why = n.dialHost(life, n.Host(), true), forAuxiliary
+			d, why = n.dialHost(life, n.Host(), true, n.wantsSpare), forAuxiliary
 		} else if d = n.dialName(life); try == dialTries {
 			why = asLastResort
 		}
@@ -153,14 +153,25 @@ func (d dialled) fit(known layout.Identity) fit {
 	}
 }
 
+// wantsSpare is the node's [conn.Target.WantsSpare]. Spare dials multiply the flows to a dead
+// server, so only the dials that hold up locks get them: those to a master, and all dials before
+// the first layout. The other hosts of a master's host name may be dead replicas.
+func (n *Node) wantsSpare(host string) bool {
+	if n.topology.layout.Load().isInitial() {
+		return true
+	}
+	own := n.Host()
+	return n.isMaster() && (host == "" || own == "" || host == own)
+}
+
 // dialHost connects to one host of the node's address, and identifies the server there. If host is
 // empty, the dialer chooses the host.
-func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d dialled) {
+func (n *Node) dialHost(life context.Context, host string, synchronous bool, wantsSpare func(host string) bool) (d dialled) {
 	t := n.topology
 	cfg := t.reload.Apply(t.cfg)
 	to := conn.Target{
 		Network: t.cfg.Servers.Addresses()[0].Network, Address: n.address, Host: host, Messages: n,
-		Sentinel: n.as == asSentinel, Synchronous: synchronous, TLS: cfg.TLS, Reload: t.reload,
+		Sentinel: n.as == asSentinel, Synchronous: synchronous, TLS: cfg.TLS, Reload: t.reload, WantsSpare: wantsSpare,
 	}
 	if to.Sentinel {
 		to.TLS = cfg.SentinelTLS
@@ -180,7 +191,7 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d 
 	if d.err != nil {
 		d.link.Close()
 		if n.redialsAfter(d.err) {
-			return n.dialHost(life, host, synchronous)
+			return n.dialHost(life, host, synchronous, wantsSpare)
 		}
 	}
 	if d.identity.Host = d.link.Host(); d.identity.History == "" && d.link.MetReplica() {
@@ -195,12 +206,12 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool) (d 
 // that is a master, then the first other master, and then the first host that replies.
 func (n *Node) dialName(life context.Context) dialled {
 	if !n.followsAddress() {
-		return n.dialHost(life, "", false)
+		return n.dialHost(life, "", false, n.wantsSpare)
 	}
 	hosts, known := n.hosts(life), n.Identity()
 	results := make(chan dialled, len(hosts))
 	for _, host := range hosts {
-		go func() { results <- n.dialHost(life, host, false) }()
+		go func() { results <- n.dialHost(life, host, false, n.wantsSpare) }()
 	}
 	best, left := <-results, len(hosts)-1
 	var enough <-chan time.Time

@@ -24,7 +24,7 @@ func (t *Topology) installLocked(next routes) (changed bool) {
 		return false
 	}
 	t.layout.Store(&next)
-	if len(before.masters) > 0 || before.slots != nil { // the first layout is not reported as a change
+	if !before.isInitial() { // the first layout is not reported as a change
 		t.log.Info("the masters have changed", "masters", t.Addresses())
 		t.otherMode.requestProbe()
 		t.changed(func(key string) bool {

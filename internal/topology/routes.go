@@ -56,3 +56,6 @@ func (l *routes) same(other *routes) bool {
 
 // single returns a layout in which n serves all keys.
 func single(n *Node) *routes { return &routes{masters: []*Node{n}} }
+
+// isInitial reports whether l is the empty layout that a client has until it has found its masters.
+func (l *routes) isInitial() bool { return len(l.masters) == 0 && l.slots == nil }
