@@ -89,6 +89,9 @@ func (c *connector) dialAfterLeader() (*Conn, error) {
 // conn returns the current connection, and first reconnects if that connection is unusable or
 // suspect. ctx limits only this caller's wait: the attempt to connect continues, because other
 // requests may wait for it too. Every error is a [NotSentError].
+//
+// If the old connection replies meanwhile, conn returns that connection, because a handshake on a
+// slow route takes several round trips. The new connection still takes over.
 func (c *connector) conn(ctx context.Context) (*Conn, error) {
 	dismissal := c.server.dismissal.Load()
 	a, conn, err := c.currentOrAttempt(ctx)
@@ -101,20 +104,42 @@ func (c *connector) conn(ctx context.Context) (*Conn, error) {
 		wait, cancel = context.WithDeadline(ctx, a.began.Add(failFastWait))
 		defer cancel()
 	}
-	select {
-	case <-a.done:
-		if a.err != nil {
-			return c.currentOr(a.err)
+	for {
+		recovered, replied := c.recoveredOrSignal()
+		if recovered != nil {
+			return recovered, nil
 		}
-		return a.conn, nil
-	case <-dismissal.done:
-		return nil, c.server.NotSent(dismissal.why)
-	case <-wait.Done():
-		if ctx.Err() != nil {
-			return nil, c.server.NotSent(EndOf(ctx))
+		select {
+		case <-replied:
+		case <-a.done:
+			if a.err != nil {
+				return c.currentOr(a.err)
+			}
+			return a.conn, nil
+		case <-dismissal.done:
+			return nil, c.server.NotSent(dismissal.why)
+		case <-wait.Done():
+			if ctx.Err() != nil {
+				return nil, c.server.NotSent(EndOf(ctx))
+			}
+			return c.currentOr(c.server.NotSent(ErrSilent))
 		}
-		return c.currentOr(c.server.NotSent(ErrSilent))
 	}
+}
+
+// recoveredOrSignal returns the current connection if that needs no replacement any more. Otherwise
+// it returns the signal of that connection's next reply, or nil if no reply can be seen.
+func (c *connector) recoveredOrSignal() (*Conn, <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current == nil || c.current.wire == nil {
+		return nil, nil
+	}
+	replied := c.current.wire.health.nextReply() // before the check, so that no reply is missed
+	if c.usableLocked() && !c.current.suspect() {
+		return c.current, nil
+	}
+	return nil, replied
 }
 
 // currentOr returns the current connection if it is usable, and otherwise err. A suspect connection

@@ -57,7 +57,7 @@ func newFakeServer(t *testing.T, latency time.Duration) *fakeServer {
 }
 
 // asked makes the connection one on which something was asked, now.
-func (c *Conn) asked() { c.wire.health.noteSent() }
+func (c *Conn) asked() { c.wire.health.noteSent(true) }
 
 func TestSilentConnectionIsReplacedWhenTheServerAnswersOnAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -78,6 +78,24 @@ func TestSilentConnectionIsReplacedWhenTheServerAnswersOnAnother(t *testing.T) {
 		require.False(t, first.Ended(), "a request is still open on it")
 		first.releaseSlot(nil)
 		require.True(t, first.Ended())
+	})
+}
+
+func TestCallThatAwaitsAReplacementUsesTheOldConnectionWhenThatReplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer(t, time.Second)
+		first, err := s.conn(t.Context())
+		require.NoError(t, err)
+		first.asked()
+		time.Sleep(s.maxSilence)
+		began := time.Now()
+		time.AfterFunc(100*time.Millisecond, first.wire.health.noteReply)
+		same, err := s.conn(t.Context())
+		require.NoError(t, err)
+		require.Same(t, first, same)
+		require.Equal(t, 100*time.Millisecond, time.Since(began))
+		time.Sleep(time.Second)
+		require.True(t, first.isReplaced())
 	})
 }
 

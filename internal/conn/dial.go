@@ -31,6 +31,12 @@ func maxSilence(cfg config.Config) time.Duration {
 	return min(cfg.Timeout/2, cfg.LockWatchdogTimeout/6) * 3 / 4
 }
 
+// maxSlowSilence returns the limit to which a slow route raises maxSilence. A renewal that was sent
+// on a dead connection must leave time for a retry on a new connection.
+func maxSlowSilence(cfg config.Config) time.Duration {
+	return min(cfg.Timeout, cfg.LockWatchdogTimeout/3)
+}
+
 // pingInterval returns how often rueidis pings a connection without traffic. Without pings, a
 // subscriber would not notice that its connection is dead. rueidis skips the ping after an interval
 // with traffic, so a silent connection is pinged within two intervals.
@@ -67,7 +73,7 @@ type Route interface {
 func Dial(life context.Context, cfg config.Config, log *slog.Logger, to Target) (*Conn, error) {
 	d := &dialer{
 		network: to.Network, host: to.Host, messages: to.Messages, synchronous: to.Synchronous, life: life,
-		custom: cfg.Dialer, wantsSpare: to.WantsSpare,
+		custom: cfg.Dialer, wantsSpare: to.WantsSpare, maxSlowSilence: maxSlowSilence(cfg),
 	}
 	o := rueidis.ClientOption{
 		InitAddress:        []string{to.Address},
@@ -171,6 +177,8 @@ type dialer struct {
 	messages    Route
 	custom      customDialer // Config.Dialer, or nil
 	wantsSpare  func(host string) bool
+
+	maxSlowSilence time.Duration
 }
 
 // newClient makes one attempt to connect and log in. Its error never shows the password.
@@ -230,6 +238,7 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 		return nil, err
 	}
 	w := &wire{Conn: conn, synchronous: d.synchronous, host: d.hostOf(conn), created: time.Now(), unwatch: context.AfterFunc(d.life, func() { _ = conn.Close() })}
+	w.health.maxSlowSilence = d.maxSlowSilence
 	w.suspectAfter = suspectAfter(nd.KeepAlive)
 	w.lastRequest.Store(w.created.UnixNano())
 	if d.first == nil {

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -52,6 +53,8 @@ func (s healthState) isSuspect() bool { return s == suspect || s == overdueSuspe
 
 // health tracks whether one network connection works. It is safe for concurrent use.
 type health struct {
+	maxSlowSilence time.Duration // the most silence that slow round trips can excuse
+
 	mu    sync.Mutex  // guards the rest
 	state healthState // written only by applyLocked
 	// lastReply is when bytes last arrived. It is a wall clock time, because the monotonic clock
@@ -59,24 +62,52 @@ type health struct {
 	lastReply time.Time
 	// awaitingSince is when the first bytes after lastReply were sent, or zero if none were.
 	awaitingSince time.Time
+	alone         bool // no earlier request was open at awaitingSince, so the wait is a round trip
+	// roundTrip is the shorter of the last two round trips, so that one slow reply excuses nothing.
+	// A round trip ends at the reply's first byte, which excludes a WAIT at the end of a pipeline.
+	roundTrip     time.Duration
+	lastRoundTrip time.Duration // 0 until the log-in has been answered
+	replySignal   chan struct{} // closed at the next reply; nil if nobody waits for that reply
 }
 
 func (h *health) applyLocked(e healthEvent) { h.state = h.state.after(e) }
 
-func (h *health) noteSent() {
+// noteSent records that bytes are sent. alone says that no earlier request awaits its reply.
+func (h *health) noteSent(alone bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.awaitingSince.IsZero() {
 		h.awaitingSince = time.Now()
+		h.alone = alone
 	}
 }
 
 func (h *health) noteReply() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastReply = time.Now().Round(0)
+	now := time.Now()
+	if h.alone && !h.awaitingSince.IsZero() {
+		took := max(now.Sub(h.awaitingSince), 1) // a coarse clock may not have moved
+		h.roundTrip = min(took, cmp.Or(h.lastRoundTrip, took))
+		h.lastRoundTrip = took
+	}
+	h.lastReply = now.Round(0)
 	h.awaitingSince = time.Time{}
 	h.applyLocked(replied)
+	if h.replySignal != nil {
+		close(h.replySignal)
+		h.replySignal = nil
+	}
+}
+
+// nextReply returns a channel that is closed when the next bytes arrive.
+func (h *health) nextReply() <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.replySignal == nil {
+		h.replySignal = make(chan struct{})
+	}
+	return h.replySignal
 }
 
 // noteTimeout records that a request has timed out, unless a reply has arrived since the last send.
@@ -110,9 +141,13 @@ func (h *health) awaitsReply() bool {
 // Silence normally counts from the first unanswered send. But a request that has timed out may have
 // queued in the client before it was sent, so silence then counts from the last reply. A connection
 // that still delivers late replies stays in use, because a new one would only add to the backlog.
+//
+// On a slow route, the allowed silence is a quarter longer than the round trip. Otherwise each
+// connection would be replaced just before its reply.
 func (h *health) untilSilent(maxSilence time.Duration) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	maxSilence = max(maxSilence, min(h.roundTrip*5/4, h.maxSlowSilence))
 	switch state := h.state; {
 	case h.awaitingSince.IsZero():
 		return maxSilence
@@ -139,7 +174,7 @@ func (c *Conn) Ended() bool { return c.closed.Load() || c.wire != nil && c.wire.
 // awaitsReply reports whether the server has sent nothing since the last request.
 func (c *Conn) awaitsReply() bool { return c.wire != nil && c.wire.health.awaitsReply() }
 
-// usable reports whether the connection is open, and has not awaited a reply for maxSilence.
+// usable reports whether the connection is open, and is not silent.
 func (c *Conn) usable(maxSilence time.Duration) bool {
 	return !c.Ended() && (c.wire == nil || c.wire.health.untilSilent(maxSilence) > 0)
 }

@@ -29,7 +29,7 @@ func TestEventsShortenTheAllowedSilenceUntilTheNextReply(t *testing.T) {
 			var h health
 			h.noteReply()
 			time.Sleep(200 * ms)
-			h.noteSent()
+			h.noteSent(true)
 			time.Sleep(100 * ms)
 			for _, event := range c.events {
 				event(&h)
@@ -39,6 +39,36 @@ func TestEventsShortenTheAllowedSilenceUntilTheNextReply(t *testing.T) {
 			h.noteReply()
 			h.noteTimeout()
 			require.Equal(t, healthy, h.state, name)
+		})
+	}
+}
+
+func TestOnlyASlowRouteLengthensTheAllowedSilence(t *testing.T) {
+	t.Parallel()
+	const ms, sec = time.Millisecond, time.Second
+	for name, c := range map[string]struct {
+		replies []time.Duration
+		queued  bool
+		allowed time.Duration
+	}{
+		"SlowLogIn":      {[]time.Duration{2 * sec}, false, 2500 * ms},
+		"OneSlowReply":   {[]time.Duration{0, 2 * sec}, false, sec},
+		"TwoSlowReplies": {[]time.Duration{ms, 2 * sec, 4 * sec}, false, 2500 * ms},
+		"QuickAgain":     {[]time.Duration{2 * sec, 2 * sec, ms}, false, sec},
+		"AboveTheLimit":  {[]time.Duration{4 * sec, 4 * sec}, false, 3 * sec},
+		"BehindOthers":   {[]time.Duration{2 * sec, 2 * sec}, true, sec},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := health{maxSlowSilence: 3 * sec}
+			for _, took := range c.replies {
+				h.noteSent(!c.queued)
+				time.Sleep(took)
+				h.noteReply()
+				time.Sleep(time.Minute)
+				h.noteReply() // as of a WAIT in the same pipeline
+			}
+			h.noteSent(true)
+			require.Equal(t, c.allowed, h.untilSilent(sec), name)
 		})
 	}
 }

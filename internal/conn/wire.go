@@ -55,7 +55,7 @@ const (
 // Write does not yield if the server has little work, because server and client would then take
 // turns waiting for each other. Nor does it yield after a full buffer: the next packet is ready.
 func (w *wire) Write(b []byte) (int, error) {
-	w.health.noteSent()
+	w.health.noteSent(!w.protocol.awaitsReply())
 	open := w.protocol.sent(b)
 	n, err := w.Conn.Write(b)
 	if !w.synchronous && open >= yieldThreshold && len(b) < bufferSize {
