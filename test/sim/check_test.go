@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -347,9 +348,6 @@ func (s *simulation) leftEarly(p *process) bool {
 	return p.killed || p.closed || !p.ended.IsZero() && p.ended.Before(s.failedOver.Add(noticeWithin))
 }
 
-// latchTTL is how long a server keeps the latch of a request that was settled.
-const latchTTL = time.Minute
-
 // checkKeys looks for what is left on the servers when all processes have ended: nothing but
 // latches, and nothing at all when they are over.
 func (s *simulation) checkKeys() {
@@ -360,7 +358,7 @@ func (s *simulation) checkKeys() {
 		// lock leaves is removed by the next one, or ends with the lease.
 		return strings.HasPrefix(key, config.UnlockLatchPrefix) || strings.Contains(key, ":rwlock_timeout") || key == "order:grouped"
 	})
-	s.idle(latchTTL)
+	s.idle(lifetime.TombstoneTTL)
 	if s.permits != nil || s.ledger != nil {
 		s.idle(lua.ReceiptLife)
 	}
