@@ -15,6 +15,10 @@ import (
 	"github.com/redlatch/redlatch/lua"
 )
 
+// retryBeyondLease is how long a failed release is repeated after its permits should have expired,
+// because a frozen server starts a lease only when it runs the request. Drain waits that long.
+const retryBeyondLease = time.Minute
+
 // release frees the ids of a hold or a ticket. It can be repeated.
 type release struct {
 	counter *counter.Counter
@@ -62,7 +66,7 @@ func (r *release) send(limit context.Context, within time.Duration) (lua.Grant, 
 // later repeats a copy of the release in the background. Several repetitions can run at a time.
 func (r release) later() *counter.BackgroundRetry {
 	s := r.counter.Session
-	return r.counter.Later("releasing permits, which end with their lease", max(r.until.Sub(s.Now()), 0)+lifetime.TombstoneTTL, func(limit context.Context) error {
+	return r.counter.Later("releasing permits, which end with their lease", max(r.until.Sub(s.Now()), 0)+retryBeyondLease, func(limit context.Context) error {
 		_, err := r.send(limit, s.Timeouts.Command)
 		return err
 	}, nil)

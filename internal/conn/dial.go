@@ -237,7 +237,8 @@ func (d *dialer) dial(ctx context.Context, address string, nd *net.Dialer, t *tl
 		}
 		return nil, err
 	}
-	w := &wire{Conn: conn, synchronous: d.synchronous, host: d.hostOf(conn), created: time.Now(), unwatch: context.AfterFunc(d.life, func() { _ = conn.Close() })}
+	w := &wire{Conn: conn, synchronous: d.synchronous, host: d.hostOf(conn), created: time.Now()}
+	w.unwatch = context.AfterFunc(d.life, func() { _ = w.closeSocket() })
 	w.health.maxSlowSilence = d.maxSlowSilence
 	w.suspectAfter = suspectAfter(nd.KeepAlive)
 	w.lastRequest.Store(w.created.UnixNano())

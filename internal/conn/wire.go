@@ -115,21 +115,26 @@ func (w *wire) explainClose(err error) error {
 	return &TurnedAwayError{strings.TrimPrefix(message, "ERR ")}
 }
 
-// Close closes the connection. If a request awaits its reply, Close makes the kernel discard the
-// data that the server has not received. Otherwise the kernel would resend the data for minutes,
-// and the request could run after its tombstone, the key that blocks a late request, has expired.
+// Close closes the connection. If that was the shared connection, the server gets a probe.
 func (w *wire) Close() error {
 	w.ended.Store(true)
 	w.unwatch()
 	if s := w.notifyOnClose.Swap(nil); s != nil {
 		s.RequestProbe()
 	}
+	return w.closeSocket()
+}
+
+// closeSocket closes the network connection. If a request awaits its reply, closeSocket makes the
+// kernel discard the data that the server has not received. Otherwise the kernel would resend the
+// data, and the request could take a lock long after its client has closed.
+func (w *wire) closeSocket() error {
 	if w.protocol.awaitsReply() {
 		inner := w.Conn
 		if encrypted, ok := inner.(*tls.Conn); ok {
 			inner = encrypted.NetConn()
 		}
-		if tcp, ok := inner.(*net.TCPConn); ok {
+		if tcp, ok := inner.(interface{ SetLinger(seconds int) error }); ok {
 			_ = tcp.SetLinger(0)
 		}
 	}

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"bytes"
+	"context"
 	"net"
 	"runtime"
 	"sync/atomic"
@@ -60,4 +61,38 @@ func TestWriterHardlyYieldsWhileTheProcessIsBusy(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 	})
+}
+
+// lingering reports at Close whether the kernel would discard its data.
+type lingering struct {
+	sink
+	discards bool
+	closed   chan bool
+}
+
+func (l *lingering) SetDeadline(time.Time) error { return nil }
+
+func (l *lingering) SetLinger(seconds int) error {
+	l.discards = seconds == 0
+	return nil
+}
+
+func (l *lingering) Close() error {
+	l.closed <- l.discards
+	return nil
+}
+
+func TestEndOfTheClientDiscardsUnansweredRequests(t *testing.T) {
+	t.Parallel()
+	for request, discards := range map[string]bool{"": false, "*1\r\n$4\r\nPING\r\n": true} {
+		life, end := context.WithCancel(t.Context())
+		socket := &lingering{closed: make(chan bool)}
+		d := dialer{life: life, custom: func(context.Context, string, string) (net.Conn, error) { return socket, nil }}
+		w, err := d.dial(t.Context(), "a:1", &net.Dialer{Timeout: time.Minute}, nil)
+		require.NoError(t, err)
+		_, err = w.Write([]byte(request))
+		require.NoError(t, err)
+		end()
+		require.Equal(t, discards, <-socket.closed)
+	}
 }
