@@ -85,6 +85,13 @@ func TestRenewalWaitsWhileItsConnectionDeliversReplies(t *testing.T) {
 	}
 }
 
+// awaitPing waits for the next PING on one connection.
+func (s *site) awaitPing(on *redistest.Connection) {
+	for pinged := false; !pinged; {
+		pinged = s.relay.Next(redistest.Sends("PING"), redistest.Pass()).Connection(s.t) == on
+	}
+}
+
 func TestWaitOfARenewalEndsWithItsHolds(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"plain", "permit"} {
@@ -93,12 +100,14 @@ func TestWaitOfARenewalEndsWithItsHolds(t *testing.T) {
 			client := s.openWith(shortLease)
 			hold := fixture.Take(t, kinds()[kind](client, "long"))
 			s.queueUp(client, 10*sec)
-			time.Sleep(time.Until(hold.ValidUntil()) - 100*ms)
-			require.Zero(t, s.log.Count("renew"))
-			time.Sleep(200 * ms)
+			end := hold.ValidUntil()
+			shared := s.relay.Next(redistest.SendsScript("long"), redistest.Pass()).Connection(t)
+			s.awaitPing(shared) // a busy connection is pinged only after a request has given up
+			require.WithinDuration(t, end, time.Now(), 20*ms)
+			time.Sleep(100 * ms)
 			require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
 			require.ErrorIs(t, hold.Err(), redlatch.ErrUnavailable)
-			require.Equal(t, 1, s.log.Count("could not be renewed; tried again"), "the renewal has given up")
+			require.Equal(t, 1, s.log.Count("could not be renewed; tried again"))
 		})
 	}
 }

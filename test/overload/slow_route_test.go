@@ -42,10 +42,8 @@ func TestHoldSurvivesAFlowThatDiesAfterTwoSlowReplies(t *testing.T) {
 				shared := s.relay.Next(fixture.RunsScript("renew"), redistest.Pass()).Connection(t)
 				fixture.Release(t, first)
 				shared.Delay(0, slow)
-				for pings := 0; pings < 3; {
-					if s.relay.Next(redistest.Sends("PING"), redistest.Pass()).Connection(t) == shared {
-						pings++
-					}
+				for range 3 {
+					s.awaitPing(shared)
 				}
 				time.Sleep(slow + ms - heldFor)
 				hold := fixture.Take(t, lock)
