@@ -106,7 +106,8 @@ const (
 	// EventRenewed: the watchdog renewed the lock's lease.
 	EventRenewed = EventKind(event.Renewed)
 	// EventRenewalFailed: the watchdog could not renew the lease, for the reason Err. It tries
-	// again while the lock can be trusted.
+	// again while the lock can be trusted. A renewal counts as failed as soon as its timeout has
+	// passed, and EventRenewed follows if it still succeeds.
 	EventRenewalFailed = EventKind(event.RenewalFailed)
 	// EventHeldLong: a hold has lasted the time Took, which is longer than config.Config.LongHold.
 	EventHeldLong = EventKind(event.HeldLong)

@@ -82,7 +82,7 @@ func (w *watchdog) renewAll(due []*hold) {
 func (w *watchdog) renewBatches(batches []*batch) {
 	var moving sync.WaitGroup
 	defer moving.Wait()
-	lane := w.session.NewRenewals(func(err error) { w.noteOverdue(batches, err) })
+	lane := w.session.NewRenewals(func(waited time.Duration, err error) { w.reportOverdue(batches, waited, err) })
 	validity := w.leastValidity(batches)
 	for some := range session.Pipelines(batches, permitsAtOnce, func(b *batch) int { return b.permits }) {
 		sent, lastExpiry, calls := w.calls(some)
@@ -105,15 +105,21 @@ func (w *watchdog) renewBatches(batches []*batch) {
 	lane.Report(batches[0].keys.Counter, "permits")
 }
 
-// noteOverdue records why the holds that still await their renewal may expire.
-func (w *watchdog) noteOverdue(batches []*batch, err error) {
+// reportOverdue reports a failure for each hold that still awaits its renewal, and records why the
+// hold may expire.
+func (w *watchdog) reportOverdue(batches []*batch, waited time.Duration, err error) {
+	overdue := 0
 	session.VisitHolds(w.session, slices.Values(batches), func(b *batch) {
 		for _, h := range b.holds {
-			if h.renewal.state == renewing {
+			if h.Why == nil && h.renewal.state == renewing && !h.renewal.reported {
 				h.renewal.lastErr = err
+				h.renewal.reported = true
+				h.ReportRenewal(h, waited, err)
+				overdue += h.permits()
 			}
 		}
 	})
+	w.session.Outages.RecordOverdue(batches[0].keys.Counter, "permits", overdue, err)
 }
 
 // leastValidity returns the shortest time for which a hold in the batches is still valid.
@@ -205,5 +211,7 @@ func (w *watchdog) retryLocked(h *hold, sent clock.Instant, failure error) {
 	h.renewal.lastErr = failure
 	w.renewByLocked(h, now.Add(lifetime.RetryAfter(&w.session.Config, h.renewal.failures, h.validUntil.Sub(now))))
 	h.renewal.failures++
-	h.ReportRenewal(h, now.Sub(sent), failure)
+	if !h.renewal.reported {
+		h.ReportRenewal(h, now.Sub(sent), failure)
+	}
 }

@@ -62,6 +62,7 @@ type renewal struct {
 
 	failures int   // failed requests since the last success
 	lastErr  error // why the last request has failed
+	reported bool  // the current request has already counted as failed, for being overdue
 }
 
 func newWatchdog(s *session.Session) *watchdog {
@@ -171,6 +172,7 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 func (h *hold) beginRenewalLocked(now clock.Instant) {
 	r := &h.renewal
 	r.outdated = false
+	r.reported = false
 	r.extendAtStart = clock.Forever
 	if h.extendDone != nil {
 		r.extendAtStart = h.extendLease

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/kinds"
@@ -92,20 +93,26 @@ func (e *Engine) batches(due map[group][]*ownerState) map[*topology.Node][][]*ow
 // renewAll renews the batches of one master, and then reports all failures together. Usually the
 // first phase renews every lock, and the other two phases send nothing.
 func (e *Engine) renewAll(batches [][]*ownerState) {
-	sender := e.session.NewRenewals(func(err error) { e.noteOverdue(batches, err) })
+	sender := e.session.NewRenewals(func(waited time.Duration, err error) { e.reportOverdue(batches, waited, err) })
 	singles := e.renewBatches(sender, batches, phaseBatched)
 	moving := e.renewBatches(sender, singles, phaseSingle)
 	e.renewBatches(sender, moving, phaseMoving)
 	sender.Report(batches[0][0].lock.Key, "locks")
 }
 
-// noteOverdue records why the holds that still await their renewal may expire.
-func (e *Engine) noteOverdue(batches [][]*ownerState, err error) {
+// reportOverdue reports a failure for each owner that still awaits its renewal, and records why the
+// owner's holds may expire.
+func (e *Engine) reportOverdue(batches [][]*ownerState, waited time.Duration, err error) {
+	overdue := 0
 	session.VisitHolds(e.session, slices.Values(slices.Concat(batches...)), func(o *ownerState) {
-		if o.renewal.awaitsReply() {
+		if o.renewal.awaitsReply() && !o.renewal.reported {
 			o.renewal.lastErr = err
+			o.renewal.reported = true
+			o.holds[0].ReportRenewal(o.holds[0], waited, err)
+			overdue++
 		}
 	})
+	e.session.Outages.RecordOverdue(batches[0][0].lock.Key, "locks", overdue, err)
 }
 
 // renewBatches sends the renewals of one phase, waits for the replicas if there are any, and

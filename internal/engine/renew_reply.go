@@ -53,6 +53,9 @@ func (e *Engine) renewedLocked(r renewing, now, sent clock.Instant, held bool, e
 		o.renewal.failures++
 		o.renewal.lastErr = fault.Describe(err)
 		e.renewSoonLocked(o)
+		if o.renewal.reported {
+			return 0
+		}
 		return event.RenewalFailed
 	case o.mayChangeLocked() || !o.record.Renewable(r.epoch) || (!held && !o.record.Unchanged(r.epoch)):
 		// The reply proves nothing, so ignore it and renew again. The three conditions are:

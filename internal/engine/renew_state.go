@@ -13,6 +13,7 @@ type renewal struct {
 	// shortDelay is true for a retry with a very short delay. The watchdog sends other renewals
 	// slightly early to batch them, but for this retry that would cancel the whole back-off.
 	shortDelay bool
+	reported   bool // the last renewal that was sent has already counted as failed, for being overdue
 }
 
 // renewalState tells whether a renewal is planned, in flight, or both. The package comment has a
@@ -59,6 +60,7 @@ func (r *renewal) step(s renewalStep) {
 		r.state = renewalPlanned
 	case s == stepSend:
 		r.state = renewalInFlight
+		r.reported = false
 	default:
 		r.state = renewalUnplanned
 	}

@@ -85,7 +85,22 @@ func (a *Outages) RecordRenewals(key, what string, failed int, err error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	o := a.requestFailedLocked(key, err)
+	a.warnUnrenewedLocked(a.requestFailedLocked(key, err), what, failed)
+}
+
+// RecordOverdue is like RecordRenewals, for renewals that keep waiting after their timeout. Their
+// connection delivers other replies, so the master needs no probe.
+func (a *Outages) RecordOverdue(key, what string, overdue int, err error) {
+	n := a.session.Servers.Master(key)
+	if overdue == 0 || n == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.warnUnrenewedLocked(a.failedLocked(n.Address(), err), what, overdue)
+}
+
+func (a *Outages) warnUnrenewedLocked(o *outage, what string, failed int) {
 	if !slices.Contains(o.unrenewed, what) {
 		o.unrenewed = append(o.unrenewed, what)
 		a.session.Log.Warn(what+" could not be renewed; tried again while they can be trusted", what, failed, "error", o.err)

@@ -34,7 +34,7 @@ func (s *Session) Confirm(ctx context.Context, master *topology.Node, key string
 // not safe for concurrent use.
 type Renewals struct {
 	session    *Session
-	overdue    func(error)    // see NewRenewals
+	overdue    OverdueFunc    // see NewRenewals
 	pending    *confirmation  // what Confirm will confirm
 	confirming sync.WaitGroup // the confirmations that have begun early; see confirmIfSlow
 	broken     error          // the connection error of this round, or nil
@@ -62,9 +62,8 @@ type unconfirmed struct {
 }
 
 // NewRenewals returns a Renewals that is ready for its first round. overdue is called on another
-// goroutine when a pipeline has outlasted its timeout. Its holds can expire before Send returns, so
-// overdue gets the error that their loss should name.
-func (s *Session) NewRenewals(overdue func(error)) *Renewals {
+// goroutine for each pipeline that keeps waiting after its timeout.
+func (s *Session) NewRenewals(overdue OverdueFunc) *Renewals {
 	return &Renewals{session: s, overdue: overdue, pending: newConfirmation(s.Now())}
 }
 
@@ -107,10 +106,11 @@ func (r *Renewals) Send(renewals, notes []lua.Call[[]bool], lastExpiry clock.Ins
 	s, calls := r.session, slices.Concat(renewals, notes)
 	ctx := WithTimeout(s.Life, s.renewalTimeout())
 	defer ctx.End()
-	late := time.AfterFunc(s.renewalTimeout(), func() { r.overdue(fault.Describe(fault.OfRequest(fault.ErrNoAnswer))) })
-	defer late.Stop()
+	late, stop := s.watchOverdue(r.overdue)
+	defer stop()
 	replied := r.confirmIfSlow()
 	results, masters := topology.RunAllAndNodes(ctx, s.Servers, calls, func() bool {
+		Notify(late)
 		return s.Life.Err() == nil && s.Now() < lastExpiry
 	})
 	replied()
