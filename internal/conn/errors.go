@@ -25,13 +25,29 @@ func (e *NotSentError) server() string {
 }
 
 func (e *NotSentError) Error() string {
+	return fmt.Sprintf("nothing was sent to %s: %v", e.server(), e.cause())
+}
+
+func (e *NotSentError) cause() error {
 	cause := e.Err
 	// Add advice, because a load balancer without a backend closes each new connection, and the
 	// network error is only "EOF".
 	if ClosedByServer(cause) && !errors.Is(cause, ErrBroken) {
 		cause = explainReply(cause)
 	}
-	return fmt.Sprintf("nothing was sent to %s: %v", e.server(), cause)
+	return cause
+}
+
+// AfterLostRequest rewords e for a call whose earlier request may have reached the server. To that
+// caller, "nothing was sent" would be untrue.
+func (e *NotSentError) AfterLostRequest() error { return noConnectionError{e} }
+
+type noConnectionError struct{ unsent *NotSentError }
+
+func (e noConnectionError) Unwrap() error { return e.unsent }
+
+func (e noConnectionError) Error() string {
+	return fmt.Sprintf("no connection to %s: %v", e.unsent.server(), e.unsent.cause())
 }
 
 // Unwrap returns the reason why the request was not sent.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -189,6 +190,9 @@ func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 	defer e.mu.Unlock()
 	if len(set.list) == 0 {
 		return nil
+	}
+	if unsent, ok := errors.AsType[*conn.NotSentError](set.err); ok {
+		return fault.OfRequest(unsent.AfterLostRequest())
 	}
 	return fault.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
 }

@@ -202,3 +202,19 @@ func TestSilentServerLeavesLittleInDoubtAndNotForEver(t *testing.T) {
 		require.LessOrEqual(t, len(r.Server.Snapshot(t).Keys()), 2*callers, "latches")
 	})
 }
+
+// The request goes out on a connection whose end the client has not noticed yet.
+func TestErrorAfterALostRequestDoesNotSayThatNothingWasSent(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t)
+		r.Relay.Drain()
+		sent := r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.CutRequest())
+		err := r.Start(r.Lock()).Fails()
+		sent.AwaitRequest(t)
+		require.ErrorIs(t, err, redlatch.ErrUnavailable)
+		require.ErrorContains(t, err, "no connection to "+r.Relay.Addr())
+		require.NotContains(t, err.Error(), "nothing was sent")
+		require.NotContains(t, err.Error(), "earlier request")
+	})
+}
