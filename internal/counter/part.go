@@ -51,8 +51,13 @@ func (p *part) CountsLocked() session.Counts {
 // AppendHolds is part of session.Part. A counter has no holds.
 func (*part) AppendHolds(list []session.Live) []session.Live { return list }
 
-// EndHoldsLocked is part of session.Part.
-func (*part) EndHoldsLocked() {}
+// EndHoldsLocked is part of session.Part. A counter has no holds, but the closing of the client
+// ends the pacing of its background retries.
+func (p *part) EndHoldsLocked() {
+	for _, of := range p.retries {
+		of.startRunnersLocked()
+	}
+}
 
 // takeReceipt takes the one that was used last, so that few keys are in use.
 func (p *part) takeReceipt() lua.Receipt {

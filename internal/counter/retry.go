@@ -3,13 +3,12 @@ package counter
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
-	"github.com/redlatch/redlatch/internal/session"
-	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -18,16 +17,23 @@ type BackgroundRetry struct {
 	Done chan struct{} // closed when it has ended
 
 	counter *Counter
+	of      *retries // nil if the client had closed
 	what    string
 	began   clock.Instant
 	limit   time.Duration
 	try     func(context.Context) error
 	last    func(error)
-	err     error // guarded by the session's mutex: of its last try; nil after a success
+	waiting atomic.Int32 // counts the calls in Await
+	err     error        // guarded by the session's mutex: of its last try; nil after a success
 }
 
 // Await waits until the background retry has ended or ctx has. It returns why it has not succeeded.
 func (r *BackgroundRetry) Await(ctx context.Context) error {
+	r.waiting.Add(1)
+	defer r.waiting.Add(-1)
+	if r.of != nil {
+		r.of.prefer(r)
+	}
 	select {
 	case <-r.Done:
 	case <-ctx.Done():
@@ -35,22 +41,6 @@ func (r *BackgroundRetry) Await(ctx context.Context) error {
 	r.counter.Session.Mu.Lock()
 	defer r.counter.Session.Mu.Unlock()
 	return r.err
-}
-
-// runnersAtMost is how many background retries of one master are tried at a time. An outage can
-// leave any number. Each runner pauses after a failure, so this also bounds the requests to a
-// broken server.
-const runnersAtMost = 64
-
-// retries are those of one master, so that a dead one delays only its own. The session's mutex
-// guards them. They exist while they have runners.
-type retries struct {
-	part    *part
-	master  *topology.Node     // when they began; nil: it was not known
-	untried []*BackgroundRetry // they come first: one that fails for its own reason must not delay them
-	failed  []*BackgroundRetry // in the order of their last tries
-	runners int
-	added   chan struct{} // capacity one: wakes a runner that pauses
 }
 
 // Later repeats try in the background until it succeeds, and a shutdown waits for that. It gives up
@@ -73,7 +63,7 @@ func (c *Counter) Later(what string, limit time.Duration, try func(context.Conte
 	master := s.Servers.Master(c.Keys.Counter)
 	of := p.retries[master]
 	if of == nil {
-		of = &retries{part: p, master: master, added: make(chan struct{}, 1)}
+		of = &retries{part: p, master: master, added: make(chan struct{}, 1), pace: s.NewPace(runnersAtMost)}
 		p.retries[master] = of
 	}
 	p.pending++
@@ -81,70 +71,9 @@ func (c *Counter) Later(what string, limit time.Duration, try func(context.Conte
 		p.expiring++
 	}
 	p.waiters.AddOrphanLocked(c.Keys.Counter, r.Done)
-	of.untried = append(of.untried, r)
-	if of.runners < runnersAtMost {
-		of.runners++
-		s.GoLocked(of.run)
-	} else {
-		session.Notify(of.added)
-	}
+	r.of = of
+	of.addLocked(r)
 	return r
-}
-
-// run tries background retries until none is left. When the client closes, it ends them.
-func (of *retries) run() {
-	s, rounds := of.part.session, session.NewRounds()
-	defer rounds.Due.Stop()
-	var err error // of the last try
-	for r := of.next(); r != nil; r = of.next() {
-		rerouted := s.LayoutChanged()
-		switch {
-		case s.Life.Err() != nil:
-			r.end(fault.ErrClosed)
-			continue
-		case fault.Retryable(err) && r.overdue(): // in an outage, more can come than are tried
-			r.end(err)
-			continue
-		}
-		err = r.try(s.Life)
-		rounds.Again(err == nil)
-		if !r.goesOn(err) {
-			r.end(err)
-		} else if more := of.putBack(r, err); !more {
-			select {
-			case <-rounds.Due.C:
-			case <-rerouted:
-			case <-of.added:
-			case <-s.Life.Done():
-			}
-		}
-	}
-}
-
-// next takes a background retry. After nil, the runner must end.
-func (of *retries) next() *BackgroundRetry {
-	of.part.session.Mu.Lock()
-	defer of.part.session.Mu.Unlock()
-	for _, queue := range []*[]*BackgroundRetry{&of.untried, &of.failed} {
-		if list := *queue; len(list) > 0 {
-			r := list[0]
-			list[0], *queue = nil, list[1:]
-			return r
-		}
-	}
-	of.runners--
-	if of.runners == 0 {
-		delete(of.part.retries, of.master)
-	}
-	return nil
-}
-
-// putBack says whether there are background retries that were not tried yet.
-func (of *retries) putBack(r *BackgroundRetry, err error) (more bool) {
-	of.part.session.Mu.Lock()
-	defer of.part.session.Mu.Unlock()
-	r.err, of.failed = err, append(of.failed, r)
-	return len(of.untried) > 0
 }
 
 func (r *BackgroundRetry) age() time.Duration { return r.counter.Session.Now().Sub(r.began) }

@@ -42,22 +42,61 @@ func newResolutionLocked(o *ownerState) *resolution {
 	}
 }
 
-// round makes one try to resolve up to maxPipelineScripts of the worker's owner states. It first
+// round makes one try to resolve as many of the worker's owner states as its pace allows. It first
 // keeps lost requests from running later, and then undoes their effects in Redis. It returns how
 // many owner states it resolved or gave up on, and how many must be retried.
 func (r *resolver) round(w *worker) (resolved, failed int) {
-	batch := r.take(w, &w.added, &w.failed)
-	noReply := r.writeTombstones(w, batch)
+	batch := r.takeRound(w)
+	began := r.engine.now()
+	noReply := r.writeTombstones(batch)
+	if noReply != nil {
+		failAll(batch, noReply)
+	} else {
+		withoutTicket := r.returnToTickets(batch)
+		r.releaseExcess(lease.Exclusive, withoutTicket)
+		r.releaseExcess(lease.Shared, withoutTicket)
+		r.leaveQueues(batch)
+		r.guardResolved(w.master, batch)
+	}
+	batch = append(r.adaptPace(w, batch, r.engine.now().Sub(began)), batch...)
 	if noReply != nil {
 		return r.failWithoutReply(w, batch, noReply)
 	}
-	withoutTicket := r.returnToTickets(batch)
-	r.releaseExcess(w, lease.Exclusive, withoutTicket)
-	r.releaseExcess(w, lease.Shared, withoutTicket)
-	r.leaveQueues(batch)
-	r.guardResolved(w.master, batch)
 	failed = r.conclude(w, batch)
 	return len(batch) - failed, failed
+}
+
+// adaptPace records the result of a round. If the server has replied to nothing, the owner states
+// that the pace has kept out of the round fail too, without a request, and adaptPace returns them.
+// Otherwise their calls, and Drain, would wait one timeout for every few owners.
+func (r *resolver) adaptPace(w *worker, batch []*resolution, took time.Duration) (heldBack []*resolution) {
+	result := session.CleanUps{InFlight: len(batch), Took: took}
+	silent := len(batch) > 0
+	for _, res := range batch {
+		silent = silent && !gotReply(res.err)
+		if res.err == nil {
+			result.Succeeded++
+		} else {
+			result.Failed++
+		}
+	}
+	r.engine.mu.Lock()
+	defer r.engine.mu.Unlock()
+	if silent {
+		heldBack = r.takeLocked(w, maxPipelineScripts-w.pace.SizeLocked(), &w.added, &w.failed)
+		failAll(heldBack, batch[0].err)
+	}
+	w.pace.RecordLocked(result)
+	return heldBack
+}
+
+// gotReply reports whether the server has replied to a request. An error reply counts.
+func gotReply(err error) bool { return err == nil || reply.Of(err).Is() }
+
+func failAll(batch []*resolution, cause error) {
+	for _, res := range batch {
+		res.err = cmp.Or(res.err, cause)
+	}
 }
 
 // failWithoutReply finishes a round in which the server replied to no request. It also fails the
@@ -65,48 +104,22 @@ func (r *resolver) round(w *worker) (resolved, failed int) {
 // calls learn of the outage.
 func (r *resolver) failWithoutReply(w *worker, batch []*resolution, cause error) (resolved, failed int) {
 	for len(batch) > 0 {
-		for _, res := range batch {
-			res.err = cmp.Or(res.err, cause)
-		}
+		failAll(batch, cause)
 		toRetry := r.conclude(w, batch)
 		resolved += len(batch) - toRetry
 		failed += toRetry
-		batch = r.take(w, &w.added)
+		r.engine.mu.Lock()
+		batch = r.takeLocked(w, maxPipelineScripts, &w.added)
+		r.engine.mu.Unlock()
 	}
 	return resolved, failed
-}
-
-// firstStep returns the length of the first pipeline of sendInSteps. Each step costs a round trip,
-// and Close has only one timeout for all releases. So the steps are short only after a failure.
-func (w *worker) firstStep() int {
-	if w.lastRoundFailed {
-		return 32
-	}
-	return maxPipelineScripts
-}
-
-// sendInSteps sends calls in pipelines that double in length, and stops at a pipeline that gets no
-// reply. A pipeline that times out fails as a whole. With one long pipeline, a slow server would
-// run the same scripts in each round, and never get free.
-func sendInSteps[T any](s *session.Session, first int, calls []lua.Call[T]) []lua.Result[T] {
-	replied := func(r lua.Result[T]) bool { return r.Err == nil || reply.Of(r.Err).Is() }
-	results := make([]lua.Result[T], 0, len(calls))
-	for length := first; len(results) < len(calls); length *= 2 {
-		rest := calls[len(results):]
-		step := session.All(s, rest[:min(length, len(rest))])
-		results = append(results, step...)
-		if !slices.ContainsFunc(step, replied) {
-			return append(results, slices.Repeat(step[:1], len(calls)-len(results))...)
-		}
-	}
-	return results
 }
 
 // writeTombstones writes a tombstone key for each request whose reply was lost. If the request
 // reaches the server later, it finds that key and does nothing. The same script reads the owner's
 // hold count. The result is an error only if scripts were sent and the server replied to none of
 // them.
-func (r *resolver) writeTombstones(w *worker, batch []*resolution) error {
+func (r *resolver) writeTombstones(batch []*resolution) error {
 	var calls []lua.Call[int]
 	var owners []*resolution // owners[i] and modes[i] belong to calls[i]
 	var modes []lease.Mode
@@ -121,9 +134,9 @@ func (r *resolver) writeTombstones(w *worker, batch []*resolution) error {
 		}
 	}
 	replied := false
-	results := sendInSteps(r.engine.session, w.firstStep(), calls)
+	results := session.All(r.engine.session, calls)
 	for i, result := range results {
-		replied = replied || result.Err == nil || reply.Of(result.Err).Is() // an error reply counts
+		replied = replied || gotReply(result.Err)
 		if result.Err != nil && !fault.IsOtherThing(result.Err) {
 			owners[i].err = result.Err
 		} else {
@@ -139,7 +152,7 @@ func (r *resolver) writeTombstones(w *worker, batch []*resolution) error {
 // releaseExcess lowers each owner's hold count in Redis to the number of its live holds in this
 // client. Exclusive and shared holds take separate calls, because an owner's lease.Record can track
 // only one request in flight.
-func (r *resolver) releaseExcess(w *worker, mode lease.Mode, batch []*resolution) {
+func (r *resolver) releaseExcess(mode lease.Mode, batch []*resolution) {
 	e := r.engine
 	var calls []lua.Call[lua.Release]
 	var owners []*resolution // owners[i] and changes[i] belong to calls[i]
@@ -155,7 +168,7 @@ func (r *resolver) releaseExcess(w *worker, mode lease.Mode, batch []*resolution
 		}
 		e.mu.Unlock()
 	}
-	results := sendInSteps(e.session, w.firstStep(), calls)
+	results := session.All(e.session, calls)
 	for i, result := range results {
 		c := &changes[i]
 		if fault.IsOtherThing(result.Err) { // the key is not this lock, so the owner holds nothing
@@ -241,7 +254,11 @@ func (r *resolver) conclude(w *worker, batch []*resolution) (failed int) {
 			e.removeResolvedLocked(res.ownerState, len(res.list))
 		} else {
 			res.failedLocked(w.master)
-			enqueueLocked(&w.failed, res.ownerState)
+			queue := &w.failed
+			if res.unresolved.Load().waiting.Load() > 0 {
+				queue = &w.awaited
+			}
+			enqueueLocked(queue, res.ownerState)
 			failed++
 		}
 		res.passRequestLockLocked()

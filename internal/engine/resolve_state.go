@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
@@ -46,6 +47,7 @@ type unresolved struct {
 // resolver. The owner is "in doubt" for as long as it has such a set.
 type unresolvedSet struct {
 	resolved chan struct{} // closed when the resolver has removed the last entry of list
+	waiting  atomic.Int32  // counts the calls in awaitResolved
 
 	// The client's mutex guards the fields below.
 
@@ -144,6 +146,13 @@ func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	if set == nil {
 		return nil
 	}
+	set.waiting.Add(1)
+	defer set.waiting.Add(-1)
+	e.mu.Lock()
+	if set.queue != nil { // the owner may stand behind many earlier failures
+		e.resolver.addLocked(o)
+	}
+	e.mu.Unlock()
 	select {
 	case <-set.resolved:
 		return nil

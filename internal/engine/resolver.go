@@ -27,18 +27,20 @@ type resolver struct {
 }
 
 // worker holds the queues of the goroutine that resolves requests on one master. An owner state
-// that moves to another queue leaves a stale entry behind, which take skips. Its
+// that moves to another queue leaves a stale entry behind, which takeLocked skips. Its
 // unresolvedSet.queue points to the queue that counts.
 type worker struct {
 	master *topology.Node
 	wake   chan struct{} // signals that an owner state was appended to added; has a buffer of one
 
-	lastRoundFailed bool // only the worker's goroutine uses this field
+	// The client's mutex guards the fields below.
 
-	// The client's mutex guards the two queues.
-
-	added  []*ownerState // newly queued owner states; served first, as a call may be waiting for them
+	pace   session.Pace  // limits the owner states of a round
+	added  []*ownerState // newly queued owner states; a call may be waiting for them
 	failed []*ownerState // owner states whose last try failed, with the oldest failure first
+	// awaited has the owner states whose last try failed while a call waited for them. They move to
+	// added only when the next round begins, so that they do not shorten the back-off.
+	awaited []*ownerState
 }
 
 func (r *resolver) init(e *Engine) {
@@ -60,7 +62,7 @@ func (r *resolver) addLocked(o *ownerState) {
 	master := r.masterOf(o)
 	w := r.workers[master]
 	if w == nil {
-		w = &worker{master: master, wake: make(chan struct{}, 1)}
+		w = &worker{master: master, wake: make(chan struct{}, 1), pace: r.engine.session.NewPace(maxPipelineScripts)}
 		r.workers[master] = w
 		r.spawnLocked(func() { r.run(w) })
 	}
@@ -103,7 +105,6 @@ func (r *resolver) run(w *worker) {
 	defer timer.Due.Stop()
 	for r.engine.session.Life.Err() == nil {
 		resolved, failed := r.round(w)
-		w.lastRoundFailed = failed > 0
 		if r.retireIfIdle(w) {
 			return
 		}
@@ -115,7 +116,7 @@ func (r *resolver) run(w *worker) {
 	}
 }
 
-// retireIfIdle unregisters the worker if both of its queues are empty, and reports whether it did.
+// retireIfIdle unregisters the worker if all of its queues are empty, and reports whether it did.
 func (r *resolver) retireIfIdle(w *worker) (retired bool) {
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()
@@ -123,7 +124,7 @@ func (r *resolver) retireIfIdle(w *worker) (retired bool) {
 		session.Notify(w.wake) // shorten the next back-off, because new owner states are waiting
 		return false
 	}
-	if len(w.failed) > 0 {
+	if len(w.failed)+len(w.awaited) > 0 {
 		return false
 	}
 	delete(r.workers, w.master)
@@ -145,22 +146,36 @@ func (r *resolver) backOff(w *worker, timer *session.Rounds) {
 	}
 }
 
-// take removes up to maxPipelineScripts entries from the queues, and returns the owner states that
-// can be resolved now. It takes the request lock of each, so that the resolver's requests do not
-// overlap with the owner's own requests.
-func (r *resolver) take(w *worker, queues ...*[]*ownerState) (batch []*resolution) {
+// takeRound returns the owner states of the worker's next round. Earlier failures get up to half of
+// the round, and any room that new owner states leave, so that neither queue starves the other.
+func (r *resolver) takeRound(w *worker) []*resolution {
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()
-	room := maxPipelineScripts
+	for _, o := range w.awaited {
+		if o.isQueuedLocked(&w.awaited) {
+			enqueueLocked(&w.added, o)
+		}
+	}
+	w.awaited = nil
+	size := w.pace.SizeLocked()
+	earlier := r.takeLocked(w, size/2, &w.failed)
+	return append(r.takeLocked(w, size-len(earlier), &w.added, &w.failed), earlier...)
+}
+
+// takeLocked removes up to limit owner states that can be resolved now from the queues. It takes
+// the request lock of each, so that the resolver's requests do not overlap with the owner's own
+// requests. To release the client's mutex soon, it looks at maxPipelineScripts entries at most.
+func (r *resolver) takeLocked(w *worker, limit int, queues ...*[]*ownerState) (batch []*resolution) {
+	visits := maxPipelineScripts
 	for _, queue := range queues {
-		for ; room > 0 && len(*queue) > 0; room-- {
+		for ; visits > 0 && len(batch) < limit && len(*queue) > 0; visits-- {
 			o := (*queue)[0]
 			(*queue)[0] = nil
 			*queue = (*queue)[1:]
-			set := o.unresolved.Load()
-			if set == nil || set.queue != queue {
-				continue // the entry is stale: o was resolved, or has moved to another queue
+			if !o.isQueuedLocked(queue) {
+				continue
 			}
+			set := o.unresolved.Load()
 			set.queue = nil
 			if r.masterOf(o) != w.master {
 				r.addLocked(o) // the key has a new master, so queue o for that master's worker
@@ -176,4 +191,10 @@ func (r *resolver) take(w *worker, queues ...*[]*ownerState) (batch []*resolutio
 		}
 	}
 	return batch
+}
+
+// isQueuedLocked is false for a stale entry of queue: o was resolved, or is in another queue.
+func (o *ownerState) isQueuedLocked(queue *[]*ownerState) bool {
+	set := o.unresolved.Load()
+	return set != nil && set.queue == queue
 }

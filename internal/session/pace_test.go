@@ -1,0 +1,38 @@
+package session
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/config"
+)
+
+func TestPaceStartsSmallAfterASlowFailureAndGrowsWithSuccess(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	s := &Session{Config: config.Config{Timeout: 3 * time.Second}}
+	pace := s.NewPace(30)
+	for range 3 {
+		for _, step := range []struct {
+			name              string
+			succeeded, failed int
+			took              time.Duration
+			size              int
+		}{
+			{"quick failure at the full size", 0, 30, 1000 * ms, 30},
+			{"slow failure", 29, 1, 1001 * ms, 4},
+			{"quick failure", 0, 4, ms, 4},
+			{"half a round", 2, 0, ms, 4},
+			{"quick success", 4, 0, 500 * ms, 8},
+			{"slow success", 8, 0, 501 * ms, 10},
+			{"some fail for their own reasons", 6, 4, ms, 16},
+			{"very slow success", 16, 0, 3001 * ms, 17},
+			{"the limit", 17, 0, ms, 30},
+		} {
+			pace.RecordLocked(CleanUps{step.succeeded, step.failed, step.succeeded + step.failed, step.took})
+			require.Equal(t, step.size, pace.SizeLocked(), step.name)
+		}
+	}
+}
