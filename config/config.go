@@ -240,6 +240,11 @@ type Config struct {
 
 	// ConnectTimeout is the time limit for opening one connection, TLS included. The log-in
 	// follows; its limit is ConnectTimeout or Timeout, whichever is shorter.
+	//
+	// A dial to a master that gets no answer gets a spare dial each second. But a call of Dialer
+	// that gets no answer, and a silent TLS handshake, block that master for all of ConnectTimeout.
+	// If your tunnel or load balancer can do that, lower the limit to a few times the usual time to
+	// connect.
 	// Range: 1 ms to 24 h. 0 means the default, 10 s.
 	// YAML: connectTimeout.
 	ConnectTimeout time.Duration
