@@ -45,8 +45,15 @@ func (r *run) withRedisson(agent *javaagent.Agent) outcome {
 			_ = c.Close(ctx) // the JVM is killed in the end
 		})
 		for _, res := range r.resources {
-			thread := c.Thread(name + res.name)
-			l.repeat(func() { l.visitInJava(thread, res) })
+			// A thread would re-enter a lock that it has failed to release, and keep the lock for good.
+			// Each call of Go has a new owner, so Java gets a new thread after a failure.
+			failures := 0
+			l.repeat(func() {
+				thread := c.Thread(fmt.Sprint(name, res.name, "/", failures))
+				if err := l.visitInJava(c, thread, res); err != nil {
+					failures++
+				}
+			})
 		}
 	}
 	return r.compare()
@@ -64,11 +71,11 @@ func (r *run) compare() outcome {
 	return o
 }
 
-func (l *load) visitInJava(thread *javaagent.Thread, res *resource) {
+func (l *load) visitInJava(c *javaagent.Client, thread *javaagent.Thread, res *resource) error {
 	lock := javaagent.Plain(res.name)
 	err := thread.Lock(l.ctx, lock)
 	if err == nil {
-		leave := res.enter(thread, 1, 0)
+		leave := res.enter(c, 1, 0)
 		time.Sleep(section)
 		leave()
 		err = thread.Unlock(l.ctx, lock)
@@ -77,6 +84,7 @@ func (l *load) visitInJava(thread *javaagent.Thread, res *resource) {
 		l.noteFailure(err.Error())
 		l.log.Info("failed", "call", err)
 	}
+	return err
 }
 
 // redissonYAML has the default settings, but fewer threads.

@@ -29,8 +29,8 @@ var foundNames sync.Map
 
 // resource is what a lock or a semaphore protects. It is safe for concurrent use.
 //
-// Only a change of holder is progress. A thread whose release has failed can enter its lock again
-// and again, while all others wait.
+// Only a change of holder is progress. One service can enter a lock again and again, while all
+// others wait.
 type resource struct {
 	name string
 	room int // so many may be inside; a writer needs all of it
@@ -53,8 +53,8 @@ func (r *run) newResource(name string, room int) *resource {
 	return res
 }
 
-// enter takes some of the room until leave is called. The holder is a service's client or thread. A
-// token of 0 is none.
+// enter takes some of the room until leave is called. The holder is a service's client. A token of 0
+// is none.
 func (r *resource) enter(holder any, room int, token int64) (leave func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
