@@ -2,6 +2,9 @@ module github.com/redlatch/redlatch
 
 go 1.26.0
 
+// These versions can give a lock two owners after a refused PING. See docs/upgrading.md.
+retract [v0.0.0-0, v0.0.0-20270102071646-7853e4c6527e]
+
 require (
 	charm.land/bubbletea/v2 v2.3.0
 	charm.land/lipgloss/v2 v2.1.1
