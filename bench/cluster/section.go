@@ -107,7 +107,7 @@ func (r results) table() string {
 			row("a frozen master", "locks lost on the others", func(l string) string {
 				return r.share("frozen: lost on the healthy nodes", "frozen: holds on the healthy nodes", l)
 			})
-			fmt.Fprintf(&b, "| | its holders notified | %s | no such notice |\n",
+			fmt.Fprintf(&b, "| | its holders notified | %s | not measured |\n",
 				r.share("frozen: holders notified", "frozen: holds on the frozen node", "redlatch"))
 		case "failover", "zone": // have their own tables
 		default:

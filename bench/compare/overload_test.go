@@ -86,8 +86,8 @@ func TestOverloadsOfTwoRunsShareTheirSection(t *testing.T) {
 	written, err := os.ReadFile(filepath.Join(folder, page.File))
 	require.NoError(t, err)
 	for _, want := range []string{
-		"500ms deadline | 90 %; 0.0 s | – | 0 %; over 2 s | – | 10 %; 1.5 s |", "400ms deadline | – | 80 %; 0.0 s | – |",
-		"fair lock | 15.5; 0.5 | – | – | – | – |", "commit a, ", "commit b, ",
+		"500ms deadline | 90 % (0.0 s) | – | 0 % (over 2 s) | – | 10 % (1.5 s) |", "400ms deadline | – | 80 % (0.0 s) | – |",
+		"fair lock | 15.5 (0.5) | – | – | – | – |", "commit a, ", "commit b, ",
 	} {
 		require.Contains(t, string(written), want)
 	}

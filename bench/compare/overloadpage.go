@@ -77,12 +77,12 @@ var overloadFunctions = template.FuncMap{
 	"limit": traffic.limit,
 	"shares": func(o *overload) string {
 		return o.cells(false, func(line timeline) string {
-			return fmt.Sprintf("%.0f %%; %s", 100*o.Traffic.inPeak(line.Finished)/o.Traffic.limit(), o.Traffic.recoveryText(line))
+			return fmt.Sprintf("%.0f %% (%s)", 100*o.Traffic.inPeak(line.Finished)/o.Traffic.limit(), o.Traffic.recoveryText(line))
 		})
 	},
 	"sections": func(o *overload, fair bool) string {
 		return o.cells(fair, func(line timeline) string {
-			return fmt.Sprintf("%.1f; %.1f", o.Traffic.inPeak(line.Finished), o.Traffic.inPeak(line.CutOff))
+			return fmt.Sprintf("%.1f (%.1f)", o.Traffic.inPeak(line.Finished), o.Traffic.inPeak(line.CutOff))
 		})
 	},
 }
