@@ -26,8 +26,8 @@ func TestMain(m *testing.M) { os.Exit(runTests(m)) }
 
 func runTests(m *testing.M) (code int) {
 	flag.Parse()
-	if flag.Lookup("test.fuzz").Value.String() != "" {
-		return m.Run() // the fuzz test needs neither
+	if flag.Lookup("test.fuzz").Value.String() != "" || flag.Lookup("test.list").Value.String() != "" {
+		return m.Run() // make fuzz needs no server and no JVM
 	}
 	if testing.Short() {
 		return 0
