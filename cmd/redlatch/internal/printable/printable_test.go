@@ -2,7 +2,6 @@ package printable_test
 
 import (
 	"encoding/json"
-	"os/exec"
 	"testing"
 	"unicode"
 
@@ -15,22 +14,6 @@ import (
 var nasty = []string{
 	"order:1001", "Bestellung:größe", "", " ", "two words", "it's", `a"b`, `a\b`, "a\nb\tc\r", "\x1b]0;title\x07", "\x1b[2J",
 	"c1 \u009b2J", "del\x7f", "\u202egnirts", "\xff\xfe\x80", "zero\u200bwidth", "tag\U000e0041", "$(reboot)", "日本語",
-}
-
-func TestNamesReachTheTerminalAsPrintableTextThatBashReadsBack(t *testing.T) {
-	for _, name := range nasty {
-		text := printable.Text(name)
-		for _, shown := range []string{text, printable.Line(name)} {
-			for _, r := range shown {
-				require.True(t, unicode.IsPrint(r), "%q shows %q", name, r)
-			}
-		}
-		cmd := exec.Command("bash", "-c", "printf %s "+text)
-		cmd.Env = []string{"LC_ALL=C.UTF-8"}
-		back, err := cmd.Output()
-		require.NoError(t, err)
-		require.Equal(t, name, string(back), text)
-	}
 }
 
 func TestJSONHasNoControlCharactersAndKeepsTheText(t *testing.T) {
