@@ -117,12 +117,12 @@ func (c *connector) conn(ctx context.Context) (*Conn, error) {
 			}
 			return a.conn, nil
 		case <-dismissal.done:
-			return nil, c.server.NotSent(dismissal.why)
+			return nil, c.server.noConnection(dismissal.why)
 		case <-wait.Done():
 			if ctx.Err() != nil {
-				return nil, c.server.NotSent(EndOf(ctx))
+				return nil, c.server.noConnection(EndOf(ctx))
 			}
-			return c.currentOr(c.server.NotSent(ErrSilent))
+			return c.currentOr(c.server.noConnection(ErrSilent))
 		}
 	}
 }
@@ -164,14 +164,14 @@ func (c *connector) currentOrAttempt(ctx context.Context) (*attempt, *Conn, erro
 	defer c.mu.Unlock()
 	switch {
 	case c.closed:
-		return nil, nil, c.server.NotSent(ErrRetired)
+		return nil, nil, c.server.noConnection(ErrRetired)
 	case c.usableLocked() && (!c.current.suspect() || c.lastErr != nil && time.Now().Before(c.normalRetryAt)):
 		if c.leader == nil {
 			c.server.lookups.reset()
 		}
 		return nil, c.current, nil
 	case ctx.Err() != nil:
-		return nil, nil, c.server.NotSent(EndOf(ctx))
+		return nil, nil, c.server.noConnection(EndOf(ctx))
 	case c.attempt != nil:
 	case c.lastErr != nil && (time.Now().Before(c.urgentRetryAt) || PriorityOf(ctx) == Normal && time.Now().Before(c.normalRetryAt)):
 		return nil, nil, c.lastErr
@@ -215,7 +215,7 @@ func (c *connector) connect(a *attempt) {
 		}
 		c.lastErr, c.failedAfter = nil, 0
 		c.noteConnected(conn)
-	} else if a.err = c.server.NotSent(err); a.wanted { // a failed probe starts no pause
+	} else if a.err = c.server.noConnection(err); a.wanted { // a failed probe starts no pause
 		c.lastErr, c.failedAfter = a.err, time.Since(a.began)
 		c.urgentRetryAt = time.Now().Add(min(c.failedAfter, maxPause))
 		c.normalRetryAt = time.Now().Add(min(max(c.failedAfter, minPause+rand.N(minPause)), maxPause))

@@ -14,6 +14,9 @@ type NotSentError struct {
 	Sentinel bool // the server is a sentinel, so the credentials for sentinels apply
 	Err      error
 	remark   string // what ServerOptions.Remark has returned
+	// unconnected says that the request got no connection. The message then does not say that
+	// nothing was sent, because an earlier request of the same call has often gone out.
+	unconnected bool
 }
 
 // server names the server in a message.
@@ -25,36 +28,32 @@ func (e *NotSentError) server() string {
 }
 
 func (e *NotSentError) Error() string {
-	return fmt.Sprintf("nothing was sent to %s: %v", e.server(), e.cause())
-}
-
-func (e *NotSentError) cause() error {
 	cause := e.Err
 	// Add advice, because a load balancer without a backend closes each new connection, and the
 	// network error is only "EOF".
 	if ClosedByServer(cause) && !errors.Is(cause, ErrBroken) {
 		cause = explainReply(cause)
 	}
-	return cause
-}
-
-// AfterLostRequest rewords e for a call whose earlier request may have reached the server. To that
-// caller, "nothing was sent" would be untrue.
-func (e *NotSentError) AfterLostRequest() error { return noConnectionError{e} }
-
-type noConnectionError struct{ unsent *NotSentError }
-
-func (e noConnectionError) Unwrap() error { return e.unsent }
-
-func (e noConnectionError) Error() string {
-	return fmt.Sprintf("no connection to %s: %v", e.unsent.server(), e.unsent.cause())
+	if e.unconnected {
+		return fmt.Sprintf("no connection to %s: %v", e.server(), cause)
+	}
+	return fmt.Sprintf("nothing was sent to %s: %v", e.server(), cause)
 }
 
 // Unwrap returns the reason why the request was not sent.
 func (e *NotSentError) Unwrap() error { return e.Err }
 
 // NotSent wraps err in a [NotSentError] for this server.
-func (s *Server) NotSent(err error) error {
+func (s *Server) NotSent(err error) error { return s.notSent(err) }
+
+// noConnection is like NotSent, for a request that got no connection.
+func (s *Server) noConnection(err error) error {
+	failure := s.notSent(err)
+	failure.unconnected = true
+	return failure
+}
+
+func (s *Server) notSent(err error) *NotSentError {
 	failure := &NotSentError{Address: s.address, Sentinel: s.sentinel, Err: s.lookups.annotate(err)}
 	if s.remark != nil {
 		failure.remark = s.remark()

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -200,8 +199,8 @@ func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 	if len(set.list) == 0 {
 		return nil
 	}
-	if unsent, ok := errors.AsType[*conn.NotSentError](set.err); ok {
-		return fault.OfRequest(unsent.AfterLostRequest())
+	if conn.NotSent(set.err) { // the missing connection would fail the call anyway
+		return fault.OfRequest(set.err)
 	}
 	return fault.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
 }

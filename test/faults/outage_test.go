@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // requireUnavailable checks that an error blames the server, and neither another holder nor a
@@ -206,15 +207,20 @@ func TestSilentServerLeavesLittleInDoubtAndNotForEver(t *testing.T) {
 // The request goes out on a connection whose end the client has not noticed yet.
 func TestErrorAfterALostRequestDoesNotSayThatNothingWasSent(t *testing.T) {
 	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		r := fixture.New(t)
-		r.Relay.Drain()
-		sent := r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.CutRequest())
-		err := r.Start(r.Lock()).Fails()
-		sent.AwaitRequest(t)
-		require.ErrorIs(t, err, redlatch.ErrUnavailable)
-		require.ErrorContains(t, err, "no connection to "+r.Relay.Addr())
-		require.NotContains(t, err.Error(), "nothing was sent")
-		require.NotContains(t, err.Error(), "earlier request")
-	})
+	kinds := fixture.EveryKind()
+	kinds["permit"] = func(c *redlatch.Client, name string) redlatch.Locker { return semaphore.NewExpirable(c, name) }
+	for kind, newLock := range kinds {
+		fixture.Virtual(t, func(t *testing.T) {
+			r := fixture.New(t)
+			sent := r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.SwallowRequest())
+			call := r.Start(newLock(r.Client, fixture.LockName))
+			sent.AwaitRequest(t)
+			r.Relay.Down()
+			err := call.Fails()
+			require.ErrorIs(t, err, redlatch.ErrUnavailable, kind)
+			require.ErrorContains(t, err, "no connection to "+r.Relay.Addr(), kind)
+			require.NotContains(t, err.Error(), "nothing was sent", kind)
+			require.NotContains(t, err.Error(), "earlier request", kind)
+		})
+	}
 }
