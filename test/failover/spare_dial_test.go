@@ -124,7 +124,8 @@ func TestSpareDial_ServesTheWaitersConnection(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 		fixture.Release(t, hold)
 		fixture.Release(t, waiter.Succeeds())
-		require.Less(t, waiter.Took, 2*time.Second)
+		require.EqualValues(t, 1, r.spares.Load())
+		require.Less(t, waiter.Took, 1510*time.Millisecond, "a message has woken the waiter")
 	})
 }
 
