@@ -158,6 +158,9 @@ func (s inFlightSlot) finish(last rueidis.RedisResult) *UnansweredError {
 	c := s.conn
 	if c.wire != nil && s.age() >= c.connector.maxSilence {
 		c.wire.health.noteTimeout()
+		if PriorityOf(s.ctx) == Urgent {
+			c.wire.health.forgetRoundTrip()
+		}
 	}
 	return c.abandon(s)
 }

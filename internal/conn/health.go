@@ -119,6 +119,14 @@ func (h *health) noteTimeout() {
 	}
 }
 
+// forgetRoundTrip ends the allowance for a slow route, after a renewal or a release has timed out.
+// The pace is then too slow to keep holds, and another connection may take a faster route.
+func (h *health) forgetRoundTrip() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.roundTrip = 0
+}
+
 // noteSiblingBroke records that another connection broke during a request that began at the given
 // time. A reply since that time proves that this connection still works.
 func (h *health) noteSiblingBroke(began time.Time) {

@@ -55,3 +55,22 @@ func TestHoldSurvivesAFlowThatDiesAfterTwoSlowReplies(t *testing.T) {
 		}
 	}
 }
+
+// The flow's pace counts as usual, but a renewal times out after 500 ms. New connections are quick.
+func TestRenewalLeavesAFlowThatIsTooSlowForIt(t *testing.T) {
+	t.Parallel()
+	for slow := 700 * ms; slow < sec; slow += 50 * ms {
+		virtual(t, slow.String(), func(t *testing.T) {
+			s := single(t)
+			lock := rlock.New(s.openWith(shortLease), "long")
+			first := fixture.Take(t, lock)
+			shared := s.relay.Next(fixture.RunsScript("renew"), redistest.Pass()).Connection(t)
+			fixture.Release(t, first)
+			shared.Delay(0, slow)
+			time.Sleep(20 * sec)
+			hold := fixture.Take(t, lock)
+			time.Sleep(6 * sec)
+			assert.NoError(t, hold.Err())
+		})
+	}
+}
