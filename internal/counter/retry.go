@@ -31,9 +31,9 @@ type BackgroundRetry struct {
 func (r *BackgroundRetry) Await(ctx context.Context) error {
 	r.waiting.Add(1)
 	defer r.waiting.Add(-1)
-	if r.of != nil {
-		r.of.prefer(r)
-	}
+	r.counter.Session.Mu.Lock()
+	r.preferLocked()
+	r.counter.Session.Mu.Unlock()
 	select {
 	case <-r.Done:
 	case <-ctx.Done():
@@ -70,7 +70,7 @@ func (c *Counter) Later(what string, limit time.Duration, try func(context.Conte
 	if limit > 0 {
 		p.expiring++
 	}
-	p.waiters.AddOrphanLocked(c.Keys.Counter, r.Done)
+	p.waiters.AddOrphanLocked(c.Keys.Counter, r.Done, r.preferLocked)
 	r.of = of
 	of.addLocked(r)
 	return r

@@ -144,11 +144,10 @@ func (of *retries) putBack(r *BackgroundRetry, err error) (pauses bool) {
 	return of.runners <= of.pace.SizeLocked()
 }
 
-// prefer makes a retry fresh again, because a call has begun to wait for it.
-func (of *retries) prefer(r *BackgroundRetry) {
-	of.part.session.Mu.Lock()
-	defer of.part.session.Mu.Unlock()
-	if !of.pace.ReducedLocked() {
+// preferLocked makes a retry fresh again, because a call has begun to wait for it.
+func (r *BackgroundRetry) preferLocked() {
+	of := r.of
+	if of == nil || !of.pace.ReducedLocked() {
 		return
 	}
 	if i := slices.Index(of.failed, r); i >= 0 {

@@ -291,7 +291,7 @@ func (s *resolution) failedLocked(master *topology.Node) {
 	// another owner for a refusal. Do so even if the owner has only an entry in the fair queue,
 	// because that entry blocks the lock too.
 	if len(s.holds) == 0 {
-		s.lock.Engine.waiters.AddOrphanLocked(s.lock.Key, set.resolved)
+		s.lock.Engine.waiters.AddOrphanLocked(s.lock.Key, set.resolved, s.ownerState.preferLocked)
 	}
 	close(set.tried)
 	set.tried = make(chan struct{})

@@ -73,7 +73,7 @@ func (e *Engine) markInDoubtLocked(o *ownerState, u unresolved, err error) {
 	}
 	set.list = append(set.list, u)
 	if len(o.holds) == 0 && u.aliveFor == 0 { // Redis may have a grant that no hold accounts for
-		e.waiters.AddOrphanLocked(o.lock.Key, set.resolved)
+		e.waiters.AddOrphanLocked(o.lock.Key, set.resolved, o.preferLocked)
 	}
 	if err != nil {
 		set.err = err
@@ -148,9 +148,7 @@ func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	set.waiting.Add(1)
 	defer set.waiting.Add(-1)
 	e.mu.Lock()
-	if set.queue != nil { // the owner may stand behind many earlier failures
-		e.resolver.addLocked(o)
-	}
+	o.preferLocked()
 	e.mu.Unlock()
 	select {
 	case <-set.resolved:

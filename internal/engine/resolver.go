@@ -70,6 +70,15 @@ func (r *resolver) addLocked(o *ownerState) {
 	session.Notify(w.wake)
 }
 
+// preferLocked lets an owner state count as newly added, because a call has begun to wait for it.
+// At a reduced pace, the earlier failures could otherwise outlast that call.
+func (o *ownerState) preferLocked() {
+	r := &o.lock.Engine.resolver
+	if w := r.workers[r.masterOf(o)]; w != nil && w.pace.ReducedLocked() && o.isQueuedLocked(&w.failed) {
+		r.addLocked(o)
+	}
+}
+
 // enqueueLocked appends o to a worker's queue, unless o already belongs to that queue. If o has an
 // entry in another queue, that entry becomes stale.
 func enqueueLocked(queue *[]*ownerState, o *ownerState) {

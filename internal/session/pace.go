@@ -19,10 +19,10 @@ type Pace struct {
 // NewPace returns a Pace that allows most clean-ups at a time, until a slow failure.
 func (s *Session) NewPace(most int) Pace { return Pace{session: s, size: float64(most), most: most} }
 
-// SizeLocked returns how many clean-ups may be in flight. Close is not paced, because it has only
-// one timeout for all releases.
+// SizeLocked returns how many clean-ups may be in flight. A client that drains or closes is not
+// paced, because its time is limited, and a bare semaphore's permits never come back by themselves.
 func (p *Pace) SizeLocked() int {
-	if p.session.StateLocked() == Closed {
+	if p.session.StateLocked() >= Draining {
 		return p.most
 	}
 	return int(p.size)

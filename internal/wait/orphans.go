@@ -20,25 +20,31 @@ var errOrphan = fault.OfRequest(fault.Marked(
 // not wait for grants that were orphaned after it began.
 type orphans struct {
 	// byName holds the orphaned grants on each Redis key. The inner map leads from a channel, which
-	// is closed when the grant is gone, to the grant's number.
-	byName map[string]map[<-chan struct{}]uint64
+	// is closed when the grant is gone, to the grant.
+	byName map[string]map[<-chan struct{}]orphan
 	// last is the number of the newest orphaned grant. Numbers begin at 1.
 	last uint64
 }
 
+type orphan struct {
+	number       uint64
+	preferLocked func()
+}
+
 // AddOrphanLocked registers an orphaned grant on the Redis key name. When the grant is resolved,
-// the caller must call RemoveOrphanLocked and then close gone.
-func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}) {
+// the caller must call RemoveOrphanLocked and then close gone. preferLocked is called when a call
+// wants that key, and lets the grant's release pass a backlog of other releases.
+func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}, preferLocked func()) {
 	all := &qs.orphans
 	if all.byName == nil {
-		all.byName = make(map[string]map[<-chan struct{}]uint64)
+		all.byName = make(map[string]map[<-chan struct{}]orphan)
 	}
 	if all.byName[name] == nil {
-		all.byName[name] = make(map[<-chan struct{}]uint64)
+		all.byName[name] = make(map[<-chan struct{}]orphan)
 	}
-	if all.byName[name][gone] == 0 {
+	if all.byName[name][gone].number == 0 {
 		all.last++
-		all.byName[name][gone] = all.last
+		all.byName[name][gone] = orphan{all.last, preferLocked}
 	}
 }
 
@@ -58,14 +64,17 @@ func (qs *Queues[C]) RemoveOrphanLocked(name string, gone <-chan struct{}) {
 func (qs *Queues[C]) HasOrphanLocked(name string) bool { return len(qs.orphans.byName[name]) > 0 }
 
 // checkOrphansLocked runs before each attempt, and records in lastOrphan whether the key still has
-// a grant that was orphaned before the call began.
+// a grant that was orphaned before the call began. If so, it speeds up that grant's release.
 func (w *Waiter[C]) checkOrphansLocked() {
 	if w.queue == nil {
 		w.lastOrphan = w.queues.orphans.last
 	}
-	if w.nextOrphanLocked() == nil {
+	gone := w.nextOrphanLocked()
+	if gone == nil {
 		w.lastOrphan = 0
+		return
 	}
+	w.queues.orphans.byName[w.params.Key.Name][gone].preferLocked()
 }
 
 // behindOrphan reports whether an orphaned grant may have caused the call's latest refusal.
@@ -77,8 +86,8 @@ func (w *Waiter[C]) nextOrphanLocked() <-chan struct{} {
 	if !w.behindOrphan() {
 		return nil
 	}
-	for gone, number := range w.queues.orphans.byName[w.params.Key.Name] {
-		if number <= w.lastOrphan {
+	for gone, grant := range w.queues.orphans.byName[w.params.Key.Name] {
+		if grant.number <= w.lastOrphan {
 			return gone
 		}
 	}

@@ -113,6 +113,30 @@ func TestCloseIsNotPaced(t *testing.T) {
 	})
 }
 
+func TestShutdownIsNotPaced(t *testing.T) {
+	t.Parallel()
+	eachCleanUp(t, func(t *testing.T, kind string) {
+		s := single(t).open(1)
+		s.failReleases(s.takeMany(kind, 150))
+		s.relay.RoundTrip(550 * ms)
+		s.endOutage()
+		ctx, cancel := context.WithTimeout(t.Context(), 4*sec)
+		defer cancel()
+		require.NoError(t, s.clients[0].Shutdown(ctx))
+	})
+}
+
+// Only the 1000 releases that fit on the connection can still run, and so outlast their leases.
+func TestPacingDoesNotKeepExpiredCleanUps(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		s.failReleases(s.takeMany("plain", 3000))
+		time.Sleep(160 * sec)
+		assert.Less(t, s.clients[0].Stats().InDoubt, 2000)
+	})
+}
+
 func TestPacingDoesNotProlongADrainAtASilentServer(t *testing.T) {
 	t.Parallel()
 	eachCleanUp(t, func(t *testing.T, kind string) {
@@ -151,6 +175,22 @@ func TestRepeatedUnlockPassesEarlierFailures(t *testing.T) {
 		s.endOutage()
 		require.NoError(t, holds[500].Unlock(t.Context()))
 		assert.Greater(t, s.clients[0].Stats().InDoubt, 900)
+	})
+}
+
+func TestReleaseThatBlocksANewCallPassesEarlierFailures(t *testing.T) {
+	t.Parallel()
+	eachCleanUp(t, func(t *testing.T, kind string) {
+		s := single(t).open(1)
+		holds, lock := s.takeMany(kind, 1000), kinds()[kind](s.clients[0], "item:500")
+		if kind == "permit" { // the semaphore has two permits
+			fixture.Take(t, lock, redlatch.WithLease(time.Hour))
+		}
+		s.failReleases(holds)
+		s.relay.RoundTrip(300 * ms)
+		s.endOutage()
+		fixture.Take(t, lock)
+		assert.Greater(t, s.clients[0].Stats().InDoubt, 800)
 	})
 }
 
