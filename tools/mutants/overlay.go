@@ -101,7 +101,8 @@ func mutate(read func(file string) (string, error)) (files map[string]string, er
 	}
 	files["lua/mutant.go"] = fmt.Sprintf(isOut, "lua", "\t\"strings\"\n") +
 		"\nfunc mutated(file, text string) string {\n" + scripts.String() + "return text\n}\n"
-	return files, change("lua/assemble.go", "return string(text)\n", "return mutated(file, string(text))\n")
+	const script = `strings.ReplaceAll(string(text), "\r\n", "\n")`
+	return files, change("lua/assemble.go", script, "mutated(file, "+script+")")
 }
 
 const isOut = `package %s
