@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/config"
 )
 
 // The last reply came 300 ms ago, and a request was sent 100 ms ago.
@@ -70,5 +72,12 @@ func TestOnlyASlowRouteLengthensTheAllowedSilence(t *testing.T) {
 			h.noteSent(true)
 			require.Equal(t, c.allowed, h.untilSilent(sec), name)
 		})
+	}
+}
+
+func TestSlowRouteExcusesAtMostTimeoutAndAThirdOfTheLease(t *testing.T) {
+	t.Parallel()
+	for lease, want := range map[time.Duration]time.Duration{30 * time.Second: 3 * time.Second, 3 * time.Second: time.Second} {
+		require.Equal(t, want, maxSlowSilence(config.Config{Timeout: 3 * time.Second, LockWatchdogTimeout: lease}))
 	}
 }
