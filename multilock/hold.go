@@ -111,11 +111,7 @@ func (h *hold) CountWork(delta int) {
 		}
 		return
 	}
-	for _, locker := range appendLocks(nil, h.lock) {
-		if l := ref.LockOf(locker); l != nil && l.Engine != nil {
-			l.Engine.Session().CountWork(delta)
-		}
-	}
+	h.lock.countWork(delta)
 }
 
 // Context returns the context for work under the lock. It is cancelled when the hold is released or

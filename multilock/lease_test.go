@@ -90,6 +90,23 @@ func TestCallThatCannotReenterHasAShortProvisionalLease(t *testing.T) {
 	})
 }
 
+func TestCloseDuringACallLeavesNoMemberWithTheRequestedLease(t *testing.T) {
+	t.Parallel()
+	for _, wait := range []time.Duration{0, time.Minute} {
+		fixture.Virtual(t, func(t *testing.T) {
+			server, c := fixture.StartServer(t)
+			permit := semaphore.NewExpirable(c, "exports", semaphore.Total(5))
+			slow := &beforeAttempt{rlock.New(c, "z"), func() { time.Sleep(200 * time.Millisecond) }}
+			time.AfterFunc(100*time.Millisecond, func() { _ = c.Close() })
+			lock := multilock.New(rlock.New(c, "a"), permit, slow)
+			_, err := lock.TryLock(t.Context(), redlatch.WithLease(time.Hour), redlatch.WithWait(wait))
+			require.ErrorIs(t, err, redlatch.ErrClosed)
+			require.NoError(t, c.Close())
+			require.Zero(t, server.Do(t, "EXISTS", "a", "{exports}:timeout").Int())
+		})
+	}
+}
+
 // beforeAttempt is a member that calls a function before each attempt.
 type beforeAttempt struct {
 	redlatch.Locker

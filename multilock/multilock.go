@@ -154,6 +154,10 @@ func (l *Lock) acquire(ctx context.Context, op string, defaultWait time.Duration
 	if params.Wait > 0 {
 		a.deadline = began.Add(params.Wait)
 	}
+	if params.Lease > 0 { // Close must wait for the rollback, or members could stay for a long lease
+		l.countWork(+1)
+		defer l.countWork(-1)
+	}
 	h, err := a.run()
 	a.report(time.Since(began), err)
 	if err != nil {
@@ -180,6 +184,15 @@ func (l *Lock) ownerFor(ctx context.Context) ownership.Owner {
 		return owners[0]
 	}
 	return ownership.Owner{Thread: ownership.NewThread()}
+}
+
+// countWork adds delta to the count of running work in the client of every lock, held or not.
+func (l *Lock) countWork(delta int) {
+	for _, locker := range appendLocks(nil, l) {
+		if lock := ref.LockOf(locker); lock != nil && lock.Engine != nil {
+			lock.Engine.Session().CountWork(delta)
+		}
+	}
 }
 
 // spare returns how many members may be missing while the lock is held. It is 0 for New.
