@@ -12,8 +12,10 @@ const (
 )
 
 // serverURL finds the URL of a server in a text, with the character before it. It skips a URL that
-// continues a lock's name, as in mqtt:tcp://broker. The letter of an escaped line break is no name.
-var serverURL = regexp.MustCompile(`(?i)(^|[^\pL\d_.:@]|\\[nrt])(redis|valkey|unix|tcp|tls)[\w+-]*://` +
+// continues a lock's name, as in mqtt:tcp://broker. An escaped character and a short flag are no
+// names, although they end with a letter or a digit.
+var serverURL = regexp.MustCompile(`(?i)(^|[^\pL\d_.:@]|\\[nrt]|\\u[\da-f]{4}|(^|\s)-\pL)` +
+	`(redis|valkey|unix|tcp|tls)[\w+-]*://` +
 	`([\w.%-]*:(\d*\pL|[^\d\s@])[^@]*@)?` + // a password can have spaces, unless it looks like a port
 	`\S*[^\s'":;,]`) // the rest of the word, without the text's own punctuation
 

@@ -42,7 +42,7 @@ func TestURLThatContinuesANameIsShownAsItIs(t *testing.T) {
 		name := before + "tcp://broker:1883/sensor@example.com"
 		require.Equal(t, name, Text(name))
 	}
-	for _, before := range []string{"", " ", "--redis=", "--", "./", "a:1,", "[", "“", "\n", `\n`, "mqtt:tcp://broker,"} {
+	for _, before := range []string{"", " ", "--redis=", "--", "./", "a:1,", "[", "“", "\n", `\n`, "mqtt:tcp://broker,", "in -u", `"\ufeff`} {
 		require.Equal(t, before+"redis://app:xxxxx@a:1", Redact(before+"redis://app:s3cret@a:1"))
 	}
 }
