@@ -85,11 +85,13 @@ after a third of --watchdog-timeout.
 
 The job is the command and all that it starts, also in the background. Work that
 a service runs for the command escapes, as under Docker or the Task Scheduler.
-So can a program that starts in the command's very first moment.
+So can a program that starts in the command's very first moment. The job can't
+start a program with CREATE_BREAKAWAY_FROM_JOB.
 
-After Ctrl-C, the lock is kept until the whole job has ended. Once the command
-has exited, a further Ctrl-C kills the rest. If the command ends by itself, run
-neither waits for nor kills what it leaves in the background.
+After Ctrl-C, the lock is kept until the whole job has ended, and run exits with
+the command's own code, not with 128+n. Once the command has exited, a further
+Ctrl-C kills the rest. If the command ends by itself, run neither waits for nor
+kills what it leaves in the background.
 
 If run is killed, the job is killed too, and the lock stays until its lease
 ends.
