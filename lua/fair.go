@@ -233,52 +233,56 @@ func readTurn(m rueidis.RedisMessage, channel, commands string) (n int, wake *wa
 	return n, wake, err
 }
 
-// publish wakes the waiters, and returns the server's error text if the server rejects a message.
-// Network errors and redirects are ignored, because a waiter that misses the message retries on its
-// own timer.
-func (w *wakeUp) publish(ctx context.Context, conn Conn) (refusal string) {
+// messages returns the commands that wake the waiters.
+func (w *wakeUp) messages(conn Conn) (messages []rueidis.Completed) {
 	if w == nil {
-		return ""
+		return nil
 	}
-	var messages []rueidis.Completed
 	for command := range strings.FieldsSeq(w.commands) {
 		for _, channel := range w.channels {
 			if command == "SPUBLISH" {
 				messages = append(messages, conn.B().Spublish().Channel(channel).Message("0").Build())
-			} else {
-				messages = append(messages, conn.B().Publish().Channel(channel).Message("0").Build())
+			} else { // rueidis's cluster client panics at a command without a slot beside several slots
+				messages = append(messages, conn.B().Publish().Channel(channel).Message("0").Build().SetSlot(channel))
 			}
 		}
 	}
-	for _, result := range conn.DoMulti(ctx, messages...) {
-		if r := reply.Of(result.Error()); r.Is() && r.Kind != reply.Moved && refusal == "" {
-			refusal = r.Text
-		}
-	}
-	return refusal
+	return messages
 }
 
-// wakeNamed wakes the waiters that a decoded reply lists, if any. It uses a type switch because
-// calling an interface method would cost an allocation for every script call.
-func wakeNamed(ctx context.Context, conn Conn, value any) {
+// takeWakeUp removes the waiters to wake from a pointer to a decoded reply. It uses a type switch
+// because calling an interface method would cost an allocation for every script call.
+func takeWakeUp(value any) (w *wakeUp) {
 	switch turn := value.(type) {
 	case *Release:
-		turn.wakeNext(ctx, conn)
+		w, turn.wake = turn.wake, nil
 	case *Leaving:
-		turn.wakeNext(ctx, conn)
+		w, turn.wake = turn.wake, nil
 	}
+	return w
 }
 
-// wakeNext wakes the waiters that the script listed. If the lock was released but the server
-// rejects the message, wakeNext stores the error text in r.Unpublished.
-func (r *Release) wakeNext(ctx context.Context, conn Conn) {
-	if refusal := r.wake.publish(ctx, conn); r.Freed && refusal != "" {
-		r.Unpublished, r.Untold = refusal, refusal
+// wakeNamed wakes the waiters that decoded replies list, in one pipeline. If a lock was released
+// but the server rejects the message, wakeNamed stores the error text in Release.Unpublished.
+// Network errors and redirects are ignored, because a waiter that misses the message retries on its
+// own timer.
+func wakeNamed(ctx context.Context, conn Conn, values ...any) {
+	var messages []rueidis.Completed
+	var sources []int // messages[i] belongs to values[sources[i]]
+	for i, value := range values {
+		for _, message := range takeWakeUp(value).messages(conn) {
+			messages = append(messages, message)
+			sources = append(sources, i)
+		}
 	}
-	r.wake = nil
-}
-
-func (l *Leaving) wakeNext(ctx context.Context, conn Conn) {
-	l.wake.publish(ctx, conn)
-	l.wake = nil
+	if len(messages) == 0 {
+		return
+	}
+	for i, result := range conn.DoMulti(ctx, messages...) {
+		r := reply.Of(result.Error())
+		release, isRelease := values[sources[i]].(*Release)
+		if r.Is() && r.Kind != reply.Moved && isRelease && release.Freed && release.Unpublished == "" {
+			release.Unpublished, release.Untold = r.Text, r.Text
+		}
+	}
 }

@@ -108,9 +108,13 @@ func RunAll[T any](ctx context.Context, conn Conn, calls []Call[T]) []Result[T] 
 	}
 
 	results := make([]Result[T], len(calls))
+	values := make([]any, 0, len(calls))
 	for i, call := range calls {
-		results[i].Value, results[i].Err = finish(ctx, conn, call, replies[i])
+		if results[i].Value, results[i].Err = call.Read(replies[i]); results[i].Err == nil {
+			values = append(values, &results[i].Value)
+		}
 	}
+	wakeNamed(ctx, conn, values...)
 	return results
 }
 

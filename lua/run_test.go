@@ -114,6 +114,40 @@ func TestRunAllGivesEachCallItsOwnError(t *testing.T) {
 	})
 }
 
+// pipelineCounter counts the pipelines on a connection.
+type pipelineCounter struct {
+	lua.Conn
+	pipelines int
+}
+
+func (c *pipelineCounter) DoMulti(ctx context.Context, commands ...rueidis.Completed) []rueidis.RedisResult {
+	c.pipelines++
+	return c.Conn.DoMulti(ctx, commands...)
+}
+
+// With a round trip for each lock, a long pipeline would outlast its timeout.
+func TestRunAllWakesAllFairWaitersInOnePipeline(t *testing.T) {
+	conn := redistest.Start(t).Client(t)
+	var calls []lua.Call[lua.Release]
+	var locks []*fixture
+	for i := range 3 {
+		s := newFixture(t, conn, "PUBLISH", fmt.Sprint("lock-", i))
+		s.do(t, "HSET", s.lock, own, "1")
+		s.do(t, "RPUSH", s.fair.Queue, next)
+		s.do(t, "ZADD", s.fair.Timeouts, strconv.FormatInt(s.latest, 10), next)
+		last := s.remaining(own, 0)
+		last.Literal = true
+		calls, locks = append(calls, lua.FairRelease(s.fair, s.latch, last)), append(locks, s)
+	}
+	locks[0].do(t, "SCRIPT", "LOAD", calls[0].Script.Source)
+	counter := &pipelineCounter{Conn: conn}
+	for i, result := range lua.RunAll(t.Context(), counter, calls) {
+		require.Equal(t, lua.Result[lua.Release]{Value: lua.Release{Held: true, Freed: true}}, result)
+		require.Contains(t, locks[i].messages(t), toWaiter(next))
+	}
+	require.Equal(t, 2, counter.pipelines)
+}
+
 func TestCallWithoutAnAnswerIsAnError(t *testing.T) {
 	server := redistest.Start(t)
 	conn := server.Client(t)
