@@ -83,12 +83,13 @@ func (of *retries) run() {
 	}
 }
 
-// adaptPace records the result of one try. A missing replica is no sign of an overload.
+// adaptPace records the result of one try. A missing replica and a moving slot delay a try, but are
+// no signs of an overload.
 func (of *retries) adaptPace(err error, took time.Duration) {
 	of.part.session.Mu.Lock()
 	defer of.part.session.Mu.Unlock()
 	result := session.CleanUps{InFlight: of.runners, Took: took}
-	if session.Replied(err) {
+	if session.Replied(err) || topology.Unsettled(err) {
 		result.Succeeded = 1
 	} else {
 		result.Failed = 1

@@ -2,8 +2,11 @@ package session
 
 import "time"
 
-// smallestPace is how many clean-ups go out together after a slow failure.
-const smallestPace = 4
+// After a slow failure, so many clean-ups go out together.
+const (
+	smallestPace      = 4
+	smallestDrainPace = 64
+)
 
 // Pace limits how many clean-ups a client has in flight at one master. Clean-ups need no credit,
 // and are repeated when they time out, so those of a fleet could keep an overload alive by
@@ -19,13 +22,20 @@ type Pace struct {
 // NewPace returns a Pace that allows most clean-ups at a time, until a slow failure.
 func (s *Session) NewPace(most int) Pace { return Pace{session: s, size: float64(most), most: most} }
 
-// SizeLocked returns how many clean-ups may be in flight. A client that drains or closes is not
-// paced, because its time is limited, and a bare semaphore's permits never come back by themselves.
+// SizeLocked returns how many clean-ups may be in flight.
+//
+// Close is not paced, because it has only one timeout for all releases. A drain's time is limited
+// too, but its rounds must still fit into a timeout: a pipeline fails as a whole, so a slow server
+// would run the same scripts in each round.
 func (p *Pace) SizeLocked() int {
-	if p.session.StateLocked() >= Draining {
+	switch p.session.StateLocked() {
+	case Closed:
 		return p.most
+	case Draining:
+		return min(max(int(p.size), smallestDrainPace), p.most)
+	default:
+		return int(p.size)
 	}
-	return int(p.size)
 }
 
 // ReducedLocked reports whether fewer clean-ups than usual may be in flight.
@@ -40,7 +50,8 @@ type CleanUps struct {
 
 // RecordLocked adapts the size. In each round, quick successes double the size, and slow
 // successes add a quarter. A round of several pipelines can succeed after more than a timeout. The
-// server's queue is then nearly too long, so the size hardly grows.
+// server's queue is then nearly too long, so the size hardly grows. In a drain, slow successes
+// double the size too.
 //
 // A quick failure changes nothing, because requests to an overloaded server also fail unsent. A
 // slow success must not shrink the size, or a distant client would stay small for good.
@@ -50,6 +61,8 @@ func (p *Pace) RecordLocked(c CleanUps) {
 	case c.Failed > 0 && c.Took > timeout/3:
 		p.size = smallestPace
 	case c.InFlight <= int(p.size)/2: // so few prove nothing about a larger size
+	case p.session.StateLocked() == Draining:
+		p.size = float64(p.SizeLocked() + c.Succeeded)
 	case c.Took > timeout:
 		p.size += float64(c.Succeeded) / 16
 	case c.Took > timeout/6:

@@ -113,7 +113,7 @@ func TestCloseIsNotPaced(t *testing.T) {
 	})
 }
 
-func TestShutdownIsNotPaced(t *testing.T) {
+func TestShutdownAfterAnOutageEndsInAFewRounds(t *testing.T) {
 	t.Parallel()
 	eachCleanUp(t, func(t *testing.T, kind string) {
 		s := single(t).open(1)
@@ -123,6 +123,22 @@ func TestShutdownIsNotPaced(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*sec)
 		defer cancel()
 		require.NoError(t, s.clients[0].Shutdown(ctx))
+	})
+}
+
+// A pipeline of 500 scripts times out at this server.
+func TestShutdownMakesProgressAtASlowServer(t *testing.T) {
+	t.Parallel()
+	eachCleanUp(t, func(t *testing.T, kind string) {
+		s := single(t).open(1)
+		s.failReleases(s.takeMany(kind, 500))
+		s.relay.LimitScripts(150)
+		s.endOutage()
+		ctx, cancel := context.WithTimeout(t.Context(), 15*sec)
+		defer cancel()
+		require.NoError(t, s.clients[0].Shutdown(ctx))
+		s.relay.LimitScripts(0)
+		s.assertNothingLeft()
 	})
 }
 
@@ -219,5 +235,33 @@ func TestNewFailuresDoNotStarveEarlierFailures(t *testing.T) {
 			releasing.Go(func() { assert.Error(t, hold.Unlock(t.Context())) })
 		}
 		fixture.WithinLimit(t, 2500*ms, freed) // a back-off lasts up to 1.5 s
+	})
+}
+
+// Each try at a moving slot lasts for almost a timeout, although the server is idle.
+func TestMovingSlotDoesNotDelayTheCleanUpsOfOtherPermits(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := single(t).open(1)
+		holds := s.takeMany("permit", 30)
+		other := fixture.Take(t, kinds()["permit"](s.clients[0], "other"))
+		s.relay.OnRequest(func(cmd []string) redistest.Action {
+			if redistest.SendsScript("item:")(cmd) {
+				return redistest.AnswerError("TRYAGAIN Multiple keys request during rehashing of slot")
+			}
+			return redistest.Pass()
+		})
+		var releasing sync.WaitGroup
+		for _, hold := range holds {
+			releasing.Go(func() { assert.Error(t, hold.Unlock(t.Context())) })
+		}
+		releasing.Wait()
+		time.Sleep(5 * sec)
+		s.relay.Next(redistest.SendsScript("other"), redistest.SwallowRequest())
+		ctx, cancel := context.WithTimeout(t.Context(), 50*ms)
+		defer cancel()
+		require.Error(t, other.Unlock(ctx))
+		time.Sleep(4 * sec)
+		assert.Zero(t, s.server.Do(t, "EXISTS", "{other}:timeout").Int())
 	})
 }
