@@ -24,7 +24,10 @@ searches='TestSchedules|TestPartitions|TestGate_LosesNoUpdate'
 if [ -n "${REDLATCH_SEED:-}" ]; then
   exec "$binary" -test.v -test.run "$searches"
 fi
-"$binary" -test.run Reproduces
+"$binary" -test.run Reproduces || {
+  echo "simulate: to repeat the failure: make simulate SECONDS=1"
+  exit 1
+}
 
 # One process for each processor: a process runs one goroutine at a time.
 run() {
