@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/redlatch/redlatch v0.0.0-20270102143519-47ea45ea90e8
+	github.com/redlatch/redlatch v0.0.0-20270102222554-fefdecb8b17d
 	github.com/stretchr/testify v1.12.1
 )
 
