@@ -53,8 +53,8 @@ func (r *run) newResource(name string, room int) *resource {
 	return res
 }
 
-// enter takes some of the room until leave is called. The holder is a service's client. A token of 0
-// is none.
+// enter takes some of the room until leave is called. The holder is a service's client. A token of
+// 0 is none.
 func (r *resource) enter(holder any, room int, token int64) (leave func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
