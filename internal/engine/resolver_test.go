@@ -144,6 +144,10 @@ func TestWhenNothingIsAnsweredTheOthersAreNotSettled(t *testing.T) {
 // settle the others.
 func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 	t.Parallel()
+	virtual(t, settleBesideRefusals) // on a busy machine, a slow round would make the next rounds small
+}
+
+func settleBesideRefusals(t *testing.T) {
 	cluster := redistest.StartCluster(t, redistest.WithMasters(1), redistest.WithReplicas(0))
 	cfg, relays := relaysTo(t, cluster)
 	e, _ := openStopped(t, cfg)
@@ -162,11 +166,11 @@ func TestWhenAnythingIsAnsweredTheOthersAreSettled(t *testing.T) {
 		}
 		return redistest.Pass()
 	})
-	for range 3 { // the last round is filled up with owner states that have failed
+	for range 4 { // after the first round, owner states that have failed get half of each round
 		e.resolver.round(e.resolver.workers[e.session.Servers.Masters()[0]])
 	}
 	require.Equal(t, number, countsOf(e).InDoubt)
-	require.Equal(t, int32(3*maxPipelineScripts), scripts.Load())
+	require.Equal(t, int32(4*maxPipelineScripts), scripts.Load())
 	for o := range e.resolver.all {
 		require.ErrorContains(t, o.unresolved.Load().err, "LOADING")
 	}
