@@ -22,6 +22,7 @@ func TestFailedCallLeavesTheRequestedLeaseOnAHeldMember(t *testing.T) {
 	for _, form := range []string{"wrapped", "nested", "thread id", "owner", "red"} {
 		for _, lease := range []time.Duration{time.Hour, 10 * time.Minute} {
 			t.Run(form+"/"+lease.String(), func(t *testing.T) {
+				t.Parallel()
 				fixture.Virtual(t, func(t *testing.T) { failBesideAHeldMember(t, form, lease) })
 			})
 		}

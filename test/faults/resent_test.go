@@ -16,6 +16,7 @@ func TestRequestThatTheKernelResendsFreesNoLock(t *testing.T) {
 	t.Parallel()
 	for _, request := range []string{"Extend", "Unlock"} {
 		t.Run(request, func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				r, hour := fixture.New(t), redlatch.WithLease(time.Hour)
 				owner := redlatch.WithThreadID(t.Context(), 7)
