@@ -18,6 +18,7 @@ import (
 type replicaSet struct {
 	membership *Membership
 	info       layout.Replication // the master's last reply to INFO
+	beforeScan []layout.Replica   // the master's last list before the scan that gave the membership
 	seen       map[string]bool    // the addresses that the master has listed, until forget drops them
 	forgotten  map[string]bool    // the peers that are down and no longer expected
 	// noOffsets says that this server reports the offset 0 even for replicas that acknowledge
@@ -43,10 +44,17 @@ type tally struct {
 	// unpromotable has the addresses of the listed replicas that are never promoted: backup
 	// servers, and replicas with replica-priority 0.
 	unpromotable []string
+	// unscanned counts the online servers in unpromotable that have connected since the last scan.
+	// Each may be a node of the cluster at a new address, so batches wait briefly for it. It may also
+	// be a backup, so its acknowledgement confirms nothing. No scan is requested for it, because a
+	// backup stays unknown forever, and each request starts many scans.
+	unscanned int
 }
 
-func (c *replicaSet) lists(address string) bool {
-	return slices.ContainsFunc(c.info.Replicas, func(r layout.Replica) bool { return r.Address == address })
+func (c *replicaSet) lists(address string) bool { return hasReplica(c.info.Replicas, address) }
+
+func hasReplica(list []layout.Replica, address string) bool {
+	return slices.ContainsFunc(list, func(r layout.Replica) bool { return r.Address == address })
 }
 
 func (c *replicaSet) peer(address string) (layout.Peer, bool) {
@@ -117,6 +125,9 @@ func (c *replicaSet) countListed() {
 		switch p, known := c.peer(r.Address); {
 		case p.NeverPromoted, onlyNodes && !known && !c.membership.Nodes[r.Address]:
 			c.unpromotable = append(c.unpromotable, r.Address)
+			if !known && r.Online && !hasReplica(c.beforeScan, r.Address) {
+				c.unscanned++
+			}
 		case !r.Online:
 		case r.Offset == 0 && !c.noOffsets:
 			c.loading++

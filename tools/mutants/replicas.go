@@ -284,6 +284,10 @@ var replicaRules = []rule{
 		"onlyNodes && !known", "!OUT && onlyNodes && !known",
 	},
 	{
+		"replicas: a replica at a new address is awaited", "internal/replication/replica_set.go",
+		"if !known && r.Online", "if !OUT && !known && r.Online",
+	},
+	{
 		"replicas: a bystander's acknowledgement is no copy", "internal/replication/replica_set.go",
 		"if len(c.unpromotable) == 0", "if OUT || len(c.unpromotable) == 0",
 	},
@@ -459,6 +463,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a forgotten one that a voter reaches is expected":      {"internal/replication", "TestDeletedReplicaIsForgottenOnlyAtABackedMaster"},
 	"replicas: those that only the voters know are expected":          {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
 	"replicas: priority 0 is not waited for":                          {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
+	"replicas: a replica at a new address is awaited":                 {"test/failover", "TestNewAddress_OnlyReplicaIsAwaitedBeforeAScanShowsIt"},
 	"replicas: a backup is none":                                      {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
 	"replicas: a bystander's acknowledgement is no copy":              {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
 	"replicas: one that loads is not there":                           {"internal/replication", "TestGrantWaitsForACopyWhileAReplicaIsThere"},
