@@ -30,6 +30,10 @@ func (m *addressMonitor) plan() checkPlan {
 		return checkQuickly
 	case replicaMissing && !congested: // the address can also move after the pause
 		return checkQuickly
+	case n.hasLostAddress() && n.Server.Current() != nil:
+		// Further connections keep dialling in vain, and their slow handshakes would postpone the check
+		// forever. Without the shared connection, its own dials decide which server the client uses.
+		return checkPatiently
 	case congested && !replicaMissing && !m.isAwaited():
 		return checkLater
 	default:

@@ -187,6 +187,30 @@ func TestHandshakes_CheckIsPostponedWhileTheServerIsCongested(t *testing.T) {
 	})
 }
 
+// The old master keeps running. The waiter's connection for messages keeps dialling, and each
+// handshake is slow. The client must leave as it does without TLS, after 30 s of checks.
+func TestHandshakes_FutileDialsDoNotKeepAClientAtItsOldMaster(t *testing.T) {
+	t.Parallel()
+	withTLS(t, allModes, func(e *encrypted) {
+		e.openWithTLS()
+		e.front.SpendOnHandshakes(slowHandshake)
+		for move := range 3 {
+			e.Take(rlock.New(fixture.Open(e, e.Server.URL()), fixture.LockName))
+			waiter := e.Start(e.Lock())
+			e.AwaitListener()
+			old := e.Server
+			e.Server = redistest.StartReplicated(e, 1).Master().Server
+			e.front.LeadTo(e.Server.Addr())
+			old.KillPubSub(e)
+			time.Sleep(25 * time.Second)
+			waiter.Waits()
+			time.Sleep(20 * time.Second)
+			require.EqualValues(e, 1, e.Server.Do(e, "EXISTS", fixture.LockName).Int(), "move %d", move)
+			e.Release(waiter.Succeeds())
+		}
+	})
+}
+
 func TestHandshakes_CheckThatACallAwaitsIsNotPostponed(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Single Primary", func(e *encrypted) {

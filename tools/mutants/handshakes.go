@@ -29,6 +29,10 @@ var handshakeRules = []rule{
 		"|| m.demoted.Load()", "|| !OUT && m.demoted.Load()",
 	},
 	{
+		"handshakes: no check is postponed once the address leads elsewhere", "internal/topology/check_plan.go",
+		"case n.hasLostAddress() &&", "case !OUT && n.hasLostAddress() &&",
+	},
+	{
 		"handshakes: a dead connection is still replaced", "internal/conn/connector.go",
 		"\tcase c.attempt != nil:\n", "case OUT && c.current != nil && !c.current.Ended() && c.server.Congestion.Active():\nreturn nil, c.current, nil\ncase c.attempt != nil:\n",
 	},
@@ -39,14 +43,15 @@ var handshakeRules = []rule{
 }
 
 var handshakeGuards = map[string]struct{ folder, test string }{
-	"handshakes: checks keep their rate while grants pause":        {"test/failover", "TestHandshakes_AddressThatMovesWithinThePauseIsFollowed"},
-	"handshakes: grants can pause although no replica is missing":  {"test/failover", "TestHandshakes_ChecksKeepTheirRateWhileGrantsPause"},
-	"handshakes: a pause ends the long wait of a check":            {"test/failover", "TestHandshakes_PauseEndsTheLongWaitOfAnEarlierCheck"},
-	"handshakes: checks stay quick while a replica is missing":     {"test/failover", "TestHandshakes_ChecksGoOnWhileAReplicaIsMissing"},
-	"handshakes: no check is postponed while a replica is missing": {"test/failover", "TestHandshakes_ChecksGoOnWhileAReplicaIsMissing"},
-	"handshakes: no check is postponed at a demoted master":        {"test/failover", "TestHandshakes_HolderLeavesADemotedMasterThatIsCongested"},
-	"handshakes: a dead connection is still replaced":              {"test/failover", "TestHandshakes_DeadFlowToACongestedServerCostsNoHold"},
-	"handshakes: a congested master gets all dialTries":            {"test/failover", "TestHandshakes_ClientOfACongestedServerKeepsLookingForItsMaster"},
+	"handshakes: checks keep their rate while grants pause":              {"test/failover", "TestHandshakes_AddressThatMovesWithinThePauseIsFollowed"},
+	"handshakes: grants can pause although no replica is missing":        {"test/failover", "TestHandshakes_ChecksKeepTheirRateWhileGrantsPause"},
+	"handshakes: a pause ends the long wait of a check":                  {"test/failover", "TestHandshakes_PauseEndsTheLongWaitOfAnEarlierCheck"},
+	"handshakes: checks stay quick while a replica is missing":           {"test/failover", "TestHandshakes_ChecksGoOnWhileAReplicaIsMissing"},
+	"handshakes: no check is postponed while a replica is missing":       {"test/failover", "TestHandshakes_ChecksGoOnWhileAReplicaIsMissing"},
+	"handshakes: no check is postponed at a demoted master":              {"test/failover", "TestHandshakes_HolderLeavesADemotedMasterThatIsCongested"},
+	"handshakes: no check is postponed once the address leads elsewhere": {"test/failover", "TestHandshakes_FutileDialsDoNotKeepAClientAtItsOldMaster"},
+	"handshakes: a dead connection is still replaced":                    {"test/failover", "TestHandshakes_DeadFlowToACongestedServerCostsNoHold"},
+	"handshakes: a congested master gets all dialTries":                  {"test/failover", "TestHandshakes_ClientOfACongestedServerKeepsLookingForItsMaster"},
 }
 
 func init() {
