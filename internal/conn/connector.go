@@ -157,10 +157,11 @@ func (c *connector) usableLocked() bool {
 	return !c.closed && c.current != nil && c.current.usable(c.allowedSilence(c.current))
 }
 
-// allowedSilence returns how long conn may await a reply and still be usable. A congested server
-// gets as long as the slowest route, so a dead connection is still replaced in time for a renewal.
+// allowedSilence returns how long conn may await a reply and still be usable. While handshakes are
+// slow, it gets as long as the slowest route, so a dead connection is still replaced in time for a
+// renewal.
 func (c *connector) allowedSilence(conn *Conn) time.Duration {
-	if conn.wire != nil && c.server.Congestion.Active() {
+	if conn.wire != nil && c.server.SlowHandshakes.Active() {
 		return conn.wire.health.maxSlowSilence
 	}
 	return c.maxSilence

@@ -35,8 +35,9 @@
 // A dial can get no answer although its server is healthy. So a dial to a master gets spare dials
 // beside it (spare.go).
 //
-// A slow TLS handshake marks its server as congested for some seconds ([Congestion]). A connection
-// to that server may then be silent for longer, and lock requests avoid the synchronous connection.
+// After a delayed TLS handshake, a server's handshakes count as slow for some seconds
+// ([SlowHandshakes]). A connection to that server may then be silent for longer, and lock requests
+// avoid the synchronous connection.
 //
 // A connection is suspect after this process was suspended, or after another connection to the same
 // server broke. The next request then gets a new connection, if the server accepts connections.

@@ -42,8 +42,8 @@ func (c *Conn) startIdleTimer() *time.Timer {
 // replaceIfSilent reconnects if c is silent, and reports whether a new connection has replaced c.
 // Call it when a request has been in flight for maxSilence.
 func (c *Conn) replaceIfSilent(ctx context.Context) bool {
-	// The request was sent a moment after the caller's timer started, and a slow route or a
-	// congested server is allowed more than maxSilence. So wait for the rest of the time.
+	// The request was sent a moment after the caller's timer started, and a slow route or slow
+	// handshakes allow more than maxSilence. So wait for the rest of the time.
 	if !c.awaitsReply() || !Sleep(ctx, c.wire.health.untilSilent(c.connector.allowedSilence(c))) {
 		return false
 	}

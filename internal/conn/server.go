@@ -12,7 +12,7 @@ import (
 
 // Server holds the connections to one server, and opens each connection on first use.
 type Server struct {
-	Congestion Congestion // the DialFunc passes it to Dial
+	SlowHandshakes SlowHandshakes // the DialFunc passes it to Dial
 
 	address         string
 	sentinel        bool

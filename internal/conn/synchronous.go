@@ -50,12 +50,12 @@ func (s *Server) AskAside(ctx context.Context, commands ...[]string) ([]rueidis.
 // the request should use the shared connection:
 //
 //   - Another request is in flight, the server is slow, or the synchronous connection is not open.
-//   - The server is congested. Callers give up there, and each reopening costs a handshake.
+//   - TLS handshakes are slow. Callers then give up, and each reopening costs a handshake.
 //   - The priority is Brief. Such a caller often gives up, which would close the connection.
 //   - The synchronous connection is older than the shared connection. Nothing reads from it between
 //     requests, so the server may have closed both, and only the shared connection has noticed.
 func (s *Server) AcquireSynchronous(ctx context.Context, shared *Conn) *Conn {
-	if PriorityOf(ctx) == Brief || s.Congestion.Active() {
+	if PriorityOf(ctx) == Brief || s.SlowHandshakes.Active() {
 		return nil
 	}
 	if shared.wire == nil || shared.open.Load() > 0 || s.slow.Load() || !s.synchronousBusy.CompareAndSwap(false, true) {

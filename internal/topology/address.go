@@ -151,9 +151,9 @@ func (m *addressMonitor) check(ctx context.Context, why purpose) (layout.Identit
 	for _, host := range hosts {
 		n.spawn(func() {
 			d := m.checkHost(host, why)
-			// At a congested server, few checks end in time. If the late checks did not count, each
+			// With slow handshakes, few checks end in time. If the late checks did not count, each
 			// client would need all dialTries to accept a restarted master.
-			if len(hosts) == 1 && errors.Is(d.err, errRival) && n.Server.Congestion.Active() {
+			if len(hosts) == 1 && errors.Is(d.err, errRival) && n.Server.SlowHandshakes.Active() {
 				n.noteRival()
 			}
 			results <- d

@@ -20,7 +20,7 @@ const (
 // handshake, and a fleet's checks can cause the delays that request further checks.
 func (m *addressMonitor) plan() checkPlan {
 	n := m.node
-	congested, replicaMissing := n.Server.Congestion.Active(), n.Writes.ReplicaList().Incomplete
+	slowHandshakes, replicaMissing := n.Server.SlowHandshakes.Active(), n.Writes.ReplicaList().Incomplete
 	switch {
 	case n.topology.cfg.TLS == nil:
 		return checkQuickly
@@ -28,13 +28,13 @@ func (m *addressMonitor) plan() checkPlan {
 		// A replica may have been promoted, and the address can be mute while it moves there. Unless
 		// a check finds the successor within the pause, the former master grants locks again.
 		return checkQuickly
-	case replicaMissing && !congested: // the address can also move after the pause
+	case replicaMissing && !slowHandshakes: // the address can also move after the pause
 		return checkQuickly
 	case n.hasLostAddress() && n.Server.Current() != nil:
 		// Further connections keep dialling in vain, and their slow handshakes would postpone the check
 		// forever. Without the shared connection, its own dials decide which server the client uses.
 		return checkPatiently
-	case congested && !replicaMissing && !m.isAwaited():
+	case slowHandshakes && !replicaMissing && !m.isAwaited():
 		return checkLater
 	default:
 		return checkPatiently

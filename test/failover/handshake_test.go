@@ -15,7 +15,7 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// slowHandshake makes a client count its server as congested for 5 to 10 s.
+// slowHandshake makes a client count its server's handshakes as slow for 5 to 10 s.
 const slowHandshake = 400 * time.Millisecond
 
 // encrypted is a master and a replica behind one address with TLS.
@@ -33,8 +33,8 @@ func (e *encrypted) openWithTLS(changes ...func(*config.Config)) {
 	e.Client = fixture.Client(e, config.Config{Servers: e.describe("rediss://" + e.front.Addr()), TLS: e.trust}, changes)
 }
 
-// openCongested opens a client that has just seen a slow handshake. Later handshakes are quick.
-func (e *encrypted) openCongested(changes ...func(*config.Config)) {
+// openSlowly opens a client that has just seen a slow handshake. Later handshakes are quick.
+func (e *encrypted) openSlowly(changes ...func(*config.Config)) {
 	e.front.SpendOnHandshakes(slowHandshake)
 	e.openWithTLS(changes...)
 	e.locksWithin(2 * time.Second)
@@ -42,13 +42,13 @@ func (e *encrypted) openCongested(changes ...func(*config.Config)) {
 	e.front.SpendOnHandshakes(0)
 }
 
-// eachLoad runs a test with a client whose server is congested, and with a client that has seen
-// only quick handshakes.
+// eachLoad runs a test with a client that has just seen a slow handshake, and with a client that
+// has seen only quick handshakes.
 func eachLoad(t *testing.T, replicas int, test func(e *encrypted)) {
 	t.Helper()
 	behindOneAddress(t, "Primary", replicas, func(f *fronted) {
 		e := &encrypted{f, f.front.ServeTLS(f)}
-		e.openCongested()
+		e.openSlowly()
 		test(e)
 	})
 	behindOneAddress(t, "Primary", replicas, func(f *fronted) {
@@ -172,10 +172,10 @@ func TestHandshakes_CheckWaitsForTimeoutOnlyWithTLS(t *testing.T) {
 	behindOneAddress(t, "Primary", 1, func(f *fronted) { f.open(); require.GreaterOrEqual(f, checks(f), 4) })
 }
 
-func TestHandshakes_CheckIsPostponedWhileTheServerIsCongested(t *testing.T) {
+func TestHandshakes_CheckIsPostponedWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Primary", func(e *encrypted) {
-		e.openCongested()
+		e.openSlowly()
 		e.front.SpendOnHandshakes(slowHandshake) // so each check marks the server again
 		for range 3 {
 			require.Zero(e, e.dialsDuring(func() { e.requestCheck(); time.Sleep(3 * time.Second) }))
@@ -214,17 +214,17 @@ func TestHandshakes_FutileDialsDoNotKeepAClientAtItsOldMaster(t *testing.T) {
 func TestHandshakes_CheckThatACallAwaitsIsNotPostponed(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Single Primary", func(e *encrypted) {
-		e.openCongested()
+		e.openSlowly()
 		e.servers.Promote(e, e.promote(0))
 		e.locksWithin(time.Second)
 	})
 }
 
 // Nothing but the hold's renewals meets the demoted master.
-func TestHandshakes_HolderLeavesADemotedMasterThatIsCongested(t *testing.T) {
+func TestHandshakes_HolderLeavesADemotedMasterWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Single Primary", func(e *encrypted) {
-		e.openCongested(fixture.Watchdog(3 * time.Second))
+		e.openSlowly(fixture.Watchdog(3 * time.Second))
 		held := e.Take(e.Lock())
 		e.servers.Promote(e, e.promote(0))
 		time.Sleep(10 * time.Second)
@@ -235,7 +235,7 @@ func TestHandshakes_HolderLeavesADemotedMasterThatIsCongested(t *testing.T) {
 func TestHandshakes_ChecksArePostponedAgainAfterAPassingReadOnly(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Single", func(e *encrypted) {
-		e.openCongested()
+		e.openSlowly()
 		e.front.Next(redistest.SendsScript(fixture.LockName), redistest.AnswerError("READONLY You can't write against a read only replica."))
 		e.locksWithin(3 * time.Second)
 		require.Zero(e, e.dialsDuring(func() { e.requestCheck(); time.Sleep(time.Second) }))
@@ -278,7 +278,7 @@ func TestHandshakes_ChecksGoOnWhileAReplicaIsMissing(t *testing.T) {
 	}
 }
 
-func TestHandshakes_CongestedServerMayBeSilentForLonger(t *testing.T) {
+func TestHandshakes_ServerMayBeSilentForLongerWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	dialsInAStall := func(e *encrypted) int {
 		e.front.Occupy(2500 * time.Millisecond)
@@ -292,14 +292,14 @@ func TestHandshakes_CongestedServerMayBeSilentForLonger(t *testing.T) {
 		return dials
 	}
 	withTLS(t, "Single Primary", func(e *encrypted) {
-		e.openCongested()
+		e.openSlowly()
 		require.Zero(e, dialsInAStall(e))
 		time.Sleep(10 * time.Second)
-		require.Positive(e, dialsInAStall(e), "when the congestion is over")
+		require.Positive(e, dialsInAStall(e), "when handshakes no longer count as slow")
 	})
 }
 
-func TestHandshakes_SynchronousConnectionRestsWhileTheServerIsCongested(t *testing.T) {
+func TestHandshakes_SynchronousConnectionRestsWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Single", func(e *encrypted) {
 		e.front.SpendOnHandshakes(slowHandshake)
@@ -309,12 +309,12 @@ func TestHandshakes_SynchronousConnectionRestsWhileTheServerIsCongested(t *testi
 	})
 }
 
-// The shorter lease ends before the congestion can end.
-func TestHandshakes_DeadFlowToACongestedServerCostsNoHold(t *testing.T) {
+// The shorter lease ends while handshakes still count as slow.
+func TestHandshakes_DeadFlowCostsNoHoldWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	for _, lease := range []time.Duration{3 * time.Second, 10 * time.Second} {
 		withTLS(t, "Single Primary", func(e *encrypted) {
-			e.openCongested(fixture.Watchdog(lease))
+			e.openSlowly(fixture.Watchdog(lease))
 			e.front.SpendOnHandshakes(lease / 25)
 			held := e.Take(rlock.New(e.Client, "held"))
 			e.front.Forget(redistest.SwallowRequest())
@@ -324,10 +324,10 @@ func TestHandshakes_DeadFlowToACongestedServerCostsNoHold(t *testing.T) {
 	}
 }
 
-func TestHandshakes_DeadFlowToACongestedServerIsReplacedAfterTimeout(t *testing.T) {
+func TestHandshakes_DeadFlowIsReplacedAfterTimeoutWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Single", func(e *encrypted) {
-		e.openCongested(func(c *config.Config) { c.Timeout = time.Second })
+		e.openSlowly(func(c *config.Config) { c.Timeout = time.Second })
 		e.front.Forget(redistest.SwallowRequest())
 		require.Zero(e, e.dialsDuring(func() { e.Start(rlock.New(e.Client, "first")); time.Sleep(900 * time.Millisecond) }))
 		time.Sleep(200 * time.Millisecond)
@@ -336,10 +336,10 @@ func TestHandshakes_DeadFlowToACongestedServerIsReplacedAfterTimeout(t *testing.
 }
 
 // A balancer still lists an old master, which has restarted, and sends most connections there.
-func TestHandshakes_ClientOfACongestedServerKeepsLookingForItsMaster(t *testing.T) {
+func TestHandshakes_ClientKeepsLookingForItsMasterWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
 	withTLS(t, "Primary", func(e *encrypted) {
-		e.openCongested()
+		e.openSlowly()
 		held, old := e.Take(rlock.New(e.Client, "held")), redistest.Start(e).Addr()
 		e.front.LeadTo(old, old, old, old, old, e.Server.Addr())
 		e.front.Cut()
@@ -352,7 +352,7 @@ func TestHandshakes_LateRepliesWasteNoHandshake(t *testing.T) {
 	t.Parallel()
 	for _, late := range [][]string{{"HELLO"}, {"INFO", "server"}, {"PING"}} {
 		withTLS(t, "Single", func(e *encrypted) {
-			if late[0] == "HELLO" { // only a congested server's log-in may be late
+			if late[0] == "HELLO" { // a log-in may be late only after a slow handshake
 				e.front.SpendOnHandshakes(slowHandshake)
 			}
 			reply := make(chan struct{})

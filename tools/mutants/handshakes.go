@@ -2,7 +2,7 @@ package main
 
 import "maps"
 
-// These are the rules that keep a client safe while it spares a congested server new connections.
+// These are the rules that keep a client safe while it avoids slow TLS handshakes.
 var handshakeRules = []rule{
 	{
 		"handshakes: checks keep their rate while grants pause", "internal/topology/check_plan.go",
@@ -18,11 +18,11 @@ var handshakeRules = []rule{
 	},
 	{
 		"handshakes: checks stay quick while a replica is missing", "internal/topology/check_plan.go",
-		"case replicaMissing && !congested:", "case !OUT && replicaMissing && !congested:",
+		"case replicaMissing && !slowHandshakes:", "case !OUT && replicaMissing && !slowHandshakes:",
 	},
 	{
 		"handshakes: no check is postponed while a replica is missing", "internal/topology/check_plan.go",
-		"case congested && !replicaMissing &&", "case congested && (OUT || !replicaMissing) &&",
+		"case slowHandshakes && !replicaMissing &&", "case slowHandshakes && (OUT || !replicaMissing) &&",
 	},
 	{
 		"handshakes: no check is postponed at a demoted master", "internal/topology/address.go",
@@ -34,11 +34,11 @@ var handshakeRules = []rule{
 	},
 	{
 		"handshakes: a dead connection is still replaced", "internal/conn/connector.go",
-		"\tcase c.attempt != nil:\n", "case OUT && c.current != nil && !c.current.Ended() && c.server.Congestion.Active():\nreturn nil, c.current, nil\ncase c.attempt != nil:\n",
+		"\tcase c.attempt != nil:\n", "case OUT && c.current != nil && !c.current.Ended() && c.server.SlowHandshakes.Active():\nreturn nil, c.current, nil\ncase c.attempt != nil:\n",
 	},
 	{
-		"handshakes: a congested master gets all dialTries", "internal/topology/dial.go",
-		"d = n.dialName(life); try == dialTries {", "d = n.dialName(life); try == dialTries || OUT && try == 2 && n.Server.Congestion.Active() {",
+		"handshakes: a slow master gets all dialTries", "internal/topology/dial.go",
+		"d = n.dialName(life); try == dialTries {", "d = n.dialName(life); try == dialTries || OUT && try == 2 && n.Server.SlowHandshakes.Active() {",
 	},
 }
 
@@ -48,10 +48,10 @@ var handshakeGuards = map[string]struct{ folder, test string }{
 	"handshakes: a pause ends the long wait of a check":                  {"test/failover", "TestHandshakes_PauseEndsTheLongWaitOfAnEarlierCheck"},
 	"handshakes: checks stay quick while a replica is missing":           {"test/failover", "TestHandshakes_ChecksGoOnWhileAReplicaIsMissing"},
 	"handshakes: no check is postponed while a replica is missing":       {"test/failover", "TestHandshakes_ChecksGoOnWhileAReplicaIsMissing"},
-	"handshakes: no check is postponed at a demoted master":              {"test/failover", "TestHandshakes_HolderLeavesADemotedMasterThatIsCongested"},
+	"handshakes: no check is postponed at a demoted master":              {"test/failover", "TestHandshakes_HolderLeavesADemotedMasterWhileTheyAreSlow"},
 	"handshakes: no check is postponed once the address leads elsewhere": {"test/failover", "TestHandshakes_FutileDialsDoNotKeepAClientAtItsOldMaster"},
-	"handshakes: a dead connection is still replaced":                    {"test/failover", "TestHandshakes_DeadFlowToACongestedServerCostsNoHold"},
-	"handshakes: a congested master gets all dialTries":                  {"test/failover", "TestHandshakes_ClientOfACongestedServerKeepsLookingForItsMaster"},
+	"handshakes: a dead connection is still replaced":                    {"test/failover", "TestHandshakes_DeadFlowCostsNoHoldWhileTheyAreSlow"},
+	"handshakes: a slow master gets all dialTries":                       {"test/failover", "TestHandshakes_ClientKeepsLookingForItsMasterWhileTheyAreSlow"},
 }
 
 func init() {

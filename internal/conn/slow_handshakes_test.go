@@ -12,29 +12,29 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (c *Congestion) lasts() time.Duration {
+func (s *SlowHandshakes) lasts() time.Duration {
 	began := time.Now()
-	for c.Active() {
+	for s.Active() {
 		time.Sleep(10 * time.Millisecond)
 	}
 	return time.Since(began)
 }
 
-func TestCongestionLastsInProportionToTheDelay(t *testing.T) {
+func TestHandshakesCountAsSlowInProportionToTheDelay(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct{ took, connect, longest time.Duration }{
-		{took: 600 * ms, connect: 300 * ms}, // a distant server is not congested
+		{took: 600 * ms, connect: 300 * ms}, // a distant server is not slow
 		{took: 700 * ms, connect: 300 * ms, longest: 3000 * ms},
 		{took: 20 * ms, longest: 600 * ms},
 		{took: 9000 * ms, longest: 10_000 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var congestion Congestion
+			var slowHandshakes SlowHandshakes
 			seen := make(map[time.Duration]bool)
 			for range 20 {
-				congestion.noteHandshake(c.took, c.connect)
-				congestion.noteHandshake(c.took/100, c.connect) // a quick handshake ends nothing
-				lasted := congestion.lasts()
+				slowHandshakes.noteHandshake(c.took, c.connect)
+				slowHandshakes.noteHandshake(c.took/100, c.connect) // a quick handshake ends nothing
+				lasted := slowHandshakes.lasts()
 				assert.GreaterOrEqual(t, lasted, c.longest/2)
 				assert.LessOrEqual(t, lasted, c.longest)
 				seen[lasted] = true
@@ -44,14 +44,14 @@ func TestCongestionLastsInProportionToTheDelay(t *testing.T) {
 	}
 }
 
-func TestFailedHandshakeShowsNoCongestion(t *testing.T) {
+func TestFailedHandshakeDoesNotCountAsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		d := dialer{life: t.Context(), congestion: new(Congestion)}
+		d := dialer{life: t.Context(), slowHandshakes: new(SlowHandshakes)}
 		d.custom = func(context.Context, string, string) (net.Conn, error) { return near, nil }
 		_, err := d.connect(t.Context(), "127.0.0.1:1", "", &net.Dialer{Timeout: time.Second}, &tls.Config{MinVersion: tls.VersionTLS13})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.False(t, d.congestion.Active())
+		require.False(t, d.slowHandshakes.Active())
 	})
 }
