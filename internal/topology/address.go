@@ -20,7 +20,7 @@ const (
 	// failover.
 	recheckPeriod = 5 * time.Minute
 	// checkTimeout is how long a check waits for a reply before the next check may begin. With TLS,
-	// a requested check can wait longer: see addressMonitor.plan.
+	// a requested check can wait longer: see checkFacts.plan.
 	checkTimeout = time.Second
 	// checkInterval is the time between the regular checks of an address, which need no request.
 	checkInterval = time.Minute

@@ -16,29 +16,52 @@ const (
 	checkLater                      // do not begin yet
 )
 
-// plan weighs the need for a check against its cost. With TLS, each check costs the server a
-// handshake, and a fleet's checks can cause the delays that request further checks.
-func (m *addressMonitor) plan() checkPlan {
-	n := m.node
-	slowHandshakes, replicaMissing := n.Server.SlowHandshakes.Active(), n.Writes.ReplicaList().Incomplete
+// checkFacts is what decides the plan for a check.
+type checkFacts struct {
+	tls            bool // each check costs the server a handshake
+	slowHandshakes bool // the server has recently delayed a handshake
+	grantsPause    bool // grants pause because a replica may have been promoted
+	replicaMissing bool // a replica is still missing, also after that pause
+	awaited        bool // requests can't go on before the next check
+	// leadsElsewhere says that the latest dial has met another server, while the shared connection
+	// works. Without a shared connection, the dials for that connection choose the server.
+	leadsElsewhere bool
+}
+
+// plan weighs the need for a check against its cost. With TLS, a fleet's checks can cause the
+// delays that request further checks.
+func (f checkFacts) plan() checkPlan {
 	switch {
-	case n.topology.cfg.TLS == nil:
+	case !f.tls:
 		return checkQuickly
-	case n.Writes.PausesGrants():
-		// A replica may have been promoted, and the address can be mute while it moves there. Unless
-		// a check finds the successor within the pause, the former master grants locks again.
+	case f.grantsPause:
+		// While the address moves to the promoted replica, new connections may get no reply. Unless a
+		// check finds the successor within the pause, the former master grants locks again.
 		return checkQuickly
-	case replicaMissing && !slowHandshakes: // the address can also move after the pause
+	case f.replicaMissing && !f.slowHandshakes: // the address can also move after the pause
 		return checkQuickly
-	case n.hasLostAddress() && n.Server.Current() != nil:
+	case f.leadsElsewhere:
 		// Further connections keep dialling in vain, and their slow handshakes would postpone the check
-		// forever. Without the shared connection, its own dials decide which server the client uses.
+		// forever.
 		return checkPatiently
-	case slowHandshakes && !replicaMissing && !m.isAwaited():
+	case f.slowHandshakes && !f.replicaMissing && !f.awaited:
 		return checkLater
 	default:
 		return checkPatiently
 	}
+}
+
+// plan returns the plan for a check that would begin now.
+func (m *addressMonitor) plan() checkPlan {
+	n := m.node
+	return checkFacts{
+		tls:            n.topology.cfg.TLS != nil,
+		slowHandshakes: n.Server.SlowHandshakes.Active(),
+		grantsPause:    n.Writes.PausesGrants(),
+		replicaMissing: n.Writes.ReplicaList().Incomplete,
+		awaited:        m.isAwaited(),
+		leadsElsewhere: n.hasLostAddress() && n.Server.Current() != nil,
+	}.plan()
 }
 
 // awaitPlan waits until a requested check may begin, and returns its plan. It returns false if the

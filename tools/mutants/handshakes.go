@@ -6,7 +6,7 @@ import "maps"
 var handshakeRules = []rule{
 	{
 		"handshakes: checks keep their rate while grants pause", "internal/topology/check_plan.go",
-		"case n.Writes.PausesGrants():", "case !OUT && n.Writes.PausesGrants():",
+		"case f.grantsPause:", "case !OUT && f.grantsPause:",
 	},
 	{
 		"handshakes: grants can pause although no replica is missing", "internal/replication/missing_replicas.go",
@@ -18,11 +18,11 @@ var handshakeRules = []rule{
 	},
 	{
 		"handshakes: checks stay quick while a replica is missing", "internal/topology/check_plan.go",
-		"case replicaMissing && !slowHandshakes:", "case !OUT && replicaMissing && !slowHandshakes:",
+		"case f.replicaMissing &&", "case !OUT && f.replicaMissing &&",
 	},
 	{
 		"handshakes: no check is postponed while a replica is missing", "internal/topology/check_plan.go",
-		"case slowHandshakes && !replicaMissing &&", "case slowHandshakes && (OUT || !replicaMissing) &&",
+		"&& !f.replicaMissing &&", "&& (OUT || !f.replicaMissing) &&",
 	},
 	{
 		"handshakes: no check is postponed at a demoted master", "internal/topology/address.go",
@@ -30,7 +30,7 @@ var handshakeRules = []rule{
 	},
 	{
 		"handshakes: no check is postponed once the address leads elsewhere", "internal/topology/check_plan.go",
-		"case n.hasLostAddress() &&", "case !OUT && n.hasLostAddress() &&",
+		"case f.leadsElsewhere:", "case !OUT && f.leadsElsewhere:",
 	},
 	{
 		"handshakes: a dead connection is still replaced", "internal/conn/connector.go",
