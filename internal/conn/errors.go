@@ -79,6 +79,9 @@ var ErrSilent = errors.New("the server does not answer")
 // ErrNoAnswer means that a request got no reply in time, for an unknown reason.
 var ErrNoAnswer = errors.New("no answer in time")
 
+// errSilentHandshake means that a dial ran out of time during its TLS handshake.
+var errSilentHandshake = fmt.Errorf("%w to the TLS handshake", ErrNoAnswer)
+
 // ErrBroken says that the connection broke just before a request was sent.
 var ErrBroken = errors.New("the connection has ended")
 

@@ -64,7 +64,7 @@ func explainReply(err error) error {
 	switch {
 	case errors.As(err, &credentialsErr): // this error needs no advice
 		return err
-	case SilentLookup(err) != nil:
+	case errors.As(err, new(*lookupError)):
 		return fmt.Errorf("check the name server: %w", err)
 	case errors.As(err, &away):
 		return fmt.Errorf("the server closes new connections: %w", err)

@@ -172,7 +172,7 @@ func (n *Node) dialHost(life context.Context, host string, synchronous bool, wan
 	to := conn.Target{
 		Network: t.cfg.Servers.Addresses()[0].Network, Address: n.address, Host: host, Messages: n,
 		Sentinel: n.as == asSentinel, Synchronous: synchronous, TLS: cfg.TLS, Reload: t.reload, WantsSpare: wantsSpare,
-		SlowHandshakes: &n.Server.SlowHandshakes,
+		SlowHandshakes: &n.Server.SlowHandshakes, HandshakeLog: t.handshakeLog,
 	}
 	if to.Sentinel {
 		to.TLS = cfg.SentinelTLS

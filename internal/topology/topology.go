@@ -35,6 +35,8 @@ type Topology struct {
 	pubSub    *pubSubSupport
 	otherMode *otherMode
 
+	handshakeLog *conn.HandshakeLog
+
 	proxied        atomic.Bool  // the single address serves all slots of a cluster
 	slotsUnknown   atomic.Bool  // an error has kept probeSlots from a conclusion
 	literal        atomic.Bool  // a server requires literal keys in scripts
@@ -93,7 +95,7 @@ func Open(ctx context.Context, cfg config.Config, o Options) (*Topology, error) 
 func newTopology(cfg config.Config, o Options) *Topology {
 	t := &Topology{
 		cfg: cfg, reload: o.Reload, locks: o.Locks, log: o.Log, changed: o.Changed, listening: o.Listening,
-		nodes: make(map[nodeKey]*Node),
+		nodes: make(map[nodeKey]*Node), handshakeLog: conn.NewHandshakeLog(o.Log),
 	}
 	if t.changed == nil {
 		t.changed = func(func(string) bool) {}
@@ -246,6 +248,7 @@ func (t *Topology) Close() {
 	t.mu.Unlock()
 	closeAll(nodes)
 	t.poller.Close()
+	t.handshakeLog.Close()
 }
 
 // closeAll closes nodes concurrently, because closing an unresponsive node can be slow.

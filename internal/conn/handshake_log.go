@@ -1,0 +1,109 @@
+package conn
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	// loggedDelay is the delay of a handshake from which the log reports it. With the default
+	// timeouts, a client takes a connection for silent after about this time.
+	loggedDelay = time.Second
+	// calmPeriod is how long no handshake must be slow before the log reports the end. It exceeds
+	// maxSlowPeriod, during which a client avoids handshakes, and so sees no slow handshakes.
+	calmPeriod = maxSlowPeriod + reviewInterval
+	// reviewInterval is how often the log looks for that end.
+	reviewInterval = 5 * time.Second
+	// reminderInterval is the time between the log lines while handshakes stay slow.
+	reminderInterval = 30 * time.Second
+)
+
+// HandshakeLog logs when a client's TLS handshakes become slow, now and then while they stay slow,
+// and when that has ended. One HandshakeLog serves all servers of a client, so that a large cluster
+// does not flood the log. It is safe for concurrent use.
+//
+// [SlowHandshakes] would be too sensitive for the log, because it reacts to milliseconds. It also
+// ignores the handshakes that never end, although these can cost holds.
+type HandshakeLog struct {
+	log *slog.Logger
+
+	mu      sync.Mutex  // guards the rest
+	review  *time.Timer // nil unless the log says that handshakes are slow
+	began   time.Time   // when the log first said so
+	logged  time.Time   // when the log last said so
+	last    time.Time   // when the latest slow handshake ended
+	server  string      // the server of the latest slow handshake
+	count   int         // the slow handshakes since began
+	running int         // the slow handshakes that have not ended
+	closed  bool
+}
+
+// NewHandshakeLog returns a HandshakeLog, which the caller must close.
+func NewHandshakeLog(log *slog.Logger) *HandshakeLog { return &HandshakeLog{log: log} }
+
+// watch times a handshake that begins now, until the caller calls end. connect is how long the
+// network connection took to open, and twice that time is no delay, as for [SlowHandshakes].
+func (l *HandshakeLog) watch(server string, connect time.Duration) (end func()) {
+	limit := 2*connect + loggedDelay
+	timer := time.AfterFunc(limit, func() { l.noteSlow(server, limit) })
+	return func() {
+		if quick := timer.Stop(); !quick {
+			l.noteEnd()
+		}
+	}
+}
+
+func (l *HandshakeLog) noteSlow(server string, limit time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.review == nil && !l.closed {
+		l.log.Warn("TLS handshakes are slow; see docs/troubleshooting.md",
+			"server", server, "slower_than", limit.Round(time.Millisecond))
+		l.review = time.AfterFunc(reviewInterval, l.logReminderOrEnd)
+		l.began = time.Now()
+		l.logged = l.began
+		l.count = 0
+	}
+	l.server = server
+	l.count++
+	l.running++
+}
+
+func (l *HandshakeLog) noteEnd() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running--
+	l.last = time.Now()
+}
+
+func (l *HandshakeLog) logReminderOrEnd() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.closed:
+		return
+	case l.running == 0 && time.Since(l.last) >= calmPeriod:
+		l.log.Info("slow TLS handshakes have stopped", l.attrsLocked(l.last)...)
+		l.review = nil
+		return
+	case time.Since(l.logged) >= reminderInterval:
+		l.logged = time.Now()
+		l.log.Warn("slow TLS handshakes go on", l.attrsLocked(l.logged)...)
+	}
+	l.review.Reset(reviewInterval)
+}
+
+func (l *HandshakeLog) attrsLocked(until time.Time) []any {
+	return []any{"server", l.server, "lasted", until.Sub(l.began).Round(time.Millisecond), "slow_handshakes", l.count}
+}
+
+// Close stops the timer. Nothing is logged after Close has returned.
+func (l *HandshakeLog) Close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	if l.review != nil {
+		l.review.Stop()
+	}
+}
