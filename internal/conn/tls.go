@@ -17,7 +17,7 @@ func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, ad
 		defer end()
 	}
 	began := time.Now()
-	encrypted := tls.Client(conn, t)
+	encrypted := tls.Client(conn, withSessionsOf(d.peerOf(conn, address), t))
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
@@ -33,3 +33,42 @@ func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, ad
 	}
 	return encrypted, nil
 }
+
+// peerOf returns the address that conn has reached, with the IP address if that is known. So a host
+// name and its IP address give the same result, and the hosts of one name give different results.
+func (d *dialer) peerOf(conn net.Conn, dialled string) string {
+	if d.hostOf(conn) == "" {
+		return dialled
+	}
+	return conn.RemoteAddr().String()
+}
+
+// withSessionsOf returns settings that keep the sessions of peer apart from those of other servers.
+// It leaves t unchanged.
+func withSessionsOf(peer string, t *tls.Config) *tls.Config {
+	if t.ClientSessionCache == nil {
+		return t
+	}
+	t = t.Clone()
+	t.ClientSessionCache = peerSessions{t.ClientSessionCache, peer}
+	return t
+}
+
+// peerSessions adds a server's address to the keys of the program's session cache. crypto/tls uses
+// only ServerName as the key, but a session is valid at one server process, and several servers can
+// share a name: the nodes of a cluster, sentinels and their servers, or the ports of one host. They
+// would overwrite each other's sessions.
+type peerSessions struct {
+	cache tls.ClientSessionCache
+	peer  string
+}
+
+func (s peerSessions) Get(name string) (*tls.ClientSessionState, bool) {
+	return s.cache.Get(s.key(name))
+}
+
+func (s peerSessions) Put(name string, session *tls.ClientSessionState) {
+	s.cache.Put(s.key(name), session)
+}
+
+func (s peerSessions) key(name string) string { return name + "@" + s.peer }
