@@ -125,7 +125,7 @@ func (c *replicaSet) countListed() {
 		switch p, known := c.peer(r.Address); {
 		case p.NeverPromoted, onlyNodes && !known && !c.membership.Nodes[r.Address]:
 			c.unpromotable = append(c.unpromotable, r.Address)
-			if !known && r.Online && !hasReplica(c.beforeScan, r.Address) {
+			if c.isUnscanned(r) {
 				c.unscanned++
 			}
 		case !r.Online:
@@ -141,6 +141,12 @@ func (c *replicaSet) countListed() {
 			c.linked++
 		}
 	}
+}
+
+// isUnscanned reports whether an online server that is no peer has connected since the last scan.
+func (c *replicaSet) isUnscanned(r layout.Replica) bool {
+	_, known := c.peer(r.Address)
+	return !known && r.Online && !hasReplica(c.beforeScan, r.Address)
 }
 
 // copiesAmong returns how many of a write's acknowledgements come from replicas that could be

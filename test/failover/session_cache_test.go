@@ -59,8 +59,8 @@ func withSessionCache(certificate *tls.Certificate) *tls.Config {
 
 const clusterName = "cluster.redlatch.test"
 
-// namedCluster returns a cluster on the virtual clock, whose nodes announce IP addresses, and have a
-// certificate only for the name of its seed.
+// namedCluster returns a cluster on the virtual clock, whose nodes announce IP addresses, and have
+// a certificate only for the name of its seed.
 func namedCluster(t *testing.T, h *handshakeCount, certificate *tls.Certificate) (config.Servers, []*redistest.Relay) {
 	t.Helper()
 	var relays []*redistest.Relay

@@ -285,7 +285,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a replica at a new address is awaited", "internal/replication/replica_set.go",
-		"if !known && r.Online", "if !OUT && !known && r.Online",
+		"if c.isUnscanned(r)", "if !OUT && c.isUnscanned(r)",
 	},
 	{
 		"replicas: a bystander's acknowledgement is no copy", "internal/replication/replica_set.go",
