@@ -80,7 +80,7 @@ func ReleaseAllWithLines(keys []string, owner, publish string, strict bool) Call
 		for i, one := range replies {
 			if n, _ := one.AsInt64(); one.IsInt64() && n <= 0 {
 				all[i].Failed = n < 0
-			} else if all[i].Release, err = readRelease(one); err != nil {
+			} else if all[i].Release, err = readOwnersRelease(one); err != nil {
 				return nil, err
 			}
 		}

@@ -34,6 +34,7 @@ type Release struct {
 	Held        bool     // the owner held the lock when the request arrived
 	Freed       bool     // the lock is free now, or a write lock has changed to read mode
 	Crowded     bool     // many readers remain, and the caller should run ReadSweep to remove expired readers
+	OtherData   bool     // the hash of a plain, fenced or fair lock also contains an application's data, which expires with the lock's TTL
 	Receivers   int      // how many subscribers on this server got the release message; 0 if the script does not count them
 	Unpublished string   // the server's error text if the lock was released but publishing failed
 	Hash        []string // a read lock's remaining fields and values, which the caller passes to ReadTrim
@@ -121,7 +122,7 @@ func ReleaseTo(b *Buffer, lock, channel, latch string, d Remaining) Call[Release
 	if d.Count == 0 && d.Publish == "PUBLISH" && d.Strict { // the script's defaults need not be sent
 		words = words[:4:4]
 	}
-	return Call[Release]{release(), words[:3:3], words[3:], readRelease}
+	return Call[Release]{release(), words[:3:3], words[3:], readOwnersRelease}
 }
 
 // args returns the arguments that the release scripts share. The slice has spare capacity, because
@@ -251,6 +252,25 @@ func readRelease(m rueidis.RedisMessage) (Release, error) {
 	}
 	freed, err := m.ToInt64()
 	return Release{Held: true, Freed: freed > 0, Receivers: max(int(freed)-1, 0)}, err
+}
+
+// readOwnersRelease is readRelease for a script that includes fragments/other_data.lua.
+func readOwnersRelease(m rueidis.RedisMessage) (Release, error) {
+	m, otherData := cutDataMark(m)
+	result, err := readRelease(m)
+	result.OtherData = otherData
+	return result, err
+}
+
+// cutDataMark returns a release's ordinary reply, and reports whether the script has found an
+// application's data. The script then puts that reply into an array of one element.
+func cutDataMark(m rueidis.RedisMessage) (ordinary rueidis.RedisMessage, otherData bool) {
+	if m.IsArray() {
+		if list, _ := m.ToArray(); len(list) == 1 {
+			return list[0], true
+		}
+	}
+	return m, false
 }
 
 func readInt(m rueidis.RedisMessage) (int, error) {

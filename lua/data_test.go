@@ -1,7 +1,9 @@
 package lua_test
 
 import (
+	"context"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -114,10 +116,138 @@ func TestReleaseLeavesWhatWasWrittenIntoTheLock(t *testing.T) {
 	with := func(given state) state { given.fields["item"] = "teapot"; return given.lasting(old) }
 	data := with(state{fields: map[string]string{}})
 	runRows(t, []row{
-		{"plain", with(holds(own, 1)), steps{release(own, 0), freed}, data, says{"0"}},
-		{"fair", with(holds(own, 1)), steps{fairRelease(own, 0), freed}, data, nil},
+		{"plain", with(holds(own, 1)), steps{release(own, 0), freedBesideData}, data, says{"0"}},
+		{"fair", with(holds(own, 1)), steps{fairRelease(own, 0), freedBesideData}, data, nil},
 		{"read", with(reads(own, 1)), steps{readRelease(own, 0), remains}, with(reads()), nil},
 	})
+}
+
+var freedBesideData = lua.Release{Held: true, Freed: true, OtherData: true}
+
+// lastReleases has a call of each script that releases a plain, fenced or fair lock.
+func lastReleases() map[string]call {
+	withNote := func(release func(*fixture, lua.Remaining) lua.Call[lua.Release]) call {
+		return func(s *fixture) request {
+			return untyped(lua.Noted(release(s, s.remaining(own, 0)), lua.Note{Holder: own}))
+		}
+	}
+	return map[string]call{
+		"plain": release(own, 0), "fair": fairRelease(own, 0), "fair behind a proxy": literally(own, 0),
+		"plain with a note": withNote(func(s *fixture, d lua.Remaining) lua.Call[lua.Release] {
+			return lua.ReleaseTo(nil, s.lock, s.channel, s.latch, d)
+		}),
+		"fair with a note": withNote(func(s *fixture, d lua.Remaining) lua.Call[lua.Release] {
+			return lua.FairRelease(s.fair, s.latch, d)
+		}),
+		"several": func(s *fixture) request {
+			r := untyped(several{s}.release())
+			r.run = func(ctx context.Context, conn lua.Conn) (any, error) {
+				all, err := lua.Run(ctx, conn, several{s}.release())
+				if err != nil || all[0].Failed {
+					return all, err
+				}
+				all[0].Receivers = 0
+				return all[0].Release, nil
+			}
+			return r
+		},
+	}
+}
+
+func TestReleaseReportsOnlyFieldsThatBelongToNoOwner(t *testing.T) {
+	manyOwners := func(n int) (fields []string) {
+		for i := range n {
+			fields = append(fields, foreign+strconv.Itoa(i), "1")
+		}
+		return fields
+	}
+	item := "item:" + foreign
+	s := deafFixture(t, redistest.Start(t))
+	for name, c := range map[string]struct {
+		fields []string
+		want   lua.Release
+	}{
+		"data":                  {[]string{"status", "paid"}, freedBesideData},
+		"a number":              {[]string{"visits", "1"}, freedBesideData},
+		"an owner as a value":   {[]string{"lockedBy", own}, freedBesideData},
+		"data and an owner":     {[]string{foreign, "1", "status", "paid"}, freedBesideData},
+		"data named mode":       {[]string{"mode", "express"}, lua.Release{OtherData: true}},
+		"too many to read":      {manyOwners(1001), freedBesideData},
+		"as many as are read":   {manyOwners(1000), freed},
+		"another owner":         {[]string{foreign, "2"}, freed},
+		"a transaction of Java": {[]string{foreign + ":" + strings.Repeat("a", 32), "1"}, freed},
+		"a reader of Java":      {[]string{"mode", "read", foreign, "1"}, unheld},
+		"a group of Java":       {[]string{"item", foreign, item + ":lock_count", "1", item + ":expire_time", "7"}, freed},
+	} {
+		for script, ask := range lastReleases() {
+			t.Run(name+"/"+script, func(t *testing.T) {
+				s.do(t, "DEL", s.lock)
+				s.set(t, hadOnce)
+				s.do(t, append([]string{"HSET", s.lock}, c.fields...)...)
+				s.run(t, steps{ask, c.want})
+				if c.want.Freed {
+					s.run(t, steps{ask, unheld}) // a repetition after a lost reply
+				}
+				s.requireTTL(t, old, s.pttl(t, s.lock))
+			})
+		}
+	}
+}
+
+func TestReleaseThatMayNotReadTheFieldsStillReleases(t *testing.T) {
+	server := redistest.Start(t)
+	s, denied := deafFixture(t, server), user(t, server, "~*", "&*", "-hgetall")
+	for script, ask := range lastReleases() {
+		s.set(t, hadOnce)
+		s.do(t, "HSET", s.lock, "status", "paid")
+		s.runOn(t, denied, ask, freed)
+		require.Equal(t, []string{"status"}, server.Do(t, "HKEYS", s.lock).Texts(), script)
+	}
+}
+
+func TestOrdinaryReleaseDoesNotLookForData(t *testing.T) {
+	server := redistest.Start(t)
+	s := deafFixture(t, server)
+	s.lenient = true // avoids the fast path
+	for _, ask := range lastReleases() {
+		s.set(t, hadOnce.waiting(at(next, 60)))
+		s.run(t, steps{ask, freed, ask, unheld})
+		s.do(t, "FLUSHALL")
+	}
+	require.NotContains(t, server.Do(t, "INFO", "commandstats").Text(), "cmdstat_hgetall")
+}
+
+func TestReleaseBesideDataKeepsTheRestOfItsReply(t *testing.T) {
+	server := redistest.Start(t)
+	s := newFixture(t, server.Client(t), "PUBLISH", "lock")
+	mistake := func(given state) { s.set(t, given); s.do(t, "HSET", s.lock, "status", "paid") }
+	for _, ask := range []call{fairRelease(own, 0), literally(own, 0)} {
+		mistake(hadOnce.waiting(at(next, 60)))
+		s.run(t, steps{ask, freedBesideData})
+		require.Len(t, s.messages(t), 1, "the next waiter is woken")
+		s.do(t, "FLUSHALL")
+	}
+	mistake(hadOnce)
+	silenced := user(t, server, "~*")
+	got, err := lua.Run(t.Context(), silenced, lua.ReleaseTo(nil, s.lock, s.channel, s.latch, s.remaining(own, 0)))
+	require.NoError(t, err)
+	require.True(t, got.Freed && got.OtherData && got.Unpublished != "", "%+v", got)
+}
+
+// A subscriber that also listens to the wait list's channel, and is not in that list, is idle.
+func TestReleaseAllBesideDataCountsNoIdleSubscriber(t *testing.T) {
+	server := redistest.Start(t)
+	conn, line := server.Client(t), lua.LineKey("other", "")
+	for i, channel := range []string{"channel", line} {
+		_, err := server.Dial(t).Do("SUBSCRIBE", channel)
+		require.NoError(t, err)
+		server.Do(t, "HSET", "other", own, "1", "status", "paid")
+		all, err := lua.Run(t.Context(), conn, lua.ReleaseAllWithLines([]string{"other", "channel", "latch", line}, own, "PUBLISH", true))
+		require.NoError(t, err)
+		want := freedBesideData
+		want.Receivers = 1 - i
+		require.Equal(t, []lua.Released{{Release: want}}, all)
+	}
 }
 
 // Java can pass any long as its thread id.

@@ -62,7 +62,8 @@
 // A hash is a lock only if all its fields have the form of a lock's fields. Any other hash is an
 // application's data: no script deletes it, writes to it or gives it a TTL, even if the check for
 // another kind is off. Tombstones and the keys that track readers' leases need no such check,
-// because their names contain the client's random id.
+// because their names contain the client's random id. Data that is written into a held lock's hash
+// shares the lock's TTL. A release leaves that data, and reports it in Release.OtherData.
 //
 // Semaphores and countdown latches are shared counters, so a script must add or subtract instead of
 // setting an owner's count. To apply a repeated request only once, the scripts recognise it by an

@@ -135,11 +135,12 @@ func readFairGrant(m rueidis.RedisMessage) (Grant, error) {
 func FairRelease(k FairKeys, latch string, d Remaining) Call[Release] {
 	args := []string{d.Owner, strconv.Itoa(d.Count), millis(d.Lease), flag(d.Strict)}
 	if !d.Literal {
-		return Call[Release]{fairReleaseWake(), k.noted(latch), append(args, d.Publish, k.Channel), readRelease}
+		return Call[Release]{fairReleaseWake(), k.noted(latch), append(args, d.Publish, k.Channel), readOwnersRelease}
 	}
 	return Call[Release]{fairRelease(), k.list(latch), args, func(m rueidis.RedisMessage) (Release, error) {
+		m, otherData := cutDataMark(m)
 		done, wake, err := readTurn(m, k.Channel, d.Publish)
-		return Release{Held: done >= 0, Freed: done == 1, wake: wake}, err
+		return Release{Held: done >= 0, Freed: done == 1, OtherData: otherData, wake: wake}, err
 	}}
 }
 

@@ -53,6 +53,8 @@ type Engine struct {
 	// yet. It is nil until the client closes.
 	stopping  map[stoppingKey]int
 	usesNotes bool // true once any hold of this client has had a text attached with WithNote
+
+	dataWarnings logLimit // limits the warnings about data under a lock's name
 }
 
 // Open connects to Redis, checks that the server lets this client run scripts, and starts the

@@ -40,8 +40,8 @@ func (r *resolver) givesUpLocked(res *resolution, now clock.Instant) bool {
 	return !r.pastLease[res.ownerState]
 }
 
-// logLimit rate-limits the warnings about requests that the resolver gives up on. During an outage
-// every call can leave such a request, and a warning for each would flood the log.
+// logLimit rate-limits a warning that every call can cause, and that would flood the log. An
+// example is a request that the resolver gives up on during an outage.
 type logLimit struct {
 	logged int       // counts the warnings in the current window, including suppressed warnings
 	since  time.Time // when the current window started
@@ -55,11 +55,11 @@ const (
 )
 
 // allowsLocked counts a warning, and reports whether the warning may be logged individually.
-func (l *logLimit) allowsLocked() bool {
-	if now := time.Now(); now.Sub(l.since) >= logWindow {
+func (l *logLimit) allowsLocked(limit int, window time.Duration) bool {
+	if now := time.Now(); now.Sub(l.since) >= window {
 		l.logged = 0
 		l.since = now
 	}
 	l.logged++
-	return l.logged <= maxLogged
+	return l.logged <= limit
 }

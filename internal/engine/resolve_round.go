@@ -269,7 +269,7 @@ func (r *resolver) conclude(w *worker, batch []*resolution) (failed int) {
 		if set := res.unresolved.Load(); set != nil && set.queue == nil {
 			r.addLocked(res.ownerState)
 		}
-		mayLog := gaveUp && r.logLimit.allowsLocked()
+		mayLog := gaveUp && r.logLimit.allowsLocked(maxLogged, logWindow)
 		e.mu.Unlock()
 		if mayLog {
 			e.session.Log.Warn("a server did not say what became of a request; what it may have locked ends with its lease",

@@ -51,6 +51,9 @@ func (e *Engine) ReleaseTicket(ctx context.Context, l *Lock, t *ticket.Ticket) e
 			}
 			return err
 		}
+		e.mu.Lock()
+		l.warnOfDataLocked(result)
+		e.mu.Unlock()
 		if !result.Held && !mayHaveRun {
 			return fault.ErrTicketSpent
 		}

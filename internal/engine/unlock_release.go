@@ -282,6 +282,7 @@ func (c *change) releaseCall(buffer *lua.Buffer) lua.Call[lua.Release] {
 func (c *change) concludeReleaseLocked(result lua.Release, err error) {
 	applied := err == nil // a release counts as applied even if the owner held nothing
 	c.concludeLocked(err, applied)
+	c.lock.warnOfDataLocked(result)
 	if applied && !result.Held && !c.repeats {
 		c.ownerState.losses[c.lock.Kind.Mode]++
 	}

@@ -11,6 +11,7 @@
 -- reply    -1        the array {-1, next}: the owner does not hold the lock, or the tombstone exists; next is the waiter to wake if the lock is free, or an empty string
 -- reply    0         the array {0, ""}: the owner still holds the lock, with the given hold count
 -- reply    1         the array {1, next}: released; next is the waiter to wake, or an empty string if the queue is empty
+-- reply    list      the array {one of the replies above}: the hash also contains an application's data, which expires with the lock's TTL
 --
 -- Some managed clusters reject fair_release_wake, because that script builds a channel's name. The
 -- client uses this script there. It publishes nothing, so the caller must wake the next waiter.
@@ -21,4 +22,9 @@
 --- @include fragments/set_hold.lua
 --- @include fair/fragments/lower.lua
 --- @include fair/fragments/now_or_zero.lua
-return {fairLower(nowOrZero(), ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')}
+local done, waiter, furtherFields = fairLower(nowOrZero(), ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
+if furtherFields then
+    --- @include fragments/other_data.lua
+    return markOtherData({done, waiter})
+end
+return {done, waiter}

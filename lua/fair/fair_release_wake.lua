@@ -15,6 +15,7 @@
 -- reply    0         the owner still holds the lock, with the given hold count
 -- reply    1         the lock was released
 -- reply    string    released, but publishing failed; the string is the server's error
+-- reply    list      the array {one of the replies above}: the hash also contains an application's data, which expires with the lock's TTL
 --
 -- If the head of the queue is not subscribed to its channel, the head may have crashed. The script
 -- then publishes the message "2" to the waiters behind the head. That message asks Redlatch's
@@ -40,7 +41,7 @@ end
 --- @include fair/fragments/lower.lua
 --- @include fair/fragments/now_or_zero.lua
 local now = nowOrZero()
-local done, waiter = fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
+local done, waiter, furtherFields = fairLower(now, ARGV[1], ARGV[2], ARGV[3], ARGV[4] == '1')
 local refusal, listeners = nil, 0
 -- publish sends a message to one waiter. It adds the number of receivers to "listeners", and stores
 -- the first error in "refusal". A failed command counts as one receiver, because 0 receivers would
@@ -74,7 +75,12 @@ for _, next in ipairs(waiter ~= '' and listeners == 0 and redis.call('lrange', K
         break
     end
 end
-if done < 0 then
-    return nil
+local result = nil
+if done >= 0 then
+    result = done == 1 and refusal or done
 end
-return done == 1 and refusal or done
+if furtherFields then
+    --- @include fragments/other_data.lua
+    return markOtherData(result)
+end
+return result

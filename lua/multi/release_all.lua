@@ -9,7 +9,7 @@
 -- ARGV[3]    unused   ignored; keeps the later arguments at the positions that the script release expects
 -- ARGV[4]    publish  how to publish on the channel: PUBLISH, SPUBLISH, or both separated by a space
 -- ARGV[5]    strict   1: treat the lock as not held if its hash is a read/write lock with the same name; 0: skip this check
--- reply      list     an array with one result for each lock: 0 (not held), -1 (error), 1 (released, and no subscriber still waits), or else the reply of the script release
+-- reply      list     an array with one result for each lock: 0 (not held), -1 (error), 1 (released, and no subscriber still waits), or else the reply of the script release; as there, a result is inside an array if the hash also contains an application's data
 --
 -- An error at the first lock fails the script. Nothing has changed yet, and the client needs the
 -- error, for example to learn that the server is a replica. An error at a later lock only gives -1
@@ -41,8 +41,10 @@ end
 
 local function releaseAndCount(keys)
     local reply = release(keys)
-    if type(reply) == 'number' and reply > 1 and allIdle(keys, reply - 1) then
-        return 1
+    local hasData = type(reply) == 'table'
+    local result = hasData and reply[1] or reply
+    if type(result) == 'number' and result > 1 and allIdle(keys, result - 1) then
+        return hasData and {1} or 1
     end
     return reply
 end

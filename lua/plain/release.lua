@@ -12,6 +12,7 @@
 -- reply    0        the hold count was set, and the owner still holds the lock
 -- reply    n        the lock was released; n is 1 plus the number of subscribers on this server that got the release message
 -- reply    string   the lock was released, but publishing failed with this error text
+-- reply    list     the array {one of the replies above}: the hash also contains an application's data, which expires with the lock's TTL
 --
 -- All arguments after `owner` are optional, and default to count 0, PUBLISH and strict 1. The
 -- client usually omits them to save server time: three arguments cost as much as one command.
@@ -28,8 +29,8 @@
 -- Java: Redisson sees the same effect as from its own unlock. At count 0 the hash is deleted, and
 -- the release message "0" wakes one waiter in each process.
 
-local field, fields = ARGV[1], redis.call('hkeys', KEYS[1])
-local alone = #fields == 1 and fields[1] == field
+local ownField, fields = ARGV[1], redis.call('hkeys', KEYS[1])
+local alone = #fields == 1 and fields[1] == ownField
 -- Fast path: the hash has only this owner's field, only ARGV[1] was sent, and there is no
 -- tombstone.
 if alone and not ARGV[2] and redis.call('exists', KEYS[3]) == 0 then
@@ -40,24 +41,27 @@ if alone and not ARGV[2] and redis.call('exists', KEYS[3]) == 0 then
 end
 
 --- @include fragments/publish.lua
+--- @include fragments/other_data.lua
 local left, commands, strict = ARGV[2] or '0', ARGV[4] or 'PUBLISH', ARGV[5] ~= '0'
 local mode = not alone and redis.call('hget', KEYS[1], 'mode')
-local holds = alone or redis.call('hexists', KEYS[1], field) == 1
+local holds = alone or redis.call('hexists', KEYS[1], ownField) == 1
 if not holds or strict and mode or redis.call('exists', KEYS[3]) == 1 then
     if #fields == 0 then
         publish(commands, '0')
     end
-    return nil
+    -- An application's field named "mode" also fails the strict check.
+    return holds and mode and markOtherData(nil) or nil
 end
 if left ~= '0' then
     --- @include fragments/set_hold.lua
-    setHold(field, left, ARGV[3])
+    setHold(ownField, left, ARGV[3])
     return 0
 end
 if alone or mode == 'read' or mode == 'write' then
     redis.call('del', KEYS[1])
 else -- another program has added fields to the hash, so keep those fields
-    redis.call('hdel', KEYS[1], field)
+    redis.call('hdel', KEYS[1], ownField)
 end
 local refusal, receivers = publish(commands, '0')
-return refusal or 1 + receivers
+local reply = refusal or 1 + receivers
+return alone and reply or markOtherData(reply)

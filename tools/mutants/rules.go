@@ -145,7 +145,7 @@ var rules = []rule{
 	},
 	{
 		"only the owner can release a lock", "lua/plain/release.lua",
-		"local alone = #fields == 1 and fields[1] == field", "local alone = #fields == 1",
+		"local alone = #fields == 1 and fields[1] == ownField", "local alone = #fields == 1",
 	},
 	{
 		"a release frees the lock only with its last hold", "lua/plain/release.lua",

@@ -1,0 +1,29 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/lua"
+)
+
+// A service that stores data under its locks' names usually does so in each call, and with ever new
+// names. So the client logs only the first few cases in each window.
+const (
+	maxDataWarnings   = 10
+	dataWarningWindow = 10 * time.Minute
+)
+
+// warnOfDataLocked logs a warning if a release has found an application's data in the lock's hash.
+// The data expires with the lock's TTL. Removing that TTL would be worse, because nobody could ever
+// take the lock again.
+func (l *Lock) warnOfDataLocked(result lua.Release) {
+	e := l.Engine
+	if !result.OtherData || !e.dataWarnings.allowsLocked(maxDataWarnings, dataWarningWindow) {
+		return
+	}
+	e.mu.AfterUnlock(func() {
+		e.session.Log.Warn("data is stored under a lock's name: the hash has fields that belong to no owner, and they "+
+			"will expire with the lock's lease; give the lock another name; not every such case is logged",
+			"lock", l.Name, "key", l.Key)
+	})
+}
