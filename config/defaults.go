@@ -111,8 +111,12 @@ func (c *Config) completeLogIns(f *faults) {
 		if user.password == "" && (mayBeAlone || *user.name == defaultUser) {
 			*user.name = ""
 		}
-		f.check(*user.name == "" || user.password != "", user.field, "set without a password",
-			"a user with a password in "+user.both+", or a password alone")
+		allowed := "a user with a password in " + user.both + ", or a password alone"
+		if c.Servers.t != nil && c.Servers.t.said.username == *user.name {
+			// redis-cli reads the word in redis://word@host as a password, so users expect the same here.
+			allowed += ", which needs a colon before it in an address: redis://:password@host"
+		}
+		f.check(*user.name == "" || user.password != "", user.field, "set without a password", allowed)
 	}
 }
 

@@ -298,3 +298,17 @@ func TestLogInsThatWorkInJavaWorkHere(t *testing.T) {
 	got = complete(t, config.Config{Servers: config.Sentinel("m", "a:1"), Username: "default", SentinelUsername: "default"})
 	require.Empty(t, got.Username+got.SentinelUsername)
 }
+
+func TestPasswordWithoutItsColonIsExplained(t *testing.T) {
+	for _, servers := range []config.Servers{
+		config.Single("redis://hunter2@h:1"), config.Single("rediss://hunter2:@h:1"),
+		config.Cluster("a:1", "redis://hunter2@b"), config.Sentinel("m", "redis://hunter2@a"),
+	} {
+		_, err := config.Config{Servers: servers}.WithDefaults()
+		require.ErrorAs(t, err, new(*config.FieldError))
+		require.ErrorContains(t, err, "needs a colon before it in an address: redis://:password@host")
+		require.NotContains(t, err.Error(), "hunter2")
+	}
+	_, err := config.Config{Servers: config.Single(local), Username: "u"}.WithDefaults()
+	require.NotContains(t, err.Error(), "colon", "the user is not from the address")
+}

@@ -102,7 +102,9 @@ func (h *hold) Err() error {
 // errLocked looks at the clock, so that it is right also after the process was stopped.
 func (h *hold) errLocked(now clock.Instant) error {
 	if h.Why == nil && now >= h.validUntil {
-		h.endLocked(lifetime.Expired(h.renewal.lastErr, h.renewFor > 0 && h.LeaseEnd().Sub(h.Since) >= h.renewFor))
+		fixedLease := h.renewFor == 0
+		reachedMaxHold := !fixedLease && h.LeaseEnd().Sub(h.Since) >= h.renewFor
+		h.endLocked(lifetime.Expired(h.renewal.lastErr, reachedMaxHold, fixedLease))
 	}
 	return h.Why
 }

@@ -43,7 +43,7 @@ func (e *Engine) read(ctx context.Context, l *Lock, call lua.Call[lua.State]) (s
 // or, unless Config.SkipKindCheck is set, a lock of another kind.
 func (e *Engine) checkKind(l *Lock, state lua.State) error {
 	if state.Type != "hash" && state.Type != "none" && !l.IsStringLock(state) {
-		return fmt.Errorf("%w: the key %q holds a %s", fault.ErrWrongType, clip.Text(l.Key), state.Type)
+		return fmt.Errorf("%w: the key %q holds a %s; "+fault.ChooseAnotherName, fault.ErrWrongType, clip.Text(l.Key), state.Type)
 	}
 	if other := l.Kind.OtherKind(state); other != "" && e.strict() {
 		return fmt.Errorf("%w: the hash %q is %s; "+fault.UseAnotherName, fault.ErrWrongType, clip.Text(l.Key), other)

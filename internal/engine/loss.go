@@ -61,7 +61,8 @@ func (e *Engine) loseExpiredLocked(o *ownerState, now clock.Instant) {
 	if slices.ContainsFunc(o.holds, isAtLimit) && !o.watchedLocked(now) {
 		o.lostAtLimit = true
 	}
-	e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, dueToMaxHold), isExpired)
+	fixedLease := !slices.ContainsFunc(o.holds, func(hold *Hold) bool { return isExpired(hold) && hold.watched })
+	e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, dueToMaxHold, fixedLease), isExpired)
 }
 
 // loseSomeLocked marks the holds that isLost selects as lost, with why as the cause. Every loss of

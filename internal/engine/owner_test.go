@@ -112,3 +112,14 @@ func TestLostPassedHoldIsReleasedUnderTheIDThatRedisHas(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, thread, u.ownerState.thread)
 }
+
+// A renewed hold expires without an error of its renewal if the process was paused.
+func TestExpiryOfARenewedHoldDoesNotBlameWithLease(t *testing.T) {
+	t.Parallel()
+	cfg, err := config.Config{Servers: config.External()}.WithDefaults()
+	require.NoError(t, err)
+	e, hold := bare(cfg), &Hold{watched: true}
+	o := held(NewLock(e, "order:1001", plainKind, LockOptions{}), renewal{}, hold, e.now().Add(time.Second))
+	e.loseExpiredLocked(o, e.now().Add(time.Minute))
+	require.EqualError(t, hold.Why, "lock lost: its lease is over")
+}

@@ -131,8 +131,11 @@ func RequestTimedOut(err error) bool {
 	return errors.As(err, &failed) && (IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
 }
 
+// ChooseAnotherName is what to do about a name under which something else is stored.
+const ChooseAnotherName = "choose another name"
+
 // UseAnotherName is what to do about a name under which there is a lock of another kind.
-const UseAnotherName = "the name is in use by a lock of another kind; choose another name"
+const UseAnotherName = "the name is in use by a lock of another kind; " + ChooseAnotherName
 
 // Describe gives the error of a request the sentinel that callers test for, and says what to do.
 func Describe(err error) error {
@@ -142,11 +145,15 @@ func Describe(err error) error {
 	if errors.Is(err, rueidis.ErrClosing) || errors.Is(err, pubsub.ErrClosed) {
 		return ErrClosed
 	}
-	switch reply.Of(err).Kind {
+	switch r := reply.Of(err); r.Kind {
 	case reply.OtherKind:
+		if r.MayBeData() {
+			return fmt.Errorf("%w: %w; "+ChooseAnotherName, ErrWrongType, err)
+		}
 		return fmt.Errorf("%w: %w; "+UseAnotherName, ErrWrongType, err)
 	case reply.WrongType:
-		return fmt.Errorf("%w: the key exists and holds something else, see TYPE: %w", ErrWrongType, err)
+		return fmt.Errorf("%w: the key exists and holds something else, see TYPE: %w; "+ChooseAnotherName,
+			ErrWrongType, &reworded{err, r.WrongTypeWords()})
 	case reply.GroupReentry:
 		return fmt.Errorf("%w: %w", ErrReentry, err) // package grouped says which value
 	case reply.CrossSlot:
@@ -174,14 +181,30 @@ func Describe(err error) error {
 	}
 }
 
+// reworded is an error with another text.
+type reworded struct {
+	err  error
+	text string
+}
+
+func (e *reworded) Error() string { return e.text }
+func (e *reworded) Unwrap() error { return e.err }
+
 // NameStringLocks adds advice to the error of a lock's acquisition, if the key may be a lock of
 // another library. Semaphores and latches get no such advice, because their own keys are strings.
 func NameStringLocks(err error) error {
-	if !errors.Is(err, ErrWrongType) || reply.Of(err).Kind != reply.WrongType {
+	if !errors.Is(err, ErrWrongType) {
 		return err
 	}
-	return fmt.Errorf("%w (a string can be a lock of ShedLock or Spring Integration, which is another protocol and can't be shared; "+
-		"for one of redsync or redislock see Config.WaitForStringLocks)", err)
+	switch r := reply.Of(err); {
+	case r.StringLock():
+		return fmt.Errorf("%w (such a string can be a lock of ShedLock or Spring Integration, which is another protocol and "+
+			"can't be shared; for one of redsync or redislock see Config.WaitForStringLocks)", err)
+	case r.Kind == reply.WrongType: // only the plain lock's script looks for a string with a TTL
+		return fmt.Errorf("%w (if the key is another library's lock, see Config.WaitForStringLocks)", err)
+	default:
+		return err
+	}
 }
 
 // RanNothing says whether a failed request certainly had no effect. All others are in doubt: a lost

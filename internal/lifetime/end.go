@@ -98,13 +98,17 @@ func (e *End) Notify() {
 var ErrMaxHold = errors.New("WithMaxHold or Config.MaxHold has ended the renewal")
 
 // Expired returns the error for a hold whose validity has run out. renewalErr is the error of the
-// last renewal, or nil. reachedMaxHold is true if MaxHold had stopped the renewals.
-func Expired(renewalErr error, reachedMaxHold bool) error {
+// last renewal, or nil. reachedMaxHold is true if MaxHold had stopped the renewals, and
+// fixedLease is true if the caller had asked for no renewal.
+func Expired(renewalErr error, reachedMaxHold, fixedLease bool) error {
 	switch {
 	case renewalErr != nil:
 		return fmt.Errorf("%w: its lease could not be renewed in time: %w", fault.ErrLost, renewalErr)
 	case reachedMaxHold:
 		return fault.Marked(fmt.Errorf("%w: its lease is over, because %s", fault.ErrLost, ErrMaxHold.Error()), ErrMaxHold)
+	case fixedLease:
+		return fmt.Errorf("%w: its lease is over, because a lease from WithLease is not renewed; "+
+			"choose a longer lease, call Extend in time, or leave that option out", fault.ErrLost)
 	default:
 		return fmt.Errorf("%w: its lease is over", fault.ErrLost)
 	}

@@ -218,6 +218,17 @@ func (r Reply) StringLock() bool {
 	return r.Kind == WrongType && strings.Contains(r.Text, "a string with a TTL")
 }
 
+// MayBeData says whether a script has found a hash that is, or may be, an application's data.
+func (r Reply) MayBeData() bool { return r.Kind == OtherKind && strings.Contains(r.Text, "no lock") }
+
+// WrongTypeWords returns the text of a WrongType reply without the script's digest and line. Redis
+// 7 puts those after the error, and earlier servers before it.
+func (r Reply) WrongTypeWords() string {
+	text := r.Text[max(strings.Index(r.Text, "WRONGTYPE"), 0):]
+	words, _, _ := strings.Cut(text, " script: ")
+	return strings.TrimSpace(words)
+}
+
 // KeyForbidden says whether the user may run the command, but not with this key.
 func (r Reply) KeyForbidden() bool {
 	return r.Kind == Forbidden && strings.Contains(r.Text, " access ") && strings.Contains(r.Text, " key")

@@ -61,3 +61,14 @@ func TestOnlyAServersErrorIsAReply(t *testing.T) {
 		require.False(t, Of(err).Is(), err)
 	}
 }
+
+func TestWordsOfAWrongTypeLackTheScriptsDigest(t *testing.T) {
+	const words = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	for _, text := range []string{
+		words,
+		words + " script: 2a7b83c5bb94c34b91a901e5a4e4e06907e3971c, on @user_script:1.",
+		"Error running script (call to f_2a7b83c5bb94c34b91a901e5a4e4e06907e3971c): @user_script:1: " + words + " ",
+	} {
+		require.Equal(t, words, Said(text).WrongTypeWords())
+	}
+}
