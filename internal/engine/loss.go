@@ -57,10 +57,7 @@ func (e *Engine) loseExpiredLocked(o *ownerState, now clock.Instant) {
 	}
 	isExpired := func(hold *Hold) bool { return expired[hold.mode()] }
 	dueToMaxHold := o.expiresAtLimitLocked()
-	isAtLimit := func(hold *Hold) bool { return isExpired(hold) && hold.reachedMaxHold(now) }
-	if slices.ContainsFunc(o.holds, isAtLimit) && !o.watchedLocked(now) {
-		o.lostAtLimit = true
-	}
+	o.keepLimitLocked(now, isExpired)
 	fixedLease := !slices.ContainsFunc(o.holds, func(hold *Hold) bool { return isExpired(hold) && hold.watched })
 	e.loseSomeLocked(o, lifetime.Expired(o.renewal.lastErr, dueToMaxHold, fixedLease), isExpired)
 }

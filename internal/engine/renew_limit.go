@@ -10,6 +10,26 @@ import (
 // owner, so a re-entry that hangs could keep the lock beyond the MaxHold of the hold around it.
 // That MaxHold therefore also applies to later holds without a limit, but only until the limited
 // hold is unlocked: the reader of a downgrade must outlive its writer.
+//
+// A hold is "watched" if it asks the watchdog for renewals, as each hold without a fixed lease
+// does. Its "limit" is the time at which its MaxHold is over, Hold.renewUntil. In this timeline the
+// lease is 30 s, the outer hold has a MaxHold of 40 s, and the inner hold has no limit:
+//
+//	 0 s  The owner takes the outer hold.
+//	 5 s  The owner re-enters, and so takes the inner hold.
+//	35 s  The last renewal before the limit sets a lease that ends at 65 s.
+//	40 s  The outer hold reaches its limit, which from now on also applies to the inner hold.
+//	45 s  A renewal is due, and is skipped (watchedLocked).
+//	65 s  Just before the lease ends, both holds are lost, and blame MaxHold (expiresAtLimitLocked).
+//
+// The timeline has three other endings:
+//
+//   - The inner hold has its own, later limit. Then both holds are renewed until that limit.
+//   - The outer hold is unlocked at 50 s. Then the renewals resume (liftLimitLocked).
+//   - The outer hold is a write hold, and the inner hold is a read hold with a lease that ends
+//     later. Then only the outer hold is lost at 65 s. It leaves the owner's list of holds, so
+//     ownerState.lostAtLimit keeps its limit in force (keepLimitLocked). That flag is cleared when
+//     the outer hold is unlocked, or when the owner has no holds left.
 
 // watchedLocked reports whether at least one of the owner's holds keeps the lock renewed.
 func (o *ownerState) watchedLocked(now clock.Instant) bool {
@@ -46,9 +66,22 @@ func (h *Hold) limitsLaterHoldsLocked(now clock.Instant) bool {
 func (o *ownerState) expiresAtLimitLocked() bool {
 	end := o.validUntilLocked()
 	return o.lostAtLimit || slices.ContainsFunc(o.holds, func(hold *Hold) bool {
+		stoppedRenewals := hold.reachedMaxHold(end)
+		// A hold's first lease is capped at its MaxHold. If that lease is never renewed, the validity
+		// expires just before the limit, because validity is shorter than the lease by a margin.
 		expires := o.record.ValidUntil(hold.mode()) == end
-		return hold.reachedMaxHold(end) || (expires && hold.reachedMaxHold(hold.LeaseEnd()))
+		leaseReachesLimit := expires && hold.reachedMaxHold(hold.LeaseEnd())
+		return stoppedRenewals || leaseReachesLimit
 	})
+}
+
+// keepLimitLocked makes the limit of an expired hold outlast that hold, if the limit has stopped
+// the owner's renewals. Call it before the holds that isExpired selects are removed.
+func (o *ownerState) keepLimitLocked(now clock.Instant, isExpired func(*Hold) bool) {
+	isAtLimit := func(hold *Hold) bool { return isExpired(hold) && hold.reachedMaxHold(now) }
+	if slices.ContainsFunc(o.holds, isAtLimit) && !o.watchedLocked(now) {
+		o.lostAtLimit = true
+	}
 }
 
 // liftLimitLocked resumes the renewals that the MaxHold of h has stopped, after h was unlocked. The
