@@ -76,6 +76,20 @@ func TestRedissonYAMLLosesNoKey(t *testing.T) {
 	}
 }
 
+// SnakeYAML 2.5 finds database 3 in each of these mappings.
+func TestFirstOfTwoMergeKeysWins(t *testing.T) {
+	const anchors = "a: &a {database: 3}\nb: &b {database: 4}\nc: &c {timeout: 1000}\nd: &d\n  <<: *a\n  <<: *b\n"
+	for _, merges := range []string{
+		"  <<: *a\n  <<: *b\n", "  <<: [*a, *b]\n", "  <<: [*c, *a]\n  <<: *b\n", "  <<: *c\n  <<: [*a, *b]\n",
+		"  <<: *b\n  database: 3\n  <<: *b\n", "  <<: *d\n  <<: *b\n", "  <<: *c\n  <<: *a\n",
+	} {
+		for _, section := range []string{"spring.data.redis:\n  host: a.test\n", "singleServerConfig:\n  address: redis://a.test:1\n"} {
+			cfg, _ := read(t, anchors+section+merges)
+			require.Equal(t, 3, cfg.Database, section+merges)
+		}
+	}
+}
+
 func TestAddressesInBracesNeedNoQuotes(t *testing.T) {
 	bare, _ := read(t, "spring.data.redis.cluster: {nodes: [a.test:1, b.test:2]}\n")
 	quoted, _ := read(t, "spring.data.redis.cluster: {nodes: ['a.test:1', 'b.test:2']}\n")

@@ -105,7 +105,7 @@ func ParseYAML(text, file string) ([]*Document, *javafile.Fault) {
 		return nil, fault
 	}
 	if f.size > maxFlatSize {
-		return nil, javafile.FileFault("has aliases that stand for too many keys", "remove aliases that contain other aliases")
+		return nil, yamltree.TooManyAliases()
 	}
 	return docs, nil
 }
@@ -114,7 +114,7 @@ func ParseYAML(text, file string) ([]*Document, *javafile.Fault) {
 type flattener struct {
 	yamltree.Tree
 	doc  *Document
-	size int // total size of the keys so far
+	size int // total size of the keys and unquoted values so far
 }
 
 func (f *flattener) flatten(v yamltree.Value, depth int) {
@@ -133,6 +133,9 @@ func (f *flattener) flatten(v yamltree.Value, depth int) {
 	}
 	if items, _ := f.Items(v); len(items) > 0 {
 		for i, item := range items {
+			if f.size > maxFlatSize {
+				return
+			}
 			item.Key = fmt.Sprintf("%s[%d]", v.Key, i)
 			f.flatten(item, depth+1)
 		}
@@ -142,6 +145,7 @@ func (f *flattener) flatten(v yamltree.Value, depth int) {
 	p.Text, _ = v.Scalar()
 	if v.IsPlain() {
 		written := p.Text
+		f.size += len(written) // each alias makes asJavaPrints parse the text again
 		p.Text, p.Unknown = asJavaPrints(written)
 		p.Renumbered = p.Text != written && yamlWhole.MatchString(written)
 	}

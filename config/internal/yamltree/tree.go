@@ -56,7 +56,7 @@ type Tree struct {
 
 	anchors map[string]ast.Node         // the last anchor of each name that Visit has seen
 	aliases map[*ast.AliasNode]ast.Node // the nearest anchor above each alias
-	merges  int                         // how many mappings were merged into others
+	used    usage
 }
 
 // javaClass matches a Java class name. Only such tags are safe to show in messages.
@@ -98,20 +98,24 @@ func (v Value) IsPlain() bool {
 
 // Parse parses a text that has at most one YAML document, and returns the root.
 func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
-	switch {
-	case len(strings.TrimLeft(text, "\n")) > javafile.MaxSize:
+	// Callers pad the text to keep its line numbers. Searching that padding would take seconds in a
+	// file with many documents.
+	body := strings.TrimLeft(text, "\n")
+	padding := text[:len(text)-len(body)]
+	if len(body) > javafile.MaxSize {
 		return Value{}, javafile.TooLong()
-	case nesting(text) > maxNesting:
-		return Value{}, javafile.FileFault("is nested too deep",
-			fmt.Sprintf("use at most %d brackets and braces within each other", maxNesting))
 	}
 	if t.Built {
-		text = mavenFirst.ReplaceAllString(text, "${1}"+mavenMark+"$2")
+		text = padding + mavenFirst.ReplaceAllString(body, "${1}"+mavenMark+"$2")
 	}
-	if javafile.IsJSON(text) { // JSON may be indented with tabs
+	if javafile.IsJSON(body) { // JSON may be indented with tabs
 		text = tabIndent.ReplaceAllStringFunc(text, func(s string) string { return strings.ReplaceAll(s, "\t", " ") })
 	}
-	file, err := parser.Parse(tokenize(text), 0, parser.AllowDuplicateMapKey())
+	tokens := tokenize(text)
+	if fault := t.used.admit(tokens); fault != nil {
+		return Value{}, fault
+	}
+	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
 	if err != nil {
 		return Value{}, cmp.Or(tabFault(text), t.syntaxFault(err))
 	}
@@ -133,33 +137,6 @@ func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
 		return root, javafile.FileFault("has no keys with values", `check the path, and that each key has ": " after it`)
 	}
 	return root, nil
-}
-
-// maxNesting protects the parser: ten thousand open brackets keep it busy for seconds.
-const maxNesting = 100
-
-// nesting returns the greatest depth of brackets and braces, including those in quotes and
-// comments.
-func nesting(text string) int {
-	depth, deepest := 0, 0
-	for _, b := range []byte(text) {
-		switch b {
-		case '[', '{':
-			depth++
-			deepest = max(deepest, depth)
-		case ']', '}':
-			depth = max(depth-1, 0)
-		}
-	}
-	return deepest
-}
-
-// Overrun returns a fault if entries were left out because too many mappings are merged.
-func (t *Tree) Overrun() *javafile.Fault {
-	if t.merges <= maxMerges {
-		return nil
-	}
-	return javafile.FileFault("merges too many mappings", fmt.Sprintf(`use "<<" for at most %d`, maxMerges))
 }
 
 // syntaxFault returns a fault with the position of a syntax error. It does not use the parser's
@@ -233,11 +210,9 @@ func classOf(n *ast.TagNode) string {
 	return name
 }
 
-// maxMerges limits nested "<<" merges, with which a few lines can expand to millions of entries.
-const maxMerges = 1000
-
 // Entries returns the entries of a mapping: first the entries merged with "<<", then the mapping's
-// own entries in file order. It returns nil if v is not a mapping.
+// own entries in file order. It returns nil if v is not a mapping. Once the file has exceeded a
+// limit, entries are missing, so the caller must check Overrun at the end.
 func (t *Tree) Entries(v Value) []Value { return t.entriesBelow(v, 0) }
 
 func (t *Tree) entriesBelow(v Value, depth int) []Value {
@@ -248,45 +223,51 @@ func (t *Tree) entriesBelow(v Value, depth int) []Value {
 	if v.below != nil {
 		return slices.Clone(v.below)
 	}
-	var own, merged []Value
-	for pair := mapping.MapRange(); pair.Next(); {
+	var own, sources []Value
+	for pair := mapping.MapRange(); pair.Next() && !t.used.overrun(); {
 		if t.key(pair).isMergeKey() {
-			t.merges++
-			if t.merges > maxMerges {
-				return nil
-			}
-			from := t.resolve(Value{Position: javafile.Position{Key: v.Key}, node: pair.Value()})
-			merged = append(merged, t.mergedEntries(from, depth+1)...)
+			sources = append(sources, t.mergeSources(v, pair)...)
 			continue
 		}
-		own = append(own, t.entry(v, pair))
+		entry := t.entry(v, pair)
+		t.used.expanded += entrySize + len(entry.Key)
+		own = append(own, entry)
 	}
-	return overlay(merged, own)
+	if len(sources) == 0 {
+		return own
+	}
+	return t.merge(own, sources, depth)
 }
 
-// mergedEntries returns the entries that a "<<" key merges in. In a list of mappings, an earlier
-// mapping overrides a later one.
-func (t *Tree) mergedEntries(from Value, depth int) []Value {
-	list, isList := t.Items(from)
-	if !isList {
-		return t.entriesBelow(from, depth)
+// mergeSources returns the mapping, or the list of mappings, that a "<<" key names.
+func (t *Tree) mergeSources(in Value, pair *ast.MapNodeIter) []Value {
+	from := t.resolve(Value{Position: javafile.Position{Key: in.Key}, node: pair.Value()})
+	sources := []Value{from}
+	if !from.IsMapping() {
+		sources, _ = t.Items(from)
 	}
-	var all []Value
-	for _, item := range list {
-		t.merges++
-		if t.merges <= maxMerges {
-			all = overlay(t.entriesBelow(item, depth), all)
+	t.used.merged += max(len(sources), 1)
+	return sources
+}
+
+// merge adds the entries of the sources to a mapping's own entries. As in SnakeYAML, an own entry
+// overrides all sources, and an earlier source overrides a later source. It does not matter whether
+// the sources stand in one list, or after several "<<" keys.
+func (t *Tree) merge(own, sources []Value, depth int) []Value {
+	groups, taken := [][]Value{own}, map[string]bool{}
+	for _, source := range sources {
+		for _, entry := range groups[len(groups)-1] {
+			taken[entry.Name] = true
 		}
+		entries := t.entriesBelow(source, depth+1)
+		t.used.merged += len(entries)
+		groups = append(groups, slices.DeleteFunc(entries, func(entry Value) bool { return taken[entry.Name] }))
 	}
-	return all
-}
-
-// overlay merges two lists of entries. An entry in above replaces the entry with the same name in
-// below.
-func overlay(below, above []Value) []Value {
-	return append(slices.DeleteFunc(below, func(b Value) bool {
-		return slices.ContainsFunc(above, func(a Value) bool { return a.Name == b.Name })
-	}), above...)
+	if t.used.overrun() {
+		return nil
+	}
+	slices.Reverse(groups)
+	return slices.Concat(groups...)
 }
 
 func (t *Tree) entry(in Value, pair *ast.MapNodeIter) Value {
@@ -330,7 +311,7 @@ func (v Value) keyText() string {
 // Items returns the items of a list, or the keys of a set. It returns false for other values.
 func (t *Tree) Items(v Value) ([]Value, bool) {
 	if list, ok := v.node.(*ast.SequenceNode); ok {
-		items := slices.Clone(v.below)
+		items := slices.Grow(slices.Clone(v.below), len(list.Values))
 		for _, n := range list.Values {
 			item := Value{Position: v.Position, node: n}
 			if t := n.GetToken(); t != nil && t.Position != nil {
