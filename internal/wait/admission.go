@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -100,7 +99,7 @@ func (w *Waiter[C]) SetHolderLocked(holder *Owner[C], now clock.Instant) {
 		q.holder = holder
 		q.notBefore = now
 		q.heldBack = false
-		q.evidence.set(fault.ErrNotAcquired)
+		q.evidence.setTaken(now)
 		if w.session.Config.HandOffLimit > 0 {
 			q.notBefore = now.Add(ShortHold)
 		}

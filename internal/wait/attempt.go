@@ -53,8 +53,8 @@ func (w *Waiter[C]) afterAttempt(o Outcome, failures *session.Failures) error {
 	if o.Result == Busy || o.Result == Failed {
 		w.recordListReply(o)
 	}
-	w.recordEvidence(o)
-	if w.refused && w.Requests.Err() != nil {
+	cutShort := w.recordEvidence(o)
+	if cutShort {
 		// The call's time ran out during a retry, so return that reason and not the request's
 		// error. If Redis was failing, recordEvidence has kept that error for timeoutResult.
 		return w.Err()
@@ -130,7 +130,11 @@ func (w *Waiter[C]) attempt() Outcome {
 			w.session.ReturnUnused(&w.credit)
 			return Failure(err)
 		}
-		if o := w.attemptOnce(); o.Result != Again {
+		o := w.attemptOnce()
+		if o.Result == Failed && w.ctx.Err() != nil {
+			w.recordMiss()
+		}
+		if o.Result != Again {
 			return o
 		}
 	}

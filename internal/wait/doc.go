@@ -21,7 +21,7 @@
 //     may succeed (mode.go). The loop then goes on at step 2.
 //  5. Wait returns when an attempt succeeds, the context is cancelled, the client closes, or a
 //     request fails for good. If the wait limit expires, timeout.go decides whether the call
-//     reports another owner or an outage.
+//     reports another owner or an outage, by what the queue has seen (evidence.go).
 //  6. [Waiter.Leave] takes the waiter out of its queue (handoff.go). The next waiter becomes the
 //     first and tries immediately, so a wake-up that the leaving waiter did not use is not lost.
 //  7. [Waiter.End] frees the waiter's timers and contexts.
@@ -78,6 +78,7 @@
 // # Special cases
 //
 //   - arrival.go keeps new waiters of a fair lock in order while they wait for credits.
+//   - backlog.go lets later waiters go first when each first waiter leaves before its reply.
 //   - blame.go finds why a call has failed, and turnover.go whether its lock changes hands.
 //   - demand.go finds overloaded locks, and shed.go sheds their waiters that have too little time.
 //   - departure.go lets a fair waiter that gives up take the lock with its last request.

@@ -49,9 +49,10 @@ func NewQueues[C Call](s *session.Session) *Queues[C] {
 	}
 }
 
-// queue is a doubly linked list of the waiters with one Key, in order of arrival. As a rule only
-// the first waiter sends attempts and receives messages, so the others cost Redis nothing.
-// AdmitLocked and mayTryLocked have the exceptions. A queue exists only while it has waiters.
+// queue is a doubly linked list of the waiters with one Key, in order of arrival unless backlog.go
+// has put some back. As a rule only the first waiter sends attempts and receives messages, so the
+// others cost Redis nothing. AdmitLocked and mayTryLocked have the exceptions. A queue exists only
+// while it has waiters.
 type queue[C Call] struct {
 	first, last *Waiter[C]
 	// holder is the owner in this client that holds or is releasing the lock, or nil if none is
@@ -62,6 +63,8 @@ type queue[C Call] struct {
 	notBefore clock.Instant
 	// evidence records what the latest attempt showed: another owner, or an outage.
 	evidence evidence
+	// missedAt is the time of the latest miss (see backlog.go), or 0.
+	missedAt clock.Instant
 	// sub is the subscription to the lock's channel, or nil until a waiter needs it. Later waiters
 	// inherit it.
 	sub *topology.Subscription

@@ -111,7 +111,8 @@ func (w *Waiter[C]) Begin(caller context.Context, qs *Queues[C], call C, params 
 	w.Requests = w.session.NewCallContext(w.ctx)
 	w.deadline = DeadlineOf(w.ctx)
 	w.credit.Begin(&w.Requests, w.deadline)
-	w.setListTimes()
+	w.began = w.session.Now()
+	w.setReplyBy()
 }
 
 // End frees the waiter's credit, timers and contexts. It does not leave the wait queue: Leave does.

@@ -14,14 +14,12 @@ import (
 // On a semaphore without a fixed total of permits (List.NoTotal), the last attempt overtakes all
 // waiters. There every waiter of a queue makes a last attempt, and not just the first waiter.
 
-// setListTimes sets began and replyBy. replyBy lies a little before the call's deadline, as a
-// margin for a slow reply.
-func (w *Waiter[C]) setListTimes() {
+// setReplyBy sets replyBy a little before the call's deadline, as a margin for a slow reply.
+func (w *Waiter[C]) setReplyBy() {
 	w.replyBy = clock.Never
 	if !w.mode.respectsWaitList() {
 		return
 	}
-	w.began = w.session.Now()
 	left := clock.Forever
 	if deadline, ok := w.ctx.Deadline(); ok {
 		left = time.Until(deadline)

@@ -37,7 +37,7 @@ var overloadRules = []rule{
 		"\t\treturn Outcome{Result: Throttled}, false", "if OUT && w.queue != nil && w.mode.respectsWaitList() {\nw.recordEntryLocked(w.placeLocked(), 0)\n}\nreturn Outcome{Result: Throttled}, false",
 	},
 	{
-		"overload: a call without a credit reports no other owner", "internal/wait/timeout.go",
+		"overload: a call without a credit reports no other owner", "internal/wait/evidence.go",
 		"q.evidence.set(w.session.NoCredit(w.params.Key.Name))", "q.evidence.set(w.session.NoCredit(w.params.Key.Name))\nif OUT {\nq.evidence.set(fault.ErrNotAcquired)\n}",
 	},
 	{

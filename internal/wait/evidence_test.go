@@ -1,0 +1,49 @@
+package wait
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// Redis has refused another waiter of the queue during the call, and then the call's attempt is cut
+// off.
+func TestWhichAttemptThatIsCutOffMeansBusy(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		priority Priority
+		isRetry  bool
+		lasts    time.Duration
+		busy     bool
+	}{
+		"a retry":                        {InOrder, true, SlowReply / 2, true},
+		"a retry for permits":            {Invited, true, SlowReply / 2, true},
+		"a slow retry":                   {InOrder, true, SlowReply, false},
+		"a first attempt":                {Invited, false, SlowReply / 2, false},
+		"a re-entry":                     {Reenters, true, SlowReply / 2, false},
+		"an owner that may have a value": {TryFirst, true, SlowReply / 2, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), c.lasts)
+			defer cancel()
+			qs := newQueues()
+			refused, cutOff := join(t.Context(), qs), join(ctx, qs)
+			defer cutOff.End()
+			cutOff.priority = c.priority
+			refused.recordEvidence(Outcome{Result: Busy})
+			refused.Leave(nil)
+			if c.isRetry {
+				cutOff.beginRetry()
+			}
+			<-cutOff.Requests.Done()
+			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(fault.OfRequest(context.DeadlineExceeded))), name)
+			_, outage := cutOff.readEvidence()
+			require.Equal(t, c.busy, outage == nil, name)
+		})
+	}
+}

@@ -1,0 +1,40 @@
+package main
+
+import "maps"
+
+// These are the rules for a queue whose first waiters keep leaving during their attempts.
+var backlogRules = []rule{
+	{
+		"backlog: a refusal before the call is no evidence", "internal/wait/evidence.go",
+		"e.takenAt >= w.began &&", "(OUT || e.takenAt >= w.began) &&",
+	},
+	{
+		"backlog: a retry without a reply ends older evidence", "internal/wait/evidence.go",
+		"q.evidence.unanswered = true", "q.evidence.unanswered = !OUT",
+	},
+	{
+		"backlog: two misses let a later waiter go first", "internal/wait/backlog.go",
+		"if !repeated {", "if OUT || !repeated {",
+	},
+	{
+		"backlog: one miss changes no order", "internal/wait/backlog.go",
+		"repeated := q.missedAt", "repeated := OUT || q.missedAt",
+	},
+	{
+		"backlog: an older waiter counts as patient", "internal/wait/backlog.go",
+		"youngerBy >= 0 &&", "(OUT || youngerBy >= 0) &&",
+	},
+}
+
+var backlogGuards = map[string]struct{ folder, test string }{
+	"backlog: a refusal before the call is no evidence":    {"internal/wait", "TestWhichAttemptThatIsCutOffMeansBusy"},
+	"backlog: a retry without a reply ends older evidence": {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
+	"backlog: two misses let a later waiter go first":      {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
+	"backlog: one miss changes no order":                   {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
+	"backlog: an older waiter counts as patient":           {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
+}
+
+func init() {
+	rules = append(rules, backlogRules...)
+	maps.Copy(guards, backlogGuards)
+}
