@@ -117,8 +117,22 @@ func (w *waiter) finish(err error) error {
 		return fault.EndedBecauseOf(end, err)
 	case w.unset && errors.Is(err, fault.ErrNotAcquired):
 		return fmt.Errorf("%w: %s", err, neverSet)
+	case w.waiting.EndedBehindOwner(err):
+		return fmt.Errorf("%w (%s)", err, w.obstacle())
 	default:
 		return err
+	}
+}
+
+// obstacle says what the call was waiting for when its context ended.
+func (w *waiter) obstacle() string {
+	switch {
+	case w.Permits == 0:
+		return "the latch was not open yet"
+	case w.unset:
+		return neverSet
+	default:
+		return "too few permits were free, or other calls were waiting ahead"
 	}
 }
 

@@ -193,6 +193,9 @@ func (a *acquisition) describe(err error) error {
 	if combined { // finalError describes every error except a combined error
 		return fault.Describe(err)
 	}
+	if a.waiter.EndedBehindOwner(err) {
+		return a.engine.nameOtherOwner(err, a.lock, a.ownerState)
+	}
 	return err
 }
 

@@ -169,6 +169,8 @@ func (a *atomicAcquisition) run() (AtomicOutcome, error) {
 		return AtomicAcquired, nil
 	case status == atomicAttemptDeclined, a.shouldDecline(err):
 		return AtomicDeclined, nil
+	case status == atomicAttemptBusy && a.caller.Err() != nil:
+		return AtomicFailed, a.engine.nameOtherOwner(a.waitOverError(), a.locks[a.obstacle], a.ownerStates[a.obstacle])
 	case status == atomicAttemptBusy:
 		return AtomicFailed, a.waitOverError()
 	default:

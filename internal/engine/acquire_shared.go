@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/acquire"
@@ -85,4 +86,17 @@ func finalError(err error, stopReason func() error) (combined bool, final error)
 		}
 	}
 	return false, fault.Describe(err)
+}
+
+// nameOtherOwner adds the reason for the wait to err, with which the context of the owner o has
+// ended its wait for l. A holder in this client is named as such, because that holder may be the
+// call's own caller, and then no wait could succeed. The result matches nothing new.
+func (e *Engine) nameOtherOwner(err error, l *Lock, o *ownerState) error {
+	e.mu.Lock()
+	isLocal := e.hasRivalLocked(l, o)
+	e.mu.Unlock()
+	if isLocal {
+		return fmt.Errorf("%w (another owner in this client had the lock)", err)
+	}
+	return fmt.Errorf("%w (another owner had the lock, or was waiting ahead)", err)
 }

@@ -81,6 +81,20 @@ func (e *Engine) removeHolderLocked(hold *Hold) {
 	}
 }
 
+// hasRivalLocked reports whether another owner in this client has a live hold that keeps the owner
+// o from l.
+func (e *Engine) hasRivalLocked(l *Lock, o *ownerState) bool {
+	for hash := range l.hashes {
+		if other := e.holders.exclusive[hash]; other != nil && other.thread != o.thread {
+			return true
+		}
+		if l.Kind.Mode == lease.Exclusive && e.holders.readers[hash] > o.countLocked(lease.Shared) {
+			return true
+		}
+	}
+	return false
+}
+
 // displaceLocked handles a conflict between a newly granted hold and another owner's holds. It does
 // nothing if other is the same owner, or if the two locks do not overlap.
 //

@@ -28,6 +28,7 @@ func (w *Waiter[C]) Wait() error {
 			return w.timeoutResult(err)
 		}
 		if err != nil {
+			w.recordObstacle()
 			return err
 		}
 		w.beginRetry()

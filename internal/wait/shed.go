@@ -39,12 +39,12 @@ type Section struct {
 // blocked. It skips calls without a deadline, and calls that do not report the length of their hold
 // (Params.Holds).
 func (w *Waiter[C]) joinDemand() {
-	if w.metOwner || !w.params.Holds {
+	if w.metOwner {
 		return
 	}
 	w.metOwner = true
 	deadline := DeadlineOf(w.caller)
-	if deadline.IsZero() {
+	if deadline.IsZero() || !w.params.Holds {
 		return
 	}
 	all := &w.queues.demands

@@ -8,7 +8,8 @@ import (
 
 // This file decides which error a call returns when its wait limit expires. Users skip their work
 // after fault.ErrNotAcquired, trusting that another owner does it. So that error requires evidence
-// of another owner. Without such evidence, the call reports an outage.
+// of another owner. Without such evidence, the call reports an outage. If the caller's context ends
+// the wait, the same evidence decides what the error says.
 
 // withOutage adds the outage that the queue's first waiter has met, if any, to the error that stops
 // this call.
@@ -87,4 +88,17 @@ func (w *Waiter[C]) awaitEvidence(pending <-chan struct{}) {
 	case <-w.awake:
 	case <-w.Requests.Done():
 	}
+}
+
+// recordObstacle runs when Wait returns an error. The evidence must be read now, because the waiter
+// has left its queue by the time that the call's error is complete.
+func (w *Waiter[C]) recordObstacle() {
+	pending, outage := w.readEvidence()
+	w.endedBehindOwner = w.metOwner && pending == nil && outage == nil
+}
+
+// EndedBehindOwner reports whether err, the final error of the call, is the end of the caller's
+// context during a wait for another owner. That takes the same evidence as fault.ErrNotAcquired.
+func (w *Waiter[C]) EndedBehindOwner(err error) bool {
+	return w.endedBehindOwner && fault.IsEndOfContext(err) && !errors.Is(err, fault.ErrUnavailable)
 }

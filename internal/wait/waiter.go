@@ -36,6 +36,9 @@ type Waiter[C Call] struct {
 
 	mode    mode
 	refused bool // Redis has refused at least one attempt of this call
+	// endedBehindOwner is true if the call has stopped waiting while the queue had evidence of another
+	// owner. See EndedBehindOwner.
+	endedBehindOwner bool
 
 	// began is the time at which the call began. The wait list orders requests for permits by age.
 	began clock.Instant
