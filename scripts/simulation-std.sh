@@ -68,6 +68,9 @@ func simulatedRand() uint64 {
 	return scatter((simulation.seed<<32 + simulation.drawn) * 0x9e3779b97f4a7c15)
 }
 GO
+# The order of a map with more than eight entries also depends on the key of the hash function,
+# which each process draws at its start.
+change runtime/rand.go 'globalRand.state.Init(*seed)' 'globalRand.state.Init([32]byte{})'
 change runtime/select.go 'cheaprandn(uint32(norder + 1))' 'uint32(simulatedRand() % uint64(norder+1))'
 change runtime/time.go 't.rand = cheaprand()' 't.rand = uint32(simulatedRand())'
 change math/rand/rand.go '//go:linkname runtime_rand runtime.rand' '//go:linkname runtime_rand runtime.simulatedRand'
