@@ -266,7 +266,7 @@ func (w *world) connect(d *attempt) {
 // arrive plans what one end notices of the other, in the order of the connection.
 func (w *world) arrive(c *conn, to *way, do func()) {
 	at := time.Now().Add(c.from.distance + c.latency + time.Duration(w.rnd.Int64N(int64(c.latency))))
-	if w.rnd.IntN(200) == 0 && !w.peaceful && !w.planned {
+	if w.rnd.IntN(200) == 0 && w.mayBeLate() {
 		at = at.Add(time.Duration(w.rnd.Int64N(int64(lateBy))))
 	}
 	if !at.After(to.last) {
@@ -274,6 +274,11 @@ func (w *world) arrive(c *conn, to *way, do func()) {
 	}
 	to.last, to.sent = at, append(to.sent, do)
 	w.at(at, func() { w.deliver(c, to) })
+}
+
+// mayBeLate says whether the network can lose a message once.
+func (w *world) mayBeLate() bool {
+	return !w.peaceful && !w.planned && (w.onTime == nil || !w.onTime())
 }
 
 // lateBy is how late bytes can be that the network has lost once.

@@ -189,6 +189,7 @@ type worker struct {
 	waits   string     // name of the lock that it waits for
 	since   time.Time  // when it began
 	needs   string     // in a story: name of the lock that it asks for, in one call or in many
+	calls   string     // name of the lock of an arriving call, which only checkArrivals judges
 	inside  []*section // also those of its companions
 	shares  bool       // it has had a companion
 	limited []*section // have a MaxHold, and are not unlocked yet
@@ -374,12 +375,13 @@ func (w *worker) call(limit context.Context, name string, do func() error) error
 	defer stop()
 	err := do()
 	w.p.s.result(w, name, err)
-	if w.p.s.peaceful && (errors.Is(err, redlatch.ErrUnavailable) || errors.Is(err, redlatch.ErrNotReplicated)) {
+	near := w.p.distance == 0 // on a slow route, a call can end before the reply to its only attempt
+	if w.p.s.peaceful && near && (errors.Is(err, redlatch.ErrUnavailable) || errors.Is(err, redlatch.ErrNotReplicated)) {
 		w.p.s.surprise("%s: %s failed although nothing went wrong: %v", w.name, name, err)
 	}
 	allowed := returnWithin
 	w.set(func() {
-		if w.waits == "order:fair" {
+		if w.waits == "order:fair" || w.calls == "order:fair" {
 			allowed += leaveWithin
 		}
 		if w.members != nil {

@@ -27,6 +27,9 @@ func storyOf(seed uint64) story {
 	if seed%256 == 100 {
 		return (*simulation).javaIsBetween
 	}
+	if seed%arrivalSeeds == firstArrivals {
+		return (*simulation).callsKeepArriving
+	}
 	if seed%16 == 6 {
 		return (*simulation).setsOverlap
 	}

@@ -32,6 +32,8 @@ type world struct {
 	peaceful bool
 	// planned: no message is late, and all that happens is an operator's work on healthy servers.
 	planned bool
+	// onTime, unless it is nil, says whether a schedule with faults has no more late messages.
+	onTime func() bool
 	// meddle, unless it is nil, is told what a client has just sent.
 	meddle func(c *conn, sent []byte)
 	// refuses, unless it is nil, sees each new connection, and can also hold it up.
