@@ -7,7 +7,8 @@
 // At most one owner holds the lock. That owner may enter it several times, and leaves it with as
 // many releases. The waiters of one client get the lock in the order of their calls. But when many
 // calls time out, the client skips waiters that have too little time left
-// (config.Config.LoadShedding). The lock may pass directly from a holder to a waiter, within the
+// (config.Config.LoadShedding). And if waiters keep giving up during their requests, those that are
+// about to give up go to the back. The lock may pass directly from a holder to a waiter, within the
 // bounds of config.Config.HandOffLimit and HandOffWindow. After that, the client goes to the end of
 // a line in Redis, behind the other waiting processes. Their order is not guaranteed: Java and
 // single attempts ignore the line.

@@ -12,8 +12,8 @@
 //
 // A reader can't become a writer. Asking for the write side while holding only the read side is
 // redlatch.ErrReentry at once, since the owner would wait for itself. In one client, waiting
-// writers get the lock in the order of their calls, unless load shedding skips them. Between
-// clients, the order is not guaranteed.
+// writers get the lock in the order of their calls, except that waiters with too little time left
+// can be skipped, as at a plain lock. Between clients, the order is not guaranteed.
 //
 // # Readers and writers take turns
 //

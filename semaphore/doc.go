@@ -20,7 +20,8 @@
 // and then at doubling intervals. On a [Semaphore] it holds nobody back for more than 2 s, and
 // makes no call fail. Java's waiters get turns of their own. Java and single attempts ignore the
 // order. Only the oldest call of a process has a place, so later calls of other processes can pass
-// the rest of a distant one's backlog.
+// the rest of a distant one's backlog. Waiters with too little time left can be skipped, as at a
+// plain lock.
 //
 // # Errors
 //

@@ -24,12 +24,13 @@
 //
 // # Order
 //
-// Waiters for the same values get them in the order of their calls within a client. Between locks,
-// and between clients, there is no order: a waiter can wait long while others take its values one
-// after the other. Beside a client that keeps an overlapping set of values busy, a wait can take
-// over half a second even if all holds are short. If the waiter's round trip is over 30 ms, the
-// waiter meets that client's pauses only by chance, which can take dozens of holds. If those holds
-// last over 5 s, the wait can last for as long as that client stays busy.
+// Waiters for the same values get them in the order of their calls within a client, except that
+// waiters with too little time left can be skipped, as at a plain lock. Between locks, and between
+// clients, there is no order: a waiter can wait long while others take its values one after the
+// other. Beside a client that keeps an overlapping set of values busy, a wait can take over half a
+// second even if all holds are short. If the waiter's round trip is over 30 ms, the waiter meets
+// that client's pauses only by chance, which can take dozens of holds. If those holds last over
+// 5 s, the wait can last for as long as that client stays busy.
 //
 // # Lease
 //
