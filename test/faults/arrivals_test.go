@@ -16,7 +16,8 @@ import (
 )
 
 // This file has the support for tests in which calls arrive at one lock by a timetable. Their times
-// are exact, so they hold only on the virtual clock.
+// are exact, so they hold only on the virtual clock. These tests never wait, so they are not
+// parallel: they would starve the tests on real servers.
 
 const msec = time.Millisecond
 
@@ -31,7 +32,6 @@ type stage struct {
 func onStage(t *testing.T, name string, test func(s *stage)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
-		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
 			server := redlatchtest.New(t)
 			test(&stage{T: t, server: server, client: server.Client(), other: server.Client(), began: time.Now()})

@@ -52,7 +52,6 @@ var queueingKinds = map[string]func(*redlatch.Client) redlatch.Locker{
 }
 
 func TestFreeLockIsTakenHoweverManyCallsWait(t *testing.T) {
-	t.Parallel()
 	const released, end = 2 * time.Second, 6 * time.Second
 	for kind, lock := range queueingKinds {
 		for way, p := range waysToGiveUp(time.Second) {
@@ -68,7 +67,6 @@ func TestFreeLockIsTakenHoweverManyCallsWait(t *testing.T) {
 
 // Hand-offs let a plain lock serve all these calls, once a waiter has got the lock.
 func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
-	t.Parallel()
 	const period, spell, spells = 8 * time.Second, 2 * time.Second, 3
 	for _, trip := range []time.Duration{nextRegion, farAway} {
 		for way, p := range waysToGiveUp(time.Second) {
@@ -95,7 +93,6 @@ func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
 }
 
 func TestPermitsOfEachSizeAreTakenHoweverManyCallsWait(t *testing.T) {
-	t.Parallel()
 	const total, released, end = 4, 2 * time.Second, 8 * time.Second
 	for way, p := range waysToGiveUp(time.Second) {
 		onStage(t, way, func(s *stage) {
@@ -124,7 +121,6 @@ func TestPermitsOfEachSizeAreTakenHoweverManyCallsWait(t *testing.T) {
 }
 
 func TestOpenLatchIsSeenHoweverManyCallsWait(t *testing.T) {
-	t.Parallel()
 	const opens, stay = 3 * time.Second, time.Second
 	for way, p := range map[string]patience{"deadline": {deadline: stay}, "cancellation": {cancel: stay}} {
 		onStage(t, way, func(s *stage) {
@@ -150,7 +146,6 @@ func TestOpenLatchIsSeenHoweverManyCallsWait(t *testing.T) {
 
 // Redis orders the waiters of a fair lock, and no miss changes that order.
 func TestFairLockKeepsItsOrderUnderCallsThatGiveUp(t *testing.T) {
-	t.Parallel()
 	for way, p := range waysToGiveUp(time.Second) {
 		onStage(t, way, func(s *stage) {
 			s.holdUntil(fairlock.New(s.other, fixture.LockName), 2*time.Second)
@@ -168,7 +163,6 @@ func TestFairLockKeepsItsOrderUnderCallsThatGiveUp(t *testing.T) {
 
 // The holder's calls join the queue too. They must neither wait there nor be failed by its misses.
 func TestHolderReentersAndDowngradesAmongCallsThatGiveUp(t *testing.T) {
-	t.Parallel()
 	for way, p := range waysToGiveUp(time.Second) {
 		onStage(t, way, func(s *stage) {
 			lock := rwlock.New(s.client, fixture.LockName)
@@ -199,7 +193,6 @@ func noWork(context.Context) error { return nil }
 
 // The others are cancelled after a second, so the queue expects the same of each younger waiter.
 func TestPatientWaiterIsNotPutBackForEver(t *testing.T) {
-	t.Parallel()
 	onStage(t, "far away", func(s *stage) {
 		const released = 3 * time.Second
 		s.holdUntil(plainLock(s.other), released)
@@ -216,7 +209,6 @@ func TestPatientWaiterIsNotPutBackForEver(t *testing.T) {
 }
 
 func TestWaitersKeepTheirOrderWithoutTwoMisses(t *testing.T) {
-	t.Parallel()
 	const trip = 60 * msec
 	// Each waiter that is named "missed" reaches the front 2 ms before it is cancelled.
 	for name, early := range map[string][]*arrival{
@@ -246,7 +238,6 @@ func TestWaitersKeepTheirOrderWithoutTwoMisses(t *testing.T) {
 
 // No waiter may step back because it guesses that its time is too short.
 func TestWaiterWithLittleTimeKeepsItsPlace(t *testing.T) {
-	t.Parallel()
 	const trip = 60 * msec
 	warmUp := func(s *stage) {
 		require.NoError(s, redlatch.Run(s.Context(), rlock.New(s.other, "warm-up"), noWork))

@@ -16,7 +16,6 @@ import (
 
 // The second waiter reaches the front 2 ms before its end, so its only attempt is cut off.
 func TestBusyLockIsNoOutageForAWaiterWhoseAttemptIsCutOff(t *testing.T) {
-	t.Parallel()
 	for kind, lock := range queueingKinds {
 		onStage(t, kind, func(s *stage) {
 			redlatchtest.Hold(s, lock(s.other))
@@ -31,7 +30,6 @@ func TestBusyLockIsNoOutageForAWaiterWhoseAttemptIsCutOff(t *testing.T) {
 }
 
 func TestShortPauseOfRedisIsNoOutageForTheWaitersOfABusyLock(t *testing.T) {
-	t.Parallel()
 	for way, p := range waysToGiveUp(time.Second) {
 		onStage(t, way, func(s *stage) {
 			redlatchtest.Hold(s, plainLock(s.other))
@@ -50,7 +48,6 @@ func TestShortPauseOfRedisIsNoOutageForTheWaitersOfABusyLock(t *testing.T) {
 // The holder's lease ends after Redis has become too slow for any caller. So a call that begins
 // later has met no other owner.
 func TestRefusalBeforeACallIsNoEvidenceForThatCall(t *testing.T) {
-	t.Parallel()
 	const lease = 2 * time.Second
 	for name, trouble := range map[string]struct {
 		delay time.Duration // 0 is a freeze
@@ -85,7 +82,6 @@ func TestRefusalBeforeACallIsNoEvidenceForThatCall(t *testing.T) {
 
 // Each of these calls has met the other owner, but that is long ago when the call ends.
 func TestLastingFreezeIsNoBusyLock(t *testing.T) {
-	t.Parallel()
 	const frozen = 6 * time.Second
 	for _, limit := range []time.Duration{500 * msec, 5 * time.Second} {
 		onStage(t, fmt.Sprint(limit), func(s *stage) {
@@ -106,7 +102,6 @@ func TestLastingFreezeIsNoBusyLock(t *testing.T) {
 
 // The second waiter's only attempt has no reply for 2 s.
 func TestDeadlineAfterASlowAttemptNamesTheOutage(t *testing.T) {
-	t.Parallel()
 	onStage(t, "frozen", func(s *stage) {
 		redlatchtest.Hold(s, plainLock(s.other))
 		s.server.Delay(msec)

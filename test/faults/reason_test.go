@@ -35,7 +35,6 @@ func requireOnlyContext(t require.TestingT, err, end error, words string) {
 }
 
 func TestWaitThatItsContextEndsSaysWhoHadTheLock(t *testing.T) {
-	t.Parallel()
 	kinds := maps.Clone(queueingKinds)
 	delete(kinds, "permit")
 	kinds["fair"] = func(c *redlatch.Client) redlatch.Locker { return fairlock.New(c, fixture.LockName) }
@@ -56,7 +55,6 @@ func TestWaitThatItsContextEndsSaysWhoHadTheLock(t *testing.T) {
 }
 
 func TestEndedWaitForARedLockNamesTheBusyMembers(t *testing.T) {
-	t.Parallel()
 	onStage(t, "deadline", func(s *stage) {
 		red := func(c *redlatch.Client) redlatch.Locker {
 			return multilock.NewRed(rlock.New(c, "a"), rlock.New(c, "b"), rlock.New(c, "c"))
@@ -69,7 +67,6 @@ func TestEndedWaitForARedLockNamesTheBusyMembers(t *testing.T) {
 }
 
 func TestNestedRunThatWaitsForItsCallerSaysSo(t *testing.T) {
-	t.Parallel()
 	onStage(t, "with the outer context", func(s *stage) {
 		outer, cancel := context.WithTimeout(s.Context(), time.Minute)
 		defer cancel()
@@ -82,7 +79,6 @@ func TestNestedRunThatWaitsForItsCallerSaysSo(t *testing.T) {
 
 // A holder in this client is named only if its hold excludes the call.
 func TestEndedWaitNamesOnlyAHolderThatWasInItsWay(t *testing.T) {
-	t.Parallel()
 	read := func(c *redlatch.Client) redlatch.Locker { return rwlock.New(c, fixture.LockName).Read() }
 	write := queueingKinds["write"]
 	wait := func(s *stage, l redlatch.Locker) error {
@@ -112,7 +108,6 @@ func TestEndedWaitNamesOnlyAHolderThatWasInItsWay(t *testing.T) {
 }
 
 func TestEndedWaitForPermitsOrALatchSaysWhy(t *testing.T) {
-	t.Parallel()
 	onStage(t, "deadline", func(s *stage) {
 		redlatchtest.Hold(s, queueingKinds["permit"](s.other))
 		_, err := countdown.New(s.other, "ready").TrySetCount(s.Context(), 1)
@@ -135,7 +130,6 @@ func TestEndedWaitForPermitsOrALatchSaysWhy(t *testing.T) {
 
 // Most of these waiters are shed, and leave their queue long before they return.
 func TestEndedWaitAtAHotLockSaysWhy(t *testing.T) {
-	t.Parallel()
 	onStage(t, "deadlines", func(s *stage) {
 		calls := steadily(20*msec, 6*time.Second, patience{deadline: time.Second})
 		s.play(calls, func(ctx context.Context, c *arrival, _ ...redlatch.AcquireOption) error {
@@ -158,7 +152,6 @@ func TestEndedWaitAtAHotLockSaysWhy(t *testing.T) {
 }
 
 func TestEndedWaitNamesNoOwnerWithoutEvidence(t *testing.T) {
-	t.Parallel()
 	kinds := maps.Clone(queueingKinds)
 	kinds["permit"] = func(c *redlatch.Client) redlatch.Locker { // all three calls ask at once
 		return semaphore.NewExpirable(c, fixture.LockName, semaphore.Total(3))
