@@ -61,8 +61,8 @@ func (a *acquisition) tryMember(ctx *memberContext, i int, wait, lease time.Dura
 		err = fault.EndOf(ctx, false)
 	}
 	if errors.Is(err, timeoutErr) {
-		if lookup := conn.SilentLookup(err); lookup != nil {
-			return memberResult{err: atMember(i, fmt.Errorf("%w: %w", timeoutErr, lookup)), timedOut: true}
+		if step := conn.SilentStep(err); step != nil {
+			return memberResult{err: atMember(i, fmt.Errorf("%w: %w", timeoutErr, step)), timedOut: true}
 		}
 		return memberResult{err: atMember(i, timeoutErr), timedOut: true}
 	}

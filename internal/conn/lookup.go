@@ -19,10 +19,10 @@ type lookupError struct {
 func (e *lookupError) Error() string { return "no answer to the DNS lookup of " + e.host }
 func (e *lookupError) Unwrap() error { return e.err }
 
-// SilentLookup returns an error that names the step of a dial that has caused err by getting no
+// SilentStep returns an error that names the step of a dial that has caused err by getting no
 // reply: a DNS lookup, or a TLS handshake. For any other cause it returns nil. The result does not
 // wrap a context's error.
-func SilentLookup(err error) error {
+func SilentStep(err error) error {
 	if lookup, ok := errors.AsType[*lookupError](err); ok {
 		return &lookupError{host: lookup.host}
 	}

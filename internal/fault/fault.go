@@ -83,7 +83,7 @@ type unavailable struct{ err error }
 func (e *unavailable) Error() string {
 	text := e.err.Error()
 	if IsEndOfContext(e.err) {
-		text = cmp.Or(conn.SilentLookup(e.err), ErrNoAnswer).Error()
+		text = cmp.Or(conn.SilentStep(e.err), ErrNoAnswer).Error()
 	}
 	return ErrUnavailable.Error() + ": " + text
 }
@@ -109,7 +109,7 @@ func OfOpening(err error) error {
 
 func (e *unavailable) Unwrap() error {
 	if IsEndOfContext(e.err) {
-		return conn.SilentLookup(e.err)
+		return conn.SilentStep(e.err)
 	}
 	return e.err
 }

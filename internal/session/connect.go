@@ -228,7 +228,7 @@ func (s *Session) awaitServers(ctx context.Context, timeout time.Duration, attem
 	if last := s.connectErr.Load(); last != nil && !fault.IsEndOfContext(*last) {
 		outage = *last
 	} else if last != nil {
-		outage = cmp.Or(conn.SilentLookup(*last), outage)
+		outage = cmp.Or(conn.SilentStep(*last), outage)
 	}
 	outage = fault.Describe(fault.OfRequest(fmt.Errorf("not connected yet: %w", outage)))
 	if ctxErr == nil {
