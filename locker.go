@@ -173,8 +173,8 @@ func (h *Handle) Name() string { return h.lock().Name }
 // late is released. Unless an option or the owner in ctx is invalid, the error matches one of
 // these:
 //
-//   - ctx.Err(), if ctx is done first. If the call was waiting for another owner, the text says so,
-//     and whether that owner is in this client.
+//   - ctx.Err(), if ctx is done first. If the call is known to have waited for another owner, the
+//     text says so. It also says if that owner is in this client, and still has the lock.
 //   - [ErrNotAcquired], if the limit of [WithWait] or config.Config.MaxWait expires while the lock
 //     is busy.
 //   - [ErrUnavailable] or [ErrNotReplicated], if the servers fail and retries do not help.
