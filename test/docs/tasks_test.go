@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -75,6 +76,13 @@ func (p pods) crash(client *redlatch.Client) {
 	p.Down()
 	_ = client.Close()
 	p.Up()
+}
+
+// eachOutage runs a test with a Redis that freezes, and with a Redis that is down.
+func eachOutage(t *testing.T, name string, test func(t *testing.T, p pods, begin, end func())) {
+	t.Helper()
+	t.Run("frozen/"+name, func(t *testing.T) { withPods(t, func(t *testing.T, p pods) { test(t, p, p.Freeze, p.Thaw) }) })
+	t.Run("down/"+name, func(t *testing.T) { withPods(t, func(t *testing.T, p pods) { test(t, p, p.Down, p.Up) }) })
 }
 
 // counted is work that takes some time, unless its context ends.
@@ -207,6 +215,55 @@ func TestTask_CrashedOrFailedJobCostsOnlyItsOwnInterval(t *testing.T) {
 	})
 }
 
+func TestTask_JobRunsOnceIfRedisIsAwayWhenItIsDue(t *testing.T) {
+	for _, away := range []time.Duration{200 * time.Millisecond, 3500 * time.Millisecond, 40 * time.Second} {
+		eachOutage(t, away.String(), func(t *testing.T, p pods, begin, end func()) {
+			for tick := range 3 {
+				due, job := time.Now(), &counted{takes: 5 * time.Minute}
+				begin()
+				time.AfterFunc(away, end)
+				var skipped atomic.Int32
+				errs := p.together(6, func(_ int, c *redlatch.Client) error {
+					err := oncePerInterval(t.Context(), c, "report", due, 10*time.Minute, job.run)
+					if time.Since(due) < away+10*time.Second {
+						skipped.Add(1)
+					}
+					return err
+				})
+				require.Equal(t, make([]error, 6), errs)
+				require.EqualValues(t, 1, job.runs.Load(), "tick %d", tick)
+				require.EqualValues(t, 5, skipped.Load(), "the other pods do not wait for the job")
+				time.Sleep(time.Until(due.Add(10 * time.Minute)))
+			}
+		})
+	}
+}
+
+func TestTask_JobIsGivenUpInTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		interval, within time.Duration
+		end              func(*redlatch.Client, context.CancelFunc)
+		want             error
+	}{
+		"a long interval":  {time.Hour, 65 * time.Second, func(*redlatch.Client, context.CancelFunc) {}, redlatch.ErrUnavailable},
+		"a short interval": {10 * time.Second, 10 * time.Second, func(*redlatch.Client, context.CancelFunc) {}, redlatch.ErrUnavailable},
+		"the caller stops": {time.Hour, 5 * time.Second, func(_ *redlatch.Client, cancel context.CancelFunc) { cancel() }, context.Canceled},
+		"the client stops": {time.Hour, 5 * time.Second, func(c *redlatch.Client, _ context.CancelFunc) { _ = c.Close() }, redlatch.ErrClosed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPods(t, func(t *testing.T, p pods) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				p.Down()
+				time.AfterFunc(2500*time.Millisecond, func() { c.end(p.clients[0], cancel) })
+				due := time.Now()
+				require.ErrorIs(t, oncePerInterval(ctx, p.clients[0], "report", due, c.interval, fails), c.want)
+				require.Less(t, time.Since(due), c.within)
+			})
+		})
+	}
+}
+
 func TestTask_SlowJobSkipsTheNextRunInsideRunOrSkip(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		job := &counted{takes: 90 * time.Second}
@@ -222,78 +279,6 @@ func TestTask_SlowJobSkipsTheNextRunInsideRunOrSkip(t *testing.T) {
 	})
 }
 
-func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
-	const callers = 60
-	for name, c := range map[string]struct {
-		rebuild, latency time.Duration
-		failures         int32 // of the first rebuilds
-		served           int
-		others           error
-	}{
-		"quick":               {rebuild: time.Second, served: callers},
-		"failed twice":        {rebuild: time.Second, failures: 2, served: callers - 2, others: errJob},
-		"waiters read slowly": {rebuild: 9 * time.Second, latency: 100 * time.Millisecond, served: callers},
-		"longer than a lease": {rebuild: time.Minute, served: 1, others: redlatch.ErrNotAcquired},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPods(t, func(t *testing.T, p pods) {
-				cache, rebuild := &memory{latency: c.latency}, &counted{takes: c.rebuild}
-				build := func(ctx context.Context) (string, error) {
-					value, err := rebuild.result(ctx)
-					if rebuild.runs.Load() <= c.failures {
-						return "", errJob
-					}
-					return value, err
-				}
-				var served atomic.Int32
-				read := func(_ int, client *redlatch.Client) error {
-					value, err := cached(t.Context(), client, cache, "prices", build)
-					if err == nil {
-						served.Add(1)
-						assert.Equal(t, fmt.Sprint("run ", c.failures+1), value)
-					} else {
-						assert.ErrorIs(t, err, c.others)
-					}
-					return err
-				}
-				p.together(callers, read)
-				require.EqualValues(t, c.served, served.Load())
-				p.Down() // a hit needs no lock
-				require.Equal(t, make([]error, 3), p.together(3, read))
-				require.Equal(t, c.failures+1, rebuild.runs.Load())
-				require.Zero(t, rebuild.overlaps.Load())
-			})
-		})
-	}
-}
-
-func TestTask_CrowdIsServedSoonAfterTheRebuild(t *testing.T) {
-	withPods(t, func(t *testing.T, p pods) {
-		const callers = 200 // one at a time, they would read the cache for 5 s
-		cache, rebuild := &memory{latency: 25 * time.Millisecond}, &counted{takes: 200 * time.Millisecond}
-		errs := p.together(callers, func(_ int, c *redlatch.Client) error {
-			_, err := cached(within(t, 2*time.Second), c, cache, "prices", rebuild.result)
-			return err
-		})
-		require.Equal(t, make([]error, callers), errs)
-		require.EqualValues(t, 1, rebuild.runs.Load())
-	})
-}
-
-func TestTask_NextWaiterRebuildsWhenTheFirstCallerLeaves(t *testing.T) {
-	withPods(t, func(t *testing.T, p pods) {
-		cache, rebuild := &memory{}, &counted{takes: 3 * time.Second}
-		errs := p.together(6, func(i int, c *redlatch.Client) error {
-			time.Sleep(time.Duration(i) * time.Millisecond)
-			_, err := cached(within(t, time.Second+time.Duration(i)*time.Minute), c, cache, "prices", rebuild.result)
-			return err
-		})
-		require.ErrorIs(t, errs[0], context.DeadlineExceeded)
-		require.Equal(t, make([]error, 5), errs[1:])
-		require.EqualValues(t, 2, rebuild.runs.Load())
-	})
-}
-
 func TestTask_DuplicateGets409AndThenTheStoredResult(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		results, payment := &memory{latency: 100 * time.Millisecond}, &counted{takes: time.Second}
@@ -302,7 +287,7 @@ func TestTask_DuplicateGets409AndThenTheStoredResult(t *testing.T) {
 		replies := make([]string, len(arrivals))
 		p.together(len(arrivals), func(i int, c *redlatch.Client) error {
 			time.Sleep(time.Duration(arrivals[i]) * time.Millisecond)
-			status, result, err := payOnce(within(t, time.Second/2), c, results, "a1", payment.result)
+			status, result, err := payOnce(within(t, time.Second/2), c, results, "ann", "a1", payment.result)
 			replies[i] = fmt.Sprint(status, " ", result)
 			return err
 		})
@@ -311,11 +296,28 @@ func TestTask_DuplicateGets409AndThenTheStoredResult(t *testing.T) {
 	})
 }
 
+func TestTask_NoCustomerGetsTheResultOfAnother(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		results := &memory{}
+		request := func(customer, key string) string {
+			status, result, _ := payOnce(t.Context(), p.clients[0], results, customer, key, func(context.Context) (string, error) {
+				return "receipt of " + customer, nil
+			})
+			return fmt.Sprint(status, " ", result)
+		}
+		require.Equal(t, "200 receipt of ann", request("ann", "b:1"))
+		require.Equal(t, "200 receipt of bob", request("bob", "b:1"))
+		require.Equal(t, "200 receipt of ann:b", request("ann:b", "1"))
+		require.Equal(t, "400 ", request("ann", ""))
+		require.Equal(t, "400 ", request("", "b:1"))
+	})
+}
+
 func TestTask_PaymentSaysWhetherItMayHaveRun(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		results, payments := &memory{}, 0
 		request := func(pod int, key string) int {
-			status, _, _ := payOnce(t.Context(), p.clients[pod], results, key, func(ctx context.Context) (string, error) {
+			status, _, _ := payOnce(t.Context(), p.clients[pod], results, "ann", key, func(ctx context.Context) (string, error) {
 				payments++
 				p.Lose()
 				<-ctx.Done()
@@ -418,5 +420,46 @@ func TestTask_FailedMigrationStopsThePod(t *testing.T) {
 		cfg := config.Config{Servers: config.Single(redistest.Start(t).URL())}
 		version := func(context.Context) (int, error) { return 0, nil }
 		require.ErrorIs(t, migrate(t.Context(), cfg, version, []task{fails, succeeds}), errJob)
+	})
+}
+
+// schema counts the steps of a migration. Each step is finished once it has begun, as DDL is.
+type schema struct {
+	change counted
+	stored atomic.Int32
+}
+
+// migrateOn runs the migration on some pods at once.
+func (s *schema) migrateOn(t *testing.T, pods int, cfg config.Config, steps int) {
+	t.Helper()
+	version := func(context.Context) (int, error) { return int(s.stored.Load()), nil }
+	step := func(ctx context.Context) error {
+		defer s.stored.Add(1)
+		return s.change.run(context.WithoutCancel(ctx))
+	}
+	var started sync.WaitGroup
+	for range pods {
+		started.Go(func() {
+			assert.NoError(t, migrate(within(t, time.Hour), cfg, version, slices.Repeat([]task{step}, steps)))
+		})
+	}
+	started.Wait()
+	require.EqualValues(t, steps, s.change.runs.Load())
+	require.Zero(t, s.change.overlaps.Load())
+}
+
+func TestTask_MigrationStopsBetweenTwoStepsWhenItsLockIsLost(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		time.Sleep(time.Minute)
+		time.AfterFunc(5*time.Second, p.Down)
+		time.AfterFunc(45*time.Second, p.Up)
+		(&schema{change: counted{takes: time.Second}}).migrateOn(t, 2, config.Config{Servers: config.Single(p.URL())}, 100)
+	})
+}
+
+func TestTask_MaxHoldDoesNotEndALongMigration(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cfg := config.Config{Servers: config.Single(p.URL()), MaxHold: time.Minute}
+		(&schema{change: counted{takes: 5 * time.Minute}}).migrateOn(t, 3, cfg, 1)
 	})
 }

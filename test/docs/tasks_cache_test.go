@@ -1,0 +1,171 @@
+package docs_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+)
+
+// prices is a cache that the pods share, and how they rebuild its only entry.
+type prices struct {
+	memory
+	rebuild counted
+	build   func(context.Context) (string, error)
+	groups  map[*redlatch.Client]*singleflight.Group
+}
+
+func newPrices(p pods, rebuild time.Duration) *prices {
+	c := &prices{rebuild: counted{takes: rebuild}, groups: make(map[*redlatch.Client]*singleflight.Group)}
+	c.build = c.rebuild.result
+	for _, client := range p.clients {
+		c.groups[client] = new(singleflight.Group)
+	}
+	return c
+}
+
+func (c *prices) read(ctx context.Context, client *redlatch.Client) (string, error) {
+	return cached(ctx, client, c.groups[client], c, "prices", c.build)
+}
+
+func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
+	const callers, ofOnePod = 60, 20
+	for name, c := range map[string]struct {
+		rebuild, latency time.Duration
+		failures         int32 // of the first rebuilds
+	}{
+		"quick":               {rebuild: time.Second},
+		"failed twice":        {rebuild: time.Second, failures: 2},
+		"waiters read slowly": {rebuild: 9 * time.Second, latency: 100 * time.Millisecond},
+		"longer than a lease": {rebuild: 50 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPods(t, func(t *testing.T, p pods) {
+				cache := newPrices(p, c.rebuild)
+				cache.latency = c.latency
+				cache.build = func(ctx context.Context) (string, error) {
+					value, err := cache.rebuild.result(ctx)
+					if cache.rebuild.runs.Load() <= c.failures {
+						return "", errJob
+					}
+					return value, err
+				}
+				var served atomic.Int32
+				read := func(_ int, client *redlatch.Client) error {
+					value, err := cache.read(t.Context(), client)
+					if err == nil {
+						served.Add(1)
+						assert.Equal(t, fmt.Sprint("run ", c.failures+1), value)
+					} else {
+						assert.ErrorIs(t, err, errJob)
+					}
+					return err
+				}
+				p.together(callers, read)
+				require.Equal(t, callers-ofOnePod*c.failures, served.Load())
+				p.Down() // a hit needs no lock
+				require.Equal(t, make([]error, 3), p.together(3, read))
+				require.Equal(t, c.failures+1, cache.rebuild.runs.Load())
+				require.Zero(t, cache.rebuild.overlaps.Load())
+			})
+		})
+	}
+}
+
+func TestTask_CrowdIsServedSoonAfterTheRebuild(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		const callers = 200 // one at a time, they would read the cache for 5 s
+		cache := newPrices(p, 200*time.Millisecond)
+		cache.latency = 25 * time.Millisecond
+		errs := p.together(callers, func(_ int, c *redlatch.Client) error {
+			_, err := cache.read(within(t, time.Second/2), c)
+			return err
+		})
+		require.Equal(t, make([]error, callers), errs)
+		require.EqualValues(t, 1, cache.rebuild.runs.Load())
+	})
+}
+
+func TestTask_RebuildOutlivesItsCaller(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache := newPrices(p, 3*time.Second)
+		errs := p.together(6, func(i int, c *redlatch.Client) error {
+			time.Sleep(time.Duration(i) * time.Millisecond)
+			_, err := cache.read(within(t, time.Second+time.Duration(i)*time.Minute), c)
+			return err
+		})
+		require.ErrorIs(t, errs[0], context.DeadlineExceeded)
+		require.Equal(t, make([]error, 5), errs[1:])
+		require.EqualValues(t, 1, cache.rebuild.runs.Load())
+	})
+}
+
+func TestTask_CacheFailsNoCallerInAShortOutage(t *testing.T) {
+	for _, begins := range []time.Duration{0, time.Second} { // before or during the rebuild
+		for _, lasts := range []time.Duration{600 * time.Millisecond, 2 * time.Second} {
+			eachOutage(t, fmt.Sprint("after ", begins, " for ", lasts), func(t *testing.T, p pods, begin, end func()) {
+				time.AfterFunc(begins, begin)
+				time.AfterFunc(begins+lasts, end)
+				time.Sleep(time.Millisecond)
+				cache := newPrices(p, 3*time.Second)
+				errs := p.together(60, func(_ int, c *redlatch.Client) error {
+					_, err := cache.read(t.Context(), c)
+					return err
+				})
+				require.Equal(t, make([]error, 60), errs)
+				require.EqualValues(t, 1, cache.rebuild.runs.Load())
+			})
+		}
+	}
+}
+
+func TestTask_NextPodRebuildsAfterACrash(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache := newPrices(p, 5*time.Second)
+		time.AfterFunc(time.Second, func() { p.crash(p.clients[0]) })
+		errs := p.together(3, func(i int, c *redlatch.Client) error {
+			time.Sleep(time.Duration(i) * time.Millisecond)
+			_, err := cache.read(t.Context(), c)
+			return err
+		})
+		require.ErrorIs(t, errs[0], redlatch.ErrLost)
+		require.Equal(t, make([]error, 2), errs[1:])
+		require.EqualValues(t, 2, cache.rebuild.runs.Load())
+	})
+}
+
+func TestTask_PanicInARebuildIsAnError(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache := newPrices(p, time.Second)
+		cache.build = func(context.Context) (string, error) { panic("a bug") }
+		_, err := cache.read(t.Context(), p.clients[0])
+		require.ErrorContains(t, err, "panic: a bug")
+		cache.build = cache.rebuild.result
+		value, err := cache.read(within(t, 2*time.Second), p.clients[0])
+		require.NoError(t, err, "the lock is free again")
+		require.Equal(t, "run 1", value)
+	})
+}
+
+func TestTask_AnyKeyWorksOnACluster(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		client := fixture.Client(t, config.Config{Servers: redistest.StartCluster(t).Servers()}, nil)
+		work := &counted{}
+		for _, key := range []string{`search:{"q":{}}`, "search:{}", "}{", "{a}{b}", "GET /a?b=%7B"} {
+			_, err := cached(t.Context(), client, new(singleflight.Group), &memory{}, key, work.result)
+			require.NoError(t, err, key)
+			_, _, err = payOnce(t.Context(), client, &memory{}, "ann", key, work.result)
+			require.NoError(t, err, key)
+		}
+	})
+}
