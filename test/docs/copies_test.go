@@ -18,7 +18,7 @@ type task = func(context.Context) error
 
 //nolint:errcheck // the manual defers Unlock as users do
 func packAndShip(ctx context.Context, client *redlatch.Client, pack task, ship func(context.Context, string) error) error {
-	lock := rlock.New(client, "order:1001")
+	lock := rlock.New(client, "lock:order:1001")
 
 	// Wait for 5 s at most.
 	hold, err := lock.Lock(ctx, redlatch.WithWait(5*time.Second))
@@ -28,7 +28,7 @@ func packAndShip(ctx context.Context, client *redlatch.Client, pack task, ship f
 	case err != nil:
 		return err // such as ErrUnavailable: Redis does not answer
 	}
-	defer hold.Unlock(ctx)
+	defer hold.Unlock(ctx) // releases even if ctx has ended by then
 
 	// Work with the context of the hold. It ends when the lock is lost.
 	if err := pack(hold.Context()); err != nil {

@@ -96,7 +96,7 @@ func TestRecipe_OnlyAPackedOrderIsShipped(t *testing.T) {
 			return nil
 		}), want)
 		require.Equal(t, want == nil, shipped)
-		fixture.IsFree(t, rlock.New(client, "order:1001"))
+		fixture.IsFree(t, rlock.New(client, "lock:order:1001"))
 	})
 }
 

@@ -1,16 +1,21 @@
 package docs_test
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -54,7 +59,7 @@ func steps(t *testing.T) string {
 			script.WriteString("cat > main.go <<'END'\n" + b.code + "END\n")
 		case b.language == "sh":
 			// The lock is free when the tool looks at it, which is its exit code 1.
-			script.WriteString(strings.ReplaceAll(b.code, "redlatch inspect order:1001", "redlatch inspect order:1001 || [ $? = 1 ]"))
+			script.WriteString(strings.ReplaceAll(b.code, "redlatch inspect lock:order:1001", "redlatch inspect lock:order:1001 || [ $? = 1 ]"))
 		}
 	}
 	return script.String()
@@ -102,4 +107,39 @@ func TestCommandsForARolloutAndForTroubleRun(t *testing.T) {
 	}
 	require.Equal(t, 75, ran["redlatch run --config redisson.yaml --strict -n order:1001 -- true"], "the lock is held")
 	require.Greater(t, len(ran), 7)
+}
+
+// These are the rows of the table of durations. The work hangs, and the second client shows when
+// the lock is free.
+func TestDurationsDoWhatGettingStartedSays(t *testing.T) {
+	const d, long, lease = 2 * time.Second, 2 * time.Minute, 30 * time.Second
+	type span struct{ from, to time.Duration }
+	for name, c := range map[string]struct {
+		opts              []redlatch.AcquireOption
+		timeout, watchdog time.Duration
+		ends, free        span // the work, and the lock after a crash at its start
+	}{
+		"none":                {ends: span{long, long}, free: span{0, lease}},
+		"WithWait":            {opts: []redlatch.AcquireOption{redlatch.WithWait(d)}, ends: span{long, long}, free: span{0, lease}},
+		"WithTimeout":         {timeout: d, ends: span{d, d}, free: span{0, lease}},
+		"WithLease":           {opts: []redlatch.AcquireOption{redlatch.WithLease(d)}, ends: span{d * 9 / 10, d}, free: span{d, d}},
+		"WithMaxHold":         {opts: []redlatch.AcquireOption{redlatch.WithMaxHold(d)}, ends: span{d, d + lease}, free: span{0, lease}},
+		"WithMinHold":         {opts: []redlatch.AcquireOption{redlatch.WithMinHold(2 * lease)}, ends: span{long, long}, free: span{2 * lease, 2 * lease}},
+		"LockWatchdogTimeout": {watchdog: d, ends: span{long, long}, free: span{0, d}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPods(t, func(t *testing.T, p pods) {
+				client, ctx := p.Open(config.Config{LockWatchdogTimeout: c.watchdog}), within(t, cmp.Or(c.timeout, long))
+				began := time.Now()
+				require.Error(t, redlatch.Run(ctx, rlock.New(client, "hangs"), (&counted{takes: time.Hour}).run, c.opts...))
+				require.WithinRange(t, time.Now(), began.Add(c.ends.from), began.Add(c.ends.to))
+
+				began = time.Now()
+				redlatchtest.Hold(t, rlock.New(client, "crashes"), c.opts...)
+				p.crash(client)
+				require.NoError(t, redlatch.Run(t.Context(), rlock.New(p.clients[0], "crashes"), succeeds))
+				require.WithinRange(t, time.Now(), began.Add(c.free.from), began.Add(c.free.to+100*time.Millisecond))
+			})
+		})
+	}
 }
