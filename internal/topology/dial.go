@@ -20,6 +20,9 @@ const (
 	dialPause = 10 * time.Millisecond
 )
 
+// maxRivalPause limits the pause after all dialTries have failed at a rival. See Node.pauseDials.
+const maxRivalPause = 2 * time.Second
+
 // ownHostWait is how long dialName still waits for the node's own process after another master has
 // replied.
 const ownHostWait = 100 * time.Millisecond
@@ -31,6 +34,19 @@ var (
 
 // connect is the node's [conn.DialFunc]. It returns only connections to the node's own process.
 func (n *Node) connect(life context.Context, synchronous bool) (*conn.Conn, error) {
+	if n.dialsPause() {
+		n.recheckMaster() // as a dial would, so that the checks keep their pace
+		return nil, errRival
+	}
+	link, err := n.dialOwnProcess(life, synchronous)
+	if errors.Is(err, errRival) {
+		n.pauseDials()
+	}
+	return link, err
+}
+
+// dialOwnProcess dials until it reaches the node's own process, up to dialTries times.
+func (n *Node) dialOwnProcess(life context.Context, synchronous bool) (*conn.Conn, error) {
 	for try := 1; ; try++ {
 		d, why := dialled{}, forRequests
 		if synchronous {
@@ -59,6 +75,23 @@ func (n *Node) connect(life context.Context, synchronous bool) (*conn.Conn, erro
 			return nil, err
 		}
 	}
+}
+
+// pauseDials stops the dials for requests for as long as the checks have met only rivals, up to
+// maxRivalPause. The client refuses a rival for 30 s, and would dial dozens of times a second
+// meanwhile. The checks go on, and the pause ends when they find the node's own process.
+func (n *Node) pauseDials() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if p := &n.process; !p.rivalSince.IsZero() {
+		p.dialAfter = time.Now().Add(min(time.Since(p.rivalSince), maxRivalPause))
+	}
+}
+
+func (n *Node) dialsPause() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Now().Before(n.process.dialAfter)
 }
 
 // Dedicate opens a pub/sub connection to the node, or to the node that has replaced it. The caller

@@ -27,6 +27,9 @@ type process struct {
 	// rivalSince is when a check first reached a rival master instead of this process. It is reset
 	// to zero when a new connection reaches this process.
 	rivalSince time.Time
+	// dialAfter is when requests may dial again, after they have met only rivals. It is reset together
+	// with rivalSince.
+	dialAfter time.Time
 	// reachedOther is true if the latest new connection reached another server.
 	reachedOther bool
 }

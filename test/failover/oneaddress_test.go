@@ -312,6 +312,46 @@ func TestOneAddress_PredecessorIsTakenOnlyWhenTheAddressStaysThere(t *testing.T)
 	})
 }
 
+// The client refuses the former master for 30 s, while calls keep asking for a connection. That
+// time ends as the checks decide, or when the address returns to the client's own master.
+func TestOneAddress_RefusedMasterGetsFewConnections(t *testing.T) {
+	t.Parallel()
+	for name, returns := range map[string]bool{"AddressStays": false, "AddressReturns": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			behindOneAddress(t, "Primary", 1, func(f *fronted) {
+				old := f.Server
+				f.promote(0)
+				time.Sleep(time.Millisecond)
+				f.open()
+				f.front.LeadTo(old.Addr())
+				f.front.Cut()
+				cut := time.Now()
+				callUntil := func(d time.Duration) {
+					for ; time.Since(cut) < d; time.Sleep(50 * time.Millisecond) {
+						_, err := f.Lock().TryLock(f.Context())
+						require.ErrorContains(f, err, "former master")
+					}
+				}
+				callUntil(5 * time.Second)
+				before := f.dials.Load()
+				callUntil(15 * time.Second)
+				require.Less(f, f.dials.Load()-before, int32(120), "connections in 10 s")
+
+				if returns {
+					f.front.LeadTo(f.Server.Addr())
+					time.Sleep(time.Second / 2)
+				} else {
+					callUntil(29 * time.Second)
+					f.Server = old
+					time.Sleep(time.Until(cut.Add(31 * time.Second)))
+				}
+				f.locksWithin(100 * time.Millisecond)
+			})
+		})
+	}
+}
+
 func TestOneAddress_ProxyWithoutASteadyIdentityIsOneServer(t *testing.T) {
 	t.Parallel()
 	behindOneAddress(t, allModes, 0, func(f *fronted) {

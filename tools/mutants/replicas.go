@@ -403,6 +403,10 @@ var replicaRules = []rule{
 		"replicas: an address is checked without a doubt", "internal/topology/address.go",
 		"; conn.Sleep(t.life, pause);", "; !OUT && conn.Sleep(t.life, pause);",
 	},
+	{
+		"replicas: dials pause while the address leads to a rival", "internal/topology/dial.go",
+		"if n.dialsPause()", "if !OUT && n.dialsPause()",
+	},
 }
 
 var replicaGuards = map[string]struct{ folder, test string }{
@@ -486,6 +490,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a stay at one of them forgets no other":            {"test/failover", "TestOneAddress_ClientThatComesFromAReplicaMissesTheOtherReplicaToo"},
 	"replicas: a run id proves nothing at another host":           {"test/failover", "TestNameMovesBetweenServersWithOneRunID"},
 	"replicas: an address is checked without a doubt":             {"test/failover", "TestOneAddress_ThatMovesWithoutASignIsFollowed"},
+	"replicas: dials pause while the address leads to a rival":    {"test/failover", "TestOneAddress_RefusedMasterGetsFewConnections"},
 
 	"replicas: the first refusal is not believed":                   {"test/failover", "TestOneRefusalFailsNoCallAndSkipsNoCheck"},
 	"replicas: the refusal of a command that has worked is doubted": {"test/failover", "TestBriefRefusalLeavesTheVotesOn"},
