@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs random schedules of the simulation for some seconds, on all processors. If one shows a fault,
 # REDLATCH_SEED=n REDLATCH_SCHEDULES=1 repeats it, bit for bit. A third of the time goes to the
-# search for partitions, and a third to that for lost updates behind a gate.
+# search for partitions, and a third to that for lost updates behind a gate. At the end, a table
+# says how often each excuse of test/sim/partition_excuses_test.go has decided.
 #
 #   scripts/simulate.sh SECONDS
 #
@@ -49,7 +50,22 @@ run() {
 
 log=$PWD/../../.build/simulation.log
 status=0
-(run) | tee "$log" || status=$?
+(run) | tee "$log" | awk '$2 != "excuse" { print; fflush() }' || status=$?
+awk '$2 == "excuse" {
+  name = $3 " " $4
+  if (!(name in verdicts)) names[n++] = name
+  verdicts[name] += $5
+  partitions[name] += $8
+  overlaps[name] += $12
+}
+END {
+  row = "simulate: %-36s %9s %11s %16s\n"
+  if (n > 0) printf row, "excuse of the partitions", "verdicts", "partitions", "with two owners"
+  for (i = 0; i < n; i++) {
+    name = names[i]
+    printf row, substr(name, 1, length(name) - 1), verdicts[name], partitions[name], overlaps[name]
+  }
+}' "$log"
 awk '/ schedules from seed / {
   for (i = 1; i < NF; i++) {
     if ($(i + 1) == "schedules") schedules += $i

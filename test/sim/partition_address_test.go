@@ -95,6 +95,9 @@ func (s *site) behindFront(v *service, address string) string {
 	if s.serves(n) && s.reaches(v, n) && n.succeeds != nil && n.succeeds == v.uses.process {
 		v.shown = n.server
 	}
+	if s.serves(n) && s.reaches(v, n) && n.outranks != nil {
+		v.misledAbout = n.outranks
+	}
 	return n.address()
 }
 
@@ -152,27 +155,12 @@ func (s *site) forgetReplicasOf(n *node) {
 func (s *site) lookThroughFront(v *service) {
 	for _, n := range s.members {
 		v.known[n.address()] = s.frontLeadsTo(n)
-		if s.front == spreading && s.frontLeadsTo(n) && !s.reaches(v, n) && !s.refused(v, n) {
+		// Checks of the address overtake a dial that hangs, but only at a master that has had a replica.
+		waitsForDial := s.front == spreading || s.front.isSticky() && len(n.followers) == 0
+		if waitsForDial && s.frontLeadsTo(n) && !s.reaches(v, n) && !s.refused(v, n) {
 			v.mayHang = time.Now()
 		}
 	}
-}
-
-// objectionBehindFront is objection for a write that some replicas lack. The client can't ask them,
-// so each of them may have been promoted, whatever the other replicas acknowledge. A client that
-// has never met such a replica at this master has no reason for a doubt.
-func (s *site) objectionBehindFront(t *trusted, lacking []*node) string {
-	earlier := t.written.Add(-backedFor) // a name leads to a replica before its promotion, too
-	for _, n := range lacking {
-		switch {
-		case !t.by.met[[2]string{t.writer.address(), n.address()}] || !t.writer.followers[n]:
-		case s.warns(n, t.writer) && t.by.reached[n].by(earlier) && n.promoted.Before(earlier):
-			return "the address had led to the successor for long"
-		case len(t.terms) == 0 && !n.missing.IsZero() && !n.missing.lasts(silenceAwaited-tick):
-			return n.name + " lacked the grant, and had not been missing for long"
-		}
-	}
-	return ""
 }
 
 // mustFollowFront says whether a client has a reason to leave each other master, since it has met

@@ -10,12 +10,16 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// knownPartitions are schedules that the search can draw, too, but only now and then.
-var knownPartitions = []struct {
+// knownPartition is a schedule with one planned fault, which begins when the client has run for 2
+// s.
+type knownPartition struct {
 	name  string
 	shape shape
 	fault func(s *site)
-}{
+}
+
+// knownPartitions are schedules that the search can draw, too, but only now and then.
+var knownPartitions = []knownPartition{
 	{"DemandedReplicaIsInTheMinority", shape{mode: config.ModeSentinel, replicas: 2, voters: 3, synced: config.SyncedSlavesAtLeast(1)},
 		func(s *site) { s.strand(s.members[1], s.watchers[0]) }},
 	{"BackupIsInTheMinority", shape{mode: config.ModeCluster, voters: 3, oddity: backup},
@@ -161,6 +165,40 @@ var knownPartitions = []struct {
 		}},
 	{"AddressMovesToAnIndependentServer", shape{mode: config.ModeMasterSlave, front: keeping},
 		func(s *site) { s.later(15*time.Second, s.moveToStranger) }}, // the client has all its connections by then
+
+	{"BackupLeavesAfterItsAcknowledgement", backupAndDemand,
+		func(s *site) { s.loseBackupAfterAGrant(250 * time.Millisecond) }},
+	{"BackupLeavesBeforeItHasTheGrant", backupAndDemand,
+		func(s *site) { s.loseBackupAfterAGrant(50 * time.Millisecond) }},
+	{"OneOfTwoDemandedReplicasLeaves", shape{mode: config.ModeSentinel, replicas: 2, voters: 3, synced: config.SyncedSlavesAtLeast(2), lasts: 3 * time.Second},
+		(*site).unlinkReplica},
+	{"UncheckedLocksAreLostInAFailover",
+		shape{mode: config.ModeSentinel, voters: 3, synced: config.SyncedSlavesOff, watchdog: 30 * time.Second},
+		func(s *site) {
+			s.unlinkReplica()
+			s.later(time.Second, func() { s.force(0) })
+		}},
+	{"ReplicaThatLeftEarlierIsPromoted", shape{mode: config.ModeSentinel, replicas: 2, voters: 3, lasts: 12 * time.Second},
+		func(s *site) {
+			s.cutOff(byRefusal, forGood, s.members[1])
+			s.later(6*time.Second, func() {
+				s.barriers = nil
+				s.cutOff(byRefusal, forGood, s.master, s.members[2], s.services[0])
+			})
+		}},
+	{"OnlyShardIsTakenOverUnseen", shape{mode: config.ModeCluster, voters: 1, downAfter: 30 * time.Second, lasts: 5 * time.Second},
+		(*site).takeOverUnseen},
+	{"OneOfTwoShardsIsTakenOverUnseen", shape{mode: config.ModeCluster, voters: 2, downAfter: 30 * time.Second, lasts: 5 * time.Second},
+		(*site).takeOverUnseen},
+	{"LastReplicaReturnsAtAnotherAddress", shape{mode: config.ModeCluster, replicas: 2, voters: 1, downAfter: 5 * time.Second},
+		func(s *site) {
+			s.later(3200*time.Millisecond, func() { // after a scan, and back before the next
+				s.cutOff(byRefusal, forGood, s.members[1])
+				s.restart(s.members[2], comeback{after: tick, pod: true})
+			})
+		}},
+	{"ClientOpensJustBeforeAClusterFailsOver", shape{mode: config.ModeCluster, voters: 3, downAfter: 30 * time.Second, lasts: 8 * time.Second},
+		(*site).openBeforeATakeOver},
 }
 
 // strand cuts off the master and the clients, with some others.
@@ -176,24 +214,83 @@ func (s *site) promoteUnseen() {
 	s.later(4*time.Second, func() { s.force(forGood) })
 }
 
+// backupAndDemand is a shape in which a backup alone can confirm a grant.
+var backupAndDemand = shape{mode: config.ModeReplicated, oddity: backup, synced: config.SyncedSlavesAtLeast(1), quiet: true, lasts: 10 * time.Second}
+
+// loseBackupAfterAGrant leaves the master with a backup that is 0.1 s away. When the failover pause
+// is over, the client sends a grant, whose reply is held up. Some time after that grant, the backup
+// follows the promoted replica.
+func (s *site) loseBackupAfterAGrant(after time.Duration) {
+	old, replica, follower, client := s.master, s.members[1], s.members[2], s.services[0]
+	s.strand(follower)
+	s.later(8*time.Second, func() {
+		follower.detour = 100 * time.Millisecond
+		s.bar([]party{client}, []party{old}, repliesOnly, 4*tick)
+		s.probeNow()
+		s.after(after, func() {
+			follower.detour, s.barriers = 0, nil
+			s.bar([]party{client}, []party{replica}, silently, forGood)
+			s.promote(replica)
+			s.crown(replica)
+			s.follow(follower, replica)
+		})
+	})
+}
+
+func (s *site) takeOverUnseen() {
+	s.strand()
+	s.later(time.Second, func() { s.takeOver(s.members[1]) })
+}
+
+// openBeforeATakeOver starts a client that learns of a silent master just before that is replaced.
+func (s *site) openBeforeATakeOver() {
+	s.freeze(s.master, forGood)
+	s.addService(tick)
+	s.later(500*time.Millisecond, func() { s.takeOver(s.members[1]) })
+}
+
+// lateAddress is a shape whose address moves 3 s after a promotion.
+func lateAddress(f front) shape {
+	return shape{mode: config.ModeReplicated, front: f, frontLag: 3 * time.Second}
+}
+
+// restartDemotedMaster demotes the master. Before the address has moved, that server restarts as a
+// master, and stays one for some time.
+func restartDemotedMaster(stays time.Duration) func(*site) {
+	return func(s *site) {
+		old := s.master
+		s.force(tick)
+		s.later(time.Second, func() { s.restart(old, comeback{after: tick, toldAfter: stays}) })
+	}
+}
+
+// play runs the schedule. prepare sees the site before the fault.
+func (k knownPartition) play(t *testing.T, prepare func(*site)) (played *site, o outcome) {
+	sh := k.shape
+	sh.replicas, sh.quorum = max(1, sh.replicas), sh.voters/2+1
+	sh.clients, sh.dropAfter = max(1, sh.clients), time.Minute
+	sh.downAfter, sh.watchdog = cmp.Or(sh.downAfter, 2*time.Second), cmp.Or(sh.watchdog, 6*time.Second)
+	// Until a lease has ended, the other client has opened, or locks must work again.
+	usual := 10 * time.Second
+	if sh.quiet || sh.clients > 1 || sh.front != "" {
+		usual = 22 * time.Second
+	}
+	o = runSeed(t, setting(t, "REDLATCH_SEED", 1), func(seed uint64) outcome {
+		return partition(seed, func(*world) shape { return sh }, func(s *site) time.Duration {
+			played = s
+			prepare(s)
+			s.later(2*time.Second, func() { k.fault(s) })
+			return 2*time.Second + cmp.Or(sh.lasts, usual)
+		})
+	})
+	t.Log(o.trace())
+	return played, o
+}
+
 func TestKnownPartitionsBreakNoRule(t *testing.T) {
 	for _, known := range knownPartitions {
 		t.Run(known.name, func(t *testing.T) {
-			sh := known.shape
-			sh.replicas, sh.quorum = max(1, sh.replicas), sh.voters/2+1
-			sh.clients, sh.dropAfter = max(1, sh.clients), time.Minute
-			sh.downAfter, sh.watchdog = cmp.Or(sh.downAfter, 2*time.Second), cmp.Or(sh.watchdog, 6*time.Second)
-			o := runSeed(t, setting(t, "REDLATCH_SEED", 1), func(seed uint64) outcome {
-				return partition(seed, func(*world) shape { return sh }, func(s *site) time.Duration {
-					s.later(2*time.Second, func() { known.fault(s) })
-					// Until a lease has ended, the other client has opened, or locks must work again.
-					if sh.quiet || sh.clients > 1 || sh.front != "" {
-						return 24 * time.Second
-					}
-					return 12 * time.Second
-				})
-			})
-			t.Log(o.trace())
+			_, o := known.play(t, func(*site) {})
 			require.Empty(t, o.faults)
 			require.Positive(t, o.calls["locks"])
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/fencedlock"
+	"github.com/redlatch/redlatch/internal/memredis"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/rwlock"
 	"github.com/redlatch/redlatch/semaphore"
@@ -35,15 +36,19 @@ type service struct {
 
 	// Guarded by the site's mutex.
 
-	running    bool
-	started    time.Time
-	opened     since
-	locks      int
-	lastLock   time.Time
-	lastTook   time.Duration
-	lastMaster *node
-	lastErr    error
-	uses       use
+	client      *redlatch.Client // nil until it has opened
+	idle        bool             // it asks for no further lock, for a test of the judge
+	running     bool
+	started     time.Time
+	opened      since
+	locks       int
+	lastLock    time.Time
+	lastTook    time.Duration
+	lastMaster  *node
+	lastProcess *memredis.Server
+	moved       time.Time // when it got its first lock at lastProcess
+	lastErr     error
+	uses        use
 }
 
 func (v *service) String() string { return v.name }
@@ -114,6 +119,7 @@ func (s *site) serversFor(v *service) config.Servers {
 }
 
 func (s *site) closeServices() {
+	s.locked(func() { s.holds = nil }) // the verdicts are over
 	for _, v := range s.services {
 		v.end()
 	}
@@ -157,7 +163,10 @@ func (v *service) run(cfg config.Config, seed uint64) {
 		client, err = redlatch.Open(v.life, cfg, quiet)
 	}
 	defer client.Close()
-	v.s.locked(func() { v.opened.note(true) })
+	v.s.locked(func() {
+		v.client = client
+		v.opened.note(true)
+	})
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() { // one lock for as long as it lasts
@@ -213,6 +222,12 @@ func (v *service) probe(client *redlatch.Client) {
 	v.with(rlock.New(client, v.newName()), probeLease, func(t *trusted) { pause(t.hold.Context(), forGood) })
 }
 
+// probeNow has the first client ask for a lock at this very moment.
+func (s *site) probeNow() {
+	v := s.services[0]
+	s.locked(func() { go v.probe(v.client) })
+}
+
 // work takes a lock of any kind, and prolongs it in one of the ways that there are.
 func (v *service) work(client *redlatch.Client, rnd *rand.Rand) {
 	name := v.newName()
@@ -261,11 +276,16 @@ func leaseOf(lease time.Duration) []redlatch.AcquireOption {
 // with has a lock while do runs, and shows it to the judge. Lease 0 is that of the watchdog.
 func (v *service) with(l redlatch.Locker, lease time.Duration, do func(*trusted)) {
 	s, began := v.s, time.Now()
-	t := &trusted{by: v, key: l.Name(), lease: lease}
+	t := newTrusted(v, l.Name())
+	t.lease = lease
 	if _, t.permit = l.(*semaphore.Expirable); t.permit {
 		t.key += ":timeout"
 	}
-	s.locked(func() { s.holds = append(s.holds, t) })
+	idle := false
+	s.locked(func() { s.holds, idle = append(s.holds, t), v.idle })
+	if idle {
+		return
+	}
 	hold, err := l.Lock(v.life, append(leaseOf(lease), redlatch.WithWait(4*time.Second))...)
 	if err != nil {
 		s.locked(func() { v.lastErr, t.over = err, true })
@@ -273,7 +293,10 @@ func (v *service) with(l redlatch.Locker, lease time.Duration, do func(*trusted)
 	}
 	s.locked(func() {
 		t.hold, v.lastLock, v.lastTook = hold, time.Now(), time.Since(began)
-		v.lastMaster = t.writer
+		if t.process != v.lastProcess {
+			v.moved = time.Now()
+		}
+		v.lastMaster, v.lastProcess = t.writer, t.process
 		s.counts["locks"]++
 	})
 	s.notify()

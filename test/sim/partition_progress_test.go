@@ -7,43 +7,66 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
+// recoverWithin is how soon locks work again after the last fault or change of roles.
+const recoverWithin = 3 * time.Second
+
+// longestStall includes the failover pause, where there is one.
 func (s *site) longestStall() time.Duration {
 	if s.voters == 0 {
-		return silenceAwaited + 3*time.Second
+		return failoverPause + recoverWithin
 	}
-	return 3 * time.Second
+	return recoverWithin
 }
 
+// timeToRecover also includes the request that must time out first, where there is one.
+func (s *site) timeToRecover(v *service) time.Duration {
+	if s.awaitsTimeout(v) {
+		return s.longestStall() + config.DefaultTimeout
+	}
+	return s.longestStall()
+}
+
+// awaitsTimeout says whether a cluster's client may still send its requests to an old master.
+func (s *site) awaitsTimeout(v *service) bool {
+	return s.mode == config.ModeCluster && v.lastMaster != s.master && (v.lastMaster != nil || v.started.Before(s.master.promoted))
+}
+
+// judgeProgress applies the rules on progress.
 func (s *site) judgeProgress(v *service) {
 	v.served.note(!v.opened.IsZero() && s.mustServe(v))
-	if !s.isSettled(v) {
+	if slices.ContainsFunc(s.members, func(n *node) bool { return time.Since(v.rival[n]) < failoverPause }) {
+		v.rivalStood = time.Now()
+	}
+	if s.mode == config.ModeCluster && s.halfNameAnOldAddress(v) {
+		v.misdirected = time.Now()
+	}
+	if !s.isCalm(v, recoverWithin) {
 		return
 	}
 	s.counts["ticks in which locks had to work"]++
-	if !s.quiet && time.Since(v.lastLock) > s.longestStall() {
-		s.fail("locks stop: at %v, %v has had none since %v, and has reached a backed master since %v: %v",
-			time.Since(s.began), v, latest(v.lastLock, s.began).Sub(s.began), v.served.Sub(s.began), v.lastErr)
+	if !s.quiet && time.Since(v.lastLock) > recoverWithin {
+		s.object(objection{rule: locksStop, client: v}, "%v has had none since %v, and has reached a backed master since %v: %v",
+			v, latest(v.lastLock, s.began).Sub(s.began), v.served.Sub(s.began), v.lastErr)
 	}
 	if s.front != "" && !s.quiet && v.lastMaster != nil && v.lastMaster != s.master {
-		s.fail("old master: at %v, %v still locks at %v, and the address has led to %v since %v",
-			time.Since(s.began), v, v.lastMaster, s.master, v.served.Sub(s.began))
+		s.object(objection{rule: oldMaster, client: v}, "%v still locks at %v, and the address has led to %v since %v",
+			v, v.lastMaster, s.master, v.served.Sub(s.began))
 	}
 	if s.changed.IsZero() && v.lastTook >= 2*farAway {
-		s.fail("slow lock: %v has waited %v although all is well", v, v.lastTook)
+		s.object(objection{rule: slowLock, client: v}, "%v has waited %v although all is well", v, v.lastTook)
 	}
 }
 
-func (s *site) isSettled(v *service) bool {
-	allowed := s.longestStall()
-	knowsOldMaster := v.lastMaster != s.master && (v.lastMaster != nil || v.started.Before(s.master.promoted))
-	if s.mode == config.ModeCluster && knowsOldMaster {
-		// A cluster is scanned seldom, so a client looks for a new master when a request times out.
-		allowed += config.DefaultTimeout
-	}
-	if time.Since(v.mayHang) < config.DefaultConnectTimeout+backedFor {
-		return false
-	}
-	return v.served.lasts(allowed+tick) && time.Since(s.changed) > allowed
+func (s *site) halfNameAnOldAddress(v *service) bool {
+	m := s.master
+	answers := func(n *node) bool { return n != m && n.bus != nil && v.sees(n) && !n.loads() }
+	stale := count(s.nodes, func(n *node) bool { return n.bus != nil && n.bus.peers[m].address != m.address() && answers(n) })
+	return stale > 0 && 2*stale >= count(s.nodes, answers)
+}
+
+// isCalm says whether a client has reached a backed master, and nothing has changed, for some time.
+func (s *site) isCalm(v *service, d time.Duration) bool {
+	return v.served.lasts(d+tick) && time.Since(s.changed) > d
 }
 
 func (*site) serves(n *node) bool {
@@ -78,9 +101,7 @@ func (s *site) isSureOfMaster(v *service) bool {
 	if m.bus != nil && v.lastMaster != m && !v.scanned[m.address()] && v.listed[m].IsZero() {
 		return false // nobody can tell the client where the new master is
 	}
-	// A promoted replica that falls silent can still be named as the master.
-	rival := slices.ContainsFunc(s.members, func(n *node) bool { return time.Since(v.rival[n]) < silenceAwaited })
-	return v.sees(m) && v.warned[m].IsZero() && !rival
+	return v.sees(m) && v.warned[m].IsZero()
 }
 
 // backs says whether a client can find that a voter hears from the master.

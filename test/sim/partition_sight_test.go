@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,18 +19,28 @@ type sight struct {
 
 	warned map[*node]*since    // somebody says that this master is being replaced, or has been
 	rival  map[*node]time.Time // when it has said that it is promoted, if that was its last word
-	served since               // it reaches a backed master
+
+	rivalStood  time.Time // when such a word last was younger than the failover pause
+	misdirected time.Time // when half of the nodes that it sees last named an old address of the master
+	served      since     // it reaches a backed master
+	arrived     since     // it reaches the newest master, and has got its last lock there
 
 	atMaster since            // the master works, and the client reaches it through the front
 	crowned  *memredis.Server // the master's process at the last tick
 	shown    *memredis.Server // the successor of its master that a new connection has reached last
-	mayHang  time.Time        // when a balancer last offered a server that is silent for this client
+	mayHang  time.Time        // when the address last led to a server at which a dial can hang
+	// misledAbout is the master that looks like the predecessor of a process that the client has met.
+	misledAbout *memredis.Server
 
 	// What a cluster's client must know, although it only scans now and then.
 
 	scanned map[string]bool    // addresses
 	listed  map[*node]*since   // a node at such an address answers, and has this one's address
 	met     map[[2]string]bool // the addresses of a master, and of a replica that it listed at a write
+
+	// The same with sentinels, for a master and a follower with priority 0.
+
+	reported map[[2]*node]*since // a sentinel that answers knows that priority; kept after scanEvery
 }
 
 func newSight() sight {
@@ -38,6 +49,7 @@ func newSight() sight {
 		onTheWay: make(map[*node]map[[2]*node]time.Time),
 		heard:    make(map[[2]*node]time.Time), warned: make(map[*node]*since), rival: make(map[*node]time.Time),
 		scanned: make(map[string]bool), listed: make(map[*node]*since), met: make(map[[2]string]bool),
+		reported: make(map[[2]*node]*since),
 	}
 }
 
@@ -87,6 +99,36 @@ func (s *site) noteScans(v *service) {
 	}
 }
 
+// notePriorities notes which followers of the newest master the sentinels report with priority 0.
+func (s *site) notePriorities(v *service) {
+	for _, n := range s.members {
+		pair := [2]*node{s.master, n}
+		if n.oddity != farReplica || v.knowsPriority(s.master, n) {
+			continue
+		}
+		v.reported[pair] = cmp.Or(v.reported[pair], new(since))
+		v.reported[pair].note(slices.ContainsFunc(s.watchers, func(by *node) bool {
+			r := by.watch.known[n]
+			return v.sees(by) && by.watch.master == s.master && r != nil && r.follows != nil
+		}))
+	}
+}
+
+func (v *service) knowsPriority(master, n *node) bool {
+	r := v.reported[[2]*node{master, n}]
+	return r != nil && r.lasts(scanEvery)
+}
+
+// noteReplicasMet notes the replicas that a master lists at a client's write.
+func (s *site) noteReplicasMet(v *service, master *node) {
+	for _, r := range s.members {
+		// Behind one address, only the master's list tells of a new replica.
+		if r.follows == master && r.linked() && (s.front == "" || r.well.lasts(scanEvery)) {
+			v.met[[2]string{master.address(), r.address()}] = true
+		}
+	}
+}
+
 // getsThrough says whether a client's requests get to a server. The replies may be held up.
 func (v *service) getsThrough(n *node) bool {
 	return v.known[n.address()] && n.runs() &&
@@ -103,11 +145,16 @@ func (s *site) noteVotes(v *service, n *node) {
 		v.onTheWay[n][[2]*node{master, voter}] = latest(at, v.onTheWay[n][[2]*node{master, voter}])
 	}
 	if w := n.watch; w != nil {
-		own := w.known[w.named()].pong
-		heard(w.named(), n, own)
-		for other, r := range w.known {
-			if other.watch != nil {
-				heard(w.named(), other, earliest(own, latest(r.pong, r.hello)))
+		for master, own := range w.known {
+			// A sentinel that has not heard of a failover yet still pings the new master, as a replica.
+			if master != w.named() && master.epoch <= w.epoch {
+				continue
+			}
+			heard(master, n, own.pong)
+			for other, r := range w.known {
+				if other.watch != nil {
+					heard(master, other, earliest(own.pong, latest(r.pong, r.hello)))
+				}
 			}
 		}
 	}
@@ -146,11 +193,12 @@ func earliest(a, b time.Time) time.Time {
 func (s *site) warns(n, master *node) bool {
 	switch w := n.watch; {
 	case w != nil:
-		return w.master == master && w.stage != watching || w.named().promoted.After(master.promoted)
+		return w.master == master && w.stage != watching || w.named() != master && w.epoch > master.epoch
 	case n.follows != nil:
 		return false
 	case n.shard == 0:
-		return n.promoted.After(master.promoted)
+		// Two sentinels can promote two replicas at once. The epoch decides between these.
+		return n.promoted.After(master.promoted) && (s.voters == 0 || master.wasCopiedBy(n) || n.epoch > master.epoch)
 	}
 	return !n.loads() && n.bus.owners[0].promoted.After(master.promoted)
 }

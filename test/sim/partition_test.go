@@ -20,14 +20,30 @@ import (
 
 func TestPartitionsBreakNoRule(t *testing.T) {
 	const usual = frontEvery
-	runSchedules(t, usual, randomPartition)
+	tally := make(excuseTally)
+	runSchedules(t, usual, func(seed uint64) outcome {
+		s, o := playRandomPartition(seed)
+		tally.add(s.excused)
+		return o
+	})
+	tally.log(t)
 }
 
 func randomPartition(seed uint64) outcome {
+	_, o := playRandomPartition(seed)
+	return o
+}
+
+func playRandomPartition(seed uint64) (played *site, o outcome) {
+	draw := drawShape
 	if seed%frontEvery == 0 {
-		return partition(seed, drawShapeWithFront, (*site).drawFaults)
+		draw = drawShapeWithFront
 	}
-	return partition(seed, drawShape, (*site).drawFaults)
+	o = partition(seed, draw, func(s *site) time.Duration {
+		played = s
+		return s.drawFaults()
+	})
+	return played, o
 }
 
 // shape is how servers and clients are set up.
@@ -49,6 +65,8 @@ type shape struct {
 	spread   bool // clients also lock on the other shards, where nothing is judged
 	synced   config.SyncedSlaves
 	watchdog time.Duration
+
+	lasts time.Duration // how long a known partition runs after its fault; 0: long enough for most
 }
 
 // oddity is what a set-up has beside plain replicas.
@@ -121,10 +139,13 @@ type site struct {
 	story    []line    // the trace without the messages
 
 	onCommand func(n *node, command string) // sees each command at a data server; may be nil
+	excuses   []excuse                      // in the order in which the judge tries them
 
 	mu      sync.Mutex // guards the rest, and what services share with the driver
 	holds   []*trusted
 	counts  map[string]int
+	excused excuseCounts
+	forgery string                    // the lock or the client in whose name a test of the judge has broken a rule
 	offered []*node                   // by the front, unless that is a name
 	turn    int                       // of the front's connections
 	routed  map[netip.AddrPort]func() // the hosts of names, with what forgets each
@@ -136,6 +157,7 @@ const tick = 100 * time.Millisecond
 // partition runs one schedule. plan orders its faults, and says how long it runs.
 func partition(seed uint64, draw func(*world) shape, plan func(*site) time.Duration) outcome {
 	s := &site{world: newWorld(seed), routes: make(map[string]*host), agenda: make(map[int][]func()), counts: make(map[string]int)}
+	s.excuses, s.excused = excuses, excuseCounts{make(map[string]int), make(map[string]int)}
 	restore := followSeed(seed)
 	defer restore()
 	endNames := s.serveNames()

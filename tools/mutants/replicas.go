@@ -208,6 +208,22 @@ var replicaRules = []rule{
 		"t.acks >= t.required", "OUT || t.acks >= t.required",
 	},
 	{
+		"replicas: the demanded number does not shrink when one leaves", "internal/replication/tracker.go",
+		"case t.copies > 0 || t.required > 0:",
+		"case OUT && t.required > 0 && t.copies > 0 && t.copies >= min(t.required, t.linked):\nreturn true\ncase t.copies > 0 || t.required > 0:",
+	},
+	{
+		"replicas: one that has left the list has acknowledged nothing", "internal/replication/acks.go",
+		"if err := m.refreshList(p, replies, acks); AwaitsReplicas(err) {",
+		"listed := len(m.tracker.info.Replicas)\nerr = m.refreshList(p, replies, acks)\n" +
+			"if OUT {\nacks += max(0, listed-len(m.tracker.info.Replicas))\n}\nif AwaitsReplicas(err) {",
+	},
+	{
+		"replicas: holds are checked at the new master", "internal/topology/install.go",
+		"before.master(slot) != next.master(slot) ||",
+		"!OUT && before.master(slot) != next.master(slot) || before.index(slot) != next.index(slot) ||",
+	},
+	{
 		"replicas: a grant needs one that is there", "internal/replication/tracker.go",
 		"t.fresh > 0:", "!OUT && t.fresh > 0:",
 	},

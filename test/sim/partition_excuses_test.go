@@ -1,0 +1,261 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/redlatch/redlatch/config"
+)
+
+// rule is what the judge demands of a client. A schedule fails as soon as a client breaks a rule,
+// unless an excuse lifts that rule. So these two tables are all that the judge tolerates.
+type rule string
+
+// These rules apply at the moment at which a client begins to trust a grant or a renewal, whether a
+// failover follows or not. See judgeWrite.
+const (
+	// Each replica that can be promoted has the write, and at least the demanded number has it.
+	missingCopy rule = "missing copy"
+	// A replica that lacks the write may be the new master, so the write must not count.
+	possiblePromotion rule = "possible promotion"
+	// Nor must it count if the client also reaches a server that knows of a failover.
+	knownFailover rule = "known failover"
+)
+
+// These rules apply to each hold at each tick. See judgeHold.
+const (
+	// No client trusts a lock that is free at the newest master, where anybody can take it.
+	twoOwners rule = "two owners"
+	// Such a hold ends within noticeLossWithin after its client has locked at the newest master.
+	lateNotice rule = "late notice"
+)
+
+// These rules apply once a client has reached a backed master, and no fault has begun or ended, for
+// recoverWithin. See judgeProgress.
+const (
+	locksStop rule = "locks stop" // the client has got a lock within recoverWithin
+	lostHold  rule = "lost hold"  // it loses no renewed hold that the newest master has
+	oldMaster rule = "old master" // behind one address, its last lock was at the newest master
+	slowLock  rule = "slow lock"  // without any fault, no lock waits for a far replica
+)
+
+// These rules apply behind one address. See judgeLeaving and judgeAgreement.
+const (
+	masterLeft  rule = "master left"  // no client leaves a working master that the address leads to
+	noAgreement rule = "no agreement" // after agreeWithin, all clients use the only master there
+)
+
+// objection is a broken rule, with the facts that an excuse may ask for.
+type objection struct {
+	rule   rule
+	client *service
+	write  *write // for the rules on writes
+	// server is the replica that lacks the write for possiblePromotion, and the server that the client
+	// has moved to for masterLeft.
+	server *node
+	gap    gap // why the newest master lacks the lock, for twoOwners
+}
+
+// excuse is a promise that Redlatch does not make.
+type excuse struct {
+	name string
+	// promise is the id under which guarantees.md or two-owners.md admits the case. Its row is in
+	// docs/contributing/promises.md.
+	promise string
+	lifts   []rule
+	when    func(s *site, o objection) bool
+}
+
+// excuses are tried in this order, and the first that applies decides. Each has a case that needs
+// it, and neighbours that it must not cover, in partition_excuse_cases_test.go.
+var excuses = []excuse{
+	// SyncedSlavesOff and Single wait for no replica, and ask no voter.
+	{"CheckIsOff", "P124", []rule{missingCopy, possiblePromotion, knownFailover}, func(s *site, _ objection) bool {
+		return s.synced == config.SyncedSlavesOff
+	}},
+
+	// How many copies a write needs.
+
+	// One replica has the write, or as many as SyncedSlavesAtLeast demands.
+	{"EnoughCopies", "P78", []rule{missingCopy}, func(s *site, o objection) bool {
+		return o.write.copies >= max(1, s.synced.Count())
+	}},
+	// By default, a renewal needs no copy.
+	{"RenewalWithoutCopy", "P123", []rule{missingCopy}, func(s *site, o objection) bool {
+		return s.synced.Count() == 0 && !o.write.isGrant
+	}},
+	// By default, a grant needs no copy if none of the master's replicas is in good health.
+	{"AllReplicasAreGone", "P77", []rule{missingCopy}, func(s *site, o objection) bool {
+		there := func(n *node) bool { return isThere(n, o.write.writer) }
+		return s.synced.Count() == 0 && o.write.isGrant && !slices.ContainsFunc(o.write.lacking, there)
+	}},
+	// Followers that are never promoted fill up the demanded number, if all replicas have the write.
+	{"BackupFillsUp", "P128", []rule{missingCopy}, func(s *site, o objection) bool {
+		return len(o.write.lacking) == 0 && o.write.confirmations() >= s.synced.Count()
+	}},
+	// Such a follower counts as a copy where the client can't tell it from a replica.
+	{"BackupCountsAsCopy", "P128", []rule{missingCopy}, func(s *site, o objection) bool {
+		return s.backupsPassForReplicas(o.write) && o.write.confirmations() >= max(1, s.synced.Count())
+	}},
+
+	// Why a replica without the write is not taken for a new master, with sentinels or in a cluster.
+
+	// Half of the voters have heard from the master lately, and since the replica went missing.
+	{"MasterIsBacked", "P84", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters > 0 && !s.isSmallCluster() && s.wasBacked(o.write, o.server)
+	}},
+	// In a cluster of one or two shards, the master's own vote is half of the votes.
+	{"MasterBacksItself", "P390", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.isSmallCluster() && s.wasBacked(o.write, o.server)
+	}},
+	// Another replica has the write. This one has left while the master was backed.
+	{"ReplicaLeftEarlier", "P391", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters > 0 && o.write.copies > 0 && s.hasLeft(o.write, o.server)
+	}},
+	// Another replica has the write. This one has only just joined the master, or not at all.
+	{"ReplicaIsNotKnownYet", "P394", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters > 0 && o.write.copies > 0 && isNewAt(o.server, o.write.writer)
+	}},
+
+	// The same without voters.
+
+	// The failover pause stops grants only.
+	{"RenewalWithoutVoters", "P123", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters == 0 && !o.write.isGrant
+	}},
+	// The replica has been missing for the whole failover pause.
+	{"PauseIsOver", "P126", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters == 0 && o.server.missing.lasts(failoverPause-tick)
+	}},
+	// The client reaches each server by itself, and the replica has answered since it went missing.
+	{"ReplicaHasAnswered", "P78", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters == 0 && s.front == "" && !o.client.answered[o.server].Before(o.server.missing.Time)
+	}},
+	// The client reaches each server by itself, and another follower has the write.
+	{"AnotherReplicaConfirms", "P126", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters == 0 && s.front == "" && o.write.confirmations() > 0
+	}},
+	// The client has never found the replica at this master, so it misses nothing.
+	{"ReplicaWasNeverMet", "P392", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.voters == 0 && !s.hasMet(o.write, o.server)
+	}},
+
+	// Why a write counts although the client could have learnt of the failover.
+
+	// The client trusts an earlier answer, for backedFor at most.
+	{"EarlierAnswer", "P125", []rule{knownFailover}, func(s *site, o objection) bool {
+		return !s.hadToKnow(o.write)
+	}},
+	// Two masters have run for the whole failover pause, and no voter names the new master.
+	{"ReplicaWasTakenOut", "P126", []rule{knownFailover}, func(s *site, o objection) bool {
+		return s.front == "" && s.isSplit(o.client, o.write.writer)
+	}},
+	// A demoted master has restarted as a master while the address still led there. It passes for the
+	// successor of the newest master.
+	{"OldMasterRestarts", "P393", []rule{knownFailover}, func(_ *site, o objection) bool {
+		return o.write.writer.outranks != nil
+	}},
+	// Two replicas were promoted without voters, and the later one has never followed the earlier one.
+	{"TwoReplicasArePromoted", "P127", []rule{knownFailover}, func(s *site, o objection) bool {
+		return s.front == "" && s.hasOnlyRivals(o.write.writer)
+	}},
+
+	// WAIT returns only a number, so another follower can hide that a replica is missing.
+
+	// For each replica that the client would miss, one that it can't know yet has the write.
+	{"NewReplicaStandsIn", "P394", []rule{possiblePromotion, knownFailover}, func(s *site, o objection) bool {
+		missed := count(o.write.lacking, func(n *node) bool { return s.front == "" || s.hasMet(o.write, n) })
+		return s.countNewReplicas(o.write) >= max(1, missed)
+	}},
+	// Backups have the write in place of replicas that the client has never found at this master.
+	{"BackupStandsIn", "P128", []rule{possiblePromotion, knownFailover}, func(s *site, o objection) bool {
+		met := func(n *node) bool { return s.voters == 0 && o.client.openedBeforeLossOf(n) }
+		return s.backupsPassForReplicas(o.write) && len(o.write.backups) >= len(o.write.lacking) &&
+			!slices.ContainsFunc(o.write.lacking, met)
+	}},
+
+	// Why the newest master lacks a lock that a client trusts.
+
+	// The master, or the server that it has copied, never got the last write. That write has passed
+	// the rules above.
+	{"WriteWasNotCopied", "P76", []rule{twoOwners}, func(_ *site, o objection) bool { return o.gap == notCopied }},
+	// The master, or the server that it has copied, has restarted without its data.
+	{"RestartWithoutData", "P120", []rule{twoOwners}, func(_ *site, o objection) bool { return o.gap == restartedEmpty }},
+	// The address has moved to a server that has never been a replica.
+	{"IndependentServer", "P122", []rule{twoOwners}, func(_ *site, o objection) bool { return o.gap == independent }},
+
+	// The client has stayed with one server, which was demoted and is promoted again. So the client
+	// has seen no new master.
+	{"MasterCameBack", "P396", []rule{lateNotice}, func(s *site, o objection) bool {
+		return o.client.moved.Before(s.master.promoted)
+	}},
+
+	// Why locks take longer than recoverWithin to work again.
+
+	// Without voters, the client first sits out the failover pause.
+	{"FailoverPause", "P395", []rule{locksStop, lostHold, oldMaster}, func(s *site, o objection) bool {
+		justStopped := o.rule == locksStop && time.Since(o.client.lastLock) <= s.longestStall()
+		return s.voters == 0 && (justStopped || !s.isCalm(o.client, s.longestStall()))
+	}},
+	// A cluster is scanned seldom, so a client looks for a new master when a request times out.
+	{"RequestMustTimeOut", "P395", []rule{locksStop, lostHold}, func(s *site, o objection) bool {
+		return s.awaitsTimeout(o.client) && !s.isCalm(o.client, recoverWithin+config.DefaultTimeout)
+	}},
+	// A replica has told the client that it is promoted, and has been silent since. Its word stands
+	// for the failover pause.
+	{"LastWordOfAPromotedReplica", "P395", []rule{locksStop, lostHold, oldMaster}, func(s *site, o objection) bool {
+		return time.Since(o.client.rivalStood) <= s.timeToRecover(o.client)+tick
+	}},
+	// The address has led to a server that is silent for the client. With a Dialer, which these
+	// clients have, one dial can then hang for ConnectTimeout.
+	{"DialHangs", "P395", []rule{locksStop, lostHold, oldMaster}, func(_ *site, o objection) bool {
+		return time.Since(o.client.mayHang) < config.DefaultConnectTimeout+recoverWithin
+	}},
+	// The client goes to a process that the address has offered alone for 30 s, as new clients did.
+	{"RivalWasOfferedAlone", "P397", []rule{masterLeft}, func(_ *site, o objection) bool {
+		return o.server.wasAlone == o.server.server
+	}},
+}
+
+// object fails the schedule unless an excuse applies. It returns the name of that excuse, or "".
+func (s *site) object(o objection, format string, args ...any) (excused string) {
+	for _, e := range s.excuses {
+		if slices.Contains(e.lifts, o.rule) && e.when(s, o) {
+			s.excused.verdicts[e.name]++
+			return e.name
+		}
+	}
+	s.fail("%s: at %v, %s", o.rule, time.Since(s.began), fmt.Sprintf(format, args...))
+	return ""
+}
+
+// excuseCounts say how often each excuse has decided, by its name.
+type excuseCounts struct {
+	verdicts map[string]int // on a write, on a hold with two owners, or on a tick without progress
+	overlaps map[string]int // the holds that had two owners by this excuse
+}
+
+// excuseTally adds up the excuseCounts of several schedules.
+type excuseTally map[string]struct{ verdicts, schedules, withOverlap int }
+
+func (tally excuseTally) add(c excuseCounts) {
+	for name, verdicts := range c.verdicts {
+		sum := tally[name]
+		sum.verdicts += verdicts
+		sum.schedules++
+		sum.withOverlap += min(1, c.overlaps[name])
+		tally[name] = sum
+	}
+}
+
+// log prints the lines that scripts/simulate.sh adds up.
+func (tally excuseTally) log(t *testing.T) {
+	t.Helper()
+	for _, e := range excuses {
+		sum := tally[e.name]
+		t.Logf("excuse %s (%s): %d verdicts, in %d partitions, of which %d had two owners by it",
+			e.name, e.promise, sum.verdicts, sum.schedules, sum.withOverlap)
+	}
+}
