@@ -199,6 +199,7 @@ var knownPartitions = []knownPartition{
 		}},
 	{"ClientOpensJustBeforeAClusterFailsOver", shape{mode: config.ModeCluster, voters: 3, downAfter: 30 * time.Second, lasts: 8 * time.Second},
 		(*site).openBeforeATakeOver},
+	{"DemotedMasterRestartsBeforeTheAddressMoves", lateAddress(cutting).during(37), restartDemotedMaster(4 * time.Second)},
 }
 
 // strand cuts off the master and the clients, with some others.

@@ -163,6 +163,13 @@ var excuseCases = map[string]excuseCase{
 			{"BehindOneAddress", possiblePromotion, oneAddress.withReplicas(2), steps(freezeMember(1), after(1, forgeGrant))},
 		},
 	},
+	"ReplicaSeemsToLoad": {
+		[]knownPartition{{"ReplicaReturnsForAMoment", listed.where(constantOffset).during(5), flapReplica}},
+		[]neighbour{
+			{"MasterReportsOffsets", possiblePromotion, oneAddress, steps(flapReplica, after(3, forgeGrant))},
+			{"ReplicaStaysAway", possiblePromotion, listed.where(constantOffset), steps(unlinkReplica, after(3, forgeGrant))},
+		},
+	},
 	"ReplicaWasNeverMet": {
 		[]knownPartition{
 			{"ClientOpensBeforeTheAddressMoves", oneAddress.during(2), steps(failOver, openClient)},
@@ -191,10 +198,19 @@ var excuseCases = map[string]excuseCase{
 			{"AddressLeadsThere", knownFailover, oneAddress.behind(keeping), steps(failOver, after(6.5, forgeGrant))},
 		},
 	},
+	"SentinelsForgetTheReplica": {
+		[]knownPartition{{"AllAreReset", sentinels.during(5), after(1, steps(promoteReplica, resetSentinels(3)))}},
+		[]neighbour{{"OneRemembers", knownFailover, sentinels, after(1, steps(promoteReplica, resetSentinels(2), after(3.5, forgeGrant)))}},
+	},
 	"OldMasterRestarts": {
 		[]knownPartition{{"AfterItsDemotion", lateAddress(keeping).during(9), restartDemotedMaster(forGood)}},
 		[]neighbour{{"WithoutADemotion", knownFailover, lateAddress(keeping), steps(
 			restartMaster, failOver, after(6.5, forgeGrant))}},
+	},
+	"OldMasterRestartsTwice": {
+		[]knownPartition{{"ReplicaCopiesItInBetween", lateAddress(keeping).withReplicas(2).during(10), steps(
+			restartMaster, after(0.7, func(s *site) { s.attach(s.members[1]) }), after(0.9, steps(restartMaster, promoteReplica, crownReplica)))}},
+		[]neighbour{{"OnlyOnce", knownFailover, lateAddress(keeping), steps(restartMaster, failOver, after(6.5, forgeGrant))}},
 	},
 	"TwoReplicasArePromoted": {
 		[]knownPartition{{"OneAfterTheOther", shape{mode: config.ModeReplicated, replicas: 2}.during(8), promoteBoth(false)}},
@@ -250,9 +266,21 @@ var excuseCases = map[string]excuseCase{
 			{"MasterIsTheSame", locksStop, cluster.during(3.5), steps(freezeMember(1), stopLocking)},
 		},
 	},
+	"NodesNameTheOldAddress": {
+		[]knownPartition{{"TwoOfThreeDoNotHear", oneShard.withReplicas(3).during(7), moveMasterUnheardBy(2)}},
+		[]neighbour{{"OneOfThreeDoesNotHear", locksStop, oneShard.withReplicas(3).during(7), steps(moveMasterUnheardBy(1), stopLocking)}},
+	},
 	"LastWordOfAPromotedReplica": {
 		[]knownPartition{{"ReplicaFallsSilent", sentinels.during(6), steps(promoteReplica, after(1, freezeMember(1)))}},
 		[]neighbour{{"WordIsOld", locksStop, sentinels.during(10.5), steps(promoteReplica, stopLocking, after(1, freezeMember(1)))}},
+	},
+	"RenewalAwaitsAPing": {
+		[]knownPartition{{"ReplicaIsReplaced", sentinels.withReplicas(2).demanding(2).withLease(300 * time.Millisecond).during(12), replaceReplica}},
+		[]neighbour{
+			{"LeaseIsLonger", lostHold, sentinels.withReplicas(2).demanding(1).withLease(2 * time.Second), steps(unlinkReplica, after(4, forgeLoss))},
+			{"NoReplicaIsMissing", lostHold, sentinels.demanding(1).withLease(time.Second), after(2, forgeLoss)},
+			{"NoCopyIsDemanded", lostHold, sentinels.withLease(time.Second), steps(unlinkReplica, after(4, forgeLoss))},
+		},
 	},
 	"DialHangs": {
 		[]knownPartition{
@@ -262,6 +290,13 @@ var excuseCases = map[string]excuseCase{
 		[]neighbour{
 			{"OldMasterAnswers", locksStop, oneAddress.behind(spreading).during(10), steps(failOver, stopLocking)},
 			{"SilentMasterHadAReplica", locksStop, oneAddress.behind(keeping).during(10), steps(offerSilentMaster, stopLocking)},
+		},
+	},
+	"MasterLooksLikeAFormerOne": {
+		[]knownPartition{{"DemotedMasterRestarts", lateAddress(cutting).during(16), restartDemotedMaster(4 * time.Second)}},
+		[]neighbour{
+			{"RefusalIsOver", locksStop, lateAddress(cutting).during(36.5), steps(restartDemotedMaster(4*time.Second), after(2, stopLocking))},
+			{"DemotedMasterStaysAReplica", locksStop, lateAddress(cutting).during(13), steps(func(s *site) { s.force(tick) }, stopLocking)},
 		},
 	},
 	"RivalWasOfferedAlone": {

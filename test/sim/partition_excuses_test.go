@@ -137,6 +137,10 @@ var excuses = []excuse{
 	{"AnotherReplicaConfirms", "P126", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		return s.voters == 0 && s.front == "" && o.write.confirmations() > 0
 	}},
+	// The master reports no offsets, so a replica that has connected again looks as if it still loads.
+	{"ReplicaSeemsToLoad", "P394", []rule{possiblePromotion}, func(s *site, o objection) bool {
+		return s.oddity == constantOffset && o.server.missing.by(o.write.writer.stayOf(o.server).resumed)
+	}},
 	// The client has never found the replica at this master, so it misses nothing.
 	{"ReplicaWasNeverMet", "P392", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		return s.voters == 0 && !s.hasMet(o.write, o.server)
@@ -152,10 +156,20 @@ var excuses = []excuse{
 	{"ReplicaWasTakenOut", "P126", []rule{knownFailover}, func(s *site, o objection) bool {
 		return s.front == "" && s.isSplit(o.client, o.write.writer)
 	}},
+	// The promoted replica knows of the failover, but the sentinels have forgotten it in a reset.
+	{"SentinelsForgetTheReplica", "P126", []rule{knownFailover}, func(s *site, o objection) bool {
+		return s.mode == config.ModeSentinel && s.onlyForgottenServersWarn(o.client, o.write.writer)
+	}},
 	// A demoted master has restarted as a master while the address still led there. It passes for the
 	// successor of the newest master.
 	{"OldMasterRestarts", "P393", []rule{knownFailover}, func(_ *site, o objection) bool {
 		return o.write.writer.outranks != nil
+	}},
+	// The old master has restarted twice. A replica that has copied it in between is no successor of
+	// the process that the client knew, so the client stays at the old master for a while.
+	{"OldMasterRestartsTwice", "P393", []rule{knownFailover, oldMaster, locksStop}, func(s *site, o objection) bool {
+		at := o.client.uses.node
+		return at != nil && at != s.master && at.follows == nil && at.restarts >= 2
 	}},
 	// Two replicas were promoted without voters, and the later one has never followed the earlier one.
 	{"TwoReplicasArePromoted", "P127", []rule{knownFailover}, func(s *site, o objection) bool {
@@ -203,15 +217,32 @@ var excuses = []excuse{
 	{"RequestMustTimeOut", "P395", []rule{locksStop, lostHold}, func(s *site, o objection) bool {
 		return s.awaitsTimeout(o.client) && !s.isCalm(o.client, recoverWithin+config.DefaultTimeout)
 	}},
+	// A cluster's master has restarted at a new address, and half of the other nodes have not heard of
+	// it.
+	{"NodesNameTheOldAddress", "P395", []rule{locksStop, lostHold}, func(_ *site, o objection) bool {
+		return time.Since(o.client.misdirected) <= recoverWithin+tick
+	}},
 	// A replica has told the client that it is promoted, and has been silent since. Its word stands
 	// for the failover pause.
 	{"LastWordOfAPromotedReplica", "P395", []rule{locksStop, lostHold, oldMaster}, func(s *site, o objection) bool {
 		return time.Since(o.client.rivalStood) <= s.timeToRecover(o.client)+tick
 	}},
+	// With SyncedSlavesAtLeast, a renewal beside a missing replica waits for the sentinels' next ping.
+	// That can take longer than a short lease has left.
+	{"RenewalAwaitsAPing", "P395", []rule{lostHold}, func(s *site, _ objection) bool {
+		return s.mode == config.ModeSentinel && s.synced.Count() > 0 && s.watchdog < 2*time.Second &&
+			slices.ContainsFunc(s.members, func(n *node) bool { return n != s.master && !isThere(n, s.master) })
+	}},
 	// The address has led to a server that is silent for the client. With a Dialer, which these
 	// clients have, one dial can then hang for ConnectTimeout.
 	{"DialHangs", "P395", []rule{locksStop, lostHold, oldMaster}, func(_ *site, o objection) bool {
 		return time.Since(o.client.mayHang) < config.DefaultConnectTimeout+recoverWithin
+	}},
+	// The client has met the restarted master of OldMasterRestarts, beside which the newest master
+	// looks like a former master. It refuses that master until the address has led only there for 30
+	// s.
+	{"MasterLooksLikeAFormerOne", "P395", []rule{locksStop, lostHold, oldMaster}, func(s *site, o objection) bool {
+		return o.client.misledAbout == s.master.server && !s.master.alone.lasts(offeredAloneFor+recoverWithin)
 	}},
 	// The client goes to a process that the address has offered alone for 30 s, as new clients did.
 	{"RivalWasOfferedAlone", "P397", []rule{masterLeft}, func(_ *site, o objection) bool {
