@@ -14,7 +14,7 @@
 //	cfg := config.Config{Servers: config.Single("redis://127.0.0.1:6379")}
 //	client, err := redlatch.Open(ctx, cfg, redlatch.WithLogger(slog.Default()))
 //	…
-//	lock := rlock.New(client, "order:1001")
+//	lock := rlock.New(client, "lock:order:1001")
 //	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
 //		return ship(ctx) // ctx is cancelled when the client learns that the lock is lost
 //	})
@@ -70,7 +70,7 @@
 //		group, ctx := errgroup.WithContext(ctx)
 //		for _, id := range orders {
 //			group.Go(func() error { // one goroutine at a time ships the order
-//				return redlatch.Run(ctx, rlock.New(client, "order:"+id), ship)
+//				return redlatch.Run(ctx, rlock.New(client, "lock:order:"+id), ship)
 //			})
 //		}
 //		return group.Wait()

@@ -45,7 +45,7 @@ func ExampleOpen_redissonYAML() {
 	}
 	defer client.Close()
 
-	hold, err := rlock.New(client, "order:1001").Lock(ctx)
+	hold, err := rlock.New(client, "lock:order:1001").Lock(ctx)
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -80,7 +80,7 @@ func ExampleRun() {
 	}
 	defer client.Close()
 
-	lock := rlock.New(client, "order:1001")
+	lock := rlock.New(client, "lock:order:1001")
 	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
 		fmt.Println("shipping order 1001")
 		return ctx.Err() // ends when the lock is lost
@@ -104,7 +104,7 @@ func ExampleRun_skipIfBusy() {
 	}
 	defer client.Close()
 
-	lock := rlock.New(client, "job:cleanup")
+	lock := rlock.New(client, "lock:job:cleanup")
 	other, err := lock.Lock(ctx) // stands for another process
 	if err != nil {
 		fmt.Println(err)
@@ -137,10 +137,10 @@ func ExampleRun_goroutines() {
 
 	parcels := 0 // guarded by the lock of order 1001
 	pack := func(context.Context) error { parcels++; return nil }
-	err = redlatch.Run(ctx, rlock.New(client, "nightly"), func(ctx context.Context) error {
+	err = redlatch.Run(ctx, rlock.New(client, "lock:nightly"), func(ctx context.Context) error {
 		errs := make(chan error)
 		for range 10 {
-			go func() { errs <- redlatch.Run(ctx, rlock.New(client, "order:1001"), pack) }()
+			go func() { errs <- redlatch.Run(ctx, rlock.New(client, "lock:order:1001"), pack) }()
 		}
 		for range 10 {
 			err = errors.Join(err, <-errs)
@@ -163,7 +163,7 @@ func Example() {
 		return
 	}
 	defer client.Close()
-	lock := rlock.New(client, "order:1001")
+	lock := rlock.New(client, "lock:order:1001")
 
 	hold, err := lock.Lock(ctx, redlatch.WithWait(30*time.Second))
 	if err != nil {
@@ -193,7 +193,7 @@ func ExampleHold_Context() {
 		return
 	}
 	defer client.Close()
-	lock := rlock.New(client, "order:1001")
+	lock := rlock.New(client, "lock:order:1001")
 
 	outer, err := lock.Lock(ctx)
 	if err != nil {
@@ -226,7 +226,7 @@ func ExampleHandle_Inspect() {
 		return
 	}
 	defer client.Close()
-	lock := rlock.New(client, "order:1001")
+	lock := rlock.New(client, "lock:order:1001")
 
 	// 47 is like the thread id that Redisson's lockAsync(threadId) takes.
 	hold, err := lock.Lock(redlatch.WithThreadID(ctx, 47), redlatch.WithLease(time.Minute))
@@ -244,5 +244,5 @@ func ExampleHandle_Inspect() {
 	for _, holder := range seen.Holders {
 		fmt.Println(seen.Kind, seen.Name, holder.Owner.ThreadID(), holder.Owner == hold.Owner(), holder.Count)
 	}
-	// Output: plain order:1001 47 true 1
+	// Output: plain lock:order:1001 47 true 1
 }

@@ -1,7 +1,7 @@
 // Package countdown is Redisson's RCountDownLatch: a count that processes lower, while others wait
 // for it to reach 0. Go and Java can share one.
 //
-//	loaded := countdown.New(client, "loaded")
+//	loaded := countdown.New(client, "lock:loaded")
 //	loaded.TrySetCount(ctx, 3)
 //	loaded.CountDown(ctx) // in each of three workers
 //	loaded.Wait(ctx)      // wherever their results are needed

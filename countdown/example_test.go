@@ -25,7 +25,7 @@ func Example() {
 	}
 	defer client.Close()
 
-	loaded := countdown.New(client, "loaded")
+	loaded := countdown.New(client, "lock:loaded")
 	fmt.Println(loaded.TrySetCount(ctx, 3))
 	var workers sync.WaitGroup // they can be in other processes, also in Java
 	defer workers.Wait()

@@ -3,7 +3,7 @@
 //
 //	client, err := embedded.Open(ctx)
 //	…
-//	err = redlatch.Run(ctx, rlock.New(client, "order:1001"), pack)
+//	err = redlatch.Run(ctx, rlock.New(client, "lock:order:1001"), pack)
 //
 // The client is an ordinary one, whose scripts run in an interpreter for Lua. So all kinds of lock,
 // semaphores, latches and tickets work as with a server. No port and no file is opened.

@@ -75,7 +75,7 @@ func ExampleOpen() {
 		return
 	}
 	defer client.Close()
-	fmt.Println(redlatch.Do(ctx, rlock.New(client, "order:1001"), func(context.Context) error {
+	fmt.Println(redlatch.Do(ctx, rlock.New(client, "lock:order:1001"), func(context.Context) error {
 		fmt.Println("packed")
 		return nil
 	}))

@@ -25,7 +25,7 @@ func Example() {
 		return
 	}
 	defer client.Close()
-	counter := fairlock.New(client, "counter:7")
+	counter := fairlock.New(client, "lock:counter:7")
 
 	hold, err := counter.Lock(ctx)
 	if err != nil {

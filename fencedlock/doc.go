@@ -11,7 +11,7 @@
 //	cfg.ClockTokens = true // tokens keep growing when Redis loses data
 //	client, err := redlatch.Open(ctx, cfg)
 //	…
-//	lock := fencedlock.New(client, "order:1001")
+//	lock := fencedlock.New(client, "lock:order:1001")
 //	hold, err := lock.Lock(ctx)
 //	…
 //	err = orders.Update(hold.Context(), db, 1001, hold.Token(), sqlgate.Values{"state": "shipped"})

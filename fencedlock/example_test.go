@@ -34,7 +34,7 @@ func Example() {
 		return
 	}
 	defer client.Close()
-	lock := fencedlock.New(client, "order:1001")
+	lock := fencedlock.New(client, "lock:order:1001")
 	var orders gate.Memory // the resource; see gate/sqlgate for rows, gate/redisgate for keys
 
 	paused, err := lock.Lock(ctx, redlatch.WithLease(10*time.Second))
@@ -75,7 +75,7 @@ func ExampleLock_Token() {
 		return
 	}
 	defer client.Close()
-	lock := fencedlock.New(client, "order:1001")
+	lock := fencedlock.New(client, "lock:order:1001")
 
 	fmt.Println(lock.Token(ctx))
 	hold, err := lock.Lock(ctx)

@@ -22,7 +22,7 @@ func ExampleRun() {
 
 	leading, ended := make(chan string), make(chan error)
 	start := func(ctx context.Context, name string) { // stands for one process
-		ended <- leader.Run(ctx, rlock.New(client, "billing:leader"), func(ctx context.Context) error {
+		ended <- leader.Run(ctx, rlock.New(client, "lock:billing:leader"), func(ctx context.Context) error {
 			leading <- name
 			<-ctx.Done() // work until the process stops, or loses the leadership
 			return nil
@@ -56,7 +56,7 @@ func ExampleWho() {
 	}
 	defer client.Close()
 
-	lock := rlock.New(client, "search:leader")
+	lock := rlock.New(client, "lock:search:leader")
 	err = leader.Run(ctx, lock, func(ctx context.Context) error {
 		who, err := leader.Who(ctx, lock)
 		fmt.Println("the leader is at", who.Note)

@@ -1,6 +1,6 @@
 // Package leader elects one process at a time to run a scheduler, a consumer or a clean-up.
 //
-//	lock := rlock.New(client, "billing:leader")
+//	lock := rlock.New(client, "lock:billing:leader")
 //	err := leader.Run(ctx, lock, func(ctx context.Context) error {
 //		return bill(ctx) // ctx is cancelled when this process does not lead any more
 //	})

@@ -36,7 +36,7 @@ func ExampleNew() {
 	client, stop := connect(ctx)
 	defer stop()
 
-	from, to := rlock.New(client, "account:1"), rlock.New(client, "account:2")
+	from, to := rlock.New(client, "lock:account:1"), rlock.New(client, "lock:account:2")
 	err := redlatch.Run(ctx, multilock.New(from, to), func(ctx context.Context) error {
 		fmt.Println("moving money")
 		// Code that gets ctx can lock one of the accounts again.
@@ -55,9 +55,9 @@ func ExampleNew_kinds() {
 	client, stop := connect(ctx)
 	defer stop()
 
-	stock := multilock.New(rlock.New(client, "stock:7"), rlock.New(client, "stock:8"))
-	catalogue := rwlock.New(client, "catalogue")
-	lock := multilock.New(rlock.New(client, "order:1001"), stock, catalogue.Read())
+	stock := multilock.New(rlock.New(client, "lock:stock:7"), rlock.New(client, "lock:stock:8"))
+	catalogue := rwlock.New(client, "lock:catalogue")
+	lock := multilock.New(rlock.New(client, "lock:order:1001"), stock, catalogue.Read())
 	fmt.Println(lock.Name())
 
 	hold, err := lock.Lock(ctx)
@@ -69,7 +69,7 @@ func ExampleNew_kinds() {
 	fmt.Println("catalogue can be changed:", !errors.Is(err, redlatch.ErrNotAcquired))
 	fmt.Println(hold.Unlock(ctx))
 	// Output:
-	// order:1001, stock:7, stock:8, catalogue
+	// lock:order:1001, lock:stock:7, lock:stock:8, lock:catalogue
 	// catalogue can be changed: false
 	// <nil>
 }
@@ -83,7 +83,7 @@ func ExampleNewRed() {
 	var stops []func()
 	for range 3 {
 		client, stop := connect(ctx)
-		members, stops = append(members, rlock.New(client, "leader")), append(stops, stop)
+		members, stops = append(members, rlock.New(client, "lock:leader")), append(stops, stop)
 	}
 	stops[0]() // one is gone
 	defer stops[1]()

@@ -5,7 +5,7 @@
 //			server := redlatchtest.New(t)
 //			shop := NewShop(server.Client())
 //
-//			java := redlatchtest.Hold(t, rlock.New(server.Java(), "order:1001"))
+//			java := redlatchtest.Hold(t, rlock.New(server.Java(), "lock:order:1001"))
 //			require.ErrorIs(t, shop.Ship(t.Context(), "1001"), redlatch.ErrNotAcquired)
 //
 //			require.NoError(t, java.Unlock(t.Context()))

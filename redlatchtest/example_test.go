@@ -12,7 +12,7 @@ import (
 // A fake lock shows what your code does when the lock is busy.
 func ExampleLocker_Fail() {
 	ship := func(context.Context) error { fmt.Println("shipping"); return nil }
-	lock := redlatchtest.NewLocker("order:1001")
+	lock := redlatchtest.NewLocker("lock:order:1001")
 
 	lock.Fail(redlatch.ErrNotAcquired)
 	err := redlatch.Run(context.Background(), lock, ship)
@@ -28,7 +28,7 @@ func ExampleLocker_Fail() {
 
 // A fake lock shows whether your work stops when the lock is lost.
 func ExampleLocker_Lose() {
-	lock := redlatchtest.NewLocker("order:1001")
+	lock := redlatchtest.NewLocker("lock:order:1001")
 	err := redlatch.Run(context.Background(), lock, func(ctx context.Context) error {
 		lock.Lose()
 		<-ctx.Done()

@@ -32,7 +32,7 @@ func Example() {
 	var buyers sync.WaitGroup
 	for range 5 {
 		buyers.Go(func() {
-			if err := redlatch.Run(ctx, rlock.New(client, "stock:lamp"), sell); err != nil {
+			if err := redlatch.Run(ctx, rlock.New(client, "lock:stock:lamp"), sell); err != nil {
 				fmt.Println(err)
 			}
 		})
@@ -56,7 +56,7 @@ func ExampleNew() {
 	}
 	defer client.Close()
 
-	lock := rlock.New(client, "order:1001")
+	lock := rlock.New(client, "lock:order:1001")
 	hold, err := lock.Lock(ctx)
 	if err != nil {
 		fmt.Println(err)

@@ -26,7 +26,7 @@ func Example() {
 		return
 	}
 	defer client.Close()
-	prices := rwlock.New(client, "prices")
+	prices := rwlock.New(client, "lock:prices")
 
 	writing, err := prices.Write().Lock(ctx)
 	if err != nil {

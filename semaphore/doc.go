@@ -4,7 +4,7 @@
 // Use [NewExpirable] unless Java already uses the other one. Its permits are holds, as those of a
 // lock are: they are renewed while the work runs, and come back by themselves after a crash.
 //
-//	exports := semaphore.NewExpirable(client, "exports", semaphore.Total(5))
+//	exports := semaphore.NewExpirable(client, "lock:exports", semaphore.Total(5))
 //	err := redlatch.Run(ctx, exports, export)
 //
 // [New] is only a number. Nobody owns its permits, so those of a process that crashes are gone for

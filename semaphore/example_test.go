@@ -29,7 +29,7 @@ func ExampleNewExpirable() {
 	client, end := open()
 	defer end()
 	ctx := context.Background()
-	exports := semaphore.NewExpirable(client, "exports")
+	exports := semaphore.NewExpirable(client, "lock:exports")
 	fmt.Println(exports.TrySetPermits(ctx, 3))
 
 	err := redlatch.Run(ctx, exports.Permits(2), func(ctx context.Context) error {
@@ -53,7 +53,7 @@ func ExampleExpirable_Resume() {
 	client, end := open()
 	defer end()
 	ctx := context.Background()
-	exports := semaphore.NewExpirable(client, "exports")
+	exports := semaphore.NewExpirable(client, "lock:exports")
 	fmt.Println(exports.TrySetPermits(ctx, 3))
 	hold, _ := exports.Lock(ctx)
 	ticket, err := hold.Detach(ctx, 10*time.Minute)
@@ -79,7 +79,7 @@ func ExampleNew() {
 	client, end := open()
 	defer end()
 	ctx := context.Background()
-	seats := semaphore.New(client, "seats")
+	seats := semaphore.New(client, "lock:seats")
 	fmt.Println(seats.TrySetPermits(ctx, 3))
 
 	fmt.Println(seats.Acquire(ctx, 2))

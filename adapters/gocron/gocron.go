@@ -4,13 +4,13 @@
 // With a [Locker], each run of a CronJob is done by whoever gets its lock:
 //
 //	locker := gocron.NewLocker(func(job string) redlatch.Locker {
-//		return rlock.New(client, "job:"+job)
+//		return rlock.New(client, "lock:job:"+job)
 //	}, redlatch.WithMinHold(10*time.Second))
 //	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
 //
 // With an [Elector], one process does all jobs until it ends:
 //
-//	elector := gocron.NewElector(ctx, rlock.New(client, "scheduler"))
+//	elector := gocron.NewElector(ctx, rlock.New(client, "lock:scheduler"))
 //	defer elector.Close()
 //	scheduler, err := cron.NewScheduler(cron.WithDistributedElector(elector))
 //

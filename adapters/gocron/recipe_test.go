@@ -19,7 +19,7 @@ import (
 // withScheduler has the code of docs/recipes.md, which test/docs checks.
 func withScheduler(client *redlatch.Client, report func() error, use func(cron.Scheduler)) error {
 	locker := gocron.NewLocker(func(job string) redlatch.Locker {
-		return rlock.New(client, "job:"+job)
+		return rlock.New(client, "lock:job:"+job)
 	}, redlatch.WithMinHold(10*time.Second)) // above the clocks' skew, below the interval
 	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
 	if err != nil {

@@ -12,7 +12,7 @@ public class Shop {
         Config config = new Config();
         config.useSingleServer().setAddress(System.getenv("REDIS_URL"));
         RedissonClient client = Redisson.create(config);
-        RLock lock = client.getLock("orders");
+        RLock lock = client.getLock("lock:orders");
         System.out.println("Java begins");
         for (int i = 0; i < 1000; i++) {
             lock.lock();

@@ -29,7 +29,7 @@ func run(ctx context.Context, redis, file string) error {
 		return err
 	}
 	defer client.Close()
-	lock := rlock.New(client, "orders")
+	lock := rlock.New(client, "lock:orders")
 	for range 1000 {
 		if err := redlatch.Run(ctx, lock, func(context.Context) error { return count(file) }); err != nil {
 			return err

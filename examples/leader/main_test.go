@@ -23,7 +23,7 @@ func TestOneProcessSendsTheBillsAlsoAfterAnOutage(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
 		sent, ended := new(atomic.Int32), make(chan error)
 		for range 3 {
-			lock := rlock.New(server.Client(), "billing:leader")
+			lock := rlock.New(server.Client(), "lock:billing:leader")
 			go func() {
 				ended <- leader.Run(ctx, lock, func(ctx context.Context) error { return bill(ctx, func() { sent.Add(1) }) })
 			}()
@@ -55,13 +55,13 @@ func TestNoBillIsSentAfterAPauseInWhichAnotherProcessLeads(t *testing.T) {
 			ctx, end := context.WithCancel(t.Context())
 			sent, ended := 0, make(chan error)
 			go func() {
-				ended <- leader.Run(ctx, rlock.New(server.Client(), "billing:leader"), func(ctx context.Context) error {
+				ended <- leader.Run(ctx, rlock.New(server.Client(), "lock:billing:leader"), func(ctx context.Context) error {
 					return bill(ctx, func() { sent++; time.Sleep(2 * time.Minute) })
 				})
 			}()
 			time.Sleep(time.Minute)
 			server.Lose()
-			other := redlatchtest.Hold(t, rlock.New(server.Java(), "billing:leader"))
+			other := redlatchtest.Hold(t, rlock.New(server.Java(), "lock:billing:leader"))
 			time.Sleep(5 * time.Minute)
 			end()
 			err := <-ended
@@ -85,7 +85,7 @@ func TestFollowerPrintsTheAddressOfItsLeaderThroughAChange(t *testing.T) {
 		fixture.Until(t, func() bool { return printed.Count(line) > 0 }, line)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	follower := fixture.Go(t, func() error { follow(ctx, rlock.New(client, "billing:leader"), &printed); return nil })
+	follower := fixture.Go(t, func() error { follow(ctx, rlock.New(client, "lock:billing:leader"), &printed); return nil })
 	prints("nobody leads")
 	endFirst := start("10.0.0.7:8080")
 	prints("the leader is at 10.0.0.7:8080")

@@ -20,9 +20,9 @@ func TestTheLockIsFreeAfterSIGTERM(t *testing.T) {
 	t.Setenv("REDIS_URL", server.URL())
 	ended := make(chan error)
 	go func() { ended <- run(context.Background(), "10.0.0.7:8080", io.Discard) }()
-	require.Eventually(t, func() bool { return len(server.Do(t, "KEYS", "billing:leader").Texts()) == 1 },
+	require.Eventually(t, func() bool { return len(server.Do(t, "KEYS", "lock:billing:leader").Texts()) == 1 },
 		time.Minute, 10*time.Millisecond)
 	require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGTERM))
 	require.NoError(t, <-ended)
-	require.Empty(t, server.Do(t, "KEYS", "billing:leader").Texts())
+	require.Empty(t, server.Do(t, "KEYS", "lock:billing:leader").Texts())
 }

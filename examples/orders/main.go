@@ -85,7 +85,7 @@ func routes(client *redlatch.Client, metrics *lockmetrics.Metrics, work func(con
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("POST /orders/{id}/ship", func(w http.ResponseWriter, r *http.Request) {
 		id := r.PathValue("id")
-		err := redlatch.Run(r.Context(), rlock.New(client, "order:"+id), func(ctx context.Context) error {
+		err := redlatch.Run(r.Context(), rlock.New(client, "lock:order:"+id), func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, workLimit)
 			defer cancel()
 			return work(ctx, id)

@@ -43,7 +43,7 @@ func TestEachOrderHasItsLockAndTheMetricsCountIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := redlatchtest.New(t)
 		_, handler := open(server, ship)
-		redlatchtest.Hold(t, rlock.New(server.Java(), "order:1"))
+		redlatchtest.Hold(t, rlock.New(server.Java(), "lock:order:1"))
 
 		require.Equal(t, http.StatusConflict, post(t.Context(), handler, "1"))
 		require.Equal(t, http.StatusNoContent, post(t.Context(), handler, "2"))
@@ -96,7 +96,7 @@ func TestShutdownFinishesARunningRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := redlatchtest.New(t)
 		client, handler := open(server, ship)
-		redlatchtest.Hold(t, rlock.New(server.Java(), "order:1"), redlatch.WithLease(time.Second))
+		redlatchtest.Hold(t, rlock.New(server.Java(), "lock:order:1"), redlatch.WithLease(time.Second))
 		ours, theirs := net.Pipe()
 		defer ours.Close()
 		listener := &pipeListener{conns: make(chan net.Conn, 1)}

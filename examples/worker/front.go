@@ -19,13 +19,13 @@ const inQueue = 10 * time.Minute
 // front hands the orders over, and waits until all are shipped.
 func front(ctx context.Context, client *redlatch.Client, jobs queue, orders []string) error {
 	// A new name for each batch, and its count before anybody counts down or waits.
-	batch := countdown.New(client, "batch:"+uuid.NewString())
+	batch := countdown.New(client, "lock:batch:"+uuid.NewString())
 	if _, err := batch.TrySetCount(ctx, int64(len(orders))); err != nil {
 		return err
 	}
 	defer func() { _, _ = batch.Delete(context.WithoutCancel(ctx)) }() // an unfinished latch stays for ever
 	for _, order := range orders {
-		if err := handOver(ctx, fencedlock.New(client, "order:"+order), jobs, job{Order: order, Batch: batch.Name()}); err != nil {
+		if err := handOver(ctx, fencedlock.New(client, "lock:order:"+order), jobs, job{Order: order, Batch: batch.Name()}); err != nil {
 			return err
 		}
 	}

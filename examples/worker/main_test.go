@@ -37,17 +37,17 @@ func TestWorkersStopWaitingAtSIGTERMButFinishTheirWork(t *testing.T) {
 	started := time.Now().UnixMicro()
 	first := fixture.Go(t, func() error { return run(t.Context(), nil, ship) })
 	require.Greater(t, min(<-begun, <-begun), started, "workers draw tokens of their own")
-	fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{shipping}") > 0 }, "the third waits for a permit")
+	fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{lock:shipping}") > 0 }, "the third waits for a permit")
 
 	require.NoError(t, syscall.Kill(syscall.Getpid(), syscall.SIGTERM))
 	fixture.Until(t, func() bool { return queued() == 1 }, "the third is put back")
 	for _, order := range orders {
-		fixture.IsHeld(t, fencedlock.New(client, "order:"+order))
+		fixture.IsHeld(t, fencedlock.New(client, "lock:order:"+order))
 	}
 	close(proceed)
 	require.NoError(t, first.Ends())
 	require.Len(t, shipped, 2)
-	require.Equal(t, "1", server.Do(t, "GET", server.Do(t, "KEYS", "batch:*").Texts()[0]).Text())
+	require.Equal(t, "1", server.Do(t, "GET", server.Do(t, "KEYS", "lock:batch:*").Texts()[0]).Text())
 
 	stop, cancel := context.WithCancel(t.Context())
 	second := fixture.Go(t, func() error { return run(stop, nil, ship) })
@@ -56,7 +56,7 @@ func TestWorkersStopWaitingAtSIGTERMButFinishTheirWork(t *testing.T) {
 	require.NoError(t, second.Ends())
 	require.ElementsMatch(t, orders, []string{<-shipped, <-shipped, <-shipped})
 	for _, order := range orders {
-		fixture.IsFree(t, fencedlock.New(client, "order:"+order))
+		fixture.IsFree(t, fencedlock.New(client, "lock:order:"+order))
 	}
-	require.Equal(t, "2", server.Do(t, "GET", "shipping").Text())
+	require.Equal(t, "2", server.Do(t, "GET", "lock:shipping").Text())
 }

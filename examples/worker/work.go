@@ -20,7 +20,7 @@ const (
 
 // work takes jobs until stop ends, and returns when those that have begun are done.
 func work(stop context.Context, client *redlatch.Client, jobs queue, ship shipper) {
-	w := worker{client, jobs, semaphore.NewExpirable(client, "shipping", semaphore.Total(atOnce)), ship}
+	w := worker{client, jobs, semaphore.NewExpirable(client, "lock:shipping", semaphore.Total(atOnce)), ship}
 	var all sync.WaitGroup
 	for range goroutines {
 		all.Go(func() {
@@ -59,7 +59,7 @@ func (w worker) next(stop context.Context) error {
 		if !carryOn() {
 			return nil
 		}
-		return redlatch.Run(ctx, fencedlock.New(w.client, "order:"+j.Order).Ticket(j.Ticket), func(ctx context.Context) error {
+		return redlatch.Run(ctx, fencedlock.New(w.client, "lock:order:"+j.Order).Ticket(j.Ticket), func(ctx context.Context) error {
 			begun = true
 			return w.finish(ctx, j)
 		})

@@ -25,7 +25,7 @@ func ExampleNew() {
 		panic(err)
 	}
 	defer client.Close()
-	transfer := func(from, to string) *grouped.Lock { return grouped.New(client, "accounts", from, to) }
+	transfer := func(from, to string) *grouped.Lock { return grouped.New(client, "lock:accounts", from, to) }
 
 	err = redlatch.Run(ctx, transfer("anna", "ben"), func(context.Context) error {
 		_, err := transfer("ben", "carla").TryLock(ctx)

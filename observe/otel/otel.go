@@ -62,8 +62,8 @@ type Options struct {
 	Traces  trace.TracerProvider // nil means the global one
 	Metrics metric.MeterProvider // nil means the global one
 	// Group gives the attribute redlatch.lock.group of metrics for the name of a lock: "order" for
-	// "order:1001". Each value costs memory, so it must give few. Nil, the default: no such attribute.
-	// Spans have the full name in any case.
+	// "lock:order:1001". Each value costs memory, so it must give few. Nil, the default: no such
+	// attribute. Spans have the full name in any case.
 	Group func(name string) string
 }
 

@@ -25,7 +25,7 @@ import (
 func leadWithGauge(ctx context.Context, client *redlatch.Client, registry *prometheus.Registry, bill func(context.Context) error) error {
 	leading := prometheus.NewGauge(prometheus.GaugeOpts{Name: "billing_leader", Help: "1 while leading."})
 	registry.MustRegister(leading)
-	err := leader.Run(ctx, rlock.New(client, "billing:leader"), func(ctx context.Context) error {
+	err := leader.Run(ctx, rlock.New(client, "lock:billing:leader"), func(ctx context.Context) error {
 		leading.Set(1)
 		defer leading.Set(0)
 		return bill(ctx)

@@ -47,8 +47,9 @@ import (
 
 // Options say which locks the metrics tell apart.
 type Options struct {
-	// Group gives the label lock for the name of a lock: "order" for "order:1001". Each value costs
-	// memory in the process and in Prometheus, so it must give few. Nil, the default: no such label.
+	// Group gives the label lock for the name of a lock: "order" for "lock:order:1001". Each value
+	// costs memory in the process and in Prometheus, so it must give few. Nil, the default: no such
+	// label.
 	Group func(name string) string
 	// MaxGroups is how many values of Group are used. Further ones count as "other". 0 means the
 	// default, 100.

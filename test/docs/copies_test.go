@@ -41,14 +41,14 @@ func packAndShip(ctx context.Context, client *redlatch.Client, pack task, ship f
 }
 
 func lead(ctx context.Context, client *redlatch.Client, bill task) error {
-	err := leader.Run(ctx, rlock.New(client, "billing:leader"), func(ctx context.Context) error {
+	err := leader.Run(ctx, rlock.New(client, "lock:billing:leader"), func(ctx context.Context) error {
 		return bill(ctx) // ctx ends when this process does not lead any more
 	}, redlatch.WithNote("10.0.0.7:8080")) // for the followers
 	return err
 }
 
 func bookAndCancel(ctx context.Context, client *redlatch.Client) error {
-	seats := semaphore.New(client, "seats")
+	seats := semaphore.New(client, "lock:seats")
 	if _, err := seats.TrySetPermits(ctx, 100); err != nil { // false if it was set before
 		return err
 	}
@@ -65,7 +65,7 @@ func bookAndCancel(ctx context.Context, client *redlatch.Client) error {
 
 //nolint:ineffassign,staticcheck,wastedassign // the manual shows the calls of several processes
 func loadAndWait(ctx context.Context, client *redlatch.Client) error {
-	loaded := countdown.New(client, "loaded")
+	loaded := countdown.New(client, "lock:loaded")
 	_, err := loaded.TrySetCount(ctx, 3) // first: a latch without a count is open
 	err = loaded.CountDown(ctx)          // in each of three workers; see ErrPending
 	err = loaded.Wait(ctx)               // wherever their results are needed
@@ -90,7 +90,7 @@ var (
 )
 
 func produce(ctx context.Context, id string, send func(id, ticket string) error) error {
-	lock := rlock.New(client, "order:"+id)
+	lock := rlock.New(client, "lock:order:"+id)
 	var ticket string
 	err := redlatch.Run(ctx, lock, func(ctx context.Context) (err error) {
 		ticket, err = redlatch.HoldOf(ctx).Detach(ctx, 10*time.Minute)
@@ -106,6 +106,6 @@ func produce(ctx context.Context, id string, send func(id, ticket string) error)
 }
 
 func work(ctx context.Context, id, ticket string) error {
-	lock := rlock.New(client, "order:"+id).Ticket(ticket)
+	lock := rlock.New(client, "lock:order:"+id).Ticket(ticket)
 	return redlatch.Run(ctx, lock, func(ctx context.Context) error { return ship(ctx, id) })
 }

@@ -104,7 +104,7 @@ func TestRecipe_LeaderResignsWhenItsJobEnds(t *testing.T) {
 	eachJob(t, func(ctx context.Context, t *testing.T, job task, want error) {
 		client := redlatchtest.New(t).Client()
 		require.ErrorIs(t, lead(ctx, client, job), want)
-		fixture.IsFree(t, rlock.New(client, "billing:leader"))
+		fixture.IsFree(t, rlock.New(client, "lock:billing:leader"))
 	})
 }
 
@@ -112,7 +112,7 @@ func TestRecipe_ProducerKeepsOnlyTheLockOfASentTicket(t *testing.T) {
 	eachJob(t, func(ctx context.Context, t *testing.T, job task, want error) {
 		client = redlatchtest.New(t).Client()
 		require.ErrorIs(t, produce(ctx, "1", func(_, _ string) error { return job(ctx) }), want)
-		locked, err := rlock.New(client, "order:1").IsLocked(t.Context())
+		locked, err := rlock.New(client, "lock:order:1").IsLocked(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, want == nil, locked)
 	})
@@ -126,7 +126,7 @@ func TestRecipe_WorkerSpendsItsTicketWhenTheJobBegins(t *testing.T) {
 		require.NoError(t, produce(ctx, "1", func(_, sent string) error { ticket = sent; return nil }))
 		require.ErrorIs(t, work(within(t, 0), "1", ticket), redlatch.ErrNotStarted)
 		require.ErrorIs(t, work(ctx, "1", ticket), want)
-		fixture.IsFree(t, rlock.New(client, "order:1"))
+		fixture.IsFree(t, rlock.New(client, "lock:order:1"))
 		require.ErrorIs(t, work(t.Context(), "1", ticket), redlatch.ErrTicketSpent)
 	})
 }
@@ -134,7 +134,7 @@ func TestRecipe_WorkerSpendsItsTicketWhenTheJobBegins(t *testing.T) {
 func TestRecipe_FailedBookingTakesNoSeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := redlatchtest.New(t).Client()
-		seats := semaphore.New(client, "seats")
+		seats := semaphore.New(client, "lock:seats")
 		require.NoError(t, bookAndCancel(t.Context(), client))
 		require.NoError(t, seats.Acquire(t.Context(), 100, redlatch.WithWait(0)))
 		require.ErrorIs(t, bookAndCancel(t.Context(), client), redlatch.ErrNotAcquired)
@@ -149,7 +149,7 @@ func TestRecipe_LatchOpensWithItsThirdWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := redlatchtest.New(t).Client()
 		require.ErrorIs(t, loadAndWait(within(t, time.Second), client), context.DeadlineExceeded)
-		require.NoError(t, countdown.New(client, "loaded").CountDown(t.Context()))
+		require.NoError(t, countdown.New(client, "lock:loaded").CountDown(t.Context()))
 		require.NoError(t, loadAndWait(within(t, time.Second), client))
 	})
 }
@@ -162,13 +162,13 @@ func TestRecipe_StopHookFreesTheLocksOfRunBeforeItsDeadline(t *testing.T) {
 		defer stopLeader()
 		go func() { _ = lead(leading, client, overruns) }()
 		go func() {
-			_ = redlatch.Run(t.Context(), rlock.New(client, "order:1"), func(ctx context.Context) error {
+			_ = redlatch.Run(t.Context(), rlock.New(client, "lock:order:1"), func(ctx context.Context) error {
 				time.Sleep(2 * time.Second)
 				return job(ctx)
 			})
 		}()
 		time.Sleep(time.Second)
-		require.Subset(t, server.Keys(), []string{"billing:leader", "order:1"})
+		require.Subset(t, server.Keys(), []string{"lock:billing:leader", "lock:order:1"})
 
 		hook := within(t, 15*time.Second)
 		if errors.Is(want, errJob) {

@@ -61,9 +61,9 @@ func TestRecipe_PipelineReleasesItsLockAndKeepsTheExitCode(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	for _, mode := range []string{"set +e\n", "set -e\n"} { // most pipelines stop at the first error
-		for job, code := range map[string]int{"true": 0, "exit 3": 3, "redlatch unlock --force deploy": 76} {
+		for job, code := range map[string]int{"true": 0, "exit 3": 3, "redlatch unlock --force lock:deploy": 76} {
 			s.run(mode+recipes(t, "tool", "sh", "./deploy.sh")[0], job, code)
-			fixture.IsFree(t, rlock.New(s.client, "deploy"))
+			fixture.IsFree(t, rlock.New(s.client, "lock:deploy"))
 		}
 	}
 }
@@ -85,5 +85,5 @@ func TestRecipe_RaisedCounterGivesHigherTokens(t *testing.T) {
 	words := strings.Fields(recipes(t, "troubleshooting", "text", "INCRBY")[0])
 	require.Len(t, words, 3)
 	server.Do(t, words[0], words[1], words[2])
-	require.EqualValues(t, 1301, fixture.Take(t, fencedlock.New(client, "order:1001")).Token())
+	require.EqualValues(t, 1301, fixture.Take(t, fencedlock.New(client, "lock:order:1001")).Token())
 }
