@@ -69,6 +69,7 @@ type atomicAcquisition struct {
 	holds     []*Hold       // the call's result; nil until an attempt succeeds
 	roundTrip time.Duration // duration of the last request; 0 until a request was sent
 	obstacle  int           // index of the lock that blocked the last attempt; 0 if none did
+	metOwner  bool          // the obstacle had an owner, and not only waiters of this client
 	firstBusy *Lock         // the first lock that made the call wait; nil if it has not waited
 	throttled bool          // event.Throttled has been reported
 	blame     wait.Blame    // has no time behind owners: the polls take at most a quarter of the wait
@@ -169,7 +170,7 @@ func (a *atomicAcquisition) run() (AtomicOutcome, error) {
 		return AtomicAcquired, nil
 	case status == atomicAttemptDeclined, a.shouldDecline(err):
 		return AtomicDeclined, nil
-	case status == atomicAttemptBusy && a.caller.Err() != nil:
+	case status == atomicAttemptBusy && a.metOwner && a.caller.Err() != nil:
 		return AtomicFailed, a.engine.nameOtherOwner(a.waitOverError(), a.locks[a.obstacle], a.ownerStates[a.obstacle])
 	case status == atomicAttemptBusy:
 		return AtomicFailed, a.waitOverError()

@@ -73,6 +73,7 @@ func (a *atomicAcquisition) tryAcquire() (atomicAttemptStatus, error) {
 	}
 	if i := a.findBusyLocked(); i >= 0 {
 		a.obstacle = i
+		a.metOwner = e.hasRivalLocked(a.locks[i], a.ownerStates[i])
 		return atomicAttemptBusy, nil
 	}
 	if !e.session.TakeCredit(&a.credit, a.locks[0].Key) {
@@ -155,6 +156,7 @@ func (a *atomicAcquisition) requestRelocking() (atomicAttemptStatus, error) {
 	}
 	a.roundTrip = e.now().Sub(now)
 	a.obstacle = int(reply.Obstacle)
+	a.metOwner = true
 	switch {
 	case granted:
 		return a.grantLocked(now, reply.unwanted)

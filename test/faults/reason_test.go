@@ -170,6 +170,18 @@ func TestEndedWaitNamesNoOwnerWithoutEvidence(t *testing.T) {
 			})
 		}
 	}
+	onStage(t, "a multi-lock behind a waiter without a reply", func(s *stage) {
+		require.NoError(s, redlatch.Run(s.Context(), queueingKinds["multi"](s.client), noWork))
+		fixture.AwaitColocation(s, s.client)
+		s.server.Freeze()
+		defer s.server.Thaw()
+		waiter := fixture.Start(s, plainLock(s.client), redlatch.WithWait(time.Second))
+		call := &arrival{at: time.Since(s.began) + 100*msec, patience: patience{cancel: 10 * msec}}
+		s.lock(queueingKinds["multi"](s.client), call)
+		require.ErrorIs(s, call.err, context.Canceled)
+		require.NotContains(s, call.err.Error(), "another owner")
+		require.ErrorIs(s, waiter.Fails(), redlatch.ErrUnavailable)
+	})
 	onStage(t, "a re-entry beside a waiter", func(s *stage) {
 		hold := redlatchtest.Hold(s, plainLock(s.client))
 		require.NoError(s, redlatch.Run(hold.Context(), plainLock(s.client), noWork)) // loads the script
